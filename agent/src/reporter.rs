@@ -113,6 +113,12 @@ impl Reporter {
         self.report.borrow().is_in_teardown
     }
 
+    /// Whether the scheduler expects this runner to call handleSummary() for the whole test.
+    pub fn owes_summary(&self) -> bool {
+        let report = self.report.borrow();
+        report.awaits_metrics && report.summary_parts.is_none()
+    }
+
     /// See [`Report::thresholds_unknown`].
     pub fn thresholds_unknown(&self) -> Option<String> {
         self.report.borrow().thresholds_unknown.clone()

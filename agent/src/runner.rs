@@ -16,6 +16,7 @@ mod stop;
 use std::cell::{Cell, OnceCell, RefCell};
 use std::convert::Infallible;
 use std::future::pending;
+use std::path::PathBuf;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -35,8 +36,8 @@ use crate::k6::known_metrics::KnownMetrics;
 use crate::k6::samples::Samples;
 use crate::k6::{Api, ProcessGroup};
 use crate::reporter::Reporter;
-use after_load::last_report::RunnerExit;
 use after_load::run_teardown::Teardown;
+use before_load::claim_test::Claim;
 use before_load::read_test::{end_without_test, read_test};
 use before_load::single_runner::wait_for_start_time;
 use load_test::LoadTest;
@@ -58,21 +59,28 @@ pub async fn run(
     store: Store,
     mut signals: Signals,
 ) -> u8 {
-    // A runner creates the file `marker` right before the test. If the file exists already, this container was
-    // restarted. It must not repeat the test, nor replace the report about it.
-    let marker_name = format!("tminus-{}-{}-{}", options.run, options.stage, options.runner);
-    let marker = store.runner_directory().join(marker_name);
+    let claim = if options.is_local() {
+        Some(Claim::ONLY)
+    } else {
+        Claim::next_in_container(&marker_of(options, &store))
+    };
+    // A container that was restarted must not repeat a test, nor replace the report about it.
+    let Some(claim) = claim else {
+        return end_without_k6(&EndReason::AlreadyStarted, options);
+    };
+    let options = &options.of_test(claim.number);
+    let marker = marker_of(options, &store);
     if marker.exists() {
         return end_without_k6(&EndReason::AlreadyStarted, options);
     }
 
     let test_or_end = tokio::select! {
-        test = read_test(command, options, &store, marker) => test,
+        test = read_test(command, options, &store, &claim, marker) => test,
         signal = signals.next() => Err(EndReason::Signal(signal)),
     };
     let (mut test, all_options) = match test_or_end {
         Ok(test) => test,
-        Err(end) => return end_without_test(&end, options, &store).await,
+        Err(end) => return end_without_test(&end, options, &store, &mut signals).await,
     };
 
     let options = &test.options_with_some_load(&all_options);
@@ -84,6 +92,12 @@ pub async fn run(
             AfterK6::RestartWithLaterSetup => test.setup = Setup::K6,
         }
     }
+}
+
+/// The file that a runner creates right before its test.
+fn marker_of(options: &RunOptions, store: &Store) -> PathBuf {
+    let name = format!("tminus-{}-{}-{}", options.run, options.stage, options.runner);
+    store.runner_directory().join(name)
 }
 
 /// What happens after k6 exits.
@@ -228,23 +242,16 @@ async fn run_k6(
     }
     let has_setup_failed = matches!(trigger, EndReason::Setup(_));
     // Report this runner's result first, because the summary below needs the results of all runners.
-    let exit_code = match runner
+    let ended = runner
         .report_end(trigger, k6_exit, has_k6_died, signals)
-        .await
-    {
-        RunnerExit::Code(exit_code) => exit_code,
-        RunnerExit::ByVerdict { own_code } => {
-            return AfterK6::ExitWith(runner.summarize_until_verdict(own_code, signals).await);
+        .await;
+    if has_setup_failed {
+        tokio::select! {
+            () = runner.summarize_failed_setup() => {}
+            _signal = signals.next() => {}
         }
-    };
-    tokio::select! {
-        // The scheduler chooses one runner per script to call handleSummary() with the merged metrics.
-        () = runner.summarize_after_test(), if !has_setup_failed => {}
-        () = runner.summarize_failed_setup(), if has_setup_failed => {}
-        // Give up on a signal, because Kubernetes kills the pod soon after it.
-        _ = signals.next() => {}
     }
-    AfterK6::ExitWith(exit_code)
+    AfterK6::ExitWith(runner.summarize_and_return(ended, signals).await)
 }
 
 /// Reports to the scheduler why k6 does not run, and returns the agent's exit code.

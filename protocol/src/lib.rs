@@ -12,6 +12,8 @@
 //! optional, with a default that is correct for documents from those agents. `old_agents.rs` lists what they lack.
 
 pub mod exit;
+mod further_tests;
+mod k6_return;
 mod live;
 mod load_part;
 pub mod measurements;
@@ -24,6 +26,8 @@ pub mod store;
 mod thresholds;
 
 pub use exit::ExitMeaning;
+pub use further_tests::{FurtherTests, MOST_TESTS, Refusal};
+pub use k6_return::{EndedK6, K6Return};
 pub use live::failure_cause::FailureCause;
 pub use live::highlights::{
     Highlights, MOST_HIGHLIGHTED_REQUESTS, NEWEST_PROBLEMS, Problem, ProblemSource,

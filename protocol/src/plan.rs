@@ -41,6 +41,12 @@ pub struct Plan {
     /// Whether the scheduler publishes a [`Message::Verdict`](crate::Message::Verdict) for the runners that await one.
     #[serde(default)]
     pub announces_verdict: bool,
+    /// Whether this stage is an init container in this Job, so that its exit code decides whether the next one starts.
+    #[serde(default)]
+    pub precedes_container: bool,
+    /// Runners that must not start, because their pods are being removed. A shell keeps that signal from its `k6`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub left_out: Vec<RunnerName>,
     /// How long the load of any runner can last. None if that is unknown, and in plans up to 0.6.0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub longest_load: Option<Duration>,

@@ -19,8 +19,8 @@ use crate::measurements::{Arrivals, UnevenSplit, deflate, inflate};
 use crate::report::clean::{clean_count, clean_texts, first_clean_line};
 use crate::store::{MOST_PARTS, decode};
 use crate::{
-    ClockSteps, Highlights, Interval, LoadPart, MAX_OFFSET, Plan, RepeatedNumber, RunnerName,
-    StageName, StoreError, VERSION, exit, is_plausible,
+    ClockSteps, Highlights, Interval, LoadPart, MAX_OFFSET, Plan, Refusal, RepeatedNumber,
+    RunnerName, StageName, StoreError, VERSION, exit, is_plausible,
 };
 
 /// How many seconds of live metrics are kept when a report is read. A real agent sends at most the last 12.
@@ -80,6 +80,9 @@ pub struct Report {
     /// Why `k6 archive` failed, if k6 has thresholds, which the agent then does not know.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub thresholds_unknown: Option<String>,
+    /// Set if this is a further `k6 run` in its container, and the agent has refused it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub refusal: Option<Refusal>,
     /// Why the runner is not ready yet, or why it ended.
     pub reason: Option<String>,
     /// Whether a threshold with abortOnFail stopped k6 early. None until the test is over.

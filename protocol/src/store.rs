@@ -275,7 +275,11 @@ struct MessageReader<'a> {
 impl MessageReader<'_> {
     /// Parses the stage's messages, and passes them on to the runner.
     fn read(&self, entries: &Entries) -> Result<(), StoreError> {
-        let new = Published::from_entries(entries, self.stage)?;
+        let mut new = Published::from_entries(entries, self.stage)?;
+        if new.plan.is_none() {
+            // The ConfigMap may have been deleted, and created again by a later message.
+            new.plan.clone_from(&self.published.borrow().plan);
+        }
         // Wake the runner only if something has changed.
         self.published.send_if_modified(|old| {
             let is_changed = *old != new;

@@ -15,6 +15,7 @@ mod stage_result;
 mod stages;
 mod start;
 mod status;
+mod suite;
 mod without_wait;
 
 pub use abort::abort;

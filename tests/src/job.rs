@@ -125,12 +125,8 @@ impl Job {
             .collect()
     }
 
-    /// As a node that is drained does it.
     pub fn evict(&self, pod: &str) -> Result<String, String> {
-        let kind = r#""apiVersion": "policy/v1", "kind": "Eviction""#;
-        let file = file(&format!(r#"{{{kind}, "metadata": {{"name": "{pod}"}}}}"#));
-        let path = format!("/api/v1/namespaces/{}/pods/{pod}/eviction", self.name);
-        try_kubectl(&["create", "--raw", &path, "-f", &file.path().to_string_lossy()])
+        evict(&self.name, pod)
     }
 
     /// Waits until so many runners have reported a phase of a stage.
@@ -162,6 +158,14 @@ impl Drop for Job {
 #[track_caller]
 pub fn kubectl(arguments: &[&str]) -> String {
     try_kubectl(arguments).unwrap_or_else(|error| panic!("{arguments:?}: {error}"))
+}
+
+/// As a node that is drained does it.
+pub fn evict(namespace: &str, pod: &str) -> Result<String, String> {
+    let kind = r#""apiVersion": "policy/v1", "kind": "Eviction""#;
+    let file = file(&format!(r#"{{{kind}, "metadata": {{"name": "{pod}"}}}}"#));
+    let path = format!("/api/v1/namespaces/{namespace}/pods/{pod}/eviction");
+    try_kubectl(&["create", "--raw", &path, "-f", &file.path().to_string_lossy()])
 }
 
 /// What it answers, or its error.

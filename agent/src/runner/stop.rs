@@ -142,6 +142,13 @@ impl Runner<'_> {
                 match end {
                     // k6 gets the user's signal, and exits as it would without an agent.
                     EndReason::Signal(signal) => self.k6.group.signal(*signal),
+                    // k6 would write a summary without data, which a script may upload over that of the real test.
+                    EndReason::Late(_)
+                    | EndReason::Skipped
+                    | EndReason::Over
+                    | EndReason::LeftOut => {
+                        self.k6.group.signal(Signal::SIGKILL);
+                    }
                     _ => self.end_load(process).await,
                 }
             }

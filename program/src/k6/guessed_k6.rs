@@ -16,7 +16,7 @@ use shell_line::{k6_of_run, only_prints};
 use shell_words::split_commands;
 
 pub use added_run::AddedRun;
-pub use final_sleep::{FinalSleep, final_sleep};
+pub use final_sleep::{FinalSleep, final_sleep, shows_more_tests_than};
 pub use ignored_failure::ignores_failure_of_k6;
 
 /// Parses a container's command.

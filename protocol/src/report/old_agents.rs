@@ -38,6 +38,7 @@
 //! | 0.12 | `awaits_verdict` | `k6` returns 0 to a script even if a threshold failed |
 //! | | `is_in_teardown`, `repeated_script`, `thresholds_unknown` before the start | no warning, and no refusal |
 //! | | [`Feature::UnansweredRequests`], `is_past_load` | `--stop-if-missed` counts timeouts, and may judge a teardown() that k6 runs |
+//! | 0.13 | [`Feature::Suites`] | a runner's failure aborts the whole run; only a container's end shows a refused `k6 run` |
 
 use std::mem;
 
@@ -73,6 +74,8 @@ pub enum Feature {
     PartialHangs,
     /// Counting the requests without a response in each second.
     UnansweredRequests,
+    /// Further tests in its container, and the abort of a single test.
+    Suites,
 }
 
 impl Feature {
@@ -86,6 +89,7 @@ impl Feature {
             Self::HandedSettings => 10,
             Self::MainProcess | Self::Tallies | Self::PartialHangs => 11,
             Self::UnansweredRequests => 12,
+            Self::Suites => 13,
         };
         let mut numbers = version.split('.').map(str::parse::<u32>);
         match (numbers.next(), numbers.next()) {

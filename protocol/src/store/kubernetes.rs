@@ -27,6 +27,7 @@ use serde_json::json;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::jitter::with_jitter;
+use super::messages::remove_outdated;
 use super::retry::{Patience, RETRY_AFTER, retry_while_away};
 use super::{DataKey, Entries, MessageReader, StoreError};
 use crate::{Report, RunnerName, StageName};
@@ -225,6 +226,7 @@ impl Store {
         if entries.contains_key(key) {
             return Ok(entries);
         }
+        remove_outdated(&mut entries, key);
         entries.insert(key.to_owned(), value.to_owned());
         map.data = Some(entries.clone());
         // The map still contains the resourceVersion that was read. So if another program has changed it since then,

@@ -9,8 +9,8 @@ use serde::de::Error;
 use super::{StoreError, decode};
 use crate::clean::first_clean_line;
 use crate::{
-    Plan, RENEW_EVERY, RunnerName, SharedSetup, StageName, StageSettings, Stop, WrongClock,
-    is_plausible,
+    FurtherTests, Plan, RENEW_EVERY, RunnerName, SharedSetup, StageName, StageSettings, Stop,
+    WrongClock, is_plausible,
 };
 
 /// The keys of the messages for the whole run. All other keys begin with a stage's name.
@@ -18,6 +18,9 @@ const ABORT: &str = "abort";
 const KILL: &str = "kill";
 /// What comes before the runner's name in the key of a [`Message::MetricsOfScript`].
 const METRICS_FOR: &str = "figures-for-";
+const METRICS_OF_ALL: &str = "figures";
+/// In a cancelled run, runners wait only seconds for a scheduler that may have been killed.
+const HEARTBEAT_IF_CANCELLED: Duration = Duration::from_secs(3);
 
 /// All of a run's messages as they are stored: a ConfigMap's data, or the names and contents of files.
 pub type Entries = BTreeMap<String, String>;
@@ -32,6 +35,12 @@ pub enum Message {
     /// What the runners must know before they read the script. It comes before `MaxWait`, so a runner that finds only
     /// that knows that its scheduler is older than 0.10, and sends no settings.
     Settings(StageSettings),
+    /// It comes before `Settings`, and applies to all tests of the stage's container.
+    FurtherTests(FurtherTests),
+    /// The scheduler has nothing more to say to the main test's containers: no verdict, and no further test.
+    Closed,
+    /// Like [`RunMessage::Abort`], but for one test. The script around k6 decides whether another one follows.
+    Abort(String),
     /// The start time.
     Plan(Plan),
     /// Runners must wait for `SetUpNow` before they run setup(). Schedulers before 0.6 send neither message, and runners
@@ -74,9 +83,15 @@ pub enum RunMessage {
 
 impl Message {
     /// The key and the value of the entry in which this message is stored.
-    pub(super) fn entry(&self, stage: &StageName) -> Result<(String, String), StoreError> {
+    pub fn entry(&self, stage: &StageName) -> Result<(String, String), StoreError> {
         let key = |name: &str| format!("{stage}.{name}");
+        let key_of_container = |name: &str| format!("{}.{name}", stage.of_container());
         Ok(match self {
+            Self::FurtherTests(rule) => {
+                (key_of_container("further-tests"), serde_json::to_string(rule)?)
+            }
+            Self::Closed => (key_of_container("closed"), String::new()),
+            Self::Abort(reason) => (key(ABORT), reason.clone()),
             Self::MaxWait(wait) => (key("max-wait"), serde_json::to_string(wait)?),
             Self::Rules(json) => (key("rules"), json.clone()),
             Self::Settings(settings) => {
@@ -99,7 +114,7 @@ impl Message {
             Self::Over => (key("over"), String::new()),
             Self::Heartbeat { number } => (key(&format!("heartbeat-{number}")), String::new()),
             Self::Verdict(code) => (key("verdict"), code.to_string()),
-            Self::MetricsOfAll(packed) => (key("figures"), packed.clone()),
+            Self::MetricsOfAll(packed) => (key(METRICS_OF_ALL), packed.clone()),
             Self::MetricsOfScript { runner, metrics } => {
                 (key(&format!("{METRICS_FOR}{runner}")), metrics.clone())
             }
@@ -107,9 +122,20 @@ impl Message {
     }
 }
 
+/// Makes room for the message with this key. Metrics are large, and those of an earlier test have been used by now.
+pub(super) fn remove_outdated(entries: &mut Entries, new_key: &str) {
+    let has_metrics = |key: &str| {
+        key.rsplit_once('.')
+            .is_some_and(|(_stage, name)| name == METRICS_OF_ALL)
+    };
+    if has_metrics(new_key) {
+        entries.retain(|key, _value| !has_metrics(key));
+    }
+}
+
 impl RunMessage {
     /// The key and the value of the entry in which this message is stored.
-    pub(super) fn entry(&self) -> (&str, &str) {
+    pub fn entry(&self) -> (&str, &str) {
         match self {
             Self::Abort(reason) => (ABORT, reason),
             Self::Kill => (KILL, ""),
@@ -138,8 +164,12 @@ pub struct Published {
     pub metrics_of_all: Option<String>,
     /// If runners have different scripts: the metrics for each runner that calls a handleSummary().
     pub metrics_by_runner: BTreeMap<RunnerName, String>,
-    /// Why the whole run was aborted.
+    /// None with a scheduler before 0.13, which sends no `Closed` either.
+    pub further_tests: Option<FurtherTests>,
+    pub is_closed: bool,
+    /// Why this test, or the whole run, was aborted.
     pub abort: Option<String>,
+    pub is_run_aborted: bool,
     pub kill: bool,
 }
 
@@ -147,6 +177,7 @@ impl Published {
     /// Reads the messages for this stage and those for the whole run. Ignores the entries of other stages.
     pub fn from_entries(entries: &Entries, stage: &StageName) -> Result<Self, StoreError> {
         let stage_entry = |name: &str| entries.get(&format!("{stage}.{name}"));
+        let container_entry = |name: &str| entries.get(&format!("{}.{name}", stage.of_container()));
         let mut published = Self {
             rules: stage_entry("rules").cloned(),
             setup_follows: stage_entry("setup-follows").is_some(),
@@ -154,8 +185,10 @@ impl Published {
             tear_down: stage_entry("teardown").is_some(),
             is_over: stage_entry("over").is_some(),
             verdict: stage_entry("verdict").and_then(|code| code.parse().ok()),
-            metrics_of_all: stage_entry("figures").cloned(),
-            abort: entries.get(ABORT).cloned(),
+            metrics_of_all: stage_entry(METRICS_OF_ALL).cloned(),
+            abort: stage_entry(ABORT).or(entries.get(ABORT)).cloned(),
+            is_run_aborted: entries.contains_key(ABORT),
+            is_closed: container_entry("closed").is_some(),
             kill: entries.contains_key(KILL),
             ..Self::default()
         };
@@ -168,6 +201,9 @@ impl Published {
             if is_plausible(plan.start_at) {
                 published.plan = Some(plan);
             }
+        }
+        if let Some(json) = container_entry("further-tests") {
+            published.further_tests = Some(decode(json)?);
         }
         if let Some(json) = stage_entry("max-wait") {
             published.max_wait = Some(decode(json)?);
@@ -211,7 +247,30 @@ impl Published {
 
     /// The time from the last heartbeat to the next. It grows, because each one stays in the store: a day has 130.
     pub fn heartbeat_interval(&self) -> Duration {
-        RENEW_EVERY * (self.heartbeats + 1)
+        if self.is_cancelled() {
+            HEARTBEAT_IF_CANCELLED
+        } else {
+            RENEW_EVERY * (self.heartbeats + 1)
+        }
+    }
+
+    /// Whether the whole run was aborted, and not by `--stop-if-missed`.
+    pub fn is_cancelled(&self) -> bool {
+        self.is_run_aborted && self.stop.is_none()
+    }
+
+    /// Whether a runner that comes now has no load to join.
+    pub fn is_load_over(&self) -> bool {
+        self.is_over || self.tear_down
+    }
+
+    /// For the main test's messages: whether nothing is left that an abort could stop.
+    pub fn is_run_complete(&self) -> bool {
+        if self.further_tests.is_some() {
+            self.is_closed
+        } else {
+            self.is_over
+        }
     }
 
     pub fn wrong_clock_of(&self, runner: &RunnerName) -> Option<&WrongClock> {

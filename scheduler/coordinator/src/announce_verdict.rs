@@ -3,18 +3,25 @@
 use model::Runner;
 use program::warn_once;
 use protocol::Message;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
-use crate::{ANSWER_WITHIN, Backend, ConditionTimer, Run};
+use crate::{ANSWER_WITHIN, Backend, Run};
 
 /// How often to try to publish the verdict. The result must not wait long for an API server that is unreachable.
 const ATTEMPTS: usize = 5;
 
 impl<P: Backend> Run<P> {
     /// Call this after each poll. Without heartbeats, runners that finish early take this program for gone.
-    pub(super) async fn send_heartbeat_if_due(&mut self, since_last: &mut ConditionTimer) {
-        if since_last.update(self.is_verdict_awaited()) > self.published.heartbeat_interval() {
-            *since_last = ConditionTimer::default();
+    ///
+    /// `sent_at`: None if a heartbeat may be overdue, because another scheduler sent the last one.
+    pub(super) async fn send_heartbeat_if_due(&mut self, sent_at: &mut Option<Instant>) {
+        if !self.is_verdict_awaited() {
+            *sent_at = Some(Instant::now());
+        }
+        let is_due =
+            sent_at.is_none_or(|sent_at| sent_at.elapsed() > self.published.heartbeat_interval());
+        if is_due {
+            *sent_at = Some(Instant::now());
             // A missing heartbeat does not affect the result.
             let _ = self
                 .publish(Message::Heartbeat { number: self.published.heartbeats })
@@ -23,24 +30,38 @@ impl<P: Backend> Run<P> {
     }
 
     /// Call this when nothing more is needed from any runner: if a pod fails now, its Job may delete the others.
-    pub async fn announce_verdict(&self, exit_code: u8) {
-        if !self.is_verdict_awaited() {
-            return;
+    pub(super) async fn announce_verdict(&self, exit_code: u8) {
+        // A runner that was lost, or that comes late, may ask for it afterwards.
+        let is_promised = self
+            .outcome
+            .plan
+            .as_ref()
+            .is_some_and(|plan| plan.announces_verdict);
+        let is_needed = self.is_verdict_awaited() || (is_promised && self.outcome.error.is_none());
+        if is_needed
+            && !self.publish_patiently(Message::Verdict(exit_code)).await
+            && self.is_verdict_awaited()
+        {
+            warn_once(
+                "the verdict did not reach the runners, so each `k6` returns its own exit code to its script",
+            );
         }
-        for _ in 0..ATTEMPTS {
-            let publishing = self
-                .backend
-                .publish(&self.outcome.stage, Message::Verdict(exit_code));
-            if let Ok(Ok(_published)) = timeout(ANSWER_WITHIN, publishing).await {
-                return;
-            }
-        }
-        warn_once(
-            "the verdict did not reach the runners, so each `k6` returns its own exit code to its script",
-        );
     }
 
-    fn is_verdict_awaited(&self) -> bool {
+    /// Returns whether the message has arrived.
+    pub(super) async fn publish_patiently(&self, message: Message) -> bool {
+        let is_user_waiting = self.is_cancelled || self.stopped_at.is_some();
+        let attempts = if is_user_waiting { 1 } else { ATTEMPTS };
+        for _ in 0..attempts {
+            let publishing = self.backend.publish(&self.outcome.stage, message.clone());
+            if let Ok(Ok(_published)) = timeout(ANSWER_WITHIN, publishing).await {
+                return true;
+            }
+        }
+        false
+    }
+
+    pub(super) fn is_verdict_awaited(&self) -> bool {
         let awaits_verdict = |runner: &Runner| {
             runner
                 .report

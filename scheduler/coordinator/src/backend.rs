@@ -65,8 +65,19 @@ pub trait Backend {
         Ok(())
     }
 
-    /// Waits for a limited time until the containers of the runners that have finished their test have ended.
-    async fn wait_for_containers(&self, _outcome: &Outcome) {}
+    /// The runners whose containers are worth waiting for, `waited` after their test, each with its container's name.
+    fn awaited_containers(
+        &self,
+        _outcome: &Outcome,
+        _waited: Duration,
+    ) -> Vec<(RunnerName, String)> {
+        Vec::new()
+    }
+
+    /// Whether the runners are the pods of one Job in one cluster.
+    fn is_single_job(&self) -> bool {
+        false
+    }
 
     /// The runners whose commands did not end as their k6 did. This first waits for any agents of `start_agents`.
     ///

@@ -9,7 +9,7 @@ use chrono::{SecondsFormat, TimeDelta};
 use model::{Error, Runner, Status, SummedSeconds, name_with_node};
 use program::units::counted;
 use program::warn_once;
-use protocol::{Feature, Message, Phase, RunMessage, RunnerName};
+use protocol::{Feature, Message, Phase, RunMessage, RunnerName, exit};
 
 use crate::brake::Brake;
 use crate::brake::stop_condition::StopCondition;
@@ -17,6 +17,7 @@ use crate::early_warnings::memory_notes;
 use crate::start::interleave::line_about_offsets;
 use crate::{
     Activity, Backend, ConditionTimer, Others, Run, WaitFor, machine_now, progress, setup_turns,
+    stop_in_background,
 };
 
 /// How often to print a new progress line if the output goes to a log instead of a terminal.
@@ -28,7 +29,7 @@ const PLAN_ARRIVES_WITHIN: TimeDelta = TimeDelta::seconds(15);
 /// reports can arrive counts.
 const STARTS_WITHIN: Duration = Duration::from_secs(40);
 /// If no runner has reported anything for this long, the state of the run is unknown.
-const MAX_SILENCE: Duration = Duration::from_secs(15 * 60);
+pub(super) const MAX_SILENCE: Duration = Duration::from_secs(15 * 60);
 /// A runner's last report may come this long after Kubernetes reports that its container has ended.
 pub(super) const LAST_REPORT_WITHIN: Duration = Duration::from_secs(2);
 
@@ -42,7 +43,7 @@ impl<P: Backend> Run<P> {
         let mut over_timer = ConditionTimer::default();
         let mut past_start_timer = ConditionTimer::default();
         let mut silence_timer = ConditionTimer::default();
-        let mut heartbeat_timer = ConditionTimer::default();
+        let mut heartbeat_sent_at = None;
         let mut report_times_before = Vec::new();
         let mut seconds = SummedSeconds::default();
         let mut brake = Brake::new(&self.options.stop_if_missed);
@@ -51,7 +52,7 @@ impl<P: Backend> Run<P> {
             self.update_runners_and_messages().await?;
             self.announce_wrong_clocks().await?;
             self.stop_if_missed(&mut brake, &mut seconds).await?;
-            self.send_heartbeat_if_due(&mut heartbeat_timer).await;
+            self.send_heartbeat_if_due(&mut heartbeat_sent_at).await;
 
             // The stage is over when there is no runner left to wait for.
             let runners = &self.outcome.runners;
@@ -266,7 +267,7 @@ impl<P: Backend> Run<P> {
         }
     }
 
-    /// Aborts the run if a runner failed or is lost, and the user wants the others to stop in that case.
+    /// Aborts the test if a runner failed or is lost, and the user wants the others to stop in that case.
     fn abort_others_if_one_failed(&mut self, runners_at_start: &HashSet<RunnerName>) {
         let has_already_aborted = self.outcome.aborted_for.is_some();
         if has_already_aborted {
@@ -282,7 +283,14 @@ impl<P: Backend> Run<P> {
         }
         if let Some(reason) = reason {
             self.say(&format!("aborting the others: {reason}"));
-            self.notify_in_background(RunMessage::Abort(reason.clone()));
+            if self.can_abort_single_test() {
+                stop_in_background(
+                    self.backend
+                        .publish(&self.outcome.stage, Message::Abort(reason.clone())),
+                );
+            } else {
+                self.notify_in_background(RunMessage::Abort(reason.clone()));
+            }
             // This marks the abort as caused by a runner, so that `check_for_abort` does not treat it as an error.
             self.outcome.aborted_for = Some(reason);
         }
@@ -328,8 +336,13 @@ impl<P: Backend> Run<P> {
             self.outcome.aborted_for = Some(reason);
             return Ok(());
         }
-        if runners.iter().all(Runner::has_ended_without_abort) {
-            // The abort came after all runners had ended, and changed nothing.
+        let has_changed_nothing = match self.published.verdict {
+            Some(code) => code != exit::ABORTED,
+            None => {
+                runners.iter().all(Runner::has_ended_without_abort) && !self.is_verdict_awaited()
+            }
+        };
+        if has_changed_nothing {
             return Ok(());
         }
         Err(Error::Aborted(reason))

@@ -6,7 +6,7 @@
 use std::fmt::Display;
 use std::time::Duration;
 
-use model::{Error, Outcome, Runner, Status};
+use model::{Error, NextK6, Outcome, Runner, Status};
 use protocol::measurements::deflate;
 use protocol::store::{DataKey, DataOf};
 use protocol::{Message, RunnerName, ScriptSummary, StageName};
@@ -19,8 +19,7 @@ use crate::{Backend, ConditionTimer, POLL_EVERY, Run, STOPPED_BY_SIGNAL};
 /// How long to wait for the runner's answer. The runner gives handleSummary() 120 s, as k6 does, and the rest is for
 /// the messages.
 const SUMMARIZED_WITHIN: Duration = Duration::from_secs(135);
-/// The maximum size of the compressed metrics. All messages share a ConfigMap of at most 1 MiB, which may have to hold
-/// the metrics of both a warm-up and the main test.
+/// The maximum size of the compressed metrics. All messages share a ConfigMap of at most 1 MiB.
 const MAX_METRICS_BYTES: usize = 400_000;
 
 /// Chooses the runner that will call handleSummary() for the whole test, from those that are ready for the start.
@@ -101,7 +100,15 @@ async fn ask_runner<P: Backend>(
     runner: &RunnerName,
     metrics: Message,
 ) -> Result<Option<ScriptSummary>, Error> {
-    backend.publish(stage, metrics).await?;
+    let runners = backend.poll(stage).await?.runners;
+    let report = runners
+        .iter()
+        .find(|other| other.name == *runner)
+        .and_then(|found| found.report.as_ref());
+    // It may have answered an earlier scheduler.
+    if report.is_some_and(|report| report.summary_parts.is_none()) {
+        backend.publish(stage, metrics).await?;
+    }
     let Some(number_of_parts) = wait_for_summary(backend, stage, runner).await else {
         return Ok(None);
     };
@@ -120,23 +127,23 @@ async fn wait_for_summary<P: Backend>(
 ) -> Option<usize> {
     let mut ended_timer = ConditionTimer::default();
     loop {
-        // Ignore errors, because the API server may be reachable again at the next attempt.
-        if let Ok(snapshot) = backend.poll(stage).await {
-            let runner = snapshot
-                .runners
-                .iter()
-                .find(|candidate| candidate.name == *name)?;
-            // The runner had a report before. If that is gone, the whole run was deleted.
-            let report = runner.report.as_ref()?;
-            if let Some(number_of_parts) = report.summary_parts {
-                return Some(number_of_parts);
-            }
-            // If the runner's pod or process has ended, wait a little longer. Its last report may still be on its way.
-            let has_ended = matches!(runner.status, Status::Ended(_));
-            let time_since_end = ended_timer.update(has_ended);
-            if time_since_end > LAST_REPORT_WITHIN {
-                return None;
-            }
+        // An unreachable API server is no error here, but a deleted Job is.
+        let snapshot = backend.poll(stage).await.ok()?;
+        let runner = snapshot
+            .runners
+            .iter()
+            .find(|candidate| candidate.name == *name)?;
+        // The runner had a report before. If that is gone, the whole run was deleted.
+        let report = runner.report.as_ref()?;
+        if let Some(number_of_parts) = report.summary_parts {
+            return Some(number_of_parts);
+        }
+        // If the runner's pod or process has ended, wait a little longer. Its last report may still be on its way.
+        let has_ended = matches!(runner.status, Status::Ended(_))
+            || runner.next_k6 == Some(NextK6::FurtherTest);
+        let time_since_end = ended_timer.update(has_ended);
+        if time_since_end > LAST_REPORT_WITHIN {
+            return None;
         }
         sleep(POLL_EVERY).await;
     }

@@ -4,10 +4,12 @@
 //! 1. `start` polls the runners until enough are ready, chooses the start time by their `clocks`, and publishes it in
 //!    the start plan, once. Before that, `early_warnings` says what the user must know.
 //! 2. `follow` follows the runners until they end, or until the `brake` of `--stop-if-missed` stops them.
+//! 3. `after_test` tells the scripts around k6 the verdict, and waits for their end, or for their next test.
 //!
 //! A [`Backend`] hides where the runners are.
 
 mod absences;
+mod after_test;
 mod announce_verdict;
 mod backend;
 mod brake;
@@ -29,10 +31,10 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use chrono::TimeDelta;
-use model::{AfterK6, Error, Outcome, ReportedMetrics, Runner, RunnerEnd, Stage, Status};
+use model::{AfterK6, Error, Outcome, ReportedMetrics, Runner, Stage, Status};
 use program::terminal::erase_block;
 use program::{Signals, warn_once};
-use protocol::{Message, Published, RunMessage, RunnerName, StageSettings, exit};
+use protocol::{Message, Published, RunMessage, RunnerName, StageSettings};
 #[cfg(not(test))]
 use screen::Progress;
 use tokio::time::{Instant, timeout};
@@ -43,6 +45,7 @@ use clocks::runners_time::RunnersTime;
 use simulation::SilentProgress as Progress;
 use start::runner_slots::RunnerSlots;
 
+pub use after_test::CONTAINERS_END_WITHIN;
 pub use backend::{Backend, Messages, Publishing, Snapshot};
 pub use clocks::machine_time::machine_now;
 pub use early_warnings::unheard_settings::RunnerSettings;
@@ -114,6 +117,8 @@ pub struct Run<P> {
     pub scripts_of_baselines: Vec<BTreeSet<String>>,
     /// The reason that the runners and any other scheduler get when a signal stops this program.
     pub reason_after_signal: String,
+    /// How long the main test's containers may take to end, or to come to a further test.
+    pub longest_pause: Duration,
     quorum: Quorum,
     signals: Signals,
     /// When this program received the first signal to stop, or since then last saw a runner in teardown().
@@ -156,6 +161,7 @@ impl<P: Backend> Run<P> {
             needs_planned_iterations: false,
             scripts_of_baselines: Vec::new(),
             reason_after_signal: STOPPED_BY_SIGNAL.to_owned(),
+            longest_pause: CONTAINERS_END_WITHIN,
             quorum,
             signals,
             stopped_at: None,
@@ -241,8 +247,8 @@ impl<P: Backend> Run<P> {
     pub fn have_too_many_failed(&self) -> bool {
         let mut failed = 0;
         for runner in &self.outcome.runners {
-            let has_step_failed = self.failure_after_k6(runner).is_some();
-            let has_failed = runner.has_failed() || runner.status.is_lost() || has_step_failed;
+            let has_failed =
+                runner.has_failed() || runner.status.is_lost() || self.has_failed_after_k6(runner);
             if has_failed && !self.backend.may_replace(&runner.name) {
                 failed += 1;
             }
@@ -254,39 +260,25 @@ impl<P: Backend> Run<P> {
     pub fn replaced_runners(&self) -> Vec<RunnerName> {
         let mut replaced = Vec::new();
         for runner in &self.outcome.runners {
-            let was_step_stopped =
-                matches!(self.failure_after_k6(runner), Some(end) if end.meaning().was_stopped());
-            let was_stopped = runner.status.is_lost() || was_step_stopped;
-            // A container that is restarted stays in its pod, and refuses to run again.
-            let was_restarted =
-                matches!(&runner.status, Status::Ended(end) if end.code == exit::ALREADY_STARTED);
-            if was_stopped && !was_restarted && self.backend.may_replace(&runner.name) {
+            // The pod of a node that is gone seems to run for some minutes more.
+            let has_lost_node =
+                matches!(runner.status, Status::Lost(_)) && self.backend.may_replace(&runner.name);
+            if has_lost_node || (runner.was_removed && runner.status.is_lost()) {
                 replaced.push(runner.name.clone());
             }
         }
         replaced
     }
 
-    fn failure_after_k6(&self, runner: &Runner) -> Option<&RunnerEnd> {
-        self.after_k6.iter().find_map(|(name, after)| match after {
-            AfterK6::Failed(end) if *name == runner.name => Some(end),
-            _ => None,
-        })
+    fn has_failed_after_k6(&self, runner: &Runner) -> bool {
+        self.after_k6
+            .iter()
+            .any(|(name, after)| *name == runner.name && matches!(after, AfterK6::Failed(_)))
     }
 
-    /// Waits for the commands around the runners' k6 to end, and sets `after_k6`. A signal ends the wait.
-    pub async fn wait_for_commands(&mut self) {
-        // An error alone decides the verdict, and a pipeline that was cancelled has no time to wait.
-        if self.outcome.error.is_none() {
-            self.unless_cancelled(async |backend, outcome| {
-                backend.wait_for_containers(outcome).await
-            })
-            .await;
-        }
-        self.after_k6 = self
-            .backend
-            .ends_of_commands(&self.outcome, self.is_cancelled)
-            .await;
+    /// Whether a scheduler has followed the main test's containers to the end.
+    pub fn is_closed(&self) -> bool {
+        self.published.is_closed
     }
 
     pub fn is_cancelled(&self) -> bool {
@@ -362,13 +354,16 @@ impl<P: Backend> Run<P> {
 
     /// Publishes a message for the runners of all stages, without waiting, because the API server may be unreachable.
     fn notify_in_background(&self, message: RunMessage) {
-        let publishing = self.backend.publish_to_run(message);
-        tokio::spawn(async move {
-            if let Err(error) = publishing.await {
-                warn_once(format!("the runners cannot be told to stop: {error}"));
-            }
-        });
+        stop_in_background(self.backend.publish_to_run(message));
     }
+}
+
+fn stop_in_background<T: 'static>(publishing: Publishing<T>) {
+    tokio::spawn(async move {
+        if let Err(error) = publishing.await {
+            warn_once(format!("the runners cannot be told to stop: {error}"));
+        }
+    });
 }
 
 /// Whether standard error gets no progress of this stage.

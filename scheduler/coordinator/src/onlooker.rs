@@ -1,5 +1,7 @@
 //! Follows a run that another scheduler starts and judges. It publishes nothing, so it cannot affect the run.
 
+use std::time::Duration;
+
 use clap::{Args, Command, FromArgMatches};
 use model::{Error, Runner, Stage, Status};
 use program::Signals;
@@ -8,7 +10,10 @@ use protocol::Published;
 
 use crate::follow::LAST_REPORT_WITHIN;
 use crate::poll_runners::sleep_until_next_poll;
-use crate::{Backend, ConditionTimer, ProgressHook, Quorum, Run, StageOptions, progress};
+use crate::{
+    Backend, CONTAINERS_END_WITHIN, ConditionTimer, ProgressHook, Quorum, Run, StageOptions,
+    progress,
+};
 
 pub struct Onlooker<P> {
     run: Run<P>,
@@ -40,6 +45,15 @@ impl<P: Backend> Onlooker<P> {
         end
     }
 
+    /// Waits until the containers of the stage that was just watched end, or come to a further test.
+    pub async fn wait_for_further_test(&mut self) -> bool {
+        let run = &mut self.run;
+        run.outcome.plan.clone_from(&run.published.plan);
+        let has_ended = run.published.is_closed || run.published.is_run_aborted;
+        run.longest_pause = if has_ended { Duration::ZERO } else { CONTAINERS_END_WITHIN };
+        run.accepts_further_tests() && run.wait_for_further_test().await
+    }
+
     async fn follow(&mut self) -> Result<WatchEnd, Error> {
         let run = &mut self.run;
         let mut over_timer = ConditionTimer::default();
@@ -48,8 +62,9 @@ impl<P: Backend> Onlooker<P> {
             let runners = &run.outcome.runners;
             run.outcome.wanted = self.wanted.unwrap_or(runners.len());
             let is_over = !run.is_queued && is_stage_over(&run.published, runners);
-            if over_timer.update(is_over) > LAST_REPORT_WITHIN {
-                let line = progress::status_of_stage(&run.outcome.stage, &run.published, runners);
+            if over_timer.update(is_over) > LAST_REPORT_WITHIN || run.published.verdict.is_some() {
+                let line =
+                    progress::status_of_stage(&run.outcome.stage.label(), &run.published, runners);
                 return Ok(WatchEnd::StageIsOver(line));
             }
             if !is_over {

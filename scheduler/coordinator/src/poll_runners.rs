@@ -22,6 +22,7 @@ impl<P: Backend> Run<P> {
     pub(super) async fn update_runners_and_messages(&mut self) -> Result<(), Error> {
         self.read_runners_and_messages().await?;
         if let Some(reason) = &self.published.abort
+            && self.published.is_run_aborted
             && !self.has_forwarded_abort
             && !P::IS_ONE_MACHINE
         {

@@ -1,4 +1,4 @@
-//! Runs the coordinator in simulated time, with models of the agents and of the store.
+//! Runs the coordinator in simulated time, with models of the pods, their agents and the store.
 //!
 //! A [`History`] says what happens to a stage. [`simulate`] plays it, and `invariants` checks what must be true of any.
 
@@ -7,20 +7,25 @@ mod history_tests;
 mod invariants;
 mod modelled_agent;
 mod modelled_cluster;
+mod modelled_pod;
+mod script_invariants;
 
 use std::future::pending;
 use std::time::Duration;
 
 use clap::Parser;
 use futures_util::future::join_all;
-use model::{Outcome, Stage};
+use model::{Runner, Stage};
 use program::Signals;
+use protocol::Plan;
+use results::Verdict;
+use results::command::{JudgedTest, SuiteEnd, judge_suite};
 use tokio::runtime;
-use tokio::time::{sleep_until, timeout};
+use tokio::time::{sleep, sleep_until, timeout};
 
 use crate::{Quorum, Run, StageOptions, WaitFor, machine_now};
 use history::{History, Scheduler};
-use modelled_cluster::{Cluster, Connection};
+use modelled_cluster::{Cluster, Connection, Test};
 
 /// Longer than any wait of the coordinator.
 const LONGEST_HISTORY: Duration = Duration::from_secs(20 * 60);
@@ -48,9 +53,22 @@ struct Simulation {
     endings: Vec<Ending>,
 }
 
+impl Simulation {
+    fn first_test(&self) -> &Test {
+        &self.cluster.tests[0]
+    }
+}
+
+/// A test as a scheduler has seen it.
+struct SeenTest {
+    plan: Option<Plan>,
+    runners: Vec<Runner>,
+    verdict: Verdict,
+}
+
 /// How a scheduler ended.
 struct Ending {
-    outcome: Outcome,
+    tests: Vec<SeenTest>,
     /// Since the history's beginning.
     at: Duration,
     exit_code: u8,
@@ -66,8 +84,10 @@ fn simulate(history: &History) -> Simulation {
         .build()
         .expect("there is room");
     let simulation = runtime.block_on(play(history));
-    if let Err(broken) = invariants::check(history, &simulation) {
-        panic!("{broken}: {history:#?}");
+    let checked =
+        invariants::check(history, &simulation).and(script_invariants::check(history, &simulation));
+    if let Err(broken) = checked {
+        panic!("{broken}: {history:?}");
     }
     simulation
 }
@@ -77,8 +97,13 @@ async fn play(history: &History) -> Simulation {
     let schedulers = history.schedulers.iter();
     let runs = schedulers.map(|scheduler| run_scheduler(history, scheduler, connection.clone()));
     let Ok(endings) = timeout(LONGEST_HISTORY, join_all(runs)).await else {
-        panic!("a wait does not end: {history:#?}");
+        panic!("a wait does not end: {history:?}");
     };
+    while !connection.cluster().have_scripts_ended()
+        && connection.began.elapsed() < 2 * LONGEST_HISTORY
+    {
+        sleep(Duration::from_secs(1)).await;
+    }
     let endings = endings.into_iter().flatten().collect();
     Simulation { cluster: connection.cluster().clone(), endings }
 }
@@ -96,11 +121,6 @@ async fn run_scheduler(
     let options = history.stage_options();
     let quorum = Quorum::new(&options, history.wanted).expect("it is valid");
     let mut run = Run::new(connection, quorum, options, Signals::listen());
-    let stage = if history.is_warm_up {
-        Stage::added_warm_up()
-    } else {
-        Stage::main()
-    };
     let killing = async {
         match scheduler.killed_at {
             Some(killed_at) => sleep_until(began + killed_at).await,
@@ -109,13 +129,46 @@ async fn run_scheduler(
     };
     tokio::select! {
         biased;
-        () = killing => return None,
-        () = run.start_and_follow(&stage, WaitFor::AllEnded, Box::new(|_, _| {})) => {}
+        () = killing => None,
+        (tests, verdict) = run_tests(&mut run, history.stage()) => {
+            Some(Ending { tests, at: began.elapsed(), exit_code: verdict.exit_code() })
+        }
     }
-    let verdict = results::samples::summary(&run.outcome).verdict();
-    Some(Ending {
-        outcome: run.outcome,
-        at: began.elapsed(),
-        exit_code: verdict.exit_code(),
-    })
+}
+
+/// What `tminus start --wait` does, without its output.
+async fn run_tests(run: &mut Run<Connection>, mut stage: Stage) -> (Vec<SeenTest>, Verdict) {
+    let mut tests = Vec::new();
+    let mut last = loop {
+        run.start_and_follow(&stage, WaitFor::AllEnded, Box::new(|_, _| {}))
+            .await;
+        let summary = results::samples::summary(&run.outcome);
+        tests.push(SeenTest {
+            plan: run.outcome.plan.clone(),
+            runners: run.outcome.runners.clone(),
+            verdict: summary.verdict(),
+        });
+        if !run
+            .end_test(Verdict::for_scripts(&summary.findings).exit_code())
+            .await
+        {
+            break summary;
+        }
+        stage = stage.next_test();
+    };
+    if tests.len() == 1 {
+        last.add_ends_of_commands(&run.after_k6);
+        return (tests, last.verdict());
+    }
+    let end = SuiteEnd {
+        started: last.started,
+        after_k6: run.after_k6.clone(),
+        was_stopped: run.was_stopped_after_test(),
+    };
+    let judged = Vec::from_iter(
+        tests
+            .iter()
+            .map(|test| JudgedTest { verdict: test.verdict, has_passed_gates: true }),
+    );
+    (tests, Verdict::of_command(&judge_suite(&end, &judged)))
 }

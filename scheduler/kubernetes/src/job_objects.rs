@@ -28,6 +28,7 @@ pub use late_failures::{containers_with_second_load, failure_after_stages, has_i
 pub use missing_lines::check_for_start;
 pub(crate) use probes::probes_of_k6;
 pub use remainder::{Remainder, UNPACKING, ends_with_its_load, remainder, time_to_end};
+pub(crate) use remainder::{agent_container_statuses, has_succeeded};
 
 /// The environment variable with the index of a Job's first runner. Runners are numbered across all clusters: if the
 /// first cluster has four, the second one's begin at 4.

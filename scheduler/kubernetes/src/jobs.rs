@@ -23,7 +23,6 @@ use protocol::{Message, Plan, Published, RunMessage, RunnerName, StageName, Stag
 use tokio::time::timeout;
 
 use crate::{JobAddress, WatchedJob, job_objects};
-pub use stage_end::CONTAINERS_END_WITHIN;
 
 pub struct Jobs {
     test_name: String,
@@ -153,6 +152,17 @@ impl Jobs {
         Ok(stages)
     }
 
+    /// The latest test in this stage's container that a runner has got ready for, or waits for.
+    pub fn current_test(&self, stage: &StageName) -> StageName {
+        let mut reports = self.members[0].watched.reports.all();
+        reports.retain(|report| {
+            report.stage.of_container() == *stage
+                && (report.start.is_some() || report.exit_code.is_none())
+        });
+        let numbers = reports.iter().map(|report| report.stage.test_number());
+        stage.of_test(numbers.max().unwrap_or(1))
+    }
+
     /// This runner's Job, and the name of its pod. Panics unless `poll` has returned this runner.
     fn job_and_pod_of(&self, runner: &RunnerName) -> (&Member, RunnerName) {
         let known_position = self.member_of_runner.get(runner);
@@ -209,7 +219,13 @@ impl Member {
         // These kinds of messages name runners. Convert `eu/load-0-x7k2p` to `load-0-x7k2p` in them, because a runner
         // knows only its pod's name.
         let message = match message {
-            Message::Plan(plan) => Message::Plan(with_pod_names(cluster, plan)),
+            Message::Plan(plan) => {
+                let mut containers = self.stage_containers().into_iter();
+                let precedes_container = containers.any(|container| {
+                    container.is_init && container.stage() == Some(stage.of_container())
+                });
+                Message::Plan(Plan { precedes_container, ..with_pod_names(cluster, plan) })
+            }
             Message::MetricsOfScript { runner, metrics } => {
                 let runner = pod_name(cluster, &runner).unwrap_or(runner);
                 Message::MetricsOfScript { runner, metrics }
@@ -306,7 +322,7 @@ fn rename_runners(plan: &mut Plan, new_name: impl Fn(&RunnerName) -> RunnerName)
     if let Some(runner) = &mut plan.runner_for_summary {
         *runner = new_name(runner);
     }
-    for runner in &mut plan.wrong_clocks {
+    for runner in plan.wrong_clocks.iter_mut().chain(&mut plan.left_out) {
         *runner = new_name(runner);
     }
     for runner in &mut plan.runners_for_script_summaries {
@@ -349,8 +365,15 @@ impl Backend for Jobs {
         self.settings_from_stage(member, &outcome.stage, of_main_test)
     }
 
-    async fn wait_for_containers(&self, outcome: &Outcome) {
-        self.wait_for_stage_containers(outcome).await;
+    fn awaited_containers(&self, outcome: &Outcome, waited: Duration) -> Vec<(RunnerName, String)> {
+        self.members
+            .iter()
+            .flat_map(|member| member.awaited_containers(outcome, waited))
+            .collect()
+    }
+
+    fn is_single_job(&self) -> bool {
+        matches!(&self.members[..], [only] if only.cluster_name().is_none())
     }
 
     async fn ends_of_commands(
@@ -358,7 +381,10 @@ impl Backend for Jobs {
         outcome: &Outcome,
         _is_cancelled: bool,
     ) -> Vec<(RunnerName, AfterK6)> {
-        self.after_k6(outcome)
+        self.members
+            .iter()
+            .flat_map(|member| member.after_k6(outcome))
+            .collect()
     }
 
     fn has_hidden_script(&self, runner: &Runner) -> bool {
@@ -381,6 +407,7 @@ impl Backend for Jobs {
         // The first Job's messages apply to all Jobs. The exception is an abort, which counts if any Job has one.
         let mut messages_of_first_job = None;
         let mut abort = None;
+        let mut is_run_aborted = false;
         // Whether the reports from all clusters are up to date. They are not while an API server is unreachable.
         let mut is_current = true;
         // Whether any Job is waiting in a Kueue queue.
@@ -398,6 +425,7 @@ impl Backend for Jobs {
             if abort.is_none() {
                 abort = snapshot.published.abort.clone();
             }
+            is_run_aborted |= snapshot.published.is_run_aborted;
             if position == 0 {
                 messages_of_first_job =
                     Some(with_full_names(member.cluster_name(), snapshot.published));
@@ -410,7 +438,8 @@ impl Backend for Jobs {
             (&one.cluster, &one.script).cmp(&(&other.cluster, &other.script))
         });
 
-        let published = Published { abort, ..messages_of_first_job.unwrap_or_default() };
+        let published =
+            Published { abort, is_run_aborted, ..messages_of_first_job.unwrap_or_default() };
         self.postpone_expiry(published.plan.as_ref());
         Ok(Snapshot { runners, published, is_current, is_queued })
     }

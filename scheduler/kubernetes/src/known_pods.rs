@@ -15,7 +15,7 @@ use model::{Runner, Status};
 use protocol::{Report, RunnerName, StageName};
 
 use crate::job_objects::{has_finished, node_of};
-use crate::runner_status::removal_reason;
+use crate::runner_status::{has_failed_by_itself, removal_reason};
 
 /// A pod annotation from Kubernetes: how many earlier pods with the same completion index failed without being counted
 /// by the Job, for example because they were evicted.
@@ -33,8 +33,11 @@ struct KnownPod {
     node: Option<String>,
     /// `None` if no removal was seen.
     removal_reason: Option<String>,
-    /// `None` unless it was seen to finish.
-    finished: Option<Arc<Pod>>,
+    /// Whether it had failed before any removal was seen.
+    has_failed_by_itself: bool,
+    /// `None` if it was gone before `tminus` started.
+    last_seen: Option<Arc<Pod>>,
+    exists: bool,
 }
 
 impl KnownPods {
@@ -62,26 +65,36 @@ impl KnownPods {
 
     /// Adds the pods that exist now, and records which of them are being removed.
     pub fn update(&mut self, job: &Job, pods: &[Arc<Pod>]) {
+        for known in self.pods.values_mut() {
+            known.exists = false;
+        }
         for pod in pods {
-            let name = RunnerName::new(pod.name_any());
-            let node = node_of(pod).map(str::to_owned);
-            let finished = has_finished(pod).then(|| pod.clone());
-            self.pods.insert(
-                name,
-                KnownPod { node, finished, removal_reason: removal_reason(pod, job) },
-            );
+            let known = self
+                .pods
+                .entry(RunnerName::new(pod.name_any()))
+                .or_default();
+            known.node = node_of(pod).map(str::to_owned);
+            known.removal_reason = removal_reason(pod, job);
+            known.has_failed_by_itself |= has_failed_by_itself(pod, known.removal_reason.is_some());
+            known.last_seen = Some(pod.clone());
+            known.exists = true;
         }
     }
 
-    /// A pod as it was when it had finished.
-    pub fn finished(&self, name: &RunnerName) -> Option<&Arc<Pod>> {
-        self.pods.get(name)?.finished.as_ref()
+    pub fn last_seen(&self, name: &RunnerName) -> Option<&Arc<Pod>> {
+        self.pods.get(name)?.last_seen.as_ref()
+    }
+
+    pub fn exists(&self, name: &RunnerName) -> bool {
+        self.pods.get(name).is_some_and(|pod| pod.exists)
     }
 
     /// Adds what is known about its pod to a runner.
     pub fn describe(&self, runner: &mut Runner) {
         if let Some(pod) = self.pods.get(&runner.name) {
             runner.node.clone_from(&pod.node);
+            runner.was_removed =
+                (pod.removal_reason.is_some() || !pod.exists) && !pod.has_failed_by_itself;
             if pod.removal_reason.is_some() {
                 runner.removal_reason.clone_from(&pod.removal_reason);
             }
@@ -195,6 +208,36 @@ mod tests {
             }
             assert_eq!(names, invented);
             assert_eq!(all_reports.len(), 4 - invented.len());
+        }
+    }
+
+    #[test]
+    fn a_pod_that_has_failed_by_itself_does_not_count_as_removed() {
+        let running = json!({"running": {}});
+        let ended = |reason: &str| json!({"terminated": {"exitCode": 137, "reason": reason}});
+        // Its container's state before and during the deletion.
+        for (before, during, was_removed) in [
+            (&running, &running, true),
+            (&running, &ended("Error"), true),
+            (&running, &ended("OOMKilled"), false),
+            (&ended("Error"), &ended("Error"), false),
+        ] {
+            let mut known = KnownPods::default();
+            for (state, deleted_at) in [(before, None), (during, Some("2030-01-01T00:00:00Z"))] {
+                let pod = json!({
+                    "metadata": {"name": "a", "deletionTimestamp": deleted_at},
+                    "spec": {"containers": [{"name": "k6", "env": [{"name": "TMINUS_RUN"}]}]},
+                    "status": {"containerStatuses": [{"name": "k6", "state": state}]},
+                });
+                known.update(
+                    &Job::default(),
+                    &[Arc::new(serde_json::from_value(pod).expect("it is a pod"))],
+                );
+            }
+            known.update(&Job::default(), &[]);
+            let mut runner = samples::with_status("a", Status::Running);
+            known.describe(&mut runner);
+            assert_eq!(runner.was_removed, was_removed, "{before} {during}");
         }
     }
 

@@ -12,22 +12,24 @@ mod pod_security;
 mod refused_pod;
 mod removal;
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
 use chrono::{DateTime, Utc};
 use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::{Event, Pod};
 use kube::{Resource, ResourceExt};
-use model::{Runner, RunnerEnd, Status, Stuck, Waiting};
+use model::{NextK6, Runner, RunnerEnd, Status, Stuck, Waiting};
 use protocol::{Phase, Report, RunnerName, StageName};
 
 use crate::job_objects::{failure_reason, is_suspended, pods_at_once, queue};
 use container::{container_status, failed_probe};
 use events::{Events, is_warning};
+pub use exit_message::see_log;
+use later_steps::status_before_further_test;
 pub use later_steps::{after_k6, after_k6_without_pod};
 use refused_pod::refused_pod_status;
-pub use removal::removal_reason;
+pub use removal::{has_failed_by_itself, removal_reason};
 
 /// The state of the cluster at one moment.
 pub struct ClusterState {
@@ -65,12 +67,18 @@ pub fn runners(stage: &StageName, cluster: &ClusterState) -> Vec<Runner> {
         }
     }
     let events = Events::new(&cluster.events);
+    let of_next_test = reports_by_runner(&stage.of_next_test(), cluster);
+    let mut of_first_test = HashMap::new();
+    if stage.is_further_test() {
+        of_first_test = reports_by_runner(&stage.of_container(), cluster);
+    }
 
     let mut runners = Vec::new();
     for pod in &cluster.pods {
         let name = RunnerName::new(pod.name_any());
         // Remove the report, so that only those without a pod remain after this loop.
         let report = reports_of_stage.remove(&name);
+        let earlier = of_first_test.remove(&name).filter(|_| report.is_none());
         // The report of its start may still be on its way, for example after an outage of the API server.
         let may_have_started = report
             .as_ref()
@@ -79,6 +87,8 @@ pub fn runners(stage: &StageName, cluster: &ClusterState) -> Vec<Runner> {
         // A runner that has started its test may still finish it before its pod is gone.
         let status = if is_being_deleted && !may_have_started {
             ended_without_code("pod being deleted")
+        } else if let Some(status) = status_before_further_test(pod, earlier) {
+            status
         } else {
             let status_of_container = container_status(pod, stage, &events, cluster.now);
             let wait_in_other_stage = waits_in_other_stages.remove(&name);
@@ -91,7 +101,22 @@ pub fn runners(stage: &StageName, cluster: &ClusterState) -> Vec<Runner> {
     // The remaining reports are from runners whose pods are gone. If such a report says how its runner ended,
     // `Runner::update_status` replaces this status.
     for (name, report) in reports_of_stage {
+        of_first_test.remove(&name);
         runners.push(Runner::new(&name, Some(report), ended_without_code("pod gone")));
+    }
+    // A pod that is gone since an earlier test keeps its place until another one takes it.
+    let free_places = pods_at_once(&cluster.job).saturating_sub(runners.len());
+    for name in BTreeSet::from_iter(of_first_test.into_keys())
+        .into_iter()
+        .take(free_places)
+    {
+        runners.push(Runner::new(name, None, ended_without_code("pod gone")));
+    }
+    for runner in &mut runners {
+        runner.next_k6 = of_next_test
+            .get(&runner.name)
+            .copied()
+            .map(NextK6::of_report);
     }
     // Shorter names come first, so that `load-9` is before `load-10`.
     runners.sort_by_cached_key(|runner| (runner.name.len(), runner.name.clone()));
@@ -104,6 +129,17 @@ pub fn runners(stage: &StageName, cluster: &ClusterState) -> Vec<Runner> {
         runners.push(Runner::new(&name, None, status));
     }
     runners
+}
+
+fn reports_by_runner<'a>(
+    stage: &StageName,
+    cluster: &'a ClusterState,
+) -> HashMap<&'a RunnerName, &'a Report> {
+    let of_stage = cluster
+        .reports
+        .iter()
+        .filter(|report| report.stage == *stage);
+    of_stage.map(|report| (&report.runner, &**report)).collect()
 }
 
 /// The status of a runner that ended without an exit code, for instance because its pod is gone or was never created.

@@ -27,5 +27,5 @@ pub async fn running_jobs(cluster: &ClusterOptions) -> Result<Vec<String>, Error
 pub(crate) async fn is_run_over(job: &Job, client: &Client) -> kube::Result<bool> {
     // `tminus` announces the end of a run, or its abort, in messages to the runners, which stay in the cluster.
     let messages = messages_for_main_load(client, job).await?;
-    Ok(messages.is_over || messages.abort.is_some())
+    Ok(messages.is_run_complete() || messages.is_run_aborted)
 }

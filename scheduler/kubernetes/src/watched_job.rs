@@ -47,7 +47,7 @@ pub struct WatchedJob {
     pods: reflector::Store<Pod>,
     /// All events of the namespace. They explain why the Job cannot create pods, and what prevents a pod from starting.
     events: reflector::Store<Event>,
-    reports: Reports,
+    pub(crate) reports: Reports,
     /// All pods that the Job has had, including deleted ones, to tell real reports from forged ones.
     pub(crate) known_pods: KnownPods,
     last_outage: LastOutage,
@@ -191,7 +191,7 @@ impl WatchedJob {
     }
 
     /// The Job as it is now. Fails if it was deleted, even if there is a new one with the same name.
-    fn current_job(&self) -> Result<Arc<Job>, Error> {
+    pub(crate) fn current_job(&self) -> Result<Arc<Job>, Error> {
         for job in self.jobs.state() {
             if job.uid() == self.job.uid() && !is_being_deleted(&job) {
                 return Ok(job);
@@ -246,14 +246,20 @@ impl WatchedJob {
 
     /// Whether a new pod may still replace this runner's.
     pub(crate) fn may_replace(&self, runner: &RunnerName) -> bool {
-        if job_objects::replaces_failed_pods(&self.job) {
-            return true;
-        }
         // A runner has the name of its pod.
         let pod_name: &str = runner;
+        if self
+            .current_job()
+            .is_ok_and(|job| job_objects::has_index_failed(&job, pod_name))
+        {
+            return false;
+        }
         match self.pods.find(|pod| pod.name_any() == pod_name) {
             // Even a Job that does not replace failed pods replaces evicted and deleted ones.
-            Some(pod) => job_objects::is_evicted_or_deleted(&pod),
+            Some(pod) if job_objects::is_evicted_or_deleted(&pod) => true,
+            Some(pod) => {
+                job_objects::replaces_failed_pods(&self.job) && !job_objects::has_succeeded(&pod)
+            }
             // The pod has been deleted, for example together with its node.
             None => true,
         }
@@ -265,7 +271,11 @@ pub async fn abort(address: &JobAddress, why: &str) -> Result<bool, Error> {
     let client = client(&address.cluster).await?;
     let job = existing_job(&client, &address.name).await?;
     // Check the messages too, because a sidecar keeps the Job running after the main test is over.
-    if job_objects::is_over(&job) || messages_for_main_load(&client, &job).await?.is_over {
+    if job_objects::is_over(&job)
+        || messages_for_main_load(&client, &job)
+            .await?
+            .is_run_complete()
+    {
         return Ok(false);
     }
     let message = RunMessage::Abort(why.to_owned());

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
-use protocol::StoreError;
+use protocol::{Refusal, StoreError};
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
@@ -51,6 +51,13 @@ pub enum Error {
     /// Too many runners will not become ready unless something is changed.
     #[error("not enough runners can become ready")]
     Stuck,
+    /// The text lists each script with its runners.
+    #[error(
+        "the pods have come to different scripts ({0}): let all run the same tests in the same order"
+    )]
+    DifferentScripts(String),
+    #[error("the container starts k6 more than once, but {}", Refusal::AtSameTime)]
+    TestsAtSameTime,
     /// The text lists the current time in each cluster.
     #[error(
         "the clusters' clocks disagree ({0}): set the same NTP servers for all of them with --ntp"

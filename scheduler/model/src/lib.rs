@@ -18,8 +18,8 @@ pub use grouped_runners::{GroupedRunners, name_with_node};
 pub use outcome::{Outcome, Script};
 pub use reported_metrics::{MetricsOfRunner, ReportedMetrics, Results};
 pub use runner_state::{
-    AfterK6, AgentSource, LOST_AFTER, RENEWALS_UNTIL_LOST, Runner, RunnerEnd, Status, Stuck,
-    Waiting,
+    AfterK6, AgentSource, LOST_AFTER, NextK6, RENEWALS_UNTIL_LOST, Runner, RunnerEnd, Status,
+    Stuck, Waiting,
 };
 pub use script_names::script_names;
 pub use stage::{Stage, StageKind, is_named_as_warm_up};

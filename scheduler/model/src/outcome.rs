@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use protocol::{Plan, StageName, Stop};
+use protocol::{Plan, Refusal, RunnerName, StageName, Stop};
 
 use crate::{Error, ReportedMetrics, Runner, StageKind};
 
@@ -66,6 +66,23 @@ impl Outcome {
         started.count()
     }
 
+    /// False for a runner that came too late. Its `k6` has failed for that alone, so what its script does next says
+    /// nothing about the run.
+    pub fn has_taken_part(&self, runner: &Runner) -> bool {
+        self.plan.is_none() || runner.has_started(self.plan.as_ref())
+    }
+
+    /// The runners in whose containers a further `k6 run` was refused.
+    pub fn refusals(&self) -> Vec<(RunnerName, Refusal)> {
+        let runners = self
+            .runners
+            .iter()
+            .filter(|runner| self.has_taken_part(runner));
+        runners
+            .filter_map(|runner| Some((runner.name.clone(), runner.refusal()?)))
+            .collect()
+    }
+
     /// Whether no runner starts iterations any more, this long after the start time.
     pub fn is_load_over(&self, since_start: Duration) -> bool {
         let active = self
@@ -107,7 +124,7 @@ impl Outcome {
     /// Puts the stage's name before a line, as in `main: starts in 3 s`, unless messages omit that name.
     pub fn with_stage(&self, line: &str) -> String {
         if self.shows_stage {
-            format!("{}: {line}", self.stage)
+            format!("{}: {line}", self.stage.label())
         } else {
             line.to_owned()
         }

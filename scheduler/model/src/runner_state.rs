@@ -11,8 +11,8 @@ use std::time::Duration;
 use chrono::{DateTime, TimeDelta, Utc};
 use protocol::clean::{clean_text, first_clean_line};
 use protocol::{
-    ExitMeaning, Feature, OVERLOADED_FROM_LAG, Phase, Plan, RENEW_EVERY, Report, RunnerName, Start,
-    exit,
+    ExitMeaning, Feature, OVERLOADED_FROM_LAG, Phase, Plan, RENEW_EVERY, Refusal, Report,
+    RunnerName, Start, exit,
 };
 
 /// An agent renews its report every few seconds, even if nothing changed. A runner that misses this many renewals is
@@ -41,6 +41,10 @@ pub struct Runner {
     pub status: Status,
     /// Why Kubernetes removed the runner's pod, or stopped its container. `None` if it did not.
     pub removal_reason: Option<String>,
+    /// Whether its pod was taken away, and had not failed by itself before.
+    pub was_removed: bool,
+    /// `None` until its container comes to another `k6 run`.
+    pub next_k6: Option<NextK6>,
     /// How far its clock is ahead of the other runners', if it turned out to be wrong after the start time was set.
     pub clock_ahead: Option<TimeDelta>,
     /// The times in which it was lost while others reported, each from its last report to its next, by its own clock.
@@ -74,6 +78,23 @@ pub enum AfterK6 {
     Failed(RunnerEnd),
     /// The container with this name has not ended.
     StillRunning(String),
+    /// Its pod was taken away, for this reason.
+    Removed(String),
+    /// The agent refused a further `k6 run`.
+    Refused(Refusal),
+}
+
+/// What became of the `k6 run` that follows a runner's test in its container.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum NextK6 {
+    FurtherTest,
+    Refused(Refusal),
+}
+
+impl NextK6 {
+    pub fn of_report(report: &Report) -> Self {
+        report.refusal.map_or(Self::FurtherTest, Self::Refused)
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -142,6 +163,8 @@ impl Runner {
             report,
             status,
             removal_reason: None,
+            was_removed: false,
+            next_k6: None,
             clock_ahead: None,
             absences: Vec::new(),
         }
@@ -275,6 +298,29 @@ impl Runner {
             .code_after_test()
             .is_some_and(|code| code != code_of_command);
         code_of_command != 0 && is_other_code
+    }
+
+    /// What it means that the runner's container has ended so. `None` if it has ended as its k6 did.
+    pub fn after_container_end(&self, end: RunnerEnd) -> Option<AfterK6> {
+        if !self.is_failure_after_k6(end.code) {
+            None
+        } else if self.was_removed {
+            Some(AfterK6::Removed(self.removal_reason.clone().unwrap_or("pod gone".to_owned())))
+        } else {
+            Some(AfterK6::Failed(end))
+        }
+    }
+
+    /// Why a further `k6 run` in its container was refused.
+    pub fn refusal(&self) -> Option<Refusal> {
+        match self.next_k6? {
+            NextK6::Refused(refusal) => Some(refusal),
+            NextK6::FurtherTest => None,
+        }
+    }
+
+    pub fn script_file(&self) -> Option<&str> {
+        self.report.as_ref()?.script_file.as_deref()
     }
 
     /// Adds the report's information to the status, which so far only reflects the pod or process.

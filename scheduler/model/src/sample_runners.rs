@@ -26,6 +26,8 @@ pub fn plan() -> Plan {
         runner_for_teardown: None,
         announces_teardown: true,
         announces_verdict: true,
+        precedes_container: false,
+        left_out: Vec::new(),
         longest_load: None,
         runner_for_summary: None,
         runners_for_script_summaries: Vec::new(),

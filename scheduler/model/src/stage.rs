@@ -56,6 +56,12 @@ impl Stage {
         Self::new(StageName::main(), StageKind::Main)
     }
 
+    /// The test that follows this one in its container.
+    #[must_use]
+    pub fn next_test(&self) -> Self {
+        Self::new(self.name.of_next_test(), self.kind)
+    }
+
     pub fn added_warm_up() -> Self {
         Self::new(StageName::new(WARM_UP), StageKind::AddedWarmUp)
     }

@@ -226,7 +226,7 @@ fn outcome(document: &Document, window: Window) -> Vec<Line> {
 fn verdict_of_stage(summary: &Summary, document: &Document, window: Window) -> Vec<Line> {
     let mut verdict = document.verdict.clone();
     if summary.kind != model::StageKind::Main {
-        verdict = format!("{}: {verdict}", summary.stage);
+        verdict = format!("{}: {verdict}", summary.stage_label);
     }
     verdict_lines(document.verdict_kind, &verdict, window)
 }

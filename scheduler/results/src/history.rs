@@ -2,7 +2,7 @@
 
 mod level;
 mod past_run;
-mod test_id;
+pub(crate) mod test_id;
 
 use std::collections::BTreeSet;
 use std::io;

@@ -9,8 +9,8 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use chrono::{DateTime, SubsecRound, Utc};
-use model::{Error, Outcome, StageKind};
-use protocol::{AddedThreshold, RunnerResult, StageName, Stop};
+use model::{AfterK6, Error, Outcome, StageKind};
+use protocol::{AddedThreshold, RunnerName, RunnerResult, StageName, Stop};
 
 use crate::findings::deciding::deciding_finding;
 use crate::findings::option_checks::check_demands;
@@ -24,8 +24,8 @@ use crate::threshold_course::add_courses;
 use crate::thresholds::judge_own_thresholds;
 use crate::{
     Assessment, Baselines, ComparedSteps, CompletedIterations, Difference, ExitReason, Finding,
-    MeasuredByRunner, MergedResult, Pipeline, RunMetadata, RunnerGroup, RunnerRow, ScenarioRow,
-    StageProblem, Step, TargetActivity, TestEvent, TestLoad, Threshold, Verdict,
+    MeasuredByRunner, MergedResult, Pipeline, RunMetadata, RunnerFinding, RunnerGroup, RunnerRow,
+    ScenarioRow, StageProblem, Step, TargetActivity, TestEvent, TestLoad, Threshold, Verdict,
 };
 
 #[derive(Debug)]
@@ -33,6 +33,8 @@ pub struct Summary {
     /// The name of the load test, for people: `Job checkout in load-test`, or the name of a script.
     pub test_name: String,
     pub stage: StageName,
+    /// What the log calls it: its stage, or its place in a suite.
+    pub stage_label: String,
     pub kind: StageKind,
     /// Whether the terminal shows all that k6 prints, including k6's own summary.
     pub shows_k6: bool,
@@ -99,6 +101,27 @@ impl Summary {
     /// For a run's last stage, this is the verdict of the whole run.
     pub fn verdict(&self) -> Verdict {
         Verdict::of_findings(&self.findings)
+    }
+
+    /// Adds what the runners' commands did after k6, as far as that is news.
+    pub fn add_ends_of_commands(&mut self, ends: &[(RunnerName, AfterK6)]) {
+        let has_failed = self.verdict().has_failed();
+        for (runner, after) in ends {
+            let Some(new) = RunnerFinding::after_k6(after, has_failed) else {
+                continue;
+            };
+            let is_same = |old: &Finding| matches!(old, Finding::Runner(name, old) if name == runner && *old == new);
+            if self.start_at.is_some() && !self.findings.iter().any(is_same) {
+                self.findings.push(Finding::Runner(runner.clone(), new));
+            }
+        }
+    }
+
+    /// For a test that had ended before this command, but belongs to a run that goes on.
+    pub fn mark_as_current(&mut self) {
+        self.is_old = false;
+        self.findings
+            .retain(|finding| !matches!(finding, Finding::OldResult(_)));
     }
 
     /// What happened during the test, in the order of time.
@@ -230,6 +253,11 @@ pub fn judge(outcome: &Outcome, assessment: Assessment, context: &Context) -> Su
         // The names, the times and the runners are known without results.
         ..summary_without_results(outcome, State::Ended, runners)
     };
+    // The scripts must not be told that this run has passed.
+    let refusals = outcome.refusals().into_iter();
+    summary.add_ends_of_commands(&Vec::from_iter(
+        refusals.map(|(runner, why)| (runner, AfterK6::Refused(why))),
+    ));
     check_demands(&mut summary, &Vec::from_iter(&results), context);
     // In a cluster, failed requests to localhost suggest a wrong address. With `tminus local`, it is a valid target.
     if outcome.is_in_cluster
@@ -329,7 +357,8 @@ pub fn summarize_so_far(outcome: &Outcome, results: &[RunnerResult]) -> Summary 
 fn summary_without_results(outcome: &Outcome, state: State, runners: Vec<RunnerRow>) -> Summary {
     Summary {
         test_name: outcome.test_name.clone(),
-        stage: outcome.stage.clone(),
+        stage: outcome.stage.of_container(),
+        stage_label: outcome.stage.label(),
         kind: outcome.kind,
         shows_k6: outcome.shows_k6,
         shows_stage: outcome.shows_stage,

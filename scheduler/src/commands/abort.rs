@@ -114,7 +114,7 @@ async fn abort_jobs(jobs: &[JobAddress], reason: &str) -> Result<bool, Error> {
 async fn abort_on_machine(mut machine: Machine, reason: &str) -> Result<bool, Error> {
     // Check only the main test, because it is the last stage of a run.
     let snapshot = complete_snapshot(&mut machine, &StageName::main()).await?;
-    if snapshot.published.is_over {
+    if snapshot.published.is_run_complete() {
         return Ok(false);
     }
     machine

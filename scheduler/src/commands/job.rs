@@ -96,6 +96,9 @@ pub async fn start_jobs(mut start: JobStart, mut signals: Signals) -> Result<Run
     run.rules = Some(rules.to_json());
     run.settings = Some(settings);
     run.supervisor = start.supervisor;
+    if start.options.given.has("max-wait") {
+        run.longest_pause = run.longest_pause.max(run.options.max_wait);
+    }
     run.reason_after_signal = start.reason_after_signal;
     let options = &start.options.result;
     let mut ended =
@@ -126,11 +129,7 @@ pub async fn start_jobs(mut start: JobStart, mut signals: Signals) -> Result<Run
         return Ok(end);
     }
     end_jobs(&mut run).await;
-    ended
-        .last
-        .summary
-        .findings
-        .extend(findings_of_pods(&run.backend));
+    ended.add_ends_of_commands(findings_of_pods(&run));
     let end = ended.show(options);
     run.backend.let_jobs_expire().await;
     Ok(end)

@@ -5,20 +5,18 @@ use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use coordinator::Run;
+use coordinator::{CONTAINERS_END_WITHIN, Run};
 use futures_util::future::join_all;
-use k8s_openapi::api::core::v1::Pod;
 use kube::ResourceExt;
 use kubernetes::WatchedJob;
 use kubernetes::job_objects::{
     self, Remainder, containers_with_second_load, failure_after_stages, options_to_find, remainder,
     time_to_end,
 };
-use kubernetes::jobs::{CONTAINERS_END_WITHIN, Jobs, Member};
-use model::{Error, Outcome, Status};
+use kubernetes::jobs::{Jobs, Member};
+use model::{AfterK6, Error, Outcome, Status};
 use program::terminal::print_error_line;
-use protocol::{ExitMeaning, RunnerName, exit};
-use results::{Finding, RunnerFinding};
+use protocol::{ExitMeaning, Refusal, RunnerName, exit};
 use tokio::time::{Instant, sleep, timeout};
 
 /// If the pods take longer than this to finish, the user gets a message that `tminus` is waiting for them.
@@ -137,23 +135,33 @@ pub fn command_to_delete(member: &Member) -> String {
     format!("kubectl delete job {name}{namespace_and_context}")
 }
 
-/// What only the pods show after the test: at most one finding for each Job.
-pub fn findings_of_pods(jobs: &Jobs) -> Vec<Finding> {
+/// What only the pods show after the test, about runners of which nothing else is known.
+pub fn findings_of_pods(run: &Run<Jobs>) -> Vec<(RunnerName, AfterK6)> {
+    let mut runners = Vec::from_iter(&run.outcome.runners);
+    runners.retain(|runner| {
+        run.outcome.has_taken_part(runner)
+            && run.after_k6.iter().all(|(name, _)| *name != runner.name)
+    });
     let mut findings = Vec::new();
-    for member in jobs.members() {
-        if let Ok((_job, pods)) = member.watched.job_and_pods() {
-            findings.extend(pods.iter().find_map(|pod| finding_of_pod(pod)));
+    for member in run.backend.members() {
+        let Ok((job, pods)) = member.watched.job_and_pods() else { continue };
+        for pod in pods {
+            let finding = if containers_with_second_load(&pod).is_empty() {
+                failure_after_stages(&pod, &job)
+            } else {
+                Some(AfterK6::Refused(Refusal::OtherVersion))
+            };
+            let name = Some(RunnerName::new(pod.name_any()));
+            if let Some(finding) = finding
+                && let Some(runner) = runners
+                    .iter()
+                    .find(|runner| member.pod_of(&runner.name) == name)
+            {
+                findings.push((runner.name.clone(), finding));
+            }
         }
     }
     findings
-}
-
-fn finding_of_pod(pod: &Pod) -> Option<Finding> {
-    if let Some(container) = containers_with_second_load(pod).first() {
-        return Some(Finding::SecondTest { pod: pod.name_any(), container: container.clone() });
-    }
-    let failure = RunnerFinding::CommandFailed(failure_after_stages(pod)?);
-    Some(Finding::Runner(RunnerName::new(pod.name_any()), failure))
 }
 
 /// The names of the pods in this Job's cluster whose agent has reported.

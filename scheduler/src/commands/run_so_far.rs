@@ -47,7 +47,7 @@ impl RunSoFar {
                 started.push(StartedStage {
                     stage: stage.clone(),
                     was_judged: published.is_over,
-                    has_ended_run: next.abort.is_some() && next.plan.is_none(),
+                    has_ended_run: next.is_run_aborted && next.plan.is_none(),
                 });
             }
         }
@@ -76,7 +76,11 @@ impl RunSoFar {
             .members()
             .iter()
             .any(|member| was_ended_by_tminus(&member.watched.job));
-        let reason = match &first_stage.abort {
+        let reason = match first_stage
+            .abort
+            .as_ref()
+            .filter(|_| first_stage.is_run_aborted)
+        {
             Some(reason) => format!(": {}", first_clean_line(reason)),
             None if is_job_ended => String::new(),
             None => return Ok(()),

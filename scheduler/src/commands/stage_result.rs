@@ -3,6 +3,7 @@
 use model::StageKind;
 use program::terminal::print_error_line;
 use protocol::{ScriptSummary, StageName};
+use report::command_result::{directory_of_test, subdirectory};
 use report::{Destination, Pages};
 use results::history::History;
 use results::{OutputDirectory, ResultOptions, Summary};
@@ -10,6 +11,8 @@ use results::{OutputDirectory, ResultOptions, Summary};
 pub struct StageResult {
     pub summary: Summary,
     pub course: Course,
+    /// Whether its containers have come to another test.
+    pub has_further_test: bool,
 }
 
 /// How far a stage got, which decides what there is to show.
@@ -18,6 +21,8 @@ pub enum Course {
     NotStarted,
     /// `--find-limit` writes and prints the results of its trials itself.
     Trial,
+    /// It was the last test of a suite, and has been shown as such.
+    Shown,
     Followed(Box<Extras>),
 }
 
@@ -34,26 +39,57 @@ pub struct Extras {
 impl StageResult {
     /// Writes its files, and prints it. `is_last`: whether this is the command's last stage.
     pub fn show(self, options: &ResultOptions, is_last: bool) -> Summary {
-        let Self { summary, course } = self;
+        let directory = results_directory(options, &self.summary.stage, self.summary.shows_stage);
+        self.show_in(directory, options, is_last)
+    }
+
+    /// The same for the test with this number in a suite.
+    pub fn show_in_suite(self, options: &ResultOptions, number: usize) -> Summary {
+        let of_suite = results_directory(options, &self.summary.stage, self.summary.shows_stage);
+        let is_last = false;
+        self.show_in(
+            of_suite.map(|directory| directory.join(subdirectory(number))),
+            options,
+            is_last,
+        )
+    }
+
+    fn show_in(
+        self,
+        directory: Option<OutputDirectory>,
+        options: &ResultOptions,
+        is_last: bool,
+    ) -> Summary {
+        let Self { summary, course, .. } = self;
         match course {
-            Course::Trial => {}
+            Course::Trial | Course::Shown => {}
             Course::NotStarted => {
                 write_files(&summary, options).print();
                 report::print_verdict(&summary);
             }
-            Course::Followed(extras) => show_followed(&summary, *extras, options, is_last),
+            Course::Followed(extras) => {
+                show_followed(&summary, *extras, directory, options, is_last)
+            }
         }
         summary
     }
 }
 
-fn show_followed(summary: &Summary, extras: Extras, options: &ResultOptions, is_last: bool) {
-    let mut pages = write_files(summary, options);
+fn show_followed(
+    summary: &Summary,
+    extras: Extras,
+    directory: Option<OutputDirectory>,
+    options: &ResultOptions,
+    is_last: bool,
+) {
+    let mut pages = Pages {
+        report: report::write_result(summary, directory.as_ref()),
+        history: None,
+    };
     if let Some(mut history) = extras.history {
         pages.history =
             report::keep_in_history(&mut history, || report::json::summary_file(summary));
     }
-    let directory = results_directory(options, &summary.stage, summary.shows_stage);
     let mut has_script_printed = false;
     for (script, returned) in &extras.script_summaries {
         report::show_script_summary(
@@ -110,7 +146,7 @@ pub fn directory_of_stage(
     shows_stage: bool,
 ) -> OutputDirectory {
     if shows_stage {
-        results.join(stage.to_string())
+        directory_of_test(&results.join(stage.of_container().to_string()), stage.test_number())
     } else {
         // The main test of `local` has no directory of its own.
         results.clone()

@@ -2,27 +2,23 @@
 
 use std::mem;
 use std::rc::Rc;
-use std::time::Duration;
 
 use coordinator::{Backend, Others, ProgressHook, Run, WaitFor, outcome_before_start};
 use kubernetes::observe::Observation;
 use model::{AfterK6, Error, Outcome, Stage, StageKind, on_file};
 use program::terminal::print_error_line;
 use program::warn_once;
-use protocol::{RunMessage, ScriptSummary, StageName};
+use protocol::{RunnerName, ScriptSummary, StageName};
 use results::history::{History, LoadToCompare};
 use results::{
-    Assessment, Context, ExitReason, Finding, Pipeline, ResultOptions, RunnerFinding, Summary,
-    TargetActivity, Verdict, assess_runners, judge, metrics_for_script, summarize_not_started,
+    Assessment, Context, ExitReason, Pipeline, ResultOptions, Summary, TargetActivity, Verdict,
+    assess_runners, judge, metrics_for_script, summarize_not_started,
 };
-use tokio::time::timeout;
 
 use super::before_load::{check_gates, scripts_of_baselines};
 use super::stage_result::{Course, Extras, StageResult, results_directory, write_files};
+use super::suite::{Suite, name_in_suite, options_of_test};
 use crate::live_view;
-
-/// How long to try to tell waiting runners that they will not start. The API server may be unreachable.
-pub const ABORTED_WITHIN: Duration = Duration::from_secs(10);
 
 /// Creates the directory for `--results`, so that the user learns before the test if this fails. Also removes an
 /// earlier run's results, which would look like this run's results if it fails early.
@@ -50,13 +46,15 @@ pub struct RunEnd {
     pub earlier: Vec<Rc<Summary>>,
     /// The result of the last stage, even if that never started. Its findings include the earlier stages.
     pub last: Summary,
+    /// None unless `last` is the last of several tests in its container.
+    verdict_of_suite: Option<Verdict>,
     /// Whether the run goes on, because another command is to start the main test.
     goes_on: bool,
 }
 
 impl RunEnd {
     pub fn verdict(&self) -> Verdict {
-        self.last.verdict()
+        self.verdict_of_suite.unwrap_or(self.last.verdict())
     }
 
     /// The command that starts the main test gives the run's verdict. A shell with `-e` must get there.
@@ -73,6 +71,7 @@ impl RunEnd {
 pub struct UnshownRun {
     earlier: Vec<Rc<Summary>>,
     pub last: StageResult,
+    suite: Option<Suite>,
     /// Whether something has ended the run early, so that no other stage can start.
     pub was_cut_short: bool,
     /// Whether the last stage precedes the main test, and `--on-failure continue` lets that follow in any case.
@@ -89,6 +88,13 @@ pub struct StartedStage {
 }
 
 impl UnshownRun {
+    pub fn add_ends_of_commands(&mut self, ends: Vec<(RunnerName, AfterK6)>) {
+        match &mut self.suite {
+            Some(suite) => suite.end.after_k6.extend(ends),
+            None => self.last.summary.add_ends_of_commands(&ends),
+        }
+    }
+
     pub fn show(self, options: &ResultOptions) -> RunEnd {
         let goes_on = self.is_failure_accepted && !self.was_cut_short;
         if goes_on && self.last.summary.verdict().has_failed() {
@@ -97,7 +103,9 @@ impl UnshownRun {
             );
         }
         let is_last = true;
-        RunEnd { earlier: self.earlier, last: self.last.show(options, is_last), goes_on }
+        let last = self.last.show(options, is_last);
+        let verdict_of_suite = self.suite.map(|suite| suite.show(&last, options));
+        RunEnd { earlier: self.earlier, last, verdict_of_suite, goes_on }
     }
 }
 
@@ -152,7 +160,13 @@ pub async fn start_stages(
     }
     if !goes_on {
         let last = not_started(run, last_stage, &earlier);
-        return Ok(UnshownRun { earlier, last, was_cut_short: true, is_failure_accepted: false });
+        return Ok(UnshownRun {
+            earlier,
+            last,
+            suite: None,
+            was_cut_short: true,
+            is_failure_accepted: false,
+        });
     }
 
     let is_main_test = last_stage.kind == StageKind::Main;
@@ -162,14 +176,41 @@ pub async fn start_stages(
         WaitFor::AllStarted
     };
     let start = StageStart { stage: last_stage, wait_for, earlier: &earlier };
-    let last = run_stage(run, options, &start, target).await?;
+    let first_test = run_stage(run, options, &start, target).await?;
+    let (last, suite) = run_further_tests(run, options, last_stage, first_test, target).await?;
     let was_cut_short = if is_main_test {
         were_runners_stopped(&run.outcome)
     } else {
         !can_go_on(run, &last.summary).await
     };
     let is_failure_accepted = !is_main_test && run.options.on_failure == Some(Others::Continue);
-    Ok(UnshownRun { earlier, last, was_cut_short, is_failure_accepted })
+    Ok(UnshownRun { earlier, last, suite, was_cut_short, is_failure_accepted })
+}
+
+/// Runs the tests that follow `test` in its container. Returns the last one, with its suite if there were several.
+async fn run_further_tests(
+    run: &mut Run<impl Backend>,
+    options: &ResultOptions,
+    first_stage: &Stage,
+    mut test: StageResult,
+    target: &Observation,
+) -> Result<(StageResult, Option<Suite>), Error> {
+    if !test.has_further_test {
+        return Ok((test, None));
+    }
+    let mut suite = Suite::new(run.backend.test_name());
+    let mut stage = first_stage.clone();
+    while test.has_further_test {
+        suite.show_test(test, run, options);
+        stage = stage.next_test();
+        let start = StageStart { stage: &stage, wait_for: WaitFor::AllEnded, earlier: &[] };
+        test = run_stage(run, options, &start, target).await?;
+    }
+    let summary = suite.show_test(test, run, options);
+    Ok((
+        StageResult { summary, course: Course::Shown, has_further_test: false },
+        Some(suite),
+    ))
 }
 
 /// Follows a stage to its end, shows its result, and adds that to `earlier`. Returns whether the next one can start.
@@ -205,8 +246,8 @@ async fn judge_again(
         judge_stage(run, options, &start, &Observation::default(), &History::default()).await;
     // The other command has already waited for the containers.
     let has_waited = true;
-    run.after_k6 = run.backend.ends_of_commands(&run.outcome, has_waited).await;
-    add_findings_after_k6(&mut summary, run);
+    run.read_ends_of_commands(has_waited).await;
+    summary.add_ends_of_commands(&run.after_k6);
     summary
 }
 
@@ -221,23 +262,6 @@ async fn start_and_follow(run: &mut Run<impl Backend>, start: &StageStart<'_>, h
     run.options.on_failure = on_failure;
 }
 
-/// A stage that has already failed keeps its reason, which may also be why a later step has failed.
-fn add_findings_after_k6(summary: &mut Summary, run: &Run<impl Backend>) {
-    if summary.verdict().has_failed() {
-        return;
-    }
-    for (runner, after) in &run.after_k6 {
-        let finding = match after.clone() {
-            AfterK6::Failed(end) => RunnerFinding::CommandFailed(end),
-            AfterK6::StillRunning(container) => RunnerFinding::StillRunning(container),
-        };
-        summary
-            .findings
-            .push(Finding::Runner(runner.clone(), finding));
-    }
-    summary.excuse_replaced_runners(&run.replaced_runners());
-}
-
 fn were_runners_stopped(outcome: &Outcome) -> bool {
     outcome.error.is_some() || outcome.aborted_for.is_some()
 }
@@ -245,14 +269,15 @@ fn were_runners_stopped(outcome: &Outcome) -> bool {
 /// Whether the next stage can start after this one. If not, the runners learn that here, unless they know it.
 async fn can_go_on(run: &Run<impl Backend>, summary: &Summary) -> bool {
     let has_failed = summary.verdict() == Verdict::Failed(ExitReason::ThresholdFailed)
-        || run.have_too_many_failed();
+        || run.have_too_many_failed()
+        || !run.outcome.refusals().is_empty();
     let is_failure_accepted = run.options.on_failure == Some(Others::Continue);
     if were_runners_stopped(&run.outcome) {
         return false;
     }
     if run.is_cancelled() {
         // This command may exit now, and no pod must be left waiting for the next stage.
-        abort(run, run.reason_after_signal.clone()).await;
+        run.abort(run.reason_after_signal.clone()).await;
     }
     if !has_failed || is_failure_accepted {
         return true;
@@ -263,14 +288,14 @@ async fn can_go_on(run: &Run<impl Backend>, summary: &Summary) -> bool {
         && run
             .after_k6
             .iter()
-            .any(|(_runner, after)| matches!(after, AfterK6::Failed(_)));
+            .any(|(_runner, after)| matches!(after, AfterK6::Failed(_) | AfterK6::Refused(_)));
     let advice = if have_pods_failed {
         ""
     } else {
         ". To continue anyway: --on-failure continue"
     };
     print_error_line(format_args!("{why}{advice}"));
-    abort(run, why).await;
+    run.abort(why).await;
     false
 }
 
@@ -294,29 +319,35 @@ async fn run_stage(
     let hook = live_view::progress_hook(run, directory, target, options.is_output_of_k6);
     start_and_follow(run, start, hook).await;
 
+    run.outcome.test_name = name_in_suite(&run.outcome);
+    let options = &options_of_test(options, &run.outcome);
     let mut history = History::of_options(options);
     // An earlier command may have saved this very result, which must not be compared with itself, or count twice.
     let is_in_history = remove_from_history(&mut history, &run.outcome);
     let mut summary = judge_stage(run, options, start, target, &history).await;
     let script_summaries = call_handle_summaries(run, &summary).await;
-    if let Some(error) = &run.outcome.error {
-        abort_waiting_runners(run, error).await;
+    let mut has_further_test = false;
+    match start.wait_for {
+        WaitFor::AllEnded => {
+            has_further_test = run
+                .end_test(Verdict::for_scripts(&summary.findings).exit_code())
+                .await
+        }
+        WaitFor::AllStarted => run.abort_after_error().await,
     }
-    if start.wait_for == WaitFor::AllEnded {
-        run.announce_verdict(Verdict::for_scripts(&summary.findings).exit_code())
-            .await;
-        run.wait_for_commands().await;
-        add_findings_after_k6(&mut summary, run);
+    // How a suite's script ends says nothing about its last test.
+    if !start.stage.name.is_further_test() {
+        summary.add_ends_of_commands(&run.after_k6);
     }
     if run.is_trial() {
-        return Ok(StageResult { summary, course: Course::Trial });
+        return Ok(StageResult { summary, course: Course::Trial, has_further_test });
     }
     let extras = Extras {
         history: (summary.has_results() && !is_in_history).then_some(history),
         script_summaries,
         logs: run.backend.finish_output(),
     };
-    Ok(StageResult { summary, course: Course::Followed(Box::new(extras)) })
+    Ok(StageResult { summary, course: Course::Followed(Box::new(extras)), has_further_test })
 }
 
 /// Evaluates a stage whose runners are no longer followed.
@@ -345,7 +376,8 @@ fn remove_from_history(history: &mut History, outcome: &Outcome) -> bool {
     };
     let runs_before = history.runs.len();
     history.runs.retain(|run| {
-        !(run.is_of(&outcome.test_name, &outcome.stage) && run.start_at == plan.start_at)
+        !(run.is_of(&outcome.test_name, &outcome.stage.of_container())
+            && run.start_at == plan.start_at)
     });
     history.runs.len() < runs_before
 }
@@ -420,7 +452,8 @@ fn context<'a>(
 ) -> Context<'a> {
     let load = LoadToCompare::of_stage(outcome, assessment);
     // Find the earlier runs to compare this one with.
-    let baselines = history.baselines(options, &outcome.test_name, &outcome.stage, &load);
+    let baselines =
+        history.baselines(options, &outcome.test_name, &outcome.stage.of_container(), &load);
     let pipeline = Pipeline::of_environment();
     let mut context = Context { baselines, earlier_stages, pipeline, ..Context::default() };
     // The user's requirements apply only to the main test.
@@ -443,24 +476,9 @@ fn context<'a>(
 fn not_started(run: &Run<impl Backend>, stage: &Stage, earlier: &[Rc<Summary>]) -> StageResult {
     let outcome = outcome_before_start(&run.backend, stage, run.outcome.wanted);
     let course = if run.is_trial() { Course::Trial } else { Course::NotStarted };
-    StageResult { summary: summarize_not_started(&outcome, earlier), course }
-}
-
-/// Tells runners that are waiting for a start time that they will not get one, because of this error.
-async fn abort_waiting_runners(run: &Run<impl Backend>, error: &Error) {
-    match error {
-        // The runners were already told to stop.
-        Error::Aborted(_) | Error::NotStopped => return,
-        // The runners are gone, unless other scripts have Jobs of their own.
-        Error::JobDeleted(_) if run.outcome.scripts.is_empty() => return,
-        // No reports arrive, but the runners may still be running the test, and the user can follow it again.
-        Error::Silent(_) | Error::LoginExpired => return,
-        _ => {}
+    StageResult {
+        summary: summarize_not_started(&outcome, earlier),
+        course,
+        has_further_test: false,
     }
-    abort(run, error.to_string()).await;
-}
-
-async fn abort(run: &Run<impl Backend>, why: String) {
-    // If this fails, the runners exit by themselves later.
-    let _ = timeout(ABORTED_WITHIN, run.backend.publish_to_run(RunMessage::Abort(why))).await;
 }

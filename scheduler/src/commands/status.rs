@@ -64,7 +64,11 @@ async fn show_each_job(backend: &BackendOptions, stages: &[StageName]) -> Result
     let lines_of_job = async |(name, addresses)| {
         let jobs = open_jobs(addresses).await?;
         let chosen_stages = choose_stages(stages, jobs.stages()?)?;
-        let names = Vec::from_iter(chosen_stages.into_iter().map(|stage| stage.name));
+        let names = Vec::from_iter(
+            chosen_stages
+                .iter()
+                .map(|stage| jobs.current_test(&stage.name)),
+        );
         let suffix = if are_several { format!(" of {name}") } else { String::new() };
         status_lines(jobs, &names, &suffix).await
     };
@@ -84,10 +88,16 @@ async fn watch(
 ) -> Result<(), Error> {
     tokio::spawn(screen::pause_on_ctrl_z());
     let mut onlooker = Onlooker::new(backend, wanted_runners, Signals::listen());
-    for stage in stages {
-        match onlooker.watch(stage, live_view::onlooker_hook()).await? {
-            WatchEnd::StageIsOver(line) => terminal::print_text(&format!("{line}\n")),
-            WatchEnd::UserLeft => break,
+    for mut stage in stages.iter().cloned() {
+        loop {
+            match onlooker.watch(&stage, live_view::onlooker_hook()).await? {
+                WatchEnd::StageIsOver(line) => terminal::print_text(&format!("{line}\n")),
+                WatchEnd::UserLeft => return Ok(()),
+            }
+            if !onlooker.wait_for_further_test().await {
+                break;
+            }
+            stage = stage.next_test();
         }
     }
     Ok(())
@@ -121,7 +131,7 @@ async fn status_lines(
             runner.update_status(lost_if_reported_before);
         }
         lines += &progress::status_of_stage(
-            &format!("{stage}{suffix}"),
+            &format!("{}{suffix}", stage.label()),
             &snapshot.published,
             &snapshot.runners,
         );

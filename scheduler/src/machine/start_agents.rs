@@ -10,7 +10,7 @@ use std::rc::Rc;
 use std::thread;
 
 use coordinator::Backend;
-use model::{Error, Stage, StageKind, on_file};
+use model::{Error, Stage, on_file};
 use nix::sys::signal::Signal;
 use program::k6_command::NAMES_OF_ENV_FLAGS;
 use program::terminal::print_error_line;

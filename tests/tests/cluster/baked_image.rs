@@ -1,5 +1,7 @@
 //! The agent in the user's own image, as docs/baked-image.md describes it. The target's record is the judge.
 
+mod suites;
+
 use std::fs;
 use std::process::Command;
 use std::sync::Once;
@@ -42,8 +44,11 @@ impl Reader {
                 .replace("registry.example.com/tminus-agent:VERSION", "tminus-k6:1");
             fs::copy(script("entrypoint.sh"), directory.path().join("run.sh"))
                 .expect("there is room");
-            let with_script =
-                dockerfile.replace(r#""k6"]"#, r#""/tests/run.sh"]"#) + "COPY run.sh /tests/\n";
+            for name in ["a.js", "b.js"] {
+                fs::copy(script("suite.js"), directory.path().join(name)).expect("there is room");
+            }
+            let with_script = dockerfile.replace(r#""k6"]"#, r#""/tests/run.sh"]"#)
+                + "COPY run.sh a.js b.js /tests/\n";
             for (image, dockerfile) in [(IMAGE, dockerfile), (IMAGE_WITH_SCRIPT, with_script)] {
                 build_image(image, &dockerfile, directory.path());
             }
@@ -112,8 +117,13 @@ impl Reader {
     }
 
     fn result(&self) -> Value {
-        let json = fs::read(self.directory.path().join("results/main/summary.json"))
-            .expect("it is written");
+        self.json("summary.json")
+    }
+
+    /// A file of the main test's result.
+    fn json(&self, path: &str) -> Value {
+        let json =
+            fs::read(self.directory.path().join("results/main").join(path)).expect("it is written");
         serde_json::from_slice(&json).expect("it is JSON")
     }
 }

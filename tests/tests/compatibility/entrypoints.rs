@@ -6,7 +6,7 @@ use std::{env, fs};
 
 use tminus_tests::{Process, Run, k6, project, script};
 
-use crate::Version::{self, Today, V0_6};
+use crate::Version::{self, Today, V0_6, V0_12};
 use crate::{tested_releases, words};
 
 /// Starts a script as a pod of `run -f --agent none` does. Its test has twelve rows, and needs `enough` of them.
@@ -54,11 +54,15 @@ fn a_script_may_start_the_agent_itself_or_leave_that_to_tminus() {
 }
 
 #[test]
-fn a_script_does_not_wait_for_the_verdict_of_a_released_scheduler() {
+fn a_script_waits_for_the_verdict_only_if_a_released_scheduler_sends_one() {
     for version in tested_releases() {
         let run = Run { scheduler: version.program("tminus-scheduler"), ..Run::default() };
         let mut scheduler = run.start(&words("--runners 1 --lead 1s --wait"));
-        start_container(&run, Today, "k6 run rows.js", "13").ends_with(0);
+        start_container(&run, Today, "k6 run rows.js", "13").ends_with(if version >= V0_12 {
+            99
+        } else {
+            0
+        });
         scheduler.ends_with(99);
     }
 }

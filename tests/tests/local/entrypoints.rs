@@ -5,7 +5,7 @@ use std::ffi::OsString;
 use std::fs;
 use std::process::Command;
 
-use tminus_tests::{Process, Run, k6, program};
+use tminus_tests::{Process, Run, k6, program, project};
 
 use crate::entrypoint_shapes::{Container, SHAPES};
 
@@ -94,11 +94,48 @@ fn a_script_with_the_path_of_k6_passes_with_a_warning_or_gets_no_load() {
 }
 
 #[test]
+fn trying_out_a_script_runs_nothing_that_follows_its_k6() {
+    for (first_line, logins) in [("OUT=$PWD/results/k6", 1), ("PATH=$VENV/tools:$PATH", 2)] {
+        let run = Run::default();
+        let code =
+            format!("/bin/sh\n{first_line}\necho login >>done\n\"$@\" && echo promote >>done");
+        let runners = ["0", "1"]
+            .map(|index| start_runner(&run, index, ("./run.sh k6 run test.js", &code), "failing"));
+        let output = start_test(&run).ends_with(99);
+        assert_eq!(output.contains("runs several times"), logins > 1, "{output}");
+        for (container, mut process) in runners {
+            process.ends_with(99);
+            let done =
+                fs::read_to_string(container.0.path().join("done")).expect("it has logged in");
+            assert_eq!(done, "login\n".repeat(logins), "{first_line}");
+        }
+    }
+}
+
+#[test]
+fn the_shell_before_a_script_loses_no_variable() {
+    let programs = program("tminus-agent").with_file_name("");
+    let mut shell = Command::new("/bin/sh");
+    shell
+        .arg(project().join("scheduler/kubernetes/src/job_objects/start_agent.sh"))
+        .arg("/usr/bin/env");
+    let output = Process::start(
+        shell
+            .env_clear()
+            .env("PATH", programs)
+            .env("api-key", "a=\nb"),
+    )
+    .ends_with(0);
+    assert!(output.contains("api-key=a=\nb\n") && !output.contains("DROPPED"), "{output}");
+}
+
+#[test]
 fn the_replacement_of_a_runner_that_failed_with_its_test_repeats_no_load() {
     let run = Run::default();
     let _runners = ["0", "1"].map(|index| start_runner(&run, index, SHAPES[0], "failing"));
     start_test(&run).ends_with(99);
-    let (_container, mut replacement) = start_runner(&run, "0-again", SHAPES[0], "failing");
+    let (container, mut replacement) = start_runner(&run, "0-again", SHAPES[0], "failing");
     replacement.ends_with(74);
+    assert!(!container.0.path().join("report.txt").exists());
     assert_eq!(run.target.requests("/order").len(), 4);
 }

@@ -32,6 +32,8 @@ const METRICS_TIMEOUT: Duration = Duration::from_secs(60);
 const MAX_METRICS_BYTES: u64 = 10 << 20;
 /// How long to try to report to the scheduler that handleSummary() has finished.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(20);
+/// The same for a runner that leaves without that call, perhaps after a signal.
+const DECLINE_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Runner<'_> {
     /// Whether this runner should call handleSummary() for the whole test: the scheduler chose it, and the script has
@@ -101,16 +103,18 @@ impl Runner<'_> {
         }
     }
 
-    /// Makes the calls of handleSummary() that are left to this runner. Call this after its last report.
-    pub async fn summarize_after_test(&self) {
-        self.summarize_own_metrics().await;
-        if self.is_chosen_for_summary() {
-            self.summarize_whole_test().await;
+    /// Keeps the scheduler from waiting for a summary that will not come. It cannot see an agent exit behind a script.
+    pub async fn decline_owed_summary(&self) {
+        if self.reporter.owes_summary() {
+            let reason =
+                format!("{} ended before it had the metrics of all runners", self.options.runner);
+            let _ = timeout(DECLINE_TIMEOUT, self.publish_summary(&ScriptSummary::Failed(reason)))
+                .await;
         }
     }
 
     /// Calls handleSummary() as this runner's k6 would have, if it has not.
-    async fn summarize_own_metrics(&self) {
+    pub async fn summarize_own_metrics(&self) {
         let Some(metrics) = self.own_metrics.take() else {
             return;
         };
@@ -124,9 +128,9 @@ impl Runner<'_> {
         }
     }
 
-    /// Waits for the metrics of all runners, and makes k6 call handleSummary() with them.
-    async fn summarize_whole_test(&self) {
-        let Some(metrics) = self.wait_for_merged_metrics().await else {
+    /// Makes k6 call handleSummary() with the metrics of all runners, if those have arrived.
+    pub async fn summarize_whole_test(&self, metrics: Option<String>) {
+        let Some(metrics) = metrics else {
             warn!(
                 "handleSummary() does not run for the whole test, because tminus did not send the metrics"
             );
@@ -143,7 +147,7 @@ impl Runner<'_> {
     }
 
     /// Waits for the scheduler to publish the merged metrics, which are compressed. None if they do not arrive in time.
-    async fn wait_for_merged_metrics(&self) -> Option<String> {
+    pub async fn wait_for_merged_metrics(&self) -> Option<String> {
         // First wait for the other runners to finish. The scheduler cannot merge their metrics before that.
         let run_ended = self.wait_until(|messages| {
             let has_metrics = self.merged_metrics(messages).is_some();

@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use program::Signals;
 use protocol::measurements::PlannedLoad;
-use protocol::{ExitMeaning, Report, RunnerResult, Timeline, exit};
+use protocol::{EndedK6, ExitMeaning, Report, RunnerResult, Timeline, exit};
 use tokio::time::Instant;
 use tracing::{info, warn};
 
+use super::wait_for_verdict::is_behind_script;
 use crate::clock::{SteadyTime, TENTH_OF_SECOND};
 use crate::end::EndReason;
 use crate::end::decision::{End, EndFacts, decide_end};
@@ -25,15 +26,6 @@ const TIMEOUT_AFTER_TEST: Duration = Duration::from_secs(120);
 /// after 30 s, of which k6 may have used 20 s (`--grace`).
 const TIMEOUT_AFTER_STOP: Duration = Duration::from_secs(5);
 
-/// The exit code of a runner that has sent its last report.
-pub enum RunnerExit {
-    Code(u8),
-    /// That of the verdict over all runners, or `own_code` if none comes.
-    ByVerdict {
-        own_code: u8,
-    },
-}
-
 impl Runner<'_> {
     /// Reports to the scheduler how this runner ended, with its result.
     ///
@@ -44,7 +36,7 @@ impl Runner<'_> {
         k6_exit: K6Exit,
         has_k6_died: bool,
         signals: &mut Signals,
-    ) -> RunnerExit {
+    ) -> EndedK6 {
         let last_sample_at = self.samples.finish();
         // There is no result if there was no test.
         let result = self
@@ -73,7 +65,16 @@ impl Runner<'_> {
         end.log_reason(&k6_errors, &self.options.termination_log);
         info!("exit code {exit_code}");
         let signal = self.summarize_before_report(&end, signals).await;
-        let awaits_verdict = signal.is_none() && self.needs_verdict(meaning);
+        let ended = EndedK6 {
+            own_code: exit_code,
+            is_behind_script: is_behind_script(self.options),
+            is_warm_up: self.options.settings.is_warm_up,
+            is_independent: self.options.settings.script.is_some()
+                && self.test.thresholds.is_empty(),
+            has_sent_result: false,
+            has_got_signal: signal.is_some(),
+        };
+        let awaits_verdict = signal.is_none() && ended.needs_verdict(&self.messages.borrow());
 
         // Compress the result, so that it fits into the report.
         let mut packed_result = None;
@@ -113,27 +114,8 @@ impl Runner<'_> {
         } else {
             TIMEOUT_AFTER_STOP
         };
-        let scheduler_has_result = self.reporter.publish_end(add_end, timeout).await;
-
-        if awaits_verdict {
-            return RunnerExit::ByVerdict { own_code: exit_code };
-        }
-        if self.needs_verdict(meaning) {
-            // A signal leaves no time for the verdict, and the script must not take that for a pass.
-            return RunnerExit::Code(exit::INTERRUPTED);
-        }
-        let scheduler_gives_verdict = scheduler_has_result && self.scheduler_judges_thresholds();
-        if meaning == ExitMeaning::ThresholdFailed && scheduler_gives_verdict {
-            info!("tminus evaluates the thresholds over all runners, so this one exits with 0");
-            return RunnerExit::Code(0);
-        }
-        // A failed init container would end its pod, even with `--on-failure continue`.
-        let has_k6_failed = meaning.is_failure() && !meaning.was_stopped();
-        if has_k6_failed && self.options.settings.is_warm_up && scheduler_gives_verdict {
-            info!("tminus decides whether the main test follows, so this warm-up exits with 0");
-            return RunnerExit::Code(0);
-        }
-        RunnerExit::Code(exit_code)
+        let has_sent_result = self.reporter.publish_end(add_end, timeout).await;
+        EndedK6 { has_sent_result, ..ended }
     }
 
     fn has_setup_failed(&self, end: &EndReason, exit_code: u8) -> bool {
@@ -268,14 +250,6 @@ impl Runner<'_> {
         // With the log format `raw`, an exception looks like a message from the script.
         let has_only_messages = self.test.command.setting("log-format").as_deref() == Some("raw");
         self.test.reads_log() && !has_only_messages
-    }
-
-    /// Whether the scheduler evaluates the thresholds over all runners, according to its start plan.
-    fn scheduler_judges_thresholds(&self) -> bool {
-        match &self.messages.borrow().plan {
-            Some(plan) => plan.scheduler_judges_thresholds,
-            None => false,
-        }
     }
 }
 

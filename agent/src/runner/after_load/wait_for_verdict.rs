@@ -1,111 +1,76 @@
-//! A script such as `k6 run a.js && promote` acts on k6's exit code. One runner cannot know whether the test has passed,
-//! so its `k6` waits for the verdict over all runners, and returns that.
+//! Waits until [`EndedK6`] knows what `k6` returns, and calls handleSummary() meanwhile.
 
-use std::future::pending;
-use std::time::Duration;
+use std::pin::pin;
 
 use program::Signals;
-use protocol::{ExitMeaning, Published, exit};
+use protocol::{EndedK6, K6Return, Published};
 use tokio::sync::watch;
 use tokio::time::timeout;
 use tracing::{info, warn};
 
+use crate::agent_options::RunOptions;
 use crate::runner::Runner;
 use crate::{in_place_of_k6, pod};
 
-/// How late a heartbeat may be. This leaves time for another `tminus` to take over.
-const HEARTBEAT_TOLERANCE: Duration = Duration::from_secs(50);
-/// Once all runners have finished, `tminus` fetches the target's last metrics, and waits for handleSummary().
-const JUDGED_WITHIN: Duration = Duration::from_secs(300);
+pub fn is_behind_script(options: &RunOptions) -> bool {
+    if options.is_local() {
+        in_place_of_k6::is_posing()
+    } else {
+        !pod::is_main_process()
+    }
+}
 
 impl Runner<'_> {
-    /// `own_end`: how this runner has ended by itself.
-    pub fn needs_verdict(&self, own_end: ExitMeaning) -> bool {
-        let messages = self.messages.borrow();
-        let is_announced = messages
-            .plan
-            .as_ref()
-            .is_some_and(|plan| plan.announces_verdict);
-        let is_behind_script = if self.options.is_local() {
-            in_place_of_k6::is_posing()
-        } else {
-            !pod::is_main_process()
+    /// Returns the agent's exit code. Call this after the last report.
+    pub async fn summarize_and_return(&self, ended: EndedK6, signals: &mut Signals) -> u8 {
+        let exit_code = tokio::select! {
+            exit_code = self.summarize_until_return(ended) => exit_code,
+            // Kubernetes kills the pod soon after a signal.
+            _signal = signals.next() => {
+                wait_for_return(EndedK6 { has_got_signal: true, ..ended }, self.messages.clone()).await
+            }
         };
-        // Another script's test may go on for hours, and there is no threshold here that it could fail.
-        let is_done_alone = self.options.settings.script.is_some()
-            && self.test.thresholds.is_empty()
-            && own_end == ExitMeaning::Passed;
-        is_announced && is_behind_script && !own_end.is_failure() && !is_done_alone
+        self.decline_owed_summary().await;
+        exit_code
     }
 
-    /// Returns the exit code for the script: the verdict, or `own_code` if `tminus` is gone.
-    pub async fn summarize_until_verdict(&self, own_code: u8, signals: &mut Signals) -> u8 {
-        info!("waiting for the verdict over all runners");
-        // The verdict comes only after the summary of all runners.
-        let summarizing = async {
-            self.summarize_after_test().await;
-            pending().await
-        };
-        let verdict = tokio::select! {
-            verdict = wait_for_verdict(self.messages.clone()) => verdict,
-            never = summarizing => never,
-            _signal = signals.next() => return exit::INTERRUPTED,
-        };
-        match verdict {
-            Some(code) => info!("exit code {code}, by the verdict over all runners"),
-            None => {
-                warn!("tminus sent no verdict, so this runner's own exit code {own_code} counts")
-            }
+    async fn summarize_until_return(&self, ended: EndedK6) -> u8 {
+        self.summarize_own_metrics().await;
+        let mut returning = pin!(wait_for_return(ended, self.messages.clone()));
+        if self.reporter.owes_summary() && !ended.has_got_signal {
+            let needs_verdict = ended.needs_verdict(&self.messages.borrow());
+            let metrics = tokio::select! {
+                biased;
+                metrics = self.wait_for_merged_metrics() => metrics,
+                // The metrics come before the verdict, or never.
+                exit_code = &mut returning, if needs_verdict => return exit_code,
+            };
+            self.summarize_whole_test(metrics).await;
         }
-        verdict.unwrap_or(own_code)
+        returning.await
     }
 }
 
-/// None once the scheduler has fallen silent.
-async fn wait_for_verdict(mut messages: watch::Receiver<Published>) -> Option<u8> {
+pub async fn wait_for_return(ended: EndedK6, mut messages: watch::Receiver<Published>) -> u8 {
+    if ended.needs_verdict(&messages.borrow()) && !ended.has_got_signal {
+        info!("waiting for the verdict over all runners");
+    }
     loop {
         let seen = messages.borrow().clone();
-        if seen.verdict.is_some() {
-            return seen.verdict;
-        }
-        let patience = if seen.is_over {
-            JUDGED_WITHIN
-        } else {
-            seen.heartbeat_interval() + HEARTBEAT_TOLERANCE
-        };
-        let news = messages.wait_for(|published| *published != seen);
-        timeout(patience, news).await.ok()?.ok()?;
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use tokio::time::{Instant, sleep};
-
-    use super::*;
-
-    #[tokio::test(start_paused = true)]
-    async fn the_wait_lasts_as_long_as_the_scheduler_does() {
-        for (heartbeats, is_over, verdict, seconds) in [
-            (0, false, None, 60),
-            (0, true, None, 300),
-            (0, true, Some(0), 0),
-            (3, false, None, 60 + 90),
-            (130, true, Some(99), 85_150),
-        ] {
-            let (sender, messages) = watch::channel(Published::default());
-            let scheduler = async {
-                for _ in 0..heartbeats {
-                    let interval = sender.borrow().heartbeat_interval();
-                    sleep(interval).await;
-                    sender.send_modify(|published| published.heartbeats += 1);
+        match ended.k6_return(&seen) {
+            K6Return::Now(code) => {
+                if code != ended.own_code && !ended.has_got_signal {
+                    info!("k6 returns {code}, because tminus judges all runners together");
                 }
-                sender.send_modify(|published| published.is_over = is_over);
-                sender.send_modify(|published| published.verdict = verdict);
-            };
-            let began = Instant::now();
-            let (received, ()) = tokio::join!(wait_for_verdict(messages), scheduler);
-            assert_eq!((received, began.elapsed().as_secs()), (verdict, seconds));
+                return code;
+            }
+            K6Return::AfterSilence { code, patience } => {
+                let news = messages.wait_for(|published| *published != seen);
+                if !matches!(timeout(patience, news).await, Ok(Ok(_))) {
+                    warn!("tminus sent no verdict, so k6 returns {code}");
+                    return code;
+                }
+            }
         }
     }
 }

@@ -7,20 +7,27 @@ use std::convert::Infallible;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use program::K6Command;
-use protocol::{Phase, Published, RENEW_EVERY, Report, StageSettings, Store};
+use program::{K6Command, Signals};
+use protocol::{
+    EndedK6, Phase, Published, RENEW_EVERY, Refusal, Report, StageName, StageSettings, Store, exit,
+};
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::info;
 
+use super::claim_test::Claim;
+use super::wait_for_start::end_if_not_needed;
 use crate::agent_options::RunOptions;
 use crate::end::{EndReason, end_without_k6};
+use crate::pod;
 use crate::runner::REPORT_TIMEOUT;
+use crate::runner::after_load::wait_for_verdict::{is_behind_script, wait_for_return};
 use crate::runner::load_test::LoadTest;
 use crate::runner::read_messages::{read_messages, wait_for_error};
 
 /// A shorter wait is not worth a report.
 const REPORT_WAIT_AFTER: Duration = Duration::from_secs(1);
+const READING: &str = "k6 is reading the script";
 const WAITING: &str = "ready for `tminus start`";
 
 /// Returns the test, and the runner's options with the settings from `tminus`.
@@ -28,8 +35,12 @@ pub async fn read_test(
     command: K6Command,
     own_options: &RunOptions,
     store: &Store,
+    claim: &Claim,
     marker: PathBuf,
 ) -> Result<(LoadTest, RunOptions), EndReason> {
+    if claim.number > 1 {
+        ask_for_further_test(claim, own_options, store).await?;
+    }
     let handed = wait_for_settings(own_options, store).await?;
     let has_others_in_job = !own_options.is_local() && handed.runners > Some(1);
     let options = own_options
@@ -52,6 +63,25 @@ pub async fn read_test(
     Ok((test, options))
 }
 
+/// Tells the scheduler that this container has come to a further test, unless that is refused.
+async fn ask_for_further_test(
+    claim: &Claim,
+    options: &RunOptions,
+    store: &Store,
+) -> Result<(), EndReason> {
+    let of_first_test = wait_for_scheduler(options.stage.of_container(), options, store).await?;
+    if claim.is_beside_other {
+        return Err(EndReason::Refused(Refusal::AtSameTime));
+    }
+    if !of_first_test.is_run_aborted
+        && let Some(refusal) = of_first_test.refusal_of_test(claim.number)
+    {
+        return Err(EndReason::Refused(refusal));
+    }
+    try_to_publish(&report_with_reason(READING, options), store).await;
+    Ok(())
+}
+
 /// Returns empty settings if the scheduler sends none.
 async fn wait_for_settings(
     options: &RunOptions,
@@ -61,26 +91,43 @@ async fn wait_for_settings(
         return Ok(StageSettings::default());
     }
     let began = Instant::now();
-    let (mut messages, mut reader) = read_messages(store.clone(), options.stage.clone());
     let published = tokio::select! {
-        Ok(published) = messages.wait_for(ends_the_wait) => published.clone(),
-        error = wait_for_error(&mut reader) => return Err(EndReason::Store(error)),
-        () = sleep(options.deadline) => return Err(EndReason::NoPlan(options.deadline)),
+        published = wait_for_scheduler(options.stage.clone(), options, store) => published?,
         never = keep_reporting_wait(options, store) => match never {},
     };
     if let Some(reason) = published.abort {
         return Err(EndReason::Aborted(reason));
     }
+    end_if_not_needed(&published, options)?;
+    if let Some(refusal) = published.refusal_of_test(options.stage.test_number()) {
+        return Err(EndReason::Refused(refusal));
+    }
     if began.elapsed() > REPORT_WAIT_AFTER {
-        try_to_publish(&report_with_reason("k6 is reading the script", options), store).await;
+        try_to_publish(&report_with_reason(READING, options), store).await;
     }
     Ok(published.settings.unwrap_or_default())
+}
+
+async fn wait_for_scheduler(
+    stage: StageName,
+    options: &RunOptions,
+    store: &Store,
+) -> Result<Published, EndReason> {
+    let (mut messages, mut reader) = read_messages(store.clone(), stage);
+    tokio::select! {
+        Ok(published) = messages.wait_for(ends_the_wait) => Ok(published.clone()),
+        error = wait_for_error(&mut reader) => Err(EndReason::Store(error)),
+        () = sleep(options.deadline) => Err(EndReason::NoPlan(options.deadline)),
+    }
 }
 
 /// Whether the settings are there, or will not come.
 fn ends_the_wait(published: &Published) -> bool {
     let is_past_settings = published.max_wait.is_some() || published.plan.is_some();
-    published.settings.is_some() || is_past_settings || published.abort.is_some()
+    published.settings.is_some()
+        || is_past_settings
+        || published.abort.is_some()
+        || published.is_closed
 }
 
 async fn keep_reporting_wait(options: &RunOptions, store: &Store) -> Infallible {
@@ -110,22 +157,50 @@ fn check_split(options: &RunOptions) -> Result<(), EndReason> {
 }
 
 /// Says why [`read_test`] has failed, and returns the agent's exit code.
-pub async fn end_without_test(end: &EndReason, options: &RunOptions, store: &Store) -> u8 {
+pub async fn end_without_test(
+    end: &EndReason,
+    options: &RunOptions,
+    store: &Store,
+    signals: &mut Signals,
+) -> u8 {
     let exit_code = end_without_k6(end, options);
     if !options.is_started_by_tminus_local() {
         let report = Report {
             phase: Phase::Finished,
             exit_code: Some(exit_code),
+            refusal: if let EndReason::Refused(refusal) = end {
+                Some(*refusal)
+            } else {
+                None
+            },
             ..report_with_reason(&end.to_string(), options)
         };
         try_to_publish(&report, store).await;
     }
-    exit_code
+    if !matches!(end, EndReason::Skipped) {
+        return exit_code;
+    }
+    tokio::select! {
+        exit_code = code_of_skipped_test(options, store) => exit_code,
+        _signal = signals.next() => exit::INTERRUPTED,
+    }
+}
+
+/// To skip a test is no failure, but the others may have failed it.
+async fn code_of_skipped_test(options: &RunOptions, store: &Store) -> u8 {
+    let (mut messages, _reader) = read_messages(store.clone(), options.stage.clone());
+    let plan = messages.wait_for(|published| published.plan.is_some());
+    if !matches!(timeout(options.deadline, plan).await, Ok(Ok(_))) {
+        return exit::NO_ACCESS;
+    }
+    let ended = EndedK6 { is_behind_script: is_behind_script(options), ..EndedK6::default() };
+    wait_for_return(ended, messages).await
 }
 
 fn report_with_reason(reason: &str, options: &RunOptions) -> Report {
     Report {
         reason: Some(reason.to_owned()),
+        is_main_process: pod::is_main_process(),
         ..Report::new(&options.stage, &options.runner)
     }
 }

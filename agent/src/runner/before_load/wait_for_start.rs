@@ -7,6 +7,7 @@ use protocol::{LatePolicy, Plan, Published};
 use rand::random_range;
 use tokio::time::{sleep, timeout};
 
+use crate::agent_options::RunOptions;
 use crate::clock::{ClockError, Nanoseconds, SteadyTime};
 use crate::end::EndReason;
 use crate::metrics::FirstLoad;
@@ -38,22 +39,8 @@ impl Runner<'_> {
         if plan.wrong_clocks.contains(runner) || messages.wrong_clock_of(runner).is_some() {
             return Err(ClockError::Contradicted.into());
         }
-        self.end_if_load_is_over(&plan)?;
+        end_if_not_needed(&messages, self.options)?;
         Ok(plan)
-    }
-
-    /// `--late join` and `--late-tolerance` let a runner start during the others' test, but not after it. It may be the
-    /// replacement of a pod that has failed with that test.
-    fn end_if_load_is_over(&self, plan: &Plan) -> Result<(), EndReason> {
-        let messages = self.messages.borrow();
-        if !messages.is_over && !messages.tear_down {
-            return Ok(());
-        }
-        Err(if plan.late == LatePolicy::Skip {
-            EndReason::Skipped
-        } else {
-            EndReason::Over
-        })
     }
 
     /// Fails if this runner can no longer take part in the test. Its setup() would then only disturb the others.
@@ -62,7 +49,7 @@ impl Runner<'_> {
             return Ok(());
         };
         let mut plan = self.options.own_plan(published_plan);
-        self.end_if_load_is_over(&plan)?;
+        end_if_not_needed(&self.messages.borrow(), self.options)?;
         // The runner's offset is not chosen yet.
         plan.late_tolerance = plan.late_tolerance.saturating_add(plan.offsets.largest());
         check_start(&plan, &self.clock.now()?, self.clock.max_error)
@@ -187,6 +174,23 @@ impl Runner<'_> {
         let left = time - self.clock.now()?.best_guess();
         // A negative time cannot be converted.
         Ok(left.to_std().unwrap_or(Duration::ZERO))
+    }
+}
+
+/// `--late join` and `--late-tolerance` let a runner start during the others' test, but not after it. It may be the
+/// replacement of a pod that has failed with that test.
+pub fn end_if_not_needed(messages: &Published, options: &RunOptions) -> Result<(), EndReason> {
+    let Some(plan) = &messages.plan else {
+        return Ok(());
+    };
+    if plan.left_out.contains(&options.runner) {
+        Err(EndReason::LeftOut)
+    } else if !messages.is_load_over() {
+        Ok(())
+    } else if options.own_plan(plan.clone()).late == LatePolicy::Skip {
+        Err(EndReason::Skipped)
+    } else {
+        Err(EndReason::Over)
     }
 }
 

@@ -37,6 +37,30 @@ pub fn final_sleep(command: &[OsString]) -> Option<FinalSleep> {
     })
 }
 
+/// Whether a shell line has a test to come after this many, and so is not at its final sleep. A `k6 run` in a loop always
+/// counts, and one that may be an alternative to another never does.
+pub fn shows_more_tests_than(done: usize, command: &[OsString]) -> bool {
+    let command = to_strings(command);
+    let line = line_of_shell(&command).map_or("", |position| &command[position]);
+    let mut open_loops = 0;
+    let mut open_branches = 0;
+    let mut tests = 0;
+    for step in split_commands(line) {
+        match step.words.first().map_or("", String::as_str) {
+            "do" => open_loops += 1,
+            "done" => open_loops -= 1,
+            "if" | "case" => open_branches += 1,
+            "fi" | "esac" => open_branches -= 1,
+            _ => {}
+        }
+        if is_k6_run(&step) && open_loops > 0 {
+            return true;
+        }
+        tests += usize::from(is_k6_run(&step) && open_branches == 0);
+    }
+    tests > done
+}
+
 /// False for what takes no time after k6, such as `code=$?`.
 fn is_step(command: &ShellCommand) -> bool {
     !matches!(
@@ -54,6 +78,20 @@ fn is_short(time: &str) -> bool {
 mod tests {
     use super::FinalSleep::{AfterSteps, RightAfterK6};
     use super::*;
+
+    #[test]
+    fn a_pause_between_tests_is_not_the_final_sleep() {
+        for (line, done, expected) in [
+            ("k6 run a.js; sleep 30; k6 run b.js", 1, true),
+            ("k6 run a.js; sleep 30; k6 run b.js", 2, false),
+            ("for t in a b; do k6 run $t.js; sleep 30; done", 1, true),
+            ("until curl shop; do sleep 1; done; k6 run a.js", 1, false),
+            ("if [ $A ]; then k6 run a.js; else k6 run b.js; fi", 1, false),
+        ] {
+            let command = ["sh", "-c", line].map(OsString::from);
+            assert_eq!(shows_more_tests_than(done, &command), expected, "{line} {done}");
+        }
+    }
 
     #[test]
     fn only_a_long_sleep_at_the_end_holds_the_pod() {

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use chrono::TimeDelta;
 use clap::Parser;
+use model::Stage;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use rand::{Rng, SeedableRng};
@@ -27,6 +28,32 @@ pub struct History {
     pub store_is_away: Range<Duration>,
     /// When somebody runs `tminus abort`.
     pub aborted_at: Option<Duration>,
+    /// None if each agent is its container's main process.
+    pub script: Option<Script>,
+    pub replaces_pods: bool,
+}
+
+/// The entrypoint script of all pods.
+#[derive(Debug, Clone, Copy)]
+pub struct Script {
+    pub tests: usize,
+    /// The number of the test in which the first runner's samples fail a threshold.
+    pub failing_test: Option<usize>,
+    /// As with `set -e`.
+    pub ends_at_failure: bool,
+    /// How long the commands after each `k6` take.
+    pub pause: Duration,
+    pub fails_at_end: bool,
+}
+
+impl Script {
+    pub const ONE_TEST: Self = Self {
+        tests: 1,
+        failing_test: None,
+        ends_at_failure: false,
+        pause: Duration::from_secs(2),
+        fails_at_end: false,
+    };
 }
 
 /// What happens to one agent.
@@ -50,6 +77,10 @@ pub enum Fault {
     Fails,
     /// It goes on, but its last report has no result.
     LosesResult,
+    /// A shell ignores the signal, so its pod goes on for a grace period of this many seconds.
+    Evicted(u64),
+    /// It goes on, but can no longer reach the store.
+    CutOff,
 }
 
 #[derive(Debug, Clone, Copy, Default)]
@@ -85,6 +116,8 @@ impl History {
             latency: Duration::from_millis(7),
             store_is_away: Duration::ZERO..Duration::ZERO,
             aborted_at: None,
+            script: None,
+            replaces_pods: false,
         }
     }
 
@@ -107,6 +140,62 @@ impl History {
         }
         history.aborted_at = random.random_bool(0.1).then(|| up_to(random, 10));
         history
+    }
+
+    /// Its faults can come in any test, between two, or after the last.
+    pub fn random_with_script(seed: u64) -> Self {
+        let random = &mut StdRng::seed_from_u64(seed);
+        let tests = one_of(random, &[1, 1, 2, 3]);
+        let seconds = 15 * tests as u64;
+        let has_setup = random.random_bool(0.2);
+        let mut agents = Vec::new();
+        for _ in 0..random.random_range(2..=3) {
+            use Fault::{CutOff, Evicted, Fails, Killed, LosesResult, Silent};
+            let fault = one_of(
+                random,
+                &[Evicted(1), Evicted(6), Evicted(30), Killed, Silent, Fails, LosesResult, CutOff],
+            );
+            agents.push(Life {
+                has_setup,
+                load_takes: Duration::from_secs(one_of(random, &[2, 2, 2, 5, 5, 9, 9, 80])),
+                fault: random
+                    .random_bool(0.25)
+                    .then(|| (fault, up_to(random, seconds))),
+                ..Life::HEALTHY
+            });
+        }
+        let options =
+            random_options(random, agents.len()) + one_of(random, &["", " --on-failure abort"]);
+        let mut history = Self { seed: Some(seed), ..Self::of(&options, &agents) };
+        history.replaces_pods = random.random_bool(0.6);
+        history.script = Some(Script {
+            tests,
+            failing_test: random
+                .random_bool(0.3)
+                .then(|| random.random_range(1..=tests)),
+            ends_at_failure: random.random_bool(0.5),
+            pause: up_to(random, 8),
+            fails_at_end: random.random_bool(0.1),
+        });
+        if random.random_bool(0.2) {
+            let from = up_to(random, seconds);
+            let longest = one_of(random, &[3, 150]);
+            history.store_is_away = from..from + up_to(random, longest);
+        }
+        if random.random_bool(0.4) {
+            let killed_at = up_to(random, seconds);
+            history.schedulers[0].killed_at = Some(killed_at);
+            let second = Scheduler { begins_at: killed_at + up_to(random, 10), killed_at: None };
+            history
+                .schedulers
+                .extend(random.random_bool(0.5).then_some(second));
+        }
+        history.aborted_at = random.random_bool(0.25).then(|| up_to(random, seconds));
+        history
+    }
+
+    pub fn stage(&self) -> Stage {
+        if self.is_warm_up { Stage::added_warm_up() } else { Stage::main() }
     }
 
     pub fn stage_options(&self) -> StageOptions {

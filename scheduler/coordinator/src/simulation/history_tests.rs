@@ -9,7 +9,7 @@ use chrono::TimeDelta;
 use model::Status;
 use protocol::{LatePolicy, RunnerName, exit};
 
-use super::history::{Fault, History, Life, Scheduler};
+use super::history::{Fault, History, Life, Scheduler, Script};
 use super::{Simulation, simulate};
 
 const HEALTHY: Life = Life::HEALTHY;
@@ -28,23 +28,119 @@ fn with_fault(fault: Fault, second: u64) -> Life {
 }
 
 fn count_loads(simulation: &Simulation) -> usize {
-    let agents = simulation.cluster.agents.iter();
+    let agents = simulation.first_test().agents.iter();
     agents.filter(|agent| agent.load_began_at.is_some()).count()
 }
 
 #[test]
 fn random_histories_keep_the_invariants() {
+    play_random(
+        History::random,
+        &[0, exit::NO_PLAN, exit::ABORTED, exit::INCOMPLETE, exit::SIGKILLED],
+    );
+}
+
+#[test]
+fn random_histories_with_scripts_keep_the_invariants() {
+    let codes = [
+        0,
+        1,
+        exit::NO_PLAN,
+        exit::ABORTED,
+        exit::INCOMPLETE,
+        exit::THRESHOLDS,
+        exit::SIGKILLED,
+    ];
+    play_random(History::random_with_script, &codes);
+}
+
+/// `endings`: the exit codes that the histories must reach.
+fn play_random(history: fn(u64) -> History, endings: &[u8]) {
     let number = |name| Some(env::var(name).ok()?.parse().expect("it is a number"));
     let first = number("TMINUS_SEED").unwrap_or(0);
     let rounds = number("TMINUS_ROUNDS").unwrap_or(USUAL_ROUNDS);
     let mut codes = BTreeSet::new();
     for seed in first..first + rounds {
-        let simulation = simulate(&History::random(seed));
+        let simulation = simulate(&history(seed));
         codes.extend(simulation.endings.iter().map(|ending| ending.exit_code));
     }
     if rounds >= USUAL_ROUNDS {
-        let all = [0, exit::NO_PLAN, exit::ABORTED, exit::INCOMPLETE, exit::SIGKILLED];
-        assert_eq!(codes, BTreeSet::from(all), "the histories must reach each ending");
+        assert!(endings.iter().all(|code| codes.contains(code)), "only {codes:?}");
+    }
+}
+
+/// What each `k6` has returned, as in `0 0, 99 99` for two tests in two pods.
+fn returned_codes(simulation: &Simulation) -> String {
+    let mut tests = Vec::new();
+    for test in &simulation.cluster.tests {
+        let returned = test.agents.iter().filter_map(|agent| agent.returned);
+        tests.push(Vec::from_iter(returned.map(|returned| returned.code.to_string())).join(" "));
+    }
+    tests.join(", ")
+}
+
+#[test]
+fn a_script_learns_what_became_of_its_tests() {
+    let long = Life { load_takes: seconds(100), ..HEALTHY };
+    let one =
+        |agents: [Life; 2]| History { script: Some(Script::ONE_TEST), ..History::of("", &agents) };
+    let three = Script { tests: 3, pause: seconds(10), ..Script::ONE_TEST };
+    let suite = |script, other| History { script: Some(script), ..one([HEALTHY, other]) };
+    let killed = || vec![Scheduler { begins_at: Duration::ZERO, killed_at: Some(seconds(20)) }];
+    let evicted = with_fault(Fault::Evicted(6), 12);
+    for (history, returned, exit_code) in [
+        (one([HEALTHY, long]), "0 0", Some(0)),
+        (one([evicted, long]), "0", Some(0)),
+        (one([with_fault(Fault::Killed, 12), long]), "0", Some(exit::SIGKILLED)),
+        (History { schedulers: killed(), ..one([HEALTHY, long]) }, "0 0", None),
+        (
+            History {
+                schedulers: killed(),
+                aborted_at: Some(seconds(21)),
+                ..one([HEALTHY, long])
+            },
+            "76 76",
+            None,
+        ),
+        (
+            suite(Script { failing_test: Some(2), ..three }, HEALTHY),
+            "0 0, 99 99, 0 0",
+            Some(99),
+        ),
+        (
+            suite(Script { pause: seconds(130), ..three }, HEALTHY),
+            "0 0, 77 77, 77 77",
+            Some(0),
+        ),
+        (suite(three, with_fault(Fault::Fails, 0)), "76 107, 0 0, 0 0", Some(107)),
+        (suite(three, evicted), "0 0, 76, 76", Some(exit::NO_PLAN)),
+        (
+            History { replaces_pods: true, ..suite(three, evicted) },
+            "0 0 74, 0 0, 0 0",
+            Some(0),
+        ),
+        (
+            History {
+                replaces_pods: true,
+                ..suite(three, with_fault(Fault::Evicted(30), 12))
+            },
+            "0 0 74, 0 74 0, 0 0",
+            Some(0),
+        ),
+        (
+            History { aborted_at: Some(seconds(15)), ..suite(three, HEALTHY) },
+            "0 0, 76 76, 76 76",
+            Some(76),
+        ),
+        (
+            History { store_is_away: seconds(12)..seconds(200), ..suite(three, HEALTHY) },
+            "0 0, 0 0, 0 0",
+            Some(0),
+        ),
+    ] {
+        let simulation = simulate(&history);
+        let ending = simulation.endings.first().map(|ending| ending.exit_code);
+        assert_eq!((&*returned_codes(&simulation), ending), (returned, exit_code), "{history:?}");
     }
 }
 
@@ -92,7 +188,7 @@ fn a_late_runner_makes_load_only_if_it_may_join() {
         let options = format!("--min-runners 1 --wait-for-others 0s {late}");
         let history = History { is_warm_up, ..History::of(&options, &[long, ready_at(15)]) };
         let simulation = simulate(&history);
-        let plan = simulation.cluster.published.plan.as_ref();
+        let plan = simulation.first_test().published.plan.as_ref();
         assert_eq!(plan.map(|plan| plan.late), Some(policy), "{late} {is_warm_up}");
         assert_eq!(count_loads(&simulation), loads, "{late} {is_warm_up}");
         assert_eq!(simulation.endings[0].exit_code, exit::INCOMPLETE, "{late} {is_warm_up}");
@@ -105,14 +201,14 @@ fn a_runner_with_a_wrong_clock_is_named_in_the_plan_and_makes_no_load() {
         let wrong = Life { clock_ahead: TimeDelta::seconds(seconds_ahead), ..HEALTHY };
         let options = "--min-runners 2 --wait-for-others 2s --late join";
         let simulation = simulate(&History::of(options, &[wrong, HEALTHY, HEALTHY]));
-        let plan = simulation.cluster.published.plan.as_ref();
+        let plan = simulation.first_test().published.plan.as_ref();
         let plan = plan.expect("two runners are enough");
         assert_eq!(plan.wrong_clocks, [RunnerName::new("runner-0")], "{seconds_ahead}");
         assert_eq!((plan.runners, count_loads(&simulation)), (2, 2), "{seconds_ahead}");
         assert_eq!(simulation.endings[0].exit_code, exit::INCOMPLETE, "{seconds_ahead}");
 
         let simulation = simulate(&History::of("", &[wrong, HEALTHY, HEALTHY]));
-        assert_eq!(simulation.cluster.published.plan, None, "{seconds_ahead}");
+        assert_eq!(simulation.first_test().published.plan, None, "{seconds_ahead}");
         assert_eq!(simulation.endings[0].exit_code, exit::NO_PLAN, "{seconds_ahead}");
     }
 }
@@ -123,7 +219,7 @@ fn a_lost_runner_ends_the_others_only_if_the_user_wants_that() {
     for fault in [Fault::Killed, Fault::Silent] {
         for (options, goes_on) in [("", true), ("--on-lost abort", false)] {
             let simulation = simulate(&History::of(options, &[long, with_fault(fault, 8)]));
-            let other = &simulation.cluster.agents[0];
+            let other = &simulation.first_test().agents[0];
             assert_eq!(other.has_made_whole_load, goes_on, "{fault:?} {options}");
         }
     }
@@ -164,7 +260,7 @@ fn a_second_scheduler_ends_if_all_runners_are_silent_since_before() {
     let history = History { schedulers, ..History::of("", &[with_fault(Fault::Silent, 8); 2]) };
     let ending = &simulate(&history).endings[0];
     assert_eq!(ending.exit_code, exit::INCOMPLETE);
-    for runner in &ending.outcome.runners {
+    for runner in &ending.tests[0].runners {
         assert!(matches!(runner.status, Status::Lost(_)), "{:?}", runner.status);
     }
     assert!((50..55).contains(&ending.at.as_secs()), "{:?}", ending.at);
@@ -191,7 +287,7 @@ fn a_failed_runner_ends_the_others_only_if_the_user_wants_that() {
         [("", true), ("--on-failure continue", true), ("--on-failure abort", false)]
     {
         let simulation = simulate(&History::of(options, &[long, with_fault(Fault::Fails, 8)]));
-        assert_eq!(simulation.cluster.agents[0].has_made_whole_load, goes_on, "{options}");
+        assert_eq!(simulation.first_test().agents[0].has_made_whole_load, goes_on, "{options}");
     }
 }
 
@@ -199,6 +295,11 @@ fn a_failed_runner_ends_the_others_only_if_the_user_wants_that() {
 fn the_plan_has_the_longest_load_of_any_runner() {
     let long = Life { load_takes: seconds(60), ..HEALTHY };
     let simulation = simulate(&History::of("", &[HEALTHY, long, HEALTHY]));
-    let plan = simulation.cluster.published.plan.expect("all are ready");
+    let plan = simulation
+        .first_test()
+        .published
+        .plan
+        .as_ref()
+        .expect("all are ready");
     assert_eq!(plan.longest_load, Some(long.load_takes));
 }

@@ -4,35 +4,49 @@ use std::time::Duration;
 
 use protocol::{LatePolicy, Phase};
 
+use super::Simulation;
 use super::history::History;
 use super::modelled_agent::{Agent, true_time};
-use super::modelled_cluster::{Proposal, STEP};
-use super::{Ending, Simulation};
+use super::modelled_cluster::{Proposal, STEP, Test};
 
 /// Returns the first rule that is broken.
 pub fn check(history: &History, simulation: &Simulation) -> Result<(), &'static str> {
-    let cluster = &simulation.cluster;
-    for proposal in &cluster.proposals {
-        require(has_quorum(history, proposal), "a plan has no quorum")?;
-        require(has_waited_for_others(history, proposal), "the others were not waited for")?;
+    let tests = &simulation.cluster.tests;
+    for test in tests {
+        check_start(history, test)?;
     }
-    require(
-        is_start_ahead(history, simulation),
-        "the plan arrived too late for its start time",
-    )?;
-    require(is_late_load_wanted(history, simulation), "a late runner made load")?;
-    require(is_teardown_last(simulation), "teardown() ran during the load")?;
     for ending in &simulation.endings {
-        let plan = &ending.outcome.plan;
-        require(plan.is_none() || *plan == cluster.published.plan, "there are two start times")?;
-        let has_passed = ending.exit_code == 0;
-        require(!has_passed || is_complete(history, simulation, ending), "a lost runner passed")?;
-        require(has_passed || !is_harmless(history), "a healthy test failed")?;
+        for (judged, test) in ending.tests.iter().zip(tests) {
+            require(
+                judged.plan.is_none() || judged.plan == test.published.plan,
+                "there are two start times",
+            )?;
+            require(
+                judged.verdict.has_failed() || is_complete(history, test, ending.at),
+                "a lost runner passed",
+            )?;
+        }
+        let has_passed_all = ending.exit_code == 0 && ending.tests.len() == tests.len();
+        require(has_passed_all || !is_harmless(history), "a healthy test failed")?;
     }
     Ok(())
 }
 
-fn require(is_true: bool, otherwise: &'static str) -> Result<(), &'static str> {
+fn check_start(history: &History, test: &Test) -> Result<(), &'static str> {
+    for proposal in &test.proposals {
+        require(has_quorum(history, proposal), "a plan has no quorum")?;
+        // A further test does not wait for pods that have ended.
+        require(
+            test.stage.is_further_test() || has_waited_for_others(history, proposal),
+            "the others were not waited for",
+        )?;
+    }
+    require(is_start_ahead(history, test), "the plan arrived too late for its start time")?;
+    require(is_late_load_wanted(history, test), "a late runner made load")?;
+    require(is_teardown_last(test), "teardown() ran during the load")
+}
+
+pub fn require(is_true: bool, otherwise: &'static str) -> Result<(), &'static str> {
     if is_true { Ok(()) } else { Err(otherwise) }
 }
 
@@ -57,52 +71,48 @@ fn has_waited_for_others(history: &History, proposal: &Proposal) -> bool {
 }
 
 /// Half of the lead is left when the plan is stored, unless a wrong clock has set the time.
-fn is_start_ahead(history: &History, simulation: &Simulation) -> bool {
-    let cluster = &simulation.cluster;
-    let (Some(plan), Some(stored_at)) = (&cluster.published.plan, cluster.plan_stored_at) else {
+fn is_start_ahead(history: &History, test: &Test) -> bool {
+    let (Some(plan), Some(stored_at)) = (&test.published.plan, test.plan_stored_at) else {
         return true;
     };
     let has_wrong_clock = history.agents.iter().any(|life| !life.has_right_clock());
     has_wrong_clock || plan.start_at >= true_time(stored_at + history.stage_options().lead / 2)
 }
 
-fn is_late_load_wanted(history: &History, simulation: &Simulation) -> bool {
-    let mut agents = simulation.cluster.agents.iter();
+fn is_late_load_wanted(history: &History, test: &Test) -> bool {
+    let mut agents = test.agents.iter();
     history.stage_options().late == Some(LatePolicy::Join)
-        || !agents.any(|agent| agent.life.has_right_clock() && is_late(history, simulation, agent))
+        || !agents.any(|agent| agent.life.has_right_clock() && is_late(history, test, agent))
 }
 
-fn is_late(history: &History, simulation: &Simulation, agent: &Agent) -> bool {
-    let (Some(plan), Some(began_at)) = (&simulation.cluster.published.plan, agent.load_began_at)
-    else {
+fn is_late(history: &History, test: &Test, agent: &Agent) -> bool {
+    let (Some(plan), Some(began_at)) = (&test.published.plan, agent.load_began_at) else {
         return false;
     };
     true_time(began_at) > plan.start_at + history.stage_options().late_tolerance
 }
 
 /// A runner that joins late may begin while the message is on its way, so only those that were on time count.
-fn is_teardown_last(simulation: &Simulation) -> bool {
-    let cluster = &simulation.cluster;
-    let (Some(plan), Some(stored_at)) = (&cluster.published.plan, cluster.teardown_stored_at)
-    else {
+fn is_teardown_last(test: &Test) -> bool {
+    let (Some(plan), Some(stored_at)) = (&test.published.plan, test.teardown_stored_at) else {
         return true;
     };
-    cluster.agents.iter().all(|agent| {
+    test.agents.iter().all(|agent| {
         let began_at = agent.load_began_at.map(true_time);
         let was_on_time = began_at.is_some_and(|at| at <= plan.start_at + STEP);
         let has_ended = agent.load_ended_at.is_some_and(|at| at <= stored_at);
-        has_ended || !was_on_time || !agent.life.has_right_clock()
+        has_ended || agent.is_cut_off() || !was_on_time || !agent.life.has_right_clock()
     })
 }
 
-/// Whether all runners began together, made their whole load, and reported a result before the scheduler ended.
-fn is_complete(history: &History, simulation: &Simulation, ending: &Ending) -> bool {
+/// Whether all runners began together, made their whole load, and reported a result by this time.
+pub fn is_complete(history: &History, test: &Test, by: Duration) -> bool {
     let mut beginnings = Vec::new();
-    for agent in &simulation.cluster.agents {
+    for agent in &test.agents {
         let last_report = agent.stored.as_ref();
         let has_result =
             last_report.is_some_and(|it| it.phase == Phase::Finished && it.result.is_some());
-        let has_ended = agent.load_ended_at.is_some_and(|at| at <= ending.at);
+        let has_ended = agent.load_ended_at.is_some_and(|at| at <= by);
         if agent.has_made_whole_load && has_result && has_ended {
             beginnings.extend(agent.load_began_at);
         }
@@ -118,5 +128,13 @@ fn is_harmless(history: &History) -> bool {
     let are_agents_healthy = history.agents.iter().all(|life| {
         life.fault.is_none() && life.has_right_clock() && life.ready_at <= Duration::from_secs(2)
     });
-    are_agents_healthy && history.store_is_away.is_empty() && history.aborted_at.is_none()
+    let is_script_healthy = history.script.is_none_or(|script| {
+        script.failing_test.is_none()
+            && !script.fails_at_end
+            && script.pause < crate::CONTAINERS_END_WITHIN
+    });
+    is_script_healthy
+        && are_agents_healthy
+        && history.store_is_away.is_empty()
+        && history.aborted_at.is_none()
 }

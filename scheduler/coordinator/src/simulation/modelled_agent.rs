@@ -1,27 +1,59 @@
-//! As much of an agent as the coordinator can see: it reads messages, and writes reports.
+//! As much of an agent as the coordinator can see: it reads messages, and writes reports. What its `k6` returns is
+//! the real agent's decision.
 
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
-use model::{Runner, RunnerEnd, Status, Waiting, samples};
+use model::samples;
 use protocol::{
-    LatePolicy, Phase, Plan, Published, RENEW_EVERY, Report, RunnerName, StageName, Start, exit,
-    report_interval_during_load,
+    EndedK6, K6Return, LatePolicy, Phase, Plan, Published, RENEW_EVERY, Report, RunnerName,
+    StageName, Start, exit, report_interval_during_load,
 };
 
-use super::history::{Fault, Life};
+use super::history::{Fault, Life, Script};
 
 const SETUP_TAKES: Duration = Duration::from_millis(500);
 const RESTART_TAKES: Duration = Duration::from_secs(2);
+const DEADLINE: Duration = Duration::from_secs(200);
+const LAST_REPORT_WITHIN: Duration = Duration::from_secs(120);
 
 static PACKED_RESULT: LazyLock<Option<String>> = LazyLock::new(|| {
     let finished = samples::finished("a", 0, serde_json::json!({}));
     finished.report?.result.clone()
 });
 
+static RESULT_WITH_FAILED_THRESHOLD: LazyLock<Option<String>> = LazyLock::new(|| {
+    let metrics =
+        serde_json::json!({"errors": {"count": 9, "rate": 3, "thresholds": {"count<1": true}}});
+    samples::finished("a", exit::THRESHOLDS, metrics)
+        .report?
+        .result
+        .clone()
+});
+
+/// What `k6` has returned to a script.
+#[derive(Debug, Clone, Copy)]
+pub struct Returned {
+    pub code: u8,
+    pub at: Duration,
+    pub knew_of_abort: bool,
+    /// How long it had waited without a message.
+    pub silence: Duration,
+    /// The same if the whole run was aborted, and otherwise zero.
+    pub silence_after_abort: Duration,
+}
+
 #[derive(Clone)]
 pub struct Agent {
+    pub index: usize,
+    pub returned: Option<Returned>,
+    misses_threshold: bool,
+    /// The messages that it has read.
+    seen: Published,
+    finished_at: Duration,
+    /// Since when it has waited for the verdict without a message.
+    waits_since: Option<Duration>,
     pub life: Life,
     pub name: RunnerName,
     /// Whether a report has ever said that it is ready.
@@ -46,10 +78,23 @@ pub fn true_time(now: Duration) -> DateTime<Utc> {
 }
 
 impl Agent {
-    pub fn new(name: RunnerName, life: Life) -> Self {
+    pub fn new(
+        stage: &StageName,
+        name: RunnerName,
+        index: usize,
+        life: Life,
+        script: Option<Script>,
+    ) -> Self {
+        let failing_test = script.and_then(|script| script.failing_test);
         Self {
+            index,
+            returned: None,
+            misses_threshold: index == 0 && failing_test == Some(stage.test_number()),
+            seen: Published::default(),
+            finished_at: Duration::ZERO,
+            waits_since: None,
             life,
-            report: Report::new(&StageName::main(), &name),
+            report: Report { is_main_process: script.is_none(), ..Report::new(stage, &name) },
             name,
             was_ready: false,
             load_began_at: None,
@@ -64,32 +109,48 @@ impl Agent {
         }
     }
 
-    pub fn as_runner(&self) -> Runner {
-        let status_of_pod = match self.fault {
-            Some(Fault::Killed) => Status::Ended(RunnerEnd::killed(None)),
-            _ => Status::Waiting(Waiting::NoReport),
-        };
-        Runner::new(&self.name, self.stored.clone(), status_of_pod)
+    pub fn is_cut_off(&self) -> bool {
+        self.fault == Some(Fault::CutOff)
     }
 
-    /// `messages`: those that it could read so far.
-    pub fn step(&mut self, now: Duration, messages: &Published, can_reach_store: bool) {
+    pub fn step(&mut self, now: Duration, delivered: &Published, is_store_there: bool) {
+        if self.returned.is_some() {
+            return;
+        }
         if let Some((fault, at)) = self.life.fault
             && at <= now
             && self.fault.is_none()
         {
             self.suffer(fault, now);
         }
-        if matches!(self.fault, Some(Fault::Killed | Fault::Silent)) {
-            return;
+        let can_reach_store = is_store_there && !self.is_cut_off();
+        if can_reach_store && self.seen != *delivered {
+            self.seen.clone_from(delivered);
+            self.waits_since = None;
         }
+        let messages = &self.seen.clone();
+        let refusal = messages
+            .further_tests
+            .and(messages.refusal_of_test(self.report.stage.test_number()));
         if messages.max_wait.is_some() && !self.has_seen_max_wait {
             self.has_seen_max_wait = true;
             self.has_news |= self.report.phase != Phase::Finished;
         }
         match (self.report.phase, &messages.plan) {
-            (Phase::Finished, _) => {}
+            (Phase::Finished, _) => self.returned = self.wait_for_return(now),
             _ if messages.abort.is_some() => self.finish(exit::ABORTED, now),
+            (_, None) if now > self.life.ready_at + DEADLINE => self.finish(exit::NO_PLAN, now),
+            (Phase::Starting, _) if now < self.life.ready_at => {}
+            (Phase::Starting, None) if refusal.is_some() => {
+                self.report.refusal = refusal;
+                self.finish(exit::ALREADY_STARTED, now);
+            }
+            (Phase::Starting, Some(_))
+                if messages.is_load_over() || now > self.life.ready_at + DEADLINE =>
+            {
+                self.finish(exit::LATE, now)
+            }
+            (_, Some(plan)) if plan.left_out.contains(&self.name) => self.finish(exit::LATE, now),
             (Phase::Starting, _) => self.get_ready(now, messages),
             (Phase::Ready | Phase::Armed, Some(plan)) => self.wait_for_start(now, plan, messages),
             (Phase::Running, _) => self.make_load(now, messages),
@@ -104,13 +165,45 @@ impl Agent {
         }
     }
 
+    fn ended_k6(&self) -> EndedK6 {
+        EndedK6 {
+            own_code: self.report.exit_code.expect("it has finished"),
+            is_behind_script: !self.report.is_main_process,
+            has_sent_result: self
+                .stored
+                .as_ref()
+                .is_some_and(|report| report.result.is_some()),
+            ..EndedK6::default()
+        }
+    }
+
+    fn wait_for_return(&mut self, now: Duration) -> Option<Returned> {
+        if self.has_news && now < self.finished_at + LAST_REPORT_WITHIN {
+            return None;
+        }
+        let silence = now - *self.waits_since.get_or_insert(now);
+        let code = match self.ended_k6().k6_return(&self.seen) {
+            K6Return::Now(code) => code,
+            K6Return::AfterSilence { code, patience } => (silence >= patience).then_some(code)?,
+        };
+        let silence_after_abort = if self.seen.is_run_aborted { silence } else { Duration::ZERO };
+        Some(Returned {
+            code,
+            at: now,
+            knew_of_abort: self.seen.abort.is_some(),
+            silence,
+            silence_after_abort,
+        })
+    }
+
     fn clock(&self, now: Duration) -> DateTime<Utc> {
         true_time(now) + self.life.clock_ahead
     }
 
     fn suffer(&mut self, fault: Fault, now: Duration) {
         self.fault = Some(fault);
-        if fault == Fault::LosesResult || self.report.phase == Phase::Finished {
+        if !matches!(fault, Fault::Fails | Fault::Restarted) || self.report.phase == Phase::Finished
+        {
             return;
         }
         self.end_load(now);
@@ -126,15 +219,15 @@ impl Agent {
         } else {
             self.life.ready_at = self.life.ready_at.max(now + RESTART_TAKES);
             self.setup_began_at = None;
-            self.report = Report::new(&StageName::main(), &self.name);
+            self.report = Report {
+                is_main_process: self.report.is_main_process,
+                ..Report::new(&self.report.stage, &self.name)
+            };
             self.has_news = true;
         }
     }
 
     fn get_ready(&mut self, now: Duration, messages: &Published) {
-        if now < self.life.ready_at {
-            return;
-        }
         if self.life.has_setup {
             self.has_news |= !self.report.awaits_setup;
             self.report.awaits_setup = true;
@@ -185,15 +278,17 @@ impl Agent {
         }
         self.end_load(now);
         self.has_made_whole_load = true;
-        if self.life.has_setup && !messages.tear_down {
+        if self.life.has_setup && !messages.tear_down && now < began_at + DEADLINE {
             self.has_news |= !self.report.awaits_teardown;
             self.report.awaits_teardown = true;
+        } else if self.misses_threshold {
+            self.finish(exit::THRESHOLDS, now);
         } else {
             self.finish(0, now);
         }
     }
 
-    fn end_load(&mut self, now: Duration) {
+    pub fn end_load(&mut self, now: Duration) {
         if self.load_began_at.is_some() {
             self.load_ended_at.get_or_insert(now);
         }
@@ -202,10 +297,17 @@ impl Agent {
     fn finish(&mut self, code: u8, now: Duration) {
         self.end_load(now);
         if self.load_began_at.is_some() && self.fault != Some(Fault::LosesResult) {
-            self.report.result.clone_from(&PACKED_RESULT);
+            let result = if self.misses_threshold {
+                &RESULT_WITH_FAILED_THRESHOLD
+            } else {
+                &PACKED_RESULT
+            };
+            self.report.result.clone_from(result);
         }
         self.report.awaits_teardown = false;
         self.report.exit_code = Some(code);
+        self.report.awaits_verdict = self.ended_k6().needs_verdict(&self.seen);
+        self.finished_at = now;
         self.set_phase(Phase::Finished);
     }
 

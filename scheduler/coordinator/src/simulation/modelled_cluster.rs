@@ -1,22 +1,36 @@
 //! A store and its agents, as a [`Backend`].
 
-use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use model::{Error, Runner};
+use model::{AfterK6, Error, Outcome, Runner};
+use protocol::store::Entries;
 use protocol::{Message, Plan, Published, RunMessage, RunnerName, StageName};
 use tokio::time::{Instant, sleep};
 
-use super::history::History;
+use super::history::{History, Life};
 use super::modelled_agent::Agent;
+use super::modelled_pod::Pod;
 use crate::{Backend, Messages, Publishing, Snapshot};
 
 /// The agents act this often.
 pub const STEP: Duration = Duration::from_millis(100);
+/// A Job replaces no pod sooner.
+const BACKOFF_OF_JOB: Duration = Duration::from_secs(10);
 
 #[derive(Clone)]
 pub struct Cluster {
+    pub pods: Vec<Pod>,
+    pub tests: Vec<Test>,
+    history: History,
+    entries: Entries,
+    next_step_at: Duration,
+}
+
+/// One `k6 run` in all pods.
+#[derive(Clone, Default)]
+pub struct Test {
+    pub stage: StageName,
     pub agents: Vec<Agent>,
     pub published: Published,
     /// Each plan that a scheduler has sent, even if it never arrived.
@@ -24,10 +38,7 @@ pub struct Cluster {
     pub plan_stored_at: Option<Duration>,
     pub teardown_stored_at: Option<Duration>,
     /// What the agents and the schedulers have read. It does not change while the store is away.
-    delivered: Published,
-    is_away: Range<Duration>,
-    aborted_at: Option<Duration>,
-    next_step_at: Duration,
+    pub delivered: Published,
 }
 
 #[derive(Clone)]
@@ -39,57 +50,77 @@ pub struct Proposal {
 }
 
 impl Cluster {
+    pub fn have_scripts_ended(&self) -> bool {
+        self.history.script.is_none() || self.pods.iter().all(Pod::has_ended)
+    }
+
     fn advance_to(&mut self, now: Duration) {
         while self.next_step_at <= now {
             let at = self.next_step_at;
-            let can_reach_store = !self.is_away.contains(&at);
+            let can_reach_store = !self.history.store_is_away.contains(&at);
             if can_reach_store {
-                if self.aborted_at.is_some_and(|aborted_at| aborted_at <= at) {
-                    self.abort("by a user".to_owned());
+                let is_abort_due = self
+                    .history
+                    .aborted_at
+                    .is_some_and(|aborted_at| aborted_at <= at);
+                if is_abort_due && !self.tests[0].published.is_run_complete() {
+                    self.store(RunMessage::Abort("by a user".to_owned()).entry(), at);
                 }
-                self.delivered.clone_from(&self.published);
+                for test in &mut self.tests {
+                    test.delivered.clone_from(&test.published);
+                }
+                self.replace_pods(at);
             }
-            for agent in &mut self.agents {
-                agent.step(at, &self.delivered, can_reach_store);
+            for pod in &mut self.pods {
+                pod.step(at, &mut self.tests, can_reach_store);
             }
             self.next_step_at += STEP;
         }
     }
 
+    /// Each index gets one replacement, as soon as its pod fails or is being removed.
+    fn replace_pods(&mut self, now: Duration) {
+        for index in 0..self.history.agents.len() {
+            let pod = &mut self.pods[index];
+            if self.history.replaces_pods
+                && !pod.is_replaced
+                && (pod.is_removed || pod.has_failed_by_itself())
+            {
+                pod.is_replaced = true;
+                let life = Life { ready_at: now + BACKOFF_OF_JOB, fault: None, ..pod.life };
+                self.pods.push(Pod::new(
+                    format!("runner-{index}-again"),
+                    index,
+                    life,
+                    self.history.script,
+                ));
+            }
+        }
+    }
+
     /// Whether the last step could reach the store.
     fn is_current(&self) -> bool {
-        !self.is_away.contains(&(self.next_step_at - STEP))
+        !self
+            .history
+            .store_is_away
+            .contains(&(self.next_step_at - STEP))
     }
 
-    fn abort(&mut self, reason: String) {
-        self.published.abort.get_or_insert(reason);
-    }
-
-    /// The first message of each kind stays.
-    fn store(&mut self, message: Message, now: Duration) {
-        let published = &mut self.published;
-        match message {
-            Message::Plan(plan) => {
-                published.plan.get_or_insert(plan);
-                self.plan_stored_at.get_or_insert(now);
+    /// The first message with each key stays.
+    fn store(&mut self, (key, value): (&str, &str), now: Duration) {
+        if self.entries.contains_key(key) {
+            return;
+        }
+        self.entries.insert(key.to_owned(), value.to_owned());
+        for test in &mut self.tests {
+            test.published =
+                Published::from_entries(&self.entries, &test.stage).expect("they are valid");
+            if test.published.plan.is_some() {
+                test.plan_stored_at.get_or_insert(now);
             }
-            Message::TearDown => {
-                published.tear_down = true;
-                self.teardown_stored_at.get_or_insert(now);
+            if test.published.tear_down {
+                test.teardown_stored_at.get_or_insert(now);
             }
-            Message::MaxWait(wait) => published.max_wait = published.max_wait.or(Some(wait)),
-            Message::SetupFollows => published.setup_follows = true,
-            Message::SetUpNow => published.set_up_now = true,
-            Message::Stop(stop) => {
-                published.stop.get_or_insert(stop);
-            }
-            Message::Over => published.is_over = true,
-            Message::WrongClock { number, clock } => {
-                if number == published.wrong_clocks.len() {
-                    published.wrong_clocks.push(clock);
-                }
-            }
-            other => panic!("no modelled agent asks for {other:?}"),
         }
     }
 }
@@ -100,31 +131,35 @@ pub struct Connection {
     pub began: Instant,
     latency: Duration,
     cluster: Arc<Mutex<Cluster>>,
-    /// The runners at the last poll that reached the store.
-    runners: Vec<Runner>,
+    /// The pods, and the runners of each test, at the last poll that reached the store.
+    pods: Vec<Pod>,
+    runners: Vec<Vec<Runner>>,
 }
 
 impl Connection {
     pub fn to_new_cluster(history: &History) -> Self {
-        let mut agents = Vec::new();
-        for (number, life) in history.agents.iter().enumerate() {
-            agents.push(Agent::new(RunnerName::new(format!("runner-{number}")), *life));
+        let mut pods = Vec::new();
+        for (index, life) in history.agents.iter().enumerate() {
+            pods.push(Pod::new(format!("runner-{index}"), index, *life, history.script));
         }
+        let numbers = 1..=history.script.map_or(1, |script| script.tests);
         let cluster = Cluster {
-            agents,
-            published: Published::default(),
-            proposals: Vec::new(),
-            plan_stored_at: None,
-            teardown_stored_at: None,
-            delivered: Published::default(),
-            is_away: history.store_is_away.clone(),
-            aborted_at: history.aborted_at,
+            pods,
+            tests: numbers
+                .map(|number| Test {
+                    stage: history.stage().name.of_test(number),
+                    ..Test::default()
+                })
+                .collect(),
+            history: history.clone(),
+            entries: Entries::new(),
             next_step_at: Duration::ZERO,
         };
         Self {
             began: Instant::now(),
             latency: history.latency,
             cluster: Arc::new(Mutex::new(cluster)),
+            pods: Vec::new(),
             runners: Vec::new(),
         }
     }
@@ -142,6 +177,17 @@ impl Connection {
         self.wait_for_store().await;
     }
 
+    fn after_k6(&self, outcome: &Outcome) -> Vec<(RunnerName, AfterK6)> {
+        let mut all = Vec::new();
+        for (runner, pod) in outcome.runners.iter().zip(&self.pods) {
+            let after = pod
+                .after_k6(runner)
+                .filter(|_| outcome.has_taken_part(runner));
+            all.extend(after.map(|after| (runner.name.clone(), after)));
+        }
+        all
+    }
+
     pub async fn wait_for_store(&self) {
         while !self.cluster().is_current() {
             sleep(STEP).await;
@@ -156,39 +202,83 @@ impl Backend for Connection {
         "a".to_owned()
     }
 
-    async fn poll(&mut self, _stage: &StageName) -> Result<Snapshot, Error> {
+    fn is_single_job(&self) -> bool {
+        true
+    }
+
+    fn may_replace(&self, _runner: &RunnerName) -> bool {
+        self.cluster().history.replaces_pods
+    }
+
+    fn awaited_containers(
+        &self,
+        outcome: &Outcome,
+        _waited: Duration,
+    ) -> Vec<(RunnerName, String)> {
+        let running = |(runner, after)| match after {
+            AfterK6::StillRunning(container) => Some((runner, container)),
+            _ => None,
+        };
+        self.after_k6(outcome)
+            .into_iter()
+            .filter_map(running)
+            .collect()
+    }
+
+    async fn ends_of_commands(
+        &mut self,
+        outcome: &Outcome,
+        _is_cancelled: bool,
+    ) -> Vec<(RunnerName, AfterK6)> {
+        self.after_k6(outcome)
+    }
+
+    async fn poll(&mut self, stage: &StageName) -> Result<Snapshot, Error> {
+        let position = stage.test_number() - 1;
         let cluster = self.cluster();
         let is_current = cluster.is_current();
-        let published = cluster.delivered.clone();
-        let runners = Vec::from_iter(cluster.agents.iter().map(Agent::as_runner));
+        let published = cluster.tests[position].delivered.clone();
+        let pods = cluster.pods.clone();
+        let runners_of = |test: usize| {
+            pods.iter()
+                .map(|pod| pod.as_runner(&cluster.tests[test..]))
+                .collect()
+        };
+        let runners = (0..cluster.tests.len()).map(runners_of).collect();
         drop(cluster);
         if is_current {
+            self.pods = pods;
             self.runners = runners;
         }
-        Ok(Snapshot { runners: self.runners.clone(), published, is_current, is_queued: false })
+        Ok(Snapshot {
+            runners: self.runners[position].clone(),
+            published,
+            is_current,
+            is_queued: false,
+        })
     }
 
     fn messages_of(&self, _runner: &RunnerName) -> (&Messages, RunnerName) {
         panic!("no modelled agent has data to read")
     }
 
-    fn publish(&self, _stage: &StageName, message: Message) -> Publishing<Published> {
+    fn publish(&self, stage: &StageName, message: Message) -> Publishing<Published> {
+        let position = stage.test_number() - 1;
+        let (key, value) = message.entry(stage).expect("it is JSON");
         if let Message::Plan(plan) = &message {
             let mut cluster = self.cluster();
-            assert!(
-                cluster.delivered.max_wait.is_some(),
-                "a plan comes before any message was read"
-            );
-            let agents = cluster.agents.clone();
+            let test = &mut cluster.tests[position];
+            assert!(test.delivered.max_wait.is_some(), "a plan comes before any message was read");
+            let agents = test.agents.clone();
             let proposal = Proposal { plan: plan.clone(), at: self.began.elapsed(), agents };
-            cluster.proposals.push(proposal);
+            test.proposals.push(proposal);
         }
         let connection = self.clone();
         Box::pin(async move {
             connection.travel().await;
             let now = connection.began.elapsed();
-            connection.cluster().store(message, now);
-            let published = connection.cluster().published.clone();
+            connection.cluster().store((&key, &value), now);
+            let published = connection.cluster().tests[position].published.clone();
             connection.travel().await;
             Ok(published)
         })
@@ -198,9 +288,9 @@ impl Backend for Connection {
         let connection = self.clone();
         Box::pin(async move {
             connection.travel().await;
-            if let RunMessage::Abort(reason) = message {
-                connection.cluster().abort(reason);
-            }
+            connection
+                .cluster()
+                .store(message.entry(), connection.began.elapsed());
             Ok(())
         })
     }

@@ -7,7 +7,8 @@ use chrono::{DateTime, Utc};
 use model::{Error, Runner, Status};
 use program::warn_once;
 use protocol::{
-    LatePolicy, LiveReports, MOST_RUNNERS_FOR_EACH_SECOND, Message, Offsets, Plan, VERSION,
+    LatePolicy, LiveReports, MOST_RUNNERS_FOR_EACH_SECOND, Message, Offsets, Plan, RunnerName,
+    VERSION,
 };
 use tokio::time::timeout;
 use tracing::info;
@@ -85,6 +86,9 @@ impl<P: Backend> Run<P> {
             runner_for_teardown: setup_turns::choose_runner_for_teardown(runners),
             announces_teardown: wait_for == WaitFor::AllEnded,
             announces_verdict: scheduler_judges_thresholds && self.outcome.is_main_test(),
+            // Only the backend knows this.
+            precedes_container: false,
+            left_out: left_out(runners),
             longest_load: longest_load(runners),
             runner_for_summary,
             runners_for_script_summaries,
@@ -152,6 +156,15 @@ fn time_to_share(plan: &Plan, runners: &[Runner], until_start: Duration) -> Opti
     }
     // Leave the other half of the time for aborting the runners that already have the plan.
     Some(SHARE_PLAN_TIMEOUT.min(until_start / 2))
+}
+
+fn left_out(runners: &[Runner]) -> Vec<RunnerName> {
+    let is_leaving = |runner: &&Runner| runner.was_removed && runner.status.is_lost();
+    runners
+        .iter()
+        .filter(is_leaving)
+        .map(|runner| runner.name.clone())
+        .collect()
 }
 
 /// How long the load of any of these runners can last, as far as they have reported that.

@@ -10,7 +10,7 @@ use tokio::time::sleep;
 use tracing::info;
 
 use crate::early_warnings::{
-    memory_notes, repeated_numbers, repeated_scripts, settings_check, split_warnings,
+    memory_notes, repeated_numbers, repeated_scripts, same_test, settings_check, split_warnings,
     unheard_settings,
 };
 use crate::start::interleave;
@@ -81,7 +81,7 @@ impl<P: Backend> Run<P> {
         self.outcome.is_old = self.outcome.was_under_way && !runners.iter().any(is_active);
         // The message `MaxWait` tells the runners how long this scheduler waits, and each answers with a fresh report.
         // The `select!` below sends it, and keeps resending it in case the ConfigMap that contains it is deleted.
-        let mut sending_max_wait = self.send_max_wait_after(Duration::ZERO);
+        let mut sending_max_wait = self.send_max_wait_after(Duration::ZERO, wait_for);
         let mut gathering = Gathering::default();
         loop {
             self.update_runners_and_messages().await?;
@@ -90,7 +90,9 @@ impl<P: Backend> Run<P> {
                 return Ok(plan);
             }
             if let Some(reason) = self.published.abort.clone() {
-                return Err(Error::Aborted(reason));
+                // An earlier scheduler aborts a single test before its start only if too few runners are left.
+                let is_of_run = self.published.is_run_aborted;
+                return Err(if is_of_run { Error::Aborted(reason) } else { Error::Impossible });
             }
             // Every scheduler sends `MaxWait`. Remember having seen it, because the ConfigMap may be deleted.
             gathering.has_read_messages |= self.published.max_wait.is_some();
@@ -103,6 +105,9 @@ impl<P: Backend> Run<P> {
             }
             if gathering.waited > SHOW_PROGRESS_AFTER || self.is_queued {
                 self.show_waiting_progress(&mut gathering, queued_for);
+            }
+            if gathering.has_read_messages {
+                same_test::check(&self.outcome)?;
             }
             let has_enough_runners = self.decide_on_start(&mut gathering)?;
             let warnings_of_settings = self.check_settings()?;
@@ -147,7 +152,7 @@ impl<P: Backend> Run<P> {
             tokio::select! {
                 sent = &mut sending_max_wait => {
                     sent?;
-                    sending_max_wait = self.send_max_wait_after(RENEW_EVERY);
+                    sending_max_wait = self.send_max_wait_after(RENEW_EVERY, wait_for);
                 }
                 result = self.wait_for_next_poll() => result?,
             }
@@ -250,8 +255,11 @@ impl<P: Backend> Run<P> {
 
     /// Returns a future that first waits for `delay`. Then it tells the runners how long this scheduler waits for them,
     /// and that it will announce when to run setup(). Before that, it stores the run's rules and the runners' settings.
-    fn send_max_wait_after(&self, delay: Duration) -> Publishing<Published> {
+    fn send_max_wait_after(&self, delay: Duration, wait_for: WaitFor) -> Publishing<Published> {
         let stage = &self.outcome.stage;
+        let send_further_tests = self
+            .backend
+            .publish(stage, Message::FurtherTests(self.rule_for_further_tests(wait_for)));
         let rules = self.rules.clone();
         let send_rules = rules.map(|rules| self.backend.publish(stage, Message::Rules(rules)));
         let settings = self
@@ -276,6 +284,7 @@ impl<P: Backend> Run<P> {
             if let Some(send_rules) = send_rules {
                 send_rules.await?;
             }
+            send_further_tests.await?;
             // The order matters: a runner that sees only `MaxWait` assumes that it gets no settings, and that setup()
             // will not be announced.
             if let Some(send_settings) = send_settings {
@@ -318,7 +327,7 @@ impl<P: Backend> Run<P> {
             .minimum_ready_timer
             .update(ready >= self.quorum.minimum);
         let is_time_up = gathering.waited > self.options.max_wait;
-        if is_time_up {
+        if is_time_up || self.have_all_others_ended(ready) {
             // Start with the runners that are ready, as if the wait for the others were over.
             minimum_ready_for = Duration::MAX;
         }
@@ -354,6 +363,16 @@ impl<P: Backend> Run<P> {
             Some(times) => Err(Error::DifferentClocks(times)),
             None => Err(error),
         }
+    }
+
+    /// Whether no runner but the `ready` ones can come to a further test.
+    fn have_all_others_ended(&self, ready: usize) -> bool {
+        let runners = &self.outcome.runners;
+        let is_gone = |runner: &&Runner| {
+            matches!(runner.status, Status::Ended(_)) && !self.backend.may_replace(&runner.name)
+        };
+        self.outcome.stage.is_further_test()
+            && ready + runners.iter().filter(is_gone).count() == runners.len()
     }
 
     /// How long to wait for replacements of the runners that have ended.

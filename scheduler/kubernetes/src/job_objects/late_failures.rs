@@ -2,15 +2,17 @@
 
 use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::{ContainerStatus, Pod};
-use model::RunnerEnd;
+use model::{AfterK6, RunnerEnd};
 use protocol::clean::first_clean_line;
+use protocol::error_message::quotable_log_line;
 use protocol::exit;
 
 use super::remainder::{agent_container_statuses, are_all_stages_init_containers};
 use super::termination;
+use crate::runner_status::{removal_reason, see_log};
 
-/// The names of a pod's containers whose shell tried to start k6 a second time. tminus-agent refuses that, because the
-/// second test could not start together with the other runners.
+/// The names of a pod's containers whose shell tried to start k6 a second time. An agent before 0.13 refuses that
+/// without a report.
 pub fn containers_with_second_load(pod: &Pod) -> Vec<String> {
     let mut names = Vec::new();
     for status in agent_container_statuses(pod).into_iter().flatten() {
@@ -22,24 +24,27 @@ pub fn containers_with_second_load(pod: &Pod) -> Vec<String> {
 }
 
 /// If all of a pod's stages are init containers: how a container after them has failed. It may be the real main test.
-pub fn failure_after_stages(pod: &Pod) -> Option<RunnerEnd> {
+pub fn failure_after_stages(pod: &Pod, job: &Job) -> Option<AfterK6> {
     if !are_all_stages_init_containers(pod) {
         return None;
+    }
+    if let Some(reason) = removal_reason(pod, job) {
+        return Some(AfterK6::Removed(reason));
     }
     for container in pod.status.as_ref()?.container_statuses.iter().flatten() {
         if let Some(end) = termination(container)
             && end.exit_code != 0
             && end.started_at.is_some()
         {
-            let message = end.message.as_deref().unwrap_or("see its log");
-            return Some(RunnerEnd {
+            let message = match &end.message {
+                Some(message) => quotable_log_line(&first_clean_line(message)),
+                None => see_log(pod, &container.name),
+            };
+            return Some(AfterK6::Failed(RunnerEnd {
                 code: u8::try_from(end.exit_code).unwrap_or(u8::MAX),
-                reason: Some(first_clean_line(&format!(
-                    "the container {}: {message}",
-                    container.name
-                ))),
+                reason: Some(format!("the container {}: {message}", container.name)),
                 at: None,
-            });
+            }));
         }
     }
     None

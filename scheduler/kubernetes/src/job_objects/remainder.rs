@@ -163,7 +163,7 @@ fn have_all_succeeded(job: &Job, pods: &[Arc<Pod>]) -> bool {
 }
 
 /// A pod's phase follows its containers only after a second or more.
-fn has_succeeded(pod: &Pod) -> bool {
+pub fn has_succeeded(pod: &Pod) -> bool {
     if has_finished(pod) {
         return phase_of(pod) == Some("Succeeded");
     }
@@ -217,7 +217,7 @@ fn user_container_statuses(pod: &Pod) -> Vec<&ContainerStatus> {
 }
 
 /// The status of each container that starts tminus-agent, or `None` if the node has not reported one yet.
-pub(super) fn agent_container_statuses(pod: &Pod) -> Vec<Option<&ContainerStatus>> {
+pub fn agent_container_statuses(pod: &Pod) -> Vec<Option<&ContainerStatus>> {
     let statuses = container_statuses(pod);
     let mut of_agents = Vec::new();
     for container in pod.spec.iter().flat_map(containers) {

@@ -61,7 +61,7 @@ impl Jobs {
         let mut settings = self.settings_of_job(member, of_command);
         let mut containers = member.stage_containers().into_iter();
         if let Some(container) =
-            containers.find(|container| container.stage().as_ref() == Some(stage))
+            containers.find(|container| container.stage() == Some(stage.of_container()))
             && let Ok(own) = container.settings()
             && own.miscounts_runners(&settings)
         {
@@ -104,7 +104,9 @@ impl Jobs {
         of_main_test: &StageSettings,
     ) -> Vec<RunnerSettings> {
         let all_stages = self.stages_with_containers(member).into_iter();
-        let remaining = Vec::from_iter(all_stages.skip_while(|(stage, _)| stage.name != *current));
+        let remaining = Vec::from_iter(
+            all_stages.skip_while(|(stage, _)| stage.name != current.of_container()),
+        );
         let image = remaining
             .first()
             .map(|(_, container)| &container.spec.image);

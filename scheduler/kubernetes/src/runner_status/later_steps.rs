@@ -1,42 +1,61 @@
 //! Compares the end of a stage's container with the end that its agent has reported.
 
+use chrono::{DateTime, Utc};
 use k8s_openapi::api::batch::v1::Job;
-use k8s_openapi::api::core::v1::{ContainerStateTerminated, ContainerStatus, Pod};
-use model::{AfterK6, Outcome, Runner, RunnerEnd};
+use k8s_openapi::api::core::v1::{ContainerStateTerminated, Pod};
+use model::{AfterK6, Outcome, Runner, RunnerEnd, Status};
 use program::guessed_k6::FinalSleep;
 use protocol::clean::first_clean_line;
-use protocol::{StageName, exit};
+use protocol::{Phase, Report, StageName, exit};
 
 use super::container::{runner_end, stage_container};
+use super::{see_log, waiting_because};
 use crate::job_objects::{
     container_statuses, containers_with_second_load, has_finished, has_index_failed, termination,
 };
 
-/// `None` if the container has ended as its k6 did, or if its runner did not finish the test.
+/// `None` if the container has ended as its k6 did, or if its agent has not reported its end.
 pub fn after_k6(runner: &Runner, pod: &Pod, stage: &StageName) -> Option<AfterK6> {
     if !may_have_later_steps(runner) {
         return None;
     }
     let container = stage_container(pod, stage)?;
     let name = &container.spec.name;
-    let statuses = container_statuses(pod);
-    let status = statuses.into_iter().find(|status| status.name == *name);
-    let Some(terminated) = status.and_then(|status| end_after_start(status, runner)) else {
+    let started_at = runner.reported_start().map(|start| start.at);
+    let Some(terminated) = end_since(pod, name, started_at.or(runner.reported_at())) else {
         let only_sleeps = container.final_sleep() == Some(FinalSleep::RightAfterK6);
         return (!has_finished(pod) && !only_sleeps).then(|| AfterK6::StillRunning(name.clone()));
     };
     let end = runner_end(terminated);
     // A second `k6 run` has a finding of its own.
-    if !runner.is_failure_after_k6(end.code) || containers_with_second_load(pod).contains(name) {
+    if containers_with_second_load(pod).contains(name) {
         return None;
     }
     let why = match (&runner.removal_reason, terminated.reason.as_deref()) {
-        (Some(removal), _) => removal,
-        (None, Some("OOMKilled")) => "OOMKilled",
-        (None, _) => "see its log",
+        (_, Some("OOMKilled")) => "OOMKilled".to_owned(),
+        (Some(removal), _) if end.meaning().was_stopped() => removal.clone(),
+        _ => see_log(pod, name),
     };
     let reason = format!("the container {name} failed after k6 had finished: {why}");
-    Some(AfterK6::Failed(RunnerEnd { reason: Some(first_clean_line(&reason)), ..end }))
+    runner.after_container_end(RunnerEnd { reason: Some(first_clean_line(&reason)), ..end })
+}
+
+/// The status of a runner that has not reported for a further test. `None` if its container has had no earlier one.
+pub fn status_before_further_test(pod: &Pod, earlier: Option<&Report>) -> Option<Status> {
+    let earlier = earlier?;
+    let name = &stage_container(pod, &earlier.stage)?.spec.name;
+    let Some(terminated) = end_since(pod, name, earlier.start.map(|start| start.at)) else {
+        return (!has_finished(pod)).then(|| waiting_because("not at this test yet".to_owned()));
+    };
+    let end = runner_end(terminated);
+    let reason = format!(
+        "the container {name} exited with {} before this test: {}",
+        end.code,
+        see_log(pod, name)
+    );
+    // Whatever the script has returned, what fails the run is that too few have come.
+    let code = if end.meaning().was_stopped() { end.code } else { exit::NO_PLAN };
+    Some(Status::Ended(RunnerEnd { code, reason: Some(reason), ..end }))
 }
 
 /// The same for a pod that was gone before `tminus` saw it end. Its Job remembers only that it failed, which counts for
@@ -59,24 +78,26 @@ pub fn after_k6_without_pod(
 
 /// A container ends with an agent that is its main process, so there is no need to wait until the node says so.
 fn may_have_later_steps(runner: &Runner) -> bool {
-    let is_main_process = runner
-        .report
-        .as_ref()
-        .is_some_and(|report| report.is_main_process);
-    runner.code_after_test().is_some() && !is_main_process
+    let report = runner.report.as_ref();
+    report.is_some_and(|report| report.phase == Phase::Finished && !report.is_main_process)
 }
 
 /// With `restartPolicy: OnFailure`, the container that ran the test may already have been restarted.
-fn end_after_start<'a>(
-    status: &'a ContainerStatus,
-    runner: &Runner,
+fn end_since<'a>(
+    pod: &'a Pod,
+    container: &str,
+    since: Option<DateTime<Utc>>,
 ) -> Option<&'a ContainerStateTerminated> {
-    let started_at = runner.reported_start()?.at;
+    let status = container_statuses(pod)
+        .into_iter()
+        .find(|status| status.name == container)?;
     let earlier_end = status
         .last_state
         .as_ref()
         .and_then(|state| state.terminated.as_ref());
-    let ended_test = earlier_end.filter(|end| runner_end(end).at > Some(started_at));
+    let ended_test = earlier_end.filter(|end| {
+        runner_end(end).at.map(|at| at.timestamp()) >= since.map(|at| at.timestamp())
+    });
     ended_test.or(termination(status))
 }
 
@@ -103,6 +124,7 @@ mod tests {
             Some(AfterK6::StillRunning(_)) => "running".to_owned(),
             Some(AfterK6::Failed(end)) => end.code.to_string(),
             None => String::new(),
+            Some(other) => panic!("{other:?}"),
         }
     }
 
@@ -136,6 +158,6 @@ mod tests {
         let mut runner = samples::finished("a", 0, json!({}));
         Arc::make_mut(runner.report.as_mut().expect("it has one")).is_main_process = true;
         assert_eq!(judged(&runner, running()), "");
-        assert_eq!(judged(&samples::not_started("a", 107, "no such file"), running()), "");
+        assert_eq!(judged(&samples::with_status("a", Status::Running), running()), "");
     }
 }

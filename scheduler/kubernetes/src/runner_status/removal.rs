@@ -4,7 +4,9 @@ use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::{ContainerStatus, Pod, PodCondition};
 use protocol::clean::first_clean_line;
 
-use crate::job_objects::{disruption, failure_reason, is_suspended, termination};
+use crate::job_objects::{
+    agent_container_statuses, disruption, failure_reason, is_suspended, termination,
+};
 
 /// Why a pod is being removed. `None` if it stays.
 pub fn removal_reason(pod: &Pod, job: &Job) -> Option<String> {
@@ -15,11 +17,26 @@ pub fn removal_reason(pod: &Pod, job: &Job) -> Option<String> {
         reason_of_disruption(condition, pod)
     } else if is_being_deleted {
         reason_of_deletion(job)
+    } else if pod.status.as_ref()?.reason.as_deref() == Some("DeadlineExceeded") {
+        "pod stopped by its `activeDeadlineSeconds`".to_owned()
     } else {
         return None;
     };
     // The reason can quote a message from the cluster, which may have several lines or control characters.
     Some(first_clean_line(&reason))
+}
+
+/// Whether a stage's container has failed, and no removal explains that.
+pub fn has_failed_by_itself(pod: &Pod, is_being_removed: bool) -> bool {
+    agent_container_statuses(pod)
+        .into_iter()
+        .flatten()
+        .any(|status| {
+            let end = termination(status).filter(|end| end.exit_code != 0);
+            let is_out_of_memory =
+                end.is_some_and(|end| end.reason.as_deref() == Some("OOMKilled"));
+            status.restart_count > 0 || is_out_of_memory || (end.is_some() && !is_being_removed)
+        })
 }
 
 /// Why one of this Job's pods is being deleted.

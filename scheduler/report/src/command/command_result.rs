@@ -2,6 +2,8 @@
 //!
 //! Each test writes its own files: the first in the directory of the results, and the others in `test-2` and so on.
 //! If that is not the whole story, the first test's files move to `test-1`, and the command's take their place.
+//!
+//! A suite in a cluster has the same result. There, the first test is known to have a successor when it is written.
 
 use std::fs;
 
@@ -10,9 +12,10 @@ use program::Output;
 use program::posing::K6_IS_OUT_OF_REACH;
 use program::terminal::{print_error_line, print_json};
 use program::units::counted;
-use results::command::{CommandEnd, CommandFinding, judge_command};
+use results::command::{CommandEnd, CommandFinding, SuiteEnd, judge_command, judge_suite};
 use results::summary_file::{SummaryFile, TestFields, to_json};
 use results::{OutputDirectory, Severity, Verdict};
+use screen::Stream;
 use serde_json::{Map, Value};
 use tracing::warn;
 
@@ -26,7 +29,8 @@ use crate::files::result_files::{
 use crate::html::STYLES_FILE;
 use crate::junit::junit_file;
 use crate::junit::junit_file::{Case, CaseStatus, Suite};
-use crate::{html, markdown, print_verdict_of};
+use crate::wording::runner_text::runner_lines;
+use crate::{html, markdown, text};
 
 pub struct CommandResult {
     name: String,
@@ -45,7 +49,7 @@ pub fn directory_of_test(directory: &OutputDirectory, number: usize) -> OutputDi
     }
 }
 
-fn subdirectory(number: usize) -> String {
+pub fn subdirectory(number: usize) -> String {
     format!("test-{number}")
 }
 
@@ -63,13 +67,10 @@ pub fn show(command: &CommandResult, directory: &OutputDirectory, output: Output
     } else {
         remove_tests_from(command.tests.len() + 1, directory);
         let json = to_json(&command.summary_file());
-        match write(command, &json, directory) {
-            Ok(()) => {
-                let page = directory.path().join(HTML_REPORT_FILE);
-                print_error_line(format_args!("report: {}", page.display()));
-            }
-            Err(error) => warn!("some files of the result could not be written: {error:#}"),
-        }
+        print_page(
+            make_room(command, directory).and_then(|()| write(command, &json, directory)),
+            directory,
+        );
         if command.tests.len() == 1 {
             // The command's JSON contains that of its only test.
             json_lines.clear();
@@ -82,12 +83,41 @@ pub fn show(command: &CommandResult, directory: &OutputDirectory, output: Output
         }
     }
 
+    print_verdicts(command, Stream::Error);
+}
+
+/// The same for a suite, whose tests are already in their directories, and have printed their own JSON.
+pub fn show_suite(suite: &CommandResult, directory: Option<&OutputDirectory>, output: Output) {
+    let json = to_json(&suite.summary_file());
+    if let Some(directory) = directory {
+        print_page(write(suite, &json, directory), directory);
+    }
+    match output {
+        Output::Json => print_json(&json),
+        Output::Text => print_verdicts(suite, Stream::Output),
+    }
+}
+
+fn print_page(written: Result<()>, directory: &OutputDirectory) {
+    match written {
+        Ok(()) => print_error_line(format_args!(
+            "report: {}",
+            directory.path().join(HTML_REPORT_FILE).display()
+        )),
+        Err(error) => warn!("some files of the result could not be written: {error:#}"),
+    }
+}
+
+fn print_verdicts(command: &CommandResult, stream: Stream) {
+    let print = |verdict: Verdict, line: String| {
+        stream.print(&text::verdict_lines(verdict.into(), &line, stream.window()))
+    };
     print_error_line("");
     for test in &command.tests {
-        print_verdict_of(test.judged.verdict, &format!("{}: {}", test.heading(), test.sentence));
+        print(test.judged.verdict, format!("{}: {}", test.heading(), test.sentence));
     }
     if !command.is_told_by_only_test() {
-        print_verdict_of(command.verdict(), &format!("{}: {}", command.name, command.sentence()));
+        print(command.verdict(), format!("{}: {}", command.name, command.sentence()));
     }
 }
 
@@ -102,12 +132,15 @@ fn remove_tests_from(first: usize, directory: &OutputDirectory) {
     }
 }
 
-fn write(command: &CommandResult, json: &Value, directory: &OutputDirectory) -> Result<()> {
+fn make_room(command: &CommandResult, directory: &OutputDirectory) -> Result<()> {
     if command.tests.is_empty() {
-        remove_old(directory)?;
+        Ok(remove_old(directory)?)
     } else {
-        move_first_test(directory)?;
+        move_first_test(directory)
     }
+}
+
+fn write(command: &CommandResult, json: &Value, directory: &OutputDirectory) -> Result<()> {
     let document = command.document();
     let mut markdown = markdown::render(&document);
     for test in &command.tests {
@@ -146,6 +179,11 @@ impl CommandResult {
         Self { name, findings: judge_command(end, refusal, &judged), tests }
     }
 
+    pub fn of_suite(name: String, end: &SuiteEnd, tests: Vec<TestOfCommand>) -> Self {
+        let judged = Vec::from_iter(tests.iter().map(|test| test.judged));
+        Self { name, findings: judge_suite(end, &judged), tests }
+    }
+
     pub fn verdict(&self) -> Verdict {
         Verdict::of_command(&self.findings)
     }
@@ -162,9 +200,23 @@ impl CommandResult {
 
     fn sentence(&self) -> String {
         let verdict = self.verdict();
-        if let Some(failure) = self.failure_text() {
-            return format!("failed with exit code {}: {failure}", verdict.exit_code());
+        let about_runners = self.findings.iter().filter_map(|finding| match finding {
+            CommandFinding::Runner(runner, finding) => Some((runner, finding)),
+            _ => None,
+        });
+        let lines = runner_lines(about_runners, &[], Some(verdict.exit_code()));
+        if verdict.has_failed() {
+            let reasons = Vec::from_iter(self.failure_text().into_iter().chain(lines));
+            return format!(
+                "failed with exit code {}: {}",
+                verdict.exit_code(),
+                reasons.join("; ")
+            );
         }
+        [vec![self.passed_text()], lines].concat().join("; ")
+    }
+
+    fn passed_text(&self) -> String {
         let mut sentence = match self.failed_tests_text() {
             Some(failed) => format!("passed, because the command ignored that {failed}"),
             None => format!("passed: {}", counted(self.tests.len(), "test")),
@@ -188,7 +240,7 @@ impl CommandResult {
         sentence
     }
 
-    /// Why the command failed. None if it did not.
+    /// Why the command failed. None if the findings about runners say that.
     fn failure_text(&self) -> Option<String> {
         let failure = Severity::Failure(self.verdict().reason());
         let deciding = self
@@ -220,7 +272,16 @@ impl CommandResult {
                 };
                 format!("the command exited with 0, but {} {failure}", test.heading())
             }
-            CommandFinding::IgnoredFailure { .. } | CommandFinding::DoubtfulTest { .. } => {
+            CommandFinding::FailedTest { test, .. } => {
+                format!("{}: see {}", self.failed_tests_text()?, self.tests[*test].heading())
+            }
+            CommandFinding::CutOff => format!(
+                "all pods were removed after test {}, so later tests may be missing",
+                self.tests.len()
+            ),
+            CommandFinding::Runner(..)
+            | CommandFinding::IgnoredFailure { .. }
+            | CommandFinding::DoubtfulTest { .. } => {
                 return None;
             }
         })

@@ -41,7 +41,7 @@ fn part_name(view: &LiveView) -> Option<String> {
     if view.outcome.is_main_test() {
         view.trial.map(str::to_owned)
     } else {
-        Some(view.outcome.stage.to_string())
+        Some(view.outcome.stage.label())
     }
 }
 

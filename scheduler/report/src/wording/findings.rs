@@ -73,7 +73,7 @@ fn about_runners<'a>(
 
 /// `names_stage`: false for `tminus local`, which does not name its main test.
 fn line(summary: &Summary, finding: &Finding, names_stage: bool) -> Option<String> {
-    let stage = if names_stage { &summary.stage } else { "the test" };
+    let stage = if names_stage { &summary.stage_label } else { "the test" };
     Some(match finding {
         Finding::EarlierStage(earlier) if finding.is_failure() => {
             format!("stage {}: {}", earlier.stage, verdict(earlier))
@@ -86,10 +86,6 @@ fn line(summary: &Summary, finding: &Finding, names_stage: bool) -> Option<Strin
             with_name(names_stage.then_some(stage), problem.error.clone())
         }
         Finding::StageFailed(problem) => format!("{stage} did not start: {}", problem.error),
-        Finding::SecondTest { pod, container } => format!(
-            "the container {container} of {pod} starts k6 more than once, but only the first test ran: move every \
-             test except the last to an init container of its own"
-        ),
         Finding::Progress(text) => text.clone(),
         Finding::TargetNotObserved(note) => target_note_text(note),
         Finding::NeverAppeared { runners } => {

@@ -114,8 +114,12 @@ fn text(finding: &RunnerFinding, known_code: Option<u8>) -> Option<String> {
         }
         RunnerFinding::Failed(end) | RunnerFinding::CommandFailed(end) => end_text(end, known_code)?,
         RunnerFinding::StillRunning(container) => {
-            format!("the container {container} is still running after k6, so its later steps may yet fail")
+            format!("the container {container} is still running after k6, so its later commands may yet fail")
         }
+        RunnerFinding::RemovedAfterTest(reason) => {
+            format!("the result is complete, but what follows k6 was cut off: {reason}")
+        }
+        RunnerFinding::RefusedTest(refusal) => format!("the container starts k6 more than once, but {refusal}"),
         RunnerFinding::TeardownCutOff => "teardown() was cut off, so test data may be left".to_owned(),
         RunnerFinding::MissedWarmUp(cause) => text(cause, known_code)?,
         RunnerFinding::CutShort => {

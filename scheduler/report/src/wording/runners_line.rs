@@ -36,5 +36,5 @@ pub fn runners_line(summary: &Summary) -> String {
 
 /// Returns a text such as `main: 4 of 4 runners for 30.2s, each started within 2.9ms of its plan`.
 pub fn runners_line_with_stage(summary: &Summary) -> String {
-    format!("{}: {}", summary.stage, runners_line(summary))
+    format!("{}: {}", summary.stage_label, runners_line(summary))
 }

@@ -81,7 +81,7 @@ fn outcome_text(summary: &Summary) -> String {
 /// Whether some runners were missing, lost or late, but at least one reported its result.
 fn is_incomplete_with_results(summary: &Summary) -> bool {
     let is_about_runners = match summary.deciding_finding() {
-        Some(Finding::EarlierStage(_) | Finding::SecondTest { .. }) => false,
+        Some(Finding::EarlierStage(_) | Finding::Runner(_, RunnerFinding::RefusedTest(_))) => false,
         Some(Finding::Runner(_, RunnerFinding::Failed(end))) => end.code != exit::OVERLOADED,
         _ => true,
     };

@@ -138,7 +138,6 @@ pub fn warning_text(summary: &Summary, finding: &Finding) -> Option<String> {
         // These are failures or notes.
         Finding::NotStarted { .. }
         | Finding::StageFailed(_)
-        | Finding::SecondTest { .. }
         | Finding::Progress(_)
         | Finding::NeverAppeared { .. }
         | Finding::SetupFailedInSome { .. }
@@ -172,7 +171,11 @@ fn runner_warning(finding: &RunnerFinding) -> Option<String> {
         RunnerFinding::StillRunning(_) => "a runner's container has not ended".to_owned(),
         RunnerFinding::TeardownCutOff => "teardown() was cut off".to_owned(),
         RunnerFinding::MissedWarmUp(_) => "a runner missed the warm-up".to_owned(),
+        RunnerFinding::RemovedAfterTest(_) => {
+            "a runner's pod was removed after its test".to_owned()
+        }
         RunnerFinding::Unexpected
+        | RunnerFinding::RefusedTest(_)
         | RunnerFinding::DidNotStart { .. }
         | RunnerFinding::Lost(_)
         | RunnerFinding::EndedByThreshold { .. }

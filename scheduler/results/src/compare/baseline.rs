@@ -9,6 +9,7 @@ use std::time::Duration;
 use protocol::clean::clean_text;
 
 use super::run_files::{FoundRun, read_path};
+use crate::history::test_id::TestId;
 use crate::summary_file::SummaryFile;
 
 /// How many earlier runs it takes to know how much results usually vary.
@@ -110,7 +111,16 @@ impl Baseline {
 
     /// Whether this is a result of the test with this name.
     pub fn is_of_test(&self, name: &str) -> bool {
-        self.file.tminus.subject.as_deref() == Some(name)
+        self.test() == Some(TestId::of(name))
+    }
+
+    /// Whether this is the result of a suite's second or later test.
+    pub fn is_of_further_test(&self) -> bool {
+        self.test().is_some_and(|test| test.has_position())
+    }
+
+    fn test(&self) -> Option<TestId> {
+        self.file.tminus.subject.as_deref().map(TestId::of)
     }
 
     /// The highest load that held, if this is the result of `--find-limit`. The target may have sustained even more.

@@ -1,10 +1,11 @@
-//! The findings about a command such as `make load`, in which each `k6 run` is a test.
+//! The findings about a command such as `make load`, or a container's script, in which each `k6 run` is a test.
 
+use model::AfterK6;
 use program::posing::K6_IS_OUT_OF_REACH;
-use protocol::exit;
+use protocol::{RunnerName, exit};
 use serde::{Deserialize, Serialize};
 
-use crate::{ExitReason, Severity, Verdict};
+use crate::{ExitReason, RunnerFinding, Severity, Verdict};
 
 /// How the user's command ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -28,8 +29,17 @@ pub struct JudgedTest {
 }
 
 /// Tests are identified by their index.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq)]
 pub enum CommandFinding {
+    /// A test of a suite has failed, whatever the containers made of that.
+    FailedTest {
+        test: usize,
+        reason: ExitReason,
+    },
+    /// What a container did after its last test.
+    Runner(RunnerName, RunnerFinding),
+    /// All pods of a suite were removed, so none can show that its last test has run.
+    CutOff,
     CannotRun {
         was_found: bool,
         error: String,
@@ -73,7 +83,9 @@ impl CommandFinding {
             Self::RefusedK6 { code, .. } | Self::FailedBeforeTest(code) | Self::Failed(code) => {
                 ExitReason::Runner(code)
             }
-            Self::IgnoredGate { reason, .. } => reason,
+            Self::IgnoredGate { reason, .. } | Self::FailedTest { reason, .. } => reason,
+            Self::CutOff => ExitReason::Incomplete,
+            Self::Runner(_, ref finding) => return finding.severity(),
             Self::IgnoredFailure { .. } | Self::DoubtfulTest { .. } => return Severity::Warning,
         };
         Severity::Failure(reason)
@@ -112,6 +124,43 @@ pub fn judge_command(
         CommandEnd::Exited(code) => CommandFinding::Failed(code),
     };
     vec![failure]
+}
+
+/// What is known about a suite's containers after their last test.
+#[derive(Default)]
+pub struct SuiteEnd {
+    /// How many runners have started that test.
+    pub started: usize,
+    pub after_k6: Vec<(RunnerName, AfterK6)>,
+    /// Whether the run was aborted while a further test could still have come.
+    pub was_stopped: bool,
+}
+
+pub fn judge_suite(end: &SuiteEnd, tests: &[JudgedTest]) -> Vec<CommandFinding> {
+    let mut findings = Vec::new();
+    for (test, judged) in tests.iter().enumerate() {
+        match judged.verdict {
+            Verdict::Passed => {}
+            Verdict::Doubtful => findings.push(CommandFinding::DoubtfulTest { test }),
+            Verdict::Failed(reason) => findings.push(CommandFinding::FailedTest { test, reason }),
+        }
+    }
+    if end.was_stopped {
+        findings.push(CommandFinding::Stopped("an abort".to_owned()));
+    }
+    let has_failed = Verdict::of_command(&findings).has_failed();
+    for (runner, after) in &end.after_k6 {
+        let finding = RunnerFinding::after_k6(after, has_failed);
+        findings.extend(finding.map(|finding| CommandFinding::Runner(runner.clone(), finding)));
+    }
+    let removed = end
+        .after_k6
+        .iter()
+        .filter(|(_runner, after)| matches!(after, AfterK6::Removed(_)));
+    if !has_failed && removed.count() >= end.started {
+        findings.push(CommandFinding::CutOff);
+    }
+    findings
 }
 
 /// What the exit code 0 of a command does not tell about its tests.

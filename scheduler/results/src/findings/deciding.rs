@@ -9,10 +9,12 @@ impl Verdict {
         Self::of_severities(findings_that_count(findings).map(Finding::severity))
     }
 
-    /// What `k6` returns to a script around it: the verdict of its own stage.
+    /// What `k6` returns to a script around it.
     pub fn for_scripts(findings: &[Finding]) -> Self {
         Self::of_severities(findings_that_count(findings).map(|finding| match finding {
-            Finding::EarlierStage(_) => Severity::Note,
+            Finding::EarlierStage(earlier) if finding.is_failure() => {
+                Severity::Failure(Self::for_scripts(&earlier.findings).reason())
+            }
             // The code of a killed runner would make the others look killed too.
             Finding::Runner(_, RunnerFinding::Lost(_)) => Severity::Failure(ExitReason::Incomplete),
             _ => finding.severity(),

@@ -21,11 +21,6 @@ pub enum Finding {
         failed_stage: StageName,
     },
     StageFailed(StageProblem),
-    /// A container started k6 again, and the agent refused to run that test.
-    SecondTest {
-        pod: String,
-        container: String,
-    },
     /// The test, which began at this time, had ended before this command.
     OldResult(DateTime<Utc>),
     /// The progress line of a stage that is still running.
@@ -174,10 +169,9 @@ impl Finding {
             Self::Comparison(finding) => finding.severity(),
             Self::StageFailed(problem) => Severity::Failure(problem.reason),
 
-            Self::NotStarted { .. }
-            | Self::SecondTest { .. }
-            | Self::NeverAppeared { .. }
-            | Self::AbortedFor(_) => Severity::Failure(ExitReason::Incomplete),
+            Self::NotStarted { .. } | Self::NeverAppeared { .. } | Self::AbortedFor(_) => {
+                Severity::Failure(ExitReason::Incomplete)
+            }
 
             Self::ThresholdFailed(_)
             | Self::Stopped(_)

@@ -2,8 +2,8 @@
 
 use std::ops::Range;
 
-use model::{RunnerEnd, Status};
-use protocol::{Attempts, ClockSteps, ExitMeaning, Shortage};
+use model::{AfterK6, RunnerEnd, Status};
+use protocol::{Attempts, ClockSteps, ExitMeaning, Refusal, Shortage};
 
 use crate::{ExitReason, Severity};
 
@@ -33,6 +33,10 @@ pub enum RunnerFinding {
     CommandFailed(RunnerEnd),
     /// k6 has finished, but the container with this name had not when tminus stopped waiting.
     StillRunning(String),
+    /// Its whole result has arrived, but its pod was then taken away, for this reason.
+    RemovedAfterTest(String),
+    /// Its container started k6 again, and the agent refused to run that test.
+    RefusedTest(Refusal),
     /// It ended in the middle of teardown().
     TeardownCutOff,
     /// A warm-up did without this runner, which was replaced, or spared by `--min-runners`. Contains what happened to it.
@@ -110,6 +114,17 @@ pub struct AbortingThreshold {
 }
 
 impl RunnerFinding {
+    /// None if what `has_failed` already keeps its reason, which may also be why a later command has failed.
+    pub fn after_k6(after: &AfterK6, has_failed: bool) -> Option<Self> {
+        Some(match after.clone() {
+            AfterK6::Refused(refusal) => Self::RefusedTest(refusal),
+            _ if has_failed => return None,
+            AfterK6::Failed(end) => Self::CommandFailed(end),
+            AfterK6::StillRunning(container) => Self::StillRunning(container),
+            AfterK6::Removed(reason) => Self::RemovedAfterTest(reason),
+        })
+    }
+
     pub fn severity(&self) -> Severity {
         match self {
             Self::Unexpected => Severity::Failure(ExitReason::Invented),
@@ -121,6 +136,7 @@ impl RunnerFinding {
             Self::DidNotStart { is_alone: false, .. }
             | Self::Late { .. }
             | Self::WrongClock { .. }
+            | Self::RefusedTest(_)
             | Self::NoResult(_) => Severity::Failure(ExitReason::Incomplete),
             Self::EndedByThreshold { .. }
             | Self::ThresholdsUnknown(_)
@@ -130,6 +146,7 @@ impl RunnerFinding {
             Self::ClockSet(steps) if steps.largest_at_second < 0 => Severity::Note,
             Self::Absent { .. }
             | Self::StillRunning(_)
+            | Self::RemovedAfterTest(_)
             | Self::TeardownCutOff
             | Self::MissedWarmUp(_)
             | Self::Shortage(_)

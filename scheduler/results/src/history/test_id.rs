@@ -10,6 +10,11 @@ pub struct TestId {
 }
 
 impl TestId {
+    /// True for `Job load, test 2, search.js in shop`.
+    pub fn has_position(&self) -> bool {
+        self.names.iter().any(|name| name.starts_with("test "))
+    }
+
     /// `subject`: the name in a result of any version, such as `a.js, b.js` or `Jobs a, b in shop of eu, us`.
     pub fn of(subject: &str) -> Self {
         let after_kind = subject

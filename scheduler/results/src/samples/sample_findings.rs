@@ -37,7 +37,6 @@ fn of_stage() -> Vec<(Finding, Severity)> {
     vec![
         (Finding::StageFailed(problem), Failure(NoQuorum)),
         (Finding::NotStarted { failed_stage: "a".into() }, Failure(Incomplete)),
-        (Finding::SecondTest { pod: text(), container: text() }, Failure(Incomplete)),
         (Finding::NeverAppeared { runners: 1 }, Failure(Incomplete)),
         (Finding::AbortedFor(text()), Failure(Incomplete)),
         (
@@ -127,6 +126,8 @@ fn of_runner() -> Vec<(RunnerFinding, Severity)> {
         (RunnerFinding::Failed(end(exit::ALREADY_STARTED)), Failure(Incomplete)),
         (RunnerFinding::CommandFailed(end(3)), Failure(Runner(3))),
         (RunnerFinding::StillRunning(text()), Warning),
+        (RunnerFinding::RemovedAfterTest(text()), Warning),
+        (RunnerFinding::RefusedTest(protocol::Refusal::TooMany), Failure(Incomplete)),
         (RunnerFinding::TeardownCutOff, Warning),
         (RunnerFinding::MissedWarmUp(Box::new(not_started(0, false))), Warning),
         (RunnerFinding::Late { seconds: 2.0 }, Failure(Incomplete)),

@@ -115,8 +115,10 @@ impl ExitReason {
             // Any other reason why the test did not start gets the same exit code.
             Error::TimedOut(_)
             | Error::DifferentClocks(_)
+            | Error::DifferentScripts(_)
             | Error::JobDeleted(_)
             | Error::TooSoon(..) => Self::NoQuorum,
+            Error::TestsAtSameTime => Self::Incomplete,
             // `NotStopped` means that some runners did not confirm an abort.
             Error::Aborted(_) | Error::NotStopped => Self::Aborted,
         }

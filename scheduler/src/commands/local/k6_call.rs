@@ -20,12 +20,13 @@ use program::{Output, Signals};
 use protocol::exit;
 use report::command_result::directory_of_test;
 use report::test_of_command::{TestEnd, TestOfCommand};
-use results::{Baseline, ExitReason, OutputDirectory};
+use results::{ExitReason, OutputDirectory};
 use tokio::time::sleep;
 
 use super::command_directory::{CommandDirectory, Invocation, LOG_OUTPUT, TestRecord};
 use super::{TestResult, prepare_directories, run_test};
 use crate::cli::{InCommand, LocalOptions, name_in_command, name_of_test};
+use crate::commands::suite::keep_baselines_of_test;
 
 /// How often to look whether `tminus local` was stopped.
 const POLL_EVERY: Duration = Duration::from_millis(250);
@@ -139,14 +140,7 @@ impl K6Call {
                 format!("{}, test {number}, {}", name_of_test(&options.command), self.script);
             options.test.stage.at = None;
         }
-        let baselines = &mut options.test.result.baselines;
-        let is_of_test = |baseline: &Baseline| baseline.is_of_test(&test_name);
-        if baselines.iter().any(is_of_test) {
-            baselines.retain(is_of_test);
-        } else if number > 1 {
-            // Without any, `--baseline-fail` would pass as it does when a history begins.
-            baselines.iter_mut().for_each(Baseline::mark_as_other_test);
-        }
+        keep_baselines_of_test(&mut options.test.result.baselines, &test_name, number);
         options.in_command =
             Some(InCommand { test_name, working_directory: self.working_directory.clone() });
         options.command.clone_from(&self.words);

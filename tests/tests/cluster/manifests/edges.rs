@@ -30,8 +30,8 @@ const EDGES: [Edge; 15] = [
     Edge {
         manifest: "second-k6",
         options: &[],
-        code: 78,
-        says: "starts k6 more than once",
+        code: 0,
+        says: "passed: 2 tests",
         shows: (&["logs", "job/second-k6", "-c", "k6"], "the end"),
     },
     Edge {

@@ -9,7 +9,6 @@
 use model::Error;
 use program::guessed_k6::{k6_in_shell, needs_shell, runs_k6_itself};
 use serde_json::{Value, json};
-use tracing::warn;
 
 use crate::job_objects::{
     AGENT_MOUNT, AGENT_PROGRAM, BEFORE_SHELL_SCRIPT, PodContainer, UNPACKING,
@@ -117,12 +116,6 @@ fn check_shell(container: &PodContainer) -> Result<(), Error> {
                 "the shell of the container {name} runs {program}: write `k6`, so that tminus-agent can start it"
             )));
         }
-    }
-    if programs.len() > 1 {
-        warn!(
-            "the shell of the container {name} contains `k6 run` more than once, but only the first test runs: move \
-             every test except the last to an init container of its own"
-        );
     }
     Ok(())
 }

@@ -1,0 +1,167 @@
+//! What `k6` returns in a runner. A script such as `k6 run a.js && promote` acts on that. One runner cannot know whether
+//! the test has passed, so its `k6` waits for the verdict over all runners.
+
+use std::time::Duration;
+
+use crate::{ExitMeaning, Published, exit};
+
+/// How late a heartbeat may be. This leaves time for another `tminus` to take over.
+const HEARTBEAT_TOLERANCE: Duration = Duration::from_secs(50);
+/// The same in a cancelled run, whose Job the next build is about to delete.
+const TOLERANCE_IF_CANCELLED: Duration = Duration::from_secs(5);
+/// Once all runners have finished, `tminus` fetches the target's last metrics, and waits for handleSummary().
+const JUDGED_WITHIN: Duration = Duration::from_secs(300);
+
+/// What an agent knows about itself when its k6 has ended.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct EndedK6 {
+    /// The exit code that plain k6 would have had, or one of the agent's.
+    pub own_code: u8,
+    pub is_behind_script: bool,
+    /// Whether this is the stage of `--warm-up`.
+    pub is_warm_up: bool,
+    /// Whether it is one of several scripts, and has no thresholds. The others may go on for hours.
+    pub is_independent: bool,
+    pub has_sent_result: bool,
+    pub has_got_signal: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum K6Return {
+    Now(u8),
+    /// Ask again after the next message. If none comes within `patience`, `tminus` is gone, and `k6` returns `code`.
+    AfterSilence {
+        code: u8,
+        patience: Duration,
+    },
+}
+
+impl EndedK6 {
+    /// Whether something follows k6 that depends on the other runners' results too.
+    pub fn needs_verdict(&self, messages: &Published) -> bool {
+        let Some(plan) = &messages.plan else {
+            return false;
+        };
+        let is_followed = self.is_behind_script || plan.precedes_container;
+        let is_done_alone = self.is_independent && self.own_code == 0;
+        let has_failed = ExitMeaning::of(self.own_code).is_failure();
+        plan.announces_verdict && is_followed && !has_failed && !is_done_alone
+    }
+
+    pub fn k6_return(&self, messages: &Published) -> K6Return {
+        if !self.needs_verdict(messages) {
+            return K6Return::Now(self.code_without_verdict(messages));
+        }
+        if self.has_got_signal {
+            return K6Return::Now(exit::INTERRUPTED);
+        }
+        match messages.verdict {
+            Some(0) if messages.abort.is_some() => K6Return::Now(exit::ABORTED),
+            Some(code) => K6Return::Now(code),
+            None => K6Return::AfterSilence {
+                code: self.code_after_silence(messages),
+                patience: patience(messages),
+            },
+        }
+    }
+
+    /// The container succeeds if only `tminus` can tell what its failure means.
+    fn code_without_verdict(&self, messages: &Published) -> u8 {
+        let meaning = ExitMeaning::of(self.own_code);
+        let is_judged = messages
+            .plan
+            .as_ref()
+            .is_some_and(|plan| plan.scheduler_judges_thresholds);
+        // A failed init container would end its pod, even with `--on-failure continue`.
+        let has_warm_up_failed = self.is_warm_up && meaning.is_failure() && !meaning.was_stopped();
+        let is_left_to_scheduler = meaning == ExitMeaning::ThresholdFailed || has_warm_up_failed;
+        if is_judged && self.has_sent_result && is_left_to_scheduler {
+            0
+        } else {
+            self.own_code
+        }
+    }
+
+    fn code_after_silence(&self, messages: &Published) -> u8 {
+        if messages.stop.is_some() {
+            exit::THRESHOLDS
+        } else if self.own_code != 0 {
+            self.own_code
+        } else if messages.abort.is_some() {
+            exit::ABORTED
+        } else if !self.has_sent_result {
+            exit::INCOMPLETE
+        } else {
+            0
+        }
+    }
+}
+
+fn patience(messages: &Published) -> Duration {
+    if messages.is_cancelled() {
+        messages.heartbeat_interval() + TOLERANCE_IF_CANCELLED
+    } else if messages.is_over {
+        JUDGED_WITHIN
+    } else {
+        messages.heartbeat_interval() + HEARTBEAT_TOLERANCE
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::K6Return::Now;
+    use super::*;
+    use crate::StageName;
+    use crate::store::Entries;
+
+    const PLAN: &str = r#"{"version": "0.13.0", "startAt": "2030-01-01T00:00:00Z", "runners": 2, "late": "refuse",
+        "lateTolerance": {"secs": 1, "nanos": 0}, "judged": true, "announcesVerdict": true, "wrongClocks": []}"#;
+
+    /// `entries`: such as `main.verdict=99 abort`.
+    fn messages(entries: &str) -> Published {
+        let mut all = Entries::from([("main".to_owned(), PLAN.to_owned())]);
+        for entry in entries.split_whitespace() {
+            let (key, value) = entry.split_once('=').unwrap_or((entry, ""));
+            all.insert(key.to_owned(), value.to_owned());
+        }
+        Published::from_entries(&all, &StageName::main()).expect("they are valid")
+    }
+
+    #[test]
+    fn a_script_gets_the_verdict_or_what_is_known_without_it() {
+        let passed =
+            EndedK6 { is_behind_script: true, has_sent_result: true, ..EndedK6::default() };
+        let with_code = |own_code| EndedK6 { own_code, ..passed };
+        let after =
+            |seconds, code| K6Return::AfterSilence { code, patience: Duration::from_secs(seconds) };
+        for (k6, entries, expected) in [
+            (passed, "main.verdict=99", Now(99)),
+            (with_code(99), "main.verdict=0", Now(0)),
+            (with_code(107), "", Now(107)),
+            (passed, "", after(60, 0)),
+            (passed, "main.heartbeat-0 main.heartbeat-1", after(80, 0)),
+            (with_code(99), "main.over", after(300, 99)),
+            (passed, "main.abort", after(60, 76)),
+            (passed, "abort main.heartbeat-0 main.over", after(8, 76)),
+            (passed, "abort main.verdict=0", Now(76)),
+            (EndedK6 { has_sent_result: false, ..passed }, "", after(60, 78)),
+            (EndedK6 { has_got_signal: true, ..passed }, "main.verdict=0", Now(105)),
+            (EndedK6 { is_independent: true, ..passed }, "", Now(0)),
+        ] {
+            assert_eq!(k6.k6_return(&messages(entries)), expected, "{k6:?} {entries}");
+        }
+    }
+
+    #[test]
+    fn a_main_process_gets_the_verdict_only_if_a_container_follows() {
+        let k6 = EndedK6 { own_code: 99, has_sent_result: true, ..EndedK6::default() };
+        let mut messages = messages("main.verdict=99");
+        assert_eq!(k6.k6_return(&messages), Now(0));
+        messages
+            .plan
+            .as_mut()
+            .expect("it has one")
+            .precedes_container = true;
+        assert_eq!(k6.k6_return(&messages), Now(99));
+    }
+}

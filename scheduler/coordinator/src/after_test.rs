@@ -1,0 +1,228 @@
+//! What follows a test: the scripts around k6 learn its verdict, and go on until their containers end, or until they come
+//! to a further test.
+
+use std::collections::HashMap;
+use std::time::Duration;
+
+use model::{AfterK6, Error, GroupedRunners, NextK6, Runner, Status};
+use protocol::{Feature, FurtherTests, Message, Phase, Refusal, RunMessage, RunnerName};
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::follow::MAX_SILENCE;
+use crate::{Backend, ConditionTimer, POLL_EVERY, Run, WaitFor};
+
+/// How long the commands after k6 may take, such as an upload.
+pub const CONTAINERS_END_WITHIN: Duration = Duration::from_secs(120);
+/// How long to try to tell waiting runners that they will not start. The API server may be unreachable.
+const ABORTED_WITHIN: Duration = Duration::from_secs(10);
+const SAY_WAIT_AFTER: Duration = Duration::from_secs(5);
+const SAY_WAIT_EVERY: Duration = Duration::from_secs(60);
+
+impl<P: Backend> Run<P> {
+    /// Ends a test whose runners were followed to their end. Returns whether their containers have come to a further
+    /// test. If not, this sets `after_k6`. A signal ends the wait for them.
+    ///
+    /// `code_for_scripts`: the verdict.
+    pub async fn end_test(&mut self, code_for_scripts: u8) -> bool {
+        let has_only_k6_failed = self.has_only_k6_failed_to_start();
+        if has_only_k6_failed {
+            self.publish_patiently(Message::Abort("k6 failed in another runner".to_owned()))
+                .await;
+        } else {
+            self.abort_after_error().await;
+        }
+        self.announce_verdict(code_for_scripts).await;
+        // Any other error alone decides the verdict, and a pipeline that was cancelled has no time to wait.
+        if (self.outcome.error.is_none() || has_only_k6_failed)
+            && self.wait_for_further_test().await
+        {
+            return true;
+        }
+        if has_only_k6_failed {
+            self.abort_after_error().await;
+        }
+        self.read_ends_of_commands(self.is_cancelled).await;
+        self.close().await;
+        false
+    }
+
+    /// Sets `after_k6`. `has_waited`: whether there is no reason to wait for the commands any longer.
+    pub async fn read_ends_of_commands(&mut self, has_waited: bool) {
+        self.after_k6 = self
+            .backend
+            .ends_of_commands(&self.outcome, has_waited)
+            .await;
+        for (runner, refusal) in self.outcome.refusals() {
+            // The refusal explains whatever became of the script.
+            self.after_k6.retain(|(other, _after)| *other != runner);
+            self.after_k6.push((runner, AfterK6::Refused(refusal)));
+        }
+    }
+
+    /// What this program tells the containers of the current stage.
+    pub(super) fn rule_for_further_tests(&self, wait_for: WaitFor) -> FurtherTests {
+        FurtherTests::Refused(if !self.outcome.is_main_test() {
+            Refusal::BeforeMainTest
+        } else if self.is_trial() {
+            Refusal::InSearch
+        } else if !self.backend.is_single_job() {
+            Refusal::SeveralJobs
+        } else if wait_for == WaitFor::AllStarted {
+            Refusal::WithoutWait
+        } else {
+            return FurtherTests::Accepted;
+        })
+    }
+
+    pub(super) fn accepts_further_tests(&self) -> bool {
+        self.published.further_tests == Some(FurtherTests::Accepted)
+    }
+
+    /// Whether the runners understand a [`Message::Abort`].
+    pub(super) fn can_abort_single_test(&self) -> bool {
+        let mut reports = self
+            .outcome
+            .runners
+            .iter()
+            .flat_map(|runner| &runner.report);
+        self.outcome.is_main_test() && !reports.any(|report| report.lacks(Feature::Suites))
+    }
+
+    /// Whether the test did not start because k6 failed behind a script, which decides itself whether it goes on.
+    fn has_only_k6_failed_to_start(&self) -> bool {
+        let can_go_on = |runner: &Runner| match (&runner.status, &runner.report) {
+            (status, _) if status.is_lost() => false,
+            (Status::Ended(_), Some(report)) => {
+                report.phase == Phase::Finished && !report.is_main_process
+            }
+            (Status::Ended(_), None) => false,
+            _ => true,
+        };
+        matches!(self.outcome.error, Some(Error::Impossible))
+            && self.accepts_further_tests()
+            && self.can_abort_single_test()
+            && self.outcome.runners.iter().all(can_go_on)
+    }
+
+    /// False once the containers have ended, or have had their time.
+    pub(super) async fn wait_for_further_test(&mut self) -> bool {
+        if P::IS_ONE_MACHINE {
+            return false;
+        }
+        let limit = if self.accepts_further_tests() {
+            self.longest_pause
+        } else {
+            CONTAINERS_END_WITHIN
+        };
+        let began = Instant::now();
+        let mut timer = ConditionTimer::default();
+        let mut say_after = SAY_WAIT_AFTER;
+        // This fails only if a Job was deleted.
+        while self.read_what_follows_k6().await.is_ok() && !self.is_cancelled {
+            if self.has_further_test() {
+                return true;
+            }
+            // No runner can ask for a further test while the API server is unreachable.
+            let waited = timer
+                .update(self.are_reports_current)
+                .max(began.elapsed().saturating_sub(MAX_SILENCE));
+            let awaited = self.backend.awaited_containers(&self.outcome, waited);
+            if awaited.is_empty() || waited > limit {
+                break;
+            }
+            if began.elapsed() > say_after {
+                self.say(&line_of_wait(&awaited, limit));
+                say_after += SAY_WAIT_EVERY;
+            }
+            self.unless_cancelled(async |_backend, _outcome| sleep(POLL_EVERY).await)
+                .await;
+        }
+        false
+    }
+
+    /// The test has been judged, so its runners and their statuses stay as they are.
+    async fn read_what_follows_k6(&mut self) -> Result<(), Error> {
+        let snapshot = self.backend.poll(&self.outcome.stage).await?;
+        let by_name = HashMap::<_, _>::from_iter(
+            snapshot.runners.iter().map(|runner| (&runner.name, runner)),
+        );
+        for runner in &mut self.outcome.runners {
+            if let Some(now) = by_name.get(&runner.name) {
+                runner.next_k6 = now.next_k6;
+                runner.was_removed = now.was_removed;
+                runner.removal_reason.clone_from(&now.removal_reason);
+            }
+        }
+        self.published = snapshot.published;
+        self.are_reports_current = snapshot.is_current;
+        Ok(())
+    }
+
+    fn has_further_test(&self) -> bool {
+        let outcome = &self.outcome;
+        let asks = |runner: &Runner| {
+            runner.next_k6 == Some(NextK6::FurtherTest) && outcome.has_taken_part(runner)
+        };
+        let may_go_on = self.accepts_further_tests()
+            && self.published.stop.is_none()
+            && outcome.stage.test_number() < protocol::MOST_TESTS;
+        may_go_on && outcome.refusals().is_empty() && outcome.runners.iter().any(asks)
+    }
+
+    /// Makes any later `k6 run` fail at once.
+    async fn close(&mut self) {
+        let has_seen_the_end = matches!(self.outcome.error, None | Some(Error::Aborted(_)));
+        let is_open = self.published.further_tests.is_some() && !self.published.is_closed;
+        if !self.outcome.is_main_test() || !has_seen_the_end || !is_open {
+            return;
+        }
+        self.publish_patiently(Message::Closed).await;
+        if self.leaves_running_container()
+            && self.accepts_further_tests()
+            && self.outcome.error.is_none()
+        {
+            self.say("a container is still running, but no further test will start in it");
+        }
+    }
+
+    /// Whether a signal or `tminus abort` has ended the run while a further test could still have come.
+    pub fn was_stopped_after_test(&self) -> bool {
+        let was_stopped = self.is_cancelled || self.published.is_cancelled();
+        was_stopped && self.outcome.error.is_none() && self.leaves_running_container()
+    }
+
+    fn leaves_running_container(&self) -> bool {
+        self.after_k6
+            .iter()
+            .any(|(_runner, after)| matches!(after, AfterK6::StillRunning(_)))
+    }
+
+    /// Tells runners that are waiting for a start time that they will not get one, if the stage has an error.
+    pub async fn abort_after_error(&self) {
+        match &self.outcome.error {
+            // The runners were already told to stop.
+            None | Some(Error::Aborted(_) | Error::NotStopped) => {}
+            // The runners are gone, unless other scripts have Jobs of their own.
+            Some(Error::JobDeleted(_)) if self.outcome.scripts.is_empty() => {}
+            // No reports arrive, but the runners may still be running the test, and the user can follow it again.
+            Some(Error::Silent(_) | Error::LoginExpired) => {}
+            Some(error) => self.abort(error.to_string()).await,
+        }
+    }
+
+    pub async fn abort(&self, why: String) {
+        // If this fails, the runners exit by themselves later.
+        let _ = timeout(ABORTED_WITHIN, self.backend.publish_to_run(RunMessage::Abort(why))).await;
+    }
+}
+
+fn line_of_wait(awaited: &[(RunnerName, String)], limit: Duration) -> String {
+    let minutes = limit.as_secs().div_ceil(60);
+    let mut running = GroupedRunners::default();
+    for (runner, container) in awaited {
+        let text =
+            format!("k6 has finished, waiting up to {minutes} min for the container {container}");
+        running.add_by_name(runner, None, text);
+    }
+    running.lines().join("; ")
+}

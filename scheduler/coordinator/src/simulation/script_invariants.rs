@@ -1,0 +1,101 @@
+//! What must be true of every history in which scripts act on what `k6` returns.
+
+use std::collections::HashSet;
+use std::time::Duration;
+
+use protocol::LatePolicy;
+
+use super::history::{History, Script};
+use super::invariants::{is_complete, require};
+use super::modelled_agent::{Agent, Returned};
+use super::modelled_cluster::Test;
+use super::modelled_pod::Pod;
+use super::{Ending, Simulation};
+
+/// No `k6` may take `tminus` for gone after a shorter absence.
+const SHORTEST_ABSENCE: Duration = Duration::from_secs(45);
+const ABORT_ENDS_WAIT_WITHIN: Duration = Duration::from_secs(10);
+
+/// Returns the first rule that is broken.
+pub fn check(history: &History, simulation: &Simulation) -> Result<(), &'static str> {
+    let Some(script) = history.script else {
+        return Ok(());
+    };
+    let cluster = &simulation.cluster;
+    require(cluster.have_scripts_ended(), "a script waits forever")?;
+    for test in &cluster.tests {
+        require(is_load_sent_once(history, test), "a load was repeated")?;
+        for agent in &test.agents {
+            let Some(returned) = agent.returned else { continue };
+            if returned.code == 0 {
+                require(!returned.knew_of_abort, "k6 returned 0 in an aborted test")?;
+                let is_excepted = was_without_scheduler(history, agent, returned);
+                require(
+                    is_excepted || has_passed(history, script, test),
+                    "k6 returned 0 in a failed test",
+                )?;
+            }
+            require(
+                returned.silence_after_abort <= ABORT_ENDS_WAIT_WITHIN,
+                "an abort did not end the wait",
+            )?;
+        }
+    }
+    for ending in &simulation.endings {
+        require(
+            keeps_its_word(history, simulation, ending),
+            "the run failed after the scripts were told that it passed",
+        )?;
+        let has_seen_all = cluster.tests[ending.tests.len()..]
+            .iter()
+            .all(|test| test.published.plan.is_none());
+        require(ending.exit_code != 0 || has_seen_all, "the run passed without one of its tests")?;
+    }
+    Ok(())
+}
+
+fn has_passed(history: &History, script: Script, test: &Test) -> bool {
+    script.failing_test != Some(test.stage.test_number())
+        && is_complete(history, test, Duration::MAX)
+}
+
+/// The exception that the manual lists: `tminus` was gone, or out of reach.
+fn was_without_scheduler(history: &History, agent: &Agent, returned: Returned) -> bool {
+    let is_gone = history
+        .schedulers
+        .iter()
+        .all(|scheduler| scheduler.killed_at.is_some());
+    let away = &history.store_is_away;
+    let was_out_of_reach = agent.is_cut_off() || away.end - away.start > Duration::from_secs(10);
+    returned.silence >= SHORTEST_ABSENCE && (is_gone || was_out_of_reach)
+}
+
+fn is_load_sent_once(history: &History, test: &Test) -> bool {
+    let mut indexes = HashSet::new();
+    let mut with_load = test
+        .agents
+        .iter()
+        .filter(|agent| agent.load_began_at.is_some());
+    history.stage_options().late == Some(LatePolicy::Join)
+        || with_load.all(|agent| indexes.insert(agent.index))
+}
+
+fn keeps_its_word(history: &History, simulation: &Simulation, ending: &Ending) -> bool {
+    let cluster = &simulation.cluster;
+    let tests = &cluster.tests[..ending.tests.len()];
+    let were_told_passed = tests.iter().all(|test| test.published.verdict == Some(0));
+    let last_agents = &tests[tests.len() - 1].agents;
+    let has_made_load = |pod: &&Pod| {
+        last_agents
+            .iter()
+            .any(|agent| agent.name == pod.name && agent.load_began_at.is_some())
+    };
+    let pods = Vec::from_iter(cluster.pods.iter().filter(has_made_load));
+    // Nothing shows whether such a suite had further tests.
+    let is_suite_cut_off =
+        tests.len() > 1 && (history.aborted_at.is_some() || pods.iter().all(|pod| pod.is_removed));
+    ending.exit_code == 0
+        || !were_told_passed
+        || is_suite_cut_off
+        || pods.iter().any(|pod| pod.has_failed_by_itself())
+}
