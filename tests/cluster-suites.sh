@@ -53,11 +53,16 @@ all() {
     wait $third
 }
 
-# The four skipped tests take as long as all the others together.
+# The skipped tests take longer than all the others together.
+core_in_cluster() {
+    suite cluster --test-threads 6 baked_image:: shipped_job:: --skip run_and_start_give_the_same \
+        --skip a_plain_job_is_run --skip a_job_that_cannot_start --skip suites::mishaps::
+    unset TMINUS_LATE_TOLERANCE
+    suite cluster alone::six_pods_with_a_spike
+}
+
 core() {
-    "$tests/cluster.sh" cargo test --workspace --offline --test cluster -- --test-threads 6 baked_image:: shipped_job:: \
-        --skip run_and_start_give_the_same --skip entrypoint_scripts_behave \
-        --skip a_plain_job_is_run --skip a_job_that_cannot_start
+    "$tests/cluster.sh" "$0" core_in_cluster
 }
 
 "${1:?usage: tests/cluster-suites.sh all|core}"

@@ -97,7 +97,7 @@ impl Reporter {
     /// The next regular report tells this, because all runners get here at once, and most are about to send their result.
     pub fn set_past_load(&self) {
         self.report.send_if_modified(|report| {
-            report.is_past_load = true;
+            report.end.is_past_load = true;
             false
         });
     }
@@ -105,18 +105,18 @@ impl Reporter {
     /// Reports whether teardown() is under way, if that is news.
     pub fn set_in_teardown(&self, is_in_teardown: bool) {
         if self.is_in_teardown() != is_in_teardown {
-            self.change(|report| report.is_in_teardown = is_in_teardown);
+            self.change(|report| report.end.is_in_teardown = is_in_teardown);
         }
     }
 
     pub fn is_in_teardown(&self) -> bool {
-        self.report.borrow().is_in_teardown
+        self.report.borrow().end.is_in_teardown
     }
 
     /// Whether the scheduler expects this runner to call handleSummary() for the whole test.
     pub fn owes_summary(&self) -> bool {
         let report = self.report.borrow();
-        report.awaits_metrics && report.summary_parts.is_none()
+        report.end.awaits_metrics && report.end.summary_parts.is_none()
     }
 
     /// See [`Report::thresholds_unknown`].

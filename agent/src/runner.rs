@@ -133,24 +133,24 @@ async fn run_k6(
         Reporter::new(options, store.clone(), clock.clone(), samples.clone(), resumed_at.clone());
     reporter.change(|report| {
         // With `--find-limit`, the scheduler needs to know which part of the script's load this runner generates.
-        report.scaled_load = test.scaled_load(options);
-        report.ramp_foot = test.ramp_foot(options);
-        report.skipped = options.settings.skipped().unwrap_or_default();
-        report.arrivals = Some(test.arrivals(options));
+        report.script.scaled_load = test.scaled_load(options);
+        report.script.ramp_foot = test.ramp_foot(options);
+        report.script.skipped = options.settings.skipped().unwrap_or_default();
+        report.script.arrivals = Some(test.arrivals(options));
         report.samples_may_not_fit = test.samples_may_not_fit;
-        report.repeated_number = test
+        report.script.repeated_number = test
             .script
             .repeated_number(options.settings.split, options.index().is_some());
-        report.uneven_split = test.uneven_split(options);
+        report.script.uneven_split = test.uneven_split(options);
         report.is_quiet = test.command.switch("quiet") == Some(true);
         report.has_no_summary = test.has_no_summary;
-        report.max_duration = test.script.load.longest_duration().map(format_like_k6);
-        report.planned_duration = test.planned_duration(options);
-        report.planned_iterations = test.planned_iterations(options);
-        report.plans_iterations = test.script.load.plans_iterations();
-        report.script_file = test.script.file_name.clone();
+        report.script.max_duration = test.script.load.longest_duration().map(format_like_k6);
+        report.script.planned_duration = test.planned_duration(options);
+        report.script.planned_iterations = test.planned_iterations(options);
+        report.script.plans_iterations = test.script.load.plans_iterations();
+        report.script.script_file = test.script.file_name.clone();
         // If k6 runs setup() itself, the scenarios start whenever that ends.
-        report.script_duration = test
+        report.script.script_duration = test
             .script
             .load
             .planned_duration()
@@ -258,7 +258,7 @@ async fn run_k6(
 async fn report_end_without_k6(end: &EndReason, options: &RunOptions, reporter: &Reporter) -> u8 {
     let exit_code = end_without_k6(end, options);
     let add_end = |report: &mut Report| {
-        report.exit_code = Some(exit_code);
+        report.end.exit_code = Some(exit_code);
         report.reason = end.explanation();
     };
     reporter.publish_end(add_end, REPORT_TIMEOUT).await;

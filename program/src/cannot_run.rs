@@ -3,6 +3,7 @@
 use std::ffi::OsStr;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, ErrorKind, Read};
+use std::path::Path;
 
 use crate::k6::wrapper_script::locate;
 
@@ -16,6 +17,12 @@ pub fn why_it_cannot_run(program: &OsStr, error: &io::Error) -> String {
         Some(mistake) => format!("{name}: {mistake}"),
         None => format!("{name}: {error}"),
     }
+}
+
+/// Whether a file is a script for another interpreter than k6.
+pub fn is_other_script(file: &Path) -> bool {
+    let line = first_line(&file.to_string_lossy()).unwrap_or_default();
+    (line.starts_with("#!") && !line.contains("k6")) || file.extension() == Some("sh".as_ref())
 }
 
 fn first_line(program: &str) -> Option<String> {

@@ -69,6 +69,8 @@ fn show_and_exit(mut error: clap::Error, hint: impl Fn(&str) -> Option<String>) 
     let is_mistake = error.use_stderr();
     // clap would advise `-- -u` for an unknown `-u`, which also hands the script and all later options to k6.
     error.remove(ContextKind::Suggested);
+    // It would also suggest `abort` for `report`.
+    error.remove(ContextKind::SuggestedSubcommand);
     let _ = error.print();
     let unknown = match error.kind() {
         ErrorKind::UnknownArgument => error.get(ContextKind::InvalidArg),

@@ -16,7 +16,7 @@ pub mod terminal_text;
 pub mod units;
 pub mod url_text;
 
-pub use cannot_run::why_it_cannot_run;
+pub use cannot_run::{is_other_script, why_it_cannot_run};
 pub use command_line::{TERMINATION_LOG, USAGE_EXIT_CODE, options, variable_of_option};
 pub use encoding::decode_text;
 pub use k6::k6_command::{Action, K6Command};

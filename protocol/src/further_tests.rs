@@ -37,6 +37,10 @@ pub enum Refusal {
     WithoutWait,
     #[error("a suite can have at most {MOST_TESTS} tests: divide it among several runs")]
     TooMany,
+    #[error(
+        "each test needs a Lease for each pod, and their quota is used up: delete old Jobs, or repeat `tminus setup` with more --runners"
+    )]
+    NoLease,
     #[error("tminus no longer waited for a further test: allow longer pauses with --max-wait")]
     TooLate,
     #[error("a suite needs tminus and tminus-agent 0.13 or later: update both")]

@@ -48,11 +48,13 @@ pub use report::clean;
 pub use report::clock_steps::ClockSteps;
 pub use report::old_agents::Feature;
 pub use report::repeated_number::RepeatedNumber;
+pub use report::reported_end::ReportedEnd;
+pub use report::script_plan::{RampFoot, ScaledLoad, ScriptPlan};
 pub use report::script_summary::{Content, ScriptSummary};
 pub use report::shortage::Shortage;
 pub use report::{
     MANY_TIME_SERIES, MOST_RUNNERS_FOR_EACH_SECOND, OVERLOADED_FROM_LAG, Phase, RENEW_EVERY,
-    RampFoot, Report, ScaledLoad, Start, report_interval_during_load,
+    Report, Start, report_interval_during_load,
 };
 pub use script_errors::error_message;
 pub use script_errors::logged_errors::{

@@ -5,6 +5,8 @@ pub mod clean;
 pub mod clock_steps;
 pub mod old_agents;
 pub mod repeated_number;
+pub mod reported_end;
+pub mod script_plan;
 pub mod script_summary;
 pub mod shortage;
 
@@ -14,13 +16,12 @@ use std::time::Duration;
 use chrono::{DateTime, Utc};
 use serde::{Deserialize, Serialize};
 
-use crate::load_part::LARGEST_DENOMINATOR;
-use crate::measurements::{Arrivals, UnevenSplit, deflate, inflate};
+use crate::measurements::{deflate, inflate};
 use crate::report::clean::{clean_count, clean_texts, first_clean_line};
 use crate::store::{MOST_PARTS, decode};
 use crate::{
-    ClockSteps, Highlights, Interval, LoadPart, MAX_OFFSET, Plan, Refusal, RepeatedNumber,
-    RunnerName, StageName, StoreError, VERSION, exit, is_plausible,
+    ClockSteps, Highlights, Interval, MAX_OFFSET, Plan, ReportedEnd, RunnerName, ScriptPlan,
+    StageName, StoreError, VERSION, exit, is_plausible,
 };
 
 /// How many seconds of live metrics are kept when a report is read. A real agent sends at most the last 12.
@@ -60,6 +61,10 @@ pub struct Report {
     pub stage: StageName,
     pub runner: RunnerName,
     pub phase: Phase,
+    #[serde(flatten)]
+    pub script: ScriptPlan,
+    #[serde(flatten)]
+    pub end: ReportedEnd,
     /// When the report was written, by the runner's clock. None until that clock is measured.
     pub written_at: Option<DateTime<Utc>>,
     /// How far the runner has moved its clock since it started, because the machine's clock was set or measured.
@@ -68,9 +73,6 @@ pub struct Report {
     pub clock_moved_milliseconds: Option<i64>,
     /// None until the test starts.
     pub start: Option<Start>,
-    /// The runner's exit code: k6's, or one of the agent's in [`exit`]. None until it ends, unless it is
-    /// known when its load ends.
-    pub exit_code: Option<u8>,
     /// Whether the agent is its container's main process, so that no step can follow k6 there.
     #[serde(default, skip_serializing_if = "is_false")]
     pub is_main_process: bool,
@@ -80,14 +82,8 @@ pub struct Report {
     /// Why `k6 archive` failed, if k6 has thresholds, which the agent then does not know.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub thresholds_unknown: Option<String>,
-    /// Set if this is a further `k6 run` in its container, and the agent has refused it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub refusal: Option<Refusal>,
     /// Why the runner is not ready yet, or why it ended.
     pub reason: Option<String>,
-    /// Whether a threshold with abortOnFail stopped k6 early. None until the test is over.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub ended_by_threshold: Option<bool>,
     /// The number of requests so far.
     pub requests: u64,
     pub failed_requests: u64,
@@ -116,24 +112,6 @@ pub struct Report {
     /// Whether k6 has [`MANY_TIME_SERIES`], typically because each request has another URL.
     #[serde(default, skip_serializing_if = "is_false")]
     pub has_many_series: bool,
-    /// The longest time that the test can take, as k6 writes it: `10m30s`.
-    pub max_duration: Option<String>,
-    /// For how long k6 starts iterations. None if the test ends after a number of them.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub planned_duration: Option<Duration>,
-    /// About how many iterations this runner plans. None if its VUs run as many as they can.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub planned_iterations: Option<u64>,
-    /// How long after its start the script stops starting iterations, even if a warm-up stops it sooner. None if that
-    /// is unknown.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub script_duration: Option<Duration>,
-    /// Whether any of the script's scenarios plans a number of iterations. None if that is unknown.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub plans_iterations: Option<bool>,
-    /// The name of the script's file. None if that is unknown.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub script_file: Option<String>,
     /// What k6 measured in each of the last seconds. The key 0 is the first second after the start time.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub recent: BTreeMap<u32, Interval>,
@@ -158,53 +136,6 @@ pub struct Report {
     /// The script's `setupTimeout`. None unless this runner is going to run setup() before the start time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub setup_timeout: Option<Duration>,
-    /// Whether this runner ended because setup() failed in it.
-    #[serde(default, skip_serializing_if = "is_false")]
-    pub has_setup_failed: bool,
-    /// A number by which the script picks data, and that has the same values in the script's other runners.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub repeated_number: Option<RepeatedNumber>,
-    /// Set if `--split` cannot divide the script's VUs evenly, and that does harm.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub uneven_split: Option<UnevenSplit>,
-    /// Whether this runner's load is over, and it will run teardown() as soon as that of all others is.
-    #[serde(default, skip_serializing_if = "is_false")]
-    pub awaits_teardown: bool,
-    /// Whether k6 generates no more load, for whatever reason. It may still run teardown() or write its summary.
-    #[serde(default, skip_serializing_if = "is_false")]
-    pub is_past_load: bool,
-    /// Whether teardown() has begun, and has not reached its end. If the runner has ended, it was cut off.
-    #[serde(default, skip_serializing_if = "is_false")]
-    pub is_in_teardown: bool,
-    /// Whether this runner is going to exit with an error after teardown() and its summary, for example after `exec.test.abort()`.
-    #[serde(default, skip_serializing_if = "is_false")]
-    pub failed_before_teardown: bool,
-    /// For the user: how teardown() differs here from that of one big k6, for example because it could not wait.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub note_on_teardown: Option<String>,
-    /// Whether this runner has finished, and waits for the metrics of all runners, to call the script's handleSummary()
-    /// with them.
-    #[serde(default, skip_serializing_if = "is_false", rename = "awaitsFigures")]
-    pub awaits_metrics: bool,
-    /// Whether this runner has finished, and a script around its k6 waits for the verdict.
-    #[serde(default, skip_serializing_if = "is_false")]
-    pub awaits_verdict: bool,
-    /// How many parts this runner has stored of what handleSummary() returned. None if it has stored nothing.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub summary_parts: Option<usize>,
-    /// Set if the runner was told to generate only a part of the script's load, as with `--find-limit`. Agents before
-    /// 0.4 cannot do that, and never set it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub scaled_load: Option<ScaledLoad>,
-    /// Set if this runner's warm-up ends far below the peak of a ramp.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub ramp_foot: Option<RampFoot>,
-    /// How much of the test's beginning this runner leaves out (`--skip-first`).
-    #[serde(default, skip_serializing_if = "Duration::is_zero")]
-    pub skipped: Duration,
-    /// The beat of this runner's arrival rates. None if its agent cannot start at an offset.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub arrivals: Option<Arrivals>,
     /// How long after the start time this runner is due to resume k6. Zero until it knows the start time.
     #[serde(default, skip_serializing_if = "Duration::is_zero")]
     pub offset: Duration,
@@ -231,33 +162,6 @@ pub enum Phase {
     Armed,
     Running,
     Finished,
-}
-
-/// How far a ramp gets before it is stopped. Both numbers are VUs, or for a rate, iterations per minute.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub struct RampFoot {
-    pub reached: u64,
-    pub peak: u64,
-    pub is_rate: bool,
-}
-
-/// The load that a runner generates in a search for the maximum load.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub struct ScaledLoad {
-    /// The fraction of its normal load that the runner generates.
-    pub part: LoadPart,
-    /// Whether the test has thresholds that can show when the load is too high. True if that is unknown.
-    pub has_thresholds: bool,
-    /// Whether a scenario starts iterations at its own rate, however long responses take. Up to 0.6.0: whether all do.
-    pub has_arrival_rate: bool,
-    /// How many VUs the script's largest scenario has. k6 can divide the load no finer.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub most_vus: Option<u64>,
-    /// How long k6 keeps starting iterations. `None` if the script does not specify it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub planned_milliseconds: Option<u64>,
 }
 
 /// When a runner resumed its paused k6, which then started the test.
@@ -300,20 +204,20 @@ impl Report {
 
     /// Whether the runner ended its load early, because it was overloaded.
     pub fn ended_by_overload(&self) -> bool {
-        self.exit_code == Some(exit::OVERLOADED)
+        self.end.exit_code == Some(exit::OVERLOADED)
     }
 
     /// Whether the script called `exec.test.abort()`.
     pub fn ended_by_script_abort(&self) -> bool {
-        self.exit_code == Some(exit::SCRIPT_ABORTED)
+        self.end.exit_code == Some(exit::SCRIPT_ABORTED)
     }
 
     /// Whether the runner has reported the end of its load ahead of its result.
     pub fn has_ended_load(&self) -> bool {
-        self.awaits_teardown
-            || self.failed_before_teardown
-            || self.ended_by_threshold == Some(true)
-            || self.exit_code.is_some()
+        self.end.awaits_teardown
+            || self.end.failed_before_teardown
+            || self.end.ended_by_threshold == Some(true)
+            || self.end.exit_code.is_some()
     }
 
     pub fn new(stage: &StageName, runner: &RunnerName) -> Self {
@@ -375,29 +279,14 @@ impl Report {
         if let Some(reason) = &mut self.reason {
             *reason = first_clean_line(reason);
         }
-        self.note_on_teardown = self.note_on_teardown.as_deref().map(first_clean_line);
+        self.end.note_on_teardown = self.end.note_on_teardown.as_deref().map(first_clean_line);
         self.repeated_script = self.repeated_script.as_deref().map(first_clean_line);
         self.thresholds_unknown = self.thresholds_unknown.as_deref().map(first_clean_line);
-        if let Some(arrivals) = &mut self.arrivals {
-            arrivals.clean();
-        }
-        if let Some(split) = &mut self.uneven_split {
-            split.clean();
-        }
-        if let Some(load) = &mut self.scaled_load {
-            load.most_vus = load
-                .most_vus
-                .filter(|vus| (1..LARGEST_DENOMINATOR).contains(vus));
-        }
+        self.script.clean();
         self.offset = self.offset.min(MAX_OFFSET);
         self.requests = clean_count(self.requests);
         self.failed_requests = clean_count(self.failed_requests);
         self.iterations = self.iterations.map(clean_count);
-        clean_texts(self.max_duration.as_mut());
-        clean_texts(self.script_file.as_mut());
-        let longest_test = Duration::from_secs(IMPOSSIBLE_SECOND.into());
-        self.planned_duration = self.planned_duration.filter(|time| *time < longest_test);
-        self.planned_iterations = self.planned_iterations.map(clean_count);
         if let Some(highlights) = &mut self.highlights {
             highlights.clean();
         }

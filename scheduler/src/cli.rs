@@ -2,6 +2,7 @@
 
 mod compare_options;
 mod given_options;
+mod hints;
 mod limit_options;
 mod local_options;
 mod results_option;
@@ -23,12 +24,13 @@ use protocol::{StageName, store};
 
 pub use compare_options::CompareOptions;
 pub use given_options::StoredOptions;
+pub use hints::hint_for_unknown;
 pub use limit_options::LimitOptions;
 pub use local_options::{
     CommandRuns, InCommand, LocalOptions, LocalScript, name_in_command, name_of_test,
 };
 pub use results_option::UnparsedOptions;
-pub use script_position::{hint_for_unknown, with_script_before_baseline};
+pub use script_position::with_script_before_baseline;
 pub use setup_options::{Destination, SetupOptions};
 pub use sharing_options::SharingOptions;
 pub use test_options::TestOptions;
@@ -82,6 +84,8 @@ pub enum Command {
     Setup(SetupOptions),
     /// Prints the completion script for a shell
     Completion { shell: Shell },
+    /// Prints the version
+    Version,
 }
 
 impl Command {

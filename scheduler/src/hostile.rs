@@ -16,6 +16,7 @@ use model::{Runner, RunnerEnd, Status, Waiting};
 use protocol::measurements::{deflate, percentiles};
 use protocol::store::kubernetes;
 use protocol::{Phase, Plan, Published, Report, StageName, Start};
+use protocol::{ReportedEnd, ScriptPlan};
 use results::samples;
 use serde_json::{Value, json};
 
@@ -251,17 +252,23 @@ fn report() -> Value {
         phase: Phase::Finished,
         written_at: Some(samples::start_at()),
         start: Some(start),
-        exit_code: Some(0),
         reason: Some(HARMFUL_TEXT.to_owned()),
-        max_duration: Some(HARMFUL_TEXT.to_owned()),
-        note_on_teardown: Some(HARMFUL_TEXT.to_owned()),
-        ended_by_threshold: Some(true),
         setup_parts: Some(1),
-        summary_parts: Some(1),
         iterations: Some(9),
-        planned_iterations: Some(9),
-        planned_duration: Some(Duration::from_secs(9)),
         offset: Duration::from_millis(9),
+        end: ReportedEnd {
+            exit_code: Some(0),
+            note_on_teardown: Some(HARMFUL_TEXT.to_owned()),
+            ended_by_threshold: Some(true),
+            summary_parts: Some(1),
+            ..ReportedEnd::default()
+        },
+        script: ScriptPlan {
+            max_duration: Some(HARMFUL_TEXT.to_owned()),
+            planned_iterations: Some(9),
+            planned_duration: Some(Duration::from_secs(9)),
+            ..ScriptPlan::default()
+        },
         ..Report::new(&StageName::main(), &"a".into())
     };
     let mut report = json!(report);

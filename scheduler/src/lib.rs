@@ -53,7 +53,7 @@ pub async fn main() -> ExitCode {
         remove_earlier_results(&arguments);
     }
     let subcommand = arguments.get(1).cloned().unwrap_or_default();
-    let hint = |unknown: &str| hint_for_unknown(unknown, &subcommand);
+    let hint = |unknown: &str| Some(hint_for_unknown(unknown, &subcommand));
     let cli: Cli = program::options(arguments, &OPTIONS_WITHOUT_EFFECT, hint);
     screen::set_up();
     if k6_call.is_some() || cli.command.is_quiet() {
@@ -79,6 +79,10 @@ pub async fn main() -> ExitCode {
                 name_of_program(),
                 &mut io::stdout(),
             );
+            Ok(ExitReason::Passed)
+        }
+        Command::Version => {
+            terminal::print(&Cli::command().render_version());
             Ok(ExitReason::Passed)
         }
         Command::Setup(options) => commands::setup(&options).await,

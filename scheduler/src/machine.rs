@@ -203,7 +203,7 @@ fn has_setup_failed(runner: &Runner) -> bool {
     runner
         .report
         .as_ref()
-        .is_some_and(|report| report.has_setup_failed)
+        .is_some_and(|report| report.end.has_setup_failed)
 }
 
 fn runner_of<'a>(agent: &Agent, runners: &'a [Runner]) -> Option<&'a Runner> {
@@ -337,7 +337,7 @@ impl Backend for Machine {
         let reports = self.store.reports(stage)?;
         let published = self.messages.of_stage(stage);
         self.show_output(&published);
-        if reports.iter().any(|report| report.exit_code.is_some()) {
+        if reports.iter().any(|report| report.end.exit_code.is_some()) {
             // Keep k6's output in one piece: lines about the result come next.
             self.show_unfinished_line();
         }

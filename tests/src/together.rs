@@ -16,8 +16,8 @@ const TICK: Duration = Duration::from_millis(10);
 /// Calls `run_round` until the median of five starts of each way is decided. It starts runners in one or more ways, and returns for each the
 /// time from the first runner's first request to the last runner's. Nothing else may be using the CPUs.
 ///
-/// The host of a virtual machine can stop its CPUs for a tenth of a second, which is counted only in whole ticks. So a
-/// wide start with any such time says nothing about tminus, and is repeated.
+/// The host of a virtual machine can stop its CPUs for a tenth of a second. A wide start is repeated if it would have
+/// been narrow without that time.
 ///
 /// # Panics
 /// If a median is 25 ms or more, or if too few starts were undisturbed.
@@ -31,7 +31,8 @@ pub fn assert_median_start_is_together<const WAYS: usize>(
         let (starts, steal_time) = StealTime::record(&mut run_round);
         for (start, spreads) in starts.iter().zip(&mut spreads_by_way) {
             let spread = start.end - start.start;
-            let is_disturbed = spread >= WIDEST_MEDIAN && steal_time.grew_during(start);
+            let is_disturbed =
+                spread >= WIDEST_MEDIAN && spread < WIDEST_MEDIAN + steal_time.most_during(start);
             if is_disturbed {
                 disturbed.push(spread);
             } else if spreads.len() < STARTS {
@@ -80,12 +81,16 @@ impl StealTime {
         (result, Self(reader.join().expect("reading does not panic")))
     }
 
-    fn grew_during(&self, time: &Range<Instant>) -> bool {
+    fn most_during(&self, time: &Range<Instant>) -> Duration {
         // The kernel adds the time that a CPU has lost when that CPU next ticks.
         let counted_at = time.end + TICK;
         let before = self.0.iter().rfind(|(at, _total)| *at <= time.start);
         let after = self.0.iter().find(|(at, _total)| *at >= counted_at);
-        matches!((before, after), (Some((_, before)), Some((_, after))) if after > before)
+        match (before, after) {
+            // Only whole ticks are counted.
+            (Some((_, before)), Some((_, after))) if after > before => *after - *before + TICK,
+            _ => Duration::ZERO,
+        }
     }
 }
 

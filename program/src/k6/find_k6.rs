@@ -42,7 +42,7 @@ pub struct FoundK6 {
 }
 
 pub fn warning_of_repeated_script(script: &str) -> String {
-    format!("{script} runs several times, with its steps. To run it once, {HOW_TO_RUN_ONCE}")
+    format!("{script} runs several times, with its commands. To run it once, {HOW_TO_RUN_ONCE}")
 }
 
 /// `directory`: where to put a link named `k6` that points to this program. `ask_for_help` needs it.

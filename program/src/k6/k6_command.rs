@@ -15,8 +15,8 @@ pub use paths::{
     rewrite_path_in_value, with_default_path,
 };
 
-pub use words::first_argument;
 use words::{Flag, Words};
+pub use words::{first_argument, is_flag_of_k6};
 
 /// The flags of `k6 run` that `k6 archive` does not know, or that would change its output, separated by spaces.
 pub const FLAGS_NOT_FOR_ARCHIVE: &str =

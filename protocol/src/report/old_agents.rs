@@ -106,13 +106,13 @@ impl Report {
 
     /// Call this before the reason is cut to its first line.
     pub(crate) fn upgrade(&mut self) {
-        if self.phase == Phase::Finished && self.ended_by_threshold.is_none() {
+        if self.phase == Phase::Finished && self.end.ended_by_threshold.is_none() {
             let reason = self.reason.as_deref().unwrap_or_default();
-            self.ended_by_threshold = Some(reason.contains("abortOnFail"));
+            self.end.ended_by_threshold = Some(reason.contains("abortOnFail"));
         }
         if self.lacks(Feature::FailedSetup) {
             let reason = self.reason.as_deref().unwrap_or_default();
-            self.has_setup_failed = reason.starts_with("setup() failed");
+            self.end.has_setup_failed = reason.starts_with("setup() failed");
         }
     }
 }
@@ -147,7 +147,7 @@ impl RunnerResult {
             shape.vu_ramps = VuRamps::of_scenario(&shape.vus);
         }
         if self.scenarios.is_empty() {
-            self.add_scenario_from_totals(report.scaled_load);
+            self.add_scenario_from_totals(report.script.scaled_load);
         }
         for scenario in self.scenarios.values_mut() {
             scenario.may_hide_hangs = report.lacks(Feature::PartialHangs);

@@ -20,6 +20,7 @@ use k8s_openapi::api::coordination::v1::Lease;
 use k8s_openapi::api::core::v1::ConfigMap;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::api::{ListParams, Patch, PatchParams, PostParams};
+use kube::core::response::reason;
 use kube::runtime::{WatchStreamExt, watcher};
 use kube::{Api, Client, Error, Resource, ResourceExt};
 use program::warn_if_it_lasts;
@@ -252,6 +253,20 @@ impl Store {
         Ok(())
     }
 
+    /// Sets [`is_out_of_leases`](crate::ReportedEnd::is_out_of_leases) in a runner's report.
+    pub async fn report_lack_of_leases(
+        &self,
+        runner: &RunnerName,
+        stage: &StageName,
+    ) -> Result<(), StoreError> {
+        let lease = self.read_lease(&lease_name(runner, stage)).await?;
+        let Some(mut report) = report(&lease)? else {
+            return Ok(());
+        };
+        report.end.is_out_of_leases = true;
+        self.publish_report(&report).await
+    }
+
     /// Writes one part of what a runner's setup() or handleSummary() returned. Each part has its own Lease, because all
     /// of the data may not fit into one.
     pub(super) async fn write_part(
@@ -355,17 +370,21 @@ pub fn metadata_from_job(job: &Job) -> ObjectMeta {
     }
 }
 
-/// Converts the error of a write that follows a successful read. A 403 becomes `MayNotWrite`, which is never retried:
+/// Converts the error of a write that follows a successful read. A refusal becomes `MayNotWrite`, which is never retried:
 /// an API server that is merely starting up would have rejected the read too, so the permission really is missing.
+///
+/// Only Kubernetes gives a reason. kube's `is_forbidden` and the like also accept the status of a gateway's error page.
 fn write_error(error: Error) -> StoreError {
     match error {
-        Error::Api(status) if status.is_forbidden() => StoreError::MayNotWrite(status.message),
+        Error::Api(status) if status.reason == reason::FORBIDDEN => {
+            StoreError::MayNotWrite(status.message)
+        }
         other => other.into(),
     }
 }
 
 fn is_conflict(error: &StoreError) -> bool {
-    matches!(error, StoreError::Kubernetes(Error::Api(status)) if status.is_conflict())
+    matches!(error, StoreError::Kubernetes(Error::Api(status)) if status.reason == reason::CONFLICT)
 }
 
 /// Reads the report in a Lease. Returns None if there is none, or if the scheduler cannot use it.

@@ -5,7 +5,9 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use model::{AfterK6, Error, GroupedRunners, NextK6, Runner, Status};
-use protocol::{Feature, FurtherTests, Message, Phase, Refusal, RunMessage, RunnerName};
+use protocol::{
+    Feature, FurtherTests, MOST_TESTS, Message, Phase, Refusal, RunMessage, RunnerName,
+};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::follow::MAX_SILENCE;
@@ -165,23 +167,16 @@ impl<P: Backend> Run<P> {
         };
         let may_go_on = self.accepts_further_tests()
             && self.published.stop.is_none()
-            && outcome.stage.test_number() < protocol::MOST_TESTS;
+            && outcome.stage.test_number() < MOST_TESTS;
         may_go_on && outcome.refusals().is_empty() && outcome.runners.iter().any(asks)
     }
 
     /// Makes any later `k6 run` fail at once.
-    async fn close(&mut self) {
+    async fn close(&self) {
         let has_seen_the_end = matches!(self.outcome.error, None | Some(Error::Aborted(_)));
         let is_open = self.published.further_tests.is_some() && !self.published.is_closed;
-        if !self.outcome.is_main_test() || !has_seen_the_end || !is_open {
-            return;
-        }
-        self.publish_patiently(Message::Closed).await;
-        if self.leaves_running_container()
-            && self.accepts_further_tests()
-            && self.outcome.error.is_none()
-        {
-            self.say("a container is still running, but no further test will start in it");
+        if self.outcome.is_main_test() && has_seen_the_end && is_open {
+            self.publish_patiently(Message::Closed).await;
         }
     }
 

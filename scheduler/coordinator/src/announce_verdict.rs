@@ -66,7 +66,7 @@ impl<P: Backend> Run<P> {
             runner
                 .report
                 .as_ref()
-                .is_some_and(|report| report.awaits_verdict)
+                .is_some_and(|report| report.end.awaits_verdict)
         };
         self.published.verdict.is_none() && self.outcome.runners.iter().any(awaits_verdict)
     }

@@ -311,7 +311,7 @@ impl<P: Backend> Run<P> {
         let is_about_to_fail = runner
             .report
             .as_ref()
-            .is_some_and(|report| report.failed_before_teardown);
+            .is_some_and(|report| report.end.failed_before_teardown);
         let has_failed = runner.has_failed() || is_about_to_fail;
         has_failed && self.options.on_failure == Some(Others::Abort)
     }

@@ -83,7 +83,7 @@ impl<P: Backend> Run<P> {
             if plan.is_chosen_for_summary(&runner.name)
                 && runner.script.as_deref() == script
                 && let Some(report) = &runner.report
-                && report.awaits_metrics
+                && report.end.awaits_metrics
             {
                 return Some(runner.name.clone());
             }
@@ -106,7 +106,7 @@ async fn ask_runner<P: Backend>(
         .find(|other| other.name == *runner)
         .and_then(|found| found.report.as_ref());
     // It may have answered an earlier scheduler.
-    if report.is_some_and(|report| report.summary_parts.is_none()) {
+    if report.is_some_and(|report| report.end.summary_parts.is_none()) {
         backend.publish(stage, metrics).await?;
     }
     let Some(number_of_parts) = wait_for_summary(backend, stage, runner).await else {
@@ -135,7 +135,7 @@ async fn wait_for_summary<P: Backend>(
             .find(|candidate| candidate.name == *name)?;
         // The runner had a report before. If that is gone, the whole run was deleted.
         let report = runner.report.as_ref()?;
-        if let Some(number_of_parts) = report.summary_parts {
+        if let Some(number_of_parts) = report.end.summary_parts {
             return Some(number_of_parts);
         }
         // If the runner's pod or process has ended, wait a little longer. Its last report may still be on its way.

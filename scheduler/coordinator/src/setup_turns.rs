@@ -91,7 +91,7 @@ pub fn only_teardown_is_left(awaited: &[&Runner]) -> bool {
         runner
             .report
             .as_ref()
-            .is_some_and(|report| report.awaits_teardown)
+            .is_some_and(|report| report.end.awaits_teardown)
     };
     !awaited.is_empty() && awaited.iter().all(awaits_teardown)
 }

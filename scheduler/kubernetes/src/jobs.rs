@@ -157,7 +157,7 @@ impl Jobs {
         let mut reports = self.members[0].watched.reports.all();
         reports.retain(|report| {
             report.stage.of_container() == *stage
-                && (report.start.is_some() || report.exit_code.is_none())
+                && (report.start.is_some() || report.end.exit_code.is_none())
         });
         let numbers = reports.iter().map(|report| report.stage.test_number());
         stage.of_test(numbers.max().unwrap_or(1))

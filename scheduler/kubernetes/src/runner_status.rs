@@ -20,7 +20,7 @@ use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::{Event, Pod};
 use kube::{Resource, ResourceExt};
 use model::{NextK6, Runner, RunnerEnd, Status, Stuck, Waiting};
-use protocol::{Phase, Report, RunnerName, StageName};
+use protocol::{Phase, Refusal, Report, RunnerName, StageName};
 
 use crate::job_objects::{failure_reason, is_suspended, pods_at_once, queue};
 use container::{container_status, failed_probe};
@@ -117,6 +117,13 @@ pub fn runners(stage: &StageName, cluster: &ClusterState) -> Vec<Runner> {
             .get(&runner.name)
             .copied()
             .map(NextK6::of_report);
+        if runner
+            .report
+            .as_ref()
+            .is_some_and(|report| report.end.is_out_of_leases)
+        {
+            runner.next_k6 = Some(NextK6::Refused(Refusal::NoLease));
+        }
     }
     // Shorter names come first, so that `load-9` is before `load-10`.
     runners.sort_by_cached_key(|runner| (runner.name.len(), runner.name.clone()));

@@ -91,9 +91,10 @@ impl Outcome {
             .filter(|runner| runner.status.is_ready_or_running());
         active.flat_map(|runner| &runner.report).all(|report| {
             let is_past_plan = report
+                .script
                 .script_duration
                 .is_some_and(|planned| planned <= since_start);
-            report.is_past_load || report.has_ended_load() || is_past_plan
+            report.end.is_past_load || report.has_ended_load() || is_past_plan
         })
     }
 

@@ -93,7 +93,7 @@ pub enum NextK6 {
 
 impl NextK6 {
     pub fn of_report(report: &Report) -> Self {
-        report.refusal.map_or(Self::FurtherTest, Self::Refused)
+        report.end.refusal.map_or(Self::FurtherTest, Self::Refused)
     }
 }
 
@@ -231,7 +231,7 @@ impl Runner {
     pub fn ended_by_threshold(&self) -> bool {
         self.report
             .as_ref()
-            .is_some_and(|report| report.ended_by_threshold == Some(true))
+            .is_some_and(|report| report.end.ended_by_threshold == Some(true))
     }
 
     /// Whether k6's samples reach the runner's agent too late at the moment.
@@ -258,7 +258,7 @@ impl Runner {
     pub fn is_in_teardown(&self) -> bool {
         self.report
             .as_ref()
-            .is_some_and(|report| report.is_in_teardown)
+            .is_some_and(|report| report.end.is_in_teardown)
     }
 
     /// Whether the runner is ready, and its container is known to go on after k6.
@@ -289,7 +289,7 @@ impl Runner {
     pub fn code_after_test(&self) -> Option<u8> {
         let report = self.report.as_ref()?;
         let has_finished_test = report.phase == Phase::Finished && report.start.is_some();
-        report.exit_code.filter(|_| has_finished_test)
+        report.end.exit_code.filter(|_| has_finished_test)
     }
 
     /// Whether this exit code of the runner's command means that a step after k6 failed, because k6 does not explain it.
@@ -320,7 +320,7 @@ impl Runner {
     }
 
     pub fn script_file(&self) -> Option<&str> {
-        self.report.as_ref()?.script_file.as_deref()
+        self.report.as_ref()?.script.script_file.as_deref()
     }
 
     /// Adds the report's information to the status, which so far only reflects the pod or process.
@@ -379,7 +379,7 @@ fn reported_status(report: &Report) -> Status {
         Phase::Running => Status::Running,
         Phase::Finished => Status::Ended(RunnerEnd {
             // A finished agent always reports its exit code.
-            code: report.exit_code.unwrap_or(0),
+            code: report.end.exit_code.unwrap_or(0),
             reason: report.reason.clone(),
             at: report.written_at,
         }),
@@ -536,7 +536,7 @@ mod tests {
         ] {
             let mut report = Report::new(&StageName::main(), &"a".into());
             report.phase = Phase::Finished;
-            report.exit_code = Some(code);
+            report.end.exit_code = Some(code);
             report.reason = Some("its own reason".to_owned());
             let gone = Status::Ended(RunnerEnd::killed(None));
             let mut runner = Runner::new(&"a".into(), Some(Arc::new(report)), gone);

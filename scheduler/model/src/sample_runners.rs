@@ -94,7 +94,7 @@ fn last_report(runner: &str, exit_code: u8) -> Report {
     let mut report = Report::new(&StageName::main(), &runner.into());
     report.phase = Phase::Finished;
     report.written_at = Some(start_at() + TimeDelta::seconds(9));
-    report.exit_code = Some(exit_code);
+    report.end.exit_code = Some(exit_code);
     report
 }
 

@@ -106,7 +106,7 @@ impl LiveView<'_> {
 
     /// For how long the longest script starts iterations. None if that is unknown of any script.
     fn planned_duration(&self) -> Option<Duration> {
-        let durations = self.reports().map(|report| report.planned_duration);
+        let durations = self.reports().map(|report| report.script.planned_duration);
         durations.reduce(|one, other| Some(one?.max(other?)))?
     }
 
@@ -114,14 +114,16 @@ impl LiveView<'_> {
     fn share_of_iterations(&self) -> Option<f64> {
         let mut planned: u64 = 0;
         for report in self.reports() {
-            planned = planned.saturating_add(report.planned_iterations?);
+            planned = planned.saturating_add(report.script.planned_iterations?);
         }
         (planned > 0).then(|| (self.iterations_so_far() as f64 / planned as f64).min(1.0))
     }
 
     /// The share of the script's load that a warm-up or a trial generates.
     fn share_of_load(&self) -> Option<f64> {
-        let load = self.reports().find_map(|report| report.scaled_load)?;
+        let load = self
+            .reports()
+            .find_map(|report| report.script.scaled_load)?;
         let part = match load.most_vus {
             Some(vus) => load.part.in_whole_vus(vus),
             None => load.part,

@@ -41,7 +41,7 @@ impl Shop {
         outcome(RUNNERS.map(|name| {
             let mut report = running_report(name);
             report.phase = Phase::Finished;
-            report.exit_code = Some(0);
+            report.end.exit_code = Some(0);
             report.result = Some(self.result().pack().expect("it is small"));
             samples::from_report(report)
         }))
@@ -180,7 +180,7 @@ fn running_report(runner: &str) -> Report {
     let mut report = Report::new(&StageName::main(), &runner.into());
     report.phase = Phase::Running;
     report.start = Some(Start { at: samples::start_at(), ..Start::default() });
-    report.planned_duration = Some(Duration::from_secs(SECONDS.into()));
+    report.script.planned_duration = Some(Duration::from_secs(SECONDS.into()));
     report
 }
 

@@ -149,6 +149,12 @@ impl LocalOptions {
     /// The command that starts k6, if there is at most one script.
     fn k6_command(&self) -> Result<Vec<OsString>, Error> {
         if let Some(script) = self.scripts.first() {
+            if !is_script(script) && program::is_other_script(Path::new(script)) {
+                let command = script.display();
+                return Err(Error::Usage(format!(
+                    "write `--` before a command: tminus local -- {command}"
+                )));
+            }
             // `tminus local script.js -- --vus 2`
             let k6_flags = &self.command;
             return Ok(k6_run(k6_flags, script));

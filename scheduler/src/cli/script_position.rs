@@ -1,4 +1,4 @@
-//! Helps with misplaced arguments: a script after `--baseline`, or k6's flags before `--`.
+//! Finds a script among the arguments, even after `--baseline`.
 
 use std::ffi::OsString;
 use std::path::Path;
@@ -14,23 +14,6 @@ pub fn with_script_before_baseline(arguments: impl Iterator<Item = OsString>) ->
         arguments.insert(positions.baseline, script);
     }
     arguments
-}
-
-/// What to write instead of an `unknown` option or subcommand. `command`: the first argument.
-pub fn hint_for_unknown(unknown: &str, command: &OsString) -> Option<String> {
-    let takes_k6_flags = command == "local" || command == "run";
-    let takes_runners = takes_k6_flags || command == "start";
-    if is_script(command) {
-        Some(format!(
-            "On this machine: tminus local {unknown}\nIn a cluster: tminus run {unknown}"
-        ))
-    } else if takes_runners && matches!(unknown, "--parallelism" | "-r") {
-        Some("Set the number of runners with --runners, as in: --runners 4".to_owned())
-    } else if takes_k6_flags {
-        Some("Write k6's flags after `--`, as in: script.js -- --vus 2 --duration 10s".to_owned())
-    } else {
-        None
-    }
 }
 
 /// The indexes of `--baseline` and of a script in the arguments.

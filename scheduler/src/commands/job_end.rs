@@ -33,7 +33,7 @@ pub async fn end_jobs(run: &mut Run<Jobs>) {
         .iter()
         .any(|member| was_ended_by_deadline(&run.outcome, &member.watched))
     {
-        print_error_line("the Job's `activeDeadlineSeconds` ended the test: raise it");
+        print_error_line("the Job's `activeDeadlineSeconds` ended its pods: raise it");
     }
     let has_announced_wait = Cell::new(false);
     let end_all = async |jobs: &mut Jobs, outcome: &Outcome| {

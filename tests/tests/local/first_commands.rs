@@ -9,8 +9,14 @@ fn the_last_lines_say_what_to_type() {
     for (line, code, advice) in [
         ("load.js", 64, "tminus local load.js"),
         ("run load.js", 69, "tminus local load.js"),
-        ("run load.js --parallelism=4", 64, "--runners 4"),
-        ("local load.js -r 4", 64, "--runners 4"),
+        ("run load.js --parallelism=4", 64, "--runners <N>"),
+        ("local load.js --replicas 4", 64, "--runners <N>"),
+        ("local load.js --html", 64, "--results <DIR>"),
+        ("report", 64, "Compares a finished run"),
+        ("version", 0, env!("CARGO_PKG_VERSION")),
+        ("local ./entrypoint.sh", 64, "tminus local -- ./entrypoint.sh"),
+        ("start job/load", 64, "tminus start --job job/load"),
+        ("start load.js", 64, "tminus run load.js"),
         ("local -u 4 load.js", 64, "script.js -- --vus"),
     ] {
         let mut command = Command::new(program("tminus"));
@@ -20,5 +26,11 @@ fn the_last_lines_say_what_to_type() {
             .current_dir(script(""));
         let output = Process::start(&mut command).ends_with(code);
         assert!(output.contains(advice) && !output.contains("use '--"), "{line}: {output}");
+        assert_eq!(
+            output.contains("Write k6's flags"),
+            advice.contains("--vus"),
+            "{line}: {output}"
+        );
+        assert!(!output.contains("'abort'"), "{line}: {output}");
     }
 }

@@ -134,7 +134,10 @@ fn abort_before_slow_teardown(setup: &str, signal: Option<Signal>) {
         "json",
     ]);
     if let Some(signal) = signal {
-        until("its teardown()", || run.report_of("b").filter(|report| report.is_in_teardown));
+        until("its teardown()", || {
+            run.report_of("b")
+                .filter(|report| report.end.is_in_teardown)
+        });
         aborted.signal(signal);
     }
     let output = scheduler.ends_with(99);

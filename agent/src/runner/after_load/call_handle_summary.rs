@@ -226,7 +226,7 @@ impl Runner<'_> {
         let key = DataKey { of: DataOf::Summary, stage: &options.stage, runner: &options.runner };
         let parts = self.store.write_data(key, &json).await?;
         // The summary is stored in parts. Repeat the last status report with their number, so the scheduler reads them.
-        let add_part_count = |report: &mut Report| report.summary_parts = Some(parts);
+        let add_part_count = |report: &mut Report| report.end.summary_parts = Some(parts);
         self.reporter
             .publish_end(add_part_count, REPORT_TIMEOUT)
             .await;

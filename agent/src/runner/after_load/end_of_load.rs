@@ -16,12 +16,12 @@ impl Runner<'_> {
         }
         self.report_load(self.tears_down_after_load(), |report| {
             if has_failed(status) {
-                report.failed_before_teardown = true;
+                report.end.failed_before_teardown = true;
                 report.reason = Some("the script failed the test".to_owned());
             }
             // Neither a threshold nor the agent has interrupted k6, so the script has.
             if status == INTERRUPTED {
-                report.exit_code = Some(exit::SCRIPT_ABORTED);
+                report.end.exit_code = Some(exit::SCRIPT_ABORTED);
                 report.reason = Some("the script aborted the test".to_owned());
             }
         });
@@ -32,11 +32,11 @@ impl Runner<'_> {
         // The exit code of k6 is not known yet, and matters only after a signal.
         let meaning = ExitMeaning::of(end.exit_code(0));
         self.report_load(awaits_teardown, |report| {
-            report.failed_before_teardown = meaning.is_failure();
-            report.ended_by_threshold = Some(matches!(end, EndReason::Threshold(_)));
+            report.end.failed_before_teardown = meaning.is_failure();
+            report.end.ended_by_threshold = Some(matches!(end, EndReason::Threshold(_)));
             report.reason = end.explanation();
             if matches!(end, EndReason::Overloaded) {
-                report.exit_code = Some(exit::OVERLOADED);
+                report.end.exit_code = Some(exit::OVERLOADED);
             }
         });
     }
@@ -49,7 +49,7 @@ impl Runner<'_> {
         self.reporter.change(|report| {
             // The load may have ended before, for another reason.
             if !report.has_ended_load() {
-                report.awaits_teardown = awaits_teardown;
+                report.end.awaits_teardown = awaits_teardown;
                 add_reason(report);
             }
         });

@@ -93,12 +93,12 @@ impl Runner<'_> {
         // One runner calls the script's handleSummary() for the whole test, and needs the metrics of all for that.
         let awaits_merged_metrics = packed_result.is_some() && self.is_chosen_for_summary();
         let add_end = |report: &mut Report| {
-            report.exit_code = Some(exit_code);
+            report.end.exit_code = Some(exit_code);
             report.reason = reason_in_report;
-            report.ended_by_threshold = Some(matches!(end, EndReason::Threshold(_)));
-            report.has_setup_failed = self.has_setup_failed(&end, exit_code);
-            report.awaits_metrics = awaits_merged_metrics;
-            report.awaits_verdict = awaits_verdict;
+            report.end.ended_by_threshold = Some(matches!(end, EndReason::Threshold(_)));
+            report.end.has_setup_failed = self.has_setup_failed(&end, exit_code);
+            report.end.awaits_metrics = awaits_merged_metrics;
+            report.end.awaits_verdict = awaits_verdict;
             report.result = packed_result;
         };
         // If nothing stopped the runner from outside, there is time to wait for the API server.

@@ -82,7 +82,7 @@ impl Runner<'_> {
             let note =
                 "exec.test.fail() in teardown() cannot fail the test, because of --log-output";
             self.reporter
-                .change(|report| report.note_on_teardown = Some(note.to_owned()));
+                .change(|report| report.end.note_on_teardown = Some(note.to_owned()));
         }
     }
 
@@ -151,7 +151,7 @@ impl Runner<'_> {
             let note = format!("teardown() did not wait for the other runners' load: {reason}");
             warn!("{note}");
             self.reporter
-                .change(|report| report.note_on_teardown = Some(note));
+                .change(|report| report.end.note_on_teardown = Some(note));
         }
     }
 }

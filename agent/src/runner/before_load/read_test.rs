@@ -9,7 +9,8 @@ use std::time::Duration;
 
 use program::{K6Command, Signals};
 use protocol::{
-    EndedK6, Phase, Published, RENEW_EVERY, Refusal, Report, StageName, StageSettings, Store, exit,
+    EndedK6, Phase, Published, RENEW_EVERY, Refusal, Report, ReportedEnd, StageName, StageSettings,
+    Store, exit,
 };
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep, timeout};
@@ -78,7 +79,17 @@ async fn ask_for_further_test(
     {
         return Err(EndReason::Refused(refusal));
     }
-    try_to_publish(&report_with_reason(READING, options), store).await;
+    let report = report_with_reason(READING, options);
+    if let Ok(Err(error)) = timeout(REPORT_TIMEOUT, store.publish_report(&report)).await
+        && error.is_exceeded_quota()
+        && let Store::Kubernetes(cluster) = store
+    {
+        let test_before = options.stage.of_test(claim.number - 1);
+        let _ = cluster
+            .report_lack_of_leases(&options.runner, &test_before)
+            .await;
+        return Err(EndReason::Refused(Refusal::NoLease));
+    }
     Ok(())
 }
 
@@ -167,11 +178,14 @@ pub async fn end_without_test(
     if !options.is_started_by_tminus_local() {
         let report = Report {
             phase: Phase::Finished,
-            exit_code: Some(exit_code),
-            refusal: if let EndReason::Refused(refusal) = end {
-                Some(*refusal)
-            } else {
-                None
+            end: ReportedEnd {
+                exit_code: Some(exit_code),
+                refusal: if let EndReason::Refused(refusal) = end {
+                    Some(*refusal)
+                } else {
+                    None
+                },
+                ..ReportedEnd::default()
             },
             ..report_with_reason(&end.to_string(), options)
         };

@@ -16,8 +16,8 @@ const GROUP_ENDS: [&str; 4] = ["}", "fi", "done", "esac"];
 /// These cannot start k6.
 const PREPARATIONS: [&str; 5] = ["cd", "echo", "export", "set", "sleep"];
 
-const REFUSAL: &str = "--warm-up cannot end this command after k6, so its later steps would run before the main test: \
-    start k6 with a plain `k6 run`, outside any pipe or subshell, or put those steps under `if [ $TMINUS_STAGE = main ]`";
+const REFUSAL: &str = "--warm-up cannot end this command after k6, so what follows would run before the main test: \
+    start k6 with a plain `k6 run`, outside any pipe or subshell, or put the rest under `if [ $TMINUS_STAGE = main ]`";
 
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum Ending {

@@ -2,7 +2,7 @@
 //! that names the binary, such as `k6` or `/usr/bin/k6`.
 
 /// The flags of k6 v1 and v2.2 that need no value, such as `--quiet`. They can have one only after a `=`, as in
-/// `--quiet=false`. Every other flag without a `=` uses the next word as its value.
+/// `--quiet=false`. Every other flag without a `=` uses the next word as its value, unless that would hide `run`.
 const SWITCHES: [&str; 21] = [
     "discard-response-bodies",
     "help",
@@ -26,6 +26,12 @@ const SWITCHES: [&str; 21] = [
     "verbose",
     "version",
 ];
+
+/// The other flags of their `k6 run`.
+const FLAGS_WITH_VALUE: &str = "address batch batch-per-host blacklist-ip block-hostnames compatibility-mode config \
+    console-output dns duration env execution-segment execution-segment-sequence features iterations local-ips \
+    log-format log-output max-redirects min-iteration-duration out rps secret-source stage summary-export summary-mode \
+    summary-time-unit summary-trend-stats system-tags tag traces-output type user-agent vus";
 
 /// k6's flags that also have a one-letter form: `-e A=1` is `--env A=1`.
 const LETTERS: [(char, &str); 15] = [
@@ -89,6 +95,8 @@ impl Words {
                 if let Some(last_flag) = flags.last_mut()
                     && last_flag.value.is_none()
                     && !is_switch(&last_flag.name)
+                    && !(argument_positions.is_empty()
+                        && is_new_switch(&last_flag.name, words.get(position + 1)))
                     && let Some((_position, next_word)) = remaining_words.next()
                 {
                     last_flag.value = Some(next_word.clone());
@@ -97,6 +105,25 @@ impl Words {
         }
         Self { flags, argument_positions, end_of_flags }
     }
+}
+
+/// Whether a flag before the subcommand is a switch of a newer k6. If `run` were taken for its value, the test would
+/// start without tminus.
+fn is_new_switch(name: &str, next_word: Option<&String>) -> bool {
+    !is_known(name)
+        && next_word.is_some_and(|word| word == "run" || word == "cloud" || word.starts_with('-'))
+}
+
+/// Whether a word such as `--vus` or `-u` is a flag of `k6 run`.
+pub fn is_flag_of_k6(word: &str) -> bool {
+    word.starts_with('-')
+        && flags_in(word)
+            .first()
+            .is_some_and(|flag| is_known(&flag.name))
+}
+
+fn is_known(name: &str) -> bool {
+    SWITCHES.contains(&name) || FLAGS_WITH_VALUE.split(' ').any(|known| known == name)
 }
 
 /// The first word after a program that is neither a flag nor a flag's value, such as `run`. This may be wrong if the

@@ -26,6 +26,27 @@ async fn respond(
     Ok(Response::new(Body::from(stored.clone())))
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_write_is_retried_unless_kubernetes_itself_forbids_it() {
+    let of_kubernetes = r#"{"status": "Failure", "reason": "Forbidden", "code": 403}"#;
+    for (refusal, is_retried) in [("<html>403 Forbidden</html>", true), (of_kubernetes, false)] {
+        let mut unsent_refusal = Some(refusal);
+        let api_server = tower::service_fn(move |request: Request<Body>| {
+            let (status, body) = match unsent_refusal.take_if(|_| request.method() == Method::PUT) {
+                Some(refusal) => (403, refusal),
+                None => (200, r#"{"metadata": {"name": "tminus-run"}}"#),
+            };
+            async move {
+                Response::builder()
+                    .status(status)
+                    .body(Body::from(Vec::from(body)))
+            }
+        });
+        let store = Store::new(Client::new(api_server, "default"), "run", None);
+        assert_eq!(store.set_once("main", "plan").await.is_ok(), is_retried, "{refusal}");
+    }
+}
+
 #[tokio::test]
 async fn the_first_message_under_a_key_stays() {
     let map = Arc::new(Mutex::new(br#"{"metadata": {"name": "tminus-run"}}"#.to_vec()));

@@ -67,6 +67,11 @@ pub fn in_short(error: &Error) -> String {
 }
 
 impl StoreError {
+    /// Only its message tells this from other refusals.
+    pub fn is_exceeded_quota(&self) -> bool {
+        matches!(self, Self::Kubernetes(Error::Api(status)) if status.message.contains("exceeded quota"))
+    }
+
     /// Whether the API server did respond, but no longer accepts this program's token or certificate.
     pub fn is_rejected_login(&self) -> bool {
         matches!(self, Self::Kubernetes(Error::Api(status)) if status.code == UNAUTHORIZED)

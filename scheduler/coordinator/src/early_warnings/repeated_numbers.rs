@@ -11,7 +11,8 @@ pub fn warnings(outcome: &Outcome) -> Vec<String> {
             .runners
             .iter()
             .filter(|runner| runner.script.as_deref() == script);
-        let mut numbers = of_script.filter_map(|runner| runner.report.as_ref()?.repeated_number);
+        let mut numbers =
+            of_script.filter_map(|runner| runner.report.as_ref()?.script.repeated_number);
         if outcome.wanted_for(script) > 1
             && let Some(number) = numbers.next()
         {

@@ -19,7 +19,7 @@ pub fn warnings_of_warm_up(runners: &[Runner]) -> Vec<String> {
                 "tminus-agent {version} does not know --warm-up, so it may run the whole test, with its thresholds"
             );
             warnings.add(runner, text);
-        } else if let Some(RampFoot { reached, peak, is_rate }) = report.ramp_foot {
+        } else if let Some(RampFoot { reached, peak, is_rate }) = report.script.ramp_foot {
             let unit = if is_rate { "iterations per minute" } else { "VUs" };
             let text = format!(
                 "the warm-up ends early in a ramp, at {reached} of {peak} {unit}: give it more time, or use \
@@ -39,12 +39,12 @@ pub fn check_cut(runners: &[Runner], kind: StageKind, skipped: Duration) -> Resu
     }
     for (runner, report) in prepared(runners) {
         let is_too_old = report.lacks(Feature::WarmUp) && !skipped.is_zero();
-        let has_other_cut = !report.lacks(Feature::ReportedCut) && report.skipped != skipped;
+        let has_other_cut = !report.lacks(Feature::ReportedCut) && report.script.skipped != skipped;
         let why = if is_too_old {
             format!("it has tminus-agent {}, and needs 0.7 or later", report.version)
         } else if has_other_cut && kind == StageKind::Main {
             format!("start its agent with {SKIP_VARIABLE}={}", humantime::format_duration(skipped))
-        } else if let Some(planned) = report.script_duration
+        } else if let Some(planned) = report.script.script_duration
             && planned <= skipped
             && !skipped.is_zero()
         {
@@ -61,7 +61,7 @@ pub fn check_cut(runners: &[Runner], kind: StageKind, skipped: Duration) -> Resu
 /// Fails if the runners of this stage show that `--min-load` would have nothing to count.
 pub fn check_planned_iterations(runners: &[Runner], kind: StageKind) -> Result<(), Error> {
     let may_plan_iterations =
-        prepared(runners).any(|(_, report)| report.plans_iterations != Some(false));
+        prepared(runners).any(|(_, report)| report.script.plans_iterations != Some(false));
     check(
         may_plan_iterations || !has_script_of_main_test(kind),
         "--min-load cannot be evaluated, because no scenario plans its iterations: use an arrival rate or a number \
@@ -76,7 +76,7 @@ pub fn check_scripts(outcome: &Outcome, of_baselines: &[BTreeSet<String>]) -> Re
     };
     let mut of_runners = BTreeSet::new();
     for (_runner, report) in prepared(&outcome.runners) {
-        let Some(file) = &report.script_file else {
+        let Some(file) = &report.script.script_file else {
             // This runner may have any script.
             return Ok(());
         };
@@ -132,7 +132,7 @@ mod tests {
         ] {
             let mut report = Report::new(&StageName::main(), &"a".into());
             report.version = version.to_owned();
-            report.skipped = Duration::from_secs(seconds);
+            report.script.skipped = Duration::from_secs(seconds);
             let runner = Runner::new(&"a".into(), Some(Arc::new(report)), Status::Ready);
             let checked = check_cut(&[runner], kind, Duration::from_secs(30));
             let mistake = checked
@@ -153,7 +153,8 @@ mod tests {
     #[test]
     fn a_cut_that_leaves_nothing_is_refused_even_before_the_warm_up() {
         for (seconds, is_refused) in [(None, false), (Some(31), false), (Some(30), true)] {
-            let runner = ready(|report| report.script_duration = seconds.map(Duration::from_secs));
+            let runner =
+                ready(|report| report.script.script_duration = seconds.map(Duration::from_secs));
             let checked = check_cut(&[runner], StageKind::AddedWarmUp, Duration::from_secs(30));
             assert_eq!(checked.is_err(), is_refused, "{seconds:?}");
         }
@@ -167,7 +168,7 @@ mod tests {
             (Some("a.js"), &[], false),
             (None, &["b.js"], false),
         ] {
-            let runner = ready(|report| report.script_file = script.map(str::to_owned));
+            let runner = ready(|report| report.script.script_file = script.map(str::to_owned));
             let sets = of_baselines
                 .iter()
                 .map(|name| BTreeSet::from([(*name).to_owned()]));
@@ -186,7 +187,7 @@ mod tests {
             ([Some(false), Some(true)], StageKind::Main, false),
             ([Some(false), None], StageKind::Main, false),
         ] {
-            let runners = plans.map(|plans| ready(|report| report.plans_iterations = plans));
+            let runners = plans.map(|plans| ready(|report| report.script.plans_iterations = plans));
             let checked = check_planned_iterations(&runners, kind);
             assert_eq!(checked.is_err(), is_refused, "{plans:?} {kind:?}");
         }

@@ -14,7 +14,7 @@ pub fn warnings(outcome: &Outcome) -> Vec<String> {
             .iter()
             .filter(|runner| runner.script.as_deref() == script);
         if let Some(split) =
-            of_script.find_map(|runner| runner.report.as_ref()?.uneven_split.as_ref())
+            of_script.find_map(|runner| runner.report.as_ref()?.script.uneven_split.as_ref())
         {
             let script = script.unwrap_or("the script");
             warnings.extend(warning_of_shares(script, split));

@@ -142,7 +142,7 @@ impl Agent {
             (_, None) if now > self.life.ready_at + DEADLINE => self.finish(exit::NO_PLAN, now),
             (Phase::Starting, _) if now < self.life.ready_at => {}
             (Phase::Starting, None) if refusal.is_some() => {
-                self.report.refusal = refusal;
+                self.report.end.refusal = refusal;
                 self.finish(exit::ALREADY_STARTED, now);
             }
             (Phase::Starting, Some(_))
@@ -167,7 +167,7 @@ impl Agent {
 
     fn ended_k6(&self) -> EndedK6 {
         EndedK6 {
-            own_code: self.report.exit_code.expect("it has finished"),
+            own_code: self.report.end.exit_code.expect("it has finished"),
             is_behind_script: !self.report.is_main_process,
             has_sent_result: self
                 .stored
@@ -236,7 +236,7 @@ impl Agent {
             }
             self.report.awaits_setup = false;
         }
-        self.report.max_duration =
+        self.report.script.max_duration =
             Some(humantime::format_duration(self.life.load_takes).to_string());
         self.set_phase(Phase::Ready);
     }
@@ -279,8 +279,8 @@ impl Agent {
         self.end_load(now);
         self.has_made_whole_load = true;
         if self.life.has_setup && !messages.tear_down && now < began_at + DEADLINE {
-            self.has_news |= !self.report.awaits_teardown;
-            self.report.awaits_teardown = true;
+            self.has_news |= !self.report.end.awaits_teardown;
+            self.report.end.awaits_teardown = true;
         } else if self.misses_threshold {
             self.finish(exit::THRESHOLDS, now);
         } else {
@@ -304,9 +304,9 @@ impl Agent {
             };
             self.report.result.clone_from(result);
         }
-        self.report.awaits_teardown = false;
-        self.report.exit_code = Some(code);
-        self.report.awaits_verdict = self.ended_k6().needs_verdict(&self.seen);
+        self.report.end.awaits_teardown = false;
+        self.report.end.exit_code = Some(code);
+        self.report.end.awaits_verdict = self.ended_k6().needs_verdict(&self.seen);
         self.finished_at = now;
         self.set_phase(Phase::Finished);
     }

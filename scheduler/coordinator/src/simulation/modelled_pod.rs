@@ -136,7 +136,7 @@ impl Pod {
 
     pub fn after_k6(&self, runner: &Runner) -> Option<AfterK6> {
         self.script?;
-        runner.report.as_ref()?.exit_code?;
+        runner.report.as_ref()?.end.exit_code?;
         match self.exit_code {
             Some(code) => runner.after_container_end(RunnerEnd { code, reason: None, at: None }),
             None => Some(AfterK6::StillRunning("k6".to_owned())),

@@ -158,7 +158,7 @@ pub fn notes_on_old_agents(runners: &[Runner]) -> Vec<String> {
         let Some(report) = &runner.report else {
             continue;
         };
-        let flaw = match &report.arrivals {
+        let flaw = match &report.script.arrivals {
             None => "cannot interleave arrivals, so an arrival rate may send requests in bursts",
             Some(arrivals) if arrivals.may_spread_the_start() => {
                 "delays a scenario without a rate by its offset too: if the script has one, use --no-interleave"
@@ -192,7 +192,7 @@ fn ready(runners: &[Runner]) -> impl Iterator<Item = &Runner> {
 
 /// None if the runner's agent is older than 0.7.
 fn arrivals_of(runner: &Runner) -> Option<&Arrivals> {
-    runner.report.as_ref()?.arrivals.as_ref()
+    runner.report.as_ref()?.script.arrivals.as_ref()
 }
 
 /// Returns an offset for each of `runners` runners that all start iterations at these intervals. The first is 0.
@@ -314,7 +314,7 @@ mod tests {
     fn runner(name: &str, rates: Option<&[f64]>, segment: Option<&str>) -> Runner {
         let mut report = Report::new(&StageName::main(), &name.into());
         report.phase = Phase::Ready;
-        report.arrivals = rates.map(|rates| Arrivals {
+        report.script.arrivals = rates.map(|rates| Arrivals {
             intervals: intervals_of(rates),
             segment: segment.map(str::to_owned),
             has_bursts: Some(false),
@@ -339,7 +339,7 @@ mod tests {
             let runners = ["a", "b", "c", "d"].map(|name| {
                 let mut report = Report::new(&StageName::main(), &name.into());
                 report.phase = Phase::Ready;
-                report.arrivals = Some(arrivals.clone());
+                report.script.arrivals = Some(arrivals.clone());
                 samples::from_report(report)
             });
             let line = line_about_offsets(&choose_offsets(&runners), &runners);

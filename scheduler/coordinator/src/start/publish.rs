@@ -170,7 +170,7 @@ fn left_out(runners: &[Runner]) -> Vec<RunnerName> {
 /// How long the load of any of these runners can last, as far as they have reported that.
 fn longest_load(runners: &[Runner]) -> Option<Duration> {
     let reports = runners.iter().filter_map(|runner| runner.report.as_ref());
-    let texts = reports.filter_map(|report| report.max_duration.as_ref());
+    let texts = reports.filter_map(|report| report.script.max_duration.as_ref());
     texts
         .filter_map(|text| humantime::parse_duration(text).ok())
         .max()

@@ -240,7 +240,7 @@ fn has_looping_vus(view: &LiveView) -> bool {
         .runners
         .iter()
         .flat_map(|runner| &runner.report);
-    reports.any(|report| report.planned_iterations.is_none())
+    reports.any(|report| report.script.planned_iterations.is_none())
 }
 
 /// A test that holds idle sessions gets no more responses once all are open.

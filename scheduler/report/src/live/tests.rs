@@ -88,7 +88,7 @@ fn think_time_is_no_silence() {
             .iter_mut()
             .flat_map(|runner| &mut runner.report)
         {
-            std::sync::Arc::make_mut(report).planned_iterations = planned_iterations;
+            std::sync::Arc::make_mut(report).script.planned_iterations = planned_iterations;
         }
         let view = test.update(&outcome, None, TimeDelta::seconds(5), true);
         assert_eq!(alerts(&view).concat().contains("No response"), is_told, "{requests:?}");

@@ -114,7 +114,7 @@ fn text(finding: &RunnerFinding, known_code: Option<u8>) -> Option<String> {
         }
         RunnerFinding::Failed(end) | RunnerFinding::CommandFailed(end) => end_text(end, known_code)?,
         RunnerFinding::StillRunning(container) => {
-            format!("the container {container} is still running after k6, so its later commands may yet fail")
+            format!("the container {container} is still running after k6: its later commands may yet fail, and no further test will start in it")
         }
         RunnerFinding::RemovedAfterTest(reason) => {
             format!("the result is complete, but what follows k6 was cut off: {reason}")

@@ -154,7 +154,7 @@ impl Assessment {
             self.add_finding(&runner.name, RunnerFinding::TeardownCutOff);
         }
         if let Some(report) = &runner.report
-            && let Some(note) = &report.note_on_teardown
+            && let Some(note) = &report.end.note_on_teardown
         {
             self.add_finding(&runner.name, RunnerFinding::Remark(note.clone()));
         }
@@ -259,7 +259,7 @@ fn setup_failed_in_some(outcome: &Outcome) -> Option<Finding> {
         let is_shared = report.setup_parts.is_some();
         if is_shared {
             return None;
-        } else if report.has_setup_failed {
+        } else if report.end.has_setup_failed {
             failed += 1;
         } else {
             others += 1;

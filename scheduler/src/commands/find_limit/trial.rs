@@ -72,7 +72,7 @@ impl Supervisor for TrialRun {
                 // The runner's report does not show yet which load it will generate.
                 continue;
             }
-            let Some(load) = &report.scaled_load else {
+            let Some(load) = &report.script.scaled_load else {
                 let why = why_not_scalable(report);
                 return Err(Error::Usage(format!("{} {why}", runner.name)));
             };
@@ -131,8 +131,12 @@ pub fn failure_of_run(summary: &Summary) -> Option<String> {
         if let Finding::NotStarted { .. } = finding {
             return line_of(summary, summary.deciding_finding()?, None);
         }
-        if let Finding::Runner(_, RunnerFinding::ThresholdsUnknown(_)) = finding {
-            // Without the thresholds, any load would seem to hold.
+        if let Finding::Runner(
+            _,
+            RunnerFinding::ThresholdsUnknown(_) | RunnerFinding::RefusedTest(_),
+        ) = finding
+        {
+            // A load would seem to hold without the thresholds, or without one of the tests.
             return line_of(summary, finding, None);
         }
         let Finding::StageFailed(problem) = finding else {
@@ -210,7 +214,7 @@ mod tests {
         let mut report = Report::new(&StageName::main(), &"a".into());
         report.version = version.to_owned();
         report.phase = Phase::Ready;
-        report.scaled_load = scaled_load;
+        report.script.scaled_load = scaled_load;
         let mut runner =
             Runner::new(&"a".into(), Some(Arc::new(report)), Status::Waiting(Waiting::NoReport));
         runner.update_status(None);

@@ -2,6 +2,7 @@
 
 use k8s_openapi::api::core::v1::ServiceAccount;
 use k8s_openapi::api::rbac::v1::{Role, RoleBinding};
+use kube::core::response::reason;
 use kube::{Api, Client};
 use model::Error;
 use program::terminal::print_error_line;
@@ -33,7 +34,7 @@ impl Manifest {
         let name_of_binding = binding_name(account);
         let has_binding = match retry_while_busy(|| bindings.get_opt(&name_of_binding)).await {
             Ok(binding) => binding.is_some(),
-            Err(kube::Error::Api(status)) if status.is_forbidden() => {
+            Err(kube::Error::Api(status)) if status.reason == reason::FORBIDDEN => {
                 // The user is not allowed to read the binding. If the account exists, an administrator has probably
                 // created both.
                 let existing_account = retry_while_busy(|| accounts.get_opt(account)).await;

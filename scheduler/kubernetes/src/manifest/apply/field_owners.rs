@@ -6,6 +6,7 @@
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{FieldsV1, ManagedFieldsEntry};
 use kube::api::{DynamicObject, Patch, PatchParams};
+use kube::core::response::reason;
 use kube::{Api, ResourceExt};
 use protocol::store::retry::retry_while_busy;
 use serde_json::{Value, json};
@@ -32,7 +33,7 @@ pub async fn take_over_fields(
             Ok(Some(existing)) => existing,
             Ok(None) => return Ok(()),
             // A user who cannot read the object may still be allowed to change it.
-            Err(kube::Error::Api(status)) if status.is_forbidden() => return Ok(()),
+            Err(kube::Error::Api(status)) if status.reason == reason::FORBIDDEN => return Ok(()),
             Err(error) => return Err(error),
         };
         // This annotation shows that the user also runs a client-side `kubectl apply`, which needs it to be up to date.
@@ -50,7 +51,7 @@ pub async fn take_over_fields(
         match retry_while_busy(|| objects.patch(&name, &options, &patch)).await {
             Ok(_) => return Ok(()),
             // Read the changed object, and try again.
-            Err(kube::Error::Api(status)) if status.is_conflict() => {}
+            Err(kube::Error::Api(status)) if status.reason == reason::CONFLICT => {}
             Err(error) => return Err(error),
         }
     }

@@ -5,6 +5,7 @@ use std::time::Duration;
 use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::Pod;
 use kube::api::{DeleteParams, ListParams, Preconditions};
+use kube::core::response::reason;
 use kube::{Api, Client, ResourceExt};
 use model::{Error, name_with_node};
 use program::signs_of_life::with_signs_of_life;
@@ -168,7 +169,11 @@ async fn delete(job: &Job, options: DeleteParams, client: &Client) -> kube::Resu
     let name = job.name_any();
     match retry_while_busy(|| jobs.delete(&name, &guarded)).await {
         Ok(_) => Ok(()),
-        Err(kube::Error::Api(status)) if status.is_not_found() || status.is_conflict() => Ok(()),
+        Err(kube::Error::Api(status))
+            if status.reason == reason::NOT_FOUND || status.reason == reason::CONFLICT =>
+        {
+            Ok(())
+        }
         Err(error) => Err(error),
     }
 }

@@ -7,6 +7,7 @@ use k8s_openapi::ByteString;
 use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::api::{DeleteParams, ObjectMeta, PostParams};
+use kube::core::response::reason;
 use kube::{Api, Client};
 use protocol::store::kubernetes::metadata_from_job;
 use protocol::store::retry::retry_while_busy;
@@ -35,7 +36,7 @@ impl Package {
             match retry_while_busy(|| maps.create(&options, &map)).await {
                 Ok(_) => {}
                 // An earlier attempt succeeded, but its response was lost. No one else uses this partly random name.
-                Err(kube::Error::Api(status)) if status.is_already_exists() => {}
+                Err(kube::Error::Api(status)) if status.reason == reason::ALREADY_EXISTS => {}
                 Err(error) => return Err(error),
             }
         }

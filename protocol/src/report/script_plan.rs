@@ -1,0 +1,101 @@
+//! The part of a report that says what load the runner's script plans. It is known before the start.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::IMPOSSIBLE_SECOND;
+use super::clean::{clean_count, clean_texts};
+use crate::load_part::LARGEST_DENOMINATOR;
+use crate::measurements::{Arrivals, UnevenSplit};
+use crate::{LoadPart, RepeatedNumber};
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct ScriptPlan {
+    /// The name of the script's file. None if that is unknown.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub script_file: Option<String>,
+    /// The longest time that the test can take, as k6 writes it: `10m30s`.
+    pub max_duration: Option<String>,
+    /// For how long k6 starts iterations. None if the test ends after a number of them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub planned_duration: Option<Duration>,
+    /// About how many iterations this runner plans. None if its VUs run as many as they can.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub planned_iterations: Option<u64>,
+    /// How long after its start the script stops starting iterations, even if a warm-up stops it sooner. None if that
+    /// is unknown.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub script_duration: Option<Duration>,
+    /// Whether any of the script's scenarios plans a number of iterations. None if that is unknown.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub plans_iterations: Option<bool>,
+    /// A number by which the script picks data, and that has the same values in the script's other runners.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub repeated_number: Option<RepeatedNumber>,
+    /// Set if `--split` cannot divide the script's VUs evenly, and that does harm.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub uneven_split: Option<UnevenSplit>,
+    /// Set if the runner was told to generate only a part of the script's load, as with `--find-limit`. Agents before
+    /// 0.4 cannot do that, and never set it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub scaled_load: Option<ScaledLoad>,
+    /// Set if this runner's warm-up ends far below the peak of a ramp.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ramp_foot: Option<RampFoot>,
+    /// How much of the test's beginning this runner leaves out (`--skip-first`).
+    #[serde(default, skip_serializing_if = "Duration::is_zero")]
+    pub skipped: Duration,
+    /// The beat of this runner's arrival rates. None if its agent cannot start at an offset.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub arrivals: Option<Arrivals>,
+}
+
+/// How far a ramp gets before it is stopped. Both numbers are VUs, or for a rate, iterations per minute.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct RampFoot {
+    pub reached: u64,
+    pub peak: u64,
+    pub is_rate: bool,
+}
+
+/// The load that a runner generates in a search for the maximum load.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct ScaledLoad {
+    /// The fraction of its normal load that the runner generates.
+    pub part: LoadPart,
+    /// Whether the test has thresholds that can show when the load is too high. True if that is unknown.
+    pub has_thresholds: bool,
+    /// Whether a scenario starts iterations at its own rate, however long responses take. Up to 0.6.0: whether all do.
+    pub has_arrival_rate: bool,
+    /// How many VUs the script's largest scenario has. k6 can divide the load no finer.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub most_vus: Option<u64>,
+    /// How long k6 keeps starting iterations. `None` if the script does not specify it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub planned_milliseconds: Option<u64>,
+}
+
+impl ScriptPlan {
+    pub(super) fn clean(&mut self) {
+        if let Some(arrivals) = &mut self.arrivals {
+            arrivals.clean();
+        }
+        if let Some(split) = &mut self.uneven_split {
+            split.clean();
+        }
+        if let Some(load) = &mut self.scaled_load {
+            load.most_vus = load
+                .most_vus
+                .filter(|vus| (1..LARGEST_DENOMINATOR).contains(vus));
+        }
+        clean_texts(self.max_duration.as_mut());
+        clean_texts(self.script_file.as_mut());
+        let longest_test = Duration::from_secs(IMPOSSIBLE_SECOND.into());
+        self.planned_duration = self.planned_duration.filter(|time| *time < longest_test);
+        self.planned_iterations = self.planned_iterations.map(clean_count);
+    }
+}
