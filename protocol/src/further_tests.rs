@@ -41,7 +41,9 @@ pub enum Refusal {
         "each test needs a Lease for each pod, and their quota is used up: delete old Jobs, or repeat `tminus setup` with more --runners"
     )]
     NoLease,
-    #[error("tminus no longer waited for a further test: allow longer pauses with --max-wait")]
+    #[error(
+        "tminus was stopped, or the pause before this test was too long: see --max-wait in docs/entrypoint-scripts.md"
+    )]
     TooLate,
     #[error("a suite needs tminus and tminus-agent 0.13 or later: update both")]
     #[serde(other)]

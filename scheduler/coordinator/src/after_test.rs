@@ -11,7 +11,7 @@ use protocol::{
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::follow::MAX_SILENCE;
-use crate::{Backend, ConditionTimer, POLL_EVERY, Run, WaitFor};
+use crate::{Backend, ConditionTimer, POLL_EVERY, Run, WaitFor, progress};
 
 /// How long the commands after k6 may take, such as an upload.
 pub const CONTAINERS_END_WITHIN: Duration = Duration::from_secs(120);
@@ -129,10 +129,16 @@ impl<P: Backend> Run<P> {
                 .update(self.are_reports_current)
                 .max(began.elapsed().saturating_sub(MAX_SILENCE));
             let awaited = self.backend.awaited_containers(&self.outcome, waited);
-            if awaited.is_empty() || waited > limit {
+            // After a single test, an abort changes nothing unless another one comes.
+            let is_suite_aborted =
+                self.published.is_cancelled() && self.outcome.stage.is_further_test();
+            if awaited.is_empty() || waited > limit || is_suite_aborted {
                 break;
             }
             if began.elapsed() > say_after {
+                if self.outcome.error.is_some() {
+                    self.say(&progress::status_of_all(&self.outcome.runners));
+                }
                 self.say(&line_of_wait(&awaited, limit));
                 say_after += SAY_WAIT_EVERY;
             }

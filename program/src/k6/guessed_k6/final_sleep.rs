@@ -43,20 +43,20 @@ pub fn shows_more_tests_than(done: usize, command: &[OsString]) -> bool {
     let command = to_strings(command);
     let line = line_of_shell(&command).map_or("", |position| &command[position]);
     let mut open_loops = 0;
-    let mut open_branches = 0;
+    let mut is_alternative = false;
     let mut tests = 0;
     for step in split_commands(line) {
         match step.words.first().map_or("", String::as_str) {
             "do" => open_loops += 1,
             "done" => open_loops -= 1,
-            "if" | "case" => open_branches += 1,
-            "fi" | "esac" => open_branches -= 1,
+            "else" | "elif" | "case" => is_alternative = true,
+            "fi" | "esac" => is_alternative = false,
             _ => {}
         }
         if is_k6_run(&step) && open_loops > 0 {
             return true;
         }
-        tests += usize::from(is_k6_run(&step) && open_branches == 0);
+        tests += usize::from(is_k6_run(&step) && !is_alternative);
     }
     tests > done
 }
@@ -85,6 +85,7 @@ mod tests {
             ("k6 run a.js; sleep 30; k6 run b.js", 1, true),
             ("k6 run a.js; sleep 30; k6 run b.js", 2, false),
             ("for t in a b; do k6 run $t.js; sleep 30; done", 1, true),
+            ("if k6 run a.js; then sleep 30; k6 run b.js; fi", 1, true),
             ("until curl shop; do sleep 1; done; k6 run a.js", 1, false),
             ("if [ $A ]; then k6 run a.js; else k6 run b.js; fi", 1, false),
         ] {

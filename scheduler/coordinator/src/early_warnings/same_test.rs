@@ -14,10 +14,26 @@ pub fn check(outcome: &Outcome) -> Result<(), Error> {
     {
         return Err(Error::TestsAtSameTime);
     }
+    match different_scripts(outcome) {
+        Some(list) if outcome.stage.is_further_test() => Err(Error::DifferentScripts(list)),
+        _ => Ok(()),
+    }
+}
+
+/// The first test may be the only one, for which each pod chooses its script.
+pub fn warning(outcome: &Outcome) -> Option<String> {
+    let list = different_scripts(outcome)?;
+    Some(format!(
+        "the pods run different scripts, which get one result together ({list})"
+    ))
+}
+
+/// Each script with its runners, if those of one Job have several.
+fn different_scripts(outcome: &Outcome) -> Option<String> {
+    let runners = &outcome.runners;
     let files = BTreeSet::from_iter(runners.iter().filter_map(Runner::script_file));
-    // In a single test, a pod may choose its script by its index.
-    if files.len() <= 1 || !outcome.stage.is_further_test() {
-        return Ok(());
+    if files.len() <= 1 || !outcome.is_in_cluster || !outcome.scripts.is_empty() {
+        return None;
     }
     let mut by_file = GroupedRunners::default();
     for runner in runners {
@@ -25,5 +41,5 @@ pub fn check(outcome: &Outcome) -> Result<(), Error> {
             by_file.add_by_name(&runner.name, None, file.to_owned());
         }
     }
-    Err(Error::DifferentScripts(by_file.lines().join("; ")))
+    Some(by_file.lines().join("; "))
 }

@@ -123,6 +123,7 @@ impl<P: Backend> Run<P> {
                 repeated_numbers::warnings(&self.outcome)
                     .into_iter()
                     .chain(split_warnings::warnings(&self.outcome))
+                    .chain(same_test::warning(&self.outcome))
                     .chain(repeated_scripts::check(&self.outcome, wait_for)?)
                     .for_each(warn_once);
             }

@@ -117,7 +117,7 @@ fn text(finding: &RunnerFinding, known_code: Option<u8>) -> Option<String> {
             format!("the container {container} is still running after k6: its later commands may yet fail, and no further test will start in it")
         }
         RunnerFinding::RemovedAfterTest(reason) => {
-            format!("the result is complete, but what follows k6 was cut off: {reason}")
+            format!("the result is complete, but any later commands or tests were cut off: {reason}")
         }
         RunnerFinding::RefusedTest(refusal) => format!("the container starts k6 more than once, but {refusal}"),
         RunnerFinding::TeardownCutOff => "teardown() was cut off, so test data may be left".to_owned(),
