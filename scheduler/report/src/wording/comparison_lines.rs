@@ -147,6 +147,8 @@ fn value_name(difference: &Difference) -> String {
         }
         (Topic::LightLoad | Topic::Outage, _) => format!("the share of {metric}"),
         (Topic::HighestLoad, _) => "throughput at the highest load".to_owned(),
+        (Topic::TimeAtHighestLoad, _) => format!("{statistic} at the highest load"),
+        (Topic::Hangs, _) => format!("the number of {metric}"),
         (Topic::HeldLoad, _) => "the highest load that held".to_owned(),
         (Topic::Downtime, _) => "the downtime at the end".to_owned(),
         (Topic::Total | Topic::Answers, request) => {

@@ -87,7 +87,7 @@ pub fn quantity_text(difference: &Difference, value: f64) -> String {
         Quantity::Time => duration_text(value),
         Quantity::Throughput => format!("{}/s", number_text(value)),
         Quantity::FailedShare { .. } | Quantity::PassedShare { .. } => percent_text(value),
-        Quantity::Amount | Quantity::Other => number_text(value),
+        Quantity::Amount | Quantity::Faults | Quantity::Other => number_text(value),
     }
 }
 

@@ -9,6 +9,8 @@ use crate::events::{NOTICEABLE_MS, SLOW_FACTOR};
 /// For loads and failures, and for any number whose noise is known.
 pub const SMALLEST_FACTOR: f64 = 1.1;
 pub const MEDIAN_FACTOR: f64 = 1.15;
+/// For the good requests per second at the highest load.
+pub const CAPACITY_FACTOR: f64 = 1.15;
 pub const THROUGHPUT_FACTOR: f64 = 1.2;
 pub const PERCENTILE_FACTOR: f64 = 1.3;
 /// For a median at light load, or of fewer than [`SAMPLES_FOR_MEDIAN`].
@@ -47,12 +49,16 @@ pub enum Topic {
     /// A metric or a request, over the whole run.
     Total,
     LightLoad,
+    /// The good requests per second at the highest load.
     HighestLoad,
+    TimeAtHighestLoad,
     HeldLoad,
     /// For how long the target was down when the run ended.
     Downtime,
     /// How many requests or iterations finished, if one side has none.
     Answers,
+    /// How many iterations hung, if none did on one side.
+    Hangs,
     /// The failed requests or checks, if both sides were outages.
     Outage,
 }
@@ -66,6 +72,8 @@ pub enum Quantity {
     Throughput,
     /// A load or a count, where higher is better.
     Amount,
+    /// A count, where lower is better.
+    Faults,
     /// The share of failures among this run's `attempts`.
     FailedShare { attempts: f64 },
     /// The share of successes. It is judged by the rest, because a fall from 100% to 92% is not small.
@@ -83,6 +91,7 @@ pub enum Rank {
     Limit,
     Throughput,
     Time,
+    TimeAtHighestLoad,
     /// Under one percentage point.
     FewFailures,
     OnlyShown,
@@ -157,7 +166,9 @@ impl ComparedValue {
 
     pub fn is_loss(&self) -> bool {
         match self.quantity {
-            Quantity::Time | Quantity::FailedShare { .. } => self.now > self.before.median,
+            Quantity::Time | Quantity::Faults | Quantity::FailedShare { .. } => {
+                self.now > self.before.median
+            }
             _ => self.now < self.before.median,
         }
     }

@@ -46,5 +46,9 @@ fn score(set: &str) -> String {
 
 #[test]
 fn real_runs() {
-    insta::assert_snapshot!(["given", "damage", "services"].map(score).join("\n"));
+    insta::assert_snapshot!(
+        ["given", "damage", "services", "apps"]
+            .map(score)
+            .join("\n")
+    );
 }

@@ -13,8 +13,8 @@ use super::same_plan::is_lighter;
 use crate::failures::outage::FAR_MORE_FAILURES;
 use crate::summary_file::SummaryFile;
 use failure_values::{checks, failed_requests, outage, own_failures, shares_of_parts};
-use limit_values::{has_checks_in_steps, limit_values};
-use rate_values::{answers, rates};
+use limit_values::{has_checks_in_steps, limit_values, may_be_chance};
+use rate_values::{answers, hangs, rates};
 use time_values::{main_times, times_of_parts};
 
 pub fn values(runs: &ComparedRuns, basis: &Basis) -> Vec<ComparedValue> {
@@ -26,6 +26,7 @@ pub fn values(runs: &ComparedRuns, basis: &Basis) -> Vec<ComparedValue> {
 
 fn of_totals(runs: &ComparedRuns) -> Vec<ComparedValue> {
     let mut values = Vec::from_iter(answers(runs));
+    values.extend(hangs(runs));
     values.extend(failed_requests(runs));
     values.extend(checks(runs));
     values.extend(own_failures(runs));
@@ -40,9 +41,17 @@ fn of_totals(runs: &ComparedRuns) -> Vec<ComparedValue> {
 
 fn of_limits(runs: &ComparedRuns, tests: &[StressTest]) -> Vec<ComparedValue> {
     let mut values = limit_values(tests);
-    values.extend(times_of_parts(runs));
+    // A ramp that gets further may hang at a load that the other never had, so capacity decides first.
+    values.extend(hangs(runs).map(|count| ComparedValue { rank: Rank::Time, ..count }));
     let mut shown =
         [failed_requests(runs), shares_of_parts(runs), main_times(runs), rates(runs)].concat();
+    for time in times_of_parts(runs) {
+        if may_be_chance(&time, tests) {
+            shown.push(time);
+        } else {
+            values.push(time);
+        }
+    }
     let mut wrong_answers = own_failures(runs);
     if has_checks_in_steps(tests) {
         shown.extend(checks(runs));

@@ -98,11 +98,12 @@ fn name(difference: &Difference, origin: Option<&str>) -> String {
     match (value.topic, request) {
         (Topic::HeldLoad, _) => format!("highest load that held, {}", load_unit(difference)),
         (Topic::HighestLoad, _) => "good/s at the highest load".to_owned(),
+        (Topic::TimeAtHighestLoad, _) => format!("{statistic} at the highest load"),
         (Topic::LightLoad, Some(request)) => format!("{request} {statistic} at light load"),
         (Topic::LightLoad, None) if value.quantity == Quantity::Time => {
             "median at light load".to_owned()
         }
-        (Topic::LightLoad | Topic::Outage, _) => metric.clone(),
+        (Topic::LightLoad | Topic::Hangs | Topic::Outage, _) => metric.clone(),
         (_, request) => format!("{} {statistic}", request.as_ref().unwrap_or(metric)),
     }
 }

@@ -126,7 +126,10 @@ fn a_target_that_stops_answering_is_worse_however_quick_it_was() {
         run
     };
     let healthy = run(200, 1000, 0);
-    check(&healthy, &run(120, 700, 9), Worse, "iterations rate");
+    check(&healthy, &run(120, 700, 9), Worse, "hung iterations");
+    check(&healthy, &run(200, 1000, 1), Worse, "hung iterations");
+    check(&run(200, 1000, 1), &run(200, 990, 3), Same, "http_req_duration");
+    check(&run(200, 1000, 1), &run(120, 700, 9), Worse, "iterations rate");
     check(&healthy, &run(200, 700, 0), Same, "http_req_duration");
     let silent = json!({"metrics": {"vus": {"value": 9}}});
     check(&healthy, &silent, Worse, "http_reqs count");
@@ -161,7 +164,8 @@ fn two_overloads_are_compared_by_their_steps() {
             Same,
             "good requests",
         ),
-        ("✓30-30:30 ✗60-60:40", "✓30-30:30 ✗60-60:49", Better, "good requests"),
+        ("✓30-30:30 ✗60-60:40", "✓30-30:30 ✗60-60:47", Better, "good requests"),
+        ("✓30-30:30 ✗60-60:40", "✓30-30:30 ✗60-60:45", Same, "good requests"),
         // An old file lets a step hold in which all requests failed.
         (
             "✓9-9:9 ✓30-30:30 ✗60-60:40",
@@ -190,6 +194,32 @@ fn light_load_shows_what_an_overload_hides() {
     let run = |median| stress("✓30-30:30 ✗60-60:60", median);
     check(&run(100), &run(155), Worse, "duration at light load");
     check(&run(100), &run(145), Same, "good requests");
+}
+
+#[test]
+fn times_of_an_overload_count_if_the_highest_load_shows_them() {
+    let run = |overall: u64, at_peak: u64, p95: u64| {
+        let requests = |median| json!({"home": {"requests": 99, "med": 9}, "pay": {"requests": 99, "med": median}});
+        let mut run = stress("✓30-30:30 ✗60-60:60", 100);
+        run["tminus"]["byRequest"] = requests(overall);
+        run["tminus"]["steps"][1]["byRequest"] = requests(at_peak);
+        run["tminus"]["steps"][1]["p(95)"] = p95.into();
+        with(
+            run,
+            "http_req_duration{team:pay}",
+            json!({"med": overall, "thresholds": {"med<9": true}}),
+        )
+    };
+    for (now, change, fact) in [
+        (run(900, 500, 600), Same, "good requests"),
+        (run(900, 100, 600), Same, "good requests"),
+        (run(200, 1500, 600), Same, "good requests"),
+        (run(900, 1500, 9000), Worse, "http_req_duration{name:pay} med"),
+        (run(200, 500, 1100), Same, "good requests"),
+        (run(200, 500, 1300), Worse, "duration at the highest load"),
+    ] {
+        check(&run(200, 500, 600), &now, change, fact);
+    }
 }
 
 #[test]

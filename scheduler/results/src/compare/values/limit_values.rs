@@ -1,15 +1,16 @@
 //! What the steps of stress tests say: how the target does at light load, and how much it can take.
 
 use std::collections::BTreeSet;
+use std::iter;
 
-use protocol::Attempts;
+use protocol::{Attempts, Protocol, without_tags};
 
 use super::failure_values::failed_share;
 use super::time_values::request_times;
 use crate::compare::basis::StressTest;
 use crate::compare::compared_value::{
-    ComparedValue, Margin, Quantity, ROUGH_MEDIAN_FACTOR, Rank, SAMPLES_FOR_MEDIAN,
-    THROUGHPUT_FACTOR, Topic,
+    CAPACITY_FACTOR, ComparedValue, Margin, Quantity, ROUGH_MEDIAN_FACTOR, Rank,
+    SAMPLES_FOR_MEDIAN, Topic,
 };
 use crate::compare::ending::Ending;
 use crate::steps::FEWEST_SAMPLES;
@@ -25,6 +26,7 @@ pub fn limit_values(tests: &[StressTest]) -> Vec<ComparedValue> {
     values.extend(downtime(tests));
     values.extend(held_load(tests));
     values.extend(good_rate(tests));
+    values.extend(p95_at_highest_load(tests));
     values
 }
 
@@ -150,6 +152,44 @@ fn good_rate(tests: &[StressTest]) -> Option<ComparedValue> {
         rates,
     )?;
     let has_enough = peaks.any(|peak| peak.requests.saturating_sub(peak.failed) >= FEWEST_SAMPLES);
-    let margin = has_enough.then_some(Margin::of(THROUGHPUT_FACTOR));
+    let margin = has_enough.then_some(Margin::of(CAPACITY_FACTOR));
     Some(ComparedValue { topic: Topic::HighestLoad, rank: Rank::Throughput, margin, ..value })
+}
+
+/// A target that serves its whole load, but slowly, has the same throughput however slow it is.
+fn p95_at_highest_load(tests: &[StressTest]) -> Option<ComparedValue> {
+    let times = tests.iter().map(|test| test.limit.peak.p95);
+    let value = ComparedValue::new("duration at the highest load", "p(95)", Quantity::Time, times)?;
+    Some(ComparedValue {
+        topic: Topic::TimeAtHighestLoad,
+        rank: Rank::TimeAtHighestLoad,
+        margin: Some(Margin::JUMP),
+        ..value
+    })
+}
+
+/// If about half of the requests are sent above the limit, chance decides on which side their median lies. So the
+/// duration of requests over the whole run counts only if it moved the same way at the highest load.
+pub fn may_be_chance(total: &ComparedValue, tests: &[StressTest]) -> bool {
+    if Protocol::of_duration_metric(without_tags(&total.metric)).is_none() {
+        return false;
+    }
+    let confirms = |at_peak: &ComparedValue| {
+        // Steps know no tags, so any request can confirm a time with tags.
+        let is_same_request = total.request.is_none() || total.request == at_peak.request;
+        is_same_request && at_peak.has_changed() && at_peak.is_loss() == total.is_loss()
+    };
+    !requests_at_highest_load(tests).iter().any(confirms)
+}
+
+fn requests_at_highest_load(tests: &[StressTest]) -> Vec<ComparedValue> {
+    let mut medians = Vec::new();
+    for name in tests[0].limit.peak.by_request.keys() {
+        let peaks = tests
+            .iter()
+            .filter_map(|test| test.limit.peak.by_request.get(name));
+        let runs = Vec::from_iter(peaks.map(|requests| sum(iter::once(*requests))));
+        medians.extend(request_times("duration at the highest load", name, &Vec::from_iter(&runs)));
+    }
+    medians
 }

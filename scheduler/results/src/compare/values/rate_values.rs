@@ -40,11 +40,7 @@ pub fn rates(runs: &ComparedRuns) -> Vec<ComparedValue> {
 
 /// A rate of answers decides if iterations hung on its lower side, or else if it halved or doubled.
 fn rank(rate: &ComparedValue, runs: &ComparedRuns) -> Rank {
-    let has_hung = |run: &SummaryFile| {
-        run.scenarios()
-            .iter()
-            .any(|row| row.load.stuck_iterations() > 0)
-    };
+    let has_hung = |run: &SummaryFile| hung_iterations(run) > Some(0.0);
     let has_lower_side_hung = if rate.is_loss() {
         has_hung(runs.now)
     } else {
@@ -76,4 +72,24 @@ pub fn answers(runs: &ComparedRuns) -> Option<ComparedValue> {
     let has_one_side_none = (value.now == 0.0) != (value.before.highest == 0.0);
     let is_silence = has_one_side_none && (has_http || runs.all().any(SummaryFile::has_only_hung));
     is_silence.then_some(ComparedValue { topic: Topic::Answers, rank: Rank::Failures, ..value })
+}
+
+/// None unless iterations hung on only one side. A few hardly move a rate, and their requests are in no metric.
+pub fn hangs(runs: &ComparedRuns) -> Option<ComparedValue> {
+    let counts = runs.all().map(hung_iterations);
+    let value = ComparedValue::new("hung iterations", "count", Quantity::Faults, counts)?;
+    let have_begun = value.now > 0.0 && value.before.highest == 0.0;
+    let have_ended = value.now == 0.0 && value.before.lowest > 0.0;
+    (have_begun || have_ended).then_some(ComparedValue {
+        topic: Topic::Hangs,
+        rank: Rank::Silence,
+        ..value
+    })
+}
+
+/// None if the file has no scenarios.
+fn hung_iterations(run: &SummaryFile) -> Option<f64> {
+    let scenarios = run.tminus.run.scenarios.iter();
+    let counts = scenarios.map(|scenario| scenario.row.load.stuck_iterations() as f64);
+    counts.reduce(|sum, count| sum + count)
 }
