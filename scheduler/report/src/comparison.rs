@@ -33,7 +33,7 @@ use crate::junit::junit_file::{self, Case, CaseStatus, Suite};
 use crate::junit::{by_name, difference_case};
 use crate::text::{marked_sentence, table_section, verdict_lines};
 use crate::wording::comparison_lines::{
-    changes_text, comparison_line, comparison_warning, conclusion_text,
+    comparison_line, comparison_warning, conclusion_text, failed_gate_text,
 };
 use crate::wording::marks::{FAILED, NOTE, PASSED};
 use crate::wording::values::{date_text, quantity_text};
@@ -250,7 +250,7 @@ fn gate_text(runs: &FinishedRuns, allowed_change: f64) -> String {
         }
         Verdict::Failed(reason) => {
             let failed = Vec::from_iter(differences.iter().filter(|value| value.fails));
-            let mut reasons = Vec::from_iter(changes_text(&failed, "worse"));
+            let mut reasons = Vec::from_iter(failed_gate_text(&failed));
             reasons.extend(problems(runs));
             format!("failed with exit code {}: {}", reason.exit_code(), reasons.join("; "))
         }

@@ -18,7 +18,7 @@ pub use test_id::TestId;
 
 use crate::compare::run_files::{FoundRun, read_collection};
 use crate::summary_file::{SummaryFile, to_json};
-use crate::{Baseline, Baselines, ENOUGH_RUNS, Mismatch, OutputDirectory, ResultOptions};
+use crate::{Baseline, Baselines, ENOUGH_RUNS, LeftOut, Mismatch, OutputDirectory, ResultOptions};
 
 /// How many earlier runs a new run is compared with, unless the user chooses them with `--baseline`.
 const RUNS_IN_BASELINE: usize = 10;
@@ -45,9 +45,12 @@ impl History {
         let directory = options.output_directory(path.clone());
         // A build may get a history only to compare with.
         let history = Self::read(directory.clone(), options.results.as_ref())?;
-        for run in &history.skipped {
-            let why = run.flaw.as_deref().unwrap_or_default();
-            warn_once(format!("--history skips {}, because {why}", run.name()));
+        for files in LeftOut::among(&history.skipped, |run| run.flaw.clone()) {
+            warn_once(format!(
+                "--history skips {}, because {}",
+                files.path,
+                files.reason_and_count()
+            ));
         }
         if history.runs.is_empty() && history.runs_of_k6.is_empty() {
             directory.check_writable()?;

@@ -8,7 +8,7 @@ use coordinator::{Backend, Run};
 use kubernetes::observe::Observation;
 use model::{Error, Stage, StageKind, check};
 use results::history::History;
-use results::{OutputDirectory, ResultOptions};
+use results::{Baseline, LeftOut, OutputDirectory, ResultOptions};
 use tracing::warn;
 
 /// Fails if `--results`, `--history` or `--baseline` cannot be used. Creates the directories if they do not exist.
@@ -23,10 +23,8 @@ pub fn check_directories(options: &ResultOptions) -> Result<(), Error> {
         )));
     }
     check_baselines(options, None, None)?;
-    for baseline in &options.baselines {
-        if let Some(flaw) = &baseline.flaw {
-            warn!("{}", report::left_out_text(baseline.name(), flaw));
-        }
+    for runs in LeftOut::among(&options.baselines, |run| run.flaw.clone()) {
+        warn!("{}", report::left_out_text(&runs));
     }
     Ok(())
 }
@@ -72,13 +70,16 @@ fn check_baselines(
     stage: Option<&str>,
     skipped: Option<Duration>,
 ) -> Result<(), Error> {
-    let mut reasons = Vec::new();
-    for baseline in &options.baselines {
-        match baseline.why_unusable(stage, skipped) {
-            Some(why) => reasons.push(report::left_out_text(baseline.name(), &why)),
-            None => return Ok(()),
-        }
+    let why_unusable = |run: &Baseline| run.why_unusable(stage, skipped);
+    if options
+        .baselines
+        .iter()
+        .any(|run| why_unusable(run).is_none())
+    {
+        return Ok(());
     }
+    let left_out = LeftOut::among(&options.baselines, why_unusable);
+    let reasons = Vec::from_iter(left_out.iter().map(report::left_out_text));
     check(
         !has_gate_with_baselines(options),
         format!("--baseline-fail has nothing to compare with: {}", reasons.join("; ")),

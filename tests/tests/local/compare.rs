@@ -193,3 +193,19 @@ fn it_finds_what_baseline_found_beside_a_file_that_is_left_out() {
         assert_eq!(result(directory, "change")[key], result(directory, "out")[key]);
     }
 }
+
+#[test]
+fn the_deciding_fact_and_each_reason_to_leave_runs_out_are_said_once() {
+    let folder = TempDir::new().expect("there is room");
+    let directory = folder.path();
+    write(directory, "old/good.json", &stress_test(215, 4));
+    for name in ["a", "b", "c"] {
+        write(directory, &format!("old/{name}.json"), "[]");
+    }
+    // The p(95) at the highest load changes by the largest percentage.
+    write(directory, "new.json", &stress_test(2180, 118).replace("3000", "9000"));
+    let log = compare(directory, "old new.json --baseline-fail 10%", 99);
+    let fact = "99: throughput at the highest load is worse than before: -20% (and 1 more value)";
+    assert!(log.contains(fact) && log.contains("(the same for 2 more)"), "{log}");
+    assert_eq!(log.matches("left out").count(), 1, "{log}");
+}

@@ -63,8 +63,9 @@ impl<'a> RequestsByLoad<'a> {
         if changed > shown {
             left_out.push(format!("and {} more that changed", changed - shown));
         }
-        if self.courses.len() > changed {
-            left_out.push(format!("and {} without a clear change", self.courses.len() - changed));
+        let unchanged = self.courses.len() - changed - self.with_too_few_samples().count();
+        if unchanged > 0 {
+            left_out.push(format!("and {unchanged} without a clear change"));
         }
         let mut table = self.table(&self.courses[..shown], &positions);
         table.rows_in_log = table.rows.len();
@@ -125,13 +126,16 @@ impl<'a> RequestsByLoad<'a> {
     }
 
     /// A request that is very rare, or hangs, shows no change, and must not pass for a healthy one.
+    fn with_too_few_samples(&self) -> impl Iterator<Item = &RequestCourse<'a>> {
+        let others = self.courses[self.first_changes.len()..].iter();
+        others.filter(|course| {
+            !course.points[self.peak].is_some_and(|point| point.has_enough_samples)
+        })
+    }
+
     fn too_few_text(&self, origin: Option<&str>) -> Option<String> {
-        let mut names = Vec::new();
-        for course in &self.courses[self.first_changes.len()..] {
-            if !course.points[self.peak].is_some_and(|point| point.has_enough_samples) {
-                names.push(without_origin(course.name, origin));
-            }
-        }
+        let courses = self.with_too_few_samples();
+        let names = Vec::from_iter(courses.map(|course| without_origin(course.name, origin)));
         let named = first_and_count(&names, "more name")?;
         Some(format!("Too few responses at the highest load to tell: {named}."))
     }

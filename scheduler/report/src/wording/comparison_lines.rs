@@ -4,7 +4,7 @@ mod conclusion_text;
 
 use program::units::{clock_text, counted, duration_text, number_text, percent_text};
 use results::{
-    ComparisonFinding, Difference, ENOUGH_RUNS, GateObstacle, Quantity, Severity, Topic,
+    ComparisonFinding, Difference, ENOUGH_RUNS, GateObstacle, LeftOut, Quantity, Severity, Topic,
 };
 
 use crate::wording::obstacle_text::{ruled_out_text, unused_history_text};
@@ -96,7 +96,7 @@ fn finding_text(finding: &ComparisonFinding) -> String {
         ComparisonFinding::NothingCompared { mismatches, has_gate: false } => {
             unused_history_text(mismatches)
         }
-        ComparisonFinding::LeftOut { path, why } => left_out_text(path, why),
+        ComparisonFinding::LeftOut(runs) => left_out_text(runs),
         ComparisonFinding::OtherInterleaving => {
             "latencies may differ because only one of the runs interleaved its runners' arrivals"
                 .to_owned()
@@ -118,8 +118,8 @@ fn finding_text(finding: &ComparisonFinding) -> String {
     }
 }
 
-pub fn left_out_text(path: &str, why: &str) -> String {
-    format!("the baseline {path} is left out, because {why}")
+pub fn left_out_text(runs: &LeftOut) -> String {
+    format!("the baseline {} is left out, because {}", runs.path, runs.reason_and_count())
 }
 
 fn obstacle_text(obstacle: &GateObstacle) -> String {
@@ -159,22 +159,17 @@ fn value_name(difference: &Difference) -> String {
 
 /// `p(95) of http_req_duration is worse than before: +40%`
 fn regression_text(difference: &Difference) -> String {
-    changes_text(&[difference], "worse").unwrap_or_default()
+    format!("{} is worse than before: {}", value_name(difference), change_text(difference))
 }
 
-/// `3 values are worse than before, most of all p(95) of http_req_duration: +40%`. None without changes.
+/// `p(95) of http_req_duration is worse than before: +40% (and 2 more values)`. None if nothing failed.
 ///
-/// `direction`: `worse` or `better`.
-pub fn changes_text(changes: &[&Difference], direction: &str) -> Option<String> {
-    let largest = changes
-        .iter()
-        .max_by(|one, other| one.change.abs().total_cmp(&other.change.abs()))?;
-    let name = value_name(largest);
-    let change = change_text(largest);
-    Some(match changes.len() {
-        1 => format!("{name} is {direction} than before: {change}"),
-        count => {
-            format!("{count} values are {direction} than before, most of all {name}: {change}")
-        }
-    })
+/// `failed`: in the order in which they decide.
+pub fn failed_gate_text(failed: &[&Difference]) -> Option<String> {
+    let (deciding, others) = failed.split_first()?;
+    let mut text = regression_text(deciding);
+    if !others.is_empty() {
+        text += &format!(" (and {})", counted(others.len(), "more value"));
+    }
+    Some(text)
 }

@@ -11,7 +11,7 @@ use results::{
     ThresholdVerdict,
 };
 
-use crate::wording::comparison_lines::changes_text;
+use crate::wording::comparison_lines::failed_gate_text;
 use crate::wording::findings::line_of;
 use crate::wording::phrases::load_text;
 use crate::wording::request_names::public_metric;
@@ -207,7 +207,7 @@ fn failed_metric_text(summary: &Summary) -> Option<String> {
         [only] => reasons.push(failed_threshold_text(summary, only)),
         _ => reasons.push(failed_thresholds_text(summary, &thresholds)),
     }
-    reasons.extend(changes_text(&regressions, "worse"));
+    reasons.extend(failed_gate_text(&regressions));
     if let Some(part) = loads.first()
         && let Some(required_share) = part.iterations.required_share
     {

@@ -52,6 +52,40 @@ pub enum Mismatch {
     Exceptions,
 }
 
+/// Runs that the user chose, or files in the history, that cannot be used for one reason.
+#[derive(Debug, Clone)]
+pub struct LeftOut {
+    /// The name of the first.
+    pub path: String,
+    pub others: usize,
+    pub why: String,
+}
+
+impl LeftOut {
+    /// One for each reason. `reason`: None if a run can be used.
+    pub fn among(runs: &[Baseline], reason: impl Fn(&Baseline) -> Option<String>) -> Vec<Self> {
+        let mut groups: Vec<Self> = Vec::new();
+        for run in runs {
+            let Some(why) = reason(run) else {
+                continue;
+            };
+            match groups.iter_mut().find(|group| group.why == why) {
+                Some(group) => group.others += 1,
+                None => groups.push(Self { path: run.name().to_owned(), others: 0, why }),
+            }
+        }
+        groups
+    }
+
+    /// `it has no metrics (the same for 2 more)`
+    pub fn reason_and_count(&self) -> String {
+        match self.others {
+            0 => self.why.clone(),
+            others => format!("{} (the same for {others} more)", self.why),
+        }
+    }
+}
+
 impl From<Vec<Baseline>> for Baselines {
     fn from(runs: Vec<Baseline>) -> Self {
         Self { runs, ruled_out: Vec::new() }

@@ -1,6 +1,6 @@
 //! What the user should know about a comparison with earlier runs.
 
-use super::baseline::Mismatch;
+use super::baseline::{LeftOut, Mismatch};
 use super::difference::Difference;
 use crate::{ExitReason, Severity};
 
@@ -54,11 +54,7 @@ pub enum ComparisonFinding {
         mismatches: Vec<Mismatch>,
         has_gate: bool,
     },
-    /// A run that the user chose, or a file in the history, cannot be used.
-    LeftOut {
-        path: String,
-        why: String,
-    },
+    LeftOut(LeftOut),
     OtherInterleaving,
     /// A history with only this many runs cannot fail `--baseline-fail` yet.
     TooFewRuns(usize),
@@ -104,7 +100,7 @@ impl ComparisonFinding {
             Self::Noisy { may_hide_regression, .. } => *may_hide_regression,
             Self::ShortOfCpu { .. }
             | Self::Incomplete(_)
-            | Self::LeftOut { .. }
+            | Self::LeftOut(_)
             | Self::OtherInterleaving
             | Self::TooFewRuns(_) => false,
         };

@@ -4,7 +4,7 @@ use super::baseline::{Baseline, Baselines};
 use super::compare_limit::compare_limit;
 use super::compare_run::{Comparison, compare, regressions};
 use super::comparison_finding::ComparisonFinding;
-use super::usable_runs::{left_out, usable_runs};
+use super::usable_runs::{leave_out, usable_runs};
 use crate::Verdict;
 use crate::summary_file::SummaryFile;
 
@@ -63,10 +63,8 @@ fn compare_searches(
     allowed_change: Option<f64>,
 ) -> Comparison {
     let (mut runs, mut findings) = usable_runs(now, baselines, allowed_change.is_some());
-    for run in runs.iter().filter(|run| run.limit(unit).is_none()) {
-        findings.push(left_out(run, "it has no maximum load in the same unit"));
-    }
-    runs.retain(|run| run.limit(unit).is_some());
+    let why = "it has no maximum load in the same unit";
+    findings.extend(leave_out(&mut runs, |run| run.limit(unit).is_none().then(|| why.to_owned())));
     let difference = now
         .load_to_compare()
         .and_then(|load| compare_limit(load, unit, &runs, allowed_change));

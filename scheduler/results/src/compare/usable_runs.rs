@@ -1,6 +1,6 @@
 //! Which of the earlier runs a result is compared with.
 
-use super::baseline::{Baseline, Baselines};
+use super::baseline::{Baseline, Baselines, LeftOut};
 use super::comparison_finding::{ComparisonFinding, GateObstacle};
 use super::same_plan::may_have_same_load;
 use crate::summary_file::SummaryFile;
@@ -17,18 +17,14 @@ pub fn usable_runs(
         let runs = if has_gate { Vec::new() } else { baselines.runs[..1].to_vec() };
         return (runs, vec![ComparisonFinding::OnlyItself { has_gate }]);
     }
-    let mut runs = Vec::new();
-    let mut findings = Vec::new();
-    for run in &baselines.runs {
+    let mut runs = baselines.runs.clone();
+    let mut findings = leave_out(&mut runs, |run| {
         if is_itself(run) {
-            findings.push(left_out(run, "it is the new run itself"));
-        } else if let Some(why) = run.why_unusable(now.tminus.stage.as_deref(), Some(now.skipped()))
-        {
-            findings.push(left_out(run, &why));
+            Some("it is the new run itself".to_owned())
         } else {
-            runs.push(run.clone());
+            run.why_unusable(now.tminus.stage.as_deref(), Some(now.skipped()))
         }
-    }
+    });
     let has_other_load = |run: &Baseline| !may_have_same_load(&run.file, now);
     findings.extend(leave_out_unless_all(&mut runs, has_other_load, "it planned another load"));
     let is_outage = |run: &Baseline| run.file.is_outage_beside(now);
@@ -43,8 +39,17 @@ pub fn usable_runs(
     (runs, findings)
 }
 
-pub fn left_out(run: &Baseline, why: &str) -> ComparisonFinding {
-    ComparisonFinding::LeftOut { path: run.name().to_owned(), why: why.to_owned() }
+/// Removes the runs for which there is a `reason`, and returns a finding for each reason.
+pub fn leave_out(
+    runs: &mut Vec<Baseline>,
+    reason: impl Fn(&Baseline) -> Option<String>,
+) -> Vec<ComparisonFinding> {
+    let left_out = LeftOut::among(runs, &reason);
+    runs.retain(|run| reason(run).is_none());
+    left_out
+        .into_iter()
+        .map(ComparisonFinding::LeftOut)
+        .collect()
 }
 
 /// A poor run counts only if there is nothing else.
@@ -56,10 +61,7 @@ fn leave_out_unless_all(
     if runs.iter().all(&is_poor) {
         return Vec::new();
     }
-    let poor = runs.iter().filter(|run| is_poor(run));
-    let findings = poor.map(|run| left_out(run, why)).collect();
-    runs.retain(|run| !is_poor(run));
-    findings
+    leave_out(runs, |run| is_poor(run).then(|| why.to_owned()))
 }
 
 fn why_nothing_is_compared(baselines: &Baselines, has_gate: bool) -> Option<ComparisonFinding> {
