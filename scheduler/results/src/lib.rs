@@ -24,7 +24,7 @@ mod threshold_course;
 mod thresholds;
 mod verdict;
 
-pub use compare::baseline::{Baseline, Baselines, ENOUGH_RUNS, LeftOut, Mismatch};
+pub use compare::baseline::{Baseline, Baselines, ENOUGH_RUNS, LeftOut, Mismatch, runs_needed};
 pub use compare::compare_limit::compare_limit;
 pub use compare::compare_steps::{ComparedSteps, StepPair};
 pub use compare::compared_value::{Distortion, Meaning, Quantity, Topic};

@@ -37,7 +37,7 @@ pub use trial_verdict::{TrialVerdict, Weakness};
 
 use crate::history::LoadToCompare;
 use crate::summary_file::SummaryFile;
-use crate::{Difference, Mismatch};
+use crate::{Difference, Mismatch, RunMetadata};
 
 /// The state of a search.
 pub struct Search {
@@ -58,6 +58,8 @@ pub struct Search {
     pub difference: Option<Difference>,
     /// Whether `--baseline-fail` could not be evaluated, because no `--baseline` has a load in this unit.
     pub lacks_baseline: bool,
+    /// Whether the history has too few searches for `--baseline-fail` to take effect.
+    pub has_short_history: bool,
     /// Why `--baseline-fail` could use none of the earlier searches in the history. Empty if it could.
     pub history_ruled_out: Vec<Mismatch>,
 }
@@ -120,6 +122,11 @@ impl Search {
         self.trials
             .iter()
             .any(|trial| trial.measured.is_interleaved)
+    }
+
+    /// What was tested, and by which build. None before the first trial has ended.
+    pub fn metadata(&self) -> Option<&RunMetadata> {
+        self.trials.first()?.summary.tminus.tested.as_ref()
     }
 
     /// A search has no single load, so earlier searches are not filtered by its size.

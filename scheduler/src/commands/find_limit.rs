@@ -21,7 +21,9 @@ use results::search::{
     Ending, LoadUnit, Measurements, RecoveryGoal, Search, Step, Trial, TrialVerdict, judge_all,
     lightest_that_holds, next_step,
 };
-use results::{Baselines, ExitReason, Mismatch, OutputDirectory, Summary, compare_limit};
+use results::{
+    Baselines, ExitReason, Mismatch, OutputDirectory, Summary, compare_limit, runs_needed,
+};
 use screen::{Line, Stream};
 use tokio::time::Instant;
 
@@ -90,6 +92,7 @@ pub async fn find_limit(
         ending: None,
         difference: None,
         lacks_baseline: false,
+        has_short_history: false,
         history_ruled_out: Vec::new(),
     };
     let mut trials = Trials {
@@ -354,10 +357,11 @@ where
         });
         search.difference =
             compare_limit(max_load, search.unit.name(), &runs, options.baseline_fail);
-        if search.difference.is_some() {
+        let has_gate = options.baseline_fail.is_some();
+        if let Some(difference) = &search.difference {
+            search.has_short_history = has_gate && difference.before.all.len() < runs_needed(&runs);
             return;
         }
-        let has_gate = options.baseline_fail.is_some();
         let mismatches = if runs.is_empty() { ruled_out } else { vec![Mismatch::OtherUnit] };
         if !options.baselines.is_empty() {
             search.lacks_baseline = has_gate;

@@ -32,7 +32,7 @@ pub fn facts(run_metadata: &RunMetadata) -> Vec<Fact> {
     add_if_known(&mut facts, "variables", joined(&run_metadata.variables));
     add_if_known(&mut facts, "commit", pipeline.commit.clone().unwrap_or_default());
     if let Some(address) = &pipeline.address {
-        let is_link = address.starts_with("https://");
+        let is_link = pipeline.link().is_some();
         facts.push(Fact { name: "pipeline", text: address.clone(), is_link });
     }
     facts

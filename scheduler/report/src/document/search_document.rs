@@ -8,6 +8,7 @@ use results::Verdict;
 use results::search::{Search, Trial};
 
 use crate::HTML_REPORT_FILE;
+use crate::document::facts::facts;
 use crate::document::key_metrics::KeyMetric;
 use crate::document::{Document, Line, Part, Row, Table, VerdictKind};
 use crate::limit::answer_text::{
@@ -43,7 +44,7 @@ pub fn document(search: &Search, directory: &Path) -> Document {
         lines: lines(search),
         // There are no separate lines about the target, because each trial's row says what the target lacked.
         target: None,
-        facts: Vec::new(),
+        facts: search.metadata().map(facts).unwrap_or_default(),
         parts: vec![
             Part::Metrics(key_metrics(search)),
             Part::Charts(latency.draw()),

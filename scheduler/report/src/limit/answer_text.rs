@@ -4,6 +4,7 @@
 
 use model::name_with_node;
 use program::units::{duration_text, number_text};
+use results::ENOUGH_RUNS;
 use results::search::{
     Answer, Bound, Ending, Failing, LoadUnit, MissingRunner, Search, TargetShortage, Trial,
     TrialFailure, TrialVerdict, Weakness, lightest_that_holds,
@@ -85,6 +86,12 @@ pub fn answer_text(search: &Search) -> String {
         text += &format!("; {:.0}% {direction} than before", percent.abs());
         if difference.is_within_noise {
             text += " (over --baseline-fail, but within the earlier searches' noise)";
+        }
+        if search.has_short_history {
+            let earlier = difference.before.all.len();
+            text += &format!(
+                "; --baseline-fail takes effect only with {ENOUGH_RUNS} earlier searches, and the history has {earlier}"
+            );
         }
     }
     if search.lacks_baseline {
@@ -357,6 +364,7 @@ mod tests {
             skipped: std::time::Duration::ZERO,
             most_vus: None,
             lacks_baseline: false,
+            has_short_history: false,
             history_ruled_out: Vec::new(),
             trials: Vec::new(),
             ending,

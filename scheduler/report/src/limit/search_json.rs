@@ -18,10 +18,6 @@ pub fn render(search: &Search) -> Value {
 
 pub fn summary_file(search: &Search) -> SummaryFile {
     let of_best_trial = search.best_trial().map(|trial| trial.summary.clone());
-    let tested = search
-        .trials
-        .first()
-        .and_then(|trial| trial.summary.tminus.tested.clone());
     let trials = search
         .trials
         .iter()
@@ -32,7 +28,7 @@ pub fn summary_file(search: &Search) -> SummaryFile {
         start_at: Some(search.start_at),
         interleaved: Some(search.is_interleaved()),
         skipped_seconds: Some(search.skipped.as_secs_f64()),
-        tested: Some(tested.unwrap_or_default()),
+        tested: Some(search.metadata().cloned().unwrap_or_default()),
         exit_code: Some(search.exit_reason().exit_code()),
         verdict: answer_text(search),
         amber: Verdict::of_search(search) == Verdict::Doubtful,

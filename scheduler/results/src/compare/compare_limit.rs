@@ -1,6 +1,5 @@
 //! Compares the highest load that the target sustains (`--find-limit`) with earlier searches.
 
-use crate::compare::baseline::runs_needed;
 use crate::compare::compared_value::{ComparedValue, Quantity, Rank, Topic};
 use crate::compare::difference::{Gate, classify};
 use crate::{Baseline, Difference};
@@ -21,8 +20,8 @@ pub fn compare_limit(
     let before = baselines.iter().map(|baseline| baseline.limit(unit));
     let value =
         ComparedValue::new("limit", unit, Quantity::Amount, [Some(now)].into_iter().chain(before))?;
-    let is_judged = value.before.all.len() >= runs_needed(baselines);
-    let limit = ComparedValue { topic: Topic::HeldLoad, rank: Rank::Limit, is_judged, ..value };
+    let limit =
+        ComparedValue { topic: Topic::HeldLoad, rank: Rank::Limit, is_judged: true, ..value };
     Some(classify(limit, Gate::new(allowed_change, baselines)))
 }
 
@@ -42,7 +41,7 @@ mod tests {
         let of_another_run = samples::baseline(json!({"metrics": {}, "tminus": {"stage": "main"}}));
         let mut baselines = vec![before("requests/s", 200), before("users", 10), of_another_run];
         let compared = compare_limit(170.0, "requests/s", &baselines, Some(0.1));
-        assert!(!compared.expect("one of them has this unit").fails, "one run may be chance");
+        assert!(compared.is_some_and(|it| it.lacks_runs && !it.fails), "one run may be chance");
         baselines.extend([before("requests/s", 200), before("requests/s", 200)]);
         let compared = compare_limit(170.0, "requests/s", &baselines, Some(0.1));
         let difference = compared.expect("one of them has this unit");

@@ -53,7 +53,11 @@ impl LoadToCompare {
             .filter(|count| *count > 0.0);
         Self {
             scripts: script_files(results),
-            scenarios: assessment.scenarios.clone(),
+            scenarios: assessment
+                .scenarios
+                .iter()
+                .map(ScenarioRow::as_planned)
+                .collect(),
             vus: merged.value("vus_max", "max").filter(|_| !is_plan_unknown),
             failed_share: merged
                 .live_metrics

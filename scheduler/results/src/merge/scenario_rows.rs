@@ -24,9 +24,18 @@ pub struct ScenarioRow {
     pub name: String,
     #[serde(flatten)]
     pub load: Scenario,
+    /// For how long one runner is to start iterations. The time in `load` also has the gap between the runners' starts.
+    #[serde(skip)]
+    pub(crate) seconds_of_one_runner: Option<f64>,
 }
 
 impl ScenarioRow {
+    /// With the duration that the script plans, however late a runner began. Runs are saved and compared in this form.
+    pub(crate) fn as_planned(&self) -> Self {
+        let planned_seconds = self.load.planned_seconds.and(self.seconds_of_one_runner);
+        Self { load: Scenario { planned_seconds, ..self.load }, ..self.clone() }
+    }
+
     /// Its name, after that of its script if there are several.
     pub(crate) fn full_name(&self) -> String {
         match &self.script {
@@ -68,7 +77,17 @@ pub fn scenario_rows(
             load.completed += runner.count_of("iterations");
             load.requests += runner.count_of("http_reqs");
         }
-        rows.push(ScenarioRow { script: script.map(str::to_owned), name, load });
+        let durations = complete
+            .iter()
+            .filter_map(|runner| runner.scenarios.get(&name)?.planned_seconds);
+        // `--skip-first` takes less from a runner that began late.
+        let seconds_of_one_runner = durations.reduce(f64::min);
+        rows.push(ScenarioRow {
+            script: script.map(str::to_owned),
+            name,
+            load,
+            seconds_of_one_runner,
+        });
     }
     rows
 }
@@ -315,7 +334,12 @@ mod tests {
             ("maxDuration was over", Scenario { planned_seconds: None, ..healthy }, 34.0),
             ("none ever ended", Scenario { completed: 0, interrupted: 40, ..healthy }, 0.0),
         ] {
-            let row = ScenarioRow { script: None, name: "visits".to_owned(), load };
+            let row = ScenarioRow {
+                script: None,
+                name: "visits".to_owned(),
+                load,
+                seconds_of_one_runner: None,
+            };
             let iterations = CompletedIterations::of([&row], None);
             assert_eq!(iterations.map(|iterations| iterations.made), Some(made), "{what}");
         }

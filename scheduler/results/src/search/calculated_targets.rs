@@ -31,6 +31,7 @@ pub fn search_on(target: Target) -> Search {
         ending: None,
         difference: None,
         lacks_baseline: false,
+        has_short_history: false,
         history_ruled_out: Vec::new(),
     };
     while search.trials.len() < MOST_TRIALS {

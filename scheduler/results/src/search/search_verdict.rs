@@ -1,16 +1,16 @@
 //! The verdict of a whole search.
 
 use super::Search;
-use crate::{Severity, Verdict};
+use crate::{Difference, Severity, Verdict};
 
 impl Verdict {
     pub fn of_search(search: &Search) -> Self {
         let mut severities = vec![Severity::Failure(search.exit_reason())];
-        let is_within_noise = search
+        let is_excused = search
             .difference
             .as_ref()
-            .is_some_and(|limit| limit.is_within_noise);
-        if is_within_noise || !search.history_ruled_out.is_empty() {
+            .is_some_and(Difference::is_excused);
+        if is_excused || !search.history_ruled_out.is_empty() {
             severities.push(Severity::Warning);
         }
         Self::of_severities(severities)

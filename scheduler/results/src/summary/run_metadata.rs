@@ -199,6 +199,13 @@ fn common_limit(
 }
 
 impl Pipeline {
+    /// The build's address, if a page may link to it. Another scheme, such as `javascript:`, could run code.
+    pub fn link(&self) -> Option<&str> {
+        let is_web =
+            |address: &&str| address.starts_with("https://") || address.starts_with("http://");
+        self.address.as_deref().filter(is_web)
+    }
+
     /// Reads the pipeline from this process's environment variables. Empty outside a known build server.
     pub fn of_environment() -> Self {
         Self::of_variables(|name| env::var(name).ok())

@@ -161,14 +161,16 @@ fn runners_fields(group: &RunnerGroup) -> RunnersFields {
 fn scenarios(summary: &Summary) -> Vec<ScenarioFields> {
     let mut all = Vec::new();
     for scenario in summary.scenarios_with_requests() {
-        let Some(load) = scenario.load else {
+        let is_own = |row: &&ScenarioRow| {
+            row.script.as_deref() == scenario.script && row.name == scenario.name
+        };
+        let Some(row) = summary.scenarios.iter().find(is_own) else {
             continue;
         };
-        let script = scenario.script.map(str::to_owned);
         let requests = scenario.requests.map(request_fields).unwrap_or_default();
         all.push(ScenarioFields {
             // The load's own count of requests includes those of old agents.
-            row: ScenarioRow { script, name: scenario.name.to_owned(), load: *load },
+            row: row.as_planned(),
             failed: scenario.requests.map(|row| row.failed),
             latency: requests.latency,
             partial: requests.partial,
