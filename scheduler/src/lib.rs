@@ -67,8 +67,8 @@ pub async fn main() -> ExitCode {
         Command::Start(options) => commands::start(*options).await,
         Command::Run(options) => commands::run(*options).await,
         Command::Local(options) => match k6_call {
-            Some(k6_call) => k6_call.run(*options).await,
-            None => commands::local(*options).await,
+            Some(k6_call) => k6_call.run(options.with_former_name()).await,
+            None => commands::local(options.with_former_name()).await,
         },
         Command::Compare(options) => commands::compare(&options),
         Command::Status(options) => commands::status(&options).await,

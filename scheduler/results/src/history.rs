@@ -14,7 +14,7 @@ use tracing::warn;
 
 pub use level::{Level, levels};
 pub use past_run::{LoadToCompare, PastRun, RunStatus};
-pub use test_id::TestId;
+pub use test_id::{FormerName, TestId};
 
 use crate::compare::run_files::{FoundRun, read_collection};
 use crate::summary_file::{SummaryFile, to_json};
@@ -34,6 +34,7 @@ pub struct History {
     runs_of_k6: Vec<PastRun>,
     /// The files that are no result, each with its flaw.
     skipped: Vec<Baseline>,
+    former_name: FormerName,
 }
 
 impl History {
@@ -64,10 +65,11 @@ impl History {
             return Self::default();
         };
         let directory = options.output_directory(path.clone());
-        Self::read(directory, options.results.as_ref()).unwrap_or_else(|error| {
+        let history = Self::read(directory, options.results.as_ref()).unwrap_or_else(|error| {
             warn!("--history {}: {error}", path.display());
             Self::default()
-        })
+        });
+        Self { former_name: options.former_name.clone(), ..history }
     }
 
     /// Creates the directory if it is missing, as it is before the first run.
@@ -117,7 +119,7 @@ impl History {
             let has_gate = options.baseline_fail.is_some();
             Baselines::chosen(options.baselines.to_vec(), &load.scripts, has_gate)
         } else if options.history.is_some() {
-            let mut baselines = self.comparable_runs(&TestId::of(test_name), stage, load);
+            let mut baselines = self.comparable_runs(test_name, stage, load);
             if stage != WARM_UP {
                 baselines.runs.extend_from_slice(&self.skipped);
             }
@@ -127,14 +129,15 @@ impl History {
         }
     }
 
-    fn comparable_runs(&self, test: &TestId, stage: &str, load: &LoadToCompare) -> Baselines {
+    fn comparable_runs(&self, test_name: &str, stage: &str, load: &LoadToCompare) -> Baselines {
+        let names = [TestId::of(test_name), TestId::of(&self.former_name.of(test_name))];
         let mut comparable = Vec::new();
         let mut mismatches = BTreeSet::new();
         let mut other_test = None;
         // Other stages do not count as earlier runs, because this run's own warm-up is one of them.
         let newest_first = self.runs_of_k6.iter().chain(&self.runs).rev();
         for run in newest_first.filter(|run| run.stage == stage) {
-            if run.test != *test && !run.file.is_of_k6() {
+            if !names.contains(&run.test) && !run.file.is_of_k6() {
                 other_test.get_or_insert(run.test_name.clone());
             } else if run.file.has_other_scripts(&load.scripts) {
                 other_test.get_or_insert(Vec::from_iter(run.file.scripts()).join(", "));
@@ -175,6 +178,15 @@ impl History {
         let number = rand::random::<u16>();
         let name = format!("{time}-{number:04x}-{}.json", run.stage);
         directory.write(name, &json)?;
+        // The page shows them as one test.
+        let former_name = self.former_name.of(&run.test_name);
+        for earlier in self
+            .runs
+            .iter_mut()
+            .filter(|earlier| earlier.test_name == former_name)
+        {
+            earlier.test = run.test.clone();
+        }
         self.runs.push(run);
         Ok(())
     }
@@ -224,11 +236,7 @@ mod tests {
         }
         let directory = OutputDirectory::named_by_user(folder.path().to_owned());
         let history = History::read(directory, None).expect("it is there");
-        let found = history.comparable_runs(
-            &TestId::of("Job shop in new"),
-            "main",
-            &LoadToCompare::default(),
-        );
+        let found = history.comparable_runs("Job shop in new", "main", &LoadToCompare::default());
         let days = BTreeSet::from_iter(found.runs.iter().map(|run| run.file.tminus.run.started));
         assert_eq!(days, BTreeSet::from_iter(15..25));
     }
@@ -246,12 +254,7 @@ mod tests {
         let directory = OutputDirectory::named_by_user(folder.path().to_owned());
         let history = History::read(directory, None).expect("it is there");
         let load = LoadToCompare { is_interleaved: true, ..LoadToCompare::default() };
-        let used = |stage| {
-            history
-                .comparable_runs(&TestId::of("a.js"), stage, &load)
-                .runs
-                .len()
-        };
+        let used = |stage| history.comparable_runs("a.js", stage, &load).runs.len();
         assert_eq!([used("main"), used("warm-up")], [1, 0]);
         assert!(matches!(&history.skipped[..], [only] if only.name().ends_with("other.json")));
     }
@@ -305,7 +308,7 @@ mod tests {
             let scenarios = serde_json::from_value(rows).expect("they are scenarios");
             let scripts = BTreeSet::from(["shop.js".to_owned()]);
             let load = LoadToCompare { scripts, scenarios, ..LoadToCompare::default() };
-            let found = history.comparable_runs(&TestId::of("Job shop in new"), "main", &load);
+            let found = history.comparable_runs("Job shop in new", "main", &load);
             assert_eq!((found.runs.len(), found.ruled_out), (used, ruled_out), "{runs:?}");
         }
     }

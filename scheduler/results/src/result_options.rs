@@ -9,6 +9,7 @@ use program::Output;
 use protocol::{AddedThreshold, Condition, built_in_kind};
 
 use crate::compare::chosen_runs::{ChosenRuns, EARLIER_RUNS};
+use crate::history::FormerName;
 use crate::thresholds::parse_threshold;
 use crate::{OutputDirectory, is_about_target};
 
@@ -46,6 +47,8 @@ pub struct ResultOptions {
     /// Whether the user's command takes standard output for that of k6, and may pass it on to a program.
     #[arg(skip)]
     pub is_output_of_k6: bool,
+    #[arg(skip)]
+    pub former_name: FormerName,
 }
 
 impl ResultOptions {

@@ -29,6 +29,23 @@ impl TestId {
     }
 }
 
+/// The word of a command that named its tests up to 0.12, if it no longer does. It may be a secret.
+#[derive(Debug, Clone, Default)]
+pub struct FormerName(pub Option<String>);
+
+impl FormerName {
+    /// What 0.12 called the test that has this name today, such as `shop.js` or `load.sh, test 2, cart.js`.
+    pub fn of(&self, test_name: &str) -> String {
+        let Some(word) = &self.0 else {
+            return test_name.to_owned();
+        };
+        match test_name.split_once(", test ") {
+            Some((_command, rest)) => format!("{word}, test {rest}"),
+            None => word.clone(),
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
