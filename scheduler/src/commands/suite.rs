@@ -87,17 +87,16 @@ pub fn options_of_test(options: &ResultOptions, outcome: &Outcome) -> ResultOpti
     if outcome.stage.is_further_test()
         || (outcome.is_in_cluster && options.baselines.iter().any(Baseline::is_of_further_test))
     {
-        keep_baselines_of_test(
-            &mut of_test.baselines,
-            &outcome.test_name,
-            outcome.stage.test_number(),
-        );
+        keep_baselines_of_test(&mut of_test, &outcome.test_name, outcome.stage.test_number());
     }
     of_test
 }
 
-pub fn keep_baselines_of_test(baselines: &mut Vec<Baseline>, name: &str, number: usize) {
-    let is_of_test = |baseline: &Baseline| baseline.is_of_test(name);
+pub fn keep_baselines_of_test(options: &mut ResultOptions, name: &str, number: usize) {
+    let former_name = options.former_name.of(name);
+    let baselines = &mut options.baselines;
+    let is_of_test =
+        |baseline: &Baseline| baseline.is_of_test(name) || baseline.is_of_test(&former_name);
     if baselines.iter().any(is_of_test) {
         baselines.retain(is_of_test);
     } else if number > 1 {

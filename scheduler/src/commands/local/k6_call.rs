@@ -140,7 +140,7 @@ impl K6Call {
                 format!("{}, test {number}, {}", name_of_test(&options.command), self.script);
             options.test.stage.at = None;
         }
-        keep_baselines_of_test(&mut options.test.result.baselines, &test_name, number);
+        keep_baselines_of_test(&mut options.test.result, &test_name, number);
         options.in_command =
             Some(InCommand { test_name, working_directory: self.working_directory.clone() });
         options.command.clone_from(&self.words);
