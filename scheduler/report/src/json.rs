@@ -12,7 +12,7 @@ use serde_json::Value;
 use crate::document::key_metrics::{KeyMetric, key_metrics};
 use crate::json::target_json::target_fields;
 use crate::wording::event_lines::event_sentence;
-use crate::wording::findings::{complete_problems, notes};
+use crate::wording::finding_lists::{complete_problems, notes};
 use crate::wording::verdict::verdict;
 
 pub fn render(summary: &Summary) -> Value {

@@ -16,7 +16,7 @@ use crate::document::facts::{Fact, facts};
 use crate::document::key_metrics::{KeyMetric, key_metrics};
 use crate::junit::junit_file::CaseStatus::{Failed, Passed, Warning};
 use crate::junit::junit_file::{Case, Suite};
-use crate::wording::findings::complete_problems;
+use crate::wording::finding_lists::complete_problems;
 use crate::wording::obstacle_text::target_note_text;
 use crate::wording::runners_line::runners_line_with_stage;
 use crate::wording::target_lines::target_warning;

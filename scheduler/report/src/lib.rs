@@ -46,7 +46,7 @@ pub use html::PAGE_RENEWED_EVERY;
 pub use wording::comparison_lines::left_out_text;
 pub use wording::obstacle_text::{target_note_text, unused_history_text};
 pub use wording::verdict::verdict;
-pub use wording::{findings, request_names};
+pub use wording::{finding_lists, request_names};
 
 /// Writes the files of a result, and returns the path of the HTML report. Does nothing without a `directory`.
 pub fn write_result(summary: &Summary, directory: Option<&OutputDirectory>) -> Option<PathBuf> {

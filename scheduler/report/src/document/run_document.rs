@@ -12,7 +12,7 @@ use crate::document::target_table::target_table;
 use crate::document::{Document, Line, Part, Target, VerdictKind, errors, tables};
 use crate::html::charts::all_charts;
 use crate::wording::event_lines::event_lines;
-use crate::wording::findings::{notes, problems};
+use crate::wording::finding_lists::{notes, problems};
 use crate::wording::marks::{FAILED, NOTE};
 use crate::wording::runners_line::{runners_line, runners_line_with_stage};
 use crate::wording::step_text::steps_sentence;

@@ -1,41 +1,14 @@
-//! Lists what went wrong in a test stage, and what else the user should know.
+//! Puts each finding into words.
 
 use program::units::counted;
-use protocol::{RunnerName, exit};
-use results::{DroppedIterations, ExitReason, Finding, RunnerFinding, Summary};
+use protocol::RunnerName;
+use results::{DroppedIterations, Finding, RunnerFinding, Summary};
 
 use crate::wording::comparison_lines::comparison_line;
 use crate::wording::obstacle_text::{not_evaluated_text, target_note_text};
 use crate::wording::phrases::{options_not_applied_text, with_name};
 use crate::wording::request_names::public_metric;
-use crate::wording::runner_text::{line_of_finding, runner_lines};
-use crate::wording::verdict::verdict;
-
-/// The problems, as lines for people to read. An error of the whole stage is omitted if the runners' problems already
-/// explain it.
-pub fn problems(summary: &Summary) -> Vec<String> {
-    let is_abort = |finding: &Finding| matches!(finding, Finding::StageFailed(problem) if problem.reason == ExitReason::Aborted);
-    let was_aborted = summary.findings.iter().any(is_abort);
-    let is_shown = |finding: &Finding| match finding {
-        // The stage's own error says why.
-        Finding::Runner(_, RunnerFinding::Failed(end)) if was_aborted => end.code != exit::ABORTED,
-        Finding::StageFailed(problem) => !problem.is_explained_by_runners,
-        _ => finding.is_failure(),
-    };
-    lines(summary, is_shown, summary.shows_stage)
-}
-
-/// The problems, for JSON and JUnit. Unlike [`problems`], this always includes an error of the whole stage, with the
-/// stage's name, because programs may search for that line.
-pub(crate) fn complete_problems(summary: &Summary) -> Vec<String> {
-    let names_stage = true;
-    lines(summary, Finding::is_failure, names_stage)
-}
-
-/// Remarks that do not fail the run.
-pub fn notes(summary: &Summary) -> Vec<String> {
-    lines(summary, |finding| !finding.is_failure(), summary.shows_stage)
-}
+use crate::wording::runner_text::line_of_finding;
 
 /// The line of one finding, with all runners of which the same can be said. None if it has no line.
 ///
@@ -50,19 +23,7 @@ pub fn line_of(summary: &Summary, finding: &Finding, known_code: Option<u8>) -> 
     }
 }
 
-/// First the lines about individual runners, then those about all runners together.
-fn lines(
-    summary: &Summary,
-    is_wanted: impl Fn(&Finding) -> bool,
-    names_stage: bool,
-) -> Vec<String> {
-    let wanted = summary.findings.iter().filter(|finding| is_wanted(finding));
-    let mut lines = runner_lines(about_runners(wanted.clone()), &summary.runners, None);
-    lines.extend(wanted.filter_map(|finding| line(summary, finding, names_stage)));
-    lines
-}
-
-fn about_runners<'a>(
+pub(super) fn about_runners<'a>(
     findings: impl Iterator<Item = &'a Finding>,
 ) -> impl Iterator<Item = (&'a RunnerName, &'a RunnerFinding)> {
     findings.filter_map(|finding| match finding {
@@ -72,12 +33,9 @@ fn about_runners<'a>(
 }
 
 /// `names_stage`: false for `tminus local`, which does not name its main test.
-fn line(summary: &Summary, finding: &Finding, names_stage: bool) -> Option<String> {
+pub(super) fn line(summary: &Summary, finding: &Finding, names_stage: bool) -> Option<String> {
     let stage = if names_stage { &summary.stage_label } else { "the test" };
     Some(match finding {
-        Finding::EarlierStage(earlier) if finding.is_failure() => {
-            format!("stage {}: {}", earlier.stage, verdict(earlier))
-        }
         Finding::NotStarted { failed_stage } => {
             format!("{stage} did not start: stage {failed_stage} failed")
         }
@@ -201,6 +159,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::wording::finding_lists::{notes, problems};
 
     #[test]
     fn a_runner_that_did_not_start_is_shown_with_the_reason() {

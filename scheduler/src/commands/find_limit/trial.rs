@@ -6,7 +6,7 @@ use std::cell::Cell;
 use coordinator::Supervisor;
 use model::{Error, Outcome, Runner, Status, check};
 use protocol::{ExitMeaning, Feature, LoadPart, Report};
-use report::findings::{line_of, problems};
+use report::finding_lists::{listed_line, problems};
 use results::search::RecoveryGoal;
 use results::{ExitReason, Finding, Obstacle, RunnerFinding, Summary};
 
@@ -129,7 +129,7 @@ fn why_not_scalable(report: &Report) -> String {
 pub fn failure_of_run(summary: &Summary) -> Option<String> {
     for finding in &summary.findings {
         if let Finding::NotStarted { .. } = finding {
-            return line_of(summary, summary.deciding_finding()?, None);
+            return listed_line(summary, summary.deciding_finding()?);
         }
         if let Finding::Runner(
             _,
@@ -137,7 +137,7 @@ pub fn failure_of_run(summary: &Summary) -> Option<String> {
         ) = finding
         {
             // A load would seem to hold without the thresholds, or without one of the tests.
-            return line_of(summary, finding, None);
+            return listed_line(summary, finding);
         }
         let Finding::StageFailed(problem) = finding else {
             continue;
@@ -156,13 +156,13 @@ pub fn failure_of_run(summary: &Summary) -> Option<String> {
         .iter()
         .find(|finding| is_unevaluated_at_any_load(finding))
     {
-        return Some(line_of(summary, unevaluated, None).unwrap_or(report::verdict(summary)));
+        return Some(listed_line(summary, unevaluated).unwrap_or(report::verdict(summary)));
     }
     if is_result_usable(summary.verdict().reason()) {
         return None;
     }
     // Describe the problem that determined the run's exit code, with the names of all runners that had it.
-    Some(line_of(summary, summary.deciding_finding()?, None).unwrap_or(report::verdict(summary)))
+    Some(listed_line(summary, summary.deciding_finding()?).unwrap_or(report::verdict(summary)))
 }
 
 /// Whether something that was asked for was not checked, and the trial's load is not the reason.
