@@ -2,7 +2,7 @@
 
 use program::units::{number_text, percent_text};
 use protocol::Protocol;
-use results::{Finding, MANY_FAILED_REQUESTS, State, Summary};
+use results::{Finding, MANY_FAILED_REQUESTS, ScenarioRow, State, Summary};
 
 use crate::wording::values::{GOOD_REQUESTS, failed_share};
 
@@ -73,6 +73,15 @@ pub fn key_metrics(summary: &Summary) -> Vec<KeyMetric> {
         let cut_off = cuts.fold(0, u64::saturating_add);
         if cut_off > 0 {
             text += &format!(", counting {cut_off} cut off");
+        }
+        // k6 may start one more in each runner, just as the time ends.
+        let surplus: f64 = summary
+            .scenarios
+            .iter()
+            .filter_map(ScenarioRow::unplanned_iterations)
+            .sum();
+        if surplus > 0.0 {
+            text += &format!(", plus {surplus}");
         }
         key_metrics.push(KeyMetric {
             name: "Iterations completed",

@@ -36,6 +36,11 @@ impl ScenarioRow {
         Self { load: Scenario { planned_seconds, ..self.load }, ..self.clone() }
     }
 
+    /// How many more iterations completed than it plans. None if it plans no number.
+    pub fn unplanned_iterations(&self) -> Option<f64> {
+        Some((self.load.completed as f64 - self.load.judged_plan()?).max(0.0))
+    }
+
     /// Its name, after that of its script if there are several.
     pub(crate) fn full_name(&self) -> String {
         match &self.script {
