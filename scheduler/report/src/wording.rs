@@ -6,6 +6,7 @@ pub mod comparison_lines;
 pub mod event_lines;
 pub mod finding_lists;
 pub mod findings;
+pub mod history_text;
 pub mod marks;
 pub mod obstacle_text;
 pub mod phrases;

@@ -7,7 +7,7 @@
 //! first change decide. No row is changed afterwards.
 
 pub(crate) mod baseline;
-mod basis;
+pub(crate) mod basis;
 pub(crate) mod chosen_runs;
 pub(crate) mod compare_limit;
 pub(crate) mod compare_run;
@@ -26,7 +26,7 @@ mod pair_tests;
 pub(crate) mod run_files;
 pub(crate) mod same_plan;
 mod usable_runs;
-mod values;
+pub(crate) mod values;
 
 pub use crate::summary_file::Change;
 pub use compare_run::Comparison;

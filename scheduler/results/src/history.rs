@@ -1,7 +1,10 @@
 //! `--history`: a directory with earlier results. `history_page.rs` shows how they changed over time.
 
 mod level;
+mod measure;
 mod past_run;
+mod series;
+mod test_history;
 pub(crate) mod test_id;
 
 use std::collections::BTreeSet;
@@ -12,8 +15,11 @@ use protocol::WARM_UP;
 use protocol::clean::clean_text;
 use tracing::warn;
 
-pub use level::{Level, levels};
+pub use level::Level;
+pub use measure::{Measure, Reading};
 pub use past_run::{LoadToCompare, PastRun, RunStatus};
+pub use series::{Series, Shift};
+pub use test_history::{HistoryEvent, HistoryEventKind, TestHistory};
 pub use test_id::{FormerName, TestId};
 
 use crate::compare::run_files::{FoundRun, read_collection};
@@ -105,7 +111,7 @@ impl History {
     }
 
     /// The runs to compare a new run with: those from `--baseline`, or else the latest runs of the same test that
-    /// passed with a similar load.
+    /// had a similar load, and passed or failed only at their limit.
     ///
     /// `load`: the load of the new run.
     pub fn baselines(
@@ -158,7 +164,7 @@ impl History {
         keep_only_if_enough(&mut comparable, |run| !run.file.is_of_k6());
         keep_only_if_enough(&mut comparable, |run| run.file.scripts() == load.scripts);
         // A run that fell short of its plan may have been overloaded, and would set the bar too low.
-        keep_only_if_enough(&mut comparable, |run| run.status() == RunStatus::Passed);
+        keep_only_if_enough(&mut comparable, |run| run.status() != RunStatus::Incomplete);
         // So would one whose runners added their own delays.
         keep_only_if_enough(&mut comparable, |run| !run.file.was_short_of_cpu());
         let latest = comparable.iter().take(RUNS_IN_BASELINE);
@@ -257,6 +263,28 @@ mod tests {
         let used = |stage| history.comparable_runs("a.js", stage, &load).runs.len();
         assert_eq!([used("main"), used("warm-up")], [1, 0]);
         assert!(matches!(&history.skipped[..], [only] if only.name().ends_with("other.json")));
+    }
+
+    #[test]
+    fn a_stress_test_counts_if_only_its_thresholds_failed() {
+        for (marks, mut changes, is_used) in [
+            ("✓1 ✗2", json!({}), true),
+            ("✓1 ✗2", json!({"load": {"planned": 100, "made": 40}}), true),
+            ("✓1 ✗2", json!({"load": {"planned": 100, "made": 40, "minShare": 0.9}}), false),
+            ("✓1 ✗2", json!({"baseline": [{"fails": false}, {"fails": true}]}), false),
+            ("✓1 ✗2", json!({"failedAtLimit": false}), false),
+            ("✓1 ✗2", json!({"wanted": 2, "started": 1}), false),
+            ("✓1 ✗2", json!({"unfinished": [{}]}), false),
+            ("✗1 ✗2", json!({}), false),
+            ("✓1 ✓2", json!({}), false),
+        ] {
+            changes["exitCode"] = 99.into();
+            changes["steps"] = to_json(&samples::steps(marks));
+            let rows = json!([{"name": "shop", "planned": 100, "completed": 100}]);
+            let scenarios = serde_json::from_value(rows).expect("they are scenarios");
+            let load = LoadToCompare { scenarios, ..LoadToCompare::default() };
+            assert_eq!(run(changes.clone()).mismatch(&load).is_none(), is_used, "{changes}");
+        }
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! The content of `summary.json`. The same types write today's file, and read that of any release, or k6's own
 //! summaries. So no key may change, and each may be missing.
 //!
-//! A field of the type `Value` is written by the type that its comment names. It is read only to be written again.
+//! A field of the type `Value` is written by the type that its comment names. Most are read only to be written again.
 
 mod k6_files;
 mod metric_fields;
@@ -65,6 +65,9 @@ pub struct TminusFields {
     pub verdict: String,
     /// Whether it passed with warnings.
     pub amber: bool,
+    /// Whether it has a limit, and only its thresholds failed. None up to 0.12, and unless it is a single run.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub failed_at_limit: Option<bool>,
     /// None unless `--stop-if-missed` has ended the run.
     #[serde(
         deserialize_with = "or_default",
@@ -149,6 +152,21 @@ impl SummaryFile {
         // No two runs agree in all decimals of these.
         let has = |metric| self.metrics.has_samples(metric);
         (has("iteration_duration") || has("data_sent")) && self.metrics == other.metrics
+    }
+
+    /// Whether one of its values was worse than `--baseline-fail` allowed.
+    pub(crate) fn has_regression(&self) -> bool {
+        let fails = |difference: &Value| difference["fails"] == true;
+        match &self.tminus.baseline {
+            Value::Array(differences) => differences.iter().any(fails),
+            of_search => fails(of_search),
+        }
+    }
+
+    /// Whether a runner did not start, or ended without its result.
+    pub(crate) fn lacks_runners(&self) -> bool {
+        let run = &self.tminus.run;
+        Some(run.started) < run.wanted || run.unfinished.get(0).is_some()
     }
 
     pub(crate) fn was_short_of_cpu(&self) -> bool {

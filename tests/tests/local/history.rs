@@ -6,7 +6,7 @@ use std::process::{Command, Stdio};
 
 use serde_json::Value;
 use tempfile::TempDir;
-use tminus_tests::{k6, program, project, script};
+use tminus_tests::{Limited, Local, Overload, Process, k6, program, project, script};
 
 /// Runs a script with `--history`, and returns its `summary.json`. `iterations`: as many are made.
 fn run(directory: &Path, iterations: &str) -> Value {
@@ -68,4 +68,98 @@ fn earlier_runs_are_kept_and_compared() {
     let page = fs::read_to_string(history.join("history.html")).expect("it is there");
     assert!(page.contains("is-silent.js") && page.contains("2 runs since"), "{page}");
     assert!(history.join("report.css").exists());
+}
+
+/// Turns the only run of a history into the three that a gate needs, and gives them this name.
+fn repeat_first_night(history: &Path, subject: &str) {
+    let mut paths = fs::read_dir(history)
+        .expect("it is there")
+        .flatten()
+        .map(|entry| entry.path());
+    let first = paths
+        .find(|path| path.extension() == Some("json".as_ref()))
+        .expect("it was saved");
+    let mut run: Value =
+        serde_json::from_slice(&fs::read(&first).expect("it is there")).expect("it is JSON");
+    run["tminus"]["subject"] = subject.into();
+    for path in [first, history.join("second.json"), history.join("third.json")] {
+        fs::write(path, run.to_string()).expect("there is room");
+    }
+}
+
+#[test]
+fn neither_a_late_runner_nor_the_name_that_0_12_gave_switches_the_gate_off() {
+    let local = Local::default();
+    let directory = local.directory.path();
+    fs::copy(script("late-login.js"), directory.join("shop.js")).expect("there is room");
+    fs::write(directory.join("load.sh"), "k6 run shop.js").expect("there is room");
+    let options = "--runners 2 --setup k6 --late-tolerance 1m --history history --baseline-fail 50% -- sh load.sh --token hunter2";
+    local
+        .start(&[], &format!("TIME=10 LOGIN=0 {options}"))
+        .ends_with(0);
+    repeat_first_night(&directory.join("history"), "hunter2");
+    let log = local
+        .start(&[], &format!("TIME=1000 LOGIN=1 {options}"))
+        .ends_with(99);
+    assert!(log.contains("✗ order_time p(95)"), "{log}");
+    let page = fs::read_to_string(directory.join("history/history.html")).expect("it is there");
+    assert!(page.contains("4 runs since") && !page.contains("hunter2"), "{page}");
+}
+
+mod alone {
+    use super::*;
+
+    /// The lines of the manual, changed as it says for a pipeline without a cluster.
+    fn nightly_recipe() -> String {
+        let page = fs::read_to_string(project().join("docs/pipelines.md")).expect("it is shipped");
+        let (_, from_recipe) = page.split_once("```sh\n").expect("it is there");
+        let (recipe, _) = from_recipe.split_once("```").expect("it ends");
+        recipe.replace(
+            "tminus run -f job.yaml --name load-test -n load-test --results results",
+            r#""$0" local "$1" --runners 1 --late-tolerance 1m --results results/main"#,
+        )
+    }
+
+    #[test]
+    #[ignore = "slow: make test-slow"]
+    fn the_nightly_stress_test_is_green_until_capacity_falls() {
+        let local = Local::default();
+        let directory = local.directory.path();
+        let night = |capacity: f64, code: i32| {
+            let url = Limited::new(capacity, Overload::Queue)
+                .start("127.0.0.1:0")
+                .expect("it listens");
+            let mut shell = Command::new("/bin/sh");
+            shell
+                .args(["-ec", &nightly_recipe()])
+                .arg(program("tminus"))
+                .arg(script("two-loads.js"));
+            shell.env("PATH", format!("{}/bin:/usr/bin:/bin", directory.display()));
+            shell.env("TARGET", url).current_dir(directory);
+            Process::start(&mut shell).ends_with(code)
+        };
+        night(10.0, 0);
+        repeat_first_night(&directory.join("history"), "two-loads.js");
+        for (capacity, code, says) in [
+            (10.0, 0, "no clear change"),
+            (8.0, 1, "throughput at the highest load is worse than before"),
+            (13.0, 0, "better: throughput"),
+        ] {
+            let log = night(capacity, code);
+            assert!(log.contains(says), "{log}");
+        }
+    }
+
+    #[test]
+    #[ignore = "slow: make test-slow"]
+    fn a_search_names_its_build_and_a_history_that_is_too_short() {
+        let local = Local::default();
+        let options = "GITHUB_SHA=c0ffee DURATION=2s --runners 1 --find-limit --history history --baseline-fail 50%";
+        for says in ["there is no earlier run yet", "3 earlier searches, and the history has 1"] {
+            let log = local.start(&[&script("limit.js")], options).ends_with(0);
+            assert!(log.contains(says), "{log}");
+        }
+        let page = fs::read_to_string(local.directory.path().join("out/report.html"));
+        assert!(page.expect("it is there").contains("commit: c0ffee"));
+    }
 }

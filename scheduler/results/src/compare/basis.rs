@@ -35,13 +35,17 @@ pub fn basis<'a>(now: &'a SummaryFile, before: &[&'a SummaryFile]) -> Basis<'a> 
 }
 
 impl<'a> StressTest<'a> {
+    /// An outage in which no load held shows no limit, and is compared by its failures.
     fn of(run: &'a SummaryFile) -> Option<Self> {
+        Self::even_of_outage(run).filter(|test| test.limit.held().is_some() || !run.is_outage())
+    }
+
+    pub fn even_of_outage(run: &'a SummaryFile) -> Option<Self> {
         let limit = load_limit(run)?;
         let load = |step| limit.measure.top(step);
         let (low, high) = match limit.range {
             LimitRange::Between { low, high, .. } => (load(low), load(high)),
             LimitRange::NotReached { highest_held } => (load(highest_held), f64::INFINITY),
-            LimitRange::Unknown { .. } if run.is_outage() => return None,
             LimitRange::Unknown { first_given_way } => (0.0, load(first_given_way?)),
         };
         Some(Self { run, limit, low, high })
@@ -54,12 +58,34 @@ impl<'a> StressTest<'a> {
             LimitRange::NotReached { .. } => other.low > self.limit.measure.top(self.limit.peak),
             LimitRange::Unknown { .. } => self.lies_above(other),
         };
-        matches!(self.limit.range, LimitRange::Between { .. }) && is_other_placed
+        self.run.has_limit() && is_other_placed
     }
 
     /// An unchanged target gives way one step earlier or later, so ranges that touch are the same limit.
     pub fn lies_above(&self, other: &Self) -> bool {
         self.low > SMALLEST_FACTOR * other.high
+    }
+}
+
+impl SummaryFile {
+    /// Whether one of its loads held, and the target gave way at a higher one.
+    pub(crate) fn has_limit(&self) -> bool {
+        load_limit(self).is_some_and(|limit| matches!(limit.range, LimitRange::Between { .. }))
+    }
+
+    /// Whether it failed as a stress test is meant to: it has a limit, and only its thresholds failed.
+    pub(crate) fn has_failed_at_limit(&self) -> bool {
+        // A file of 0.12 or older shows its other failures only in its numbers.
+        let load = self.tminus.run.load;
+        let has_missed_min_load =
+            load.is_some_and(|load| Some(load.made_share()) < load.required_share);
+        let has_other_failure = self.tminus.failed_at_limit == Some(false)
+            || self.has_regression()
+            || self.lacks_runners()
+            || has_missed_min_load;
+        self.tminus.exit_code == Some(protocol::exit::THRESHOLDS)
+            && self.has_limit()
+            && !has_other_failure
     }
 }
 

@@ -205,9 +205,7 @@ impl ComparedValue {
 
     pub(super) fn exceeds(&self, margin: Margin, earlier: f64) -> bool {
         let [now, before] = [self.now, earlier].map(|number| self.quantity.judged_part(number));
-        let distance = (now - before).abs();
-        let needed = (margin.factor - 1.0) * now.abs().min(before.abs());
-        distance > 0.0 && distance >= needed.max(margin.distance)
+        margin.separates(now, before)
     }
 
     fn is_chance(&self) -> bool {
@@ -229,6 +227,12 @@ impl Margin {
 
     pub fn of(factor: f64) -> Self {
         Self { factor, distance: 0.0 }
+    }
+
+    pub fn separates(self, one: f64, other: f64) -> bool {
+        let distance = (one - other).abs();
+        let needed = (self.factor - 1.0) * one.abs().min(other.abs());
+        distance > 0.0 && distance >= needed.max(self.distance)
     }
 
     /// Two runs against a nearby target differ by less than 1 ms, but easily by more than the factors.

@@ -1,7 +1,7 @@
 //! Lists the values of a comparison, in the order in which they decide.
 
 mod failure_values;
-mod limit_values;
+pub mod limit_values;
 mod rate_values;
 mod throughput;
 mod time_values;

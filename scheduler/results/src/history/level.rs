@@ -5,12 +5,13 @@
 
 use std::ops::Range;
 
+use crate::compare::compared_value::{Margin, SMALLEST_FACTOR};
 use crate::median;
 
 /// A level needs at least this many runs, so that one bad run does not count as a change.
-const MIN_RUNS_PER_LEVEL: usize = 3;
+pub const MIN_RUNS_PER_LEVEL: usize = 3;
 /// A change is only worth reporting if it is at least this share of the metric's value.
-const MIN_CHANGE: f64 = 0.05;
+pub const MIN_CHANGE: f64 = 0.05;
 /// The penalty for each level (see [`levels`]) is this many times the noise, which is the typical difference between
 /// two consecutive runs.
 ///
@@ -19,8 +20,6 @@ const MIN_CHANGE: f64 = 0.05;
 const PENALTY_FACTOR: f64 = 8.0;
 /// An unusual run is more than this many times as far from its level's median as a typical run is.
 const UNUSUAL_DISTANCE_FACTOR: f64 = 6.0;
-/// An unusual run must also differ from its level's median by more than this share of the median.
-const MIN_UNUSUAL_SHARE: f64 = 0.2;
 
 /// Consecutive runs in which a metric has about the same value.
 #[derive(Debug, Clone, PartialEq)]
@@ -55,7 +54,7 @@ impl Level {
     pub fn is_unusual(&self, value: f64) -> bool {
         let distance = (value - self.median).abs();
         distance > UNUSUAL_DISTANCE_FACTOR * self.typical_distance
-            && distance > MIN_UNUSUAL_SHARE * self.median.abs()
+            && Margin::of(SMALLEST_FACTOR).separates(value, self.median)
     }
 }
 
@@ -76,7 +75,11 @@ pub fn levels(values: &[f64]) -> Vec<Level> {
             let has_all_runs = start == 0 && end == values.len();
             let is_long_enough = end - start >= MIN_RUNS_PER_LEVEL || has_all_runs;
             let cost = best[start].cost + penalty + sum_of_distances(&values[start..end]);
-            if is_long_enough && cost < best_until_end.cost {
+            let previous = &values[best[start].last_level.clone()];
+            if is_long_enough
+                && cost < best_until_end.cost
+                && is_border(previous, &values[start..end])
+            {
                 best_until_end = Division { cost, last_level: start..end };
             }
         }
@@ -93,6 +96,17 @@ pub fn levels(values: &[f64]) -> Vec<Level> {
     }
     levels.reverse();
     levels
+}
+
+/// Whether the runs on both sides are nearer to their own level. Otherwise, two bad runs would borrow a good one to
+/// become a level, and the change would be blamed on the wrong build.
+fn is_border(before: &[f64], after: &[f64]) -> bool {
+    let (Some(last), Some(first)) = (before.last(), after.first()) else {
+        return true;
+    };
+    let old = median(before);
+    let new = median(after);
+    (last - old).abs() <= (last - new).abs() && (first - new).abs() <= (first - old).abs()
 }
 
 /// A way to divide some runs into levels.

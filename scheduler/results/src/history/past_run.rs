@@ -85,7 +85,11 @@ pub struct PastRun {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RunStatus {
     Passed,
-    /// A threshold failed, or the run missed `--min-load` or `--baseline-fail`.
+    /// Only thresholds failed, above a load that held.
+    FailedAtLimit,
+    /// A value was worse than `--baseline-fail` allows.
+    Regressed,
+    /// It has exit code 99 for another reason.
     ThresholdFailed,
     /// Load or runners were missing, or the run ended with an error.
     Incomplete,
@@ -97,8 +101,11 @@ impl PastRun {
         // No comparison needs these.
         file.root_group = Value::Null;
         file.tminus.run.runners = Value::Null;
-        file.tminus.run.over_time = Vec::new();
         file.tminus.run.requests.counts = Vec::new();
+        // With steps, the intervals show whether the target stayed down.
+        if file.tminus.run.steps.is_empty() {
+            file.tminus.run.over_time = Vec::new();
+        }
         let test_name = file.tminus.subject.clone()?;
         Some(Self {
             start_at: file.tminus.start_at?,
@@ -156,8 +163,11 @@ impl PastRun {
             Some(Mismatch::OtherLoad)
         } else if self.file.is_interleaved() != load.is_interleaved && !self.file.is_of_k6() {
             Some(Mismatch::OtherInterleaving)
-        } else if self.exit_code != 0 {
+        } else if self.exit_code != 0 && !self.file.has_failed_at_limit() {
             Some(Mismatch::Failed)
+        } else if self.file.has_limit() && !self.file.threw_throughout() {
+            // Its failures and its missing iterations are what it has measured.
+            None
         } else if self.has_too_many_exceptions(load) {
             Some(Mismatch::Exceptions)
         } else if let (Some(before), Some(now)) = (self.failed_share(), load.failed_share)
@@ -199,17 +209,27 @@ impl PastRun {
             && is_similar_or_unknown(self.file.metrics.value("vus_max", "max"), vus)
     }
 
+    /// Whether all runners measured until the test or a threshold ended it, so that its numbers are about the target.
+    pub fn has_finished(&self) -> bool {
+        matches!(self.exit_code, 0 | protocol::exit::THRESHOLDS) && !self.file.lacks_runners()
+    }
+
     pub fn status(&self) -> RunStatus {
-        // Check the load first, because a run can exit with 0 even if it completed too few iterations.
-        if let Some(share) = self.made_share()
-            && share < COMPLETE_SHARE
-        {
-            return RunStatus::Incomplete;
-        }
-        match self.exit_code {
-            0 => RunStatus::Passed,
-            protocol::exit::THRESHOLDS => RunStatus::ThresholdFailed,
-            _ => RunStatus::Incomplete,
+        // A run can exit with 0 even if it completed too few iterations. Above a limit, that is expected.
+        let lacks_load = self
+            .made_share()
+            .is_some_and(|share| share < COMPLETE_SHARE)
+            && !self.file.has_limit();
+        if self.file.has_regression() {
+            RunStatus::Regressed
+        } else if lacks_load || !self.has_finished() {
+            RunStatus::Incomplete
+        } else if self.exit_code == 0 {
+            RunStatus::Passed
+        } else if self.file.has_failed_at_limit() {
+            RunStatus::FailedAtLimit
+        } else {
+            RunStatus::ThresholdFailed
         }
     }
 }

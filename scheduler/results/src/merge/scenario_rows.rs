@@ -251,6 +251,15 @@ mod tests {
     }
 
     #[test]
+    fn an_iteration_at_the_very_end_is_unplanned() {
+        for (completed, expected) in [(1083, 3.0), (1080, 0.0), (900, 0.0)] {
+            let fields = serde_json::json!({"name": "a", "planned": 1080, "completed": completed});
+            let row: ScenarioRow = serde_json::from_value(fields).expect("it is a scenario");
+            assert_eq!(row.unplanned_iterations(), Some(expected));
+        }
+    }
+
+    #[test]
     fn a_small_part_does_not_hide_in_the_sum() {
         let row = |script: &str, name: &str, planned: u64, completed: u64| json!({"script": script, "name": name, "planned": planned, "completed": completed, "dropped": planned - completed});
         let names = |parts: Vec<PartOfLoad>| {

@@ -17,7 +17,9 @@ use crate::{
 
 impl Summary {
     pub fn file_without_words(&self) -> SummaryFile {
-        SummaryFile {
+        let mut failures = self.findings.iter().filter(|finding| finding.is_failure());
+        let have_only_thresholds_failed = failures.all(is_failure_by_threshold);
+        let mut file = SummaryFile {
             root_group: self.merged.root_group.clone(),
             metrics: metrics(&self.merged, &Vec::from_iter(&self.thresholds)),
             tminus: TminusFields {
@@ -36,7 +38,20 @@ impl Summary {
                 run: run_fields(self),
                 ..TminusFields::default()
             },
-        }
+        };
+        file.tminus.failed_at_limit =
+            Some(have_only_thresholds_failed && file.has_failed_at_limit());
+        file
+    }
+}
+
+fn is_failure_by_threshold(finding: &Finding) -> bool {
+    match finding {
+        Finding::ThresholdFailed(_)
+        | Finding::Stopped(_)
+        | Finding::Runner(_, RunnerFinding::EndedByThreshold { .. }) => true,
+        Finding::Runner(_, RunnerFinding::Failed(end)) => end.code == protocol::exit::THRESHOLDS,
+        _ => false,
     }
 }
 

@@ -36,18 +36,15 @@ pub fn has_checks_in_steps(tests: &[StressTest]) -> bool {
 }
 
 fn at_light_load(tests: &[StressTest]) -> Vec<ComparedValue> {
-    // Nearer to the limit, queues begin to form, and chance decides how long they get.
-    let highest = tests[0].low.min(tests[1].low) / 2.0;
-    let runs = Vec::from_iter(tests.iter().map(|test| light_steps(test, highest)));
+    let lower_limit = tests[0].low.min(tests[1].low);
+    let runs = Vec::from_iter(tests.iter().map(|test| light_steps(test, lower_limit)));
     let sums = |read: &dyn Fn(&Step) -> Option<StepRequests>| {
         Vec::from_iter(
             runs.iter()
                 .map(|steps| sum(steps.iter().copied().filter_map(read))),
         )
     };
-    let requests = sums(&|step| {
-        Some(StepRequests { requests: step.requests, failed: step.failed, median: step.median? })
-    });
+    let requests = Vec::from_iter(tests.iter().map(|test| light_requests(test, lower_limit)));
     let checks = sums(&|step| {
         Some(StepRequests { requests: step.checks?, failed: step.failed_checks?, median: 0.0 })
     });
@@ -78,8 +75,18 @@ fn at_light_load(tests: &[StressTest]) -> Vec<ComparedValue> {
     values
 }
 
-/// The steps on the way to the peak up to this load, or as many as have enough requests.
-fn light_steps<'a>(test: &StressTest<'a>, highest: f64) -> Vec<&'a Step> {
+/// `lower_limit`: the lowest load that held in the runs that are compared.
+pub fn light_requests(test: &StressTest, lower_limit: f64) -> RequestFields {
+    let steps = light_steps(test, lower_limit).into_iter();
+    sum(steps.filter_map(|step| {
+        Some(StepRequests { requests: step.requests, failed: step.failed, median: step.median? })
+    }))
+}
+
+/// The steps on the way to the peak up to half of that limit, or as many as have enough requests.
+fn light_steps<'a>(test: &StressTest<'a>, lower_limit: f64) -> Vec<&'a Step> {
+    // Nearer to the limit, queues begin to form, and chance decides how long they get.
+    let highest = lower_limit / 2.0;
     let mut steps = Vec::new();
     let mut requests = 0.0;
     for step in &test.run.tminus.run.steps {

@@ -1,0 +1,144 @@
+//! The words of `history.html`.
+
+use program::units::{counted, number_text, short_duration_text};
+use results::history::{
+    HistoryEvent, HistoryEventKind, Measure, PastRun, Reading, RunStatus, Shift,
+};
+
+use crate::wording::step_text::load_unit;
+
+/// A sentence only counts any further values, which the charts show.
+const SHIFTS_IN_SENTENCE: usize = 2;
+
+pub struct MeasureNames {
+    pub title: &'static str,
+    pub in_sentence: &'static str,
+    pub column: &'static str,
+}
+
+pub fn names(measure: &Measure) -> MeasureNames {
+    let (title, in_sentence, column) = match measure {
+        Measure::Limit(_) => {
+            ("Highest sustained load", "the highest sustained load", "sustained load")
+        }
+        Measure::Capacity => (
+            "Good requests per second at the highest load",
+            "throughput at the highest load",
+            "good/s at the highest load",
+        ),
+        Measure::HeldLoad(_) => ("Load that held", "the load that held", "load that held"),
+        Measure::MedianAtLightLoad => {
+            ("Median at light load", "the median at light load", "median at light load")
+        }
+        Measure::FailedShare => ("Failed requests", "failed requests", "failed"),
+        Measure::Median => ("Median request duration", "the median", "median"),
+        Measure::P95 => ("95th percentile of request duration", "the p(95)", "p(95)"),
+        Measure::P95OfIterations => (
+            "95th percentile of iteration duration",
+            "the p(95) of iterations",
+            "p(95) of iterations",
+        ),
+        Measure::RequestRate => ("Requests per second", "requests", "requests"),
+        Measure::CompletedShare => {
+            ("Planned iterations completed", "completed iterations", "completed")
+        }
+    };
+    MeasureNames { title, in_sentence, column }
+}
+
+/// The unit of a load, which is too long for an axis.
+pub fn long_unit(measure: &Measure) -> Option<&str> {
+    match measure {
+        Measure::Limit(unit) => Some(unit),
+        Measure::HeldLoad(kind) => Some(load_unit(*kind)),
+        _ => None,
+    }
+}
+
+/// Without the [`long_unit`].
+pub fn short_text(measure: &Measure, value: f64) -> String {
+    let scale = if value < 10.0 { 100.0 } else { 10.0 };
+    let rounded = number_text((scale * value).round() / scale);
+    match measure {
+        Measure::Limit(_) | Measure::HeldLoad(_) => rounded,
+        Measure::Capacity | Measure::RequestRate => format!("{rounded}/s"),
+        Measure::FailedShare | Measure::CompletedShare => {
+            format!("{}%", number_text(100.0 * value))
+        }
+        Measure::MedianAtLightLoad | Measure::Median | Measure::P95 | Measure::P95OfIterations => {
+            short_duration_text(value)
+        }
+    }
+}
+
+pub fn value_text(measure: &Measure, value: f64) -> String {
+    match long_unit(measure) {
+        Some(unit) => format!("{} {unit}", short_text(measure, value)),
+        None => short_text(measure, value),
+    }
+}
+
+/// `14.1/s`, or `30 VUs, not 40`
+pub fn reading_text(measure: &Measure, reading: Reading) -> String {
+    let value = value_text(measure, reading.value);
+    match reading.up_to.filter(|high| *high > reading.value) {
+        Some(high) => format!("{value}, not {}", short_text(measure, high)),
+        None => value,
+    }
+}
+
+/// `throughput at the highest load fell from 40/s to 32/s (-20%)`
+pub fn event_text(event: &HistoryEvent) -> String {
+    let mut clauses = Vec::from_iter(event.shifts.iter().take(SHIFTS_IN_SENTENCE).map(shift_text));
+    let others = event.shifts.len() - clauses.len();
+    if others > 0 {
+        clauses.push(format!("{} changed", counted(others, "more value")));
+    }
+    let changes = clauses.join(", and ");
+    match event.kind {
+        HistoryEventKind::LastingChange => changes,
+        HistoryEventKind::RecentChange => format!("{changes}, but it is too early to tell whether that lasts"),
+        HistoryEventKind::NewPlan => "the plan changed to another load or other thresholds, so a jump in the charts says nothing about the target".to_owned(),
+    }
+}
+
+fn shift_text(Shift { measure, before, after, .. }: &Shift) -> String {
+    let name = names(measure).in_sentence;
+    let verb = if after > before { "rose" } else { "fell" };
+    let text = format!(
+        "{name} {verb} from {} to {}",
+        short_text(measure, *before),
+        value_text(measure, *after)
+    );
+    let percent = 100.0 * (after - before) / before;
+    // A percentage of a share is ambiguous, and that of a load only measures the plan's steps.
+    let is_telling =
+        !matches!(measure, Measure::HeldLoad(_) | Measure::FailedShare | Measure::CompletedShare);
+    if is_telling && percent.is_finite() {
+        format!("{text} ({percent:+.0}%)")
+    } else {
+        text
+    }
+}
+
+pub struct RunVerdict {
+    pub text: &'static str,
+    /// The class in report.css that sets its colour.
+    pub class: &'static str,
+}
+
+pub fn run_verdict(run: &PastRun) -> RunVerdict {
+    let (text, class) = match run.status() {
+        RunStatus::Passed if run.file.tminus.amber => ("passed with warnings", "doubtful"),
+        RunStatus::Passed => ("passed", "passed"),
+        RunStatus::FailedAtLimit => ("reached its limit", "at-limit"),
+        RunStatus::Regressed => ("failed the gate", "failed"),
+        RunStatus::ThresholdFailed => ("failed", "failed"),
+        RunStatus::Incomplete => ("not complete", "unfinished"),
+    };
+    RunVerdict { text, class }
+}
+
+pub fn run_time(run: &PastRun) -> String {
+    run.start_at.format("%-d %b %H:%M").to_string()
+}
