@@ -158,7 +158,6 @@ mod tests {
     use results::{Verdict, samples};
     use serde_json::json;
 
-    use super::*;
     use crate::wording::finding_lists::{notes, problems};
 
     #[test]
