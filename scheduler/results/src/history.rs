@@ -7,7 +7,7 @@ mod series;
 mod test_history;
 pub(crate) mod test_id;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
 use program::warn_once;
@@ -184,17 +184,21 @@ impl History {
         let number = rand::random::<u16>();
         let name = format!("{time}-{number:04x}-{}.json", run.stage);
         directory.write(name, &json)?;
-        // The page shows them as one test.
-        let former_name = self.former_name.of(&run.test_name);
-        for earlier in self
-            .runs
-            .iter_mut()
-            .filter(|earlier| earlier.test_name == former_name)
-        {
-            earlier.test = run.test.clone();
-        }
         self.runs.push(run);
+        self.join_former_names();
         Ok(())
+    }
+
+    /// Lets the page show runs with a former name as part of the test that has since run the same scripts.
+    fn join_former_names(&mut self) {
+        let mut successors = BTreeMap::new();
+        for run in self.runs.iter_mut().rev() {
+            let former = (self.former_name.of(&run.test_name), run.file.scripts());
+            successors.entry(former).or_insert(run.test.clone());
+            if let Some(test) = successors.get(&(run.test_name.clone(), run.file.scripts())) {
+                run.test = test.clone();
+            }
+        }
     }
 }
 
