@@ -3,6 +3,7 @@
 
 pub mod compared_steps_table;
 pub mod errors;
+pub mod events;
 pub mod facts;
 pub mod key_metrics;
 pub mod requests_by_load;
@@ -11,7 +12,6 @@ pub mod search_document;
 pub mod steps_table;
 pub mod tables;
 pub mod target_table;
-pub mod threshold_limits;
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -23,6 +23,7 @@ use screen::LongNames;
 use crate::document::facts::Fact;
 use crate::document::key_metrics::KeyMetric;
 use crate::wording::marks::{FAILED, NOTE, PASSED, UNDECIDED};
+use crate::wording::phrases::shown_count;
 
 pub struct Document {
     /// The name of the test.
@@ -134,15 +135,6 @@ pub struct Row {
     pub slowness: Option<f64>,
     /// Whether the log and the Markdown summary only count it.
     pub is_minor: bool,
-}
-
-/// How many of `all` rows or lines to show if there is room for `most`. "And 1 more" would take as much room as that one.
-pub fn shown_count(all: usize, most: usize) -> usize {
-    if most > 0 && all.saturating_sub(most) == 1 {
-        all
-    } else {
-        all.min(most)
-    }
 }
 
 impl From<Verdict> for VerdictKind {

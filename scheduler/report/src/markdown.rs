@@ -4,7 +4,8 @@ use protocol::error_message::without_body;
 
 use crate::document::facts::Fact;
 use crate::document::key_metrics::KeyMetric;
-use crate::document::{Document, EVENTS_TITLE, Line, Part, Row, TARGET_TITLE, Table, shown_count};
+use crate::document::{Document, EVENTS_TITLE, Line, Part, Row, TARGET_TITLE, Table};
+use crate::wording::phrases::shown_count;
 
 /// The maximum number of table rows.
 const MOST_ROWS: usize = 12;

@@ -20,10 +20,9 @@ use crate::document::run_document::document;
 use crate::document::steps_table::steps_table;
 use crate::document::tables;
 use crate::document::tables::load_parts;
-use crate::document::{
-    Document, EVENTS_TITLE, TARGET_TITLE, Table, Target, VerdictKind, shown_count,
-};
+use crate::document::{Document, EVENTS_TITLE, TARGET_TITLE, Table, Target, VerdictKind};
 use crate::wording::marks::{mark_prefix, tone_of_mark};
+use crate::wording::phrases::shown_count;
 use crate::wording::runners_line::{runners_line, runners_line_with_stage};
 use table_lines::table_lines;
 

@@ -16,6 +16,7 @@ pub mod runners_line;
 pub mod step_text;
 pub mod stretches;
 pub mod target_lines;
+pub mod threshold_limits;
 pub mod values;
 pub mod verdict;
 pub mod warnings;

@@ -4,6 +4,7 @@ use results::{State, Summary};
 
 use crate::PAGE_RENEWED_EVERY;
 use crate::document::compared_steps_table::compared_steps_table;
+use crate::document::events::event_lines;
 use crate::document::facts::{Fact, facts};
 use crate::document::key_metrics::key_metrics;
 use crate::document::requests_by_load::RequestsByLoad;
@@ -11,7 +12,6 @@ use crate::document::steps_table::steps_table;
 use crate::document::target_table::target_table;
 use crate::document::{Document, Line, Part, Target, VerdictKind, errors, tables};
 use crate::html::charts::all_charts;
-use crate::wording::event_lines::event_lines;
 use crate::wording::finding_lists::{notes, problems};
 use crate::wording::marks::{FAILED, NOTE};
 use crate::wording::runners_line::{runners_line, runners_line_with_stage};

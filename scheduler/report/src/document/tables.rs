@@ -20,10 +20,12 @@ pub use comparison_table::{comparison, differences_table};
 pub use failure_table::failures;
 use load_parts::{REQUEST_COLUMNS, request_cells, time_cell};
 
-use crate::document::{REMARK_COLUMN, Row, Table, shown_count, threshold_limits};
+use crate::document::{REMARK_COLUMN, Row, Table};
 use crate::wording::marks::{FAILED, PASSED, threshold_mark};
+use crate::wording::phrases::shown_count;
 use crate::wording::request_names::{public_metric, public_name, shared_origin, without_origin};
 use crate::wording::stretches::stretches_text;
+use crate::wording::threshold_limits;
 use crate::wording::values::{measured_text, missing_runners_text};
 
 /// How many runners are shown. Those with a problem are always shown, even if there are more.

@@ -16,11 +16,11 @@ use super::line_chart::{
 };
 use super::target_charts::{marks, target_charts};
 use crate::complete_intervals::complete_intervals;
+use crate::document::events::shown_events;
 use crate::document::requests_by_load::RequestsByLoad;
 use crate::document::tables::origin_of_requests;
-use crate::document::threshold_limits::misses;
-use crate::wording::event_lines::shown_events;
 use crate::wording::request_names::without_origin;
+use crate::wording::threshold_limits::misses;
 use crate::wording::values::whole_number_text;
 
 /// Whether and how a chart draws a threshold.

@@ -39,3 +39,12 @@ pub(crate) fn options_not_applied_text(options: &[&str]) -> String {
         options.join(", ")
     )
 }
+
+/// How many of `all` rows or lines to show if there is room for `most`. "And 1 more" would take as much room as that one.
+pub fn shown_count(all: usize, most: usize) -> usize {
+    if most > 0 && all.saturating_sub(most) == 1 {
+        all
+    } else {
+        all.min(most)
+    }
+}

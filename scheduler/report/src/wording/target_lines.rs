@@ -7,8 +7,8 @@ use results::{
     WorkloadEvent,
 };
 
-use crate::document::shown_count;
-use crate::document::threshold_limits::{self, exceeded_text};
+use crate::wording::phrases::shown_count;
+use crate::wording::threshold_limits::{self, exceeded_text};
 use crate::wording::values::{cpu_text, memory_text, short_number_text};
 
 /// How many changes get a line.

@@ -1,0 +1,50 @@
+//! Chooses the events that a result lists.
+
+use results::{Summary, TestEvent, Trouble};
+
+use crate::document::Line;
+use crate::document::requests_by_load::RequestsByLoad;
+use crate::wording::event_lines::event_sentence;
+use crate::wording::marks::NOTE;
+use crate::wording::target_lines::{Change, timed_changes};
+
+const MOST_SENTENCES: usize = 5;
+
+/// The events and the target's changes, in the order of time. If there are too many, warnings and events stay.
+pub fn event_lines(summary: &Summary) -> Vec<Line> {
+    let mut changes = Vec::new();
+    for event in shown_events(summary) {
+        let text = event_sentence(summary, event);
+        changes.push(Change { second: event.time.start, text, is_warning: event.is_warning() });
+    }
+    let mut of_target = timed_changes(summary);
+    of_target.sort_by_key(|change| change.second);
+    for change in of_target {
+        changes.push(Change { text: format!("{}.", change.text), ..change });
+    }
+    let left_out = changes.len().saturating_sub(MOST_SENTENCES);
+    changes.sort_by_key(|change| !change.is_warning);
+    changes.truncate(MOST_SENTENCES);
+    changes.sort_by_key(|change| change.second);
+
+    let mut lines = Vec::new();
+    for Change { text, is_warning, .. } in changes {
+        lines.push(Line { mark: if is_warning { NOTE } else { "" }, text });
+    }
+    if left_out > 0
+        && let Some(last) = lines.last_mut()
+    {
+        last.text += &format!(" ({left_out} more in summary.json)");
+    }
+    lines
+}
+
+/// The table of requests by load replaces the rises of single requests, which often name only the victims.
+pub fn shown_events(summary: &Summary) -> impl Iterator<Item = &TestEvent> {
+    let has_table = RequestsByLoad::of(summary).is_some();
+    summary.events().filter(move |event| {
+        let is_rise_of_one =
+            matches!(event.trouble, Trouble::Slowing(_)) && event.request.is_some();
+        !(has_table && is_rise_of_one)
+    })
+}
