@@ -243,31 +243,35 @@ impl<P: Backend> Run<P> {
     }
 
     /// Whether more runners have failed or were lost in the last stage than `--min-runners` can spare. Those that
-    /// Kubernetes replaces do not count.
+    /// Kubernetes may replace do not count: the next stage finds out whether it does.
     pub fn have_too_many_failed(&self) -> bool {
         let mut failed = 0;
         for runner in &self.outcome.runners {
             let has_failed =
                 runner.has_failed() || runner.status.is_lost() || self.has_failed_after_k6(runner);
-            if has_failed && !self.backend.may_replace(&runner.name) {
+            if has_failed && !self.was_taken_away(runner) && !self.backend.may_replace(&runner.name)
+            {
                 failed += 1;
             }
         }
         failed > self.quorum.wanted - self.quorum.minimum
     }
 
-    /// The runners of the last stage that were taken away, and that Kubernetes replaces.
+    /// The runners of the last stage that were taken away, and that Kubernetes may replace.
     pub fn replaced_runners(&self) -> Vec<RunnerName> {
-        let mut replaced = Vec::new();
-        for runner in &self.outcome.runners {
-            // The pod of a node that is gone seems to run for some minutes more.
-            let has_lost_node =
-                matches!(runner.status, Status::Lost(_)) && self.backend.may_replace(&runner.name);
-            if has_lost_node || (runner.was_removed && runner.status.is_lost()) {
-                replaced.push(runner.name.clone());
-            }
-        }
-        replaced
+        let replaced = self
+            .outcome
+            .runners
+            .iter()
+            .filter(|runner| self.was_taken_away(runner));
+        replaced.map(|runner| runner.name.clone()).collect()
+    }
+
+    fn was_taken_away(&self, runner: &Runner) -> bool {
+        // The pod of a node that is gone seems to run for some minutes more.
+        let has_lost_node =
+            matches!(runner.status, Status::Lost(_)) && self.backend.may_replace(&runner.name);
+        has_lost_node || (runner.was_removed && runner.status.is_lost())
     }
 
     fn has_failed_after_k6(&self, runner: &Runner) -> bool {

@@ -372,6 +372,10 @@ fn a_job_runs_when_its_queue_lets_it_even_if_the_login_has_ended_by_then() {
         .without_warm_up()
         .with("metadata: {", "metadata: {labels: {kueue.x-k8s.io/queue-name: shop}, ")
         .with("parallelism: 6", "suspend: true\n  parallelism: 2")
+        .with(
+            "restartPolicy: Never",
+            "restartPolicy: Never\n      schedulingGates: [{name: test}]",
+        )
         .with("completions: 6", "completions: 2");
     let logins = Logins::new("queued-pipeline", "tminus-scheduler");
     job.kubeconfig_path = logins.kubeconfig();
@@ -391,11 +395,27 @@ fn a_job_runs_when_its_queue_lets_it_even_if_the_login_has_ended_by_then() {
     logins.end();
     until("another login", || (logins.count() == 2).then_some(()));
 
-    suspend(false);
-    until("the pods", || (job.pods().len() == 2).then_some(()));
+    let resume = |scheduled_pods: usize| {
+        suspend(false);
+        until("the pods", || (job.pods().len() == 2).then_some(()));
+        for pod in &job.pods()[..scheduled_pods] {
+            kubectl(&[
+                "-n",
+                &job.name,
+                "patch",
+                "pod",
+                pod,
+                "-p",
+                r#"{"spec": {"schedulingGates": null}}"#,
+            ]);
+        }
+    };
+    // With both pods, the test could start before the Job is suspended again.
+    resume(1);
+    job.wait_for(1, "main", "starting");
     suspend(true);
     until("the end of the pods", || job.pods().is_empty().then_some(()));
-    suspend(false);
+    resume(2);
     let output = scheduler.ends_with(0);
     assert!(output.contains("2 of 2 runners"), "{output}");
     assert_eq!(logins.count(), 2, "{output}");
