@@ -72,6 +72,8 @@ struct Ending {
     /// Since the history's beginning.
     at: Duration,
     exit_code: u8,
+    /// Whether the scripts had been told by then that all of `tests` passed.
+    were_told_passed: bool,
 }
 
 /// Panics if the history breaks an invariant.
@@ -131,7 +133,11 @@ async fn run_scheduler(
         biased;
         () = killing => None,
         (tests, verdict) = run_tests(&mut run, history.stage()) => {
-            Some(Ending { tests, at: began.elapsed(), exit_code: verdict.exit_code() })
+            let cluster = run.backend.cluster();
+            let has_passed = |test: &Test| test.published.verdict == Some(0);
+            let were_told_passed = cluster.tests[..tests.len()].iter().all(has_passed);
+            let exit_code = verdict.exit_code();
+            Some(Ending { tests, at: began.elapsed(), exit_code, were_told_passed })
         }
     }
 }

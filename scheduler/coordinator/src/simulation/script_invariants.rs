@@ -83,7 +83,6 @@ fn is_load_sent_once(history: &History, test: &Test) -> bool {
 fn keeps_its_word(history: &History, simulation: &Simulation, ending: &Ending) -> bool {
     let cluster = &simulation.cluster;
     let tests = &cluster.tests[..ending.tests.len()];
-    let were_told_passed = tests.iter().all(|test| test.published.verdict == Some(0));
     let last_agents = &tests[tests.len() - 1].agents;
     let has_made_load = |pod: &&Pod| {
         last_agents
@@ -95,7 +94,7 @@ fn keeps_its_word(history: &History, simulation: &Simulation, ending: &Ending) -
     let is_suite_cut_off =
         tests.len() > 1 && (history.aborted_at.is_some() || pods.iter().all(|pod| pod.is_removed));
     ending.exit_code == 0
-        || !were_told_passed
+        || !ending.were_told_passed
         || is_suite_cut_off
         || pods.iter().any(|pod| pod.has_failed_by_itself())
 }
