@@ -118,6 +118,10 @@ pub fn is_complete(history: &History, test: &Test, by: Duration) -> bool {
         }
     }
     beginnings.sort();
+    // `--late join` lets a replacement add its load to that of a complete test.
+    if history.replaces_pods && history.stage_options().late == Some(LatePolicy::Join) {
+        beginnings.truncate(history.wanted);
+    }
     let tolerance = history.stage_options().late_tolerance;
     beginnings.len() == history.wanted
         && beginnings[history.wanted - 1] - beginnings[0] <= tolerance
