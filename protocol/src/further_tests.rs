@@ -53,8 +53,10 @@ pub enum Refusal {
 impl Published {
     /// Why the `k6 run` with this number in its container is refused. None if it is not.
     pub fn refusal_of_test(&self, number: usize) -> Option<Refusal> {
+        if number == 1 {
+            return None;
+        }
         match self.further_tests {
-            _ if number == 1 => None,
             None => Some(Refusal::OtherVersion),
             Some(FurtherTests::Refused(refusal)) => Some(refusal),
             Some(FurtherTests::Accepted) if number > MOST_TESTS => Some(Refusal::TooMany),

@@ -26,22 +26,22 @@ impl<P: Backend> Run<P> {
     ///
     /// `code_for_scripts`: the verdict.
     pub async fn end_test(&mut self, code_for_scripts: u8) -> bool {
-        let has_only_k6_failed = self.has_only_k6_failed_to_start();
-        if has_only_k6_failed {
+        if self.has_only_k6_failed_to_start() {
+            // Abort this test now, and the run only if the scripts come to no other.
             self.publish_patiently(Message::Abort("k6 failed in another runner".to_owned()))
                 .await;
+            self.announce_verdict(code_for_scripts).await;
+            if self.wait_for_further_test().await {
+                return true;
+            }
+            self.abort_after_error().await;
         } else {
             self.abort_after_error().await;
-        }
-        self.announce_verdict(code_for_scripts).await;
-        // Any other error alone decides the verdict, and a pipeline that was cancelled has no time to wait.
-        if (self.outcome.error.is_none() || has_only_k6_failed)
-            && self.wait_for_further_test().await
-        {
-            return true;
-        }
-        if has_only_k6_failed {
-            self.abort_after_error().await;
+            self.announce_verdict(code_for_scripts).await;
+            // Any other error alone decides the verdict, and a pipeline that was cancelled has no time to wait.
+            if self.outcome.error.is_none() && self.wait_for_further_test().await {
+                return true;
+            }
         }
         self.read_ends_of_commands(self.is_cancelled).await;
         self.close().await;

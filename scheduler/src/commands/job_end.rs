@@ -135,7 +135,7 @@ pub fn command_to_delete(member: &Member) -> String {
     format!("kubectl delete job {name}{namespace_and_context}")
 }
 
-/// What only the pods show after the test, about runners of which nothing else is known.
+/// What only the pods show after the test. Skips runners that are already in `after_k6`.
 pub fn findings_of_pods(run: &Run<Jobs>) -> Vec<(RunnerName, AfterK6)> {
     let mut runners = Vec::from_iter(&run.outcome.runners);
     runners.retain(|runner| {

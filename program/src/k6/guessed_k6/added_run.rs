@@ -83,7 +83,7 @@ impl AddedRun {
         }
     }
 
-    /// The variable by which a command can recognize this run.
+    /// The variable that a command can test to recognize this run.
     fn variable(self) -> &'static str {
         match self {
             Self::WarmUp => "TMINUS_STAGE",

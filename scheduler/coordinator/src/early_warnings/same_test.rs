@@ -20,7 +20,7 @@ pub fn check(outcome: &Outcome) -> Result<(), Error> {
     }
 }
 
-/// The first test may be the only one, for which each pod chooses its script.
+/// The first test only gets a warning, because a Job with a single test may give each pod its own script.
 pub fn warning(outcome: &Outcome) -> Option<String> {
     let list = different_scripts(outcome)?;
     Some(format!(

@@ -172,7 +172,7 @@ mod tests {
 
     use super::*;
 
-    /// Six searches, of which the last three found a lower limit.
+    /// Six searches. The last three found a lower limit.
     fn page_with(address: &str) -> String {
         let search = |day: u32| {
             PastRun::read(samples::file(json!({"tminus": {

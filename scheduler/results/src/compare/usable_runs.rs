@@ -39,7 +39,7 @@ pub fn usable_runs(
     (runs, findings)
 }
 
-/// Removes the runs for which there is a `reason`, and returns a finding for each reason.
+/// Removes the runs that `reason` rules out, and returns a finding for each reason.
 pub fn leave_out(
     runs: &mut Vec<Baseline>,
     reason: impl Fn(&Baseline) -> Option<String>,

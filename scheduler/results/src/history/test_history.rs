@@ -226,7 +226,7 @@ mod tests {
     use super::*;
     use crate::samples;
 
-    /// A stress test that served so many requests per second. `p` after the number is another plan, `t` another
+    /// A stress test that served this many requests per second. `p` after the number is another plan, `t` another
     /// threshold, `a` an abort, and `h` lets one more step hold.
     fn night(word: &str) -> PastRun {
         let capacity: f64 = word
