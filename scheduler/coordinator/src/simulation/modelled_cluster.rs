@@ -88,12 +88,10 @@ impl Cluster {
             {
                 pod.is_replaced = true;
                 let life = Life { ready_at: now + BACKOFF_OF_JOB, fault: None, ..pod.life };
-                self.pods.push(Pod::new(
-                    format!("runner-{index}-again"),
-                    index,
-                    life,
-                    self.history.script,
-                ));
+                let name = format!("runner-{index}-again");
+                let mut replacement = Pod::new(name, index, life, self.history.script);
+                replacement.starts_at = life.ready_at;
+                self.pods.push(replacement);
             }
         }
     }

@@ -16,6 +16,8 @@ pub struct Pod {
     pub name: RunnerName,
     pub index: usize,
     pub life: Life,
+    /// Before this time, it has no agent.
+    pub starts_at: Duration,
     pub is_removed: bool,
     pub exit_code: Option<u8>,
     pub is_replaced: bool,
@@ -34,6 +36,7 @@ impl Pod {
             index,
             life,
             script,
+            starts_at: Duration::ZERO,
             is_removed: false,
             exit_code: None,
             is_replaced: false,
@@ -51,7 +54,7 @@ impl Pod {
     }
 
     pub fn step(&mut self, now: Duration, tests: &mut [Test], can_reach_store: bool) {
-        if self.has_ended() {
+        if self.has_ended() || now < self.starts_at {
             return;
         }
         if self.begun_tests == 0 {
