@@ -137,11 +137,9 @@ pub fn command_to_delete(member: &Member) -> String {
 
 /// What only the pods show after the test. Skips runners that are already in `after_k6`.
 pub fn findings_of_pods(run: &Run<Jobs>) -> Vec<(RunnerName, AfterK6)> {
+    let known = BTreeSet::from_iter(run.after_k6.iter().map(|(name, _)| name));
     let mut runners = Vec::from_iter(&run.outcome.runners);
-    runners.retain(|runner| {
-        run.outcome.has_taken_part(runner)
-            && run.after_k6.iter().all(|(name, _)| *name != runner.name)
-    });
+    runners.retain(|runner| run.outcome.has_taken_part(runner) && !known.contains(&runner.name));
     let mut findings = Vec::new();
     for member in run.backend.members() {
         let Ok((job, pods)) = member.watched.job_and_pods() else { continue };
