@@ -49,6 +49,11 @@ pub(super) fn line(summary: &Summary, finding: &Finding, names_stage: bool) -> O
         Finding::NeverAppeared { runners } => {
             format!("{} never appeared", counted(*runners, "runner"))
         }
+        Finding::TooManyRunners(_) => {
+            "the target got more load than planned. If a Job replaced a pod that was still \
+             running, give it `podReplacementPolicy: Failed`"
+                .to_owned()
+        }
         Finding::SetupFailedInSome { runners } => format!(
             "each runner runs setup(), and it failed in only {runners} of them. If it must not be repeated: --setup once"
         ),

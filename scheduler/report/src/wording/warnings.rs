@@ -95,6 +95,9 @@ pub fn warning_text(summary: &Summary, finding: &Finding) -> Option<String> {
             None => format!("stage {} has warnings", earlier.stage),
         },
         Finding::OldResult(start_at) => old_result_text(*start_at),
+        Finding::TooManyRunners(count) => {
+            format!("{count} runners sent load instead of {}", summary.wanted)
+        }
         Finding::IgnoredThreshold(threshold) => {
             let metric = public_metric(&threshold.metric);
             let name = threshold.with_script(&format!("{metric} {}", threshold.expression));

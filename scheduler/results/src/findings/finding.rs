@@ -31,6 +31,8 @@ pub enum Finding {
     NeverAppeared {
         runners: usize,
     },
+    /// This many runners sent load, which is more than the test should have.
+    TooManyRunners(usize),
     /// setup() failed in this many runners, but not in the others.
     SetupFailedInSome {
         runners: usize,
@@ -185,6 +187,7 @@ impl Finding {
 
             Self::OptionsNotApplied { .. }
             | Self::OldResult(_)
+            | Self::TooManyRunners(_)
             | Self::IgnoredThreshold(_)
             | Self::NoSamples(_)
             | Self::LoadIncomplete(_)

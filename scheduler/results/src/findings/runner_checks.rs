@@ -97,7 +97,7 @@ pub fn assess_runners(
         }
         assessment.add_runner(runner, outcome, finding);
     }
-    assessment.add_never_seen(outcome);
+    assessment.check_number_of_runners(outcome);
     assessment.findings.extend(setup_failed_in_some(outcome));
     assessment.add_unfinished(&runners_without_result, outcome);
     // The remaining steps must come after `add_unfinished`, because it adds partial results.
@@ -160,8 +160,8 @@ impl Assessment {
         }
     }
 
-    /// Adds a finding if some of the wanted runners never appeared at all.
-    fn add_never_seen(&mut self, outcome: &Outcome) {
+    /// Adds a finding if some of the wanted runners never appeared at all, or if too many sent load.
+    fn check_number_of_runners(&mut self, outcome: &Outcome) {
         if has_stage_failed(outcome) {
             // The stage's own failure explains more than the number of missing runners.
             return;
@@ -176,6 +176,11 @@ impl Assessment {
         if appeared < outcome.wanted {
             self.findings
                 .push(Finding::NeverAppeared { runners: outcome.wanted - appeared });
+        }
+        let is_healthy = |row: &&RunnerRow| row.has_started && !row.has_problem;
+        let healthy = self.runners.iter().filter(is_healthy).count();
+        if healthy > outcome.wanted {
+            self.findings.push(Finding::TooManyRunners(healthy));
         }
     }
 
@@ -385,6 +390,20 @@ mod tests {
             let failures = summary.findings.iter().filter(|it| it.is_failure());
             assert_eq!(failures.count(), 1, "{:?}", summary.findings);
             assert_eq!(summary.verdict().reason(), reason);
+        }
+    }
+
+    #[test]
+    fn more_load_than_wanted_is_no_clean_pass() {
+        for (wanted, third_code, expected) in [(3, 0, None), (2, 0, Some(3)), (2, 105, None)] {
+            let runner = |(name, code)| samples::finished(name, code, json!({}));
+            let runners = [("a", 0), ("b", 0), ("c", third_code)].map(runner);
+            let summary = samples::summary(&Outcome { wanted, ..samples::outcome(runners.into()) });
+            let too_many = summary.findings.iter().find_map(|finding| match finding {
+                Finding::TooManyRunners(count) => Some(*count),
+                _ => None,
+            });
+            assert_eq!(too_many, expected, "{wanted} {third_code}");
         }
     }
 

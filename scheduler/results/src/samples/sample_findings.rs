@@ -66,6 +66,7 @@ fn of_stage() -> Vec<(Finding, Severity)> {
         (Finding::Stuck(1), Warning),
         (Finding::Exceptions { count: 1, are_all_counted: true }, Warning),
         (Finding::UnreadableLogs { runners: 1 }, Warning),
+        (Finding::TooManyRunners(3), Warning),
         (Finding::FailedChecks { failed: 1, all: 2 }, Warning),
         (Finding::FailedCheck { script: None, name: text(), failed: 1, all: 2 }, Warning),
         (Finding::FailedRequests { part: None, protocol, failed: 1, all: 2 }, Warning),
