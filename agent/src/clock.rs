@@ -11,22 +11,19 @@ mod kernel;
 mod majority;
 mod measurement;
 mod ntp;
-mod steady;
-mod steady_time;
 
 use std::convert::Infallible;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use chrono::TimeDelta;
+use program::lock;
+use program::steady_clock::sum_of_steps;
 use program::warn_once;
 use tracing::debug;
 
 use crate::agent_options::{ClockSource, TimeSource};
-use crate::lock;
 pub use measurement::{Bounds, ClockError, Measurement, largest_drift};
-pub use steady::{steady_now, sum_of_steps};
-pub use steady_time::{MILLISECOND, Nanoseconds, SECOND, SteadyTime, TENTH_OF_SECOND};
 
 /// What the clock showed when this runner resumed its paused k6. Empty before that.
 #[derive(Debug, Clone, Default)]

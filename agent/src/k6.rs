@@ -9,7 +9,6 @@ mod log;
 pub mod named_files;
 pub mod own_metrics;
 pub mod results;
-pub mod samples;
 pub mod script;
 pub mod whole_test;
 
@@ -22,6 +21,7 @@ use std::process::Stdio;
 use std::time::Duration;
 use std::{fs, io};
 
+use measure::{NewestErrors, SteadyTime};
 use nix::sys::signal::{Signal, kill, killpg};
 use nix::unistd::{Pid, getpgid};
 use program::{K6Command, signals};
@@ -31,12 +31,11 @@ use tokio::process::{Child, Command};
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
+use crate::clock::ResumedAt;
 pub use api::Api;
 use log::StdoutReader;
-use log::errors_in_log::{ErrorsInLog, NewestErrors};
+use log::errors_in_log::ErrorsInLog;
 use log::k6_terminal;
-
-use crate::clock::{ResumedAt, SteadyTime};
 use named_files::value_with_name;
 
 /// How long to read k6's output after k6 exits. A process that k6 started may keep the output open for longer.

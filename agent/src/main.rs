@@ -7,10 +7,8 @@ mod agent_options;
 mod clock;
 mod dropped_variables;
 mod end;
-mod health;
 mod in_place_of_k6;
 mod k6;
-mod metrics;
 mod pod;
 mod reporter;
 mod runner;
@@ -19,7 +17,6 @@ mod trigger;
 
 use std::ffi::OsString;
 use std::os::unix::process::CommandExt;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::{process, thread};
 
 use program::find_k6::{find_k6, is_other_command_of_k6};
@@ -161,9 +158,4 @@ fn open_store(options: &RunOptions) -> Result<Store, EndReason> {
     }
     let store = pod::open_store(&options.run).map_err(EndReason::NoPod)?;
     Ok(Store::Kubernetes(Box::new(store)))
-}
-
-/// Locks a mutex, even if another thread has panicked while it held it.
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

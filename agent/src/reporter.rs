@@ -3,12 +3,12 @@
 //! The report goes through the store: the cluster, or a directory that one machine's runners share with their
 //! scheduler. The scheduler's messages to the runners, such as the start plan with the start time, go the same way.
 
-mod live_numbers;
-
 use std::cell::Cell;
 use std::rc::Rc;
 use std::time::Duration;
 
+use measure::Samples;
+use measure::live_numbers::{add_live_numbers, time_until_next_second};
 use program::warn_once;
 use protocol::store::jitter::with_jitter;
 use protocol::store::retry::Patience;
@@ -23,9 +23,7 @@ use tracing::{debug, info, warn};
 
 use crate::agent_options::RunOptions;
 use crate::clock::{Clock, ResumedAt, largest_drift};
-use crate::k6::samples::Samples;
 use crate::pod;
-use live_numbers::{add_live_numbers, time_until_next_second};
 
 /// How long to wait after an error before publishing the report again.
 const RETRY_DELAY: Duration = Duration::from_secs(2);

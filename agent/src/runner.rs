@@ -21,7 +21,9 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use humantime::format_duration;
+use measure::Samples;
 use nix::sys::signal::Signal;
+use program::steady_clock::steady_now;
 use program::{K6Command, Signals};
 use protocol::{Phase, Published, Report, Setup, Store};
 use tokio::sync::watch;
@@ -29,11 +31,10 @@ use tokio::time::{Instant, sleep, timeout};
 use tracing::info;
 
 use crate::agent_options::RunOptions;
-use crate::clock::{Clock, ResumedAt, steady_now};
+use crate::clock::{Clock, ResumedAt};
 use crate::end::{EndReason, end_without_k6};
 use crate::k6::api::{FunctionError, has_failed, has_load_begun, is_load_over};
 use crate::k6::known_metrics::KnownMetrics;
-use crate::k6::samples::Samples;
 use crate::k6::{Api, ProcessGroup};
 use crate::reporter::Reporter;
 use after_load::run_teardown::Teardown;

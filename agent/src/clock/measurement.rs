@@ -9,9 +9,9 @@ use std::time::Duration;
 
 use chrono::{DateTime, TimeDelta, Utc};
 use nix::time::ClockId;
+use program::steady_clock::{read_clock, read_with_machine_time, steady_now};
 
 use super::error_parts::{ErrorPart, ErrorParts};
-use super::steady::{read_clock, read_with_machine_time, steady_now};
 
 /// How much too fast or too slow the raw clock can run, in parts per million. This is the largest drift that Linux is
 /// designed to correct (`MAXFREQ`).

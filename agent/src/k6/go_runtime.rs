@@ -3,10 +3,10 @@
 
 use std::env;
 
+use measure::health::{Cgroup, MemoryLimit, memory_limit};
 use nix::unistd::{SysconfVar, sysconf};
 
 use crate::agent_options::Variables;
-use crate::health::{Cgroup, MemoryLimit, memory_limit};
 
 /// The value for `GOGC`: by how many percent the heap may grow between garbage collections. With Go's default of 100,
 /// k6 spends a sixth of its CPU time collecting garbage. Going above 400 saves little more. It takes more than twice

@@ -4,6 +4,9 @@ mod hidden_by_cut;
 
 use std::time::Duration;
 
+use measure::metrics::{
+    MetricTotals, Metrics, Selection, TestTime, complete_judged_scenarios, order_judged_groups,
+};
 use protocol::measurements::{SET_AT, UnknownTypes};
 use protocol::{Condition, Kind, LiveMetrics, Metric, RunnerResult, has_failed, percent_of};
 use serde_json::Value;
@@ -12,9 +15,6 @@ use tracing::warn;
 use super::arguments::chosen_trend_stats;
 use super::known_metrics::KnownMetrics;
 use super::script::script_thresholds::{ScriptThreshold, selections};
-use crate::metrics::{
-    MetricTotals, Metrics, Selection, TestTime, complete_judged_scenarios, order_judged_groups,
-};
 use hidden_by_cut::add_what_cut_hides;
 
 /// Each result contains these percentiles as k6 calculates them, and those that a threshold or the user names. It also

@@ -10,6 +10,7 @@ mod users_variables;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use measure::health::{Cgroup, available_cpus, usable_memory};
 use program::k6_log::BEFORE_HANDLE_SUMMARY;
 use program::{K6Command, StandardInput};
 use protocol::Setup;
@@ -19,7 +20,6 @@ use tracing::info;
 
 use crate::agent_options::{RunOptions, Variables};
 use crate::end::EndReason;
-use crate::health::{Cgroup, available_cpus, usable_memory};
 use crate::k6::flags;
 use crate::k6::known_metrics::KnownMetrics;
 use crate::k6::named_files::name_in_files;

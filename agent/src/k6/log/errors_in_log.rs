@@ -1,17 +1,16 @@
 //! Finds and counts the errors in k6's log. k6 has neither a metric nor an API for them.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
 
+use measure::{NewestErrors, SteadyTime, TENTH_OF_SECOND};
 use program::k6_log::is_from_console;
+use program::lock;
 use protocol::{
     ErrorCounter, ErrorSource, LoggedError, MOST_ERRORS_OF_RUNNER, NEWEST_PROBLEMS, exit,
 };
 
 use super::log_entry::{Entry, logged_message, start_of_fields};
-use crate::clock::{SteadyTime, TENTH_OF_SECOND};
 use crate::k6::K6Exit;
-use crate::lock;
 
 /// An error's entry contains one of these, as text or as JSON. Looking for them saves parsing all other entries.
 const ERROR_MARKS: [&str; 2] = [" level=error", r#""level":"error""#];
@@ -34,9 +33,6 @@ const SUMMARY_ERROR_MARKS: [&str; 2] = ["at handleSummary (", "error while gener
 const KEPT_LINES: usize = 5;
 /// How many bytes of an entry on a terminal are kept, apart from its last line.
 const LONGEST_ENTRY: usize = 64 << 10;
-
-/// The first error of each of the kinds that appeared last, the newest first. Status reports read it while k6 runs.
-pub type NewestErrors = Arc<Mutex<Vec<LoggedError>>>;
 
 #[derive(Debug, Default)]
 pub struct ErrorsInLog {

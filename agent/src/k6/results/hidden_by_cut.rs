@@ -1,11 +1,11 @@
 //! Finds the thresholds that `--skip-first` could turn from failed to passed for the wrong reason. `tminus` decides
 //! about them, because only it knows what the other runners measured.
 
+use measure::metrics::{JudgedPart, MetricTotals, Metrics, SampleSource};
 use protocol::measurements::SETUP;
 use protocol::{Kind, Metric, RunnerResult, has_failed};
 
 use super::reported_metric;
-use crate::metrics::{JudgedPart, MetricTotals, Metrics, SampleSource};
 
 /// - `result`: covers the judged part.
 /// - `whole`, `metrics`: cover the whole test.

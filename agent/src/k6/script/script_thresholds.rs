@@ -6,7 +6,7 @@ use load::seconds;
 use protocol::AddedThreshold;
 use serde_json::Value;
 
-use crate::metrics::Selection;
+use measure::metrics::Selection;
 
 /// A threshold from the script, or one that the user added with `--threshold`.
 #[derive(Debug)]

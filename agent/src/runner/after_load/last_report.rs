@@ -3,6 +3,9 @@
 
 use std::time::Duration;
 
+use measure::health::cpu_use_of_k6;
+use measure::metrics::TestTime;
+use measure::{SteadyTime, TENTH_OF_SECOND};
 use program::Signals;
 use protocol::measurements::PlannedLoad;
 use protocol::{EndedK6, ExitMeaning, Report, RunnerResult, Timeline, exit};
@@ -10,13 +13,10 @@ use tokio::time::Instant;
 use tracing::{info, warn};
 
 use super::wait_for_verdict::is_behind_script;
-use crate::clock::{SteadyTime, TENTH_OF_SECOND};
 use crate::end::EndReason;
 use crate::end::decision::{End, EndFacts, decide_end};
-use crate::health::cpu_use_of_k6;
 use crate::k6::K6Exit;
 use crate::k6::results::{failed_thresholds, runner_result};
-use crate::metrics::TestTime;
 use crate::runner::Runner;
 use crate::runner::during_load::abort_on_fail::remove_thresholds_that_cannot_abort;
 

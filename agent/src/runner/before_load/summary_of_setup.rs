@@ -3,15 +3,15 @@
 
 use std::fs::File;
 
+use measure::SteadyTime;
+use measure::metrics::TestTime;
 use protocol::RunnerResult;
 use tracing::warn;
 
-use crate::clock::SteadyTime;
 use crate::k6::named_files::name_in_files;
 use crate::k6::own_metrics::metrics_for_script;
 use crate::k6::results::runner_result;
 use crate::k6::whole_test::SummaryOf;
-use crate::metrics::TestTime;
 use crate::runner::Runner;
 
 /// The runner that creates this file in the shared directory writes the summary.

@@ -3,14 +3,15 @@
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
+use measure::metrics::FirstLoad;
+use measure::{Nanoseconds, SteadyTime};
 use protocol::{LatePolicy, Plan, Published};
 use rand::random_range;
 use tokio::time::{sleep, timeout};
 
 use crate::agent_options::RunOptions;
-use crate::clock::{ClockError, Nanoseconds, SteadyTime};
+use crate::clock::ClockError;
 use crate::end::EndReason;
-use crate::metrics::FirstLoad;
 use crate::runner::Runner;
 use crate::trigger::{Trigger, check_start};
 

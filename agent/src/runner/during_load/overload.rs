@@ -6,10 +6,10 @@
 use std::future::pending;
 use std::time::Duration;
 
+use measure::health::free_memory;
 use protocol::OVERLOADED_FROM_LAG;
 use tokio::time::sleep;
 
-use crate::health::free_memory;
 use crate::runner::Runner;
 
 const CHECK_EVERY: Duration = Duration::from_millis(100);

@@ -2,6 +2,7 @@
 
 use std::io;
 
+use measure::metrics::{TalliedThreshold, ThresholdTallies};
 use program::K6Command;
 use protocol::{Condition, Kind, TallyRule};
 use serde_json::Value;
@@ -14,7 +15,6 @@ use crate::k6::known_metrics::{command_for_kinds, kinds_in_log};
 use crate::k6::script::archive::Archive;
 use crate::k6::script::script_facts::with_variables;
 use crate::k6::script::script_thresholds::{ScriptThreshold, remove_thresholds, thresholds};
-use crate::metrics::{TalliedThreshold, ThresholdTallies};
 
 impl LoadTest {
     /// Finds the types of the metrics whose thresholds the agent evaluates. Fails if one of these metrics does not

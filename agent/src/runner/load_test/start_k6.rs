@@ -3,6 +3,9 @@
 use std::net::{SocketAddr, ToSocketAddrs};
 use std::{env, io};
 
+use measure::Samples;
+use measure::metrics::{JudgedPart, Metrics};
+
 use super::LoadTest;
 use crate::agent_options::RunOptions;
 use crate::clock::ResumedAt;
@@ -10,11 +13,9 @@ use crate::end::EndReason;
 use crate::k6::arguments::{AddedArguments, OwnSegment};
 use crate::k6::go_runtime::HeapUse;
 use crate::k6::named_files::variables_with_name;
-use crate::k6::samples::Samples;
-use crate::k6::script::script_facts::with_variables;
+use crate::k6::script::script_facts::{is_older_than, with_variables};
 use crate::k6::script::script_thresholds::selections;
 use crate::k6::{self, Api, Process, Start, go_runtime};
-use crate::metrics::{JudgedPart, Metrics};
 
 /// Makes k6 end its series in Prometheus, which would otherwise show their last values for five more minutes.
 const STALE_MARKERS: &str = "K6_PROMETHEUS_RW_STALE_MARKERS";
@@ -103,7 +104,11 @@ impl LoadTest {
         let start = Start {
             command: &with_variables(&self.command, &self.variables),
             variables: self.k6_environment(options),
-            output_for_agent: samples.value_of_out_flag(&self.script.k6_version),
+            output_for_agent: samples.value_of_out_flag(is_older_than(
+                &self.script.k6_version,
+                0,
+                44,
+            )),
             added_arguments: added.words(),
             name_in_files,
             lingers: self.waits_after_load(),

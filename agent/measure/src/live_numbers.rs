@@ -4,15 +4,15 @@ use std::cmp::Reverse;
 use std::ops::Range;
 use std::time::Duration;
 
+use program::lock;
 use protocol::{
     ErrorSource, Highlights, Interval, LiveReports, LoggedError, MOST_HIGHLIGHTED_REQUESTS,
     NEWEST_PROBLEMS, Problem, ProblemSource, Report,
 };
 
-use crate::clock::{MILLISECOND, SteadyTime};
-use crate::k6::samples::{Samples, VUS_SAMPLE_EVERY};
-use crate::lock;
 use crate::metrics::{Metrics, RECENT_SECONDS};
+use crate::samples::{Samples, VUS_SAMPLE_EVERY};
+use crate::steady_time::{MILLISECOND, SteadyTime};
 
 /// The samples of a second have arrived this many seconds after its end, unless k6 lags. It usually needs 0.05 s.
 const SAMPLES_ARRIVE_WITHIN: f64 = 0.25;

@@ -7,8 +7,8 @@ use std::str;
 use rustc_hash::FxHashMap;
 
 use super::sample_times::SampleTimes;
-use crate::clock::{Nanoseconds, SECOND};
 use crate::metrics::{Metrics, SampleTime, Series, Tags};
+use crate::steady_time::{Nanoseconds, SECOND};
 
 /// Each row begins with the metric's name, the time and the value.
 const COLUMNS_BEFORE_TAGS: usize = 3;
@@ -242,8 +242,8 @@ mod tests {
     use protocol::Protocol;
 
     use super::*;
-    use crate::clock::SteadyTime;
     use crate::metrics::Selection;
+    use crate::steady_time::SteadyTime;
 
     /// The numbers after these rows.
     fn metrics_of(rows: &str, thresholds: &[&str]) -> Metrics {

@@ -10,8 +10,8 @@ use protocol::{
 use super::by_name::{ByName, MOST_NAMES, Sums};
 use super::request::Request;
 use super::{Distribution, TestTime};
-use crate::clock::SteadyTime;
 use crate::health::MissingConnections;
+use crate::steady_time::SteadyTime;
 
 /// How many failure reasons are kept for one name.
 const MOST_REASONS: usize = 20;

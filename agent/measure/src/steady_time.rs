@@ -1,8 +1,8 @@
-//! An instant in [steady time](super::steady) that is cheap enough to calculate with for each of k6's samples.
+//! An instant in [steady time](program::steady_clock) that is cheap enough to calculate with for each of k6's samples.
 
 use chrono::{DateTime, Utc};
 
-use super::steady::steady_now;
+use program::steady_clock::steady_now;
 
 /// A length of time, which may be negative.
 pub type Nanoseconds = i64;

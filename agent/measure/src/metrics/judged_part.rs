@@ -7,7 +7,7 @@ use protocol::measurements::{Breakdown, Scenario, Scenarios};
 
 use super::scenario_counts::{SampleSource, ScenarioCounts};
 use super::{MetricTotals, Metrics, SampleTime, Selection, Series, Tags};
-use crate::clock::SteadyTime;
+use crate::steady_time::SteadyTime;
 
 pub struct JudgedPart {
     pub metrics: Metrics,

@@ -7,7 +7,7 @@ use protocol::OTHERS;
 use protocol::error_message::shortened;
 use serde_json::{Value, json};
 
-use crate::clock::SteadyTime;
+use crate::steady_time::SteadyTime;
 
 /// The checks of any further groups are in one group, [`OTHERS`]. A name with an ID makes any number of groups.
 const MOST_GROUPS: usize = 1000;

@@ -9,8 +9,8 @@ use protocol::{FailureCause, Protocol, Shortage};
 
 use super::Tags;
 use super::groups::path_of_tag;
-use crate::clock::SteadyTime;
 use crate::health::shortage_of_error;
+use crate::steady_time::SteadyTime;
 
 /// How many characters of a name, and of a reason, are kept.
 const LONGEST_TEXT: usize = 200;

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::by_name::MOST_NAMES;
 use super::*;
-use crate::clock::MILLISECOND;
+use crate::steady_time::MILLISECOND;
 
 const TIME: TestTime = TestTime { resumed_at: SteadyTime::EPOCH, seen_over_after: 100.0 };
 

@@ -5,8 +5,8 @@ use std::ops::Range;
 
 use protocol::{Interval, Timeline};
 
-use crate::clock::SteadyTime;
 use crate::health::ResourceWatch;
+use crate::steady_time::SteadyTime;
 
 /// How many seconds of metrics a status report contains at most. A runner reports at least every 12 s.
 pub const RECENT_SECONDS: u32 = 12;

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use protocol::ClockSteps;
 
-use crate::clock::{Nanoseconds, SECOND, SteadyTime};
+use crate::steady_time::{Nanoseconds, SECOND, SteadyTime};
 
 /// Smaller steps are ignored until they add up to this.
 const SMALLEST_STEP_IN_NANOSECONDS: u64 = 10_000_000;
@@ -225,7 +225,7 @@ fn is_phase_of_http_request(metric: &[u8]) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::clock::MILLISECOND;
+    use crate::steady_time::MILLISECOND;
 
     const START_SINCE_1970: Nanoseconds = 5_000_000 * MILLISECOND;
     const START: SteadyTime = SteadyTime::after_1970(START_SINCE_1970);

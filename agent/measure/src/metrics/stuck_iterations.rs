@@ -14,7 +14,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use super::scenario_event::ScenarioEvent;
-use crate::clock::{SECOND, SteadyTime};
+use crate::steady_time::{SECOND, SteadyTime};
 
 /// This many completed iterations show what is normal.
 const ENOUGH_COMPLETED: u64 = 5;

@@ -43,7 +43,7 @@ pub use selection::{Selection, Tags};
 use series_count::SeriesCount;
 pub use threshold_tallies::{TalliedThreshold, ThresholdTallies};
 
-use crate::clock::SteadyTime;
+use crate::steady_time::SteadyTime;
 
 /// The one submetric that k6's summary shows even if no threshold uses it.
 const EXPECTED_RESPONSES: &str = "http_req_duration{expected_response:true}";

@@ -8,7 +8,7 @@ use super::connection_tags::{ConnectionTags, TagsOfIterations};
 use super::scenario_event::ScenarioEvent;
 use super::selection::Tags;
 use super::stuck_iterations::Progress;
-use crate::clock::{Nanoseconds, SteadyTime};
+use crate::steady_time::{Nanoseconds, SteadyTime};
 
 /// How many characters of a script's own tag `scenario` are kept.
 const LONGEST_NAME: usize = 100;

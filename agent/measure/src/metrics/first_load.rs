@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use chrono::{DateTime, TimeDelta, Utc};
 
-use crate::clock::SteadyTime;
+use crate::steady_time::SteadyTime;
 
 /// k6's first request and its first iteration.
 #[derive(Debug, Default)]

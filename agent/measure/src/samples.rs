@@ -24,16 +24,16 @@ use std::time::Duration;
 use nix::fcntl::{FcntlArg, fcntl};
 use nix::sys::stat::Mode;
 use nix::unistd::mkfifo;
+use program::lock;
+use program::steady_clock::sum_of_steps;
+use protocol::LoggedError;
 use tokio::time::Instant;
 use tracing::warn;
 
-use super::log::errors_in_log::NewestErrors;
 use super::samples::sample_rows::RowReader;
 use super::samples::sample_times::SampleTimes;
-use super::script::script_facts::is_older_than;
-use crate::clock::{Nanoseconds, SteadyTime, sum_of_steps};
-use crate::lock;
 use crate::metrics::Metrics;
+use crate::steady_time::{Nanoseconds, SteadyTime};
 
 /// How much to read from the pipe at a time, in bytes.
 const BUFFER_SIZE: usize = 256 << 10;
@@ -45,6 +45,9 @@ const LARGE_PIPE_SIZE: i32 = 1 << 20;
 const PAUSE_BETWEEN_READS: Duration = Duration::from_millis(10);
 /// k6 measures its VUs this often for as long as it runs.
 pub const VUS_SAMPLE_EVERY: Duration = Duration::from_secs(1);
+
+/// The first error of each of the kinds that appeared last, the newest first. Status reports read it while k6 runs.
+pub type NewestErrors = Arc<Mutex<Vec<LoggedError>>>;
 
 /// The samples of one k6 process.
 pub struct Samples {
@@ -104,8 +107,8 @@ impl Samples {
 
     /// The value of k6's `--out` flag that makes k6 write its samples to the pipe.
     ///
-    /// `k6_version`: such as `2.2.0`. An empty one is unknown, and counts as a recent version.
-    pub fn value_of_out_flag(&self, k6_version: &str) -> String {
+    /// `has_only_seconds`: whether k6 is older than v0.44, and so rejects the setting `timeFormat=unix_nano`.
+    pub fn value_of_out_flag(&self, has_only_seconds: bool) -> String {
         let mut pipe = self.pipe.display().to_string();
         // `write_end` is still open here, because k6 has not started yet.
         if let Some(write_end) = &*self.write_end.borrow()
@@ -114,8 +117,7 @@ impl Samples {
             // k6 would read the comma as the start of the next setting, so use another path to the same pipe.
             pipe = format!("/proc/{}/fd/{}", process::id(), write_end.as_raw_fd());
         }
-        if is_older_than(k6_version, 0, 44) {
-            // Such an old k6 can only write times in seconds, and rejects the setting `timeFormat=unix_nano`.
+        if has_only_seconds {
             return format!("csv={pipe}");
         }
         // `saveInterval` is how long k6 buffers samples. Its default of 1 s needs much more memory, and more CPU time,

@@ -12,9 +12,9 @@ use std::sync::{Arc, Mutex};
 use std::thread::{self, sleep};
 use std::time::{Duration, Instant};
 
+use program::lock;
 use protocol::{Shortage, Timeline};
 
-use crate::lock;
 pub use cgroup::Cgroup;
 use cgroup::LimitsReached;
 pub use connections::{MissingConnections, shortage_of_error};
