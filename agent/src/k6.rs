@@ -3,12 +3,9 @@
 pub mod api;
 pub mod arguments;
 pub mod flags;
-pub mod go_runtime;
 pub mod known_metrics;
 mod log;
 pub mod named_files;
-pub mod own_metrics;
-pub mod results;
 pub mod script;
 pub mod whole_test;
 
@@ -127,7 +124,7 @@ pub struct Start<'a> {
     /// Additional environment variables for k6.
     pub variables: Vec<(String, String)>,
     /// The value of an `--out` flag that makes k6 send its samples to the agent.
-    pub output_for_agent: String,
+    pub output_for_agent: Option<String>,
     pub added_arguments: Vec<OsString>,
     /// The runner's name, if it must be added to the names of k6's output files so that runners do not overwrite each
     /// other's files.
@@ -162,7 +159,9 @@ pub fn start(start: Start, standard_input: Stdio) -> io::Result<(Process, Api)> 
 
     // The agent's `--out` flag comes before the user's flags. k6 closes its outputs in order, and the agent should not
     // have to wait for a slow one to get its last samples.
-    let out_flag = format!("--out={}", start.output_for_agent);
+    let out_flag = start
+        .output_for_agent
+        .map(|output| format!("--out={output}"));
     let no_flags_to_drop = "";
     // For instance, `csv=rows.csv` becomes `csv=rows.runner-1.csv`. `None` keeps a flag's value as it is.
     let add_runner_to_file_names = |flag: &str, value: &str| {
@@ -170,8 +169,12 @@ pub fn start(start: Start, standard_input: Stdio) -> io::Result<(Process, Api)> 
         value_with_name(flag, value, runner)
     };
     // Rebuild the user's command, with the agent's flag right after `run`.
-    let mut words =
-        command.with_action("run", &[&out_flag], no_flags_to_drop, add_runner_to_file_names);
+    let mut words = command.with_action(
+        "run",
+        out_flag.as_deref().as_slice(),
+        no_flags_to_drop,
+        add_runner_to_file_names,
+    );
     words.push("--paused".into());
     words.push(format!("--address={api_address}").into());
     words.extend(start.added_arguments);

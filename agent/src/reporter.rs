@@ -4,11 +4,8 @@
 //! scheduler. The scheduler's messages to the runners, such as the start plan with the start time, go the same way.
 
 use std::cell::Cell;
-use std::rc::Rc;
 use std::time::Duration;
 
-use measure::Samples;
-use measure::live_numbers::{add_live_numbers, time_until_next_second};
 use program::warn_once;
 use protocol::store::jitter::with_jitter;
 use protocol::store::retry::Patience;
@@ -22,8 +19,9 @@ use tokio::time::{Instant, sleep, timeout};
 use tracing::{debug, info, warn};
 
 use crate::agent_options::RunOptions;
-use crate::clock::{Clock, ResumedAt, largest_drift};
+use crate::clock::{Clock, ResumedAt};
 use crate::pod;
+use crate::runner::Measuring;
 
 /// How long to wait after an error before publishing the report again.
 const RETRY_DELAY: Duration = Duration::from_secs(2);
@@ -32,13 +30,12 @@ const MAX_RANDOM_DELAY: Duration = Duration::from_secs(2);
 /// The same for a report each second, which has to be on the user's screen within a second.
 const MAX_DELAY_OF_SECOND: Duration = Duration::from_millis(300);
 
-pub struct Reporter {
+pub struct Reporter<'a> {
     store: Store,
     clock: Clock,
     /// When this runner resumed its paused k6, which then started the test. Empty before that.
     pub resumed_at: ResumedAt,
-    /// What k6 measures while it runs.
-    samples: Rc<Samples>,
+    measuring: Option<&'a Measuring<'a>>,
     /// The report without its timestamp and the latest metrics, which `publish` adds. It is kept in a channel, so that
     /// each change wakes up `keep_publishing`.
     report: watch::Sender<Report>,
@@ -46,12 +43,12 @@ pub struct Reporter {
     reported_seconds: Cell<u32>,
 }
 
-impl Reporter {
+impl<'a> Reporter<'a> {
     pub fn new(
         options: &RunOptions,
         store: Store,
         clock: Clock,
-        samples: Rc<Samples>,
+        measuring: Option<&'a Measuring<'a>>,
         resumed_at: ResumedAt,
     ) -> Self {
         let report = Report {
@@ -64,7 +61,7 @@ impl Reporter {
             store,
             clock,
             resumed_at,
-            samples,
+            measuring,
             report,
             reported_seconds: Cell::new(0),
         }
@@ -168,7 +165,7 @@ impl Reporter {
                 // runner, because it derives the current time from the reports' timestamps.
                 _ = published.changed() => {}
                 () = sleep(next_report_in) => {
-                    if is_reporting_each_second(phase, &published.borrow()) {
+                    if self.time_until_next_second(phase, &published.borrow()).is_some() {
                         // `next_report_in` already had a random part.
                         continue;
                     }
@@ -196,8 +193,8 @@ impl Reporter {
         is_latecomer: bool,
         published: &Published,
     ) -> Duration {
-        if is_reporting_each_second(phase, published) {
-            return time_until_next_second(&self.samples) + up_to(MAX_DELAY_OF_SECOND);
+        if let Some(time) = self.time_until_next_second(phase, published) {
+            return time + up_to(MAX_DELAY_OF_SECOND);
         }
         match &published.plan {
             Some(plan) if phase == Phase::Running || is_latecomer => {
@@ -211,11 +208,17 @@ impl Reporter {
     fn random_delay(&self, published: &Published) -> Duration {
         let delay = up_to(MAX_RANDOM_DELAY);
         let phase = self.report.borrow().phase;
-        if is_reporting_each_second(phase, published) {
-            delay.min(time_until_next_second(&self.samples))
-        } else {
-            delay
-        }
+        self.time_until_next_second(phase, published)
+            .map_or(delay, |time| delay.min(time))
+    }
+
+    /// None unless this runner reports each second of its test.
+    fn time_until_next_second(&self, phase: Phase, published: &Published) -> Option<Duration> {
+        let is_wanted =
+            phase == Phase::Running && published.plan.as_ref().is_some_and(Plan::wants_each_second);
+        self.measuring
+            .filter(|_| is_wanted)
+            .map(Measuring::time_until_next_second)
     }
 
     /// Publishes the last report, to which `add_end` adds how the runner ended. Gives up after `time_limit`. Returns
@@ -284,53 +287,25 @@ impl Reporter {
             let moved = now.best_guess() - now.steady_time;
             report.clock_moved_milliseconds = Some(moved.num_milliseconds());
         }
-        report.longest_lag = self.samples.times().longest_lag();
-        report.has_many_series = self.samples.metrics().series_count.has_many();
-        report.clock_steps = self.samples.times().clock_steps();
-        if report.phase == Phase::Running {
-            let live_reports = plan.and_then(|plan| plan.live_reports);
-            add_live_numbers(&mut report, &self.samples, live_reports, self.reported_seconds.get());
+        let resumed_at = self.resumed_at.get();
+        report.start = resumed_at.map(|time| Start {
+            at: time.best_guess(),
+            clock_error: time.error(),
+            ..Start::default()
+        });
+        if let Some(measuring) = self.measuring {
+            measuring.add_to_report(&mut report, resumed_at, plan, self.reported_seconds.get());
         }
         let newest_second = report.recent.keys().next_back().copied();
         if plan.is_some_and(|plan| plan.reads_packed_metrics) && !report.recent.is_empty() {
             report.pack_recent();
         }
-        report.start = self.start();
         self.store.publish_report(&report).await?;
         if let Some(second) = newest_second {
             self.reported_seconds.set(second + 1);
         }
         Ok(())
     }
-
-    /// When k6 was resumed, sent its first request, and got its first response. None until it is resumed.
-    fn start(&self) -> Option<Start> {
-        let resumed_at = self.resumed_at.get()?;
-        let at = resumed_at.best_guess();
-        // The samples have the steady time, which may be off. Shift them by the offset at the start.
-        let clock_offset = at - resumed_at.steady_time;
-        let metrics = self.samples.metrics();
-        let first_load = &metrics.first_load;
-        let load_began_at = first_load.began_at().map(|time| time + clock_offset);
-        let answered_at = first_load.answered_at().map(|time| time + clock_offset);
-        // An interrupted iteration may have been the first, and no sample tells when it began.
-        let is_first_iteration_known = !metrics.scenarios.has_interrupted_iterations();
-        let running_since = first_load
-            .running_since()
-            .filter(|_| is_first_iteration_known);
-        let running_since = running_since.map(|time| time + clock_offset);
-
-        // The error must hold for all these times, so add how far the clock can have drifted until the last one.
-        let last_time = answered_at.or(load_began_at).unwrap_or(at);
-        let since_resume = last_time - at;
-        let drift = largest_drift(since_resume).to_std().unwrap_or_default();
-        let clock_error = resumed_at.error().map(|error| error + drift);
-        Some(Start { at, clock_error, load_began_at, answered_at, running_since })
-    }
-}
-
-fn is_reporting_each_second(phase: Phase, published: &Published) -> bool {
-    phase == Phase::Running && published.plan.as_ref().is_some_and(Plan::wants_each_second)
 }
 
 /// A random time.

@@ -9,7 +9,7 @@ mod after_load;
 mod before_load;
 mod during_load;
 mod load_test;
-mod metric_kinds;
+mod measuring;
 mod read_messages;
 mod stop;
 
@@ -17,11 +17,9 @@ use std::cell::{Cell, OnceCell, RefCell};
 use std::convert::Infallible;
 use std::future::pending;
 use std::path::PathBuf;
-use std::rc::Rc;
 use std::time::Duration;
 
 use humantime::format_duration;
-use measure::Samples;
 use nix::sys::signal::Signal;
 use program::steady_clock::steady_now;
 use program::{K6Command, Signals};
@@ -34,14 +32,15 @@ use crate::agent_options::RunOptions;
 use crate::clock::{Clock, ResumedAt};
 use crate::end::{EndReason, end_without_k6};
 use crate::k6::api::{FunctionError, has_failed, has_load_begun, is_load_over};
-use crate::k6::known_metrics::KnownMetrics;
 use crate::k6::{Api, ProcessGroup};
 use crate::reporter::Reporter;
 use after_load::run_teardown::Teardown;
+use after_load::wait_for_verdict::wait_for_return;
 use before_load::claim_test::Claim;
 use before_load::read_test::{end_without_test, read_test};
 use before_load::single_runner::wait_for_start_time;
 use load_test::LoadTest;
+pub use measuring::Measuring;
 use read_messages::{read_messages, wait_for_error};
 
 /// How often to ask k6 for its status before the test.
@@ -120,31 +119,29 @@ async fn run_k6(
     // Clones of this clock share its measurements.
     let clock = Clock::new(&options.clock);
     let (messages, mut message_reader) = read_messages(store.clone(), options.stage.clone());
-    // k6 writes its samples to a pipe, which must exist before k6 starts.
-    let samples = match test.receive_samples(options) {
-        Ok(samples) => Rc::new(samples),
+    let measuring = match Measuring::begin(test, options) {
+        Ok(measuring) => measuring,
         Err(error) => {
             let program = test.command.words[0].clone();
             let end = EndReason::CannotRun(program, error);
             return AfterK6::ExitWith(end_without_k6(&end, options));
         }
     };
+    let measuring = measuring.as_ref();
     let resumed_at = ResumedAt::default();
     let reporter =
-        Reporter::new(options, store.clone(), clock.clone(), samples.clone(), resumed_at.clone());
+        Reporter::new(options, store.clone(), clock.clone(), measuring, resumed_at.clone());
     reporter.change(|report| {
         // With `--find-limit`, the scheduler needs to know which part of the script's load this runner generates.
         report.script.scaled_load = test.scaled_load(options);
         report.script.ramp_foot = test.ramp_foot(options);
         report.script.skipped = options.settings.skipped().unwrap_or_default();
         report.script.arrivals = Some(test.arrivals(options));
-        report.samples_may_not_fit = test.samples_may_not_fit;
         report.script.repeated_number = test
             .script
             .repeated_number(options.settings.split, options.index().is_some());
         report.script.uneven_split = test.uneven_split(options);
         report.is_quiet = test.command.switch("quiet") == Some(true);
-        report.has_no_summary = test.has_no_summary;
         report.script.max_duration = test.script.load.longest_duration().map(format_like_k6);
         report.script.planned_duration = test.planned_duration(options);
         report.script.planned_iterations = test.planned_iterations(options);
@@ -163,7 +160,8 @@ async fn run_k6(
     {
         return AfterK6::ExitWith(report_end_without_k6(&end, options, &reporter).await);
     }
-    let (mut process, api) = match test.start_k6(options, &samples, &resumed_at) {
+    let changes = measuring.map(Measuring::k6_changes).unwrap_or_default();
+    let (mut process, api) = match test.start_k6(options, changes, &resumed_at) {
         Ok(started) => started,
         Err(end) => {
             return AfterK6::ExitWith(report_end_without_k6(&end, options, &reporter).await);
@@ -181,9 +179,7 @@ async fn run_k6(
         setup_took: Cell::default(),
         load_ended_at: OnceCell::new(),
         has_k6_failed: Cell::new(false),
-        samples,
-        known_metrics: RefCell::new(test.known_metrics.clone()),
-        own_metrics: Cell::default(),
+        measuring,
         messages: messages.clone(),
         reporter,
         store,
@@ -232,31 +228,33 @@ async fn run_k6(
     } else {
         runner.stop_k6(&trigger, &mut process, signals).await
     };
-    // The result needs each metric's type, such as Counter or Trend, and k6 may not have reported all of them.
-    if runner.has_started() {
-        tokio::select! {
-            () = runner.read_metric_types_from_script() => {}
-            // Keep reporting meanwhile: the script may take long to load, and a silent runner counts as lost.
-            _error = runner.reporter.keep_publishing(runner.messages.clone()) => {}
-            _signal = signals.next() => {}
-        }
-    }
     let has_setup_failed = matches!(trigger, EndReason::Setup(_));
     // Report this runner's result first, because the summary below needs the results of all runners.
     let ended = runner
         .report_end(trigger, k6_exit, has_k6_died, signals)
         .await;
+    let Some(measuring) = measuring else {
+        return AfterK6::ExitWith(wait_for_return(ended, runner.messages.clone()).await);
+    };
     if has_setup_failed {
         tokio::select! {
-            () = runner.summarize_failed_setup() => {}
+            () = measuring.summarize_failed_setup(&runner) => {}
             _signal = signals.next() => {}
         }
     }
-    AfterK6::ExitWith(runner.summarize_and_return(ended, signals).await)
+    AfterK6::ExitWith(
+        measuring
+            .summarize_and_return(&runner, ended, signals)
+            .await,
+    )
 }
 
 /// Reports to the scheduler why k6 does not run, and returns the agent's exit code.
-async fn report_end_without_k6(end: &EndReason, options: &RunOptions, reporter: &Reporter) -> u8 {
+async fn report_end_without_k6(
+    end: &EndReason,
+    options: &RunOptions,
+    reporter: &Reporter<'_>,
+) -> u8 {
     let exit_code = end_without_k6(end, options);
     let add_end = |report: &mut Report| {
         report.end.exit_code = Some(exit_code);
@@ -272,7 +270,7 @@ fn format_like_k6(duration: Duration) -> String {
 }
 
 /// A runner that has started k6.
-struct Runner<'a> {
+pub struct Runner<'a> {
     options: &'a RunOptions,
     test: &'a LoadTest,
     clock: Clock,
@@ -289,17 +287,13 @@ struct Runner<'a> {
     has_k6_failed: Cell<bool>,
     /// When the agent saw that the load was over. Empty if k6 exited before that.
     load_ended_at: OnceCell<Instant>,
-    /// What k6 measures.
-    samples: Rc<Samples>,
-    /// The type of each metric, such as Counter or Trend.
-    known_metrics: RefCell<KnownMetrics>,
-    /// This runner's metrics for handleSummary(), as JSON. None unless the agent may have to call it in k6's place.
-    own_metrics: Cell<Option<String>>,
+    /// None if the test is not measured.
+    measuring: Option<&'a Measuring<'a>>,
 
     /// The messages that the scheduler has published so far.
     messages: watch::Receiver<Published>,
     /// Publishes this runner's report.
-    reporter: Reporter,
+    reporter: Reporter<'a>,
     /// Used to share the return values of setup() and handleSummary() with other runners and the scheduler.
     store: &'a Store,
 }
@@ -358,9 +352,11 @@ impl Runner<'_> {
         if self.k6.group.lingers && !self.k6.is_finishing.get() {
             self.k6.is_finishing.set(true);
             // A command around k6, such as a shell script, would die of this signal. k6 is the one that writes samples.
-            self.k6
-                .group
-                .signal_writer_of(self.samples.pipe(), Signal::SIGTERM);
+            if let Some(measuring) = self.measuring {
+                self.k6
+                    .group
+                    .signal_writer_of(measuring.pipe(), Signal::SIGTERM);
+            }
         }
     }
 

@@ -84,8 +84,8 @@ pub struct AddedArguments<'a> {
     pub setup: Setup,
     /// Whether the agent runs teardown() instead of k6.
     pub runs_teardown: bool,
-    /// Whether the agent evaluates the thresholds instead of k6.
-    pub judges_thresholds: bool,
+    /// Whether to turn off k6's thresholds.
+    pub has_no_thresholds: bool,
     /// Whether to turn off k6's end-of-test summary.
     pub has_no_summary: bool,
     /// Such as `2.2.0`. Empty if it is unknown.
@@ -121,7 +121,7 @@ impl AddedArguments<'_> {
         if user_has_outputs || is_tag_in_threshold {
             arguments.extend(self.tag_flags());
         }
-        if self.judges_thresholds {
+        if self.has_no_thresholds {
             arguments.push("--no-thresholds".into());
         }
         if self.has_no_summary {
@@ -322,7 +322,7 @@ mod tests {
                 script: Some("pay"),
                 setup: Setup::Early,
                 runs_teardown: false,
-                judges_thresholds: false,
+                has_no_thresholds: false,
                 has_no_summary: false,
                 k6_version: "2.2.0",
                 name_in_files: None,

@@ -1,8 +1,7 @@
-//! A runner's steps after its load: teardown(), the result, handleSummary(), and the verdict.
+//! A runner's steps after its load: teardown(), the last report, and the verdict.
 //!
 //! In: a k6 whose load is over. Out: the last status report, with the result.
 
-pub mod call_handle_summary;
 pub mod end_of_load;
 pub mod last_report;
 pub mod run_teardown;

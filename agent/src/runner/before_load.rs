@@ -7,5 +7,4 @@ pub mod get_ready;
 pub mod read_test;
 pub mod run_setup;
 pub mod single_runner;
-pub mod summary_of_setup;
 pub mod wait_for_start;

@@ -2,8 +2,6 @@
 //!
 //! In: a running k6. Out: the end of its load, by itself or for a reason to stop it.
 
-pub mod abort_on_fail;
 pub mod follow_load;
 pub mod hung_k6;
 pub mod joined_load;
-pub mod overload;

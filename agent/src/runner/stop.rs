@@ -81,14 +81,14 @@ impl Runner<'_> {
         };
         let after_teardown = async {
             tokio::select! {
-                () = self.sleep_except_while_catching_up(grace) => return,
+                () = self.wait_out(grace) => return,
                 // A hung k6 has had the time for teardown() already.
                 () = poll_until(|| self.reporter.is_in_teardown()), if !matches!(end, EndReason::Hung(_)) => {}
             }
             let _ =
                 timeout(self.longest_teardown(), poll_until(|| !self.reporter.is_in_teardown()))
                     .await;
-            self.sleep_except_while_catching_up(grace).await;
+            self.wait_out(grace).await;
         };
         tokio::select! {
             () = after_signal => {}

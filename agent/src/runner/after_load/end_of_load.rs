@@ -67,7 +67,10 @@ impl Runner<'_> {
         let aborting = thresholds.find(|threshold| threshold.aborts_after.is_some())?;
         // The agent's samples may lag behind k6's, or may already pass again.
         let best_guess = format!("{} {}", aborting.selection.name, aborting.expression);
-        Some(EndReason::Threshold(self.failed_aborting_thresholds().unwrap_or(best_guess)))
+        let measured = self
+            .measuring
+            .and_then(|measuring| measuring.failed_aborting_thresholds(self));
+        Some(EndReason::Threshold(measured.unwrap_or(best_guess)))
     }
 
     /// Why the scheduler wants this runner to stop. None if it does not.

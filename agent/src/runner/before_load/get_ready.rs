@@ -39,16 +39,8 @@ impl Runner<'_> {
         if timeout(limit, until_paused).await.is_err() {
             return Err(EndReason::NotReady(limit));
         }
-        // k6 has opened the pipe for its samples by now, so the agent no longer needs to hold it open.
-        self.samples.leave_pipe_to_k6();
-        // A paused k6 can already report the types of the metrics whose thresholds it evaluates.
-        self.ask_k6_for_metric_types().await;
-        // If the agent could not read the script's thresholds, any that k6 has are unknown to it.
-        if let Some(reason) = &self.test.script.unknown_because
-            && self.k6.api.may_have_thresholds().await
-        {
-            self.reporter
-                .change(|report| report.thresholds_unknown = Some(reason.clone()));
+        if let Some(measuring) = self.measuring {
+            measuring.learn_from_paused_k6(self).await;
         }
         Ok(())
     }

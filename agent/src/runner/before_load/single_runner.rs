@@ -16,7 +16,7 @@ use crate::runner::Runner;
 
 /// Waits for the start time, which is in the future only if the user set it (`--at`).
 pub async fn wait_for_start_time(
-    reporter: &Reporter,
+    reporter: &Reporter<'_>,
     messages: &watch::Receiver<Published>,
     signals: &mut Signals,
 ) -> Result<(), EndReason> {

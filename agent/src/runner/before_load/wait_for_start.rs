@@ -3,8 +3,6 @@
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
-use measure::metrics::FirstLoad;
-use measure::{Nanoseconds, SteadyTime};
 use protocol::{LatePolicy, Plan, Published};
 use rand::random_range;
 use tokio::time::{sleep, timeout};
@@ -120,11 +118,9 @@ impl Runner<'_> {
             // If no NTP server responds in time, the earlier measurements still count.
             self.clock.measure().await;
         }
-        // The samples have the steady time. That may be wrong, so calculate what it will be at the start.
-        let now = self.clock.now()?;
-        let time_until_start = plan.start_at - now.best_guess();
-        // The time series of all runners begin at the same start time, whatever their offsets are.
-        self.count_metrics_from(now.steady_time + time_until_start);
+        if let Some(measuring) = self.measuring {
+            measuring.count_metrics_from(plan.start_at, &self.clock.now()?);
+        }
         let resume_at = plan.start_at + self.reporter.offset();
         let trigger = Trigger {
             k6: self.k6.api.address,
@@ -137,22 +133,6 @@ impl Runner<'_> {
         };
         // The trigger waits out the remaining time on its own thread, and then resumes k6.
         trigger.fire().await
-    }
-
-    /// Makes `start_at` the beginning of the time series. It must be in steady time.
-    fn count_metrics_from(&self, start_at: DateTime<Utc>) {
-        let start = SteadyTime::from_date_time(start_at);
-        self.samples.times().set_start(start);
-        let mut metrics = self.samples.metrics();
-        metrics.over_time.set_start(start);
-        if let (Some(judged), Some(skipped)) =
-            (&mut metrics.judged, self.options.settings.skipped())
-        {
-            let skipped = Nanoseconds::try_from(skipped.as_nanos()).unwrap_or(Nanoseconds::MAX);
-            judged.cut = start.plus(skipped);
-        }
-        // k6 is still paused, so any requests so far came from setup(), and none of them is the test's first.
-        metrics.first_load = FirstLoad::new(self.test.first_iteration_due(self.options));
     }
 
     /// Sleeps until the clock shows `time`, or up to 250 ms longer.

@@ -1,12 +1,13 @@
 //! Follows k6 from the request to resume until its load has ended.
 
+use std::future::pending;
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::end::EndReason;
 use crate::k6::api::{IN_TEARDOWN, PAUSED_BEFORE_RUN, has_load_begun, is_load_over};
-use crate::runner::{POLL_INTERVAL_DURING_TEST, Runner};
+use crate::runner::Runner;
 
 /// How long k6 may take to resume. It usually takes a few milliseconds.
 const RESUME_TIMEOUT: Duration = Duration::from_secs(10);
@@ -31,17 +32,12 @@ impl Runner<'_> {
             // A lingering k6 waits for a signal after the test, and its status shows that the test is over.
             () = self.follow_status() => {}
             // Otherwise, k6 writes its last samples and exits.
-            () = self.wait_for_last_samples() => {}
+            end = self.follow_measurements() => end?,
             () = sleep(limit) => return Err(EndReason::RanTooLong(limit)),
             () = sleep(self.options.settings.stop_after.unwrap_or(Duration::MAX)) => return Err(EndReason::TimeOver),
             hung = self.wait_for_hung_load() => return Err(hung),
-            () = self.wait_for_overload() => return Err(EndReason::Overloaded),
             // A runner that started late (`--late join`) stops when the others do.
             () = self.wait_for_end_of_joined_test() => return Err(EndReason::TimeOver),
-            never = self.keep_learning_metric_types() => match never {},
-            threshold = self.wait_for_failed_threshold() => {
-                return Err(EndReason::Threshold(threshold));
-            }
         }
         self.note_end_of_load();
         Ok(())
@@ -61,9 +57,10 @@ impl Runner<'_> {
         self.k6.wait_for_status(is_load_over).await;
     }
 
-    async fn wait_for_last_samples(&self) {
-        while !self.samples.have_ended() {
-            sleep(POLL_INTERVAL_DURING_TEST).await;
+    async fn follow_measurements(&self) -> Result<(), EndReason> {
+        match self.measuring {
+            Some(measuring) => measuring.follow_load(self).await,
+            None => pending().await,
         }
     }
 }

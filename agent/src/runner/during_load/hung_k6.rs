@@ -4,7 +4,6 @@
 use std::future::pending;
 use std::time::Duration;
 
-use protocol::OVERLOADED_FROM_LAG;
 use protocol::Setup;
 use tokio::time::sleep;
 
@@ -13,7 +12,6 @@ use crate::runner::Runner;
 
 /// How much longer than its own timeouts k6 may take, for example on a machine without a free CPU.
 const TOLERANCE: Duration = Duration::from_secs(30);
-const CHECK_SAMPLES_EVERY: Duration = Duration::from_secs(1);
 /// How long the other runners are assumed to go on if the test has no known end.
 const TIME_LEFT_IF_UNKNOWN: Duration = Duration::from_secs(600);
 
@@ -36,7 +34,7 @@ impl Runner<'_> {
         if self.test.setup == Setup::K6 {
             limit += self.longest_setup();
         }
-        self.sleep_except_while_catching_up(limit).await;
+        self.wait_out(limit).await;
         EndReason::Hung(limit)
     }
 
@@ -47,24 +45,15 @@ impl Runner<'_> {
             return pending().await;
         }
         let limit = self.longest_summary() + TOLERANCE;
-        self.sleep_except_while_catching_up(limit).await;
+        self.wait_out(limit).await;
         EndReason::Hung(limit)
     }
 
-    /// Sleeps for `limit`, but does not count the time in which k6 is still delivering old samples. A k6 without spare
-    /// CPU falls behind with them, and needs longer to exit, the longer its test was.
-    pub async fn sleep_except_while_catching_up(&self, limit: Duration) {
-        let mut left = limit;
-        while !left.is_zero() {
-            let step = left.min(CHECK_SAMPLES_EVERY);
-            let latest_before = self.samples.times().latest();
-            sleep(step).await;
-            let times = self.samples.times();
-            let has_delivered = times.latest() != latest_before;
-            let is_catching_up = has_delivered && times.lag() >= OVERLOADED_FROM_LAG;
-            if !is_catching_up {
-                left -= step;
-            }
+    /// Sleeps for `limit`, plus any time that k6 needs only because it is measured.
+    pub async fn wait_out(&self, limit: Duration) {
+        match self.measuring {
+            Some(measuring) => measuring.sleep_except_while_catching_up(limit).await,
+            None => sleep(limit).await,
         }
     }
 

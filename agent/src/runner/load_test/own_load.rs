@@ -12,7 +12,7 @@ use crate::agent_options::RunOptions;
 use crate::k6::arguments::OwnSegment;
 
 impl LoadTest {
-    pub(super) fn planned_scenarios(&self, options: &RunOptions) -> Vec<PlannedScenario> {
+    pub fn planned_scenarios(&self, options: &RunOptions) -> Vec<PlannedScenario> {
         match OwnSegment::of_runner(options) {
             Some(part) => self.script.load.plan(part.load.share(), part.runners),
             None => self.script.load.plan_as_written(),

@@ -8,7 +8,7 @@ use crate::k6::script::script_facts::Script;
 
 impl LoadTest {
     /// Whether k6 keeps running after the test until it gets a signal, because the agent still needs its API.
-    pub(super) fn waits_after_load(&self) -> bool {
+    pub fn waits_after_load(&self) -> bool {
         self.agent_runs_teardown() || self.keeps_data_of_late_setup() || self.may_abort_others()
     }
 

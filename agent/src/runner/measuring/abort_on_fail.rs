@@ -6,18 +6,19 @@ use std::time::Duration;
 use protocol::RunnerResult;
 use tokio::time::interval;
 
-use crate::k6::results::failed_thresholds;
+use super::Measuring;
+use super::results::failed_thresholds;
 use crate::k6::script::script_thresholds::ScriptThreshold;
 use crate::runner::Runner;
 
 /// The same interval at which k6 checks its own thresholds.
 const CHECK_EVERY: Duration = Duration::from_secs(2);
 
-impl Runner<'_> {
+impl Measuring<'_> {
     /// Waits until a threshold with abortOnFail fails, and returns it, such as `checks rate>0.9`. Never returns if none
     /// does. Call this when the test begins.
-    pub async fn wait_for_failed_threshold(&self) -> String {
-        if !self.test.agent_evaluates_thresholds {
+    pub(super) async fn wait_for_failed_threshold(&self, runner: &Runner<'_>) -> String {
+        if !self.plan.agent_evaluates_thresholds {
             // k6 evaluates them, and exits by itself.
             return pending().await;
         }
@@ -26,17 +27,17 @@ impl Runner<'_> {
         checks.tick().await;
         loop {
             checks.tick().await;
-            if let Some(threshold) = self.failed_aborting_thresholds() {
+            if let Some(threshold) = self.failed_aborting_thresholds(runner) {
                 return threshold;
             }
         }
     }
 
     /// The thresholds with abortOnFail that have failed so far, separated by commas. None if there are none.
-    pub fn failed_aborting_thresholds(&self) -> Option<String> {
+    pub fn failed_aborting_thresholds(&self, runner: &Runner<'_>) -> Option<String> {
         // The samples so far cover only this much of the test.
         let lag = self.samples.times().lag();
-        let elapsed = self.time_since_start()?.saturating_sub(lag);
+        let elapsed = runner.time_since_start()?.saturating_sub(lag);
         let thresholds = self.test.thresholds.iter();
         let aborting = thresholds.filter(|threshold| can_abort(threshold, elapsed));
         let measured_so_far = self.samples.metrics();

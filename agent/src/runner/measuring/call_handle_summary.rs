@@ -4,6 +4,7 @@
 //! In a long test, k6 does not call the function at all, so each agent first calls it with its own runner's metrics.
 
 use std::io::{self, Write};
+use std::pin::pin;
 use std::time::Duration;
 
 use anyhow::Result;
@@ -11,16 +12,18 @@ use nix::sys::signal::Signal;
 use program::Signals;
 use protocol::measurements::inflate;
 use protocol::store::{DataKey, DataOf};
-use protocol::{Published, Report, RunnerResult, ScriptSummary};
+use protocol::{EndedK6, Published, Report, RunnerResult, ScriptSummary};
 use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
 
+use super::Measuring;
+use super::own_metrics::metrics_for_script;
 use crate::end::EndReason;
 use crate::k6::named_files::name_in_files;
-use crate::k6::own_metrics::metrics_for_script;
 use crate::k6::script::script_facts::with_variables;
 use crate::k6::whole_test::{self, SummaryOf, WholeTest};
 use crate::runner::Runner;
+use crate::runner::after_load::wait_for_verdict::wait_for_return;
 
 /// How long to wait for the other runners' work after the test, such as teardown(). Without this timeout, the Job would
 /// never end if the scheduler was killed.
@@ -35,11 +38,45 @@ const REPORT_TIMEOUT: Duration = Duration::from_secs(20);
 /// The same for a runner that leaves without that call, perhaps after a signal.
 const DECLINE_TIMEOUT: Duration = Duration::from_secs(2);
 
-impl Runner<'_> {
+impl Measuring<'_> {
+    /// Returns the agent's exit code. Call this after the last report.
+    pub async fn summarize_and_return(
+        &self,
+        runner: &Runner<'_>,
+        ended: EndedK6,
+        signals: &mut Signals,
+    ) -> u8 {
+        let exit_code = tokio::select! {
+            exit_code = self.summarize_until_return(runner, ended) => exit_code,
+            // Kubernetes kills the pod soon after a signal.
+            _signal = signals.next() => {
+                wait_for_return(EndedK6 { has_got_signal: true, ..ended }, runner.messages.clone()).await
+            }
+        };
+        self.decline_owed_summary(runner).await;
+        exit_code
+    }
+
+    async fn summarize_until_return(&self, runner: &Runner<'_>, ended: EndedK6) -> u8 {
+        self.summarize_own_metrics(runner).await;
+        let mut returning = pin!(wait_for_return(ended, runner.messages.clone()));
+        if runner.reporter.owes_summary() && !ended.has_got_signal {
+            let needs_verdict = ended.needs_verdict(&runner.messages.borrow());
+            let metrics = tokio::select! {
+                biased;
+                metrics = self.wait_for_merged_metrics(runner) => metrics,
+                // The metrics come before the verdict, or never.
+                exit_code = &mut returning, if needs_verdict => return exit_code,
+            };
+            self.summarize_whole_test(runner, metrics).await;
+        }
+        returning.await
+    }
+
     /// Whether this runner should call handleSummary() for the whole test: the scheduler chose it, and the script has
     /// such a function or the user wants `--summary-export`. Call this after k6 exits.
-    pub fn is_chosen_for_summary(&self) -> bool {
-        let is_chosen = match &self.messages.borrow().plan {
+    pub(super) fn is_chosen_for_summary(&self, runner: &Runner<'_>) -> bool {
+        let is_chosen = match &runner.messages.borrow().plan {
             Some(plan) => plan.is_chosen_for_summary(&self.options.runner),
             None => false,
         };
@@ -54,7 +91,7 @@ impl Runner<'_> {
     }
 
     /// Whether the user wants a summary, and no other script has one.
-    pub fn has_one_summary(&self) -> bool {
+    pub(super) fn has_one_summary(&self) -> bool {
         self.options.settings.script.is_none() && !self.is_summary_off()
     }
 
@@ -65,11 +102,11 @@ impl Runner<'_> {
     }
 
     /// Keeps this runner's metrics if only the agent's care for memory has kept k6 from calling handleSummary().
-    pub fn keep_metrics_for_own_summary(&self, result: &RunnerResult) {
+    pub(super) fn keep_metrics_for_own_summary(&self, result: &RunnerResult) {
         // A warm-up and a trial of `--find-limit` have a part of the load, and are not meant to be reported.
         let is_whole_load = self.options.settings.load.is_none();
         let is_wanted = self.test.script.has_handle_summary && !self.is_summary_off();
-        if self.test.has_no_summary && is_wanted && is_whole_load {
+        if self.plan.has_no_summary && is_wanted && is_whole_load {
             let load_seconds = result.load_seconds() - result.skipped().as_secs_f64();
             let metrics = metrics_for_script(result, load_seconds + result.setup_seconds);
             self.own_metrics.set(Some(metrics.to_string()));
@@ -86,41 +123,41 @@ impl Runner<'_> {
     /// the files as soon as it has the result. Returns a signal that has cut this short.
     pub async fn summarize_before_report(
         &self,
+        runner: &Runner<'_>,
         end: &EndReason,
         signals: &mut Signals,
     ) -> Option<Signal> {
-        if let EndReason::Signal(signal) = end {
-            // The pod is about to be killed, so the result comes first.
-            return Some(*signal);
-        }
         tokio::select! {
             biased;
-            () = self.summarize_own_metrics() => None,
-            never = self.keep_reporting() => match never {},
+            () = self.summarize_own_metrics(runner) => None,
+            never = runner.keep_reporting() => match never {},
             () = sleep(self.options.grace), if matches!(end, EndReason::Aborted(_)) => None,
-            () = self.wait_until(|messages| messages.kill) => None,
+            () = runner.wait_until(|messages| messages.kill) => None,
             signal = signals.next() => Some(signal),
         }
     }
 
     /// Keeps the scheduler from waiting for a summary that will not come. It cannot see an agent exit behind a script.
-    pub async fn decline_owed_summary(&self) {
-        if self.reporter.owes_summary() {
+    async fn decline_owed_summary(&self, runner: &Runner<'_>) {
+        if runner.reporter.owes_summary() {
             let reason =
                 format!("{} ended before it had the metrics of all runners", self.options.runner);
-            let _ = timeout(DECLINE_TIMEOUT, self.publish_summary(&ScriptSummary::Failed(reason)))
-                .await;
+            let _ = timeout(
+                DECLINE_TIMEOUT,
+                self.publish_summary(runner, &ScriptSummary::Failed(reason)),
+            )
+            .await;
         }
     }
 
     /// Calls handleSummary() as this runner's k6 would have, if it has not.
-    pub async fn summarize_own_metrics(&self) {
+    async fn summarize_own_metrics(&self, runner: &Runner<'_>) {
         let Some(metrics) = self.own_metrics.take() else {
             return;
         };
         let writes_files = true;
         match self
-            .call_handle_summary(SummaryOf::ThisRunner, &metrics, writes_files)
+            .call_handle_summary(runner, SummaryOf::ThisRunner, &metrics, writes_files)
             .await
         {
             Ok(summary) => print_streams(&summary),
@@ -129,7 +166,7 @@ impl Runner<'_> {
     }
 
     /// Makes k6 call handleSummary() with the metrics of all runners, if those have arrived.
-    pub async fn summarize_whole_test(&self, metrics: Option<String>) {
+    async fn summarize_whole_test(&self, runner: &Runner<'_>, metrics: Option<String>) {
         let Some(metrics) = metrics else {
             warn!(
                 "handleSummary() does not run for the whole test, because tminus did not send the metrics"
@@ -137,29 +174,29 @@ impl Runner<'_> {
             return;
         };
         info!("handleSummary() runs with the metrics of all runners");
-        let summary = match self.summarize_merged(&metrics).await {
+        let summary = match self.summarize_merged(runner, &metrics).await {
             Ok(summary) => summary,
             Err(error) => ScriptSummary::Failed(format!("{error:#}")),
         };
-        if let Err(error) = self.publish_summary(&summary).await {
+        if let Err(error) = self.publish_summary(runner, &summary).await {
             warn!("what handleSummary() returned cannot be sent: {error:#}");
         }
     }
 
     /// Waits for the scheduler to publish the merged metrics, which are compressed. None if they do not arrive in time.
-    pub async fn wait_for_merged_metrics(&self) -> Option<String> {
+    async fn wait_for_merged_metrics(&self, runner: &Runner<'_>) -> Option<String> {
         // First wait for the other runners to finish. The scheduler cannot merge their metrics before that.
-        let run_ended = self.wait_until(|messages| {
+        let run_ended = runner.wait_until(|messages| {
             let has_metrics = self.merged_metrics(messages).is_some();
             messages.is_over || messages.abort.is_some() || has_metrics
         });
-        let time_for_others = self
+        let time_for_others = runner
             .longest_time_left()
             .saturating_add(OTHERS_FINISH_TIMEOUT);
         timeout(time_for_others, run_ended).await.ok()?;
 
         // Then give the scheduler time to merge the metrics. This returns at once if they have already arrived.
-        let metrics = self.wait_for_message(|messages| self.merged_metrics(messages));
+        let metrics = runner.wait_for_message(|messages| self.merged_metrics(messages));
         timeout(METRICS_TIMEOUT, metrics).await.ok()
     }
 
@@ -172,10 +209,15 @@ impl Runner<'_> {
         }
     }
 
-    async fn summarize_merged(&self, compressed_metrics: &str) -> Result<ScriptSummary> {
+    async fn summarize_merged(
+        &self,
+        runner: &Runner<'_>,
+        compressed_metrics: &str,
+    ) -> Result<ScriptSummary> {
         let metrics_bytes = inflate(compressed_metrics, MAX_METRICS_BYTES)?;
         let metrics_json = String::from_utf8(metrics_bytes)?;
         self.call_handle_summary(
+            runner,
             SummaryOf::AllRunners,
             &metrics_json,
             self.writes_files_of_whole_test(),
@@ -186,14 +228,15 @@ impl Runner<'_> {
     /// Starts k6 again, only to call the script's handleSummary() with these metrics.
     ///
     /// `writes_files`: whether k6 writes that function's files and `--summary-export`, at the paths that the user named.
-    pub async fn call_handle_summary(
+    pub(super) async fn call_handle_summary(
         &self,
+        runner: &Runner<'_>,
         summary_of: SummaryOf,
         metrics_json: &str,
         writes_files: bool,
     ) -> Result<ScriptSummary> {
         // What setup() returned, as JSON.
-        let setup_data = String::from_utf8(self.setup_data.borrow().clone())?;
+        let setup_data = String::from_utf8(runner.setup_data.borrow().clone())?;
         let input = WholeTest {
             summary_of,
             metrics_of_all: metrics_json,
@@ -216,18 +259,19 @@ impl Runner<'_> {
         // This adds the variables as `--env` flags if the user has hidden the environment from the script.
         let k6 = with_variables(&self.test.command, &variables);
         let scratch_directory = self.test.directory();
-        let time_limit = self.longest_summary();
+        let time_limit = runner.longest_summary();
         whole_test::summarize(input, &k6, archive, variables, scratch_directory, time_limit).await
     }
 
-    async fn publish_summary(&self, summary: &ScriptSummary) -> Result<()> {
+    async fn publish_summary(&self, runner: &Runner<'_>, summary: &ScriptSummary) -> Result<()> {
         let json = serde_json::to_vec(summary)?;
         let options = self.options;
         let key = DataKey { of: DataOf::Summary, stage: &options.stage, runner: &options.runner };
-        let parts = self.store.write_data(key, &json).await?;
+        let parts = runner.store.write_data(key, &json).await?;
         // The summary is stored in parts. Repeat the last status report with their number, so the scheduler reads them.
         let add_part_count = |report: &mut Report| report.end.summary_parts = Some(parts);
-        self.reporter
+        runner
+            .reporter
             .publish_end(add_part_count, REPORT_TIMEOUT)
             .await;
         Ok(())

@@ -8,27 +8,29 @@ use protocol::{Condition, Kind, TallyRule};
 use serde_json::Value;
 use tracing::warn;
 
-use super::LoadTest;
+use super::MeasuringPlan;
 use crate::agent_options::RunOptions;
 use crate::end::EndReason;
 use crate::k6::known_metrics::{command_for_kinds, kinds_in_log};
 use crate::k6::script::archive::Archive;
 use crate::k6::script::script_facts::with_variables;
 use crate::k6::script::script_thresholds::{ScriptThreshold, remove_thresholds, thresholds};
+use crate::runner::load_test::LoadTest;
 
-impl LoadTest {
+impl MeasuringPlan {
     /// Finds the types of the metrics whose thresholds the agent evaluates. Fails if one of these metrics does not
     /// exist in the script.
     pub(super) fn learn_types_of_threshold_metrics(
         &mut self,
+        test: &mut LoadTest,
         options: &RunOptions,
     ) -> Result<(), EndReason> {
         // Finding the types needs the script's archive. If `k6 archive` produced none, they stay unknown for now.
-        let Some(archive) = &self.script.archive else {
+        let Some(archive) = &test.script.archive else {
             return Ok(());
         };
         let mut unknown = Vec::new();
-        for threshold in &self.thresholds {
+        for threshold in &test.thresholds {
             let metric = &threshold.selection.metric;
             let is_left_to_agent =
                 self.agent_evaluates_thresholds || is_from_command_line(threshold, options);
@@ -39,7 +41,7 @@ impl LoadTest {
         if unknown.is_empty() {
             return Ok(());
         }
-        let k6_command = with_variables(&self.command, &self.variables);
+        let k6_command = with_variables(&test.command, &test.variables);
         match types_in_script(&unknown, &k6_command, archive) {
             Ok(kinds) => self.known_metrics.add_all(&kinds),
             // k6 may still report them during the test. If it does not, their thresholds fail at the end.
@@ -57,20 +59,24 @@ impl LoadTest {
                 threshold.selection.metric == name && !is_from_command_line(threshold, options)
             };
             let may_be_of_other_script =
-                options.settings.script.is_some() && !self.thresholds.iter().any(is_in_script);
+                options.settings.script.is_some() && !test.thresholds.iter().any(is_in_script);
             if !may_be_of_other_script {
                 return Err(EndReason::UnknownMetric(name));
             }
-            remove_thresholds(&mut self.script.options, &name);
-            self.thresholds = thresholds(&self.script.options);
+            remove_thresholds(&mut test.script.options, &name);
+            test.thresholds = thresholds(&test.script.options);
         }
         Ok(())
     }
 
     /// Fails if a threshold can never be evaluated. k6 does not see those of `--threshold`, and before v2, it accepts a
     /// percentile such as `p(999)`.
-    pub(super) fn check_thresholds(&self, options: &RunOptions) -> Result<(), EndReason> {
-        for ScriptThreshold { selection, expression, .. } in &self.thresholds {
+    pub(super) fn check_thresholds(
+        &self,
+        test: &LoadTest,
+        options: &RunOptions,
+    ) -> Result<(), EndReason> {
+        for ScriptThreshold { selection, expression, .. } in &test.thresholds {
             // With several scripts, a `--threshold` may be meant for another one's metric of the same name.
             let has_one_script = options.settings.script.is_none();
             let kind = self.known_metrics.kind(&selection.metric);
@@ -82,9 +88,9 @@ impl LoadTest {
             }
         }
         for added in &options.settings.thresholds {
-            let is_on_metric = self.thresholds.iter().any(|threshold| threshold.is(added));
+            let is_on_metric = test.thresholds.iter().any(|threshold| threshold.is(added));
             // Without an archive, the agent cannot tell whether the script has a metric of that name.
-            let means_exceptions = !is_on_metric && self.script.archive.is_some();
+            let means_exceptions = !is_on_metric && test.script.archive.is_some();
             if means_exceptions && let Some(mistake) = added.mistake_with_exceptions() {
                 let threshold = format!("{} {}", added.metric, added.expression);
                 return Err(EndReason::WrongThreshold { threshold, mistake: mistake.to_owned() });
@@ -94,9 +100,9 @@ impl LoadTest {
     }
 
     /// Empty tallies for the thresholds that can be judged for a part of the test.
-    pub(super) fn threshold_tallies(&self) -> ThresholdTallies {
+    pub(super) fn threshold_tallies(&self, test: &LoadTest) -> ThresholdTallies {
         let mut tallied = Vec::new();
-        for ScriptThreshold { selection, expression, .. } in &self.thresholds {
+        for ScriptThreshold { selection, expression, .. } in &test.thresholds {
             // The type of a script's own metric may still be unknown. `tminus` ignores any tallies that do not fit it.
             let kind = self.known_metrics.kind(&selection.metric);
             if !matches!(kind, Some(Kind::Counter | Kind::Gauge))
@@ -108,9 +114,11 @@ impl LoadTest {
         }
         ThresholdTallies::new(tallied)
     }
+}
 
+impl LoadTest {
     /// The thresholds from `--threshold` that the script has too.
-    pub fn repeated_thresholds(&self, options: &RunOptions) -> Vec<String> {
+    pub(super) fn repeated_thresholds(&self, options: &RunOptions) -> Vec<String> {
         let mut repeated = Vec::new();
         for added in &options.settings.thresholds {
             let in_test = self

@@ -10,16 +10,17 @@ use measure::health::free_memory;
 use protocol::OVERLOADED_FROM_LAG;
 use tokio::time::sleep;
 
-use crate::runner::Runner;
+use super::Measuring;
 
 const CHECK_EVERY: Duration = Duration::from_millis(100);
+const CHECK_SAMPLES_EVERY: Duration = Duration::from_secs(1);
 /// With a shorter lag, k6 keeps up, and whatever fills its memory is not unwritten samples.
 const SHORTEST_BACKLOG: Duration = Duration::from_secs(1);
 
-impl Runner<'_> {
+impl Measuring<'_> {
     /// Waits until k6 is so far behind with its samples that the test must end. Call this when the test begins.
-    pub async fn wait_for_overload(&self) {
-        let Some(usable_memory) = self.test.usable_memory else {
+    pub(super) async fn wait_for_overload(&self) {
+        let Some(usable_memory) = self.plan.usable_memory else {
             return pending().await;
         };
         loop {
@@ -30,6 +31,23 @@ impl Runner<'_> {
                 && must_end(lag, free as f64 / usable_memory as f64)
             {
                 return;
+            }
+        }
+    }
+
+    /// Sleeps for `limit`, but does not count the time in which k6 is still delivering old samples. A k6 without spare
+    /// CPU falls behind with them, and needs longer to exit, the longer its test was.
+    pub async fn sleep_except_while_catching_up(&self, limit: Duration) {
+        let mut left = limit;
+        while !left.is_zero() {
+            let step = left.min(CHECK_SAMPLES_EVERY);
+            let latest_before = self.samples.times().latest();
+            sleep(step).await;
+            let times = self.samples.times();
+            let has_delivered = times.latest() != latest_before;
+            let is_catching_up = has_delivered && times.lag() >= OVERLOADED_FROM_LAG;
+            if !is_catching_up {
+                left -= step;
             }
         }
     }

@@ -9,30 +9,31 @@ use tokio::process::Command;
 use tokio::time::sleep;
 use tracing::warn;
 
-use super::{POLL_INTERVAL_DURING_TEST, Runner};
+use super::Measuring;
 use crate::k6::known_metrics::{command_for_kinds, kinds_in_log};
 use crate::k6::script::script_thresholds::selections;
+use crate::runner::{POLL_INTERVAL_DURING_TEST, Runner};
 
 const POLL_INTERVAL_FOR_LAST_SAMPLES: Duration = Duration::from_millis(5);
 
-impl Runner<'_> {
+impl Measuring<'_> {
     /// Asks k6 for its metrics' types whenever there are samples of a new metric. Runs for as long as the test does.
-    pub(super) async fn keep_learning_metric_types(&self) -> Infallible {
+    pub(super) async fn keep_learning_metric_types(&self, runner: &Runner<'_>) -> Infallible {
         let mut unknown_after_last_request = Vec::new();
         loop {
             let unknown = self.unknown_metrics();
             // Do not ask again for the same metrics: k6 never reports their types if its summary is disabled.
             if unknown != unknown_after_last_request {
-                self.ask_k6_for_metric_types().await;
+                self.ask_k6_for_metric_types(runner).await;
                 unknown_after_last_request = self.unknown_metrics();
             }
             sleep(POLL_INTERVAL_DURING_TEST).await;
         }
     }
 
-    pub(super) async fn ask_k6_for_metric_types(&self) {
+    pub(super) async fn ask_k6_for_metric_types(&self, runner: &Runner<'_>) {
         // k6 may fail to respond, for example if a sample's value is `Infinity`, which JSON cannot express.
-        if let Some(answer) = self.k6.api.metrics().await {
+        if let Some(answer) = runner.k6.api.metrics().await {
             self.known_metrics.borrow_mut().learn(&answer);
         }
     }

@@ -12,9 +12,9 @@ use protocol::{Condition, Kind, LiveMetrics, Metric, RunnerResult, has_failed, p
 use serde_json::Value;
 use tracing::warn;
 
-use super::arguments::chosen_trend_stats;
-use super::known_metrics::KnownMetrics;
-use super::script::script_thresholds::{ScriptThreshold, selections};
+use crate::k6::arguments::chosen_trend_stats;
+use crate::k6::known_metrics::KnownMetrics;
+use crate::k6::script::script_thresholds::{ScriptThreshold, selections};
 use hidden_by_cut::add_what_cut_hides;
 
 /// Each result contains these percentiles as k6 calculates them, and those that a threshold or the user names. It also

@@ -1,0 +1,148 @@
+//! All that a runner does in order to measure. The rest of the runner reaches it only through [`Measuring`].
+//!
+//! In: k6's samples. Out: live numbers and the result for the status reports, reasons to end the load early, and the calls
+//! of handleSummary() that k6 does not make itself.
+
+mod abort_on_fail;
+mod call_handle_summary;
+mod go_runtime;
+mod k6_for_measuring;
+mod kept_samples;
+mod measured_end;
+mod measured_report;
+mod measuring_plan;
+mod metric_kinds;
+mod overload;
+mod own_metrics;
+mod own_thresholds;
+mod results;
+mod summary_of_setup;
+
+use std::cell::{Cell, RefCell};
+use std::io;
+
+use chrono::{DateTime, Utc};
+use measure::metrics::{FirstLoad, JudgedPart, Metrics};
+use measure::{Nanoseconds, Samples, SteadyTime};
+use tokio::time::sleep;
+
+use super::load_test::LoadTest;
+use super::{POLL_INTERVAL_DURING_TEST, Runner};
+use crate::agent_options::RunOptions;
+use crate::clock::Bounds;
+use crate::end::EndReason;
+use crate::k6::known_metrics::KnownMetrics;
+use crate::k6::script::script_thresholds::selections;
+pub use measured_end::MeasuredEnd;
+pub use measuring_plan::MeasuringPlan;
+
+/// The measuring of one k6 process.
+pub struct Measuring<'a> {
+    options: &'a RunOptions,
+    test: &'a LoadTest,
+    plan: &'a MeasuringPlan,
+    samples: Samples,
+    /// The type of each metric, such as Counter or Trend.
+    known_metrics: RefCell<KnownMetrics>,
+    /// This runner's metrics for handleSummary(), as JSON. None unless the agent may have to call it in k6's place.
+    own_metrics: Cell<Option<String>>,
+}
+
+impl<'a> Measuring<'a> {
+    /// Call this before k6 starts. None if the test is not measured.
+    pub fn begin(test: &'a LoadTest, options: &'a RunOptions) -> io::Result<Option<Self>> {
+        let Some(plan) = &test.measuring else {
+            return Ok(None);
+        };
+        Ok(Some(Self {
+            options,
+            test,
+            plan,
+            samples: receive_samples(test, plan, options)?,
+            known_metrics: RefCell::new(plan.known_metrics.clone()),
+            own_metrics: Cell::default(),
+        }))
+    }
+
+    pub fn pipe(&self) -> &std::path::Path {
+        self.samples.pipe()
+    }
+
+    pub async fn learn_from_paused_k6(&self, runner: &Runner<'_>) {
+        // k6 has opened the pipe for its samples by now, so the agent no longer needs to hold it open.
+        self.samples.leave_pipe_to_k6();
+        // A paused k6 can already report the types of the metrics whose thresholds it evaluates.
+        self.ask_k6_for_metric_types(runner).await;
+        // If the agent could not read the script's thresholds, any that k6 has are unknown to it.
+        if let Some(reason) = &self.test.script.unknown_because
+            && runner.k6.api.may_have_thresholds().await
+        {
+            runner
+                .reporter
+                .change(|report| report.thresholds_unknown = Some(reason.clone()));
+        }
+    }
+
+    /// Makes `start_at` the beginning of the time series. That is the same in all runners, whatever their offsets are.
+    pub fn count_metrics_from(&self, start_at: DateTime<Utc>, now: &Bounds) {
+        // The samples have the steady time. That may be wrong, so calculate what it will be at the start.
+        let time_until_start = start_at - now.best_guess();
+        let start = SteadyTime::from_date_time(now.steady_time + time_until_start);
+        self.samples.times().set_start(start);
+        let mut metrics = self.samples.metrics();
+        metrics.over_time.set_start(start);
+        if let (Some(judged), Some(skipped)) =
+            (&mut metrics.judged, self.options.settings.skipped())
+        {
+            let skipped = Nanoseconds::try_from(skipped.as_nanos()).unwrap_or(Nanoseconds::MAX);
+            judged.cut = start.plus(skipped);
+        }
+        // k6 is still paused, so any requests so far came from setup(), and none of them is the test's first.
+        metrics.first_load = FirstLoad::new(self.test.first_iteration_due(self.options));
+    }
+
+    /// Returns when k6 has written its last samples. Fails if the samples show that the load must end early.
+    pub async fn follow_load(&self, runner: &Runner<'_>) -> Result<(), EndReason> {
+        tokio::select! {
+            () = self.wait_for_last_samples() => Ok(()),
+            () = self.wait_for_overload() => Err(EndReason::Overloaded),
+            threshold = self.wait_for_failed_threshold(runner) => Err(EndReason::Threshold(threshold)),
+            never = self.keep_learning_metric_types(runner) => match never {},
+        }
+    }
+
+    async fn wait_for_last_samples(&self) {
+        while !self.samples.have_ended() {
+            sleep(POLL_INTERVAL_DURING_TEST).await;
+        }
+    }
+}
+
+/// Creates the pipe for k6's samples, and begins to read from it.
+fn receive_samples(
+    test: &LoadTest,
+    plan: &MeasuringPlan,
+    options: &RunOptions,
+) -> io::Result<Samples> {
+    // The marker's name is unique on this machine.
+    let pipe = test.marker.with_added_extension("samples");
+    let metrics_with_thresholds = selections(&test.script.options);
+    let mut scenarios = test.planned_scenarios(options);
+    if options.settings.stop_after.is_some() {
+        for plan in &mut scenarios {
+            // They are stopped before they are done.
+            plan.scenario.planned = None;
+            plan.load.remove_grace();
+        }
+    }
+    let new_metrics = || {
+        Metrics::new(metrics_with_thresholds.clone(), scenarios.clone(), test.waits_after_load())
+    };
+    let mut metrics = new_metrics();
+    metrics.tallies = plan.threshold_tallies(test);
+    if options.settings.skipped().is_some() {
+        metrics.judged =
+            Some(Box::new(JudgedPart::new(new_metrics(), metrics_with_thresholds.clone())));
+    }
+    Samples::receive(pipe, metrics)
+}

@@ -1,0 +1,242 @@
+//! What k6 has measured when it exits, and what that says about how the runner ended.
+
+use std::time::Duration;
+
+use measure::health::{Cgroup, cpu_use_of_k6};
+use measure::metrics::TestTime;
+use measure::{SteadyTime, TENTH_OF_SECOND};
+use program::Signals;
+use protocol::measurements::{MadeWith, PlannedLoad};
+use protocol::{RunnerResult, Timeline};
+use tokio::time::Instant;
+
+use super::Measuring;
+use super::abort_on_fail::remove_thresholds_that_cannot_abort;
+use super::results::{failed_thresholds, runner_result};
+use crate::k6::K6Exit;
+use crate::runner::Runner;
+
+/// The default is for a runner that has measured no test.
+#[derive(Default)]
+pub struct MeasuredEnd {
+    pub result: Option<RunnerResult>,
+    /// The thresholds with abortOnFail that fail for this runner's samples, such as `checks rate>0.9`.
+    pub failed_aborting_thresholds: Vec<String>,
+    /// Whether the agent evaluates the thresholds instead of k6, and one failed or cannot be evaluated.
+    pub agent_finds_failed_threshold: bool,
+    /// Whether k6 was resumed, but completed no iteration.
+    pub has_no_iterations: bool,
+    /// Whether this runner should call handleSummary() for the whole test.
+    pub is_chosen_for_summary: bool,
+}
+
+impl Measuring<'_> {
+    /// Call this once, after k6 exits.
+    pub async fn finish(
+        &self,
+        runner: &Runner<'_>,
+        k6_exit: &K6Exit,
+        signals: &mut Signals,
+    ) -> MeasuredEnd {
+        if !runner.has_started() {
+            self.samples.finish();
+            return MeasuredEnd::default();
+        }
+        // The result needs each metric's type, such as Counter or Trend, and k6 may not have reported all of them.
+        tokio::select! {
+            () = self.read_metric_types_from_script() => {}
+            // Keep reporting meanwhile: the script may take long to load, and a silent runner counts as lost.
+            _error = runner.reporter.keep_publishing(runner.messages.clone()) => {}
+            _signal = signals.next() => {}
+        }
+        let last_sample_at = self.samples.finish();
+        let result = self.result(runner, k6_exit, last_sample_at);
+        self.keep_metrics_for_own_summary(&result);
+        let iterations = self.samples.metrics().iterations;
+        MeasuredEnd {
+            failed_aborting_thresholds: failed_aborting_thresholds(&result),
+            agent_finds_failed_threshold: self.agent_finds_failed_threshold(&result),
+            has_no_iterations: iterations == 0,
+            is_chosen_for_summary: self.is_chosen_for_summary(runner),
+            result: Some(result),
+        }
+    }
+
+    /// What k6 measured, in total and over time, and what the scheduler needs to show it.
+    ///
+    /// `last_sample_at`: when k6 had written its last samples.
+    fn result(
+        &self,
+        runner: &Runner<'_>,
+        k6_exit: &K6Exit,
+        last_sample_at: Instant,
+    ) -> RunnerResult {
+        let time = self.test_time(runner, last_sample_at);
+        let script_options = &self.test.script.options;
+        let mut result = runner_result(
+            &mut self.samples.metrics(),
+            &self.known_metrics.borrow(),
+            &self.test.thresholds,
+            script_options,
+            time,
+        );
+        for scenario in result.scenarios.values_mut() {
+            // A runner that started after the others (`--late join`) stops with them, and so completes less.
+            scenario.planned = scenario
+                .planned
+                .map(|planned| planned * runner.share_of_time());
+        }
+        result.planned = PlannedLoad::of(&result.scenarios);
+        result.load_shape = self.test.load_shape(self.options, &result.scenarios);
+        result.repeated_thresholds = self.test.repeated_thresholds(self.options);
+        result.time_unit = script_options["summaryTimeUnit"]
+            .as_str()
+            .map(str::to_owned);
+        if self.can_count_exceptions() {
+            result.exceptions = k6_exit.exceptions;
+        }
+        if let Some(live) = &mut result.live {
+            live.errors = k6_exit.logged_errors.clone();
+            let over_time = &self.samples.metrics().over_time;
+            for error in &mut live.errors.most_frequent {
+                let first_at = SteadyTime::from_seconds_since_1970(error.first_at);
+                error.first_at = over_time.seconds_after_start(first_at);
+            }
+            let Timeline { step, intervals, .. } = &mut live.timeline;
+            for (time, count) in &k6_exit.exceptions_by_time {
+                if let Some(second) = over_time.number_of_second(*time)
+                    && let Some(interval) = intervals.get_mut(second as usize / *step)
+                {
+                    interval.exceptions += count;
+                }
+            }
+        }
+        result.thresholds_unknown = runner.reporter.thresholds_unknown();
+        // The k6 version, the names of the `--env` variables, and the container's limits.
+        result.made_with = Some(self.made_with());
+        result.cpu_use = runner.time_since_start().and_then(cpu_use_of_k6);
+        // Despite its name, this field includes the time of teardown().
+        result.setup_seconds = (runner.setup_took.get() + runner.teardown.took()).as_secs_f64();
+        if !self.test.agent_runs_teardown() {
+            let end_of_teardown = self.samples.metrics().scenarios.end_of_teardown(time);
+            result.setup_seconds += (end_of_teardown - result.load_seconds()).max(0.0);
+        }
+        self.leave_out_skipped_part(runner, &mut result, k6_exit);
+        if self.options.settings.is_warm_up {
+            remove_thresholds_that_cannot_abort(&mut result, &self.test.thresholds);
+        }
+        result
+    }
+
+    /// Applies `--skip-first` to what does not come from k6's samples.
+    fn leave_out_skipped_part(
+        &self,
+        runner: &Runner<'_>,
+        result: &mut RunnerResult,
+        k6_exit: &K6Exit,
+    ) {
+        let metrics = self.samples.metrics();
+        let (Some(skipped), Some(judged)) = (self.options.settings.skipped(), &metrics.judged)
+        else {
+            return;
+        };
+        result.live.get_or_insert_default().timeline.skipped = skipped;
+        // setup() ran before the cut, and teardown() after it.
+        result.setup_seconds -= runner.setup_took.get().as_secs_f64();
+        let judged_exceptions = k6_exit
+            .exceptions_by_time
+            .range(judged.cut.truncated_to(TENTH_OF_SECOND)..);
+        let exceptions: u64 = judged_exceptions.map(|(_, count)| count).sum();
+        // An iteration that began before the cut may have thrown after it.
+        let exceptions = exceptions.min(judged.metrics.iterations);
+        result.exceptions = result.exceptions.map(|_of_whole_test| exceptions);
+    }
+
+    fn test_time(&self, runner: &Runner<'_>, last_sample_at: Instant) -> TestTime {
+        let resumed_at = runner.reporter.resumed_at.get().map(|at| at.steady_time);
+        let seen_over_at =
+            last_sample_at.min(*runner.load_ended_at.get().unwrap_or(&last_sample_at));
+        // The start is a UTC time and the end is an `Instant`, so compare how long ago each of them was.
+        let time_since_start = runner.time_since_start().unwrap_or_default();
+        let seen_over_after = time_since_start.saturating_sub(seen_over_at.elapsed());
+        TestTime {
+            resumed_at: resumed_at.map_or(SteadyTime::EPOCH, SteadyTime::from_date_time),
+            seen_over_after: seen_over_after.as_secs_f64(),
+        }
+    }
+
+    /// Whether the agent evaluates the thresholds instead of k6, and one of them failed or cannot be evaluated.
+    fn agent_finds_failed_threshold(&self, result: &RunnerResult) -> bool {
+        if !self.plan.agent_evaluates_thresholds {
+            return false;
+        }
+        has_failed_threshold(result)
+            || self.has_failed_threshold_on_infinity(result)
+            || result
+                .missing_metrics
+                .iter()
+                .any(|metric| result.is_type_unknown(metric))
+    }
+
+    /// Whether a threshold failed on a metric that is missing in the result, because one of its samples is `Infinity`.
+    fn has_failed_threshold_on_infinity(&self, result: &RunnerResult) -> bool {
+        let thresholds = self.test.thresholds.iter();
+        let not_in_result = thresholds
+            .filter(|threshold| result.missing_metrics.contains(&threshold.selection.name));
+        let load_took = Duration::from_secs_f64(result.load_seconds());
+        // Unlike the result, the agent's own totals of the samples still contain these metrics.
+        let metrics = self.samples.metrics();
+        let known_metrics = self.known_metrics.borrow();
+        let failed = failed_thresholds(not_in_result, &metrics, &known_metrics, load_took);
+        !failed.is_empty()
+    }
+
+    /// Whether the agent can count the exceptions in k6's log: it reads the log, and can recognize them there.
+    fn can_count_exceptions(&self) -> bool {
+        // With the log format `raw`, an exception looks like a message from the script.
+        let has_only_messages = self.test.command.setting("log-format").as_deref() == Some("raw");
+        self.test.reads_log() && !has_only_messages
+    }
+
+    /// The k6 version, the variables and the CPU and memory limits that this runner uses. The result shows them.
+    fn made_with(&self) -> MadeWith {
+        let mut variables = Vec::new();
+        // Keep only the name of each `--env NAME=VALUE`, because the value may be a secret.
+        for variable in self.test.command.values("env") {
+            let name = variable.split('=').next().unwrap_or_default();
+            variables.push(name.to_owned());
+        }
+        let container = Cgroup::of_this_container();
+        MadeWith {
+            k6_version: self.test.script.k6_version.clone(),
+            script: self.test.script.file_name.clone(),
+            variables,
+            cpu_limit: container.cpu_limit(),
+            memory_limit: container.memory_limit(),
+        }
+    }
+}
+
+/// The thresholds with abortOnFail that fail for this runner's samples, such as `checks rate>0.9`.
+fn failed_aborting_thresholds(result: &RunnerResult) -> Vec<String> {
+    let mut failed = Vec::new();
+    for (metric, expressions) in &result.aborting_thresholds {
+        for expression in expressions {
+            let of_metric = result.metrics.get(metric);
+            if of_metric.is_some_and(|metric| metric.thresholds.get(expression) == Some(&true)) {
+                failed.push(format!("{metric} {expression}"));
+            }
+        }
+    }
+    failed
+}
+
+/// Whether a threshold failed according to this runner's samples.
+fn has_failed_threshold(result: &RunnerResult) -> bool {
+    for metric in result.metrics.values() {
+        if metric.thresholds.values().any(|has_failed| *has_failed) {
+            return true;
+        }
+    }
+    false
+}

@@ -1,0 +1,61 @@
+//! What measuring adds to each status report.
+
+use std::time::Duration;
+
+use measure::live_numbers::{add_live_numbers, time_until_next_second};
+use protocol::{Phase, Plan, Report, Start};
+
+use super::Measuring;
+use crate::clock::{Bounds, largest_drift};
+
+impl Measuring<'_> {
+    /// - `plan`: says what the scheduler can read of the live metrics.
+    /// - `reported_seconds`: how many seconds of the test the earlier reports have covered.
+    pub fn add_to_report(
+        &self,
+        report: &mut Report,
+        resumed_at: Option<Bounds>,
+        plan: Option<&Plan>,
+        reported_seconds: u32,
+    ) {
+        report.samples_may_not_fit = self.plan.samples_may_not_fit;
+        report.has_no_summary = self.plan.has_no_summary;
+        report.start = resumed_at.map(|time| self.start(time));
+        report.longest_lag = self.samples.times().longest_lag();
+        report.has_many_series = self.samples.metrics().series_count.has_many();
+        report.clock_steps = self.samples.times().clock_steps();
+        if report.phase == Phase::Running {
+            let live_reports = plan.and_then(|plan| plan.live_reports);
+            add_live_numbers(report, &self.samples, live_reports, reported_seconds);
+        }
+    }
+
+    /// How long it takes until another second of the test is complete.
+    pub fn time_until_next_second(&self) -> Duration {
+        time_until_next_second(&self.samples)
+    }
+
+    /// When k6 was resumed, sent its first request, and got its first response.
+    fn start(&self, resumed_at: Bounds) -> Start {
+        let at = resumed_at.best_guess();
+        // The samples have the steady time, which may be off. Shift them by the offset at the start.
+        let clock_offset = at - resumed_at.steady_time;
+        let metrics = self.samples.metrics();
+        let first_load = &metrics.first_load;
+        let load_began_at = first_load.began_at().map(|time| time + clock_offset);
+        let answered_at = first_load.answered_at().map(|time| time + clock_offset);
+        // An interrupted iteration may have been the first, and no sample tells when it began.
+        let is_first_iteration_known = !metrics.scenarios.has_interrupted_iterations();
+        let running_since = first_load
+            .running_since()
+            .filter(|_| is_first_iteration_known);
+        let running_since = running_since.map(|time| time + clock_offset);
+
+        // The error must hold for all these times, so add how far the clock can have drifted until the last one.
+        let last_time = answered_at.or(load_began_at).unwrap_or(at);
+        let since_resume = last_time - at;
+        let drift = largest_drift(since_resume).to_std().unwrap_or_default();
+        let clock_error = resumed_at.error().map(|error| error + drift);
+        Start { at, clock_error, load_began_at, answered_at, running_since }
+    }
+}
