@@ -6,21 +6,21 @@ pub mod flags;
 pub mod known_metrics;
 mod log;
 pub mod named_files;
+mod process_group;
 pub mod script;
 pub mod whole_test;
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
+use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::ops::Range;
-use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;
-use std::{fs, io};
 
 use measure::{NewestErrors, SteadyTime};
-use nix::sys::signal::{Signal, kill, killpg};
-use nix::unistd::{Pid, getpgid};
+use nix::sys::signal::Signal;
+use nix::unistd::Pid;
 use program::{K6Command, signals};
 use protocol::{LoggedErrors, exit};
 use tokio::net::TcpSocket;
@@ -34,6 +34,7 @@ use log::StdoutReader;
 use log::errors_in_log::ErrorsInLog;
 use log::k6_terminal;
 use named_files::value_with_name;
+pub use process_group::ProcessGroup;
 
 /// How long to read k6's output after k6 exits. A process that k6 started may keep the output open for longer.
 const OUTPUT_ENDS_WITHIN: Duration = Duration::from_secs(5);
@@ -53,49 +54,6 @@ pub struct Process {
     output_task: JoinHandle<ErrorsInLog>,
     /// How k6 exited. None while it runs.
     exit: Option<K6Exit>,
-}
-
-/// k6's process group. Signals go to the whole group, because k6 v2 may start another k6 process that does the work,
-/// and does not pass signals on to that one.
-#[derive(Debug, Clone, Copy)]
-pub struct ProcessGroup {
-    id: Pid,
-    /// Whether k6 has the flag `--linger`. If so, its API still responds after the test, and k6 exits only when it gets
-    /// a signal.
-    pub lingers: bool,
-}
-
-impl ProcessGroup {
-    pub fn signal(self, signal: Signal) {
-        // An error means that the whole group has exited already.
-        let _ = killpg(self.id, signal);
-    }
-
-    /// Signals only the process that has this file open, or the whole group if none can be found.
-    pub fn signal_writer_of(self, file: &Path, signal: Signal) {
-        let mut members = process_ids().filter(|id| getpgid(Some(*id)) == Ok(self.id));
-        match members.find(|id| has_open(*id, file)) {
-            // An error means that it has exited already.
-            Some(writer) => _ = kill(writer, signal),
-            None => self.signal(signal),
-        }
-    }
-}
-
-fn process_ids() -> impl Iterator<Item = Pid> {
-    let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
-    entries.filter_map(|entry| Some(Pid::from_raw(entry.file_name().to_str()?.parse().ok()?)))
-}
-
-fn has_open(process: Pid, file: &Path) -> bool {
-    let (Ok(file), Ok(descriptors)) =
-        (fs::canonicalize(file), fs::read_dir(format!("/proc/{process}/fd")))
-    else {
-        return false;
-    };
-    descriptors
-        .flatten()
-        .any(|descriptor| fs::read_link(descriptor.path()).is_ok_and(|path| path == file))
 }
 
 /// How k6 exited.

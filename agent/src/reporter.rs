@@ -93,8 +93,16 @@ impl<'a> Reporter<'a> {
     pub fn set_past_load(&self) {
         self.report.send_if_modified(|report| {
             report.end.is_past_load = true;
+            report.is_k6_silent = false;
             false
         });
+    }
+
+    /// Reports whether k6 has stopped answering, if that is news.
+    pub fn set_k6_silent(&self, is_silent: bool) {
+        if self.report.borrow().is_k6_silent != is_silent {
+            self.change(|report| report.is_k6_silent = is_silent);
+        }
     }
 
     /// Reports whether teardown() is under way, if that is news.

@@ -140,6 +140,7 @@ async fn run_k6(
         report.script.repeated_number = test
             .script
             .repeated_number(options.settings.split, options.index().is_some());
+        report.script.is_split = options.settings.split;
         report.script.uneven_split = test.uneven_split(options);
         report.is_quiet = test.command.switch("quiet") == Some(true);
         report.script.max_duration = test.script.load.longest_duration().map(format_like_k6);
@@ -351,12 +352,10 @@ impl Runner<'_> {
     fn finish_k6(&self) {
         if self.k6.group.lingers && !self.k6.is_finishing.get() {
             self.k6.is_finishing.set(true);
-            // A command around k6, such as a shell script, would die of this signal. k6 is the one that writes samples.
-            if let Some(measuring) = self.measuring {
-                self.k6
-                    .group
-                    .signal_writer_of(measuring.pipe(), Signal::SIGTERM);
-            }
+            // A command around k6, such as a shell script, would die of this signal. k6 is the one with the API.
+            self.k6
+                .group
+                .signal_listener_on(self.k6.api.address.port(), Signal::SIGTERM);
         }
     }
 

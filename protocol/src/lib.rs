@@ -25,6 +25,8 @@ mod stage_settings;
 pub mod store;
 mod thresholds;
 
+use chrono::{DateTime, Datelike, Utc};
+
 pub use exit::ExitMeaning;
 pub use further_tests::{FurtherTests, MOST_TESTS, Refusal};
 pub use k6_return::{EndedK6, K6Return};
@@ -53,8 +55,8 @@ pub use report::script_plan::{RampFoot, ScaledLoad, ScriptPlan};
 pub use report::script_summary::{Content, ScriptSummary};
 pub use report::shortage::Shortage;
 pub use report::{
-    MANY_TIME_SERIES, MOST_RUNNERS_FOR_EACH_SECOND, OVERLOADED_FROM_LAG, Phase, RENEW_EVERY,
-    Report, Start, report_interval_during_load,
+    K6_IS_SILENT_AFTER, MANY_TIME_SERIES, MOST_RUNNERS_FOR_EACH_SECOND, OVERLOADED_FROM_LAG, Phase,
+    RENEW_EVERY, Report, Start, report_interval_during_load,
 };
 pub use script_errors::error_message;
 pub use script_errors::logged_errors::{
@@ -73,8 +75,6 @@ pub use thresholds::condition::{Condition, has_failed};
 pub use thresholds::stop::Stop;
 pub use thresholds::tallies::{Tallies, TalliesByThreshold};
 pub use thresholds::tally::{Tally, TallyRule};
-
-use chrono::{DateTime, Datelike, Utc};
 
 /// The version of both programs.
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");

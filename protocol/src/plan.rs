@@ -41,6 +41,9 @@ pub struct Plan {
     /// Whether the scheduler publishes a [`Message::Verdict`](crate::Message::Verdict) for the runners that await one.
     #[serde(default)]
     pub announces_verdict: bool,
+    /// Whether the scheduler expects no measurements (`--start-only`).
+    #[serde(default)]
+    pub is_start_only: bool,
     /// Whether this stage is an init container in this Job, so that its exit code decides whether the next one starts.
     #[serde(default)]
     pub precedes_container: bool,

@@ -40,6 +40,9 @@ pub const RENEW_EVERY: Duration = Duration::from_secs(10);
 /// A runner is overloaded if k6's samples reach its agent this late. Normally, they take a twentieth of a second.
 pub const OVERLOADED_FROM_LAG: Duration = Duration::from_secs(3);
 
+/// A k6 that has not answered its agent for this long is frozen, or far beyond its limit.
+pub const K6_IS_SILENT_AFTER: Duration = Duration::from_secs(15);
+
 /// From this many time series on, a runner reports that they fill its memory. k6 warns from the same number.
 pub const MANY_TIME_SERIES: usize = 100_000;
 
@@ -97,6 +100,9 @@ pub struct Report {
     /// The longest such lag since the start time.
     #[serde(default, skip_serializing_if = "Duration::is_zero")]
     pub longest_lag: Duration,
+    /// See [`K6_IS_SILENT_AFTER`].
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub is_k6_silent: bool,
     /// None if the machine's clock has not been set since k6 started.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clock_steps: Option<ClockSteps>,

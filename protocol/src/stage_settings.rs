@@ -18,6 +18,7 @@ pub const LOAD_VARIABLE: &str = "TMINUS_LOAD";
 pub const SKIP_VARIABLE: &str = "TMINUS_SKIP_FIRST";
 pub const RUNNERS_VARIABLE: &str = "TMINUS_RUNNERS";
 pub const SPLIT_VARIABLE: &str = "TMINUS_SPLIT";
+const START_ONLY_VARIABLE: &str = "TMINUS_START_ONLY";
 const SETUP_VARIABLE: &str = "TMINUS_SETUP";
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Args)]
@@ -25,6 +26,9 @@ pub struct StageSettings {
     /// Generate only this runner's share of the script's load
     #[arg(long)]
     pub split: bool,
+    /// Measure nothing. Set by `tminus --start-only`
+    #[arg(long, hide = true)]
+    pub start_only: bool,
     /// Total number of runners [default: as set by tminus]
     #[arg(value_name = "N", long, value_parser = clap::value_parser!(u32).range(1..))]
     pub runners: Option<u32>,
@@ -96,6 +100,10 @@ pub enum SettingsError {
         "{variable} is {own}, but this test needs {wanted}: remove the variable, because tminus sets it"
     )]
     Contradiction { variable: &'static str, own: String, wanted: String },
+    #[error("{START_ONLY_VARIABLE} is set, but tminus expects measurements: give it --start-only")]
+    OnlyRunnerIsStartOnly,
+    #[error("--start-only measures nothing: remove TMINUS_THRESHOLD and {SKIP_VARIABLE}")]
+    NeedsMeasurements,
 }
 
 impl StageSettings {
@@ -130,6 +138,9 @@ impl StageSettings {
         let mut variables = Vec::new();
         if self.split {
             variables.push((SPLIT_VARIABLE, "true".to_owned()));
+        }
+        if self.start_only {
+            variables.push((START_ONLY_VARIABLE, "true".to_owned()));
         }
         if let Some(runners) = self.runners {
             variables.push((RUNNERS_VARIABLE, runners.to_string()));
@@ -167,6 +178,13 @@ impl StageSettings {
 
     /// A runner's own settings, completed by those that `tminus` has handed over.
     pub fn completed_by(&self, handed: &Self) -> Result<Self, SettingsError> {
+        let has_tminus_spoken = *handed != Self::default();
+        if self.start_only && !handed.start_only && has_tminus_spoken {
+            return Err(SettingsError::OnlyRunnerIsStartOnly);
+        }
+        if handed.start_only && (self.skipped().is_some() || !self.thresholds.is_empty()) {
+            return Err(SettingsError::NeedsMeasurements);
+        }
         // Shares that do not add up would lose load. Otherwise, only the script reads the number.
         if (self.split || handed.split) && self.miscounts_runners(handed) {
             check_agreement(RUNNERS_VARIABLE, self.runners, handed.runners)?;
@@ -179,6 +197,7 @@ impl StageSettings {
         )?;
         Ok(Self {
             split: self.split || handed.split,
+            start_only: self.start_only || handed.start_only,
             runners: self.runners.or(handed.runners),
             first_index: self.first_index.or(handed.first_index),
             setup: self.setup.or(handed.setup),
@@ -204,6 +223,7 @@ impl StageSettings {
         thresholds.retain(|threshold| !known.thresholds.contains(threshold));
         Self {
             split: self.split && !known.split,
+            start_only: self.start_only && !known.start_only,
             runners: self.runners.filter(|_| known.runners.is_none()),
             first_index: self
                 .first_index
@@ -279,6 +299,7 @@ mod tests {
     fn each_setting_is_read_as_it_was_written() {
         let settings = StageSettings {
             split: true,
+            start_only: true,
             runners: Some(6),
             first_index: Some(2),
             setup: Some(Setup::Once),

@@ -89,6 +89,20 @@ pub enum Command {
 }
 
 impl Command {
+    /// See [`TestOptions::check_start_only`].
+    pub fn check_start_only(&self) -> Result<(), Error> {
+        match self {
+            Self::Run(options) => options
+                .test
+                .check_start_only(options.limit.find_limit.is_some()),
+            Self::Local(options) => options
+                .test
+                .check_start_only(options.limit.find_limit.is_some()),
+            Self::Start(options) => options.test.check_start_only(false),
+            _ => Ok(()),
+        }
+    }
+
     /// Whether the flags for k6 include `--quiet`. If it is in a manifest instead, the runners report it.
     pub fn is_quiet(&self) -> bool {
         match self {
@@ -106,7 +120,7 @@ fn is_quiet_flag(word: impl AsRef<OsStr>) -> bool {
 }
 
 /// The options that most people need. `-h` shows only these, and `--help` all.
-const COMMON_OPTIONS: &str = "file runners env split job wait image dry-run namespace context results threshold warm-up find-limit observe";
+const COMMON_OPTIONS: &str = "file runners env split start-only job wait image dry-run namespace context results threshold warm-up find-limit observe";
 
 fn only_common_in_short_help(argument: Arg) -> Arg {
     let is_common = |name| COMMON_OPTIONS.split(' ').any(|common| common == name);

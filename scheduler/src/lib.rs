@@ -56,6 +56,9 @@ pub async fn main() -> ExitCode {
     let hint = |unknown: &str| Some(hint_for_unknown(unknown, &subcommand));
     let cli: Cli = program::options(arguments, &OPTIONS_WITHOUT_EFFECT, hint);
     screen::set_up();
+    if let Err(error) = cli.command.check_start_only() {
+        return exit_code(Err(error));
+    }
     if k6_call.is_some() || cli.command.is_quiet() {
         screen::forbid_block();
     }

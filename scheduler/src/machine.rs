@@ -16,28 +16,26 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use chrono::Utc;
+use coordinator::{Backend, Messages, Publishing, STOPPED_WITHIN, Snapshot};
 use futures_util::future::join_all;
+use model::{AfterK6, Error, Outcome, Runner, Script, Stage, Status, Waiting, check};
 use nix::unistd::Pid;
+use program::k6_log::without_errors_of_k6;
+use program::signs_of_life::with_signs_of_life;
+use program::terminal_text::{is_progress, without_wrapping};
+use program::{Output, Signals, terminal};
 use protocol::store::directory;
 use protocol::{Message, Published, RunMessage, RunnerName, StageName, Store};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
-pub use local_agent::{agent_program, child_processes};
-pub use start_agents::{check_before_start, create_shared_directory, print_log_directory};
-
-use coordinator::{Backend, Messages, Publishing, STOPPED_WITHIN, Snapshot};
-use model::{AfterK6, Error, Outcome, Runner, Script, Stage, Status, Waiting, check};
-use program::k6_log::without_errors_of_k6;
-use program::signs_of_life::with_signs_of_life;
-use program::terminal_text::{is_progress, without_wrapping};
-use program::{Output, Signals, terminal};
-
 use local_agent::Agent;
+pub use local_agent::{agent_program, child_processes};
 use runner_files::RunnerFile;
 use runner_logs::NewLines;
 use script_lines::ScriptLines;
 use start_agents::LocalRun;
+pub use start_agents::{check_before_start, create_shared_directory, print_log_directory};
 
 /// A run whose runners are all on this machine.
 pub struct Machine {
@@ -246,6 +244,11 @@ impl Backend for Machine {
 
     fn has_single_runner(&self) -> bool {
         self.is_like_plain_k6
+    }
+
+    fn command_for_log(&self, runner: &RunnerName, _stage: &StageName) -> Option<String> {
+        let agent = self.agents.iter().find(|agent| agent.runner == *runner)?;
+        Some(format!("cat {}", self.log_directory.join(agent.log.file_name()?).display()))
     }
 
     fn starts_agents(&self) -> bool {

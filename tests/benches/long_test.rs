@@ -38,6 +38,7 @@ struct Load {
 enum Runner {
     PlainK6,
     Tminus,
+    StartOnly,
 }
 
 /// k6 and the agent count together.
@@ -83,6 +84,10 @@ fn main() {
     });
     let overload = Load { vus: 1000, rate: None, planned_seconds: 250, seconds: 250, ..flat_out };
     compare("250 s with 1,000 VUs that never pause", || overload);
+    compare_modes(
+        "at the limit, 45 s with 1,000 VUs",
+        Load { planned_seconds: 45, seconds: 45, ..overload },
+    );
     let long_plan = Load {
         vus: 40,
         rate: Some(4000.0),
@@ -123,6 +128,43 @@ fn compare_pairs(title: &str, load: Load) {
         median(|(_, ours)| ours.megabytes),
         median(|(plain, _)| plain.megabytes),
     );
+}
+
+/// Lets plain k6 and both modes of tminus take turns, at 95% of what plain k6 sends `flat_out`.
+fn compare_modes(title: &str, flat_out: Load) {
+    if !is_chosen(title) {
+        return;
+    }
+    let rate = 0.95 * measure(Runner::PlainK6, flat_out).rate();
+    // With a rate, each of the script's two scenarios has this many VUs.
+    let load = Load { rate: Some(rate), vus: flat_out.vus / 2, ..flat_out };
+    println!("{title}: {rate:.0} requests/s");
+    let modes = [
+        ("plain k6", Runner::PlainK6),
+        ("start only", Runner::StartOnly),
+        ("measuring", Runner::Tminus),
+    ];
+    let rounds = [(); PAIRS].map(|()| {
+        modes.map(|(name, runner)| {
+            let figures = measure(runner, load);
+            figures.print(name);
+            figures
+        })
+    });
+    for (mode, (name, _runner)) in modes.iter().enumerate().skip(1) {
+        let median = |figure: fn(&Figures) -> f64| {
+            let ratios = rounds
+                .each_ref()
+                .map(|round| figure(&round[mode]) / figure(&round[0]));
+            100.0 * percentile(&ratios, 50.0)
+        };
+        println!(
+            "{name}, beside plain k6: {:.0}% of the requests, {:.0}% of the CPU for each, {:.0}% of the memory",
+            median(|figures| figures.requests as f64),
+            median(Figures::cpu_per_request),
+            median(|figures| figures.megabytes)
+        );
+    }
 }
 
 /// False if the benchmark has an argument that the title lacks.
@@ -187,7 +229,9 @@ fn measure(runner: Runner, load: Load) -> Figures {
     let mut scheduler = None;
     match runner {
         Runner::PlainK6 => start_plain_k6(&variables, load),
-        Runner::Tminus => scheduler = Some(start_tminus(&variables, load)),
+        Runner::Tminus | Runner::StartOnly => {
+            scheduler = Some(start_tminus(runner, &variables, load))
+        }
     }
     let began = until("the first request", || target.requests("/order").first().copied());
     let mut figures = watch_processes(&variables[0], began, load, || match &scheduler {
@@ -204,10 +248,12 @@ fn measure(runner: Runner, load: Load) -> Figures {
     if let Some(scheduler) = &mut scheduler {
         let code = scheduler.code();
         let output = scheduler.output();
-        let counted = number(&summary(&output)["metrics"]["http_reqs"]["count"]);
         let overload = if output.contains("overloaded") { ", overloaded" } else { "" };
-        figures.result =
-            format!("exit code {code}{overload}, counted {counted} of {}", requests.len());
+        figures.result = format!("exit code {code}{overload}");
+        if runner == Runner::Tminus {
+            let counted = number(&summary(&output)["metrics"]["http_reqs"]["count"]);
+            figures.result += &format!(", counted {counted} of {}", requests.len());
+        }
     }
     kubectl(&["-n", NAMESPACE, "delete", "jobs,pods", "--all"]);
     figures
@@ -238,10 +284,13 @@ spec:
     ));
 }
 
-fn start_tminus(variables: &[String], load: Load) -> Process {
+fn start_tminus(runner: Runner, variables: &[String], load: Load) -> Process {
     let mut command = Command::new(program("tminus"));
     command.arg("run").arg(script("sale.js"));
     command.args(["-n", NAMESPACE, "--ntp", NODE, "--lead", "2s", "--output", "json"]);
+    if runner == Runner::StartOnly {
+        command.arg("--start-only");
+    }
     if !load.has_memory_limit {
         command.args(["--limits", "memory=none"]);
     }

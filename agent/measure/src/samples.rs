@@ -15,7 +15,7 @@ use std::fs::{self, File, Permissions};
 use std::io::{self, ErrorKind, Read};
 use std::os::fd::AsRawFd;
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread::{self, JoinHandle};
@@ -99,10 +99,6 @@ impl Samples {
             write_end: RefCell::new(Some(write_end)),
             reader: RefCell::new(Some(reader)),
         })
-    }
-
-    pub fn pipe(&self) -> &Path {
-        &self.pipe
     }
 
     /// The value of k6's `--out` flag that makes k6 write its samples to the pipe.

@@ -1,6 +1,7 @@
 //! Asks k6 for its status through its REST API, and makes it run setup() and teardown().
 
 use std::collections::BTreeMap;
+use std::io::ErrorKind;
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -9,6 +10,8 @@ use protocol::exit;
 use reqwest::Method;
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
+use tokio::net::TcpStream;
+use tokio::time::timeout;
 
 /// The status of a k6 process that has created its VUs and waits to be resumed. k6 numbers its statuses in
 /// `lib.ExecutionStatus`; later ones have higher numbers.
@@ -115,6 +118,12 @@ impl Api {
     pub async fn status(&self) -> Option<u64> {
         let status = self.get("status").await?;
         status["attributes"]["status"].as_u64()
+    }
+
+    /// Whether k6 refuses connections. A busy or frozen one does not.
+    pub async fn is_closed(&self) -> bool {
+        let connected = timeout(RESPONSE_TIMEOUT, TcpStream::connect(self.address)).await;
+        matches!(connected, Ok(Err(error)) if error.kind() == ErrorKind::ConnectionRefused)
     }
 
     /// Whether a threshold had failed when k6 last evaluated them.

@@ -249,6 +249,15 @@ pub fn chosen_trend_stats(options: &Value) -> Option<Vec<String>> {
     if is_default { None } else { Some(stats) }
 }
 
+/// Whether the user has turned off k6's summary, and with it handleSummary(). k6 ignores the variable of an option that
+/// its version lacks.
+pub fn is_summary_off(k6: &K6Command, k6_version: &str) -> bool {
+    let by_old_option = k6.switch("no-summary") == Some(true) && is_older_than(k6_version, 2, 0);
+    let by_new_option = k6.setting("summary-mode").as_deref() == Some("disabled")
+        && !is_older_than(k6_version, 0, 58);
+    by_old_option || by_new_option
+}
+
 #[cfg(test)]
 mod tests {
     use serde_json::json;

@@ -15,6 +15,7 @@ use serde_json::json;
 
 use crate::agent_options::{RunOptions, Variables};
 use crate::end::EndReason;
+use crate::k6::arguments::is_summary_off;
 use crate::k6::flags;
 use crate::k6::named_files::name_in_files;
 use crate::k6::script::archive::literal;
@@ -85,7 +86,9 @@ impl LoadTest {
             directory,
         );
         // The script's report is meant for the main test.
-        script.has_handle_summary &= !options.settings.is_warm_up;
+        let wants_summary =
+            !options.settings.is_warm_up && !is_summary_off(&command, &script.k6_version);
+        script.has_handle_summary &= wants_summary;
         let mut test = Self {
             setup: when_setup_runs(options, &script),
             is_only_runner: options.is_only_runner(),
@@ -98,7 +101,9 @@ impl LoadTest {
             variables,
             marker,
         };
-        test.measuring = Some(MeasuringPlan::new(&mut test, options)?);
+        if !options.settings.start_only {
+            MeasuringPlan::add_to(&mut test, options)?;
+        }
         if options.settings.is_warm_up {
             // A cold target is expected to miss its goals.
             keep_only_aborting_thresholds(&mut test.script.options);
@@ -106,6 +111,10 @@ impl LoadTest {
         }
         test.add_runner_name_to_summary_files()
             .map_err(cannot_run)?;
+        if test.measuring.is_none() && test.name_in_files.is_none() {
+            // Nothing needs it any more, and in a pod it takes up memory.
+            test.script.archive = None;
+        }
         Ok(test)
     }
 

@@ -24,10 +24,9 @@ use std::io;
 use chrono::{DateTime, Utc};
 use measure::metrics::{FirstLoad, JudgedPart, Metrics};
 use measure::{Nanoseconds, Samples, SteadyTime};
-use tokio::time::sleep;
 
+use super::Runner;
 use super::load_test::LoadTest;
-use super::{POLL_INTERVAL_DURING_TEST, Runner};
 use crate::agent_options::RunOptions;
 use crate::clock::Bounds;
 use crate::end::EndReason;
@@ -64,10 +63,6 @@ impl<'a> Measuring<'a> {
         }))
     }
 
-    pub fn pipe(&self) -> &std::path::Path {
-        self.samples.pipe()
-    }
-
     pub async fn learn_from_paused_k6(&self, runner: &Runner<'_>) {
         // k6 has opened the pipe for its samples by now, so the agent no longer needs to hold it open.
         self.samples.leave_pipe_to_k6();
@@ -101,19 +96,12 @@ impl<'a> Measuring<'a> {
         metrics.first_load = FirstLoad::new(self.test.first_iteration_due(self.options));
     }
 
-    /// Returns when k6 has written its last samples. Fails if the samples show that the load must end early.
-    pub async fn follow_load(&self, runner: &Runner<'_>) -> Result<(), EndReason> {
+    /// Waits until the samples show that the load must end early. Call this when the test begins.
+    pub async fn wait_for_reason_to_stop(&self, runner: &Runner<'_>) -> EndReason {
         tokio::select! {
-            () = self.wait_for_last_samples() => Ok(()),
-            () = self.wait_for_overload() => Err(EndReason::Overloaded),
-            threshold = self.wait_for_failed_threshold(runner) => Err(EndReason::Threshold(threshold)),
+            () = self.wait_for_overload() => EndReason::Overloaded,
+            threshold = self.wait_for_failed_threshold(runner) => EndReason::Threshold(threshold),
             never = self.keep_learning_metric_types(runner) => match never {},
-        }
-    }
-
-    async fn wait_for_last_samples(&self) {
-        while !self.samples.have_ended() {
-            sleep(POLL_INTERVAL_DURING_TEST).await;
         }
     }
 }

@@ -39,6 +39,7 @@
 //! | | `is_in_teardown`, `repeated_script`, `thresholds_unknown` before the start | no warning, and no refusal |
 //! | | [`Feature::UnansweredRequests`], `is_past_load` | `--stop-if-missed` counts timeouts, and may judge a teardown() that k6 runs |
 //! | 0.13 | [`Feature::Suites`] | a runner's failure aborts the whole run; only a container's end shows a refused `k6 run` |
+//! | 0.14 | [`Feature::StartOnly`] | a warning; its measurements are ignored |
 
 use std::mem;
 
@@ -76,6 +77,8 @@ pub enum Feature {
     UnansweredRequests,
     /// Further tests in its container, and the abort of a single test.
     Suites,
+    /// Running k6 without measuring it.
+    StartOnly,
 }
 
 impl Feature {
@@ -90,6 +93,7 @@ impl Feature {
             Self::MainProcess | Self::Tallies | Self::PartialHangs => 11,
             Self::UnansweredRequests => 12,
             Self::Suites => 13,
+            Self::StartOnly => 14,
         };
         let mut numbers = version.split('.').map(str::parse::<u32>);
         match (numbers.next(), numbers.next()) {

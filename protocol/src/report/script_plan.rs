@@ -34,6 +34,9 @@ pub struct ScriptPlan {
     /// A number by which the script picks data, and that has the same values in the script's other runners.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub repeated_number: Option<RepeatedNumber>,
+    /// Whether the runner has `--split`. Agents before 0.14 do not say so.
+    #[serde(default, skip_serializing_if = "super::is_false")]
+    pub is_split: bool,
     /// Set if `--split` cannot divide the script's VUs evenly, and that does harm.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub uneven_split: Option<UnevenSplit>,

@@ -50,6 +50,11 @@ pub trait Backend {
         None
     }
 
+    /// A command that shows the output of a runner's k6. None if there is none, as for a pod that is gone.
+    fn command_for_log(&self, _runner: &RunnerName, _stage: &StageName) -> Option<String> {
+        None
+    }
+
     /// Whether `start_agents` starts the agents, as in `tminus local`.
     fn starts_agents(&self) -> bool {
         false

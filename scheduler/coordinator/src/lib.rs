@@ -185,6 +185,29 @@ impl<P: Backend> Run<P> {
         self.supervisor.is_some()
     }
 
+    /// Whether this program evaluates the thresholds over all runners. Only measured runners that have ended have a result.
+    fn merges_results(&self, wait_for: WaitFor) -> bool {
+        wait_for == WaitFor::AllEnded && !self.options.start_only
+    }
+
+    /// Whether the runners of the last stage share the script's load.
+    pub fn is_split(&self) -> bool {
+        let handed = self.settings.clone().unwrap_or_default();
+        let mut runners = self.outcome.runners.iter();
+        let started = runners.find(|runner| runner.reported_start().is_some());
+        started.is_some_and(|runner| {
+            let says_so = runner
+                .report
+                .as_ref()
+                .is_some_and(|report| report.script.is_split);
+            let of_stages = self
+                .backend
+                .settings_of(&runner.name, &self.outcome, &handed);
+            let own = of_stages.first().and_then(|settings| settings.own.as_ref());
+            says_so || handed.split || own.is_some_and(|own| own.split)
+        })
+    }
+
     /// Starts a stage and follows its runners. `outcome` then contains the result.
     pub async fn start_and_follow(
         &mut self,

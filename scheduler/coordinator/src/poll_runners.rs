@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use model::{Error, LOST_AFTER, RENEWALS_UNTIL_LOST, Runner, Status, Waiting};
+use model::{Error, LOST_AFTER, RENEWALS_UNTIL_LOST, ReportedMetrics, Runner, Status, Waiting};
 use program::units::counted;
 use protocol::RunMessage;
 use tokio::time::{Instant, sleep};
@@ -85,7 +85,12 @@ impl<P: Backend> Run<P> {
             screen::forbid_block();
         }
         // Add the metrics that are new in the runners' reports.
-        self.outcome.reported.collect(&runners);
+        if self.outcome.is_start_only() {
+            // Old agents measure anyway, but their numbers may be only a part of the load.
+            self.outcome.reported = ReportedMetrics::default();
+        } else {
+            self.outcome.reported.collect(&runners);
+        }
         self.outcome.runners = runners;
         self.outcome.is_login_rejected = self.backend.is_login_rejected();
         self.published = snapshot.published;

@@ -9,7 +9,7 @@ use program::units::counted;
 use protocol::{Plan, Published, exit};
 
 pub const OVERLOAD_WARNING: &str = "a runner is overloaded: k6 cannot write its samples in time, so live metrics and \
-    abortOnFail are late, and the test ends early if memory gets short. Use more runners, with less load on each";
+    abortOnFail are late, and the test ends early if memory gets short. Use more runners, with less load on each, or --start-only";
 
 /// Progress until tminus publishes the plan with the start time:
 ///

@@ -372,6 +372,15 @@ impl Backend for Jobs {
             .collect()
     }
 
+    fn command_for_log(&self, runner: &RunnerName, stage: &StageName) -> Option<String> {
+        let (member, pod) = self.job_and_pod_of(runner);
+        let mut stages = self.stages_with_containers(member).into_iter();
+        let (_, container) = stages.find(|(own, _)| own.name == stage.of_container())?;
+        let place = job_objects::options_to_find(&member.watched.job, &member.address.cluster);
+        let exists = member.watched.known_pods.exists(&pod);
+        exists.then(|| format!("kubectl logs {pod} -c {}{place}", container.spec.name))
+    }
+
     fn is_single_job(&self) -> bool {
         matches!(&self.members[..], [only] if only.cluster_name().is_none())
     }

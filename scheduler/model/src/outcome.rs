@@ -56,6 +56,11 @@ impl Outcome {
         self.kind == StageKind::Main
     }
 
+    /// Whether the stage was started with `--start-only`, by this command or an earlier one.
+    pub fn is_start_only(&self) -> bool {
+        self.plan.as_ref().is_some_and(|plan| plan.is_start_only)
+    }
+
     /// How many runners started the test.
     pub fn count_started(&self) -> usize {
         let plan = self.plan.as_ref();

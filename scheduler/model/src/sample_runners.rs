@@ -27,6 +27,7 @@ pub fn plan() -> Plan {
         announces_teardown: true,
         announces_verdict: true,
         precedes_container: false,
+        is_start_only: false,
         left_out: Vec::new(),
         longest_load: None,
         runner_for_summary: None,

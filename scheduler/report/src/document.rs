@@ -9,6 +9,7 @@ pub mod key_metrics;
 pub mod requests_by_load;
 pub mod run_document;
 pub mod search_document;
+pub mod start_only;
 pub mod steps_table;
 pub mod tables;
 pub mod target_table;

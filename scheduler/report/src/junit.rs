@@ -45,6 +45,9 @@ pub(crate) fn suites(summary: &Summary) -> Vec<Suite> {
             runners.add_property("old result", old_result_text(*start_at));
         }
     }
+    if summary.start_only.is_some() {
+        return vec![Suite { time: None, ..runners }];
+    }
     vec![
         runners,
         build_suite(summary, "thresholds", threshold_cases(summary)),

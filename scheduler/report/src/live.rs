@@ -116,7 +116,9 @@ impl LiveView<'_> {
         for report in self.reports() {
             planned = planned.saturating_add(report.script.planned_iterations?);
         }
-        (planned > 0).then(|| (self.iterations_so_far() as f64 / planned as f64).min(1.0))
+        let are_counted = !self.outcome.is_start_only();
+        (are_counted && planned > 0)
+            .then(|| (self.iterations_so_far() as f64 / planned as f64).min(1.0))
     }
 
     /// The share of the script's load that a warm-up or a trial generates.

@@ -17,6 +17,7 @@ use crate::document::compared_steps_table::compared_steps_table;
 use crate::document::errors;
 use crate::document::requests_by_load::RequestsByLoad;
 use crate::document::run_document::document;
+use crate::document::start_only::{command_for_log, runners_table};
 use crate::document::steps_table::steps_table;
 use crate::document::tables;
 use crate::document::tables::load_parts;
@@ -55,6 +56,8 @@ pub fn render(summary: &Summary, form: MetricForm, window: Window) -> ResultText
     let document = document(summary);
     let mut sections = if summary.shows_k6 {
         additions_to_k6(summary, window)
+    } else if summary.start_only.is_some() {
+        start_only_sections(summary, window)
     } else if !summary.has_results() {
         vec![heading(summary, window)]
     } else if summary.kind.is_warm_up() {
@@ -98,6 +101,18 @@ fn all_sections(summary: &Summary, form: MetricForm, window: Window) -> Vec<Vec<
         table(compared_steps_table(summary.compared_steps.as_ref())),
         table(tables::comparison(summary)),
     ]
+}
+
+fn start_only_sections(summary: &Summary, window: Window) -> Vec<Vec<Line>> {
+    if summary.kind.is_warm_up() && !summary.verdict().has_failed() {
+        return vec![heading(summary, window)];
+    }
+    let mut runners = table_section(&runners_table(summary), window);
+    // A command is copied, so it must not be wrapped.
+    runners.extend(
+        command_for_log(summary).map(|command| Line::new(Tone::Plain, format!("  {command}"))),
+    );
+    vec![heading(summary, window), runners]
 }
 
 /// What k6's own summary lacks.

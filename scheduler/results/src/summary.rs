@@ -41,6 +41,8 @@ pub struct Summary {
     /// Whether to show the stage's name. `local` has only one stage, and the user did not name it.
     pub shows_stage: bool,
     pub state: State,
+    /// None unless nothing was measured, because of `--start-only`.
+    pub start_only: Option<StartOnly>,
     /// Whether the stage had ended before this command.
     pub is_old: bool,
     /// When this summary was made.
@@ -85,6 +87,15 @@ pub struct Summary {
     pub run_metadata: RunMetadata,
     /// What the target did during the test. `None` without `--observe` and `--prometheus`.
     pub target: Option<TargetActivity>,
+}
+
+/// What a result has in place of measurements.
+#[derive(Debug, Default)]
+pub struct StartOnly {
+    /// How many runners were followed to the end of their k6.
+    pub finished: usize,
+    /// Shows a runner's own summary.
+    pub command_for_log: Option<String>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -187,6 +198,14 @@ impl Summary {
         self.merged.runners - partial.count()
     }
 
+    /// How many runners have reported their end, with a result unless nothing was measured.
+    pub fn finished_runners(&self) -> usize {
+        match &self.start_only {
+            Some(start_only) => start_only.finished,
+            None => self.complete_results(),
+        }
+    }
+
     /// The metrics that a threshold applies to: those of its own script if it has one, otherwise those of all runners.
     pub fn merged_for(&self, threshold: &Threshold) -> &MergedResult {
         let mut scripts = self.scripts.iter();
@@ -223,6 +242,8 @@ pub struct Context<'a> {
     pub allowed_change: Option<f64>,
     /// The pipeline that started tminus. The result names its commit and its address.
     pub pipeline: Pipeline,
+    /// Whether the runners share the script's load (`--split`).
+    pub is_split: bool,
 }
 
 /// Evaluates a stage after `tminus` stopped following its runners.
@@ -230,8 +251,16 @@ pub struct Context<'a> {
 /// `outcome` is how the stage and its runners ended, and `assessment` is what the runners measured and reported.
 pub fn judge(outcome: &Outcome, assessment: Assessment, context: &Context) -> Summary {
     let thresholds = judge_own_thresholds(outcome, &assessment, context.thresholds);
-    let Assessment { mut runners, results, unfinished, scenarios, merged, findings, target } =
-        assessment;
+    let Assessment {
+        mut runners,
+        results,
+        unfinished,
+        scenarios,
+        merged,
+        findings,
+        target,
+        start_only,
+    } = assessment;
     let seconds_per_interval = merged.live_metrics.timeline.step;
     for runner in &mut runners {
         let result = results.iter().find(|result| result.runner == runner.runner);
@@ -242,6 +271,7 @@ pub fn judge(outcome: &Outcome, assessment: Assessment, context: &Context) -> Su
         scripts: groups_by_script(&runners, &results),
         findings: findings_of_run(outcome, findings, context.earlier_stages),
         target,
+        start_only,
         run_metadata: RunMetadata::new(&results, &merged.live_metrics, context.pipeline.clone()),
         iterations_that_threw: add_up_exceptions(&results),
         merged,
@@ -364,6 +394,7 @@ fn summary_without_results(outcome: &Outcome, state: State, runners: Vec<RunnerR
         shows_stage: outcome.shows_stage,
         is_old: outcome.is_old,
         state,
+        start_only: outcome.is_start_only().then(StartOnly::default),
         made_at: Utc::now(),
         start_at: outcome.plan.as_ref().map(|plan| plan.start_at),
         wanted: outcome.wanted,

@@ -180,7 +180,7 @@ impl SummaryFile {
     /// The share of requests that failed, in the protocol with the highest one.
     pub(crate) fn failed_request_share(&self) -> Option<f64> {
         let http_share = self.metrics.value("http_req_failed", "rate");
-        self.tminus.run.protocols.highest_failed_share(http_share)
+        self.tminus.run.protocols().highest_failed_share(http_share)
     }
 
     /// Empty before 0.7, and in k6's own files.

@@ -2,11 +2,25 @@
 
 use clap::Args;
 use coordinator::StageOptions;
+use model::{Error, check};
 use protocol::{LoadPart, StageSettings};
 use results::{ResultOptions, is_about_target};
 
 use super::SharingOptions;
 use super::given_options::GivenOptions;
+
+/// The options that `--start-only` rules out, besides `--find-limit`.
+const NEED_MEASUREMENTS: [&str; 9] = [
+    "threshold",
+    "min-load",
+    "skip-first",
+    "stop-if-missed",
+    "baseline",
+    "baseline-fail",
+    "history",
+    "observe",
+    "prometheus",
+];
 
 #[derive(Debug, Clone, Args)]
 pub struct TestOptions {
@@ -22,12 +36,29 @@ pub struct TestOptions {
 }
 
 impl TestOptions {
+    /// Fails if an option needs measurements, and there will be none. `is_search`: whether `--find-limit` is set.
+    pub fn check_start_only(&self, is_search: bool) -> Result<(), Error> {
+        let given = NEED_MEASUREMENTS
+            .into_iter()
+            .find(|name| self.given.has(name));
+        let Some(name) = given.or(is_search.then_some("find-limit")) else {
+            return Ok(());
+        };
+        check(
+            !self.stage.start_only,
+            format!(
+                "--{name} needs measurements, and this run has --start-only: leave out one of them"
+            ),
+        )
+    }
+
     /// What the agents of the main test have to know.
     pub fn settings(&self) -> StageSettings {
         let mut thresholds = self.result.thresholds.clone();
         thresholds.retain(|threshold| !is_about_target(&threshold.metric));
         StageSettings {
             load: self.part_of_load,
+            start_only: self.stage.start_only,
             skip_first: self.result.skip_first,
             thresholds,
             ..StageSettings::default()
@@ -46,6 +77,10 @@ impl TestOptions {
 
     /// What the agents of `--warm-up` have to know. They get the thresholds only to find a mistake before any load.
     pub fn settings_of_warm_up(&self, warm_up: &StageSettings) -> StageSettings {
-        StageSettings { thresholds: self.settings().thresholds, ..warm_up.clone() }
+        StageSettings {
+            thresholds: self.settings().thresholds,
+            start_only: self.stage.start_only,
+            ..warm_up.clone()
+        }
     }
 }

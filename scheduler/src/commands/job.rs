@@ -179,6 +179,7 @@ async fn connect_to_whole_run(start: &mut JobStart) -> Result<Jobs, Error> {
         start.options = all_options.test;
         start.target = all_options.target;
     }
+    rules.pass_on_start_only(&mut start.options)?;
     let other_jobs = rules.other_jobs(&start.jobs)?;
     // A `--runners` covers only the Jobs that the user named.
     if start.runners.is_none() || !other_jobs.is_empty() {

@@ -23,6 +23,8 @@ pub struct Rules {
     pub options: StoredOptions,
     /// These apply to the later stages too, even if another command starts them.
     pub sharing: SharingOptions,
+    /// This also applies to the later stages.
+    start_only: bool,
     /// How many runners the user asked for, if that is not simply what the Jobs have.
     pub runners: Option<u32>,
     /// A Job has the same name in each cluster.
@@ -35,7 +37,12 @@ pub struct Rules {
 
 impl Rules {
     pub fn without_jobs(options: &TestOptions, sharing: SharingOptions) -> Self {
-        Self { options: options.given.to_store(), sharing, ..Self::default() }
+        Self {
+            options: options.given.to_store(),
+            sharing,
+            start_only: options.stage.start_only,
+            ..Self::default()
+        }
     }
 
     pub fn of_jobs(
@@ -78,6 +85,13 @@ impl Rules {
     /// What still applies if another command starts a later stage: the Jobs, and what their runners share.
     pub fn for_later_stage(self) -> Self {
         Self { options: StoredOptions::new(), runners: None, ..self }
+    }
+
+    /// Gives a later command the run's `--start-only`. Fails if that command needs measurements.
+    pub fn pass_on_start_only(&self, options: &mut TestOptions) -> Result<(), Error> {
+        options.stage.start_only |= self.start_only;
+        let is_search = false;
+        options.check_start_only(is_search)
     }
 
     pub fn are_of_same_run(&self, other: &Self) -> bool {

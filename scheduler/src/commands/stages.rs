@@ -5,10 +5,10 @@ use std::rc::Rc;
 
 use coordinator::{Backend, Others, ProgressHook, Run, WaitFor, outcome_before_start};
 use kubernetes::observe::Observation;
-use model::{AfterK6, Error, Outcome, Stage, StageKind, on_file};
+use model::{AfterK6, Error, Outcome, Stage, StageKind, Status, on_file};
 use program::terminal::print_error_line;
 use program::warn_once;
-use protocol::{RunnerName, ScriptSummary, StageName};
+use protocol::{RunnerName, ScriptSummary, StageName, exit};
 use results::history::{History, LoadToCompare};
 use results::{
     Assessment, Context, ExitReason, Pipeline, ResultOptions, Summary, TargetActivity, Verdict,
@@ -284,11 +284,12 @@ async fn can_go_on(run: &Run<impl Backend>, summary: &Summary) -> bool {
     }
     let why = format!("stage {} failed, so no other stage starts", summary.stage);
     // No option lets a pod go on after a failed init container.
-    let have_pods_failed = run.outcome.is_in_cluster
-        && run
-            .after_k6
-            .iter()
-            .any(|(_runner, after)| matches!(after, AfterK6::Failed(_) | AfterK6::Refused(_)));
+    let has_command_failed = run
+        .after_k6
+        .iter()
+        .any(|(_runner, after)| matches!(after, AfterK6::Failed(_) | AfterK6::Refused(_)));
+    let have_pods_failed =
+        run.outcome.is_in_cluster && (has_command_failed || run.outcome.is_start_only());
     let advice = if have_pods_failed {
         ""
     } else {
@@ -362,11 +363,29 @@ async fn judge_stage(
     if target.is_wanted() && start.wait_for == WaitFor::AllEnded {
         assessment.target = target_activity(run, &assessment, target).await;
     }
-    let context = context(&run.outcome, &assessment, options, history, start.earlier);
+    let mut context = context(&run.outcome, &assessment, options, history, start.earlier);
+    context.is_split = run.is_split();
     let mut summary = judge(&run.outcome, assessment, &context);
     summary.excuse_allowed_failures(start.stage, &run.outcome, run.options.min_runners);
     summary.excuse_replaced_runners(&run.replaced_runners());
+    if let Some(start_only) = &mut summary.start_only {
+        start_only.command_for_log = command_for_log(run);
+    }
     summary
+}
+
+/// Shows the log of a runner that has failed, or else of any other.
+fn command_for_log(run: &Run<impl Backend>) -> Option<String> {
+    let mut runners = Vec::from_iter(&run.outcome.runners);
+    runners.sort_by_key(|runner| {
+        let has_failed =
+            matches!(&runner.status, Status::Ended(end) if ![0, exit::ABORTED].contains(&end.code));
+        (runner.was_removed, !run.outcome.has_taken_part(runner), !has_failed)
+    });
+    runners.iter().find_map(|runner| {
+        run.backend
+            .command_for_log(&runner.name, &run.outcome.stage)
+    })
 }
 
 /// Forgets this stage among the earlier runs, and returns whether it was one of them. Its file stays.

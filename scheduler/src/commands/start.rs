@@ -53,6 +53,7 @@ pub async fn start(options: StartOptions) -> Result<ExitReason, Error> {
             if options.wait {
                 test = test.given.with_stored(&rules.options)?.test;
             }
+            rules.pass_on_start_only(&mut test)?;
         }
         let rules = Rules::without_jobs(&test, sharing);
         let settings = test.settings_to_hand_over(sharing, runners);

@@ -17,7 +17,7 @@ pub fn check_without_wait(test: &TestOptions, target: &ObserveOptions) -> Result
     check(test.stage.stop_if_missed.is_empty(), "--stop-if-missed needs --wait")?;
     let consequence = if !test.result.baselines.is_empty() {
         "nothing is compared with --baseline"
-    } else if test.result.results.is_some() {
+    } else if test.result.results.is_some() && !test.stage.start_only {
         "the files in --results contain no metrics"
     } else if target.is_wanted() {
         "the target is not observed during the main test"

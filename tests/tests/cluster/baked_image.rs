@@ -1,5 +1,6 @@
 //! The agent in the user's own image, as docs/baked-image.md describes it. The target's record is the judge.
 
+mod start_only;
 mod suites;
 
 use std::fs;
@@ -47,6 +48,9 @@ impl Reader {
             for name in ["a.js", "b.js"] {
                 fs::copy(script("suite.js"), directory.path().join(name)).expect("there is room");
             }
+            fs::copy(script("own-verdict.js"), directory.path().join("own.js"))
+                .expect("there is room");
+            let dockerfile = dockerfile + "COPY own.js /tests/\n";
             let with_script = dockerfile.replace(r#""k6"]"#, r#""/tests/run.sh"]"#)
                 + "COPY run.sh a.js b.js /tests/\n";
             for (image, dockerfile) in [(IMAGE, dockerfile), (IMAGE_WITH_SCRIPT, with_script)] {
@@ -63,8 +67,20 @@ impl Reader {
         }
     }
 
-    /// The page's Job, with more variables such as `ENOUGH=4` in each container.
+    /// The page's Job with its optional lines for an index and for evictions.
     fn job(&self, runners: usize, variables: &str) -> String {
+        let (_before, optional) = self
+            .page
+            .split_once("## Optional lines")
+            .expect("the page has them");
+        let lines = block(optional, "yaml")
+            .strip_prefix("spec:\n")
+            .expect("they are of the Job");
+        self.smallest_job(runners, variables).replace("  backoffLimit: 0\n  template:\n", lines).replace("          env:", "          resources: {requests: {memory: 256Mi}, limits: {memory: 1Gi}}\n          env:")
+    }
+
+    /// The page's Job, with more variables such as `ENOUGH=4` in each container.
+    fn smallest_job(&self, runners: usize, variables: &str) -> String {
         let mut lines = "env:".to_owned();
         for variable in
             format!("TMINUS_NTP=10.89.0.1 K6_NO_USAGE_REPORT=true {variables}").split_whitespace()

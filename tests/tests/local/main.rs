@@ -49,6 +49,7 @@ mod split;
 #[path = "../both/stage_failures.rs"]
 mod stage_failures;
 mod start_command;
+mod start_only;
 mod start_precision;
 mod steps;
 mod stop_if_missed;

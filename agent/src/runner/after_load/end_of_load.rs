@@ -63,10 +63,17 @@ impl Runner<'_> {
         if status != INTERRUPTED || !self.k6.api.has_failed_threshold().await {
             return None;
         }
-        let mut thresholds = self.test.thresholds.iter();
-        let aborting = thresholds.find(|threshold| threshold.aborts_after.is_some())?;
-        // The agent's samples may lag behind k6's, or may already pass again.
-        let best_guess = format!("{} {}", aborting.selection.name, aborting.expression);
+        let mut aborting = Vec::new();
+        for threshold in &self.test.thresholds {
+            if threshold.aborts_after.is_some() {
+                aborting.push(format!("{} {}", threshold.selection.name, threshold.expression));
+            }
+        }
+        if aborting.is_empty() {
+            return None;
+        }
+        // The agent may have no samples, and they may lag behind k6's, or already pass again.
+        let best_guess = aborting.join(" or ");
         let measured = self
             .measuring
             .and_then(|measuring| measuring.failed_aborting_thresholds(self));

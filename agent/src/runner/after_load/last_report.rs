@@ -35,6 +35,7 @@ impl Runner<'_> {
             Some(measuring) => measuring.finish(self, &k6_exit, signals).await,
             None => MeasuredEnd::default(),
         };
+        let is_aborted_by_k6 = k6_exit.code == exit::THRESHOLDS && k6_exit.ended_by_threshold;
         let End { reason: end, exit_code, mut reason_in_report, k6_errors } =
             decide_end(EndFacts {
                 trigger,
@@ -42,6 +43,7 @@ impl Runner<'_> {
                 has_k6_died,
                 has_k6_failed: self.has_k6_failed.get(),
                 teardown: self.teardown.end(),
+                is_warm_up: self.options.settings.is_warm_up,
                 reads_log: self.test.reads_log(),
                 failed_aborting_thresholds: measured.failed_aborting_thresholds,
                 agent_finds_failed_threshold: measured.agent_finds_failed_threshold,
@@ -85,7 +87,8 @@ impl Runner<'_> {
         let add_end = |report: &mut Report| {
             report.end.exit_code = Some(exit_code);
             report.reason = reason_in_report;
-            report.end.ended_by_threshold = Some(matches!(end, EndReason::Threshold(_)));
+            report.end.ended_by_threshold =
+                Some(is_aborted_by_k6 || matches!(end, EndReason::Threshold(_)));
             report.end.has_setup_failed =
                 self.has_setup_failed(&end, exit_code, measured.has_no_iterations);
             report.end.awaits_metrics = awaits_merged_metrics;

@@ -3,11 +3,12 @@
 use std::future::pending;
 use std::time::Duration;
 
+use protocol::K6_IS_SILENT_AFTER;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::end::EndReason;
 use crate::k6::api::{IN_TEARDOWN, PAUSED_BEFORE_RUN, has_load_begun, is_load_over};
-use crate::runner::Runner;
+use crate::runner::{POLL_INTERVAL_DURING_TEST, Runner};
 
 /// How long k6 may take to resume. It usually takes a few milliseconds.
 const RESUME_TIMEOUT: Duration = Duration::from_secs(10);
@@ -29,10 +30,8 @@ impl Runner<'_> {
     pub async fn wait_until_load_has_ended(&self) -> Result<(), EndReason> {
         let limit = self.options.max_run.unwrap_or(Duration::MAX);
         tokio::select! {
-            // A lingering k6 waits for a signal after the test, and its status shows that the test is over.
             () = self.follow_status() => {}
-            // Otherwise, k6 writes its last samples and exits.
-            end = self.follow_measurements() => end?,
+            end = self.wait_for_measured_reason() => return Err(end),
             () = sleep(limit) => return Err(EndReason::RanTooLong(limit)),
             () = sleep(self.options.settings.stop_after.unwrap_or(Duration::MAX)) => return Err(EndReason::TimeOver),
             hung = self.wait_for_hung_load() => return Err(hung),
@@ -49,17 +48,30 @@ impl Runner<'_> {
         self.reporter.set_past_load();
     }
 
+    /// A lingering k6 shows in its status that the test is over. Any other closes its API, and then writes its summary.
     async fn follow_status(&self) {
-        self.k6
-            .wait_for_status(|status| status >= IN_TEARDOWN)
-            .await;
-        self.note_end_of_load();
-        self.k6.wait_for_status(is_load_over).await;
+        let mut answered_at = Instant::now();
+        loop {
+            match self.k6.api.status().await {
+                Some(status) if is_load_over(status) => return,
+                Some(status) => {
+                    answered_at = Instant::now();
+                    if status >= IN_TEARDOWN {
+                        self.note_end_of_load();
+                    }
+                }
+                None if self.k6.api.is_closed().await => return,
+                None => {}
+            }
+            self.reporter
+                .set_k6_silent(answered_at.elapsed() > K6_IS_SILENT_AFTER);
+            sleep(POLL_INTERVAL_DURING_TEST).await;
+        }
     }
 
-    async fn follow_measurements(&self) -> Result<(), EndReason> {
+    async fn wait_for_measured_reason(&self) -> EndReason {
         match self.measuring {
-            Some(measuring) => measuring.follow_load(self).await,
+            Some(measuring) => measuring.wait_for_reason_to_stop(self).await,
             None => pending().await,
         }
     }

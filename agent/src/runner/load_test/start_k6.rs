@@ -50,7 +50,7 @@ impl LoadTest {
             setup: self.setup,
             runs_teardown: self.agent_runs_teardown(),
             has_no_thresholds: changes.has_no_thresholds,
-            has_no_summary: changes.has_no_summary,
+            has_no_summary: changes.has_no_summary || options.settings.is_warm_up,
             k6_version: &self.script.k6_version,
             name_in_files,
         };

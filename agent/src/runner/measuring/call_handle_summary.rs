@@ -19,6 +19,7 @@ use tracing::{info, warn};
 use super::Measuring;
 use super::own_metrics::metrics_for_script;
 use crate::end::EndReason;
+use crate::k6::arguments::is_summary_off;
 use crate::k6::named_files::name_in_files;
 use crate::k6::script::script_facts::with_variables;
 use crate::k6::whole_test::{self, SummaryOf, WholeTest};
@@ -92,21 +93,15 @@ impl Measuring<'_> {
 
     /// Whether the user wants a summary, and no other script has one.
     pub(super) fn has_one_summary(&self) -> bool {
-        self.options.settings.script.is_none() && !self.is_summary_off()
-    }
-
-    fn is_summary_off(&self) -> bool {
-        let k6 = &self.test.command;
-        k6.switch("no-summary") == Some(true)
-            || k6.setting("summary-mode").as_deref() == Some("disabled")
+        self.options.settings.script.is_none()
+            && !is_summary_off(&self.test.command, &self.test.script.k6_version)
     }
 
     /// Keeps this runner's metrics if only the agent's care for memory has kept k6 from calling handleSummary().
     pub(super) fn keep_metrics_for_own_summary(&self, result: &RunnerResult) {
         // A warm-up and a trial of `--find-limit` have a part of the load, and are not meant to be reported.
         let is_whole_load = self.options.settings.load.is_none();
-        let is_wanted = self.test.script.has_handle_summary && !self.is_summary_off();
-        if self.plan.has_no_summary && is_wanted && is_whole_load {
+        if self.plan.has_no_summary && self.test.script.has_handle_summary && is_whole_load {
             let load_seconds = result.load_seconds() - result.skipped().as_secs_f64();
             let metrics = metrics_for_script(result, load_seconds + result.setup_seconds);
             self.own_metrics.set(Some(metrics.to_string()));

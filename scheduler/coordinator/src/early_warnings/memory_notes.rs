@@ -1,6 +1,9 @@
 //! What users must know about what k6 keeps in memory: samples for a summary of its own, and time series.
 
 use model::{GroupedRunners, Runner};
+use protocol::Feature;
+
+use crate::WaitFor;
 
 /// Names the runners that keep samples although these may not fit, because the user wants k6's summary.
 pub fn warnings_of_kept_samples(runners: &[Runner]) -> Vec<String> {
@@ -19,12 +22,17 @@ pub fn warnings_of_kept_samples(runners: &[Runner]) -> Vec<String> {
 }
 
 /// Says so if runners write no summary of their own.
-pub fn note_on_missing_summaries(runners: &[Runner]) -> Option<&'static str> {
+pub fn note_on_missing_summaries(runners: &[Runner], wait_for: WaitFor) -> Option<String> {
     let mut reports = runners.iter().filter_map(|runner| runner.report.as_ref());
     let is_any_missing = reports.any(|report| report.samples_may_not_fit && report.has_no_summary);
-    is_any_missing.then_some(
-        "the runners keep no samples and do not print k6's own summary, to save memory; the result is complete",
-    )
+    let numbers = match wait_for {
+        WaitFor::AllEnded => "the result is complete",
+        WaitFor::AllStarted => {
+            "to get the numbers, repeat this command with --wait before the Job is deleted. \
+            With --start-only, each k6 prints its summary"
+        }
+    };
+    is_any_missing.then(|| format!("the runners keep no samples and do not print k6's own summary, to save memory; {numbers}"))
 }
 
 /// Says so during the test, because a runner whose memory runs out may take the result with it.
@@ -34,4 +42,26 @@ pub fn warning_of_many_series(runners: &[Runner]) -> Option<&'static str> {
         "a runner's memory grows with each new URL or tag value, and k6 already keeps 100,000 time series: give \
          requests with an ID in their URL the tag `name`, and keep IDs out of tags",
     )
+}
+
+/// Names the runners that are too old for `--start-only`.
+pub fn warnings_of_measuring(runners: &[Runner]) -> Vec<String> {
+    let mut grouped = GroupedRunners::default();
+    for runner in runners {
+        if let Some(report) = &runner.report
+            && report.lacks(Feature::StartOnly)
+        {
+            let version = &report.version;
+            let summary = if report.samples_may_not_fit && report.has_no_summary {
+                ", and turns k6's summary off"
+            } else {
+                ""
+            };
+            let text = format!(
+                "tminus-agent {version} measures despite --start-only{summary}: use 0.14 or later"
+            );
+            grouped.add(runner, text);
+        }
+    }
+    grouped.lines()
 }

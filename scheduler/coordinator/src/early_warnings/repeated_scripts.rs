@@ -3,16 +3,13 @@
 use model::{Error, Outcome};
 use program::find_k6::{HOW_TO_RUN_ONCE, warning_of_repeated_script};
 
-use crate::WaitFor;
-
 /// Returns the warnings. Fails if such a script hides the thresholds, which would fail even a healthy test in the end.
-pub fn check(outcome: &Outcome, wait_for: WaitFor) -> Result<Vec<String>, Error> {
+pub fn check(outcome: &Outcome, merges_results: bool) -> Result<Vec<String>, Error> {
     let mut warnings = Vec::new();
     for runner in &outcome.runners {
         let Some(report) = &runner.report else { continue };
         let Some(script) = &report.repeated_script else { continue };
-        let merges_thresholds =
-            wait_for == WaitFor::AllEnded && outcome.wanted_for(runner.script.as_deref()) > 1;
+        let merges_thresholds = merges_results && outcome.wanted_for(runner.script.as_deref()) > 1;
         if merges_thresholds && let Some(reason) = &report.thresholds_unknown {
             return Err(Error::Usage(format!(
                 "the thresholds cannot be read, because `k6 archive` failed behind {script} ({reason}): {HOW_TO_RUN_ONCE}"

@@ -97,9 +97,15 @@ impl RunnerSettings {
         lacking
     }
 
-    /// The same without what only `--threshold` needs, because the script may see to that itself.
+    /// The same without what only `--threshold` needs, because the script may see to that itself. An agent that
+    /// measures despite `--start-only` still generates the right load.
     fn lacking_for_load(&self) -> StageSettings {
-        StageSettings { thresholds: Vec::new(), script: None, ..self.lacking() }
+        StageSettings {
+            thresholds: Vec::new(),
+            script: None,
+            start_only: false,
+            ..self.lacking()
+        }
     }
 
     /// The metrics with tags that `--threshold` needs, and that the runner's variables do not make it measure.

@@ -61,8 +61,7 @@ impl<P: Backend> Run<P> {
                 wrong_clocks.push(runner.name.clone());
             }
         }
-        // The scheduler needs results to evaluate the thresholds, and only runners that have ended have one.
-        let scheduler_judges_thresholds = wait_for == WaitFor::AllEnded;
+        let scheduler_judges_thresholds = self.merges_results(wait_for);
         let mut runner_for_summary = None;
         let mut runners_for_script_summaries = Vec::new();
         if self.wants_merged_summary(scheduler_judges_thresholds) {
@@ -86,6 +85,7 @@ impl<P: Backend> Run<P> {
             runner_for_teardown: setup_turns::choose_runner_for_teardown(runners),
             announces_teardown: wait_for == WaitFor::AllEnded,
             announces_verdict: scheduler_judges_thresholds && self.outcome.is_main_test(),
+            is_start_only: self.options.start_only,
             // Only the backend knows this.
             precedes_container: false,
             left_out: left_out(runners),

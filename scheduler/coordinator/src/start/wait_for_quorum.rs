@@ -124,7 +124,7 @@ impl<P: Backend> Run<P> {
                     .into_iter()
                     .chain(split_warnings::warnings(&self.outcome))
                     .chain(same_test::warning(&self.outcome))
-                    .chain(repeated_scripts::check(&self.outcome, wait_for)?)
+                    .chain(repeated_scripts::check(&self.outcome, self.merges_results(wait_for))?)
                     .for_each(warn_once);
             }
             let needs_setup = !self.have_run_setup(&gathering);
@@ -140,7 +140,7 @@ impl<P: Backend> Run<P> {
                     && let Some(plan) = self.publish_plan(wait_for).await?
                 {
                     self.warn_of_runners();
-                    self.warn_of_memory();
+                    self.warn_of_memory(wait_for);
                     return Ok(plan);
                 }
             } else if has_enough_runners && !gathering.is_setup_held_back {
@@ -242,15 +242,21 @@ impl<P: Backend> Run<P> {
         }
     }
 
-    fn warn_of_memory(&mut self) {
+    fn warn_of_memory(&mut self, wait_for: WaitFor) {
+        if self.options.start_only {
+            memory_notes::warnings_of_measuring(&self.outcome.runners)
+                .into_iter()
+                .for_each(warn_once);
+            return;
+        }
         for warning in memory_notes::warnings_of_kept_samples(&self.outcome.runners) {
             warn_once(warning);
         }
-        if let Some(note) = memory_notes::note_on_missing_summaries(&self.outcome.runners)
+        if let Some(note) = memory_notes::note_on_missing_summaries(&self.outcome.runners, wait_for)
             && !self.is_trial()
             && self.outcome.is_main_test()
         {
-            self.say(note);
+            self.say(&note);
         }
     }
 

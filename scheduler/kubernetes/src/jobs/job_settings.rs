@@ -129,7 +129,10 @@ impl Jobs {
         settings
     }
 
-    fn stages_with_containers<'a>(&self, member: &'a Member) -> Vec<(Stage, PodContainer<'a>)> {
+    pub(super) fn stages_with_containers<'a>(
+        &self,
+        member: &'a Member,
+    ) -> Vec<(Stage, PodContainer<'a>)> {
         self.stages()
             .unwrap_or_default()
             .into_iter()

@@ -8,6 +8,7 @@ use crate::document::events::event_lines;
 use crate::document::facts::{Fact, facts};
 use crate::document::key_metrics::key_metrics;
 use crate::document::requests_by_load::RequestsByLoad;
+use crate::document::start_only::{command_for_log, runners_table};
 use crate::document::steps_table::steps_table;
 use crate::document::target_table::target_table;
 use crate::document::{Document, Line, Part, Target, VerdictKind, errors, tables};
@@ -24,6 +25,26 @@ use crate::wording::verdict::{problem_in_verdict, verdict};
 const MARKDOWN_WIDTH: usize = 100;
 
 pub fn document(summary: &Summary) -> Document {
+    let parts = match summary.start_only {
+        Some(_) => {
+            vec![Part::Table(runners_table(summary))]
+        }
+        None => measured_parts(summary),
+    };
+    let events = event_lines(summary);
+    Document {
+        name: summary.test_name.clone(),
+        verdict: verdict(summary),
+        verdict_kind: verdict_kind(summary),
+        lines: lines(summary),
+        target: target(summary, &events),
+        events,
+        facts: facts_with_start(summary),
+        parts,
+    }
+}
+
+fn measured_parts(summary: &Summary) -> Vec<Part> {
     let charts = all_charts(summary);
     let mut parts = vec![Part::Charts(charts.first), Part::Table(steps_table(summary))];
     parts.extend(steps_sentence(&summary.steps, &summary.thresholds).map(Part::Lead));
@@ -44,17 +65,7 @@ pub fn document(summary: &Summary) -> Document {
     for table in tables::all_others(summary) {
         parts.push(Part::Table(table));
     }
-    let events = event_lines(summary);
-    Document {
-        name: summary.test_name.clone(),
-        verdict: verdict(summary),
-        verdict_kind: verdict_kind(summary),
-        lines: lines(summary),
-        target: target(summary, &events),
-        events,
-        facts: facts_with_start(summary),
-        parts,
-    }
+    parts
 }
 
 fn target(summary: &Summary, events: &[Line]) -> Option<Target> {
@@ -121,5 +132,8 @@ fn facts_with_start(summary: &Summary) -> Vec<Fact> {
         all.push(Fact { name: "started", text, is_link: false });
     }
     all.extend(facts(&summary.run_metadata));
+    if let Some(command) = command_for_log(summary) {
+        all.push(Fact { name: "log", text: command.to_owned(), is_link: false });
+    }
     all
 }

@@ -101,7 +101,7 @@ fn value_at(run: &RunFields, second: usize, value: ValueOf) -> Option<f64> {
 
 fn interval_seconds(run: &RunFields) -> usize {
     const DAY: usize = 24 * 60 * 60;
-    run.requests.step.clamp(1, DAY)
+    run.seconds_per_interval().clamp(1, DAY)
 }
 
 /// A test ends within its last interval, whose rates would look like a collapse.

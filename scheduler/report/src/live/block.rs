@@ -53,7 +53,9 @@ pub fn block_lines(view: &LiveView, report: Option<&Path>, room: Window) -> Vec<
     for alert in alerts(view) {
         lines.extend(marked_sentence(NOTE, &alert, room));
     }
-    lines.extend(charts(view, room.columns));
+    if !view.outcome.is_start_only() {
+        lines.extend(charts(view, room.columns));
+    }
     let footer = if view.is_for_onlooker {
         vec![Line::new(Tone::Faint, LEAVE_HINT)]
     } else {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use model::{GroupedRunners, reporting_runners};
 use program::units::{clock_text, counted, short_duration_text};
-use protocol::{Interval, MessageCounts};
+use protocol::{Interval, K6_IS_SILENT_AFTER, MessageCounts};
 use results::unanswered_times;
 
 use super::LiveView;
@@ -130,7 +130,26 @@ pub fn log_line(view: &LiveView) -> String {
 /// What is wrong at the moment.
 pub fn alerts(view: &LiveView) -> Vec<String> {
     let stall = unanswered_messages(view).or_else(|| silence(view));
-    [delay(view), stall].into_iter().flatten().collect()
+    [delay(view).or_else(|| silent_k6(view)), stall]
+        .into_iter()
+        .flatten()
+        .collect()
+}
+
+fn silent_k6(view: &LiveView) -> Option<String> {
+    let seconds = K6_IS_SILENT_AFTER.as_secs();
+    let mut silent = GroupedRunners::default();
+    for runner in &view.outcome.runners {
+        if runner.status.is_ready_or_running()
+            && runner
+                .report
+                .as_ref()
+                .is_some_and(|report| report.is_k6_silent)
+        {
+            silent.add(runner, format!("k6 has not answered for over {seconds} s."));
+        }
+    }
+    silent.lines().pop()
 }
 
 /// Whether any arrived in the last minutes.

@@ -64,6 +64,12 @@ pub(super) fn line(summary: &Summary, finding: &Finding, names_stage: bool) -> O
              of all runners together",
             public_metric(&threshold.name())
         ),
+        Finding::DecidedBySum(threshold) => format!(
+            "{} {} only because tminus adds up a Counter over all runners. Move it from the script to --threshold, \
+             with a limit for all runners together",
+            public_metric(&threshold.name()),
+            if threshold.has_failed() { "fails" } else { "holds" }
+        ),
         Finding::ScriptWithoutPlan(script) => {
             format!("--min-load does not apply to {script}, which plans no number of iterations")
         }

@@ -112,7 +112,7 @@ fn text(finding: &RunnerFinding, known_code: Option<u8>) -> Option<String> {
         RunnerFinding::EndedByThreshold { seconds, thresholds } => {
             early_end_text(*seconds, thresholds)
         }
-        RunnerFinding::Failed(end) | RunnerFinding::CommandFailed(end) => end_text(end, known_code)?,
+        RunnerFinding::Failed(end) | RunnerFinding::CommandFailed(end) | RunnerFinding::IgnoredThresholds(end) => end_text(end, known_code)?,
         RunnerFinding::StillRunning(container) => {
             format!("the container {container} is still running after k6: its later commands may yet fail, and no further test will start in it")
         }
@@ -158,7 +158,7 @@ fn text(finding: &RunnerFinding, known_code: Option<u8>) -> Option<String> {
         // The runner's own remark says more.
         RunnerFinding::Shortage(_) => return None,
         RunnerFinding::Overloaded { lag_seconds } => format!(
-            "was overloaded, and its samples came up to {lag_seconds} s late: use more runners, with less load on each"
+            "was overloaded, and its samples came up to {lag_seconds} s late: use more runners, with less load on each, or --start-only"
         ),
         RunnerFinding::HasMostFailures { here, elsewhere } => most_failures_text(*here, *elsewhere),
         RunnerFinding::ManySeries => {

@@ -63,7 +63,7 @@ fn final_verdict(summary: &Summary) -> String {
 /// `incomplete, exit code 78: 5 of 6 runners have a result`.
 fn outcome_text(summary: &Summary) -> String {
     let code = summary.verdict().exit_code();
-    let results = summary.complete_results();
+    let results = summary.finished_runners();
     if is_incomplete_with_results(summary) {
         let have = if results == 1 { "has" } else { "have" };
         let wanted = counted(summary.wanted, "runner");
@@ -93,7 +93,7 @@ fn is_incomplete_with_results(summary: &Summary) -> bool {
 /// many thresholds passed. None if there is nothing to say.
 fn explanation(summary: &Summary) -> Option<String> {
     let Some(deciding) = summary.deciding_finding() else {
-        return passed_thresholds_text(summary);
+        return passed_thresholds_text(summary).or_else(|| passed_runners_text(summary));
     };
     if is_incomplete_with_results(summary) {
         // `outcome_text` already says what went wrong, so add how the thresholds did for the remaining runners.
@@ -166,6 +166,23 @@ fn earlier_stage_text(summary: &Summary, earlier: &Summary) -> String {
 
 fn stage_name(summary: &Summary) -> &str {
     if summary.shows_stage { &summary.stage } else { "the main test" }
+}
+
+/// None unless the runners have ended, and their exit codes are all that is known.
+fn passed_runners_text(summary: &Summary) -> Option<String> {
+    summary
+        .start_only
+        .as_ref()
+        .filter(|start_only| start_only.finished > 0)?;
+    let passed = summary
+        .runners
+        .iter()
+        .filter(|row| row.has_started && row.exit_code == Some(0));
+    Some(format!(
+        "k6 succeeded in {} of {}",
+        passed.count(),
+        counted(summary.wanted, "runner")
+    ))
 }
 
 /// Returns a text such as `2 of 2 thresholds hold`. None if no threshold holds.

@@ -103,6 +103,9 @@ pub fn warning_text(summary: &Summary, finding: &Finding) -> Option<String> {
             let name = threshold.with_script(&format!("{metric} {}", threshold.expression));
             format!("{name} failed, which the command ignores")
         }
+        Finding::DecidedBySum(threshold) => {
+            format!("each runner alone missed {}", public_metric(&threshold.name()))
+        }
         Finding::NoSamples(thresholds) => match &thresholds[..] {
             [only] => only.with_script(&format!("{} has no samples", public_metric(&only.metric))),
             _ => format!("{} thresholds have no samples", thresholds.len()),
@@ -172,6 +175,9 @@ fn runner_warning(finding: &RunnerFinding) -> Option<String> {
         RunnerFinding::ClockSet(_) => "a runner's clock was set".to_owned(),
         RunnerFinding::Absent { .. } => "a runner was cut off for a while".to_owned(),
         RunnerFinding::StillRunning(_) => "a runner's container has not ended".to_owned(),
+        RunnerFinding::IgnoredThresholds(_) => {
+            "thresholds failed, which the command ignores".to_owned()
+        }
         RunnerFinding::TeardownCutOff => "teardown() was cut off".to_owned(),
         RunnerFinding::MissedWarmUp(_) => "a runner missed the warm-up".to_owned(),
         RunnerFinding::RemovedAfterTest(_) => {

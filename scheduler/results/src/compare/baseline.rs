@@ -186,6 +186,8 @@ impl Baseline {
 fn flaw_of(file: &SummaryFile) -> Option<&'static str> {
     if file.has_held_no_load() {
         Some("no load held in its search")
+    } else if file.tminus.run.start_only {
+        Some("it ran with --start-only, which measures nothing")
     } else if !file.metrics.has_any_samples() {
         Some("it has no metrics")
     } else if file.threw_throughout() {

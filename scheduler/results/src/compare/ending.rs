@@ -36,7 +36,7 @@ impl Ending {
             .iter()
             .map(|step| step.good_per_second)
             .fold(0.0, f64::max);
-        let most_successes = DOWN_SHARE * best_rate * fields.requests.step as f64;
+        let most_successes = DOWN_SHARE * best_rate * fields.seconds_per_interval() as f64;
         let mut from = end;
         let mut failed: u64 = 0;
         for interval in fields.over_time.iter().rev() {

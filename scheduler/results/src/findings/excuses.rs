@@ -3,7 +3,7 @@
 use std::mem;
 
 use model::{Outcome, Stage};
-use protocol::RunnerName;
+use protocol::{RunnerName, exit};
 
 use crate::{ExitReason, Finding, RunnerFinding, Severity, Summary};
 
@@ -24,6 +24,12 @@ impl Summary {
                     }
                     // This repeats a threshold with abortOnFail for each runner.
                     Finding::Runner(_, RunnerFinding::EndedByThreshold { .. }) => continue,
+                    // Without measurements, only k6's own error names the threshold.
+                    Finding::Runner(runner, RunnerFinding::Failed(end))
+                        if end.code == exit::THRESHOLDS =>
+                    {
+                        finding = Finding::Runner(runner, RunnerFinding::IgnoredThresholds(end))
+                    }
                     _ => {}
                 }
             }
@@ -63,7 +69,7 @@ impl Summary {
         };
         // Another command may have started this stage. Only its `--min-runners` can have led to a plan for fewer runners.
         let needed = plan.runners.min(min_runners.unwrap_or(self.wanted));
-        self.kind.is_warm_up() && needed < self.wanted && self.complete_results() >= needed
+        self.kind.is_warm_up() && needed < self.wanted && self.finished_runners() >= needed
     }
 }
 

@@ -48,6 +48,8 @@ pub enum Finding {
     Stopped(Stop),
     /// This threshold holds over all runners, but its abortOnFail stopped the test for the samples of one.
     AbortedByOneRunner(Threshold),
+    /// Each runner has the whole load, and alone would judge this threshold on a Counter otherwise than their sum does.
+    DecidedBySum(Threshold),
     /// These thresholds passed without any samples, as in k6.
     NoSamples(Vec<Threshold>),
     /// Fewer iterations completed than `--min-load` requires.
@@ -182,11 +184,13 @@ impl Finding {
 
             Self::Event(event) if event.is_warning() => Severity::Warning,
             Self::Event(_) => Severity::Note,
+            Self::DecidedBySum(threshold) if threshold.has_failed() => Severity::Note,
 
             Self::OptionsNotApplied { kind, .. } if kind.is_warm_up() => Severity::Note,
 
             Self::OptionsNotApplied { .. }
             | Self::OldResult(_)
+            | Self::DecidedBySum(_)
             | Self::TooManyRunners(_)
             | Self::IgnoredThreshold(_)
             | Self::NoSamples(_)

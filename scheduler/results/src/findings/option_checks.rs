@@ -5,7 +5,7 @@ mod cut_checks;
 mod exceptions_threshold;
 
 use protocol::measurements::ALL_SCENARIOS;
-use protocol::{AddedThreshold, Feature, RunnerResult, tags_of_metric};
+use protocol::{AddedThreshold, Feature, Kind, RunnerResult, tags_of_metric};
 
 use crate::compare::compare_run::compare;
 use crate::compare::{Conclusion, conclude};
@@ -52,8 +52,25 @@ pub(crate) fn check_demands(summary: &mut Summary, results: &[&RunnerResult], co
                 .findings
                 .push(Finding::ThresholdFailed(threshold.clone()));
         }
+        if !context.is_split && is_decided_by_sum(threshold, summary) {
+            summary
+                .findings
+                .push(Finding::DecidedBySum(threshold.clone()));
+        }
     }
     summary.findings.extend(aborted_by_one_runner(summary));
+}
+
+/// Whether a script's threshold on a Counter has the opposite verdict in each single runner.
+fn is_decided_by_sum(threshold: &Threshold, summary: &Summary) -> bool {
+    let merged = summary.merged_for(threshold);
+    let is_sum = merged.runners > 1 && merged.kind(&threshold.metric) == Some(Kind::Counter);
+    let is_opposite = match threshold.verdict {
+        ThresholdVerdict::Passed => threshold.failing_runners == merged.runners,
+        ThresholdVerdict::Failed => threshold.failing_runners == 0,
+        ThresholdVerdict::NotEvaluated | ThresholdVerdict::NoSamples => false,
+    };
+    is_sum && is_opposite && !threshold.is_added
 }
 
 /// None unless abortOnFail has stopped the test only for thresholds that hold over all runners.

@@ -20,7 +20,7 @@ use crate::merge::group::results_of;
 use crate::merge::merge_metrics::metrics_of_mixed_types;
 use crate::merge::runner_row::{lateness, was_aborted_because_of_another};
 use crate::merge::scenario_rows::{idle_scenarios, scenario_rows};
-use crate::summary::unix_seconds;
+use crate::summary::{StartOnly, unix_seconds};
 use crate::{Finding, MergedResult, RunnerFinding, RunnerRow, ScenarioRow, TargetActivity};
 use runner_end::assess_end;
 
@@ -38,6 +38,8 @@ pub struct Assessment {
     pub findings: Vec<Finding>,
     /// What the target did meanwhile. The caller adds this, if it was observed.
     pub target: Option<TargetActivity>,
+    /// None if the runners were measured.
+    pub start_only: Option<StartOnly>,
 }
 
 /// Evaluates a stage's runners.
@@ -50,7 +52,8 @@ pub fn assess_runners(
     mut results: Results,
     followed_to_end: bool,
 ) -> Assessment {
-    let mut assessment = Assessment::default();
+    let start_only = outcome.is_start_only().then(StartOnly::default);
+    let mut assessment = Assessment { start_only, ..Assessment::default() };
     let mut runners_without_result = Vec::new();
     let have_enough_started = outcome.count_started() >= outcome.wanted;
     for runner in &outcome.runners {
@@ -89,7 +92,9 @@ pub fn assess_runners(
         // If a runner started but there is no start plan, the plan was deleted during the test. The whole stage has
         // then failed, and its results do not count.
         if has_started && outcome.plan.is_some() {
-            if let Ok(result) = result {
+            if let Some(start_only) = &mut assessment.start_only {
+                start_only.finished += usize::from(followed_to_end && !runner.status.is_lost());
+            } else if let Ok(result) = result {
                 assessment.add_result(runner, result, outcome);
             } else if followed_to_end {
                 runners_without_result.push(runner.name.clone());

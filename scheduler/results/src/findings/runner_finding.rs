@@ -27,6 +27,8 @@ pub enum RunnerFinding {
         thresholds: Vec<AbortingThreshold>,
     },
     Failed(RunnerEnd),
+    /// Its k6 missed thresholds before the main test, in a command that ignores that, as with `|| true`.
+    IgnoredThresholds(RunnerEnd),
     /// It was stopped because the script called `exec.test.abort()` in another runner.
     CutShort,
     /// k6 passed, but the user's command around it did not.
@@ -148,6 +150,7 @@ impl RunnerFinding {
             | Self::StillRunning(_)
             | Self::RemovedAfterTest(_)
             | Self::TeardownCutOff
+            | Self::IgnoredThresholds(_)
             | Self::MissedWarmUp(_)
             | Self::Shortage(_)
             | Self::Overloaded { .. }

@@ -101,7 +101,9 @@ impl PastRun {
         // No comparison needs these.
         file.root_group = Value::Null;
         file.tminus.run.runners = Value::Null;
-        file.tminus.run.requests.counts = Vec::new();
+        if let Some(requests) = &mut file.tminus.run.requests {
+            requests.counts = Vec::new();
+        }
         // With steps, the intervals show whether the target stayed down.
         if file.tminus.run.steps.is_empty() {
             file.tminus.run.over_time = Vec::new();

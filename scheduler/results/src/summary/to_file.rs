@@ -97,15 +97,17 @@ fn run_fields(summary: &Summary) -> RunFields {
         .iter()
         .map(|interval| interval.requests);
     let requests = summary.merged.requests.iter();
+    let is_measured = summary.start_only.is_none();
     RunFields {
+        start_only: !is_measured,
         wanted: Some(summary.wanted),
         started: summary.started,
         runners: to_json(&summary.runners),
         unfinished: to_json(&summary.unfinished),
         spread: to_json(&summary.spread),
         thresholds: to_json(&summary.thresholds),
-        errors: to_json(&live.errors),
-        short_of_cpu: Some(summary.findings.iter().any(is_shortage_of_cpu)),
+        errors: to_json(&is_measured.then_some(&live.errors)),
+        short_of_cpu: is_measured.then(|| summary.findings.iter().any(is_shortage_of_cpu)),
         old_result: summary.is_old,
         units: units_of_own_trends(&summary.merged),
         steps: summary.steps.clone(),
@@ -118,8 +120,9 @@ fn run_fields(summary: &Summary) -> RunFields {
         by_request: requests
             .map(|row| (row.name.clone(), request_fields(row)))
             .collect(),
-        protocols: live.protocols,
-        requests: RequestCounts { step: live.timeline.step, counts: counts.collect() },
+        protocols: is_measured.then_some(live.protocols),
+        requests: is_measured
+            .then(|| RequestCounts { step: live.timeline.step, counts: counts.collect() }),
         over_time: over_time(&live.timeline),
         failures: live.failures.clone(),
         first_failures: live.first_failures.clone(),

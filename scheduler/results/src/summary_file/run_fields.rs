@@ -29,6 +29,9 @@ pub struct RunFields {
     /// Whether the test had ended before this `tminus start`.
     #[serde(skip_serializing_if = "Not::not")]
     pub old_result: bool,
+    /// Whether nothing was measured, because of `--start-only`.
+    #[serde(skip_serializing_if = "Not::not")]
+    pub start_only: bool,
     /// Whether any runner was. None before 0.11.
     pub short_of_cpu: Option<bool>,
     /// The key metrics as the reports show them, by name.
@@ -47,8 +50,8 @@ pub struct RunFields {
     pub groups: Vec<GroupFields>,
     /// By method and name, such as `GET /orders`.
     pub by_request: BTreeMap<String, RequestFields>,
-    pub protocols: ProtocolCounts,
-    pub requests: RequestCounts,
+    pub protocols: Option<ProtocolCounts>,
+    pub requests: Option<RequestCounts>,
     /// Empty before 0.3.
     pub over_time: Vec<IntervalFields>,
     /// How often requests failed for each reason.
@@ -67,6 +70,15 @@ pub struct RunFields {
 }
 
 impl RunFields {
+    /// The length of each interval of `over_time`. 0 if there are none.
+    pub fn seconds_per_interval(&self) -> usize {
+        self.requests.as_ref().map_or(0, |requests| requests.step)
+    }
+
+    pub fn protocols(&self) -> ProtocolCounts {
+        self.protocols.unwrap_or_default()
+    }
+
     /// Whether the file is about something else than a single run.
     pub(super) fn is_absent(&self) -> bool {
         self.wanted.is_none()

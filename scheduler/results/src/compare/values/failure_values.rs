@@ -18,7 +18,9 @@ pub fn failed_requests(runs: &ComparedRuns) -> Vec<ComparedValue> {
                 .and_then(|rate| share(&runs.whole(), rate)),
         );
         if protocol != Protocol::Http {
-            let attempts = runs.all().map(|run| run.tminus.run.protocols.of(protocol));
+            let attempts = runs
+                .all()
+                .map(|run| run.tminus.run.protocols().of(protocol));
             shares.extend(failed_share(&format!("failed {}", protocol.requests_noun()), attempts));
         }
     }

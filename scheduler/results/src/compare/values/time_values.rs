@@ -154,7 +154,7 @@ fn named_requests(runs: &ComparedRuns) -> Vec<ComparedValue> {
             runs.all()
                 .filter_map(|run| run.tminus.run.by_request.get(name)),
         );
-        values.extend(request_times(duration_metric(name, &now.protocols), name, &requests));
+        values.extend(request_times(duration_metric(name, &now.protocols()), name, &requests));
     }
     values
 }

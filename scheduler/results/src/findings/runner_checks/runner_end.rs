@@ -27,7 +27,8 @@ pub fn assess_end(
     if runner.status.is_lost() {
         return Some(RunnerFinding::Lost(assess_loss(runner, plan, outcome, result.is_ok())));
     }
-    if runner.ended_by_threshold() {
+    // Without measurements, k6's own error names the threshold.
+    if runner.ended_by_threshold() && !plan.is_start_only {
         let shows_details = count_ended_by_threshold(outcome) <= MAX_RUNNERS_WITH_DETAILS;
         return Some(early_end(result, shows_details));
     }
@@ -43,7 +44,9 @@ pub fn assess_end(
         return Some(RunnerFinding::Late { seconds: lateness.as_seconds_f64() });
     }
 
-    if let Err(why) = result {
+    if let Err(why) = result
+        && !plan.is_start_only
+    {
         return Some(RunnerFinding::NoResult(why.clone()));
     }
 

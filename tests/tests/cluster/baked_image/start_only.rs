@@ -1,0 +1,81 @@
+//! `--start-only`, in a Job that is not Indexed, and whose last init container is a warm-up.
+
+use tminus_tests::job::kubectl;
+
+use super::Reader;
+
+impl Reader {
+    fn deploy_smallest_job(&self, variables: &str) {
+        let job = self
+            .smallest_job(3, variables)
+            .replace("/tests/script.js", "/tests/own.js");
+        assert!(!job.contains("Indexed") && job.contains("initContainers"));
+        self.deploy(&job);
+    }
+
+    fn wait_until_job_is(&self, condition: &str) {
+        kubectl(&[
+            "-n",
+            &self.name,
+            "wait",
+            "--timeout=2m",
+            &format!("--for=condition={condition}"),
+            "job",
+            &self.name,
+        ]);
+    }
+}
+
+#[test]
+fn the_pods_start_together_and_run_as_without_tminus() {
+    let reader = Reader::new("start-only");
+    reader.deploy_smallest_job("");
+    reader.start("--start-only --stage warmup").ends_with(0);
+    // The mode is stored with the run.
+    let refusal = reader
+        .start("--stage main --wait --min-load 90%")
+        .ends_with(64);
+    assert!(refusal.contains("--min-load needs measurements"), "{refusal}");
+    let output = reader.start("--stage main --wait").ends_with(0);
+    assert!(output.contains("✓ passed: k6 succeeded in 3 of 3 runners"), "{output}");
+    assert!(reader.result()["tminus"]["spread"]["atMost"].is_number());
+
+    let mut paths = reader.target.all_requests();
+    paths.sort_by_key(|(_path, at)| *at);
+    let (summaries, in_order): (Vec<_>, Vec<_>) = paths
+        .iter()
+        .map(|(path, _at)| path.as_str())
+        .partition(|path| path.contains("summary"));
+    let phases = Vec::from_iter(
+        in_order
+            .chunk_by(PartialEq::eq)
+            .map(|same| (same[0], same.len())),
+    );
+    assert_eq!(
+        phases,
+        [
+            ("/warmup/setup", 3),
+            ("/warmup/plain", 60),
+            ("/warmup/teardown", 3),
+            ("/main/setup", 3),
+            ("/main/plain", 9),
+            ("/main/teardown", 3)
+        ]
+    );
+    assert_eq!(summaries, [["/warmup/summary/20"; 3], ["/main/summary/3"; 3]].concat());
+    reader.wait_until_job_is("Complete");
+}
+
+#[test]
+fn a_threshold_that_each_pod_misses_fails_the_job_and_names_a_log() {
+    let reader = Reader::new("start-only-fails");
+    reader.deploy_smallest_job("NEEDED=>3");
+    let output = reader.start("--start-only --wait").ends_with(99);
+    reader.wait_until_job_is("Failed");
+    let command = output
+        .lines()
+        .find_map(|line| line.trim().strip_prefix("kubectl "))
+        .expect("it is printed");
+    let log = kubectl(&Vec::from_iter(command.split(' ')));
+    assert!(log.contains("thresholds on metrics 'iterations'"), "{log}");
+}

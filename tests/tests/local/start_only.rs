@@ -1,0 +1,122 @@
+//! With `--start-only`, each k6 is as without tminus. Without it, measuring must not surprise anyone.
+
+use std::fs;
+use std::process::Command;
+
+use serde_json::Value;
+use tminus_tests::{Local, Process, k6, k6_has, program, script, write_program};
+
+fn run(options: &str, code: i32) -> (Local, String) {
+    let local = Local::default();
+    let output = local
+        .start(&[&script("own-verdict.js")], &format!("--runners 2 {options}"))
+        .ends_with(code);
+    (local, output)
+}
+
+#[test]
+fn each_k6_has_its_own_summary_and_the_result_has_no_numbers() {
+    let (local, output) = run("--start-only", 0);
+    assert!(output.contains("✓ passed: k6 succeeded in 2 of 2 runners"), "{output}");
+    for (what, count) in
+        [("setup", 2), ("plain", 6), ("teardown", 2), ("summary/3", 2), ("summary/6", 0)]
+    {
+        assert_eq!(local.target.requests(&format!("/main/{what}")).len(), count, "{what}");
+    }
+    let last_load = local.target.requests("/main/plain").into_iter().max();
+    assert!(last_load < local.target.requests("/main/teardown").into_iter().min());
+
+    let out = local.directory.path().join("out");
+    let read = |name: &str| fs::read_to_string(out.join(name)).expect("it is written");
+    for name in ["summary.md", "report.html", "junit.xml"] {
+        assert!(read(name).contains("each started within"), "{name}");
+        assert!(!read(name).contains("requests"), "{name}");
+    }
+    let result: Value = serde_json::from_str(&read("summary.json")).expect("it is JSON");
+    assert_eq!(result["tminus"]["startOnly"], true);
+    assert_eq!(result["tminus"]["protocols"], Value::Null);
+
+    let refusal = Process::start(
+        Command::new(program("tminus"))
+            .arg("compare")
+            .args([&out, &out]),
+    )
+    .ends_with(64);
+    assert!(refusal.contains("it ran with --start-only"), "{refusal}");
+}
+
+#[test]
+fn each_k6_judges_its_own_thresholds() {
+    for (options, code, expected) in [
+        ("NEEDED=>3", 99, "runner-1, runner-2: thresholds on metrics 'iterations'"),
+        ("NEEDED=<4", 0, "✓ passed"),
+        ("ABORTS=runner-2", 99, "runner-2: thresholds on metrics 'http_reqs"),
+        ("--warm-up 50%", 0, "✓ warm-up: passed"),
+        ("--warm-up 100% ABORTS=runner-2", 99, "the main test did not run"),
+    ] {
+        let (_local, output) = run(&format!("--start-only {options}"), code);
+        assert!(output.contains(expected), "{options}: {output}");
+    }
+}
+
+#[test]
+fn an_option_that_needs_measurements_is_refused_before_the_load() {
+    for option in [
+        "--threshold checks:rate>0",
+        "--history runs",
+        "--find-limit",
+        "--min-load 90%",
+        "--skip-first 1s",
+        "--stop-if-missed http_req_failed:rate<0.1",
+    ] {
+        let (local, output) = run(&format!("--start-only {option}"), 64);
+        assert!(output.contains("needs measurements"), "{output}");
+        assert!(local.target.all_requests().is_empty(), "{option}");
+    }
+}
+
+#[test]
+fn a_wrapper_around_k6_gets_no_output_and_no_signal() {
+    let local = Local::default();
+    let wrapper = local.directory.path().join("bin/k6");
+    fs::remove_file(&wrapper).expect("it is a link");
+    write_program(
+        &wrapper,
+        format!("#!/bin/sh\n'{}' \"$@\" && echo \"$*\" >>calls\n", k6().display()),
+    );
+    local
+        .start(&[&script("own-verdict.js")], "--runners 2 --start-only")
+        .ends_with(0);
+    let calls = fs::read_to_string(local.directory.path().join("calls")).expect("it has run");
+    assert_eq!(calls.matches("--linger=true").count(), 2, "{calls}");
+    assert!(!calls.contains("csv="), "{calls}");
+}
+
+#[test]
+fn a_threshold_that_only_the_sum_decides_says_so() {
+    for (options, code, expected) in [
+        ("NEEDED=>3", 0, Some("iterations count>3 holds")),
+        ("NEEDED=<4", 99, Some("iterations count<4 fails")),
+        ("NEEDED=>2", 0, None),
+        ("--threshold iterations:count>5", 0, None),
+        ("--split -- --vus 2 --iterations 4", 0, None),
+    ] {
+        let (_local, output) = run(options, code);
+        let note = output.lines().find_map(|line| {
+            line.strip_prefix("! ")?
+                .split_once(" only because tminus adds up")
+        });
+        assert_eq!(note.map(|(threshold, _advice)| threshold), expected, "{options}: {output}");
+    }
+}
+
+#[test]
+fn a_summary_that_is_turned_off_is_not_made_for_all_runners_either() {
+    let is_v2 = k6_has("--summary-mode=disabled in place of --no-summary", [2, 0]);
+    let flag = if is_v2 { "-- --summary-mode disabled" } else { "-- --no-summary" };
+    // k6 v2 ignores the variable.
+    for (options, summaries) in [(flag, 0), ("K6_NO_SUMMARY=true", usize::from(is_v2))] {
+        let (local, _output) = run(options, 0);
+        assert_eq!(local.target.requests("/main/summary/6").len(), summaries, "{options}");
+    }
+}
