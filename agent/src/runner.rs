@@ -147,6 +147,7 @@ async fn run_k6(
         report.script.planned_duration = test.planned_duration(options);
         report.script.planned_iterations = test.planned_iterations(options);
         report.script.plans_iterations = test.script.load.plans_iterations();
+        report.script.script_content = test.script.checksum.map(|sum| format!("{sum:016x}"));
         report.script.script_file = test.script.file_name.clone();
         // If k6 runs setup() itself, the scenarios start whenever that ends.
         report.script.script_duration = test

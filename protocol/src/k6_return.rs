@@ -56,7 +56,8 @@ impl EndedK6 {
             return K6Return::Now(exit::INTERRUPTED);
         }
         match messages.verdict {
-            Some(0) if messages.abort.is_some() => K6Return::Now(exit::ABORTED),
+            // With `--pass-at-limit`, a test can pass although a threshold has aborted it.
+            Some(0) if messages.is_cancelled() => K6Return::Now(exit::ABORTED),
             Some(code) => K6Return::Now(code),
             None => K6Return::AfterSilence {
                 code: self.code_after_silence(messages),

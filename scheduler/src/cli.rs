@@ -1,5 +1,6 @@
 //! The commands and their options. The `///` comment on an option is its help text.
 
+mod command_name;
 mod compare_options;
 mod given_options;
 mod hints;
@@ -22,13 +23,12 @@ use kubernetes::{ClustersOptions, JobAddress, JobOptions, ObserveOptions, Runner
 use model::Error;
 use protocol::{StageName, store};
 
+pub use command_name::{name_in_command, name_of_test};
 pub use compare_options::CompareOptions;
 pub use given_options::StoredOptions;
 pub use hints::hint_for_unknown;
 pub use limit_options::LimitOptions;
-pub use local_options::{
-    CommandRuns, InCommand, LocalOptions, LocalScript, name_in_command, name_of_test,
-};
+pub use local_options::{CommandRuns, InCommand, LocalOptions, LocalScript};
 pub use results_option::UnparsedOptions;
 pub use script_position::with_script_before_baseline;
 pub use setup_options::{Destination, SetupOptions};

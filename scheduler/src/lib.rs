@@ -70,8 +70,8 @@ pub async fn main() -> ExitCode {
         Command::Start(options) => commands::start(*options).await,
         Command::Run(options) => commands::run(*options).await,
         Command::Local(options) => match k6_call {
-            Some(k6_call) => k6_call.run(options.with_former_name()).await,
-            None => commands::local(options.with_former_name()).await,
+            Some(k6_call) => k6_call.run(options.with_other_names()).await,
+            None => commands::local(options.with_other_names()).await,
         },
         Command::Compare(options) => commands::compare(&options),
         Command::Status(options) => commands::status(&options).await,

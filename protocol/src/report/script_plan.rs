@@ -16,6 +16,9 @@ pub struct ScriptPlan {
     /// The name of the script's file. None if that is unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub script_file: Option<String>,
+    /// A checksum of the script's code, with the modules that it imports. None before 0.14.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub script_content: Option<String>,
     /// The longest time that the test can take, as k6 writes it: `10m30s`.
     pub max_duration: Option<String>,
     /// For how long k6 starts iterations. None if the test ends after a number of them.
@@ -97,6 +100,7 @@ impl ScriptPlan {
         }
         clean_texts(self.max_duration.as_mut());
         clean_texts(self.script_file.as_mut());
+        clean_texts(self.script_content.as_mut());
         let longest_test = Duration::from_secs(IMPOSSIBLE_SECOND.into());
         self.planned_duration = self.planned_duration.filter(|time| *time < longest_test);
         self.planned_iterations = self.planned_iterations.map(clean_count);

@@ -4,7 +4,7 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
-use model::{AfterK6, Error, GroupedRunners, NextK6, Runner, Status};
+use model::{AfterK6, Error, GroupedRunners, NextK6, Outcome, Runner, Status};
 use protocol::{
     Feature, FurtherTests, MOST_TESTS, Message, Phase, Refusal, RunMessage, RunnerName,
 };
@@ -111,7 +111,9 @@ impl<P: Backend> Run<P> {
         if P::IS_ONE_MACHINE {
             return false;
         }
-        let limit = if self.accepts_further_tests() {
+        let limit = if self.outcome.expects_further_test {
+            self.options.max_wait
+        } else if self.accepts_further_tests() {
             self.longest_pause
         } else {
             CONTAINERS_END_WITHIN
@@ -130,8 +132,7 @@ impl<P: Backend> Run<P> {
                 .max(began.elapsed().saturating_sub(MAX_SILENCE));
             let awaited = self.backend.awaited_containers(&self.outcome, waited);
             // After a single test, an abort changes nothing unless another one comes.
-            let is_suite_aborted =
-                self.published.is_cancelled() && self.outcome.stage.is_further_test();
+            let is_suite_aborted = self.published.is_cancelled() && self.outcome.is_in_suite();
             if awaited.is_empty() || waited > limit || is_suite_aborted {
                 break;
             }
@@ -139,7 +140,7 @@ impl<P: Backend> Run<P> {
                 if self.outcome.error.is_some() {
                     self.say(&progress::status_of_all(&self.outcome.runners));
                 }
-                self.say(&line_of_wait(&awaited, limit));
+                self.say(&line_of_wait(&awaited, limit, &self.outcome));
                 say_after += SAY_WAIT_EVERY;
             }
             self.unless_cancelled(async |_backend, _outcome| sleep(POLL_EVERY).await)
@@ -171,8 +172,10 @@ impl<P: Backend> Run<P> {
         let asks = |runner: &Runner| {
             runner.next_k6 == Some(NextK6::FurtherTest) && outcome.has_taken_part(runner)
         };
+        // `--stop-if-missed` ends the whole run. If that test passes at its limit, the next must show that it could not run.
+        let has_failed_by_stop = self.published.stop.is_some() && self.published.verdict != Some(0);
         let may_go_on = self.accepts_further_tests()
-            && self.published.stop.is_none()
+            && !has_failed_by_stop
             && outcome.stage.test_number() < MOST_TESTS;
         may_go_on && outcome.refusals().is_empty() && outcome.runners.iter().any(asks)
     }
@@ -217,12 +220,18 @@ impl<P: Backend> Run<P> {
     }
 }
 
-fn line_of_wait(awaited: &[(RunnerName, String)], limit: Duration) -> String {
+fn line_of_wait(awaited: &[(RunnerName, String)], limit: Duration, outcome: &Outcome) -> String {
+    let next_test = if outcome.expects_further_test {
+        format!("{} in ", outcome.stage.of_next_test().label())
+    } else {
+        String::new()
+    };
     let minutes = limit.as_secs().div_ceil(60);
     let mut running = GroupedRunners::default();
     for (runner, container) in awaited {
-        let text =
-            format!("k6 has finished, waiting up to {minutes} min for the container {container}");
+        let text = format!(
+            "k6 has finished, waiting up to {minutes} min for {next_test}the container {container}"
+        );
         running.add_by_name(runner, None, text);
     }
     running.lines().join("; ")

@@ -115,6 +115,8 @@ pub struct Run<P> {
     pub needs_planned_iterations: bool,
     /// The scripts of each earlier run that may judge the main test (`--baseline-fail`). Empty if any script will do.
     pub scripts_of_baselines: Vec<BTreeSet<String>>,
+    /// The checksums of these scripts. A script with one of them will do under any name.
+    pub contents_of_baselines: Vec<String>,
     /// The reason that the runners and any other scheduler get when a signal stops this program.
     pub reason_after_signal: String,
     /// How long the main test's containers may take to end, or to come to a further test.
@@ -160,6 +162,7 @@ impl<P: Backend> Run<P> {
             skip_first: None,
             needs_planned_iterations: false,
             scripts_of_baselines: Vec::new(),
+            contents_of_baselines: Vec::new(),
             reason_after_signal: STOPPED_BY_SIGNAL.to_owned(),
             longest_pause: CONTAINERS_END_WITHIN,
             quorum,
@@ -257,6 +260,8 @@ impl<P: Backend> Run<P> {
     /// Forgets the stage before.
     fn begin_stage(&mut self, stage: &Stage, progress_hook: ProgressHook) {
         self.outcome = outcome_before_start(&self.backend, stage, self.quorum.wanted);
+        self.outcome.expects_further_test =
+            self.outcome.is_main_test() && Some(stage.name.test_number()) < self.options.tests;
         self.after_k6.clear();
         self.progress_hook = progress_hook;
         self.published = Published::default();
@@ -408,6 +413,7 @@ pub fn outcome_before_start<P: Backend>(backend: &P, stage: &Stage, wanted: usiz
         stage: stage.name.clone(),
         kind: stage.kind,
         is_old: false,
+        expects_further_test: false,
         was_under_way: false,
         shows_stage: backend.names(stage),
         wanted,

@@ -18,8 +18,8 @@ use futures_util::future::join_all;
 use model::{Runner, Stage};
 use program::Signals;
 use protocol::Plan;
-use results::Verdict;
 use results::command::{JudgedTest, SuiteEnd, judge_suite};
+use results::{Finding, Verdict};
 use tokio::runtime;
 use tokio::time::{sleep, sleep_until, timeout};
 
@@ -28,7 +28,7 @@ use history::{History, Scheduler};
 use modelled_cluster::{Cluster, Connection, Test};
 
 /// Longer than any wait of the coordinator.
-const LONGEST_HISTORY: Duration = Duration::from_secs(20 * 60);
+const LONGEST_HISTORY: Duration = Duration::from_secs(30 * 60);
 
 /// Replaces the progress lines, which the test harness would not hide.
 #[derive(Default)]
@@ -41,6 +41,7 @@ impl SilentProgress {
 }
 
 #[derive(Parser)]
+#[command(args_override_self = true)]
 struct Options {
     #[command(flatten)]
     stage: StageOptions,
@@ -64,6 +65,7 @@ struct SeenTest {
     plan: Option<Plan>,
     runners: Vec<Runner>,
     verdict: Verdict,
+    warns_of_extra_load: bool,
 }
 
 /// How a scheduler ended.
@@ -72,6 +74,7 @@ struct Ending {
     /// Since the history's beginning.
     at: Duration,
     exit_code: u8,
+    has_warning: bool,
     /// Whether the scripts had been told by then that all of `tests` passed.
     were_told_passed: bool,
 }
@@ -137,7 +140,7 @@ async fn run_scheduler(
             let has_passed = |test: &Test| test.published.verdict == Some(0);
             let were_told_passed = cluster.tests[..tests.len()].iter().all(has_passed);
             let exit_code = verdict.exit_code();
-            Some(Ending { tests, at: began.elapsed(), exit_code, were_told_passed })
+            Some(Ending { tests, at: began.elapsed(), exit_code, has_warning: verdict == Verdict::Doubtful, were_told_passed })
         }
     }
 }
@@ -153,6 +156,10 @@ async fn run_tests(run: &mut Run<Connection>, mut stage: Stage) -> (Vec<SeenTest
             plan: run.outcome.plan.clone(),
             runners: run.outcome.runners.clone(),
             verdict: summary.verdict(),
+            warns_of_extra_load: summary
+                .findings
+                .iter()
+                .any(|finding| matches!(finding, Finding::TooManyRunners(_))),
         });
         if !run
             .end_test(Verdict::for_scripts(&summary.findings).exit_code())
@@ -162,7 +169,7 @@ async fn run_tests(run: &mut Run<Connection>, mut stage: Stage) -> (Vec<SeenTest
         }
         stage = stage.next_test();
     };
-    if tests.len() == 1 {
+    if !run.outcome.is_in_suite() {
         last.add_ends_of_commands(&run.after_k6);
         return (tests, last.verdict());
     }
@@ -170,11 +177,12 @@ async fn run_tests(run: &mut Run<Connection>, mut stage: Stage) -> (Vec<SeenTest
         started: last.started,
         after_k6: run.after_k6.clone(),
         was_stopped: run.was_stopped_after_test(),
+        wanted_tests: run.options.tests,
     };
-    let judged = Vec::from_iter(
-        tests
-            .iter()
-            .map(|test| JudgedTest { verdict: test.verdict, has_passed_gates: true }),
-    );
+    let judged = Vec::from_iter(tests.iter().map(|test| JudgedTest {
+        verdict: test.verdict,
+        has_run: test.plan.is_some(),
+        has_passed_gates: true,
+    }));
     (tests, Verdict::of_command(&judge_suite(&end, &judged)))
 }

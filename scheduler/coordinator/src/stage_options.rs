@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
+use clap::builder::RangedU64ValueParser;
 use clap::{Args, ValueEnum};
 use protocol::LatePolicy;
 
@@ -24,6 +25,10 @@ pub struct StageOptions {
     /// The name that --wait-for-others had in 0.1.
     #[arg(long, hide = true, value_parser = humantime::parse_duration)]
     pub grace_period: Option<Duration>,
+    /// Number of tests that a container or a command must run, one for each `k6 run`. In a cluster, tminus waits up to
+    /// --max-wait for each. If fewer run, the run fails
+    #[arg(value_name = "N", long, value_parser = RangedU64ValueParser::<usize>::new().range(1..))]
+    pub tests: Option<usize>,
     /// How long to wait for the runners in total
     #[arg(value_name = "TIME", long, value_parser = humantime::parse_duration, default_value = "15m")]
     pub max_wait: Duration,

@@ -53,7 +53,7 @@ pub enum Error {
     Stuck,
     /// The text lists each script with its runners.
     #[error(
-        "the pods have come to different scripts ({0}): let all run the same tests in the same order"
+        "the pods have come to different scripts ({0}): let all run the same tests in the same order. If `find` lists them, add `| sort`"
     )]
     DifferentScripts(String),
     #[error("the container starts k6 more than once, but {}", Refusal::AtSameTime)]

@@ -12,6 +12,7 @@ pub mod samples;
 mod script_names;
 mod stage;
 mod summed_seconds;
+mod test_name;
 
 pub use error::{Error, check, on_file};
 pub use grouped_runners::{GroupedRunners, name_with_node};
@@ -24,3 +25,4 @@ pub use runner_state::{
 pub use script_names::script_names;
 pub use stage::{Stage, StageKind, is_named_as_warm_up};
 pub use summed_seconds::{SummedSeconds, reporting_runners, seconds_reported_by_all};
+pub use test_name::{name_in_suite, test_label};

@@ -12,6 +12,8 @@ pub struct Outcome {
     pub test_name: String,
     pub stage: StageName,
     pub kind: StageKind,
+    /// Whether `--tests` demands another test after this one.
+    pub expects_further_test: bool,
     /// Whether the stage had already ended when this command first saw it.
     pub is_old: bool,
     /// Whether the test had begun before this program followed it.

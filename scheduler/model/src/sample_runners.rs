@@ -47,6 +47,7 @@ pub fn outcome(runners: Vec<Runner>) -> Outcome {
         stage: StageName::main(),
         kind: StageKind::Main,
         is_old: false,
+        expects_further_test: false,
         was_under_way: false,
         shows_stage: true,
         wanted: runners.len(),

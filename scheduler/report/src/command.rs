@@ -3,4 +3,5 @@
 //! In: the result of each test. Out: one verdict and one set of files for the command.
 
 pub mod command_result;
+mod test_list;
 pub mod test_of_command;

@@ -2,6 +2,7 @@
 
 #[cfg(test)]
 mod law_tests;
+pub mod suites;
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -161,7 +161,7 @@ fn threshold_cases(summary: &Summary) -> Vec<Case> {
             name: threshold.name(),
             status: match threshold.verdict {
                 ThresholdVerdict::Passed => Passed,
-                ThresholdVerdict::Failed if is_ignored => Warning,
+                ThresholdVerdict::Failed if is_ignored || summary.has_passed_at_limit() => Warning,
                 ThresholdVerdict::Failed | ThresholdVerdict::NotEvaluated => Failed,
                 ThresholdVerdict::NoSamples => Warning,
             },

@@ -19,6 +19,7 @@ mod conclusion;
 pub(crate) mod difference;
 mod ending;
 pub(crate) mod finished_runs;
+mod finished_suites;
 mod gaps;
 pub(crate) mod noise;
 #[cfg(test)]
@@ -31,4 +32,5 @@ pub(crate) mod values;
 pub use crate::summary_file::Change;
 pub use compare_run::Comparison;
 pub use conclusion::{Conclusion, conclude};
-pub use run_files::{result_in, summary_paths};
+pub use finished_suites::FinishedSuites;
+pub use run_files::{result_in, summary_paths, tests_of_suite};

@@ -7,7 +7,7 @@ mod series;
 mod test_history;
 pub(crate) mod test_id;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::io;
 
 use program::warn_once;
@@ -20,7 +20,7 @@ pub use measure::{Measure, Reading};
 pub use past_run::{LoadToCompare, PastRun, RunStatus};
 pub use series::{Series, Shift};
 pub use test_history::{HistoryEvent, HistoryEventKind, TestHistory};
-pub use test_id::{FormerName, TestId};
+pub use test_id::{EarlierTest, Order, OtherNames, TestId};
 
 use crate::compare::run_files::{FoundRun, read_collection};
 use crate::summary_file::{SummaryFile, to_json};
@@ -40,7 +40,7 @@ pub struct History {
     runs_of_k6: Vec<PastRun>,
     /// The files that are no result, each with its flaw.
     skipped: Vec<Baseline>,
-    former_name: FormerName,
+    other_names: OtherNames,
 }
 
 impl History {
@@ -71,11 +71,13 @@ impl History {
             return Self::default();
         };
         let directory = options.output_directory(path.clone());
-        let history = Self::read(directory, options.results.as_ref()).unwrap_or_else(|error| {
+        let mut history = Self::read(directory, options.results.as_ref()).unwrap_or_else(|error| {
             warn!("--history {}: {error}", path.display());
             Self::default()
         });
-        Self { former_name: options.former_name.clone(), ..history }
+        history.other_names = options.other_names.clone();
+        history.update_identities();
+        history
     }
 
     /// Creates the directory if it is missing, as it is before the first run.
@@ -123,7 +125,11 @@ impl History {
     ) -> Baselines {
         if !options.baselines.is_empty() {
             let has_gate = options.baseline_fail.is_some();
-            Baselines::chosen(options.baselines.to_vec(), &load.scripts, has_gate)
+            Baselines::chosen(
+                options.baselines.to_vec(),
+                &TestId::new(test_name, &load.tested),
+                has_gate,
+            )
         } else if options.history.is_some() {
             let mut baselines = self.comparable_runs(test_name, stage, load);
             if stage != WARM_UP {
@@ -136,17 +142,19 @@ impl History {
     }
 
     fn comparable_runs(&self, test_name: &str, stage: &str, load: &LoadToCompare) -> Baselines {
-        let names = [TestId::of(test_name), TestId::of(&self.former_name.of(test_name))];
+        let mut test = TestId::new(test_name, &load.tested);
+        let is_before_0_14 = false;
+        test.rename(&self.other_names, is_before_0_14);
         let mut comparable = Vec::new();
         let mut mismatches = BTreeSet::new();
         let mut other_test = None;
         // Other stages do not count as earlier runs, because this run's own warm-up is one of them.
         let newest_first = self.runs_of_k6.iter().chain(&self.runs).rev();
         for run in newest_first.filter(|run| run.stage == stage) {
-            if !names.contains(&run.test) && !run.file.is_of_k6() {
-                other_test.get_or_insert(run.test_name.clone());
-            } else if run.file.has_other_scripts(&load.scripts) {
+            if run.test.has_same_owner(&test) && run.test.has_other_scripts(&test) {
                 other_test.get_or_insert(Vec::from_iter(run.file.scripts()).join(", "));
+            } else if !run.test.is_same(&test) && !run.file.is_of_k6() {
+                other_test.get_or_insert(run.test_name.clone());
             } else if let Some(mismatch) = run.mismatch(load) {
                 mismatches.insert(mismatch);
             } else {
@@ -162,7 +170,11 @@ impl History {
         }
         // A run that does not name its test or its scripts may have had others.
         keep_only_if_enough(&mut comparable, |run| !run.file.is_of_k6());
-        keep_only_if_enough(&mut comparable, |run| run.file.scripts() == load.scripts);
+        // 0.13 gave commands such as `npm run k6:dev` and `npm run k6:staging` one name.
+        keep_only_if_enough(&mut comparable, |run| {
+            !run.is_before_0_14() || run.is_of(test_name, stage)
+        });
+        test.keep_closest(&mut comparable, |run| &run.test, ENOUGH_RUNS);
         // A run that fell short of its plan may have been overloaded, and would set the bar too low.
         keep_only_if_enough(&mut comparable, |run| run.status() != RunStatus::Incomplete);
         // So would one whose runners added their own delays.
@@ -185,20 +197,18 @@ impl History {
         let name = format!("{time}-{number:04x}-{}.json", run.stage);
         directory.write(name, &json)?;
         self.runs.push(run);
-        self.join_former_names();
+        self.update_identities();
         Ok(())
     }
 
-    /// Lets the page show runs with a former name as part of the test that has since run the same scripts.
-    fn join_former_names(&mut self) {
-        let mut successors = BTreeMap::new();
-        for run in self.runs.iter_mut().rev() {
-            let former = (self.former_name.of(&run.test_name), run.file.scripts());
-            successors.entry(former).or_insert(run.test.clone());
-            if let Some(test) = successors.get(&(run.test_name.clone(), run.file.scripts())) {
-                run.test = test.clone();
-            }
+    /// Gives each run the identity that it would have today.
+    fn update_identities(&mut self) {
+        for run in &mut self.runs {
+            let is_before_0_14 = run.is_before_0_14();
+            run.test.rename(&self.other_names, is_before_0_14);
         }
+        let of_tests = self.runs.iter_mut().filter(|run| run.stage != WARM_UP);
+        test_id::add_missing_orders(of_tests.map(|run| &mut run.test).collect());
     }
 }
 
@@ -339,7 +349,11 @@ mod tests {
             let rows = json!([{"name": "shop", "planned": 100, "completed": made_now}]);
             let scenarios = serde_json::from_value(rows).expect("they are scenarios");
             let scripts = BTreeSet::from(["shop.js".to_owned()]);
-            let load = LoadToCompare { scripts, scenarios, ..LoadToCompare::default() };
+            let load = LoadToCompare {
+                tested: crate::RunMetadata { scripts, ..Default::default() },
+                scenarios,
+                ..LoadToCompare::default()
+            };
             let found = history.comparable_runs("Job shop in new", "main", &load);
             assert_eq!((found.runs.len(), found.ruled_out), (used, ruled_out), "{runs:?}");
         }

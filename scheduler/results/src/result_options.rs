@@ -9,7 +9,7 @@ use program::Output;
 use protocol::{AddedThreshold, Condition, built_in_kind};
 
 use crate::compare::chosen_runs::{ChosenRuns, EARLIER_RUNS};
-use crate::history::FormerName;
+use crate::history::{EarlierTest, OtherNames};
 use crate::thresholds::parse_threshold;
 use crate::{OutputDirectory, is_about_target};
 
@@ -33,6 +33,10 @@ pub struct ResultOptions {
     /// PERCENT, and by more than the earlier runs' noise. A stress test is judged by its steps instead
     #[arg(long, value_name = "PERCENT", requires = EARLIER_RUNS, value_parser = parse_percent)]
     pub baseline_fail: Option<f64>,
+    /// Pass a stress test that misses its thresholds only above a load that held. --baseline-fail and any other
+    /// failure still fail it
+    #[arg(long)]
+    pub pass_at_limit: bool,
     /// A threshold in addition to the script's own, such as 'http_req_duration: p(95)<500'. It applies to all runners
     /// together, and can be repeated. 'script_exceptions: count==0' fails the test if the script throws
     #[arg(long = "threshold", value_name = "METRIC: CONDITION", value_delimiter = '\n', value_parser = parse_workable_threshold)]
@@ -47,7 +51,10 @@ pub struct ResultOptions {
     #[arg(skip)]
     pub is_output_of_k6: bool,
     #[arg(skip)]
-    pub former_name: FormerName,
+    pub other_names: OtherNames,
+    /// The tests that the same container or command has run before this one.
+    #[arg(skip)]
+    pub earlier_tests: Vec<EarlierTest>,
 }
 
 impl ResultOptions {

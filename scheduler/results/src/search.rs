@@ -131,9 +131,8 @@ impl Search {
 
     /// A search has no single load, so earlier searches are not filtered by its size.
     pub fn load_to_compare(&self) -> LoadToCompare {
-        let scripts = self.trials.first().map(|trial| trial.summary.scripts());
         LoadToCompare {
-            scripts: scripts.unwrap_or_default(),
+            tested: self.metadata().cloned().unwrap_or_default(),
             is_interleaved: self.is_interleaved(),
             skipped: self.skipped,
             ..LoadToCompare::default()

@@ -16,6 +16,7 @@ use crate::findings::deciding::deciding_finding;
 use crate::findings::option_checks::check_demands;
 use crate::findings::quality_checks::doubts;
 use crate::findings::unfinished::UnfinishedRunner;
+use crate::history::EarlierTest;
 use crate::merge::group::{groups_by_cluster, groups_by_script};
 use crate::merge::start_spread::{Spread, spread};
 use crate::steps::find_steps;
@@ -116,9 +117,9 @@ impl Summary {
 
     /// Adds what the runners' commands did after k6, as far as that is news.
     pub fn add_ends_of_commands(&mut self, ends: &[(RunnerName, AfterK6)]) {
-        let has_failed = self.verdict().has_failed();
+        let verdict = self.verdict();
         for (runner, after) in ends {
-            let Some(new) = RunnerFinding::after_k6(after, has_failed) else {
+            let Some(new) = RunnerFinding::after_k6(after, verdict) else {
                 continue;
             };
             let is_same = |old: &Finding| matches!(old, Finding::Runner(name, old) if name == runner && *old == new);
@@ -147,6 +148,10 @@ impl Summary {
     pub fn stop(&self) -> Option<&Stop> {
         self.findings.iter().find_map(|finding| match finding {
             Finding::Stopped(stop) => Some(stop),
+            Finding::AtLimit(excused) => match &**excused {
+                Finding::Stopped(stop) => Some(stop),
+                _ => None,
+            },
             Finding::EarlierStage(earlier) => earlier.stop(),
             _ => None,
         })
@@ -244,6 +249,10 @@ pub struct Context<'a> {
     pub pipeline: Pipeline,
     /// Whether the runners share the script's load (`--split`).
     pub is_split: bool,
+    /// `--pass-at-limit`
+    pub passes_at_limit: bool,
+    /// The tests that the same container or command has run before this one.
+    pub earlier_tests: &'a [EarlierTest],
 }
 
 /// Evaluates a stage after `tminus` stopped following its runners.
@@ -272,7 +281,8 @@ pub fn judge(outcome: &Outcome, assessment: Assessment, context: &Context) -> Su
         findings: findings_of_run(outcome, findings, context.earlier_stages),
         target,
         start_only,
-        run_metadata: RunMetadata::new(&results, &merged.live_metrics, context.pipeline.clone()),
+        run_metadata: RunMetadata::new(&results, &merged.live_metrics, context.pipeline.clone())
+            .with_identity(outcome, context.earlier_tests),
         iterations_that_threw: add_up_exceptions(&results),
         merged,
         unfinished,
@@ -301,6 +311,9 @@ pub fn judge(outcome: &Outcome, assessment: Assessment, context: &Context) -> Su
     add_courses(&mut summary, &results);
     (summary.steps, summary.coarser_steps) = find_steps(&summary);
     summary.compare_with_baselines(context);
+    if context.passes_at_limit {
+        summary.excuse_limit();
+    }
     summary
 }
 
@@ -386,7 +399,7 @@ pub fn summarize_so_far(outcome: &Outcome, results: &[RunnerResult]) -> Summary 
 /// A summary with only the fields that are known at any time. The fields that need the runners' results are empty.
 fn summary_without_results(outcome: &Outcome, state: State, runners: Vec<RunnerRow>) -> Summary {
     Summary {
-        test_name: outcome.test_name.clone(),
+        test_name: outcome.name_of_test(),
         stage: outcome.stage.of_container(),
         stage_label: outcome.stage.label(),
         kind: outcome.kind,

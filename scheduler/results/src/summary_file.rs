@@ -197,12 +197,6 @@ impl SummaryFile {
             .unwrap_or_default()
     }
 
-    /// Whether it is known to have run other scripts than these. A command or a Job keeps its name whatever it runs.
-    pub fn has_other_scripts(&self, scripts: &BTreeSet<String>) -> bool {
-        let own = self.scripts();
-        !own.is_empty() && !scripts.is_empty() && own != *scripts
-    }
-
     /// `--skip-first`
     pub fn skipped(&self) -> Duration {
         Duration::try_from_secs_f64(self.tminus.skipped_seconds.unwrap_or(0.0)).unwrap_or_default()

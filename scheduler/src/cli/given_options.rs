@@ -114,7 +114,7 @@ impl GivenOptions {
             return values;
         }
         let is_stored_stricter = match name {
-            "min-load" => share(&values) > share(given),
+            "min-load" | "tests" => share(&values) > share(given),
             "baseline-fail" => share(&values) < share(given),
             _ => false,
         };
@@ -122,7 +122,7 @@ impl GivenOptions {
     }
 }
 
-/// The value of an option such as `--min-load 95%`.
+/// The value of an option such as `--min-load 95%` or `--tests 3`, divided by 100.
 fn share(values: &[OsString]) -> Option<f64> {
     parse_percent(values.last()?.to_str()?).ok()
 }

@@ -14,7 +14,7 @@ pub struct LimitOptions {
     /// maximum is known to within PERCENT [default: 5%]. Exits with 0 if the maximum was found or the target sustains
     /// the full load, with 99 if it cannot sustain even a light load, and with 78 if only a lower bound is known
     #[arg(long, value_name = "PERCENT", num_args = 0..=1, require_equals = true, default_missing_value = "5%",
-          value_parser = parse_precision, conflicts_with = "stop_if_missed")]
+          value_parser = parse_precision, conflicts_with_all = ["stop_if_missed", "pass_at_limit"])]
     pub find_limit: Option<f64>,
     /// With --find-limit: maximum number of trials
     #[arg(long, value_name = "N", default_value = "20", requires = "find_limit", value_parser = clap::value_parser!(u32).range(1..))]

@@ -8,8 +8,8 @@ use clap::{Args, ValueEnum};
 use kubernetes::{ClusterOptions, RunnerCounts};
 use model::{Error, Stage, StageKind, check, script_names};
 use protocol::StageSettings;
-use results::history::FormerName;
 
+use super::command_name::other_names;
 use super::script_position::is_script;
 use super::{LimitOptions, TestOptions, WarmUpOptions};
 
@@ -125,12 +125,10 @@ impl LocalOptions {
         Ok(scripts)
     }
 
-    /// Up to 0.12, nearly any last word named the test. Its earlier results must still be found.
-    pub fn with_former_name(mut self) -> Self {
-        let command = self.k6_command().unwrap_or_default();
-        if name_in_command(&command).is_none() {
-            let last_word = command.last().filter(|word| can_be_name(word));
-            self.test.result.former_name = FormerName(last_word.map(file_name));
+    /// Lets `--history` find the command's earlier runs.
+    pub fn with_other_names(mut self) -> Self {
+        if self.scripts.is_empty() {
+            self.test.result.other_names = other_names(&self.command);
         }
         self
     }
@@ -208,49 +206,6 @@ fn k6_run(flags: &[OsString], script: &OsString) -> Vec<OsString> {
     words
 }
 
-/// The name that a command gives its test, or else the name of its program, such as `sh` for `sh -c LINE`.
-pub fn name_of_test(command: &[OsString]) -> String {
-    name_in_command(command).unwrap_or_else(|| command.first().map(file_name).unwrap_or_default())
-}
-
-/// The script's name without its directory, or the last word of a command such as `npm run load`.
-pub fn name_in_command(command: &[OsString]) -> Option<String> {
-    let script = command
-        .iter()
-        .find(|word| is_script(word) && can_be_name(word));
-    let last_word = command.last().filter(|_| ends_with_name(command));
-    script.or(last_word).map(file_name)
-}
-
-/// Whether the last word is the program, a file, or a plain word that follows no flag. Any other may be a secret.
-fn ends_with_name(command: &[OsString]) -> bool {
-    let [.., previous, last] = command else {
-        return command.iter().all(can_be_name);
-    };
-    let is_file = last == "-" || Path::new(last).is_file();
-    let previous = previous.to_string_lossy();
-    let may_be_value = previous.starts_with('-') && !previous.contains('=');
-    is_file || (!may_be_value && is_plain_word(&last.to_string_lossy()))
-}
-
-/// Such as `load` or `test:soak`. Tokens have digits or capitals, or are long.
-fn is_plain_word(word: &str) -> bool {
-    const LONGEST: usize = 20;
-    let is_plain = |char: char| char.is_lowercase() || "-_:".contains(char);
-    word.len() <= LONGEST && word.starts_with(char::is_lowercase) && word.chars().all(is_plain)
-}
-
-/// A line for a shell, or a value such as `TOKEN=abc`, may be secret, and may differ from run to run.
-fn can_be_name(word: &OsString) -> bool {
-    let is_line_or_value = word.to_string_lossy().contains([' ', '\n', '=', '?']);
-    !is_line_or_value || Path::new(word).is_file()
-}
-
-fn file_name(word: &OsString) -> String {
-    let name = Path::new(word).file_name().unwrap_or_default();
-    name.to_string_lossy().into_owned()
-}
-
 /// Reads `NAME=VALUE`, or `NAME` for a variable of this process.
 fn parse_variable(text: &str) -> Result<(String, String), &'static str> {
     match text.split_once('=') {
@@ -262,31 +217,5 @@ fn parse_variable(text: &str) -> Result<(String, String), &'static str> {
                 Err("it is not set here: export it, or write it like TARGET=http://localhost:8080")
             }
         },
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_a_script_a_file_or_a_plain_word_names_a_test() {
-        for (line, expected) in [
-            ("./load.sh", "load.sh"),
-            ("./load.sh tests/shop.js --token secret", "shop.js"),
-            ("make load", "load"),
-            ("npm run --prefix=perf test:soak", "test:soak"),
-            ("k6 run -q Cargo.toml", "Cargo.toml"),
-            ("./load.sh --password secret", "load.sh"),
-            ("./load.sh -psecret", "load.sh"),
-            ("./load.sh hunter2", "load.sh"),
-            ("./load.sh madeUpToken", "load.sh"),
-            ("./load.sh correct-horse-battery-staple", "load.sh"),
-            ("./load.sh https://shop/secret", "load.sh"),
-            ("make load TOKEN=secret", "make"),
-        ] {
-            let command = Vec::from_iter(line.split(' ').map(OsString::from));
-            assert_eq!(name_of_test(&command), expected, "{line}");
-        }
     }
 }

@@ -10,7 +10,8 @@ use super::SharingOptions;
 use super::given_options::GivenOptions;
 
 /// The options that `--start-only` rules out, besides `--find-limit`.
-const NEED_MEASUREMENTS: [&str; 9] = [
+const NEED_MEASUREMENTS: [&str; 10] = [
+    "pass-at-limit",
     "threshold",
     "min-load",
     "skip-first",

@@ -7,6 +7,8 @@ use std::time::Duration;
 use coordinator::{Backend, Run};
 use kubernetes::observe::Observation;
 use model::{Error, Stage, StageKind, check};
+use program::units::counted;
+use protocol::MOST_TESTS;
 use results::history::History;
 use results::{Baseline, LeftOut, OutputDirectory, ResultOptions};
 use tracing::warn;
@@ -45,6 +47,18 @@ pub fn check_gates(
     target: &Observation,
 ) -> Result<(), Error> {
     check_target_thresholds(options, target.is_wanted())?;
+    let most_tests = if run.backend.is_single_job() && !run.is_trial() {
+        MOST_TESTS
+    } else {
+        1
+    };
+    check(
+        run.options.tests <= Some(most_tests),
+        format!(
+            "this run can have at most {}: --tests is for a command of `tminus local`, or a single Job without --find-limit, that calls `k6 run` several times",
+            counted(most_tests, "test")
+        ),
+    )?;
     // Agents that others have started may have a cut of their own.
     let cut_of_agents = run.backend.starts_agents().then_some(Duration::ZERO);
     match stages.iter().find(|stage| stage.kind == StageKind::Main) {

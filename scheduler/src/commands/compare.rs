@@ -1,10 +1,13 @@
 //! `tminus compare`: compares runs that are over. It only reads them.
 
+use std::fmt::Display;
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use model::{Error, check};
+use protocol::clean::clean_text;
 use report::{Pages, comparison};
+use results::compare::{FinishedSuites, tests_of_suite};
 use results::{Baseline, ComparisonFinding, ExitReason, FinishedRuns, OutputDirectory};
 
 use super::check_writable;
@@ -15,20 +18,69 @@ pub fn compare(options: &CompareOptions) -> Result<ExitReason, Error> {
     for path in earlier_paths(options) {
         before.extend(read_runs(path)?);
     }
+    if let Some(suite) = new_suite(options, &before) {
+        return compare_suites(before, suite, options);
+    }
     let after = read_new_run(&options.after)?;
     let runs = FinishedRuns::compare(before, after, options.baseline_fail);
     check_that_runs_were_compared(&runs)?;
-
-    let mut pages = Pages::default();
-    if let Some(path) = &options.results {
-        check_that_no_run_is_replaced(path, options)?;
-        let directory = OutputDirectory::named_by_user(path.clone());
-        check_writable(&directory, "--results")?;
-        let written = comparison::write(&runs, &directory);
-        pages.report = Some(written.map_err(|error| Error::Usage(format!("{error:#}")))?);
-    }
+    let pages = write_results(options, |directory| comparison::write(&runs, directory))?;
     comparison::print(&runs, &pages, options.output);
     Ok(runs.verdict().reason())
+}
+
+/// None if the new run is a single test. A shell turns `old/test-* new/test-*` into paths of which only the last seems new.
+fn new_suite<'a>(options: &'a CompareOptions, before: &[Baseline]) -> Option<&'a Path> {
+    if !tests_of_suite(&options.after).is_empty() {
+        return Some(&options.after);
+    }
+    let suite = options
+        .after
+        .ancestors()
+        .nth(if options.after.is_dir() { 1 } else { 2 })?;
+    let tests = tests_of_suite(suite);
+    let named = before.iter().filter(|run| is_among(run, &tests)).count();
+    (named + 1 == tests.len() && named < before.len()).then_some(suite)
+}
+
+fn is_among(run: &Baseline, tests: &[PathBuf]) -> bool {
+    tests
+        .iter()
+        .any(|test| Path::new(run.name()).starts_with(test))
+}
+
+fn compare_suites(
+    mut before: Vec<Baseline>,
+    path: &Path,
+    options: &CompareOptions,
+) -> Result<ExitReason, Error> {
+    let own_tests = tests_of_suite(path);
+    // On its first night, a pipeline has only the new suite, which each test then says.
+    if !before.iter().all(|run| is_among(run, &own_tests)) {
+        before.retain(|run| !is_among(run, &own_tests));
+    }
+    let name = clean_text(&path.to_string_lossy());
+    let suites = FinishedSuites::compare(name, &before, &read_runs(path)?, options.baseline_fail);
+    let checks = suites.tests.iter().map(check_that_runs_were_compared);
+    // One test with a counterpart is enough.
+    checks.reduce(Result::or).transpose()?;
+    let pages = write_results(options, |directory| comparison::suites::write(&suites, directory))?;
+    comparison::suites::print(&suites, &pages, options.output);
+    Ok(suites.verdict().reason())
+}
+
+fn write_results<E: Display>(
+    options: &CompareOptions,
+    write: impl FnOnce(&OutputDirectory) -> Result<PathBuf, E>,
+) -> Result<Pages, Error> {
+    let Some(path) = &options.results else {
+        return Ok(Pages::default());
+    };
+    check_that_no_run_is_replaced(path, options)?;
+    let directory = OutputDirectory::named_by_user(path.clone());
+    check_writable(&directory, "--results")?;
+    let report = write(&directory).map_err(|error| Error::Usage(format!("{error:#}")))?;
+    Ok(Pages { report: Some(report), history: None })
 }
 
 /// `tminus compare runs/* runs/new` names the new run twice, which needs no remark unless there is no other.
@@ -68,7 +120,12 @@ fn check_that_runs_were_compared(runs: &FinishedRuns) -> Result<(), Error> {
     let mut findings = runs.comparison.findings.iter();
     let is_first_run = findings.any(|it| matches!(it, ComparisonFinding::OnlyItself { .. }));
     let why = if runs.comparison.runs.is_empty() {
-        comparison::notes(runs).join("; ")
+        let notes = comparison::notes(runs);
+        if notes.is_empty() {
+            "none ran the same script".to_owned()
+        } else {
+            notes.join("; ")
+        }
     } else {
         "they have no metric in common".to_owned()
     };

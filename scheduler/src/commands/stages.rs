@@ -17,7 +17,7 @@ use results::{
 
 use super::before_load::{check_gates, scripts_of_baselines};
 use super::stage_result::{Course, Extras, StageResult, results_directory, write_files};
-use super::suite::{Suite, name_in_suite, options_of_test};
+use super::suite::Suite;
 use crate::live_view;
 
 /// Creates the directory for `--results`, so that the user learns before the test if this fails. Also removes an
@@ -126,6 +126,11 @@ pub async fn start_stages(
     run.skip_first = options.skip_first;
     run.needs_planned_iterations = options.min_load.is_some() && wait;
     run.scripts_of_baselines = scripts_of_baselines(options);
+    run.contents_of_baselines = options
+        .baselines
+        .iter()
+        .filter_map(|run| run.file.tminus.tested.as_ref()?.content.clone())
+        .collect();
     // Remove an earlier run's results. `prepare_results` does that only for stages that are known in advance.
     for stage in stages {
         if let Some(directory) = results_directory(options, &stage.name, run.backend.names(stage)) {
@@ -195,7 +200,7 @@ async fn run_further_tests(
     mut test: StageResult,
     target: &Observation,
 ) -> Result<(StageResult, Option<Suite>), Error> {
-    if !test.has_further_test {
+    if !test.has_further_test && !run.outcome.is_in_suite() {
         return Ok((test, None));
     }
     let mut suite = Suite::new(run.backend.test_name());
@@ -204,7 +209,7 @@ async fn run_further_tests(
         suite.show_test(test, run, options);
         stage = stage.next_test();
         let start = StageStart { stage: &stage, wait_for: WaitFor::AllEnded, earlier: &[] };
-        test = run_stage(run, options, &start, target).await?;
+        test = run_stage(run, &suite.options_of_next_test(options), &start, target).await?;
     }
     let summary = suite.show_test(test, run, options);
     Ok((
@@ -320,8 +325,6 @@ async fn run_stage(
     let hook = live_view::progress_hook(run, directory, target, options.is_output_of_k6);
     start_and_follow(run, start, hook).await;
 
-    run.outcome.test_name = name_in_suite(&run.outcome);
-    let options = &options_of_test(options, &run.outcome);
     let mut history = History::of_options(options);
     // An earlier command may have saved this very result, which must not be compared with itself, or count twice.
     let is_in_history = remove_from_history(&mut history, &run.outcome);
@@ -337,7 +340,7 @@ async fn run_stage(
         WaitFor::AllStarted => run.abort_after_error().await,
     }
     // How a suite's script ends says nothing about its last test.
-    if !start.stage.name.is_further_test() {
+    if !run.outcome.is_in_suite() {
         summary.add_ends_of_commands(&run.after_k6);
     }
     if run.is_trial() {
@@ -469,15 +472,23 @@ fn context<'a>(
     history: &History,
     earlier_stages: &'a [Rc<Summary>],
 ) -> Context<'a> {
-    let load = LoadToCompare::of_stage(outcome, assessment);
+    let earlier_tests = &options.earlier_tests;
+    let load = LoadToCompare::of_stage(outcome, assessment, earlier_tests);
     // Find the earlier runs to compare this one with.
     let baselines =
-        history.baselines(options, &outcome.test_name, &outcome.stage.of_container(), &load);
+        history.baselines(options, &outcome.name_of_test(), &outcome.stage.of_container(), &load);
     let pipeline = Pipeline::of_environment();
-    let mut context = Context { baselines, earlier_stages, pipeline, ..Context::default() };
+    let mut context = Context {
+        baselines,
+        earlier_stages,
+        earlier_tests,
+        pipeline,
+        ..Context::default()
+    };
     // The user's requirements apply only to the main test.
     if outcome.is_main_test() {
         context.allowed_change = options.baseline_fail;
+        context.passes_at_limit = options.pass_at_limit;
         context.min_load = options.min_load;
         context.skip_first = options.skip_first;
         context.thresholds = &options.thresholds;

@@ -15,6 +15,7 @@ pub fn check_without_wait(test: &TestOptions, target: &ObserveOptions) -> Result
         test.stage.on_lost == Others::Abort || test.stage.on_failure == Some(Others::Abort);
     check(!aborts_others, "--on-lost and --on-failure need --wait")?;
     check(test.stage.stop_if_missed.is_empty(), "--stop-if-missed needs --wait")?;
+    check(test.stage.tests.is_none(), "--tests needs --wait")?;
     let consequence = if !test.result.baselines.is_empty() {
         "nothing is compared with --baseline"
     } else if test.result.results.is_some() && !test.stage.start_only {

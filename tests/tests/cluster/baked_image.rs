@@ -46,7 +46,10 @@ impl Reader {
             fs::copy(script("entrypoint.sh"), directory.path().join("run.sh"))
                 .expect("there is room");
             for name in ["a.js", "b.js"] {
-                fs::copy(script("suite.js"), directory.path().join(name)).expect("there is room");
+                // Scripts with the same content would be one test.
+                let code = fs::read_to_string(script("suite.js")).expect("it is there");
+                fs::write(directory.path().join(name), format!("{code}// {name}\n"))
+                    .expect("there is room");
             }
             fs::copy(script("own-verdict.js"), directory.path().join("own.js"))
                 .expect("there is room");

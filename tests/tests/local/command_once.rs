@@ -284,8 +284,8 @@ fn no_test_of_a_command_passes_baseline_fail_without_a_comparison() {
         .expect("there is room");
     for (baselines, code, says) in [
         ("old/test-1/summary.json old/test-2/summary.json", 0, "passed: 2 tests"),
-        ("old/test-1/summary.json", 64, "because it is from another test"),
-        ("old/summary.json", 64, "use old/test-*/summary.json"),
+        ("old/test-1/summary.json", 64, "needs a summary.json of the same script"),
+        ("old/summary.json", 0, "passed: 2 tests"),
         ("empty.json", 64, "it has no metrics"),
     ] {
         // The tests take milliseconds, so their times vary a lot.

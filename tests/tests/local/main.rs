@@ -19,6 +19,7 @@ mod first_commands;
 mod forged_reports;
 mod gates;
 mod generated_loads;
+mod green_builds;
 mod handle_summary;
 mod healthy_scripts;
 mod history;

@@ -69,6 +69,8 @@ pub struct Script {
     pub bytes_in_each_vu: u64,
     /// The name of the script's file, without its directory. None if it is unknown, as with `k6 run -`.
     pub file_name: Option<String>,
+    /// Of the code, whatever its files are called, and in whatever order they come. None if the code is unknown.
+    pub checksum: Option<u64>,
     /// The numbers such as `__VU` by which the user's own code picks data.
     picking_numbers: Vec<RepeatedNumber>,
     /// The numbers that this code counts over all runners.
@@ -288,6 +290,10 @@ fn read_archive(archive: impl Read, directory: &Path) -> io::Result<Script> {
         } else if is_code(&name) {
             let code = read_all(entry)?;
             script.bytes_in_each_vu += code.len() as u64;
+            // The main module is also in the archive as a link, which is empty.
+            if !code.is_empty() {
+                script.checksum = Some(script.checksum.unwrap_or(0).wrapping_add(fnv_1a(&code)));
+            }
             script.has_handle_summary |= contains(&code, b"handleSummary");
             script.has_setup |= contains(&code, b"setup");
             script.has_teardown |= contains(&code, b"teardown");
@@ -311,12 +317,23 @@ fn read_archive(archive: impl Read, directory: &Path) -> io::Result<Script> {
         script.bytes_in_each_vu += bytes_of_files;
     }
     script.find_numbers(&own_code);
+    // Copies of one script may differ in the data that they open.
+    script.checksum = script.checksum.map(|sum| sum.wrapping_add(bytes_of_files));
     // Read to the very end, so that the copy also gets the empty blocks that end a tar file.
     io::copy(&mut reader, &mut io::sink())?;
     if let Some(copy) = reader.copy {
         script.archive = Archive::new(copy, script_url, directory).ok();
     }
     Ok(script)
+}
+
+/// Histories store this hash, so it must never change, as those of the standard library may.
+fn fnv_1a(bytes: &[u8]) -> u64 {
+    const OFFSET_BASIS: u64 = 0xcbf2_9ce4_8422_2325;
+    const PRIME: u64 = 0x100_0000_01b3;
+    bytes
+        .iter()
+        .fold(OFFSET_BASIS, |hash, byte| (hash ^ u64::from(*byte)).wrapping_mul(PRIME))
 }
 
 /// `a.js` for `https://example.com/load/a.js?token=secret`. None for standard input, and for a pipe as in `/dev/fd/63`.

@@ -8,6 +8,8 @@ use crate::k6::k6_command::to_strings;
 
 /// A shorter sleep leaves no time to copy files. It is a step like any other, in which a sidecar may send its last data.
 const SHORTEST_SECONDS: f64 = 20.0;
+/// These run a command once for each file or line.
+const LOOPING_WORDS: [&str; 4] = ["xargs", "parallel", "-exec", "-execdir"];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FinalSleep {
@@ -18,6 +20,7 @@ pub enum FinalSleep {
 
 /// None if the command does not end with such a sleep, or if that cannot be seen, as with a script in a file.
 pub fn final_sleep(command: &[OsString]) -> Option<FinalSleep> {
+    let has_one_test = !shows_more_tests_than(1, command);
     let command = to_strings(command);
     let mut steps = split_commands(&command[line_of_shell(&command)?]);
     steps.retain(is_step);
@@ -30,7 +33,7 @@ pub fn final_sleep(command: &[OsString]) -> Option<FinalSleep> {
         .iter()
         .position(is_k6_run)
         .is_some_and(|k6| k6 + 1 == steps.len());
-    Some(if is_k6_last {
+    Some(if is_k6_last && has_one_test {
         FinalSleep::RightAfterK6
     } else {
         FinalSleep::AfterSteps
@@ -53,12 +56,19 @@ pub fn shows_more_tests_than(done: usize, command: &[OsString]) -> bool {
             "fi" | "esac" => is_alternative = false,
             _ => {}
         }
-        if is_k6_run(&step) && open_loops > 0 {
+        if (is_k6_run(&step) && open_loops > 0) || repeats_k6(&step) {
             return true;
         }
         tests += usize::from(is_k6_run(&step) && !is_alternative);
     }
     tests > done
+}
+
+/// Such as `xargs -n1 k6 run`, or `find . -exec sh -c 'k6 run "$0"' {} \;`.
+fn repeats_k6(step: &ShellCommand) -> bool {
+    let is_loop = |word: &String| LOOPING_WORDS.contains(&word.rsplit('/').next().unwrap_or(word));
+    let is_line_with_k6 = |word: &String| split_commands(word).iter().any(is_k6_run);
+    step.words.iter().any(is_loop) && (is_k6_run(step) || step.words.iter().any(is_line_with_k6))
 }
 
 /// False for what takes no time after k6, such as `code=$?`.
@@ -117,6 +127,20 @@ mod tests {
         ] {
             let command = ["tminus-agent", "--", "sh", "-ec", line].map(OsString::from);
             assert_eq!(final_sleep(&command), expected, "{line}");
+        }
+    }
+
+    #[test]
+    fn a_program_that_repeats_k6_is_a_loop() {
+        for (line, is_loop) in [
+            ("ls *.js | xargs -n1 k6 run", true),
+            (r"find . -name '*.js' -exec k6 run {} \;", true),
+            ("ls | /usr/bin/xargs -I{} sh -c 'k6 run {}'", true),
+            ("ls *.log | xargs rm; k6 run a.js", false),
+        ] {
+            let command = ["sh", "-c", &format!("{line}; sleep 600")].map(OsString::from);
+            assert_eq!(shows_more_tests_than(5, &command), is_loop, "{line}");
+            assert_eq!(final_sleep(&command) == Some(FinalSleep::AfterSteps), is_loop, "{line}");
         }
     }
 }

@@ -1,8 +1,6 @@
 //! Makes sure that all containers are about to start the same test.
 
-use std::collections::BTreeSet;
-
-use model::{Error, GroupedRunners, Outcome, Runner};
+use model::{Error, GroupedRunners, Outcome};
 use protocol::Refusal;
 
 pub fn check(outcome: &Outcome) -> Result<(), Error> {
@@ -31,8 +29,7 @@ pub fn warning(outcome: &Outcome) -> Option<String> {
 /// Each script with its runners, if those of one Job have several.
 fn different_scripts(outcome: &Outcome) -> Option<String> {
     let runners = &outcome.runners;
-    let files = BTreeSet::from_iter(runners.iter().filter_map(Runner::script_file));
-    if files.len() <= 1 || !outcome.is_in_cluster || !outcome.scripts.is_empty() {
+    if !outcome.has_different_scripts() || !outcome.is_in_cluster || !outcome.scripts.is_empty() {
         return None;
     }
     let mut by_file = GroupedRunners::default();

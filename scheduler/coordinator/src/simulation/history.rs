@@ -11,7 +11,7 @@ use rand::seq::IndexedRandom;
 use rand::{Rng, SeedableRng};
 
 use super::Options;
-use crate::StageOptions;
+use crate::{CONTAINERS_END_WITHIN, StageOptions};
 
 #[derive(Debug, Clone)]
 pub struct History {
@@ -191,7 +191,22 @@ impl History {
                 .extend(random.random_bool(0.5).then_some(second));
         }
         history.aborted_at = random.random_bool(0.25).then(|| up_to(random, seconds));
+        history.add_long_waits(random);
         history
+    }
+
+    fn add_long_waits(&mut self, random: &mut StdRng) {
+        let script = self.script.as_mut().expect("it has one");
+        if random.random_bool(0.15) {
+            script.pause += CONTAINERS_END_WITHIN;
+        }
+        if random.random_bool(0.4) {
+            self.options += &format!(" --tests {} --max-wait 3m", script.tests);
+        }
+        // A Job can replace a pod within this time.
+        if random.random_bool(0.2) {
+            self.options += " --lead 25s";
+        }
     }
 
     pub fn stage(&self) -> Stage {

@@ -88,6 +88,8 @@ fn a_script_learns_what_became_of_its_tests() {
     let suite = |script, other| History { script: Some(script), ..one([HEALTHY, other]) };
     let killed = || vec![Scheduler { begins_at: Duration::ZERO, killed_at: Some(seconds(20)) }];
     let evicted = with_fault(Fault::Evicted(6), 12);
+    let cool_down = || suite(Script { pause: seconds(130), ..three }, HEALTHY);
+    let with = |options: &str, history| History { options: options.to_owned(), ..history };
     for (history, returned, exit_code) in [
         (one([HEALTHY, long]), "0 0", Some(0)),
         (one([evicted, long]), "0", Some(0)),
@@ -107,10 +109,22 @@ fn a_script_learns_what_became_of_its_tests() {
             "0 0, 99 99, 0 0",
             Some(99),
         ),
+        (with("--tests 3", cool_down()), "0 0, 0 0, 0 0", Some(0)),
         (
-            suite(Script { pause: seconds(130), ..three }, HEALTHY),
+            with("--tests 3 --max-wait 1m", cool_down()),
             "0 0, 77 77, 77 77",
-            Some(0),
+            Some(exit::INCOMPLETE),
+        ),
+        (
+            with("--tests 4", suite(three, HEALTHY)),
+            "0 0, 0 0, 0 0",
+            Some(exit::INCOMPLETE),
+        ),
+        (with("--tests 2", suite(three, HEALTHY)), "0 0, 0 0, 0 0", Some(0)),
+        (
+            History { aborted_at: Some(seconds(30)), ..with("--tests 3", cool_down()) },
+            "0 0, 76 76, 76 76",
+            Some(76),
         ),
         (suite(three, with_fault(Fault::Fails, 0)), "76 107, 0 0, 0 0", Some(107)),
         (suite(three, evicted), "0 0, 76, 76", Some(exit::NO_PLAN)),
@@ -302,4 +316,15 @@ fn the_plan_has_the_longest_load_of_any_runner() {
         .as_ref()
         .expect("all are ready");
     assert_eq!(plan.longest_load, Some(long.load_takes));
+}
+
+#[test]
+fn an_evicted_pod_that_starts_with_its_replacement_is_extra_load() {
+    let simulation = simulate(&History {
+        script: Some(Script::ONE_TEST),
+        replaces_pods: true,
+        ..History::of("--lead 25s", &[HEALTHY, with_fault(Fault::Evicted(30), 5)])
+    });
+    assert_eq!(count_loads(&simulation), 3);
+    assert!(simulation.endings[0].tests[0].warns_of_extra_load);
 }

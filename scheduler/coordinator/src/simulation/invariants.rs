@@ -25,6 +25,12 @@ pub fn check(history: &History, simulation: &Simulation) -> Result<(), &'static 
                 judged.verdict.has_failed() || is_complete(history, test, ending.at),
                 "a lost runner passed",
             )?;
+            require(
+                judged.verdict.has_failed()
+                    || judged.warns_of_extra_load
+                    || !has_extra_load(history, test),
+                "extra load passed without a warning",
+            )?;
         }
         let has_passed_all = ending.exit_code == 0 && ending.tests.len() == tests.len();
         require(has_passed_all || !is_harmless(history), "a healthy test failed")?;
@@ -118,13 +124,22 @@ pub fn is_complete(history: &History, test: &Test, by: Duration) -> bool {
         }
     }
     beginnings.sort();
-    // `--late join` lets a replacement add its load to that of a complete test.
-    if history.replaces_pods && history.stage_options().late == Some(LatePolicy::Join) {
-        beginnings.truncate(history.wanted);
-    }
     let tolerance = history.stage_options().late_tolerance;
-    beginnings.len() == history.wanted
+    beginnings.len() >= history.wanted
         && beginnings[history.wanted - 1] - beginnings[0] <= tolerance
+}
+
+/// Whether more runners made load at once than the test should have.
+fn has_extra_load(history: &History, test: &Test) -> bool {
+    let count_at = |time: Duration| {
+        let is_active = |agent: &&Agent| {
+            agent.load_began_at.is_some_and(|at| at <= time)
+                && agent.load_ended_at.is_none_or(|at| at > time)
+        };
+        test.agents.iter().filter(is_active).count()
+    };
+    let mut beginnings = test.agents.iter().filter_map(|agent| agent.load_began_at);
+    beginnings.any(|time| count_at(time) > history.wanted)
 }
 
 /// Whether nothing happens but what must not fail a test, such as a second scheduler.
@@ -132,10 +147,17 @@ fn is_harmless(history: &History) -> bool {
     let are_agents_healthy = history.agents.iter().all(|life| {
         life.fault.is_none() && life.has_right_clock() && life.ready_at <= Duration::from_secs(2)
     });
+    let options = history.stage_options();
+    let longest_pause = if options.tests.is_some() {
+        options.max_wait
+    } else {
+        crate::CONTAINERS_END_WITHIN
+    };
     let is_script_healthy = history.script.is_none_or(|script| {
         script.failing_test.is_none()
+            && options.tests <= Some(script.tests)
             && !script.fails_at_end
-            && script.pause < crate::CONTAINERS_END_WITHIN
+            && script.pause < longest_pause
     });
     is_script_healthy
         && are_agents_healthy

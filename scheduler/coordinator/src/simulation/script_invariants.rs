@@ -1,6 +1,6 @@
 //! What must be true of every history in which scripts act on what `k6` returns.
 
-use std::collections::HashSet;
+use std::collections::HashMap;
 use std::time::Duration;
 
 use protocol::LatePolicy;
@@ -46,10 +46,20 @@ pub fn check(history: &History, simulation: &Simulation) -> Result<(), &'static 
             keeps_its_word(history, simulation, ending),
             "the run failed after the scripts were told that it passed",
         )?;
-        let has_seen_all = cluster.tests[ending.tests.len()..]
+        // Without `--tests`, nothing tells a long pause from the script's end.
+        let is_warning_enough = ending.has_warning && history.stage_options().tests.is_none();
+        let has_seen_all = ending.tests.len() == script.tests;
+        require(
+            ending.exit_code != 0 || has_seen_all || is_warning_enough,
+            "the run passed without one of its tests",
+        )?;
+        let has_missed_load = cluster.tests[ending.tests.len()..]
             .iter()
-            .all(|test| test.published.plan.is_none());
-        require(ending.exit_code != 0 || has_seen_all, "the run passed without one of its tests")?;
+            .any(|test| test.published.plan.is_some());
+        require(
+            ending.exit_code != 0 || !has_missed_load,
+            "the run passed without judging a test",
+        )?;
     }
     Ok(())
 }
@@ -70,14 +80,17 @@ fn was_without_scheduler(history: &History, agent: &Agent, returned: Returned) -
     returned.silence >= SHORTEST_ABSENCE && (is_gone || was_out_of_reach)
 }
 
+/// A replacement may start together with its predecessor, which is extra load. It must not start after it.
 fn is_load_sent_once(history: &History, test: &Test) -> bool {
-    let mut indexes = HashSet::new();
-    let mut with_load = test
-        .agents
-        .iter()
-        .filter(|agent| agent.load_began_at.is_some());
-    history.stage_options().late == Some(LatePolicy::Join)
-        || with_load.all(|agent| indexes.insert(agent.index))
+    let options = history.stage_options();
+    let mut first_beginnings = HashMap::new();
+    let is_with_first = |agent: &Agent| {
+        agent.load_began_at.is_none_or(|began_at| {
+            let first = *first_beginnings.entry(agent.index).or_insert(began_at);
+            began_at.abs_diff(first) <= options.late_tolerance
+        })
+    };
+    options.late == Some(LatePolicy::Join) || test.agents.iter().all(is_with_first)
 }
 
 fn keeps_its_word(history: &History, simulation: &Simulation, ending: &Ending) -> bool {
@@ -96,5 +109,6 @@ fn keeps_its_word(history: &History, simulation: &Simulation, ending: &Ending) -
     ending.exit_code == 0
         || !ending.were_told_passed
         || is_suite_cut_off
+        || Some(tests.len()) < history.stage_options().tests
         || pods.iter().any(|pod| pod.has_failed_by_itself())
 }

@@ -119,7 +119,14 @@ impl<P: Backend> Run<P> {
                         self.outcome.kind,
                     )?;
                 }
-                settings_check::check_scripts(&self.outcome, &self.scripts_of_baselines)?;
+                let content = self.outcome.script_content();
+                if !self
+                    .contents_of_baselines
+                    .iter()
+                    .any(|known| Some(&**known) == content)
+                {
+                    settings_check::check_scripts(&self.outcome, &self.scripts_of_baselines)?;
+                }
                 repeated_numbers::warnings(&self.outcome)
                     .into_iter()
                     .chain(split_warnings::warnings(&self.outcome))

@@ -41,7 +41,7 @@ impl Member {
         let Some(container) = self
             .stage_containers()
             .pop()
-            .filter(|_| outcome.is_main_test())
+            .filter(|_| outcome.is_main_test() && !outcome.expects_further_test)
         else {
             return false;
         };
@@ -72,7 +72,7 @@ impl Member {
         let known_pods = &self.watched.known_pods;
         let job = self.watched.current_job();
         if let Some(pod) = known_pods.last_seen(&name) {
-            let last_seen = after_k6(runner, pod, &outcome.stage)?;
+            let last_seen = after_k6(runner, pod, &outcome.stage, outcome.expects_further_test)?;
             let is_gone = !known_pods.exists(&name) || job.is_err();
             if !is_gone || !matches!(last_seen, AfterK6::StillRunning(_)) {
                 return Some(last_seen);

@@ -15,7 +15,12 @@ use crate::job_objects::{
 };
 
 /// `None` if the container has ended as its k6 did, or if its agent has not reported its end.
-pub fn after_k6(runner: &Runner, pod: &Pod, stage: &StageName) -> Option<AfterK6> {
+pub fn after_k6(
+    runner: &Runner,
+    pod: &Pod,
+    stage: &StageName,
+    expects_further_test: bool,
+) -> Option<AfterK6> {
     if !may_have_later_steps(runner) {
         return None;
     }
@@ -23,7 +28,8 @@ pub fn after_k6(runner: &Runner, pod: &Pod, stage: &StageName) -> Option<AfterK6
     let name = &container.spec.name;
     let started_at = runner.reported_start().map(|start| start.at);
     let Some(terminated) = end_since(pod, name, started_at.or(runner.reported_at())) else {
-        let only_sleeps = container.final_sleep() == Some(FinalSleep::RightAfterK6);
+        let only_sleeps =
+            container.final_sleep() == Some(FinalSleep::RightAfterK6) && !expects_further_test;
         return (!has_finished(pod) && !only_sleeps).then(|| AfterK6::StillRunning(name.clone()));
     };
     let end = runner_end(terminated);
@@ -120,6 +126,7 @@ mod tests {
             runner,
             &serde_json::from_value(pod).expect("it is a pod"),
             &StageName::main(),
+            false,
         ) {
             Some(AfterK6::StillRunning(_)) => "running".to_owned(),
             Some(AfterK6::Failed(end)) => end.code.to_string(),

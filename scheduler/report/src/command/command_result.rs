@@ -12,15 +12,18 @@ use program::Output;
 use program::posing::K6_IS_OUT_OF_REACH;
 use program::terminal::{print_error_line, print_json};
 use program::units::counted;
-use results::command::{CommandEnd, CommandFinding, SuiteEnd, judge_command, judge_suite};
+use results::command::{
+    CommandEnd, CommandFinding, SuiteEnd, judge_command, judge_suite, missing_tests,
+};
 use results::summary_file::{SummaryFile, TestFields, to_json};
 use results::{OutputDirectory, Severity, Verdict};
 use screen::Stream;
 use serde_json::{Map, Value};
 use tracing::warn;
 
+use super::test_list::{Verdicts, date_and_build, link_back, list_of_tests};
 use crate::command::test_of_command::TestOfCommand;
-use crate::document::{Document, Part, Row, Table};
+use crate::document::{Document, Part};
 use crate::files::earlier_results::remove_part;
 use crate::files::part_marker::{is_marked, mark};
 use crate::files::result_files::{
@@ -113,6 +116,11 @@ fn print_verdicts(command: &CommandResult, stream: Stream) {
         stream.print(&text::verdict_lines(verdict.into(), &line, stream.window()))
     };
     print_error_line("");
+    let table = list_of_tests(&command.tests, Verdicts::LeftOut);
+    if command.tests.len() > 1 && !table.columns.is_empty() {
+        stream.print(&text::table_section(&table, stream.window()));
+        stream.print(&[screen::Line::default()]);
+    }
     for test in &command.tests {
         print(test.judged.verdict, format!("{}: {}", test.heading(), test.sentence));
     }
@@ -147,7 +155,8 @@ fn write(command: &CommandResult, json: &Value, directory: &OutputDirectory) -> 
         markdown += &format!("\n{}", test.markdown);
     }
     let junit = junit_file::render(&command.name, &command.suites())?;
-    write_rendered(directory, &html::render(&document), markdown, junit, json)
+    write_rendered(directory, &html::render(&document), markdown, junit, json)?;
+    Ok(link_back(&command.tests, directory)?)
 }
 
 /// Moves the first test's result to `test-1`.
@@ -174,9 +183,12 @@ impl CommandResult {
         end: CommandEnd,
         refusal: Option<String>,
         tests: Vec<TestOfCommand>,
+        wanted_tests: Option<usize>,
     ) -> Self {
         let judged = Vec::from_iter(tests.iter().map(|test| test.judged));
-        Self { name, findings: judge_command(end, refusal, &judged), tests }
+        let mut findings = judge_command(end, refusal, &judged);
+        findings.extend(missing_tests(&judged, wanted_tests));
+        Self { name, findings, tests }
     }
 
     pub fn of_suite(name: String, end: &SuiteEnd, tests: Vec<TestOfCommand>) -> Self {
@@ -195,7 +207,17 @@ impl CommandResult {
         };
         let has_refusal = matches!(self.findings[..], [CommandFinding::RefusedK6 { .. }]);
         let has_same_code = test.judged.verdict.exit_code() == self.verdict().exit_code();
-        has_same_code && test.json.is_some() && !has_refusal
+        has_same_code && test.json.is_some() && !has_refusal && self.missing_tests_text().is_none()
+    }
+
+    /// Such as `2 of 3 tests ran`.
+    fn missing_tests_text(&self) -> Option<String> {
+        self.findings.iter().find_map(|finding| match finding {
+            CommandFinding::MissingTests { ran, wanted } => {
+                Some(format!("{ran} of {} ran", counted(*wanted, "test")))
+            }
+            _ => None,
+        })
     }
 
     fn sentence(&self) -> String {
@@ -206,7 +228,8 @@ impl CommandResult {
         });
         let lines = runner_lines(about_runners, &[], Some(verdict.exit_code()));
         if verdict.has_failed() {
-            let reasons = Vec::from_iter(self.failure_text().into_iter().chain(lines));
+            let about_tests = [self.missing_tests_text(), self.failure_text()];
+            let reasons = Vec::from_iter(about_tests.into_iter().flatten().chain(lines));
             return format!(
                 "failed with exit code {}: {}",
                 verdict.exit_code(),
@@ -236,6 +259,11 @@ impl CommandResult {
         }
         if doubtful.len() > 1 {
             sentence += &format!(" ({} with warnings)", counted(doubtful.len() - 1, "more test"));
+        }
+        for test in &self.tests {
+            if let Some(held) = &test.held_load {
+                sentence += &format!("; in {}, {held}", test.heading());
+            }
         }
         sentence
     }
@@ -280,6 +308,7 @@ impl CommandResult {
                 self.tests.len()
             ),
             CommandFinding::Runner(..)
+            | CommandFinding::MissingTests { .. }
             | CommandFinding::IgnoredFailure { .. }
             | CommandFinding::DoubtfulTest { .. } => {
                 return None;
@@ -299,14 +328,6 @@ impl CommandResult {
 
     /// An index with a link to each test's own page.
     fn document(&self) -> Document {
-        let mut rows = Vec::new();
-        for test in &self.tests {
-            let mut row = Row::new(test.mark(), vec![test.script.clone(), test.sentence.clone()]);
-            if test.json.is_some() {
-                row.link = Some(format!("{}/{HTML_REPORT_FILE}", subdirectory(test.number)));
-            }
-            rows.push(row);
-        }
         Document {
             name: self.name.clone(),
             verdict: self.sentence(),
@@ -314,8 +335,8 @@ impl CommandResult {
             events: Vec::new(),
             lines: Vec::new(),
             target: None,
-            facts: Vec::new(),
-            parts: vec![Part::Table(Table::new("Tests", &["verdict"], rows))],
+            facts: date_and_build(&self.tests),
+            parts: vec![Part::Table(list_of_tests(&self.tests, Verdicts::Shown))],
         }
     }
 
@@ -341,6 +362,10 @@ impl CommandResult {
         fields.verdict = self.sentence();
         fields.amber = verdict == Verdict::Doubtful;
         fields.tests = Some(tests);
+        let has_own_failure = verdict.has_failed() && self.failed_tests_text().is_none();
+        if has_own_failure || self.missing_tests_text().is_some() {
+            fields.failed_at_limit = fields.failed_at_limit.and(Some(false));
+        }
         match verdict {
             Verdict::Passed => {}
             Verdict::Doubtful => fields.notes.push(self.sentence()),

@@ -2,12 +2,14 @@
 
 use std::path::Path;
 
-use model::Error;
+use model::{Error, test_label};
+use program::units::{counted, number_text, short_duration_text};
 use protocol::{Stop, exit};
 use results::command::JudgedTest;
+use results::history::EarlierTest;
 use results::search::Search;
 use results::summary_file::SummaryFile;
-use results::{ExitReason, Summary, Verdict};
+use results::{ExitReason, RunMetadata, Summary, Verdict};
 use serde::{Deserialize, Serialize};
 
 use crate::document::{Document, VerdictKind, run_document, search_document};
@@ -15,8 +17,11 @@ use crate::junit::junit_file::Suite;
 use crate::limit::{answer_text, search_json, search_junit};
 use crate::verdict;
 use crate::wording::obstacle_text::ruled_out_text;
+use crate::wording::step_text::held_load_text;
 use crate::wording::warnings::warnings_text;
 use crate::{json, junit, markdown};
+
+pub(crate) const NUMBER_COLUMNS: [&str; 3] = ["load", "requests", "p(95)"];
 
 #[derive(Serialize, Deserialize)]
 pub struct TestOfCommand {
@@ -27,6 +32,10 @@ pub struct TestOfCommand {
     /// The verdict in words.
     pub(crate) sentence: String,
     pub(crate) warnings: Option<String>,
+    /// Its cells for [`NUMBER_COLUMNS`]. Each is empty if it is unknown.
+    pub(crate) numbers: [String; 3],
+    /// None unless it has passed at its limit.
+    pub(crate) held_load: Option<String>,
     /// Its part of `summary.md`.
     pub(crate) markdown: String,
     pub(crate) suites: Vec<Suite>,
@@ -61,10 +70,13 @@ impl TestOfCommand {
             script,
             judged: JudgedTest {
                 verdict: verdict_of_end,
+                has_run: false,
                 has_passed_gates: !has_gates || has_passed_gates,
             },
             sentence: String::new(),
             warnings: None,
+            numbers: Default::default(),
+            held_load: None,
             markdown: String::new(),
             suites: Vec::new(),
             json: None,
@@ -72,6 +84,10 @@ impl TestOfCommand {
         match end {
             TestEnd::Run(summary) => {
                 test.sentence = verdict(summary);
+                test.judged.has_run = summary.started > 0;
+                test.numbers = numbers(summary);
+                test.held_load =
+                    held_load_text(&summary.steps).filter(|_| summary.has_passed_at_limit());
                 test.judged.has_passed_gates &= summary.stop().is_none();
                 test.warnings = warnings_text(summary);
                 test.markdown = test.section(run_document::document(summary));
@@ -80,6 +96,7 @@ impl TestOfCommand {
             }
             TestEnd::Search(search) => {
                 test.sentence = answer_text(search);
+                test.judged.has_run = search.metadata().is_some();
                 let mismatches = &search.history_ruled_out;
                 test.warnings = (!mismatches.is_empty()).then(|| ruled_out_text(mismatches));
                 // Markdown has no links to the trials, so their directory does not matter.
@@ -98,7 +115,22 @@ impl TestOfCommand {
 
     /// `test 2, load.js`
     pub(crate) fn heading(&self) -> String {
-        format!("test {}, {}", self.number, self.script)
+        test_label(self.number, &self.script)
+    }
+
+    /// What a later test of the same command has to know about this one.
+    pub fn earlier_test(&self) -> EarlierTest {
+        let content = self.tested().and_then(|tested| tested.content.clone());
+        // A command line shows its script less reliably than k6 does.
+        let only_file = self
+            .tested()
+            .filter(|tested| tested.scripts.len() == 1)
+            .and_then(|tested| tested.scripts.first());
+        EarlierTest { script: only_file.unwrap_or(&self.script).clone(), content }
+    }
+
+    pub(crate) fn tested(&self) -> Option<&RunMetadata> {
+        self.json.as_ref()?.tminus.tested.as_ref()
     }
 
     pub(crate) fn stop(&self) -> Option<&Stop> {
@@ -112,4 +144,40 @@ impl TestOfCommand {
     fn section(&self, document: Document) -> String {
         markdown::render(&Document { name: self.heading(), ..document })
     }
+}
+
+fn numbers(summary: &Summary) -> [String; 3] {
+    if !summary.has_results() {
+        return Default::default();
+    }
+    let all = &summary.merged.all_requests;
+    [
+        highest_load_text(summary),
+        all.requests.to_string(),
+        all.p95().map(short_duration_text).unwrap_or_default(),
+    ]
+}
+
+/// `40 VUs`, or `10 VUs + 50 iter./s`
+fn highest_load_text(summary: &Summary) -> String {
+    let highest = |corners: &[(f64, f64)]| {
+        corners
+            .iter()
+            .map(|(_second, load)| *load)
+            .fold(0.0, f64::max)
+    };
+    let shape = summary.load.as_ref().map(|load| &load.shape);
+    let rate = shape.map_or(0.0, |shape| highest(&shape.rate.0));
+    let vus = shape
+        .map(|shape| highest(&shape.vus.0))
+        .or(summary.merged.value("vus_max", "max"))
+        .unwrap_or(0.0);
+    let mut parts = Vec::new();
+    if vus > 0.0 {
+        parts.push(counted(vus.round() as usize, "VU"));
+    }
+    if rate > 0.0 {
+        parts.push(format!("{} iter./s", number_text(rate)));
+    }
+    parts.join(" + ")
 }

@@ -137,10 +137,11 @@ fn draw_run(test: &TestHistory, position: usize, has_builds: bool) -> Markup {
                 @if test.has_other_plan(position) { ", " b { "plan changed" } }
                 @if test.is_unusual(position) { ", " b { "unusual" } }
             }
+            @let is_gain = !test.series.iter().any(|series| series.is_unusually_bad(position));
             @for series in &test.series {
                 td.value {
                     @match series.readings.get(&position).map(|reading| reading_text(&series.measure, *reading)) {
-                        Some(text) if series.is_unusual(position) => mark { (text) },
+                        Some(text) if series.is_unusual(position) => mark class=[is_gain.then_some("gain")] { (text) },
                         Some(text) => (text),
                         None => "–",
                     }

@@ -68,8 +68,17 @@ fn cutoff(series: &Series) -> f64 {
 fn draw_event(event: &HistoryEvent, scale: &Scale) -> Markup {
     let x = scale.left_of_column(event.run);
     let is_plan = event.kind == HistoryEventKind::NewPlan;
+    // A target that fails fast has lower latencies too, so one loss outweighs any gain.
+    let is_gain = event.shifts.iter().all(|shift| shift.is_gain());
+    let class = if is_plan {
+        "other"
+    } else if is_gain {
+        "gain"
+    } else {
+        "unsure"
+    };
     html! {
-        line.change.(if is_plan { "other" } else { "unsure" }) x1=(x) x2=(x) y1=(AXES.top) y2=(AXES.bottom) {}
+        line.change.(class) x1=(x) x2=(x) y1=(AXES.top) y2=(AXES.bottom) {}
         @if is_plan { text x=(x) y=(AXES.top - 3.0) text-anchor="middle" { "plan" } }
     }
 }

@@ -25,10 +25,10 @@ const FIRST_RESPONSE_WITHIN: u32 = 5;
 
 /// `shop.js`, `warm-up of shop.js at 10.0% of the load`, or `trial 3 of shop.js at 25.0% of the load`
 pub(super) fn title(view: &LiveView) -> String {
-    let name = &view.outcome.test_name;
+    let name = view.outcome.name_of_test();
     let mut title = match part_name(view) {
         Some(part) => format!("{part} of {name}"),
-        None => name.clone(),
+        None => name,
     };
     if let Some(share) = view.share_of_load() {
         title += &format!(" at {} of the load", share_text(share));

@@ -58,6 +58,7 @@ pub(super) fn line(summary: &Summary, finding: &Finding, names_stage: bool) -> O
             "each runner runs setup(), and it failed in only {runners} of them. If it must not be repeated: --setup once"
         ),
         Finding::AbortedFor(cause) => format!("aborted: {cause}"),
+        Finding::AtLimit(excused) => line(summary, excused, names_stage)?,
         Finding::Stopped(stop) => stop.to_string(),
         Finding::AbortedByOneRunner(threshold) => format!(
             "{} holds over all runners, but abortOnFail judges each runner alone. --stop-if-missed judges the requests \

@@ -78,11 +78,11 @@ pub fn value_text(measure: &Measure, value: f64) -> String {
     }
 }
 
-/// `14.1/s`, or `30 VUs, not 40`
+/// `14.1/s`, or `30 VUs (failed at 40)`
 pub fn reading_text(measure: &Measure, reading: Reading) -> String {
     let value = value_text(measure, reading.value);
     match reading.up_to.filter(|high| *high > reading.value) {
-        Some(high) => format!("{value}, not {}", short_text(measure, high)),
+        Some(high) => format!("{value} (failed at {})", short_text(measure, high)),
         None => value,
     }
 }

@@ -73,6 +73,8 @@ fn outcome_text(summary: &Summary) -> String {
     } else if results == 0 {
         // A run can only pass without any results if the user did not ask to wait for them.
         "started".to_owned()
+    } else if summary.has_passed_at_limit() {
+        "passed at its limit".to_owned()
     } else {
         "passed".to_owned()
     }
@@ -93,6 +95,9 @@ fn is_incomplete_with_results(summary: &Summary) -> bool {
 /// many thresholds passed. None if there is nothing to say.
 fn explanation(summary: &Summary) -> Option<String> {
     let Some(deciding) = summary.deciding_finding() else {
+        if summary.has_passed_at_limit() {
+            return held_load_text(&summary.steps);
+        }
         return passed_thresholds_text(summary).or_else(|| passed_runners_text(summary));
     };
     if is_incomplete_with_results(summary) {
@@ -178,11 +183,8 @@ fn passed_runners_text(summary: &Summary) -> Option<String> {
         .runners
         .iter()
         .filter(|row| row.has_started && row.exit_code == Some(0));
-    Some(format!(
-        "k6 succeeded in {} of {}",
-        passed.count(),
-        counted(summary.wanted, "runner")
-    ))
+    let count = passed.count();
+    (count > 0).then(|| format!("k6 succeeded in {count} of {}", counted(summary.wanted, "runner")))
 }
 
 /// Returns a text such as `2 of 2 thresholds hold`. None if no threshold holds.

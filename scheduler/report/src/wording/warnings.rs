@@ -18,13 +18,13 @@ const SAME_WITHIN_ONE_IN: u64 = 10;
 
 /// Such as `6 of 6 checks failed, and refused has no samples`. None if there is nothing to say.
 pub fn warnings_text(summary: &Summary) -> Option<String> {
-    let is_explained_by_steps = is_failed_stress_test(summary);
+    let is_explained_by_steps = is_failed_stress_test(summary) || summary.has_passed_at_limit();
     let mut texts = Vec::new();
     for finding in &summary.findings {
         // Several runners can have the same one.
         if finding.severity() == Severity::Warning
             && !repeats_burst(summary, finding)
-            && !(is_explained_by_steps && is_symptom(finding))
+            && !(is_explained_by_steps && finding.is_symptom())
             && let Some(text) = warning_text(summary, finding)
             && !texts.contains(&text)
         {
@@ -48,19 +48,6 @@ pub fn is_failed_stress_test(summary: &Summary) -> bool {
     summary.verdict().reason() == ExitReason::ThresholdFailed
         && summary.findings.iter().any(is_own_failure)
         && summary.steps.iter().any(|step| step.holds == Some(false))
-}
-
-/// What follows when a target gives way. The tables and lines above the verdict have each of these.
-fn is_symptom(finding: &Finding) -> bool {
-    matches!(
-        finding,
-        Finding::Event(_)
-            | Finding::FailedRequests { .. }
-            | Finding::FailedChecks { .. }
-            | Finding::FailedCheck { .. }
-            | Finding::Exceptions { .. }
-            | Finding::LoadIncomplete(_)
-    )
 }
 
 /// Whether a finding counts the same failures as the burst that the verdict names: the requests themselves, or the
@@ -149,6 +136,7 @@ pub fn warning_text(summary: &Summary, finding: &Finding) -> Option<String> {
         | Finding::SetupFailedInSome { .. }
         | Finding::AbortedFor(_)
         | Finding::Stopped(_)
+        | Finding::AtLimit(_)
         | Finding::AbortedByOneRunner(_)
         | Finding::ThresholdFailed(_)
         | Finding::LoadTooSmall(_)

@@ -1,6 +1,5 @@
 //! The results of earlier runs, to compare a result with.
 
-use std::collections::BTreeSet;
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
@@ -9,7 +8,7 @@ use std::time::Duration;
 use protocol::clean::clean_text;
 
 use super::run_files::{FoundRun, read_path};
-use crate::history::test_id::TestId;
+use crate::history::test_id::{TestId, add_missing_orders};
 use crate::summary_file::SummaryFile;
 
 /// How many earlier runs it takes to know how much results usually vary.
@@ -93,16 +92,55 @@ impl From<Vec<Baseline>> for Baselines {
 }
 
 impl Baselines {
-    /// The runs that the user chose. Those of other `scripts` are compared only if there is nothing else, and no gate.
-    pub fn chosen(mut runs: Vec<Baseline>, scripts: &BTreeSet<String>, has_gate: bool) -> Self {
-        let fits = |run: &Baseline| run.flaw.is_none() && !run.file.has_other_scripts(scripts);
-        if has_gate || runs.iter().any(fits) {
+    /// The runs that the user chose for a `test`. Those of other scripts are compared only if there is nothing else, and no
+    /// gate.
+    pub fn chosen(mut runs: Vec<Baseline>, test: &TestId, has_gate: bool) -> Self {
+        let is_of_suite =
+            test.number > 1 || runs.iter().any(|run| TestId::of_file(&run.file).number > 1);
+        if is_of_suite {
+            let found = counterparts(&runs, test);
+            if !found.is_empty() {
+                return found.into();
+            }
+            // Without any, `--baseline-fail` would pass as it does when a history begins.
             for run in &mut runs {
-                run.is_of_other_test |= run.file.has_other_scripts(scripts);
+                run.is_of_other_test = test.number > 1;
+            }
+        }
+        Self::of_same_scripts(runs, test, has_gate)
+    }
+
+    pub(super) fn of_same_scripts(mut runs: Vec<Baseline>, test: &TestId, has_gate: bool) -> Self {
+        let is_of_others = |run: &Baseline| TestId::of_file(&run.file).has_other_scripts(test);
+        if has_gate
+            || runs
+                .iter()
+                .any(|run| run.flaw.is_none() && !is_of_others(run))
+        {
+            for run in &mut runs {
+                run.is_of_other_test |= is_of_others(run);
             }
         }
         runs.into()
     }
+}
+
+/// Those of the runs that have the place of `test` in their suites.
+pub fn counterparts(runs: &[Baseline], test: &TestId) -> Vec<Baseline> {
+    let mut found = with_identities(runs);
+    found.retain(|(run, own)| !run.file.is_of_k6() && own.is_counterpart(test));
+    let same_owner = found.iter().any(|(_run, own)| own.has_same_owner(test));
+    found.retain(|(_run, own)| own.has_same_owner(test) == same_owner);
+    test.keep_closest(&mut found, |(_run, own)| own, 1);
+    found.into_iter().map(|(run, _own)| run.clone()).collect()
+}
+
+/// Oldest first.
+pub fn with_identities(runs: &[Baseline]) -> Vec<(&Baseline, TestId)> {
+    let mut all = Vec::from_iter(runs.iter().map(|run| (run, TestId::of_file(&run.file))));
+    all.sort_by_key(|(run, _test)| run.file.tminus.start_at);
+    add_missing_orders(all.iter_mut().map(|(_run, test)| test).collect());
+    all
 }
 
 /// How many of these runs must have a number before it can fail a new run. Two runs can differ by chance, so several
@@ -137,24 +175,6 @@ impl Baseline {
 
     pub fn name(&self) -> &str {
         self.path.as_deref().unwrap_or("an earlier run")
-    }
-
-    pub fn mark_as_other_test(&mut self) {
-        self.is_of_other_test = true;
-    }
-
-    /// Whether this is a result of the test with this name.
-    pub fn is_of_test(&self, name: &str) -> bool {
-        self.test() == Some(TestId::of(name))
-    }
-
-    /// Whether this is the result of a suite's second or later test.
-    pub fn is_of_further_test(&self) -> bool {
-        self.test().is_some_and(|test| test.has_position())
-    }
-
-    fn test(&self) -> Option<TestId> {
-        self.file.tminus.subject.as_deref().map(TestId::of)
     }
 
     /// The highest load that held, if this is the result of `--find-limit`. The target may have sustained even more.

@@ -6,6 +6,7 @@ use super::compare_run::{Comparison, compare, regressions};
 use super::comparison_finding::ComparisonFinding;
 use super::usable_runs::{leave_out, usable_runs};
 use crate::Verdict;
+use crate::history::TestId;
 use crate::summary_file::SummaryFile;
 
 pub struct FinishedRuns {
@@ -29,7 +30,7 @@ impl FinishedRuns {
         if !has_gate && before.iter().all(is_broken) {
             before.iter_mut().for_each(|run| run.flaw = None);
         }
-        let baselines = Baselines::chosen(before, &after.file.scripts(), has_gate);
+        let baselines = Baselines::of_same_scripts(before, &TestId::of_file(&after.file), has_gate);
         let mut comparison = match &after.file.tminus.limit {
             Some(limit) => compare_searches(&after.file, &limit.unit, &baselines, allowed_change),
             None => compare(&after.file, &baselines, allowed_change),

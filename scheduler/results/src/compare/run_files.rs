@@ -29,9 +29,9 @@ pub struct FoundRun {
 pub fn read_path(path: &Path) -> io::Result<Vec<FoundRun>> {
     fs::metadata(path)?;
     if !is_collection(path) {
-        return Ok(vec![read_run(path.to_owned())]);
+        return Ok(with_tests_of_suite(read_run(path.to_owned())));
     }
-    let runs = Vec::from_iter(read_collection(path)?);
+    let runs = Vec::from_iter(read_collection(path)?.flat_map(with_tests_of_suite));
     if runs.is_empty() {
         return Ok(vec![FoundRun { path: path.to_owned(), file: Err(NO_SUMMARY.to_owned()) }]);
     }
@@ -57,7 +57,32 @@ pub fn summary_paths(path: &Path) -> Vec<PathBuf> {
     } else {
         vec![path.to_owned()]
     };
-    runs.iter().filter_map(|run| summary_of(run)).collect()
+    let tests = Vec::from_iter(runs.iter().flat_map(|run| tests_of_suite(run)));
+    runs.iter()
+        .chain(&tests)
+        .filter_map(|run| summary_of(run))
+        .collect()
+}
+
+/// The directories of the tests, if this is the result of several. Otherwise none.
+pub fn tests_of_suite(run: &Path) -> Vec<PathBuf> {
+    let Some(summary) = summary_of(run).filter(|summary| summary.is_file()) else {
+        return Vec::new();
+    };
+    let count = SummaryFile::count_listed_tests(&summary);
+    (1..=count)
+        .map(|number| summary.with_file_name(format!("test-{number}")))
+        .collect()
+}
+
+/// A suite stands for its tests.
+fn with_tests_of_suite(run: FoundRun) -> Vec<FoundRun> {
+    let tests = if run.file.is_ok() { Vec::new() } else { tests_of_suite(&run.path) };
+    if tests.is_empty() {
+        vec![run]
+    } else {
+        tests.into_iter().map(read_run).collect()
+    }
 }
 
 /// The `summary.json` of the run whose `--results` directory this is. In a cluster, each stage has a directory in it.

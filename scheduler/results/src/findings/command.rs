@@ -24,6 +24,8 @@ pub enum CommandEnd {
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub struct JudgedTest {
     pub verdict: Verdict,
+    /// Whether any runner has started it.
+    pub has_run: bool,
     /// Whether `--threshold`, `--min-load`, `--baseline-fail` and `--stop-if-missed` were evaluated and passed, if given.
     pub has_passed_gates: bool,
 }
@@ -40,6 +42,11 @@ pub enum CommandFinding {
     Runner(RunnerName, RunnerFinding),
     /// All pods of a suite were removed, so none can show that its last test has run.
     CutOff,
+    /// Fewer tests ran than `--tests` demands.
+    MissingTests {
+        ran: usize,
+        wanted: usize,
+    },
     CannotRun {
         was_found: bool,
         error: String,
@@ -84,7 +91,7 @@ impl CommandFinding {
                 ExitReason::Runner(code)
             }
             Self::IgnoredGate { reason, .. } | Self::FailedTest { reason, .. } => reason,
-            Self::CutOff => ExitReason::Incomplete,
+            Self::CutOff | Self::MissingTests { .. } => ExitReason::Incomplete,
             Self::Runner(_, ref finding) => return finding.severity(),
             Self::IgnoredFailure { .. } | Self::DoubtfulTest { .. } => return Severity::Warning,
         };
@@ -134,6 +141,8 @@ pub struct SuiteEnd {
     pub after_k6: Vec<(RunnerName, AfterK6)>,
     /// Whether the run was aborted while a further test could still have come.
     pub was_stopped: bool,
+    /// `--tests`
+    pub wanted_tests: Option<usize>,
 }
 
 pub fn judge_suite(end: &SuiteEnd, tests: &[JudgedTest]) -> Vec<CommandFinding> {
@@ -142,25 +151,37 @@ pub fn judge_suite(end: &SuiteEnd, tests: &[JudgedTest]) -> Vec<CommandFinding> 
         match judged.verdict {
             Verdict::Passed => {}
             Verdict::Doubtful => findings.push(CommandFinding::DoubtfulTest { test }),
+            // A script that ends at a missed threshold leaves too few runners for the next test, which says nothing new.
+            Verdict::Failed(ExitReason::NoQuorum)
+                if Verdict::of_command(&findings).reason() == ExitReason::ThresholdFailed => {}
             Verdict::Failed(reason) => findings.push(CommandFinding::FailedTest { test, reason }),
         }
     }
     if end.was_stopped {
         findings.push(CommandFinding::Stopped("an abort".to_owned()));
     }
-    let has_failed = Verdict::of_command(&findings).has_failed();
+    let verdict = Verdict::of_command(&findings);
     for (runner, after) in &end.after_k6 {
-        let finding = RunnerFinding::after_k6(after, has_failed);
+        let finding = RunnerFinding::after_k6(after, verdict);
         findings.extend(finding.map(|finding| CommandFinding::Runner(runner.clone(), finding)));
     }
     let removed = end
         .after_k6
         .iter()
         .filter(|(_runner, after)| matches!(after, AfterK6::Removed(_)));
-    if !has_failed && removed.count() >= end.started {
+    if !verdict.has_failed() && removed.count() >= end.started {
         findings.push(CommandFinding::CutOff);
     }
+    findings.extend(missing_tests(tests, end.wanted_tests));
     findings
+}
+
+/// `wanted`: `--tests`.
+pub fn missing_tests(tests: &[JudgedTest], wanted: Option<usize>) -> Option<CommandFinding> {
+    let ran = tests.iter().filter(|test| test.has_run).count();
+    wanted
+        .filter(|wanted| ran < *wanted)
+        .map(|wanted| CommandFinding::MissingTests { ran, wanted })
 }
 
 /// What the exit code 0 of a command does not tell about its tests.
@@ -189,8 +210,9 @@ mod tests {
     #[test]
     fn a_command_can_ignore_a_failed_test_but_neither_a_gate_nor_a_warning() {
         use Verdict::{Doubtful, Failed, Passed};
-        let test = |verdict| JudgedTest { verdict, has_passed_gates: true };
-        let gated = |reason| JudgedTest { verdict: Failed(reason), has_passed_gates: false };
+        let test = |verdict| JudgedTest { has_run: true, verdict, has_passed_gates: true };
+        let gated =
+            |reason| JudgedTest { has_run: true, verdict: Failed(reason), has_passed_gates: false };
         let (threshold, crash) = (ExitReason::ThresholdFailed, ExitReason::Runner(107));
         for (code, tests, expected) in [
             (0, vec![test(Passed), test(Passed)], Passed),
@@ -211,7 +233,7 @@ mod tests {
 
     #[test]
     fn a_refused_k6_fails_the_command() {
-        let passed = JudgedTest { verdict: Verdict::Passed, has_passed_gates: true };
+        let passed = JudgedTest { has_run: true, verdict: Verdict::Passed, has_passed_gates: true };
         for (code, expected) in [(0, exit::WRONG_CONFIGURATION), (2, 2)] {
             let refusal = Some("it has a path".to_owned());
             let findings = judge_command(CommandEnd::Exited(code), refusal, &[passed]);

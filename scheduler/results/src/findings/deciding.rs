@@ -29,12 +29,18 @@ pub(crate) fn deciding_finding(findings: &[Finding]) -> Option<&Finding> {
 }
 
 /// What ends a stage for all runners also causes their problems, such as being killed. So only the first such finding
-/// counts, and the stages before.
+/// counts, and the stages before. Nor does a test that passes at its limit warn of what any overload causes.
 fn findings_that_count(findings: &[Finding]) -> impl Iterator<Item = &Finding> {
     let ends_stage =
         |finding: &&Finding| matches!(finding, Finding::Stopped(_) | Finding::StageFailed(_));
     let end = findings.iter().find(ends_stage);
-    findings.iter().filter(move |finding| {
+    let is_at_limit = findings
+        .iter()
+        .any(|finding| matches!(finding, Finding::AtLimit(_)));
+    let unexpected = findings
+        .iter()
+        .filter(move |finding| !(is_at_limit && finding.is_symptom()));
+    unexpected.filter(move |finding| {
         end.is_none_or(|end| ptr::eq(end, *finding)) || matches!(finding, Finding::EarlierStage(_))
     })
 }

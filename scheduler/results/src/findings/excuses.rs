@@ -1,4 +1,4 @@
-//! Failures of a stage before the main test that the user has allowed, or that Kubernetes mends. They become warnings.
+//! Failures that the user has allowed, or that Kubernetes mends. They become warnings or notes.
 
 use std::mem;
 
@@ -8,6 +8,27 @@ use protocol::{RunnerName, exit};
 use crate::{ExitReason, Finding, RunnerFinding, Severity, Summary};
 
 impl Summary {
+    /// Applies `--pass-at-limit`. Call this when all else is judged.
+    pub(crate) fn excuse_limit(&mut self) {
+        if self.file_without_words().tminus.failed_at_limit != Some(true) {
+            return;
+        }
+        for finding in self
+            .findings
+            .iter_mut()
+            .filter(|finding| finding.is_failure())
+        {
+            *finding = Finding::AtLimit(Box::new(finding.clone()));
+        }
+    }
+
+    /// A command after k6 may still have failed the run.
+    pub fn has_passed_at_limit(&self) -> bool {
+        self.findings
+            .iter()
+            .any(|finding| matches!(finding, Finding::AtLimit(_)))
+    }
+
     /// `min_runners`: this command's `--min-runners`.
     pub fn excuse_allowed_failures(
         &mut self,

@@ -46,6 +46,8 @@ pub enum Finding {
     IgnoredThreshold(Threshold),
     /// `--stop-if-missed` ended the load.
     Stopped(Stop),
+    /// `--pass-at-limit` has excused this failure, because a lighter load held.
+    AtLimit(Box<Finding>),
     /// This threshold holds over all runners, but its abortOnFail stopped the test for the samples of one.
     AbortedByOneRunner(Threshold),
     /// Each runner has the whole load, and alone would judge this threshold on a Counter otherwise than their sum does.
@@ -205,6 +207,7 @@ impl Finding {
             | Self::TargetDisrupted => Severity::Warning,
 
             Self::Progress(_)
+            | Self::AtLimit(_)
             | Self::AbortedByOneRunner(_)
             | Self::ScriptWithoutPlan(_)
             | Self::NeedsWait(_)
@@ -221,6 +224,20 @@ impl Finding {
 
     pub fn is_failure(&self) -> bool {
         matches!(self.severity(), Severity::Failure(_))
+    }
+
+    /// What follows when a target gives way. The tables and lines above the verdict have each of these.
+    pub fn is_symptom(&self) -> bool {
+        matches!(
+            self,
+            Self::Event(_)
+                | Self::Stuck(_)
+                | Self::FailedRequests { .. }
+                | Self::FailedChecks { .. }
+                | Self::FailedCheck { .. }
+                | Self::Exceptions { .. }
+                | Self::LoadIncomplete(_)
+        )
     }
 
     /// Whether this is a failure of `--threshold`, `--min-load` or `--baseline-fail`.

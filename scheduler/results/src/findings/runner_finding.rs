@@ -5,7 +5,7 @@ use std::ops::Range;
 use model::{AfterK6, RunnerEnd, Status};
 use protocol::{Attempts, ClockSteps, ExitMeaning, Refusal, Shortage};
 
-use crate::{ExitReason, Severity};
+use crate::{ExitReason, Severity, Verdict};
 
 #[derive(Debug, Clone, PartialEq)]
 pub enum RunnerFinding {
@@ -116,11 +116,16 @@ pub struct AbortingThreshold {
 }
 
 impl RunnerFinding {
-    /// None if what `has_failed` already keeps its reason, which may also be why a later command has failed.
-    pub fn after_k6(after: &AfterK6, has_failed: bool) -> Option<Self> {
+    /// A failed `verdict` keeps its reason, which may also be why a later command has failed. None if there is no news.
+    pub fn after_k6(after: &AfterK6, verdict: Verdict) -> Option<Self> {
+        let has_missed_threshold = verdict.reason() == ExitReason::ThresholdFailed;
         Some(match after.clone() {
             AfterK6::Refused(refusal) => Self::RefusedTest(refusal),
-            _ if has_failed => return None,
+            // `make` and `|| exit 1` turn k6's code into another, so this need not be a failure of its own.
+            AfterK6::Failed(end) if has_missed_threshold && end.code != verdict.exit_code() => {
+                Self::Remark(end.to_string())
+            }
+            _ if verdict.has_failed() => return None,
             AfterK6::Failed(end) => Self::CommandFailed(end),
             AfterK6::StillRunning(container) => Self::StillRunning(container),
             AfterK6::Removed(reason) => Self::RemovedAfterTest(reason),

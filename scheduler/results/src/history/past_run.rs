@@ -1,6 +1,5 @@
 //! A run whose `summary.json` was saved.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
@@ -8,13 +7,14 @@ use model::Outcome;
 use protocol::Feature;
 use serde_json::Value;
 
+use super::EarlierTest;
 use super::TestId;
 use crate::compare::same_plan::{is_same_plan, is_similar_or_unknown};
 use crate::failures::outage::are_far_more;
 use crate::merge::scenario_rows::COMPLETE_SHARE;
 use crate::summary::run_metadata::script_files;
 use crate::summary_file::SummaryFile;
-use crate::{Assessment, CompletedIterations, Mismatch, ScenarioRow};
+use crate::{Assessment, CompletedIterations, Mismatch, RunMetadata, ScenarioRow};
 
 /// An earlier run is not comparable if its share of completed iterations is lower than the new run's by more than this.
 /// Some tests fall a little short in each run, for example because k6 drops an iteration for each VU that it adds.
@@ -23,8 +23,8 @@ const MAX_EXTRA_MISSING_SHARE: f64 = 0.1;
 /// The load of a new run. It determines which earlier runs are comparable.
 #[derive(Debug, Clone, Default)]
 pub struct LoadToCompare {
-    /// The names of the scripts' files. Empty if they are unknown.
-    pub scripts: BTreeSet<String>,
+    /// Its scripts, and their order in its suite.
+    pub tested: RunMetadata,
     pub scenarios: Vec<ScenarioRow>,
     /// How many VUs all runners had together. `None` if it is unknown whether they determine the load.
     pub vus: Option<f64>,
@@ -39,7 +39,11 @@ pub struct LoadToCompare {
 }
 
 impl LoadToCompare {
-    pub fn of_stage(outcome: &Outcome, assessment: &Assessment) -> Self {
+    pub fn of_stage(
+        outcome: &Outcome,
+        assessment: &Assessment,
+        earlier_tests: &[EarlierTest],
+    ) -> Self {
         let Assessment { results, merged, .. } = assessment;
         // An agent that reports no plan may have run an arrival rate, whose VUs depend on the target's speed.
         let is_plan_unknown = results
@@ -52,7 +56,8 @@ impl LoadToCompare {
             .value("iterations", "count")
             .filter(|count| *count > 0.0);
         Self {
-            scripts: script_files(results),
+            tested: RunMetadata { scripts: script_files(results), ..RunMetadata::default() }
+                .with_identity(outcome, earlier_tests),
             scenarios: assessment
                 .scenarios
                 .iter()
@@ -111,7 +116,7 @@ impl PastRun {
         let test_name = file.tminus.subject.clone()?;
         Some(Self {
             start_at: file.tminus.start_at?,
-            test: TestId::of(&test_name),
+            test: TestId::of_file(&file),
             test_name,
             stage: file.tminus.stage.clone()?,
             exit_code: file.tminus.exit_code?,
@@ -125,16 +130,23 @@ impl PastRun {
         Self {
             start_at: DateTime::UNIX_EPOCH,
             test_name: String::new(),
-            test: TestId::of(""),
+            test: TestId::of_file(&file),
             stage: protocol::MAIN.to_owned(),
             exit_code: file.tminus.exit_code.unwrap_or(0),
             file,
         }
     }
 
-    /// Whether this is a run of the given test and stage.
+    pub(super) fn is_before_0_14(&self) -> bool {
+        let tested = self.file.tminus.tested.as_ref();
+        tested.is_none_or(|tested| tested.order.is_none())
+    }
+
+    /// Whether the Job or command with this name has run it, in this stage.
     pub fn is_of(&self, test_name: &str, stage: &str) -> bool {
-        self.stage == stage && self.test == TestId::of(test_name)
+        self.stage == stage
+            && TestId::of_file(&self.file)
+                .has_same_owner(&TestId::new(test_name, &RunMetadata::default()))
     }
 
     /// The share of the planned iterations that were completed. `None` if the script does not plan a number of

@@ -31,6 +31,23 @@ pub struct Shift {
     pub(super) is_clear: bool,
 }
 
+impl Shift {
+    pub fn is_gain(&self) -> bool {
+        match self.measure {
+            Measure::Limit(_)
+            | Measure::Capacity
+            | Measure::HeldLoad(_)
+            | Measure::RequestRate
+            | Measure::CompletedShare => self.after > self.before,
+            Measure::MedianAtLightLoad
+            | Measure::FailedShare
+            | Measure::Median
+            | Measure::P95
+            | Measure::P95OfIterations => self.after < self.before,
+        }
+    }
+}
+
 impl Series {
     /// `plans`: for each plan, the runs that can be judged.
     pub(super) fn new(
@@ -57,6 +74,12 @@ impl Series {
 
     pub fn is_unusual(&self, run: usize) -> bool {
         self.outliers.get(&run).is_some_and(|shift| shift.is_clear)
+    }
+
+    pub fn is_unusually_bad(&self, run: usize) -> bool {
+        self.outliers
+            .get(&run)
+            .is_some_and(|shift| shift.is_clear && !shift.is_gain())
     }
 
     fn add_levels(&mut self, runs: &[usize]) {

@@ -45,7 +45,8 @@ impl<'a> TestHistory<'a> {
     pub fn of_each_test(runs: &'a [PastRun]) -> Vec<Self> {
         let mut tests: Vec<Vec<&PastRun>> = Vec::new();
         for run in runs.iter().rev() {
-            match tests.iter_mut().find(|test| is_same_test(test[0], run)) {
+            let fitting = tests.iter_mut().filter(|test| is_same_test(test[0], run));
+            match fitting.min_by_key(|test| !test[0].test.matches_by_name(&run.test)) {
                 Some(test) => test.push(run),
                 None => tests.push(vec![run]),
             }
@@ -174,9 +175,8 @@ fn change<'a>(
 
 /// A warm-up is a test of its own. So are runs with bursts or another `--skip-first`, which have other latencies.
 fn is_same_test(one: &PastRun, other: &PastRun) -> bool {
-    one.test == other.test
+    one.test.is_same(&other.test)
         && one.stage == other.stage
-        && !one.file.has_other_scripts(&other.file.scripts())
         && one.file.is_interleaved() == other.file.is_interleaved()
         && one.file.skipped() == other.file.skipped()
 }

@@ -1,54 +1,225 @@
-//! Which results belong to the same test.
+//! Which results belong to the same test: those of the same Job or command that ran the same script.
+//!
+//! A script is the same if its name or its content is. A test's number in its suite changes whenever somebody adds one
+//! before it, so only tests of the same script are told apart by their order.
 
-/// What identifies a test from run to run: its Jobs or scripts in any order, and its clusters. The namespace does not,
-/// because teams create one for each build.
-#[derive(Debug, Clone, PartialEq, Eq)]
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+
+use crate::RunMetadata;
+use crate::summary_file::SummaryFile;
+
+#[derive(Debug, Clone, Default)]
 pub struct TestId {
+    owner: Owner,
+    /// In its suite. A single test has 1.
+    pub number: usize,
+    /// Empty if they are unknown, as before 0.9.
+    scripts: BTreeSet<String>,
+    content: Option<String>,
+    order: Option<Order>,
+}
+
+/// What runs a test: its Jobs, scripts or command, and its clusters. The namespace does not count, because teams create
+/// one for each build.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+struct Owner {
     is_job: bool,
-    names: Vec<String>,
+    names: BTreeSet<String>,
     clusters: String,
 }
 
-impl TestId {
-    /// True for `Job load, test 2, search.js in shop`.
-    pub fn has_position(&self) -> bool {
-        self.names.iter().any(|name| name.starts_with("test "))
-    }
+/// How many earlier tests of a suite have the same script.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Order {
+    by_name: usize,
+    by_content: usize,
+}
 
-    /// `subject`: the name in a result of any version, such as `a.js, b.js` or `Jobs a, b in shop of eu, us`.
-    pub fn of(subject: &str) -> Self {
-        let after_kind = subject
-            .strip_prefix("Job ")
-            .or(subject.strip_prefix("Jobs "));
-        let jobs_and_place = after_kind.and_then(|rest| rest.split_once(" in "));
-        let (list, place) = jobs_and_place.unwrap_or((subject, ""));
-        let (_namespace, clusters) = place.split_once(" of ").unwrap_or_default();
-        let mut names = Vec::from_iter(list.split(", ").map(str::to_owned));
-        names.sort();
-        Self { is_job: jobs_and_place.is_some(), names, clusters: clusters.to_owned() }
+#[derive(Debug, Clone)]
+pub struct EarlierTest {
+    pub script: String,
+    pub content: Option<String>,
+}
+
+impl Order {
+    pub(crate) fn after(earlier: &[EarlierTest], script: &str, content: Option<&str>) -> Self {
+        Self {
+            by_name: earlier.iter().filter(|test| test.script == script).count(),
+            by_content: earlier
+                .iter()
+                .filter(|test| test.content.as_deref() == content)
+                .count(),
+        }
     }
 }
 
-/// The word of a command that named its tests up to 0.12, if it no longer does. It may be a secret.
-#[derive(Debug, Clone, Default)]
-pub struct FormerName(pub Option<String>);
-
-impl FormerName {
-    /// What 0.12 called the test that has this name today, such as `shop.js` or `load.sh, test 2, cart.js`.
-    pub fn of(&self, test_name: &str) -> String {
-        let Some(word) = &self.0 else {
-            return test_name.to_owned();
-        };
-        match test_name.split_once(", test ") {
-            Some((_command, rest)) => format!("{word}, test {rest}"),
-            None => word.clone(),
+impl TestId {
+    /// `subject`: the name in a result of any version, such as `a.js, b.js`, `Jobs a, b in shop of eu, us`, or
+    /// `Job load, test 2, search.js in shop`.
+    pub fn new(subject: &str, tested: &RunMetadata) -> Self {
+        let after_kind = subject
+            .strip_prefix("Job ")
+            .or(subject.strip_prefix("Jobs "));
+        let jobs_and_place = after_kind.and_then(|rest| rest.rsplit_once(" in "));
+        let (name, place) = jobs_and_place.unwrap_or((subject, ""));
+        let (_namespace, clusters) = place.split_once(" of ").unwrap_or_default();
+        let (list, number, script) = split_label(name).unwrap_or((name, 1, ""));
+        let mut scripts = tested.scripts.clone();
+        if scripts.is_empty() && !script.is_empty() {
+            scripts.insert(script.to_owned());
+        }
+        Self {
+            owner: Owner {
+                is_job: jobs_and_place.is_some(),
+                names: list.split(", ").map(str::to_owned).collect(),
+                clusters: clusters.to_owned(),
+            },
+            number,
+            scripts,
+            content: tested.content.clone(),
+            order: tested.order.or((number == 1).then(Order::default)),
         }
     }
+
+    pub fn of_file(file: &SummaryFile) -> Self {
+        let subject = file.tminus.subject.as_deref().unwrap_or_default();
+        Self::new(subject, &file.tminus.tested.clone().unwrap_or_default())
+    }
+
+    pub fn is_same(&self, other: &Self) -> bool {
+        self.has_same_owner(other) && self.is_counterpart(other)
+    }
+
+    pub fn has_same_owner(&self, other: &Self) -> bool {
+        self.owner == other.owner
+    }
+
+    /// Whether they would be the same test in the same suite.
+    pub fn is_counterpart(&self, other: &Self) -> bool {
+        if self.scripts.is_empty() || other.scripts.is_empty() {
+            return self.number == other.number;
+        }
+        self.matches_by_name(other) || self.matches_by_content(other)
+    }
+
+    /// Chooses among counterparts that may be of different tests, as long as `enough` are left.
+    pub(crate) fn keep_closest<T>(
+        &self,
+        runs: &mut Vec<T>,
+        test_of: fn(&T) -> &Self,
+        enough: usize,
+    ) {
+        let prefer = |runs: &mut Vec<T>, is_closer: fn(&Self, &Self) -> bool| {
+            if runs
+                .iter()
+                .filter(|run| is_closer(self, test_of(run)))
+                .count()
+                >= enough
+            {
+                runs.retain(|run| is_closer(self, test_of(run)));
+            }
+        };
+        prefer(runs, |one, other| one.scripts == other.scripts);
+        // Files in different directories can have one name, and a new one then changes the order of the others.
+        if !runs.iter().all(|run| self.matches_by_name(test_of(run))) {
+            prefer(runs, Self::matches_by_content);
+        }
+    }
+
+    pub fn matches_by_name(&self, other: &Self) -> bool {
+        let has_same_order = match (self.order, other.order) {
+            (Some(own), Some(others)) => own.by_name == others.by_name,
+            _ => self.number == other.number,
+        };
+        self.scripts == other.scripts && has_same_order
+    }
+
+    fn matches_by_content(&self, other: &Self) -> bool {
+        let order = |test: &Self| test.order.map(|order| order.by_content);
+        self.has_same_content(other) && order(self) == order(other)
+    }
+
+    fn has_same_content(&self, other: &Self) -> bool {
+        self.content.is_some() && self.content == other.content
+    }
+
+    /// Whether it is known to have run other scripts. A command or a Job keeps its name whatever it runs.
+    pub fn has_other_scripts(&self, other: &Self) -> bool {
+        let are_known = !self.scripts.is_empty() && !other.scripts.is_empty();
+        are_known && self.scripts != other.scripts && !self.has_same_content(other)
+    }
+
+    /// Lets a test that is stored under one of a command's other names count as that command's.
+    pub(super) fn rename(&mut self, names: &OtherNames, is_before_0_14: bool) {
+        let is_named_after_script = self.owner.names == self.scripts;
+        let has_name = |name: &String| self.owner.names.iter().eq([name]);
+        let has_fallback_name = names
+            .program
+            .iter()
+            .any(|program| is_named_after_script || has_name(program));
+        let was_nameless = is_before_0_14 || names.program.as_ref() == Some(&names.current);
+        if !self.owner.is_job
+            && (names.words.iter().any(has_name) || (was_nameless && has_fallback_name))
+        {
+            self.owner.names = BTreeSet::from([names.current.clone()]);
+        }
+    }
+}
+
+/// The three parts of `load, test 2, search.js`.
+fn split_label(name: &str) -> Option<(&str, usize, &str)> {
+    let (list, label) = name.split_once(", test ")?;
+    let (number, script) = label.split_once(", ")?;
+    Some((list, number.parse().ok()?, script))
+}
+
+/// Before 0.14, a result has only its number. Its [`Order`] follows from the results before it, if all are there.
+///
+/// `tests`: oldest first.
+pub(crate) fn add_missing_orders(mut tests: Vec<&mut TestId>) {
+    for position in 0..tests.len() {
+        if tests[position].order.is_none() {
+            tests[position].order = order_after(&tests[..position], tests[position]);
+        }
+    }
+}
+
+fn order_after(older: &[&mut TestId], test: &TestId) -> Option<Order> {
+    let mut newest_first = older
+        .iter()
+        .rev()
+        .filter(|earlier| earlier.has_same_owner(test));
+    let mut order = Order::default();
+    for number in (1..test.number).rev() {
+        let earlier = newest_first
+            .next()
+            .filter(|earlier| earlier.number == number)?;
+        order.by_name += usize::from(earlier.scripts == test.scripts);
+    }
+    Some(order)
+}
+
+/// The names under which a history may have the tests of a command. They may be secrets.
+#[derive(Debug, Clone, Default)]
+pub struct OtherNames {
+    /// The command's name today.
+    pub current: String,
+    /// Each of these named it in an earlier version, or did while it was the first script in the command.
+    pub words: Vec<String>,
+    /// Set if 0.13 found no name in the command. Its first test then has the name of its script, and the others this one.
+    pub program: Option<String>,
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn id(subject: &str) -> TestId {
+        TestId::new(subject, &RunMetadata::default())
+    }
 
     #[test]
     fn neither_the_namespace_nor_the_order_names_a_test() {
@@ -63,7 +234,53 @@ mod tests {
             ("log in a.js", "log in b.js", false),
             ("load, test 2, a.js", "load, test 3, a.js", false),
         ] {
-            assert_eq!(TestId::of(one) == TestId::of(other), is_same, "{one}, {other}");
+            assert_eq!(id(one).is_same(&id(other)), is_same, "{one}, {other}");
+        }
+    }
+
+    /// Each word is `FILE=CONTENT`, or only the file for a result of 0.13.
+    fn suite(words: &str) -> Vec<TestId> {
+        let mut earlier = Vec::new();
+        let mut tests = Vec::new();
+        for word in words.split(' ') {
+            let (script, content) = word
+                .split_once('=')
+                .map_or((word, None), |(file, sum)| (file, Some(sum)));
+            let tested = RunMetadata {
+                scripts: BTreeSet::from([script.to_owned()]),
+                content: content.map(str::to_owned),
+                order: content.map(|_| Order::after(&earlier, script, content)),
+                ..RunMetadata::default()
+            };
+            tests.push(TestId::new(
+                &model::name_in_suite("Job load in shop", tests.len() + 1, script),
+                &tested,
+            ));
+            earlier.push(EarlierTest { script: script.to_owned(), content: tested.content });
+        }
+        add_missing_orders(tests.iter_mut().collect());
+        tests
+    }
+
+    #[test]
+    fn a_test_is_found_by_its_script_and_only_then_by_its_order() {
+        // For each test of today, its number before, or 0.
+        for (before, today, expected) in [
+            ("b=1 c=2", "a=3 b=1 c=2", &[0, 1, 2][..]),
+            ("b=1 c=2", "c=4 b=5", &[2, 1]),
+            ("b=1 b=1", "a=3 b=1 b=1 b=1", &[0, 1, 2, 0]),
+            ("x=1 y=2 z=2", "u=2 v=2 w=1", &[2, 3, 1]),
+            ("b c c", "a=3 b=1 c=2 c=2", &[0, 1, 2, 3]),
+        ] {
+            let earlier = suite(before);
+            let number_before = |test: &TestId| {
+                earlier
+                    .iter()
+                    .filter(|it| it.is_same(test))
+                    .map(|it| it.number)
+                    .sum::<usize>()
+            };
+            assert_eq!(Vec::from_iter(suite(today).iter().map(number_before)), expected, "{today}");
         }
     }
 }

@@ -3,9 +3,12 @@
 use std::collections::BTreeSet;
 use std::env;
 
+use model::Outcome;
 use protocol::measurements::MadeWith;
 use protocol::{LiveMetrics, RunnerResult};
 use serde::{Deserialize, Serialize};
+
+use crate::history::{EarlierTest, Order};
 
 /// How many hosts are named at most.
 const MAX_HOSTS: usize = 5;
@@ -78,6 +81,10 @@ pub struct RunMetadata {
     pub hosts: Vec<String>,
     /// The names of the scripts' files. Empty if a runner does not know its own.
     pub scripts: BTreeSet<String>,
+    /// A checksum of the script's code. None if it is unknown, or if the runners have different ones.
+    pub content: Option<String>,
+    /// None before 0.14.
+    pub order: Option<Order>,
     /// The versions of k6. Runners may have different ones.
     pub k6_versions: BTreeSet<String>,
     /// The names of the script's environment variables. Their values are left out, because they may be secrets.
@@ -101,6 +108,14 @@ pub struct Pipeline {
 }
 
 impl RunMetadata {
+    /// Adds what tells this test from the others of its suite.
+    #[must_use]
+    pub(crate) fn with_identity(self, outcome: &Outcome, earlier_tests: &[EarlierTest]) -> Self {
+        let content = outcome.script_content().map(str::to_owned);
+        let order = Order::after(earlier_tests, &outcome.name_of_script(), content.as_deref());
+        Self { content, order: Some(order), ..self }
+    }
+
     /// `live_metrics`: the merged metrics of all runners, which list the requests by name.
     pub fn new(runners: &[RunnerResult], live_metrics: &LiveMetrics, pipeline: Pipeline) -> Self {
         // A runner's `made_with` describes its environment: its k6 version, its variables, and its resource limits.

@@ -39,8 +39,10 @@ impl Summary {
                 ..TminusFields::default()
             },
         };
-        file.tminus.failed_at_limit =
-            Some(have_only_thresholds_failed && file.has_failed_at_limit());
+        file.tminus.failed_at_limit = Some(
+            have_only_thresholds_failed
+                && (self.has_passed_at_limit() || file.has_failed_at_limit()),
+        );
         file
     }
 }

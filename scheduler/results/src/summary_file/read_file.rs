@@ -33,6 +33,21 @@ impl SummaryFile {
         file.is_ok_and(|file| file.tminus.compared.is_some())
     }
 
+    /// 0 unless the file only lists the tests of a command.
+    pub(crate) fn count_listed_tests(path: &Path) -> usize {
+        let text = read_if_small(path)
+            .ok()
+            .and_then(decode_text)
+            .unwrap_or_default();
+        let tminus = serde_json::from_str::<Self>(&text)
+            .unwrap_or_default()
+            .tminus;
+        let listed = tminus
+            .tests
+            .filter(|tests| tests.len() > 1 && tminus.compared.is_none());
+        listed.map_or(0, |tests| tests.len())
+    }
+
     /// `path`: where it was read.
     pub fn parse(content: Vec<u8>, path: &Path) -> Result<Self, String> {
         let text = decode_text(content).ok_or("it is no text in UTF-8 or UTF-16")?;

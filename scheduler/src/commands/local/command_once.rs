@@ -63,7 +63,13 @@ pub async fn run_command_once(
 
     let has_gates = !options.test.result.gates().is_empty();
     let tests = results_of_tests(shared.tests(), has_gates);
-    let result = CommandResult::new(name_of_test(&options.command), end, shared.refusal(), tests);
+    let result = CommandResult::new(
+        name_of_test(&options.command),
+        end,
+        shared.refusal(),
+        tests,
+        options.test.stage.tests,
+    );
     let results = options
         .test
         .result
@@ -127,7 +133,7 @@ async fn wait_for_command_and_tests(process: &mut Child, shared: &CommandDirecto
     exit::code_of(status)
 }
 
-fn results_of_tests(records: Vec<TestRecord>, has_gates: bool) -> Vec<TestOfCommand> {
+pub(super) fn results_of_tests(records: Vec<TestRecord>, has_gates: bool) -> Vec<TestOfCommand> {
     let mut tests = Vec::new();
     for (index, TestRecord { script, end, .. }) in records.into_iter().enumerate() {
         let killed = || TestOfCommand::new(index + 1, script, has_gates, TestEnd::Killed);

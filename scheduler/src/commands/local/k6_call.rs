@@ -11,7 +11,7 @@ use std::path::PathBuf;
 use std::process::{self, Command};
 use std::time::Duration;
 
-use model::{Error, on_file};
+use model::{Error, name_in_suite, on_file};
 use nix::sys::signal::{Signal, raise};
 use program::find_k6::is_other_command_of_k6;
 use program::posing::{self, find_real_program, mistake_with_container, program_posed_as};
@@ -24,9 +24,9 @@ use results::{ExitReason, OutputDirectory};
 use tokio::time::sleep;
 
 use super::command_directory::{CommandDirectory, Invocation, LOG_OUTPUT, TestRecord};
+use super::command_once::results_of_tests;
 use super::{TestResult, prepare_directories, run_test};
 use crate::cli::{InCommand, LocalOptions, name_in_command, name_of_test};
-use crate::commands::suite::keep_baselines_of_test;
 
 /// How often to look whether `tminus local` was stopped.
 const POLL_EVERY: Duration = Duration::from_millis(250);
@@ -133,14 +133,23 @@ impl K6Call {
     /// Turns the options for the whole command into those for its test with this number. Returns the directory for
     /// the test's logs.
     fn adapt_options(&self, options: &mut LocalOptions, number: usize) -> OutputDirectory {
-        // `--history` finds earlier runs by name, so the first test has the name that it would have as the only one.
-        let mut test_name = name_in_command(&options.command).unwrap_or(self.script.clone());
+        let suite = match name_in_command(&options.command) {
+            None if number == 1 => self.script.clone(),
+            _ => name_of_test(&options.command),
+        };
+        let test_name = name_in_suite(&suite, number, &self.script);
         if number > 1 {
-            test_name =
-                format!("{}, test {number}, {}", name_of_test(&options.command), self.script);
             options.test.stage.at = None;
         }
-        keep_baselines_of_test(&mut options.test.result, &test_name, number);
+        // `tminus local` counts the tests.
+        options.test.stage.tests = None;
+        let has_gates = false;
+        let tests = results_of_tests(self.shared.tests(), has_gates);
+        options.test.result.earlier_tests = tests
+            .iter()
+            .take(number - 1)
+            .map(TestOfCommand::earlier_test)
+            .collect();
         options.in_command =
             Some(InCommand { test_name, working_directory: self.working_directory.clone() });
         options.command.clone_from(&self.words);

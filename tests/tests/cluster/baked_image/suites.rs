@@ -111,3 +111,14 @@ fn no_container_follows_a_main_test_that_has_failed() {
         assert_eq!(reader.target.requests("/promote").len(), promotions);
     }
 }
+
+#[test]
+fn the_number_of_tests_outweighs_a_final_sleep_and_an_early_exit() {
+    let reader = Reader::new("counted-tests");
+    // Nothing in this line shows a second test, and the pause is longer than the wait before a final sleep.
+    let output = reader
+        .start_line("t one; sleep 12; t two b.js; exit 0; sleep 600", "--tests 3")
+        .ends_with(78);
+    assert!(output.contains("2 of 3 tests ran"), "{output}");
+    reader.assert_whole_load("two", 2);
+}

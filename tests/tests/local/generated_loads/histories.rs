@@ -97,7 +97,7 @@ impl HistoryPlan {
         let name = if change == Some(Change::Script) { "cart" } else { "shop" };
         let code =
             fs::read_to_string(script("generated-history.js")).expect("it is part of the tests");
-        let options_of_k6 = format!("= {}", self.options_of_k6(change));
+        let options_of_k6 = format!("= /* {name} */ {}", self.options_of_k6(change));
         write(&format!("{name}.js"), &code.replace("= OPTIONS", &options_of_k6));
         write("perf.sh", "k6 run $1.js");
 

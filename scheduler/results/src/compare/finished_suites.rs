@@ -1,0 +1,51 @@
+//! Compares each test of a suite with its counterpart in earlier suites, for `tminus compare`.
+
+use super::baseline::{Baseline, counterparts, with_identities};
+use crate::{FinishedRuns, Severity, Verdict};
+
+pub struct FinishedSuites {
+    /// As the user named the new suite.
+    pub name: String,
+    /// All of its tests, in their order. A new one is compared with nothing.
+    pub tests: Vec<FinishedRuns>,
+    /// The earlier tests that it lacks.
+    pub missing: Vec<Baseline>,
+}
+
+impl FinishedSuites {
+    pub fn compare(
+        name: String,
+        before: &[Baseline],
+        after: &[Baseline],
+        allowed_change: Option<f64>,
+    ) -> Self {
+        let mut missing = before.to_vec();
+        let mut tests = Vec::new();
+        for (run, test) in with_identities(after) {
+            let earlier = counterparts(before, &test);
+            missing.retain(|old| earlier.iter().all(|used| used.path != old.path));
+            // As in a history, a new test cannot have regressed. If it has failed, the gate fails too.
+            let is_new =
+                earlier.is_empty() && run.flaw.is_none() && run.file.tminus.exit_code == Some(0);
+            tests.push(FinishedRuns::compare(
+                earlier,
+                run.clone(),
+                allowed_change.filter(|_| !is_new),
+            ));
+        }
+        tests.sort_by_key(|test| after.iter().position(|run| run.path == test.after.path));
+        Self { name, tests, missing }
+    }
+
+    pub fn verdict(&self) -> Verdict {
+        let mut severities = Vec::from_iter(self.missing.iter().map(|_| Severity::Warning));
+        for test in &self.tests {
+            severities.push(match test.verdict() {
+                Verdict::Failed(reason) => Severity::Failure(reason),
+                Verdict::Passed if test.comparison.conclusion().is_some() => Severity::Note,
+                Verdict::Passed | Verdict::Doubtful => Severity::Warning,
+            });
+        }
+        Verdict::of_severities(severities)
+    }
+}
