@@ -11,6 +11,7 @@ mod kernel;
 mod majority;
 mod measurement;
 mod ntp;
+mod pacing;
 
 use std::convert::Infallible;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -20,10 +21,13 @@ use chrono::TimeDelta;
 use program::lock;
 use program::steady_clock::sum_of_steps;
 use program::warn_once;
+use protocol::store::jitter::with_jitter;
+use tokio::time::{Instant, sleep};
 use tracing::debug;
 
 use crate::agent_options::{ClockSource, TimeSource};
 pub use measurement::{Bounds, ClockError, Measurement, largest_drift};
+use ntp::Effort;
 
 /// What the clock showed when this runner resumed its paused k6. Empty before that.
 #[derive(Debug, Clone, Default)]
@@ -41,8 +45,14 @@ impl ResumedAt {
     }
 }
 
-/// How often to measure the clock. A clock can drift by 0.5 ms per second, so the error grows by 8 ms in between.
-const MEASURE_EVERY: Duration = Duration::from_secs(16);
+const SERVER_TIMEOUT: Duration = Duration::from_secs(1);
+const RETRY_DELAY: Duration = Duration::from_secs(2);
+/// How long to wait for the clock to be accurate enough. A node that has just booted needs a few seconds to set it.
+const PATIENCE: Duration = Duration::from_secs(30);
+/// Forty runners behind one address need up to this long to get an answer each from NTPsec.
+const PATIENCE_WITH_BUSY_SERVER: Duration = Duration::from_secs(180);
+/// Resuming k6 takes about as long.
+const USEFUL_GAIN_AT_START: Duration = Duration::from_micros(100);
 /// The largest clock error with which a runner may start, unless the user sets another one.
 const DEFAULT_MAX_ERROR: Duration = Duration::from_millis(50);
 /// The scheduler does not notice a smaller difference between two runners' clocks.
@@ -97,27 +107,88 @@ impl Clock {
         }
     }
 
-    /// Measures the clock every 16 s, forever.
-    pub async fn keep_measuring(&self) -> Infallible {
+    /// Keeps the clock accurate enough to start, with as few requests as possible.
+    pub async fn keep_measuring(&self, resumed_at: &ResumedAt) -> Infallible {
         loop {
-            self.measure().await;
-            tokio::time::sleep(MEASURE_EVERY).await;
+            let is_fresh = self.measure_roughly().await.is_ok();
+            let pause = if resumed_at.get().is_some() {
+                with_jitter(pacing::LONGEST_INTERVAL)
+            } else if !is_fresh && self.error_bound == ErrorBound::Required {
+                // A busy server is not asked until its own pause is over.
+                with_jitter(RETRY_DELAY)
+            } else {
+                let headroom = self
+                    .max_error
+                    .saturating_sub(possible_error(&self.measurement()));
+                pacing::time_until_stale(headroom, &mut rand::rng())
+            };
+            sleep(pause).await;
         }
     }
 
-    /// Measures the clock once, which takes at most a second.
-    pub async fn measure(&self) {
-        let latest = self.ask_source().await;
-        debug!(?latest, "clock");
-        let mut measurement = lock(&self.measurement);
-        *measurement = self.choose(latest, &measurement);
+    /// Waits until the clock is accurate enough to start. [`keep_measuring`](Self::keep_measuring) must run meanwhile.
+    ///
+    /// `explain`: gets each new reason why it is not.
+    pub async fn wait_until_accurate(
+        &self,
+        explain: impl Fn(&ClockError),
+    ) -> Result<(), ClockError> {
+        let began = Instant::now();
+        let mut patience = PATIENCE;
+        let mut explained = None;
+        while let Err(error) = self.make_accurate().await {
+            if matches!(error, ClockError::Busy(_)) {
+                patience = PATIENCE_WITH_BUSY_SERVER;
+            }
+            if began.elapsed() > patience {
+                return Err(error);
+            }
+            if explained.as_ref() != Some(&error) {
+                explain(&error);
+            }
+            explained = Some(error);
+            sleep(with_jitter(RETRY_DELAY)).await;
+        }
+        Ok(())
     }
 
-    async fn ask_source(&self) -> Result<Measurement, ClockError> {
+    /// Replaces a measurement whose error is too large.
+    async fn make_accurate(&self) -> Result<Bounds, ClockError> {
+        if matches!(self.check(), Err(ClockError::TooUncertain { .. })) {
+            self.measure_roughly().await?;
+        }
+        self.check()
+    }
+
+    /// Measures the clock as exactly as the start needs it. That takes at most a second, and at most `time_left`.
+    pub async fn measure_exactly(&self, time_left: Duration) {
+        let effort = Effort {
+            useful_gain: USEFUL_GAIN_AT_START,
+            timeout: SERVER_TIMEOUT.min(time_left),
+        };
+        self.measure(effort).await.ok();
+    }
+
+    async fn measure_roughly(&self) -> Result<(), ClockError> {
+        self.measure(Effort { useful_gain: self.max_error / 2, timeout: SERVER_TIMEOUT })
+            .await
+    }
+
+    /// Fails if the source has not given the time. An earlier measurement then stays in use.
+    async fn measure(&self, effort: Effort) -> Result<(), ClockError> {
+        let latest = self.ask_source(effort).await;
+        debug!(?latest, "clock");
+        let outcome = latest.clone().map(drop);
+        let mut measurement = lock(&self.measurement);
+        *measurement = self.choose(latest, &measurement);
+        outcome
+    }
+
+    async fn ask_source(&self, effort: Effort) -> Result<Measurement, ClockError> {
         match &self.source {
-            TimeSource::Servers(servers) => ntp::measure(servers).await,
+            TimeSource::Servers(servers) => ntp::measure(servers, effort).await,
             // Ask the cloud provider's NTP server. Without one, ask the kernel how exact this machine's clock is.
-            TimeSource::Auto => match ntp::measure_by_cloud().await {
+            TimeSource::Auto => match ntp::measure_by_cloud(effort).await {
                 Some(measurement) => Ok(measurement),
                 None => kernel::measure(),
             },
@@ -190,9 +261,9 @@ impl Clock {
     /// then for a start time that the scheduler may just have chosen by the old clock.
     pub async fn wait_for_step(&self) {
         while (sum_of_steps() - *lock(&self.followed_steps)).abs() < SMALLEST_STEP {
-            tokio::time::sleep(LOOK_FOR_STEP_EVERY).await;
+            sleep(LOOK_FOR_STEP_EVERY).await;
         }
-        tokio::time::sleep(PLAN_ARRIVES_WITHIN).await;
+        sleep(PLAN_ARRIVES_WITHIN).await;
     }
 
     /// The measurement in use.

@@ -200,7 +200,7 @@ async fn run_k6(
         error = wait_for_error(&mut message_reader) => EndReason::Store(error),
         error = runner.reporter.keep_publishing(messages) => EndReason::Store(error),
         // This keeps the clock accurate, and never returns.
-        never = runner.clock.keep_measuring() => match never {},
+        never = runner.clock.keep_measuring(&resumed_at) => match never {},
     };
 
     if let EndReason::Setup(error) = &trigger

@@ -15,7 +15,7 @@ use super::error_parts::{ErrorPart, ErrorParts};
 
 /// How much too fast or too slow the raw clock can run, in parts per million. This is the largest drift that Linux is
 /// designed to correct (`MAXFREQ`).
-const DRIFT_PPM: i32 = 500;
+pub(super) const DRIFT_PPM: i32 = 500;
 
 /// What time it was in UTC when the raw clock was at zero: the earliest and the latest possible time.
 pub type ZeroTime = RangeInclusive<DateTime<Utc>>;
@@ -29,6 +29,9 @@ pub enum ClockError {
     NotMeasured,
     #[error("no NTP server responds: {0}")]
     NoAnswer(String),
+    /// A server says that it gets too many requests, or drops them.
+    #[error("no NTP server responds with the time yet: {0}")]
+    Busy(String),
     #[error("there is no majority among the NTP servers")]
     NoMajority,
     #[error("it is not synchronised, according to the kernel: set NTP servers with --ntp")]

@@ -46,6 +46,7 @@ mod script_environment;
 mod script_output;
 mod setup_once;
 mod several_scripts;
+mod shared_ntp_server;
 mod split;
 #[path = "../both/stage_failures.rs"]
 mod stage_failures;

@@ -1,22 +1,18 @@
 //! Gets a runner ready for the start: k6 has its VUs, the clock is accurate enough, and setup() has run.
 
-use std::time::Duration;
-
 use protocol::{Phase, Plan};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::timeout;
 
 use crate::end::EndReason;
 use crate::k6::api::PAUSED_BEFORE_RUN;
 use crate::runner::Runner;
 
-/// How long to wait for the clock to be accurate enough. A node that has just booted needs a few seconds to set it.
-const CLOCK_TIMEOUT: Duration = Duration::from_secs(30);
-const CLOCK_RETRY_DELAY: Duration = Duration::from_secs(2);
-
 impl Runner<'_> {
     /// Does everything that must be done before the test, and returns the start plan.
     pub async fn get_ready_with_others(&self) -> Result<Plan, EndReason> {
-        self.wait_for_clock().await?;
+        self.clock
+            .wait_until_accurate(|error| self.reporter.set_reason(&format!("clock: {error}")))
+            .await?;
         self.run_setup().await?;
         self.reporter.set_phase(Phase::Ready);
 
@@ -41,20 +37,6 @@ impl Runner<'_> {
         }
         if let Some(measuring) = self.measuring {
             measuring.learn_from_paused_k6(self).await;
-        }
-        Ok(())
-    }
-
-    /// Waits until the clock is accurate enough to start the test.
-    async fn wait_for_clock(&self) -> Result<(), EndReason> {
-        let began = Instant::now();
-        while let Err(error) = self.clock.check() {
-            if began.elapsed() > CLOCK_TIMEOUT {
-                return Err(error.into());
-            }
-            self.reporter.set_reason(&format!("clock: {error}"));
-            sleep(CLOCK_RETRY_DELAY).await;
-            self.clock.measure().await;
         }
         Ok(())
     }

@@ -1,5 +1,6 @@
 //! Waits for the start plan, and resumes k6 at the start time.
 
+use std::ops::Range;
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
@@ -13,11 +14,12 @@ use crate::end::EndReason;
 use crate::runner::Runner;
 use crate::trigger::{Trigger, check_start};
 
-/// How long before the start time to measure the clock once more. The clock error grows from then on.
-const LAST_MEASUREMENT_LEAD_TIME: Duration = Duration::from_secs(3);
-/// If less time than this is left, the clock is not measured again, because the measurement may take 1 s, and
-/// connecting to k6 takes some time as well.
-const MIN_TIME_TO_MEASURE: Duration = Duration::from_millis(1500);
+/// How long before the start time to measure the clock once more. The clock error grows from then on. Each runner picks
+/// another moment, so that no request waits for the others at the server.
+const LAST_MEASUREMENT_LEAD: Range<Duration> =
+    Duration::from_millis(1500)..Duration::from_millis(2200);
+/// That measurement ends at least this long before the start time, to leave time for connecting to k6.
+const TIME_TO_CONNECT: Duration = Duration::from_millis(300);
 /// The shortest time that this runner sleeps before it looks at the clock again.
 const SHORTEST_SLEEP: Duration = Duration::from_millis(250);
 
@@ -107,16 +109,17 @@ impl Runner<'_> {
 
     /// Measures the clock once more, and resumes k6 at the start time, plus this runner's offset.
     pub async fn resume_k6_at_start_time(&self, plan: Plan) -> Result<(), EndReason> {
-        // All runners measure their clocks at the same time, so that none does while another one starts.
+        let measure_at = plan.start_at - random_range(LAST_MEASUREMENT_LEAD);
         tokio::select! {
             // If the time is up as well, the rules for late runners apply.
             biased;
-            slept = self.sleep_until(plan.start_at - LAST_MEASUREMENT_LEAD_TIME) => slept?,
+            slept = self.sleep_until(measure_at) => slept?,
             end = self.wait_until_start_is_called_off() => return Err(end),
         }
-        if self.time_until(plan.start_at)? > MIN_TIME_TO_MEASURE {
+        let time_left = self.time_until(plan.start_at - TIME_TO_CONNECT)?;
+        if !time_left.is_zero() {
             // If no NTP server responds in time, the earlier measurements still count.
-            self.clock.measure().await;
+            self.clock.measure_exactly(time_left).await;
         }
         if let Some(measuring) = self.measuring {
             measuring.count_metrics_from(plan.start_at, &self.clock.now()?);
