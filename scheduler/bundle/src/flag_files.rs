@@ -4,9 +4,9 @@
 use std::ffi::{OsStr, OsString};
 use std::path::Path;
 
-use program::K6Command;
 use program::guessed_k6::read_command;
-use program::k6_command::{Piece, pieces, rewrite_path_in_value};
+use program::k6_command::{Piece, pieces, rewrite_path_in_value, variable_for_flag};
+use program::{K6Command, warn_once};
 
 /// Flags that name an input file.
 const READING_FLAGS: [&str; 2] = ["config", "secret-source"];
@@ -25,6 +25,32 @@ pub fn paths_of_flags(k6: &K6Command) -> Vec<&Path> {
         }
     }
     paths
+}
+
+/// Turns a variable such as `K6_CONFIG` into its flag, so that its file is sent like that of the flag. Warns of a file that
+/// no flag can name.
+pub fn with_file_of_variable(k6: K6Command, name: &str, value: &str) -> K6Command {
+    let Some(flag) = READING_FLAGS
+        .into_iter()
+        .find(|flag| variable_for_flag(flag) == name)
+    else {
+        if name.contains("CERTIFICATE") || name.ends_with("CLIENT_KEY") {
+            warn_once(format!(
+                "the file in {name} is not sent to the runners: mount it from a Secret, with a manifest for `tminus run -f`"
+            ));
+        }
+        return k6;
+    };
+    let has_path = pieces(flag, value)
+        .iter()
+        .any(|piece| matches!(piece, Piece::Path(_)));
+    // In k6, a flag overrides its variable.
+    if !has_path || !k6.values(flag).is_empty() {
+        return k6;
+    }
+    let mut words = k6.words;
+    words.push(format!("--{flag}={value}").into());
+    read_command(words)
 }
 
 /// Changes the paths of the files that k6 reads: the script, and the files of flags such as `--config`.
@@ -103,6 +129,23 @@ mod tests {
         ] {
             let rewritten = rewrite_paths(&command(line), |path| Some(Path::new("/").join(path)));
             assert_eq!(rewritten.words.join(" ".as_ref()), expected);
+        }
+    }
+
+    #[test]
+    fn a_variable_names_a_file_unless_its_flag_does() {
+        for (line, name, value, expected) in [
+            ("k6 run a.js", "K6_CONFIG", "load.json", Some("load.json")),
+            ("k6 run -c own.json a.js", "K6_CONFIG", "load.json", Some("own.json")),
+            ("k6 run a.js", "K6_SECRET_SOURCE", "file=keys.txt", Some("keys.txt")),
+            ("k6 run a.js", "K6_SECRET_SOURCE", "mock=key=value", None),
+        ] {
+            let k6 = with_file_of_variable(
+                read_command(line.split(' ').map(OsString::from).collect()),
+                name,
+                value,
+            );
+            assert_eq!(paths_of_flags(&k6), expected.map(Path::new).as_slice(), "{value}");
         }
     }
 }

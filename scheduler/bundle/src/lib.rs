@@ -13,6 +13,6 @@ mod project;
 mod secret;
 mod value;
 
-pub use flag_files::rewrite_paths;
+pub use flag_files::{rewrite_paths, with_file_of_variable};
 pub use needed_files::{Bundle, BundleOptions, find_files};
 pub use paths_in_code::{absolute_without_dots, directory_of};

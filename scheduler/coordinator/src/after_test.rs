@@ -5,6 +5,7 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use model::{AfterK6, Error, GroupedRunners, NextK6, Outcome, Runner, Status};
+use program::terminal::erase_block;
 use protocol::{
     Feature, FurtherTests, MOST_TESTS, Message, Phase, Refusal, RunMessage, RunnerName,
 };
@@ -42,6 +43,9 @@ impl<P: Backend> Run<P> {
             if self.outcome.error.is_none() && self.wait_for_further_test().await {
                 return true;
             }
+        }
+        if self.outcome.error.is_none() && code_for_scripts == 0 {
+            self.wait_for_reasons_of_nodes().await;
         }
         self.read_ends_of_commands(self.is_cancelled).await;
         self.close().await;
@@ -149,7 +153,28 @@ impl<P: Backend> Run<P> {
         false
     }
 
-    /// The test has been judged, so its runners and their statuses stay as they are.
+    /// Waits until it is known who has stopped a runner. A node says so only when the whole pod has ended.
+    pub(super) async fn wait_for_reasons_of_nodes(&mut self) {
+        let began = Instant::now();
+        let is_awaited = |runner: &Runner| runner.reason_comes_within > Some(began.elapsed());
+        while self.outcome.runners.iter().any(is_awaited)
+            && !self.is_cancelled
+            && !self.published.is_cancelled()
+        {
+            self.show_progress(
+                "a runner was stopped: waiting for its node to say why",
+                SAY_WAIT_AFTER,
+            );
+            self.unless_cancelled(async |_backend, _outcome| sleep(POLL_EVERY).await)
+                .await;
+            if self.read_what_follows_k6().await.is_err() {
+                break;
+            }
+        }
+        erase_block();
+    }
+
+    /// The test is over, so its runners and their exit codes stay as they are.
     async fn read_what_follows_k6(&mut self) -> Result<(), Error> {
         let snapshot = self.backend.poll(&self.outcome.stage).await?;
         let by_name = HashMap::<_, _>::from_iter(
@@ -160,6 +185,8 @@ impl<P: Backend> Run<P> {
                 runner.next_k6 = now.next_k6;
                 runner.was_removed = now.was_removed;
                 runner.removal_reason.clone_from(&now.removal_reason);
+                runner.reason_comes_within = now.reason_comes_within;
+                runner.explain_end();
             }
         }
         self.published = snapshot.published;

@@ -116,6 +116,9 @@ impl<P: Backend> Run<P> {
         if wait_for == WaitFor::AllEnded && self.outcome.plan.is_some() {
             // Tell runners that come later not to start. Ignore an error, because it does not affect the result.
             let _ = self.publish(Message::Over).await;
+            if self.stopped_at.is_none() {
+                self.wait_for_reasons_of_nodes().await;
+            }
         }
         self.check_for_abort(&runners_at_start)
     }

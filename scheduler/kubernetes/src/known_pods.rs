@@ -15,7 +15,7 @@ use model::{Runner, Status};
 use protocol::{Report, RunnerName, StageName};
 
 use crate::job_objects::{has_finished, node_of};
-use crate::runner_status::{has_failed_by_itself, removal_reason};
+use crate::runner_status::{has_failed_by_itself, removal_reason, time_until_reason};
 
 /// A pod annotation from Kubernetes: how many earlier pods with the same completion index failed without being counted
 /// by the Job, for example because they were evicted.
@@ -75,7 +75,11 @@ impl KnownPods {
                 .or_default();
             known.node = node_of(pod).map(str::to_owned);
             known.removal_reason = removal_reason(pod, job);
-            known.has_failed_by_itself |= has_failed_by_itself(pod, known.removal_reason.is_some());
+            known.has_failed_by_itself = has_failed_by_itself(
+                pod,
+                known.removal_reason.is_some(),
+                known.has_failed_by_itself,
+            );
             known.last_seen = Some(pod.clone());
             known.exists = true;
         }
@@ -97,6 +101,13 @@ impl KnownPods {
                 (pod.removal_reason.is_some() || !pod.exists) && !pod.has_failed_by_itself;
             if pod.removal_reason.is_some() {
                 runner.removal_reason.clone_from(&pod.removal_reason);
+            }
+            if let Some(last_seen) = &pod.last_seen
+                && pod.exists
+                && runner.removal_reason.is_none()
+                && runner.next_k6.is_none()
+            {
+                runner.reason_comes_within = time_until_reason(last_seen, runner.report.as_deref());
             }
         }
     }

@@ -41,6 +41,8 @@ pub struct Runner {
     pub status: Status,
     /// Why Kubernetes removed the runner's pod, or stopped its container. `None` if it did not.
     pub removal_reason: Option<String>,
+    /// Set if a signal has stopped it, and its node may still give a `removal_reason` within this time.
+    pub reason_comes_within: Option<Duration>,
     /// Whether its pod was taken away, and had not failed by itself before.
     pub was_removed: bool,
     /// `None` until its container comes to another `k6 run`.
@@ -163,6 +165,7 @@ impl Runner {
             report,
             status,
             removal_reason: None,
+            reason_comes_within: None,
             was_removed: false,
             next_k6: None,
             clock_ahead: None,
@@ -328,8 +331,19 @@ impl Runner {
     /// `report_cutoff`: the runner is lost if it wrote its last report before this time. `None` to skip this check.
     pub fn update_status(&mut self, report_cutoff: Option<DateTime<Utc>>) {
         self.add_report(report_cutoff);
+        self.explain_end();
+    }
+
+    /// Call this when `removal_reason` has changed.
+    pub fn explain_end(&mut self) {
+        // A script that traps the signal can exit with any code.
+        let has_reported_end = self
+            .report
+            .as_ref()
+            .is_some_and(|report| report.phase == Phase::Finished);
+        let was_cut_off = self.was_removed && !has_reported_end;
         if let Status::Ended(end) = &mut self.status
-            && end.meaning().was_stopped()
+            && (end.meaning().was_stopped() || was_cut_off)
             && self.removal_reason.is_some()
         {
             // Prefer Kubernetes' reason, such as an eviction, because the agent only knows that it received a signal.

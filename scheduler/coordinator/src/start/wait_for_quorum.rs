@@ -398,7 +398,9 @@ impl<P: Backend> Run<P> {
             }
             // If the runner reported its own end, k6 failed, and would fail again in another pod.
             let has_reported_end = runner.report.is_some() && !runner.status.is_lost();
-            if !has_reported_end && self.backend.may_replace(&runner.name) {
+            let may_be_replaced =
+                runner.reason_comes_within.is_some() || self.backend.may_replace(&runner.name);
+            if !has_reported_end && may_be_replaced {
                 return GIVE_UP_REPLACEABLE_AFTER;
             }
         }

@@ -4,6 +4,7 @@
 
 pub mod choice;
 pub mod duplicates;
+mod empty_values;
 pub mod exported_job;
 pub mod mistaken_file;
 pub mod objects;

@@ -28,9 +28,13 @@ pub fn after_k6(
     let name = &container.spec.name;
     let started_at = runner.reported_start().map(|start| start.at);
     let Some(terminated) = end_since(pod, name, started_at.or(runner.reported_at())) else {
+        if has_finished(pod) {
+            // The kubelet can leave a container "running" in a pod that it has stopped.
+            return runner.removal_reason.clone().map(AfterK6::Removed);
+        }
         let only_sleeps =
             container.final_sleep() == Some(FinalSleep::RightAfterK6) && !expects_further_test;
-        return (!has_finished(pod) && !only_sleeps).then(|| AfterK6::StillRunning(name.clone()));
+        return (!only_sleeps).then(|| AfterK6::StillRunning(name.clone()));
     };
     let end = runner_end(terminated);
     // A second `k6 run` has a finding of its own.

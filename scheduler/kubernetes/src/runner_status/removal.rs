@@ -1,24 +1,37 @@
-//! Explains why Kubernetes removes a pod, and how the user can prevent that.
+//! Decides who ended a pod: the pod itself, somebody through the API server, or its kubelet.
+//!
+//! The kubelet stops pods for node pressure, a storage limit, a shutdown, a critical pod or a deadline. It publishes its
+//! reason only once all containers have ended, and for a storage limit or a deadline it sets no `DisruptionTarget`.
+
+use std::time::Duration;
 
 use k8s_openapi::api::batch::v1::Job;
-use k8s_openapi::api::core::v1::{ContainerStatus, Pod, PodCondition};
+use k8s_openapi::api::core::v1::{ContainerStateTerminated, ContainerStatus, Pod, PodCondition};
 use protocol::clean::first_clean_line;
+use protocol::{ExitMeaning, Report, exit};
 
 use crate::job_objects::{
-    agent_container_statuses, disruption, failure_reason, is_suspended, termination,
+    agent_container_statuses, disruption, failure_reason, has_finished, is_suspended, termination,
 };
+
+/// The kubelet makes up an end with this reason if it cannot find a container, and may count that as a restart.
+const LOST_CONTAINER: &str = "ContainerStatusUnknown";
+const DEFAULT_GRACE_SECONDS: i64 = 30;
+const LONGEST_AWAITED_GRACE_SECONDS: i64 = 120;
+/// How long the kubelet may take to publish a pod's end.
+const STATUS_ARRIVES_WITHIN: Duration = Duration::from_secs(10);
 
 /// Why a pod is being removed. `None` if it stays.
 pub fn removal_reason(pod: &Pod, job: &Job) -> Option<String> {
     let is_being_deleted = pod.metadata.deletion_timestamp.is_some();
     // Check first for a disruption, such as an eviction. It gives the more specific reason, and a disrupted pod is
     // often being deleted too.
-    let reason = if let Some(condition) = disruption(pod) {
+    let reason = if let Some(reason) = reason_of_kubelet(pod) {
+        reason
+    } else if let Some(condition) = disruption(pod) {
         reason_of_disruption(condition, pod)
     } else if is_being_deleted {
         reason_of_deletion(job)
-    } else if pod.status.as_ref()?.reason.as_deref() == Some("DeadlineExceeded") {
-        "pod stopped by its `activeDeadlineSeconds`".to_owned()
     } else {
         return None;
     };
@@ -26,17 +39,80 @@ pub fn removal_reason(pod: &Pod, job: &Job) -> Option<String> {
     Some(first_clean_line(&reason))
 }
 
-/// Whether a stage's container has failed, and no removal explains that.
-pub fn has_failed_by_itself(pod: &Pod, is_being_removed: bool) -> bool {
-    agent_container_statuses(pod)
+fn reason_of_kubelet(pod: &Pod) -> Option<String> {
+    let status = pod.status.as_ref().filter(|_| has_finished(pod))?;
+    Some(match (status.reason.as_deref()?, &status.message) {
+        ("DeadlineExceeded", _) => "pod stopped by its `activeDeadlineSeconds`".to_owned(),
+        (reason, Some(message)) => {
+            format!("pod stopped by its node ({reason}): {}", message.trim())
+        }
+        (reason, None) => format!("pod stopped by its node ({reason})"),
+    })
+}
+
+/// How long the kubelet may take to say that it has stopped this pod. None if nothing suggests that it has.
+pub fn time_until_reason(pod: &Pod, report: Option<&Report>) -> Option<Duration> {
+    let was_k6_stopped = report.is_some_and(|report| match report.end.exit_code {
+        Some(exit::INTERRUPTED) => true,
+        // Behind a script, this is nearly always a k6 without enough memory, in a pod that goes on.
+        Some(exit::SIGKILLED) => report.is_main_process,
+        _ => false,
+    });
+    let was_container_stopped = agent_container_statuses(pod)
         .into_iter()
         .flatten()
-        .any(|status| {
-            let end = termination(status).filter(|end| end.exit_code != 0);
-            let is_out_of_memory =
-                end.is_some_and(|end| end.reason.as_deref() == Some("OOMKilled"));
-            status.restart_count > 0 || is_out_of_memory || (end.is_some() && !is_being_removed)
-        })
+        .filter_map(termination)
+        .any(is_end_by_signal);
+    if has_finished(pod) || !(was_k6_stopped || was_container_stopped) {
+        return None;
+    }
+    let grace = pod
+        .spec
+        .as_ref()?
+        .termination_grace_period_seconds
+        .unwrap_or(DEFAULT_GRACE_SECONDS);
+    Some(
+        Duration::from_secs(grace.min(LONGEST_AWAITED_GRACE_SECONDS).unsigned_abs())
+            + STATUS_ARRIVES_WITHIN,
+    )
+}
+
+/// Whether a stage's container has failed, and no removal explains that.
+///
+/// `had_failed`: the answer when the pod was last seen.
+pub fn has_failed_by_itself(pod: &Pod, is_being_removed: bool, had_failed: bool) -> bool {
+    let statuses = Vec::from_iter(agent_container_statuses(pod).into_iter().flatten());
+    let ends = statuses.iter().filter_map(|status| termination(status));
+    let failures = Vec::from_iter(ends.filter(|end| end.exit_code != 0));
+    if statuses.iter().any(|status| was_restarted(status))
+        || failures.iter().any(|end| is_out_of_memory(end))
+    {
+        return true;
+    }
+    // Any other removal shows before its signal.
+    let is_explained_late =
+        reason_of_kubelet(pod).is_some() && failures.iter().all(|end| is_end_by_signal(end));
+    !is_explained_late && (had_failed || (!failures.is_empty() && !is_being_removed))
+}
+
+fn is_end_by_signal(end: &ContainerStateTerminated) -> bool {
+    let was_stopped = u8::try_from(end.exit_code).is_ok_and(|code| {
+        matches!(ExitMeaning::of(code), ExitMeaning::Interrupted | ExitMeaning::Killed)
+    });
+    was_stopped && !is_out_of_memory(end)
+}
+
+fn is_out_of_memory(end: &ContainerStateTerminated) -> bool {
+    end.reason.as_deref() == Some("OOMKilled")
+}
+
+fn was_restarted(status: &ContainerStatus) -> bool {
+    let last_end = status
+        .last_state
+        .as_ref()
+        .and_then(|state| state.terminated.as_ref());
+    status.restart_count > 0
+        && last_end.is_none_or(|end| end.reason.as_deref() != Some(LOST_CONTAINER))
 }
 
 /// Why one of this Job's pods is being deleted.
@@ -167,6 +243,40 @@ mod tests {
             let reason = removal_reason(&pod, &Job::default()).expect("it was evicted");
             assert_eq!(reason.ends_with("prevents that"), is_advised, "{reason}");
             assert_eq!(reason.ends_with("as in a warm-up"), !is_advised, "{reason}");
+        }
+    }
+
+    #[test]
+    fn the_kubelet_explains_a_signal_only_when_the_pod_has_ended() {
+        let ended =
+            |code: u8, reason: &str| json!({"terminated": {"exitCode": code, "reason": reason}});
+        let lost = ended(137, LOST_CONTAINER);
+        for (state, last_state, is_own_failure) in [
+            (ended(105, "Error"), json!(null), false),
+            (lost.clone(), lost, false),
+            (ended(137, "OOMKilled"), json!(null), true),
+            (ended(1, "Error"), json!(null), true),
+        ] {
+            let container = json!({"name": "k6", "state": state, "lastState": last_state, "restartCount": u8::from(!last_state.is_null())});
+            let pod = |mut status: serde_json::Value| -> Pod {
+                status["containerStatuses"] = json!([container]);
+                let spec = json!({"containers": [{"name": "k6", "env": [{"name": "TMINUS_RUN"}]}]});
+                serde_json::from_value(json!({"spec": spec, "status": status}))
+                    .expect("it is a pod")
+            };
+            let stopping = pod(json!({"phase": "Running"}));
+            assert_eq!(time_until_reason(&stopping, None).is_none(), is_own_failure, "{state}");
+            let had_failed = has_failed_by_itself(&stopping, false, false);
+
+            let stopped = pod(
+                json!({"phase": "Failed", "reason": "Evicted", "message": "The disk is full. "}),
+            );
+            assert_eq!(
+                removal_reason(&stopped, &Job::default()).as_deref(),
+                Some("pod stopped by its node (Evicted): The disk is full.")
+            );
+            assert_eq!(time_until_reason(&stopped, None), None);
+            assert_eq!(has_failed_by_itself(&stopped, true, had_failed), is_own_failure, "{state}");
         }
     }
 }

@@ -3,6 +3,7 @@
 use model::Error;
 use program::guessed_k6::runs_k6_itself;
 use program::k6_command::ADDED_FLAGS;
+use protocol::StageName;
 use protocol::StageSettings;
 use serde_json::{Value, json};
 
@@ -44,7 +45,7 @@ impl Manifest {
             // The values of `-e` become flags for k6, not environment variables of the container.
             let mut flags = env_flags(options);
             // Flags such as `--duration` are for the main test. Warm-ups, which run in init containers, have their own.
-            if !stage.container.is_init {
+            if !stage.container.is_init || stage.name == StageName::main() {
                 flags.extend_from_slice(&options.k6);
             }
             add_flags_for_k6(&stage.container, container, flags);

@@ -34,13 +34,20 @@ pub fn env_flags(options: &JobOptions) -> Vec<String> {
 
 /// The container's variables for `-e K6_VUS` and the like. k6 takes no options from its flag `--env`.
 pub fn passed_options_of_k6(options: &JobOptions) -> Vec<Value> {
+    let variables = passed_variables_of_k6(options).into_iter();
+    variables
+        .map(|(name, value)| json!({"name": name, "value": escape(&value)}))
+        .collect()
+}
+
+pub fn passed_variables_of_k6(options: &JobOptions) -> Vec<(&str, String)> {
     let mut variables = Vec::new();
     for name in &options.env {
         if name.starts_with(PREFIX_OF_OPTIONS)
             && !name.contains('=')
             && let Ok(value) = env::var(name)
         {
-            variables.push(json!({"name": name, "value": escape(&value)}));
+            variables.push((name.as_str(), value));
         }
     }
     variables

@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 
 use super::choice::take_tests;
 use super::duplicates::remove_duplicates;
+use super::empty_values::resolve_nulls;
 use super::exported_job::undo_changes_of_run;
 use super::objects::read_objects;
 use super::placeholder;
@@ -39,6 +40,9 @@ pub fn read_manifests(options: &JobOptions) -> Result<Vec<Manifest>, Error> {
     let tests = take_tests(&mut objects, &options.jobs, &files)?;
     refuse_placeholders(&tests, &objects, &files)?;
     for object in &mut objects {
+        if let Some(metadata) = object.get_mut("metadata") {
+            resolve_nulls(metadata);
+        }
         remove_fields_of_api_server(object);
         // Server-side apply rejects duplicates in lists, such as a variable that a container sets twice.
         remove_duplicates(object);
@@ -46,6 +50,7 @@ pub fn read_manifests(options: &JobOptions) -> Result<Vec<Manifest>, Error> {
     let mut manifests = Vec::new();
     for test in tests {
         let mut job = make_job(&test, options)?;
+        resolve_nulls(&mut job);
         remove_empty_accounts(&mut job);
         remove_fields_of_api_server(&mut job);
         remove_duplicates(&mut job);

@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
-use bundle::{Bundle, absolute_without_dots, directory_of, find_files, rewrite_paths};
+use bundle::{
+    Bundle, absolute_without_dots, directory_of, find_files, rewrite_paths, with_file_of_variable,
+};
 use model::{Error, script_names};
 use program::guessed_k6::read_command;
 use program::warn_once;
@@ -16,7 +18,9 @@ use crate::access::kubeconfig::files_with_access;
 use crate::manifest::apply::printed::DIRECTORY_OF_CONFIG_MAP;
 use crate::manifest::changes::agent_in_pods::FILES_DIRECTORY;
 use crate::manifest::changes::resources;
-use crate::manifest::changes::variables::{env_flags, escape, variables_set_here};
+use crate::manifest::changes::variables::{
+    env_flags, escape, passed_variables_of_k6, variables_set_here,
+};
 use crate::manifest::{Manifest, ScriptFile};
 
 /// The default image for a script or a TestRun. Keep it the same as in `docker/agent.Dockerfile`.
@@ -64,7 +68,10 @@ async fn make_manifest(
     let mut words: Vec<OsString> = vec!["k6".into(), "run".into(), script.into()];
     words.extend(env_flags(options).into_iter().map(OsString::from));
     words.extend(options.k6.iter().map(OsString::from));
-    let k6 = read_command(words);
+    let mut k6 = read_command(words);
+    for (name, value) in passed_variables_of_k6(options) {
+        k6 = with_file_of_variable(k6, name, &value);
+    }
 
     let Bundle { files, variables, load_problem } =
         find_files(script, &k6, runners, &options.bundle, &files_with_access()).await?;

@@ -1,5 +1,5 @@
-//! Finds the stages of a load test in a Job: the containers that run k6. An init container runs a warm-up, and a
-//! regular container runs the main test.
+//! Finds the stages of a load test in a Job: the containers that run k6. The last of them runs the main test, and
+//! is usually a regular container.
 
 use k8s_openapi::api::batch::v1::Job;
 use model::Error;
@@ -8,6 +8,10 @@ use protocol::StageName;
 
 use crate::job_objects;
 use crate::job_objects::PodContainer;
+
+const WORDS_BEFORE_TEST: &str = "warm seed setup init pre smoke";
+const WORDS_OF_TEST: &str = "k6 xk6 load test perf stress runner";
+const WORDS_AFTER_TEST: &str = "upload publish promote report notify done";
 
 /// A stage, and the container that runs it.
 pub struct StageContainer<'a> {
@@ -32,11 +36,22 @@ pub fn find_stages<'a>(
         }
     }
 
-    // If no container seems to run the main test, but only one regular container is left, assume that it does.
-    let has_main_stage = stages.iter().any(|stage| !stage.container.is_init);
+    let has_main_stage = stages
+        .iter()
+        .any(|stage| !stage.container.is_init || stage.name == StageName::main());
     if !has_main_stage && unassigned_containers.len() == 1 {
         let container = unassigned_containers.remove(0);
-        stages.push(StageContainer { name: StageName::main(), container });
+        match stages.last_mut() {
+            Some(last) if named_by_user.is_empty() && only_follows(&container, last) => {
+                warn_once(format!(
+                    "the init container {} is taken for the main test, and {} for a step after it: say which runs the test with --stage main=CONTAINER",
+                    last.container.spec.name, container.spec.name
+                ));
+                last.name = StageName::main();
+            }
+            // Its image's entrypoint may run k6.
+            _ => stages.push(StageContainer { name: StageName::main(), container }),
+        }
     }
     if stages.is_empty() {
         return Err(Error::Usage(
@@ -45,6 +60,32 @@ pub fn find_stages<'a>(
         ));
     }
     Ok(stages)
+}
+
+/// Whether a pod's only regular container, which shows no k6, seems to be a step after the test, such as an upload.
+fn only_follows(container: &PodContainer, last_stage: &StageContainer) -> bool {
+    let init = &last_stage.container;
+    if init.starts_agent() {
+        return init.stage() == Some(StageName::main());
+    }
+    let name = &container.spec.name;
+    let image = container.spec.image.as_deref().unwrap_or_default();
+    let image_name = image.rsplit('/').next().unwrap_or(image);
+    let may_have_k6 = container.spec.image == init.spec.image
+        || has_word(image_name, WORDS_OF_TEST)
+        || has_word(name, WORDS_OF_TEST);
+    !has_word(&init.spec.name, WORDS_BEFORE_TEST)
+        && (has_word(name, WORDS_AFTER_TEST) || !may_have_k6)
+}
+
+/// Whether a word of the name begins like one of these.
+fn has_word(name: &str, beginnings: &str) -> bool {
+    let mut words = name.split(|char: char| !char.is_ascii_alphanumeric());
+    words.any(|word| {
+        beginnings
+            .split(' ')
+            .any(|beginning| word.starts_with(beginning))
+    })
 }
 
 /// For a Job whose images contain the agent: an init container with plain k6 is no stage if its image may lack the agent,
@@ -193,6 +234,30 @@ mod tests {
                 stages.push(format!("{} {}", stage.container.json_pointer(), stage.name));
             }
             assert_eq!(stages, expected, "{pod}");
+        }
+    }
+
+    #[test]
+    fn a_container_after_k6_is_the_main_test_unless_it_seems_to_be_a_later_step() {
+        for (init, regular, image, named, main) in [
+            ("k6", "results", "amazon/aws-cli", None, "k6"),
+            ("load", "upload", "grafana/k6", None, "load"),
+            ("warm-up", "shop", "shop:1", None, "shop"),
+            ("first", "shop", "shop-load-tests:1", None, "shop"),
+            ("smoke", "shop", "shop:1", Some("smoke"), "smoke"),
+            ("k6", "shop", "shop:1", Some("shop"), "shop"),
+        ] {
+            let pod = serde_json::json!({
+                "initContainers": [{"name": init, "image": "grafana/k6", "args": ["run", "a.js"]}],
+                "containers": [{"name": regular, "image": image}],
+            });
+            let pod = serde_json::from_value(pod).expect("it is a pod");
+            let named = Vec::from_iter(named.map(|name| (StageName::main(), name.to_owned())));
+            let last = find_stages(job_objects::containers(&pod), &named)
+                .expect("one runs k6")
+                .pop()
+                .expect("there is one");
+            assert_eq!((&*last.name, last.container.spec.name.as_str()), ("main", main));
         }
     }
 }
