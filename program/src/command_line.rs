@@ -71,6 +71,15 @@ fn show_and_exit(mut error: clap::Error, hint: impl Fn(&str) -> Option<String>) 
     error.remove(ContextKind::Suggested);
     // It would also suggest `abort` for `report`.
     error.remove(ContextKind::SuggestedSubcommand);
+    // And `--replace`, which deletes a running Job, for `--replicas`.
+    if error
+        .get(ContextKind::SuggestedArg)
+        .is_some_and(|option| option.to_string() == "--replace")
+    {
+        error.remove(ContextKind::SuggestedArg);
+        // The usage line has the suggestion too.
+        error.remove(ContextKind::Usage);
+    }
     let _ = error.print();
     let unknown = match error.kind() {
         ErrorKind::UnknownArgument => error.get(ContextKind::InvalidArg),

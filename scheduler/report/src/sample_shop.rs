@@ -126,8 +126,11 @@ impl Shop {
         let mut sorted = Vec::from_iter(requests.iter().map(|request| request.milliseconds));
         sorted.sort_by(f64::total_cmp);
         let average = sorted.iter().sum::<f64>() / sorted.len() as f64;
-        let percentile =
-            |percent: f64| sorted[(percent / 100.0 * (sorted.len() - 1) as f64) as usize];
+        let percentile = |percent: f64| {
+            let index = percent / 100.0 * (sorted.len() - 1) as f64;
+            let below = sorted[index as usize];
+            below + (sorted[index.ceil() as usize] - below) * index.fract()
+        };
         Metric::trend(sorted.len() as u64, average, percentile, &[90.0, 95.0])
     }
 

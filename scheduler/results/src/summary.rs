@@ -1,6 +1,7 @@
 //! Evaluates a test stage (a warm-up or the main test), and collects everything that the reports show about it.
 
 mod by_script;
+pub mod pipeline;
 pub mod run_metadata;
 mod to_file;
 

@@ -417,13 +417,13 @@ mod tests {
                 ("checks{page:typo}", "rate", ">0.9", 0.0, NoSamples),
                 // The condition holds for the runner whose value is 50.
                 ("free", "value", ">10", 5.0, Failed),
-                ("items", "p(50)", ">5", 0.0, Failed),
+                ("items", "p(50)", ">5", 0.5, Failed),
                 ("orders", "count", ">= 6", 6.0, Passed),
                 ("orders", "count", "<1_0", 6.0, Passed),
             ]
         );
         let items = &thresholds[2];
-        assert_eq!(items.measured, Estimate { low: 0.0, value: 0.0, high: 1.0 });
+        assert_eq!(items.measured, Estimate { low: 0.0, value: 0.5, high: 1.0 });
         let orders = &thresholds[3];
         assert_eq!(orders.failing_runners, 2);
     }

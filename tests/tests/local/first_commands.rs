@@ -34,3 +34,10 @@ fn the_last_lines_say_what_to_type() {
         assert!(!output.contains("'abort'"), "{line}: {output}");
     }
 }
+
+#[test]
+fn no_typo_is_answered_with_the_option_that_deletes_a_job() {
+    let mut command = Command::new(program("tminus"));
+    let output = Process::start(command.args(["run", "a.js", "--replicas", "3"])).ends_with(64);
+    assert!(output.contains("--runners") && !output.contains("--replace"), "{output}");
+}

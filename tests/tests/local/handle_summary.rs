@@ -177,3 +177,30 @@ fn a_signal_ends_the_wait_for_it_and_keeps_the_result() {
     assert!(target.requests("/ended").is_empty(), "{output}");
     assert!(local.directory.path().join("out/summary.json").exists(), "{output}");
 }
+
+#[test]
+fn a_file_of_the_script_is_kept_if_the_result_has_one_of_its_name() {
+    let local = Local::default();
+    let names = ["summary.json", "summary.md", "junit.xml", "report.html"];
+    let files = names
+        .map(|name| format!("'results/{name}': 'mine'"))
+        .join(", ");
+    let path = local.directory.path().join("own.js");
+    fs::write(
+        &path,
+        format!("export default () => {{}}; export const handleSummary = () => ({{{files}}});"),
+    )
+    .expect("there is room");
+    let output = local.start(&[&path], "--results results").ends_with(0);
+    for name in names {
+        let kept = format!("results/handleSummary/{name}");
+        assert_eq!(
+            fs::read_to_string(local.directory.path().join(&kept))
+                .ok()
+                .as_deref(),
+            Some("mine"),
+            "{output}"
+        );
+        assert!(output.contains(&kept), "{output}");
+    }
+}

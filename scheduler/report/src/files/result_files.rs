@@ -10,6 +10,7 @@ use results::history::PastRun;
 use results::{OutputDirectory, Summary};
 use serde_json::Value;
 
+use super::foreign_files::move_aside;
 use crate::document::Document;
 use crate::document::run_document::document;
 use crate::files::{part_marker, script_files};
@@ -120,7 +121,8 @@ fn write_page(page: &str, directory: &OutputDirectory) -> Result<()> {
 }
 
 fn write(directory: &OutputDirectory, name: &str, content: &str) -> Result<()> {
-    let written = directory.write(name, content.as_bytes());
+    let written = move_aside(directory, name, content)
+        .and_then(|()| directory.write(name, content.as_bytes()));
     // An I/O error does not name its file, so add the path.
     written.with_context(|| directory.path().join(name).display().to_string())
 }
@@ -140,10 +142,8 @@ pub fn remove_old(directory: &OutputDirectory) -> io::Result<()> {
 
 /// The names of the files that an earlier run may have written to this directory.
 pub(crate) fn old_files(path: &Path) -> Vec<&'static str> {
-    // Every `summary.json` from tminus has this key.
-    let is_result_of_tminus = file_contains(&path.join(JSON), "\"tminus\"");
-    // Every HTML report from tminus links to this style sheet.
-    let is_page_of_tminus = file_contains(&path.join(HTML_REPORT_FILE), STYLES_FILE);
+    let is_result_of_tminus = shows_tminus(path, JSON);
+    let is_page_of_tminus = shows_tminus(path, HTML_REPORT_FILE);
     if is_result_of_tminus {
         // `script_files::DIRECTORY` contains the files that the script's handleSummary() returned.
         vec![HTML_REPORT_FILE, STYLES_FILE, JUNIT, JSON, MARKDOWN, script_files::DIRECTORY]
@@ -155,9 +155,15 @@ pub(crate) fn old_files(path: &Path) -> Vec<&'static str> {
     }
 }
 
-/// False if the file does not exist.
-fn file_contains(path: &Path, text: &str) -> bool {
-    fs::read_to_string(path).is_ok_and(|content| content.contains(text))
+/// Whether the content of this file shows that tminus has written it. That of the other files does not.
+pub(super) fn shows_tminus(directory: &Path, name: &str) -> bool {
+    let sign = match name {
+        JSON => "\"tminus\"",
+        HTML_REPORT_FILE => STYLES_FILE,
+        STYLES_FILE => "--unsure:",
+        _ => return false,
+    };
+    fs::read_to_string(directory.join(name)).is_ok_and(|content| content.contains(sign))
 }
 
 #[cfg(test)]

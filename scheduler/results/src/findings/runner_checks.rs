@@ -321,7 +321,10 @@ fn why_without_result(runner: &Runner) -> String {
         // Why the runner ended also explains why it has no result.
         return reason.clone();
     }
-    "its last report never arrived".to_owned()
+    runner
+        .removal_reason
+        .clone()
+        .unwrap_or("its last report never arrived".to_owned())
 }
 
 #[cfg(test)]

@@ -44,6 +44,10 @@ impl From<Estimate> for [f64; 3] {
 /// The largest relative error of a reported percentile. A runner measures it to within 0.1%, and rounding it to four
 /// significant digits adds up to 0.05%.
 const MAX_REPORTING_ERROR: f64 = 1.5e-3;
+/// Neighbouring percentiles that differ by this factor are taken to have a gap between them.
+const GAP_FACTOR: f64 = 2.0;
+/// How many reported values on each side of the wanted percentile are searched for a gap.
+const NEIGHBOURS: usize = 2;
 /// The binary search for a value ends when its error is at most this share of the value.
 const PRECISION: f64 = 1e-5;
 /// The binary search also ends after this many steps, because it never reaches [`PRECISION`] if the value is 0.
@@ -64,6 +68,18 @@ struct Distribution<'a> {
     values: &'a [f64],
     /// The quantile of each of these values: 0 for the minimum, 0.5 for the median, 1 for the maximum.
     quantiles: &'static [f64],
+    /// None unless the samples jump at the wanted percentile.
+    gap: Option<Gap>,
+}
+
+/// Two neighbouring samples that are far apart, as where fast requests end and slow ones begin. k6 puts a percentile
+/// between them, where there is no sample.
+#[derive(Clone, Copy)]
+struct Gap {
+    /// Of the sample `below`.
+    position: f64,
+    below: f64,
+    above: f64,
 }
 
 /// How many samples are less than or equal to a value. The exact number is unknown.
@@ -87,7 +103,9 @@ pub fn percentile(by_runner: &[&Metric], percent: f64) -> Estimate {
             let values = &metric.distribution;
             // A runner reports one of a few fixed lists of percentiles. The list's length shows which one it is.
             let quantiles = quantiles(values.len());
-            runners.push(Distribution { count, values, quantiles });
+            let mut runner = Distribution { count, values, quantiles, gap: None };
+            runner.gap = runner.gap_at(percent / 100.0);
+            runners.push(runner);
             total += count;
         }
     }
@@ -125,12 +143,6 @@ fn position(quantile: f64, count: f64) -> f64 {
     1.0 + quantile * (count - 1.0)
 }
 
-/// How many samples come before a position. For the position 2.5, which is between two samples, that is 2. For the
-/// position 3, it is 2.5, because a sample exactly at the position counts as half.
-fn samples_before(position: f64) -> f64 {
-    position - 0.5
-}
-
 impl Samples<'_> {
     /// The value at a position among the sorted samples of all runners.
     fn value_at(&self, position: f64) -> Estimate {
@@ -145,14 +157,17 @@ impl Samples<'_> {
         let low = (lowest - MAX_REPORTING_ERROR * lowest.abs()).max(self.min);
         let high = (highest + MAX_REPORTING_ERROR * highest.abs()).min(self.max);
 
-        // The best estimate is the value that probably has the right number of samples before it: 5 in the example.
-        let wanted_samples = samples_before(position);
-        let likely = self.smallest_value(|count| count.likely >= wanted_samples);
+        // As k6 does, go from the 5th sample halfway to the 6th.
+        let below = self.likely_sample(lower_sample);
+        let likely = below + (self.likely_sample(upper_sample) - below) * position.fract();
+        Estimate { low, value: likely.max(low).min(high), high }
+    }
+
+    fn likely_sample(&self, position: f64) -> f64 {
+        let likely = self.smallest_value(|count| count.likely >= position);
         // Snap the estimate to a value that a runner reported. This matters if all samples are whole numbers: an
         // estimate of 3.01 would fail the threshold `p(95)<=3`, although the true percentile is 3.
-        let snapped = self.nearest_reported_value(likely);
-        let within_bounds = snapped.max(low).min(high);
-        Estimate { low, value: within_bounds, high }
+        self.nearest_reported_value(likely)
     }
 
     /// Finds the smallest value for which [`count_up_to`](Self::count_up_to) returns enough samples. Each step halves
@@ -200,10 +215,13 @@ impl Samples<'_> {
             let previous = next.saturating_sub(1);
             for index in [previous, next] {
                 if let Some(reported) = runner.values.get(index) {
-                    let distance = (reported - value).abs();
+                    let sample = runner
+                        .gap
+                        .map_or(*reported, |gap| gap.sample_for(*reported, value));
+                    let distance = (sample - value).abs();
                     if distance < least_distance {
                         least_distance = distance;
-                        nearest = *reported;
+                        nearest = sample;
                     }
                 }
             }
@@ -212,7 +230,66 @@ impl Samples<'_> {
     }
 }
 
+fn is_gap(below: f64, above: f64) -> bool {
+    above > GAP_FACTOR * below.abs()
+}
+
+impl Gap {
+    /// `count`: how many samples would be up to `value` if they were spread evenly.
+    fn correct_count(self, count: f64, value: f64) -> f64 {
+        if value < self.below {
+            count.min(self.position - 1.0)
+        } else if value < self.above {
+            self.position
+        } else {
+            count.max(self.position + 1.0)
+        }
+    }
+
+    /// A `reported` value inside the gap stands for the sample that is nearer to `value`.
+    fn sample_for(self, reported: f64, value: f64) -> f64 {
+        if reported < self.below || reported > self.above {
+            reported
+        } else if value - self.below < self.above - value {
+            self.below
+        } else {
+            self.above
+        }
+    }
+}
+
 impl Distribution<'_> {
+    /// The widest gap that one of the reported values around this quantile shows.
+    fn gap_at(&self, quantile: f64) -> Option<Gap> {
+        let index = self
+            .quantiles
+            .partition_point(|reported| *reported < quantile);
+        let gaps = (index.saturating_sub(NEIGHBOURS)..=index + NEIGHBOURS)
+            .filter_map(|index| self.gap_around(index));
+        gaps.max_by(|one, other| (one.above - one.below).total_cmp(&(other.above - other.below)))
+    }
+
+    /// Finds the two samples that a reported value was calculated from, if they can be far apart.
+    fn gap_around(&self, index: usize) -> Option<Gap> {
+        let position_of = |quantile: &f64| position(*quantile, self.count);
+        let exact_position = position_of(self.quantiles.get(index)?);
+        let position = exact_position.floor();
+        let weight = exact_position.fract();
+        let value = self.values[index];
+        // The reported values around the two samples bound them. Assume that they are as far apart as these allow.
+        let before = self
+            .quantiles
+            .partition_point(|it| position_of(it) <= position);
+        let after = self
+            .quantiles
+            .partition_point(|it| position_of(it) < position + 1.0);
+        let lowest = self.values[before.checked_sub(1)?];
+        let highest = *self.values.get(after)?;
+        let below = lowest.max((value - weight * highest) / (1.0 - weight));
+        let above = highest.min(below + (value - below) / weight);
+        (weight > 0.0 && is_gap(below, above)).then_some(Gap { position, below, above })
+    }
+
     /// How many samples of this runner are less than or equal to a value.
     fn count_up_to(&self, value: f64) -> Count {
         // The index of the first reported value that is larger than this one.
@@ -228,18 +305,24 @@ impl Distribution<'_> {
         let previous = next - 1;
         let previous_position = position(self.quantiles[previous], self.count);
         let next_position = position(self.quantiles[next], self.count);
-        // Most likely, the samples between two reported values are spread evenly.
-        let gap = self.values[next] - self.values[previous];
-        let share_of_gap = (value - self.values[previous]) / gap;
-        let likely_position =
-            previous_position + (next_position - previous_position) * share_of_gap;
+        // Most likely, the samples between two reported values are spread evenly. Across a gap, half are on each side.
+        let (below, above) = (self.values[previous], self.values[next]);
+        let share = if is_gap(below, above) {
+            0.5
+        } else {
+            (value - below) / (above - below)
+        };
+        let likely_position = previous_position + (next_position - previous_position) * share;
+        let likely = likely_position.floor();
         // If the previous position is 3.5, the 3rd sample is certainly not larger than this value.
         let last_not_larger = previous_position.floor();
         // If the next position is 8.5, the 9th sample is certainly larger than this value.
         let first_larger = next_position.ceil();
         Count {
             at_least: last_not_larger,
-            likely: samples_before(likely_position),
+            likely: self
+                .gap
+                .map_or(likely, |gap| gap.correct_count(likely, value)),
             at_most: first_larger - 1.0,
         }
     }
@@ -258,9 +341,18 @@ mod tests {
     #[test]
     fn the_median_of_the_example_lies_between_20_and_40() {
         static QUANTILES: [f64; 3] = [0.0, 0.5, 1.0];
-        let first = Distribution { count: 5.0, values: &[10.0, 20.0, 60.0], quantiles: &QUANTILES };
-        let second =
-            Distribution { count: 5.0, values: &[15.0, 40.0, 90.0], quantiles: &QUANTILES };
+        let first = Distribution {
+            count: 5.0,
+            values: &[10.0, 20.0, 60.0],
+            quantiles: &QUANTILES,
+            gap: None,
+        };
+        let second = Distribution {
+            count: 5.0,
+            values: &[15.0, 40.0, 90.0],
+            quantiles: &QUANTILES,
+            gap: None,
+        };
         let samples = Samples { runners: vec![first, second], min: 10.0, max: 90.0 };
         let median = samples.value_at(position(0.5, 10.0));
         assert_eq!((median.low.round(), median.high.round()), (20.0, 40.0));
@@ -364,6 +456,44 @@ mod tests {
                 let is_within = low <= exact && exact <= high;
                 assert!(is_within, "seed {seed}, p({percent}): {exact}, not {low} to {high}");
             }
+        }
+    }
+
+    #[test]
+    fn a_percentile_at_a_gap_is_where_k6_puts_it() {
+        for seed in 0..400 {
+            let mut random = StdRng::seed_from_u64(seed);
+            // Each journey ends with its one slow request.
+            let steps = [2, 10, 20, 100][random.random_range(0..4)];
+            let percent = 100.0 - 100.0 / steps as f64;
+            let is_cut_off = random.random_bool(0.3);
+            let slow = random.random_range(1000.0..30_000.0);
+            let mut all = Vec::new();
+            let mut runners = Vec::new();
+            for _ in 0..random.random_range(2..8) {
+                let most_requests = [800, 8000][random.random_range(0..2)];
+                let mut requests = random.random_range(300..most_requests);
+                if !is_cut_off {
+                    requests -= requests % steps;
+                }
+                let time = |number| if number % steps == 0 { slow } else { 100.0 };
+                let samples = Vec::from_iter(
+                    (1..=requests).map(|number| time(number) * random.random_range(1.0..1.1)),
+                );
+                all.extend_from_slice(&samples);
+                runners.push(runner_with(samples));
+            }
+            all.sort_by(f64::total_cmp);
+            let exact = exact_percentile(&all, percent);
+            let estimate = percentile(
+                &Vec::from_iter(runners.iter().map(|runner| &runner.metrics["latency"])),
+                percent,
+            );
+            assert!(
+                (estimate.low..=estimate.high).contains(&exact),
+                "{seed}: {exact} {estimate:?}"
+            );
+            assert!((estimate.value / exact - 1.0).abs() < 0.1, "{seed}: {exact} {estimate:?}");
         }
     }
 }

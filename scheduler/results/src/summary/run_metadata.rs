@@ -1,78 +1,17 @@
 //! Records the circumstances of a test, such as the hosts, the k6 version and the commit, for later comparisons.
 
 use std::collections::BTreeSet;
-use std::env;
 
 use model::Outcome;
 use protocol::measurements::MadeWith;
 use protocol::{LiveMetrics, RunnerResult};
 use serde::{Deserialize, Serialize};
 
+use crate::Pipeline;
 use crate::history::{EarlierTest, Order};
 
 /// How many hosts are named at most.
 const MAX_HOSTS: usize = 5;
-
-/// The environment variables in which each build server provides the commit and the URL of its build.
-const BUILD_SERVERS: [BuildServer; 7] = [
-    BuildServer {
-        commit: "GITHUB_SHA",
-        address: &[
-            UrlPart::Variable("GITHUB_SERVER_URL"),
-            UrlPart::Variable("GITHUB_REPOSITORY"),
-            UrlPart::Text("actions/runs"),
-            UrlPart::Variable("GITHUB_RUN_ID"),
-        ],
-    },
-    // GitLab
-    BuildServer { commit: "CI_COMMIT_SHA", address: &[UrlPart::Variable("CI_JOB_URL")] },
-    // Jenkins
-    BuildServer { commit: "GIT_COMMIT", address: &[UrlPart::Variable("BUILD_URL")] },
-    BuildServer {
-        commit: "CIRCLE_SHA1",
-        address: &[UrlPart::Variable("CIRCLE_BUILD_URL")],
-    },
-    BuildServer {
-        commit: "BUILDKITE_COMMIT",
-        address: &[UrlPart::Variable("BUILDKITE_BUILD_URL")],
-    },
-    BuildServer {
-        commit: "DRONE_COMMIT_SHA",
-        address: &[UrlPart::Variable("DRONE_BUILD_LINK")],
-    },
-    // Azure Pipelines
-    BuildServer { commit: "BUILD_SOURCEVERSION", address: &[] },
-];
-
-struct BuildServer {
-    /// The environment variable that contains the commit.
-    commit: &'static str,
-    /// The parts of the build's URL, which are joined with `/`. Empty if the URL is unknown.
-    address: &'static [UrlPart],
-}
-
-enum UrlPart {
-    Text(&'static str),
-    /// The value of this environment variable.
-    Variable(&'static str),
-}
-
-impl BuildServer {
-    /// The URL of the current build. None if it is unknown, or if one of its environment variables is not set.
-    fn build_url(&self, read_variable: impl Fn(&str) -> Option<String>) -> Option<String> {
-        if self.address.is_empty() {
-            return None;
-        }
-        let mut parts = Vec::new();
-        for part in self.address {
-            match *part {
-                UrlPart::Text(text) => parts.push(text.to_owned()),
-                UrlPart::Variable(name) => parts.push(read_variable(name)?),
-            }
-        }
-        Some(parts.join("/"))
-    }
-}
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
@@ -95,16 +34,6 @@ pub struct RunMetadata {
     pub memory_limit: Option<u64>,
     #[serde(flatten)]
     pub pipeline: Pipeline,
-}
-
-/// The pipeline that started tminus.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Pipeline {
-    /// The commit that the pipeline runs for.
-    pub commit: Option<String>,
-    /// The URL of the pipeline's build.
-    #[serde(rename = "pipeline")]
-    pub address: Option<String>,
 }
 
 impl RunMetadata {
@@ -213,64 +142,9 @@ fn common_limit(
     first_limit
 }
 
-impl Pipeline {
-    /// The build's address, if a page may link to it. Another scheme, such as `javascript:`, could run code.
-    pub fn link(&self) -> Option<&str> {
-        let is_web =
-            |address: &&str| address.starts_with("https://") || address.starts_with("http://");
-        self.address.as_deref().filter(is_web)
-    }
-
-    /// Reads the pipeline from this process's environment variables. Empty outside a known build server.
-    pub fn of_environment() -> Self {
-        Self::of_variables(|name| env::var(name).ok())
-    }
-
-    /// Recognises the build server by its commit variable. `read_variable` returns an environment variable's value.
-    fn of_variables(read_variable: impl Fn(&str) -> Option<String>) -> Self {
-        for server in BUILD_SERVERS {
-            if let Some(commit) = read_variable(server.commit) {
-                return Self { commit: Some(commit), address: server.build_url(&read_variable) };
-            }
-        }
-        Self::default()
-    }
-}
-
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
-
     use super::*;
-
-    #[test]
-    fn the_pipeline_is_found_on_each_build_server() {
-        for (variables, commit, address) in [
-            (
-                vec![
-                    ("GITHUB_SHA", "c0ffee"),
-                    ("GITHUB_SERVER_URL", "https://github.com"),
-                    ("GITHUB_REPOSITORY", "shop/shop"),
-                    ("GITHUB_RUN_ID", "7"),
-                ],
-                Some("c0ffee"),
-                Some("https://github.com/shop/shop/actions/runs/7"),
-            ),
-            (
-                vec![("GIT_COMMIT", "c0ffee"), ("BUILD_URL", "http://ci/7/")],
-                Some("c0ffee"),
-                Some("http://ci/7/"),
-            ),
-            (vec![("CI_COMMIT_SHA", "c0ffee")], Some("c0ffee"), None),
-            (vec![("BUILD_SOURCEVERSION", "c0ffee")], Some("c0ffee"), None),
-            (vec![("HOME", "/root")], None, None),
-        ] {
-            let variables = BTreeMap::from_iter(variables);
-            let found =
-                Pipeline::of_variables(|name| variables.get(name).map(|value| (*value).to_owned()));
-            assert_eq!((found.commit.as_deref(), found.address.as_deref()), (commit, address));
-        }
-    }
 
     #[test]
     fn hosts_come_from_urls_and_without_passwords() {
