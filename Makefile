@@ -61,8 +61,15 @@ test-slow: ## Runs the few tests that are too slow for `make test`: whole search
 	@tools/get.sh k6 >/dev/null
 	cargo build $(LOCKED) --workspace --bins --tests
 	@# wrong_clocks is ignored where it cannot run.
-	$(CARGO_TEST) --tests -- --test-threads $(TEST_THREADS) --ignored --skip wrong_clocks:: --skip alone::
+	$(CARGO_TEST) --tests -- --test-threads $(TEST_THREADS) --ignored --skip wrong_clocks:: --skip alone:: --skip shared_ntp_server::
 	$(CARGO_TEST) --test local -- --test-threads 1 --ignored --skip wrong_clocks:: alone::
+
+.PHONY: test-ntp
+test-ntp: ## Starts 15 and then 40 runners that reach the real NTPsec from one address
+	@tools/get.sh k6 ntpsec >/dev/null
+	cargo build $(LOCKED) --workspace --bins --tests
+	tests/ntpsec.sh $(CARGO_TEST) --test local --offline -- --ignored --nocapture shared_ntp_server::fifteen
+	tests/ntpsec.sh $(CARGO_TEST) --test local --offline -- --ignored --nocapture shared_ntp_server::forty
 
 .PHONY: test-unit
 test-unit: ## Runs only the unit tests, which need nothing but Rust
@@ -107,6 +114,11 @@ test-pipelines: cluster-programs ## Runs pipelines of 0.9.0 with either program 
 	cargo build $(LOCKED) --workspace --test compatibility
 	$(IN_CLUSTER) $(CARGO_TEST) --test compatibility --offline -- --ignored pipelines::
 
+.PHONY: test-recipes
+test-recipes: cluster-programs ## Runs the manual's recipes in act and gitlab-ci-local, on a real Kubernetes, as root
+	@tools/get.sh pipeline-runners >/dev/null
+	$(IN_CLUSTER) $(CARGO_TEST) --test cluster --offline -- --ignored build_servers::
+
 .PHONY: test-target
 test-target: cluster-programs ## Observes a target and searches for its limit, on a real Kubernetes, as root
 	@tools/get.sh metrics-server prometheus >/dev/null
@@ -136,7 +148,7 @@ fuzz: ## Looks for input that makes a program panic: SECONDS=60 of each kind
 
 .PHONY: nightly
 nightly: ## Runs what is too long for each change, as root: all releases, searches, many faults, fuzzing, arm64, Kubernetes 1.29
-	$(MAKE) test-compatibility test-pipelines test-slow test-target fuzz test-nodes many-histories many-faults oldest-kubernetes
+	$(MAKE) test-compatibility test-pipelines test-recipes test-ntp test-slow test-target fuzz test-nodes many-histories many-faults oldest-kubernetes
 
 # Each part is a target, so that `make --keep-going nightly` runs them all.
 .PHONY: many-histories many-faults oldest-kubernetes

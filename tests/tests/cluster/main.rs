@@ -8,6 +8,7 @@ mod alone;
 mod api_server_away;
 mod arm64;
 mod baked_image;
+mod build_servers;
 mod cut_off;
 #[path = "../both/entrypoint_shapes.rs"]
 mod entrypoint_shapes;
