@@ -72,18 +72,22 @@ impl Reader {
 
     /// The page's Job with its optional lines for an index and for evictions.
     fn job(&self, runners: usize, variables: &str) -> String {
-        let (_before, optional) = self
-            .page
-            .split_once("## Optional lines")
-            .expect("the page has them");
-        let lines = block(optional, "yaml")
-            .strip_prefix("spec:\n")
-            .expect("they are of the Job");
-        self.smallest_job(runners, variables).replace("  backoffLimit: 0\n  template:\n", lines).replace("          env:", "          resources: {requests: {memory: 256Mi}, limits: {memory: 1Gi}}\n          env:")
+        let resources = "resources: {requests: {memory: 256Mi}, limits: {memory: 1Gi}}";
+        self.fill_in(block(&self.page, "yaml"), runners, variables)
+            .replace("env:", &format!("{resources}\n          env:"))
     }
 
-    /// The page's Job, with more variables such as `ENOUGH=4` in each container.
+    /// The page's Job with only the changes that the start needs.
     fn smallest_job(&self, runners: usize, variables: &str) -> String {
+        let lines = block(&self.page, "diff").split_inclusive('\n');
+        let job: String = lines
+            .filter_map(|line| line.strip_prefix([' ', '+']))
+            .collect();
+        self.fill_in(&job, runners, variables)
+    }
+
+    /// Adds variables such as `ENOUGH=4` to each container.
+    fn fill_in(&self, job: &str, runners: usize, variables: &str) -> String {
         let mut lines = "env:".to_owned();
         for variable in
             format!("TMINUS_NTP=10.89.0.1 K6_NO_USAGE_REPORT=true {variables}").split_whitespace()
@@ -91,8 +95,7 @@ impl Reader {
             let (name, value) = variable.split_once('=').expect("it has a value");
             lines += &format!("\n            - {{name: {name}, value: '{value}'}}");
         }
-        block(&self.page, "yaml")
-            .replace(": 6\n", &format!(": {runners}\n"))
+        job.replace(": 6\n", &format!(": {runners}\n"))
             .replace("http://shop", &self.target.url)
             .replace("env:", &lines)
     }

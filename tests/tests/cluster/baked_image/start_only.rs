@@ -1,8 +1,11 @@
 //! `--start-only`, in a Job that is not Indexed, and whose last init container is a warm-up.
 
-use tminus_tests::job::kubectl;
+use std::fs;
 
-use super::Reader;
+use tminus_tests::job::{apply, kubeconfig, kubectl};
+use tminus_tests::project;
+
+use super::{Reader, block};
 
 impl Reader {
     fn deploy_smallest_job(&self, variables: &str) {
@@ -78,4 +81,23 @@ fn a_threshold_that_each_pod_misses_fails_the_job_and_names_a_log() {
         .expect("it is printed");
     let log = kubectl(&Vec::from_iter(command.split(' ')));
     assert!(log.contains("thresholds on metrics 'iterations'"), "{log}");
+}
+
+#[test]
+fn a_chart_can_bring_the_permissions_for_a_new_namespace() {
+    let mut reader = Reader::new("chart");
+    for line in [
+        "delete namespace chart",
+        "create namespace chart",
+        "-n chart create serviceaccount installer",
+        "-n chart create rolebinding installer --clusterrole admin --serviceaccount chart:installer",
+    ] {
+        kubectl(&Vec::from_iter(line.split(' ')));
+    }
+    let page = fs::read_to_string(project().join("docs/namespace.md")).expect("it is shipped");
+    apply(&block(&page, "yaml").replace("metadata: {", "metadata: {namespace: chart, "));
+    reader.kubeconfig = kubeconfig("chart", "installer");
+    reader.deploy_smallest_job("");
+    let output = reader.start("--start-only --wait").ends_with(0);
+    assert!(output.contains("✓ passed: k6 succeeded in 3 of 3 runners"), "{output}");
 }
