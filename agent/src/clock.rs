@@ -46,11 +46,13 @@ impl ResumedAt {
 }
 
 const SERVER_TIMEOUT: Duration = Duration::from_secs(1);
+/// All runners get their settings at the same moment, and must not ask in step.
+const FIRST_REQUEST_WITHIN: Duration = Duration::from_millis(500);
 const RETRY_DELAY: Duration = Duration::from_secs(2);
 /// How long to wait for the clock to be accurate enough. A node that has just booted needs a few seconds to set it.
 const PATIENCE: Duration = Duration::from_secs(30);
-/// Forty runners behind one address need up to this long to get an answer each from NTPsec.
-const PATIENCE_WITH_BUSY_SERVER: Duration = Duration::from_secs(180);
+/// Forty runners behind one address need up to three minutes to get an answer each from NTPsec.
+const PATIENCE_WITH_BUSY_SERVER: Duration = Duration::from_secs(240);
 /// Resuming k6 takes about as long.
 const USEFUL_GAIN_AT_START: Duration = Duration::from_micros(100);
 /// The largest clock error with which a runner may start, unless the user sets another one.
@@ -107,10 +109,18 @@ impl Clock {
         }
     }
 
+    /// Call this before k6 starts. A reply that has to wait for the CPU has a large error.
+    pub async fn measure_for_first_time(&self) {
+        if matches!(self.source, TimeSource::Servers(_)) {
+            sleep(with_jitter(FIRST_REQUEST_WITHIN)).await;
+        }
+        self.measure_roughly().await.ok();
+    }
+
     /// Keeps the clock accurate enough to start, with as few requests as possible.
     pub async fn keep_measuring(&self, resumed_at: &ResumedAt) -> Infallible {
+        let mut is_fresh = self.measurement().is_ok();
         loop {
-            let is_fresh = self.measure_roughly().await.is_ok();
             let pause = if resumed_at.get().is_some() {
                 with_jitter(pacing::LONGEST_INTERVAL)
             } else if !is_fresh && self.error_bound == ErrorBound::Required {
@@ -123,6 +133,7 @@ impl Clock {
                 pacing::time_until_stale(headroom, &mut rand::rng())
             };
             sleep(pause).await;
+            is_fresh = self.measure_roughly().await.is_ok();
         }
     }
 

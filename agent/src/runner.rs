@@ -156,6 +156,7 @@ async fn run_k6(
             .planned_duration()
             .filter(|_| !test.k6_runs_setup());
     });
+    clock.measure_for_first_time().await;
     // A single local runner waits before it starts k6, so that k6 is barely paused and behaves as without tminus.
     if options.is_only_runner()
         && let Err(end) = wait_for_start_time(&reporter, &messages, signals).await
