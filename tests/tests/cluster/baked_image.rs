@@ -224,7 +224,9 @@ fn run_and_start_give_the_same_counts_and_verdict() {
         by_start.deploy(&by_start.job_with_step(step));
         let source = if step.is_some() {
             // A script's Job has no entrypoint. This one has nothing for tminus, which must keep its `command:`.
-            let job = by_script.job_with_step(step).replace("TMINUS_RUN ", "UID ");
+            let job = by_script
+                .job_with_step(step)
+                .replace("TMINUS_RUN\n", "UID\n");
             by_script.save(&job.replace("args:", "command: [/tests/run.sh]\n          args:"));
             "-f job.yaml --agent none".to_owned()
         } else {
@@ -300,7 +302,7 @@ fn entrypoint_scripts_behave_as_with_plain_k6() {
                     &format!("command: [{agent}{words}]"),
                 )
         };
-        by_manifest.save(&job_of(&by_manifest, "").replace("TMINUS_RUN ", "UID "));
+        by_manifest.save(&job_of(&by_manifest, "").replace("TMINUS_RUN\n", "UID\n"));
         // With the default backoffLimit, the Job replaces the pods that fail.
         by_start.deploy(
             &job_of(&by_start, "tminus-agent, --, ").replace("backoffLimitPerIndex: 0", ""),

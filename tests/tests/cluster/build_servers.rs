@@ -142,10 +142,7 @@ impl Pipeline {
     }
 
     fn act(&self, recipe: &str, home: &Path) -> Command {
-        let container = &recipe[recipe.find("    container:").expect("it has one")
-            ..recipe.find("    env:").expect("it follows")];
-        let workflow = recipe
-            .replace(container, "")
+        let workflow = without(recipe, "    container:", "    env:")
             .replace(", queue: max", "")
             .replace("/tmp/kubeconfig", &home.join("kubeconfig").to_string_lossy())
             .replace("actions/upload-artifact@v4", "./upload")
@@ -164,15 +161,10 @@ impl Pipeline {
     }
 
     fn gitlab_ci_local(&self, recipe: &str, checkout: &Path) -> Command {
-        write(&checkout.join(".gitlab-ci.yml"), recipe);
+        write(&checkout.join(".gitlab-ci.yml"), &without(recipe, "  image:", "  script:"));
         let mut gitlab = Command::new("gitlab-ci-local");
         gitlab
-            .args([
-                "--shell-executor-no-image",
-                "--force-shell-executor",
-                "--shell-isolation",
-                "--variable",
-            ])
+            .args(["--shell-executor-no-image", "--variable"])
             .arg(format!("KUBECONFIG={}", self.kubeconfig.path().display()));
         gitlab
     }
@@ -198,6 +190,12 @@ impl Pipeline {
             assert_eq!(read("junit.xml").contains("<failure"), !passes, "{line}");
         }
     }
+}
+
+/// Removes a key of a recipe, up to the next one.
+fn without(recipe: &str, key: &str, next_key: &str) -> String {
+    let find = |key| recipe.find(key).expect("the recipe has it");
+    [&recipe[..find(key)], &recipe[find(next_key)..]].concat()
 }
 
 fn write(path: &Path, text: &str) {

@@ -168,10 +168,15 @@ fn highest_load_text(summary: &Summary) -> String {
     };
     let shape = summary.load.as_ref().map(|load| &load.shape);
     let rate = shape.map_or(0.0, |shape| highest(&shape.rate.0));
+    // A scenario with a number of iterations is not part of the shape.
+    let of_largest_scenario = summary
+        .scenarios
+        .iter()
+        .filter_map(|row| row.load.looping_vus)
+        .fold(0.0, f64::max);
     let vus = shape
-        .map(|shape| highest(&shape.vus.0))
-        .or(summary.merged.value("vus_max", "max"))
-        .unwrap_or(0.0);
+        .map_or(0.0, |shape| highest(&shape.vus.0))
+        .max(of_largest_scenario);
     let mut parts = Vec::new();
     if vus > 0.0 {
         parts.push(counted(vus.round() as usize, "VU"));

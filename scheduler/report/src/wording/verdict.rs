@@ -47,7 +47,8 @@ fn final_verdict(summary: &Summary) -> String {
         };
         verdict += &format!("{separator}{explanation}");
     }
-    if is_failed_stress_test(summary)
+    let has_failed_beside_limit = summary.has_passed_at_limit() && summary.verdict().has_failed();
+    if (is_failed_stress_test(summary) || has_failed_beside_limit)
         && let Some(held) = held_load_text(&summary.steps)
     {
         verdict += &format!("; {held}");

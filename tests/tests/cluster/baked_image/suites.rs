@@ -120,5 +120,6 @@ fn the_number_of_tests_outweighs_a_final_sleep_and_an_early_exit() {
         .start_line("t one; sleep 12; t two b.js; exit 0; sleep 600", "--tests 3")
         .ends_with(78);
     assert!(output.contains("2 of 3 tests ran"), "{output}");
+    assert!(output.contains("2 VUs"), "the list has each test's load: {output}");
     reader.assert_whole_load("two", 2);
 }
