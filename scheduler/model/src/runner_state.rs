@@ -22,7 +22,7 @@ pub const RENEWALS_UNTIL_LOST: u32 = 3;
 pub const LOST_AFTER: Duration = RENEW_EVERY.saturating_mul(RENEWALS_UNTIL_LOST);
 
 /// The status text for a container that exited successfully without ever reporting.
-const WITHOUT_AGENT: &str = "ran without tminus-agent, and started its test at once: make the agent \
+const WITHOUT_AGENT: &str = "ran without tminus-agent, or without `run` in its `args:`. Make the agent \
     the image's entrypoint, or create the Job with `tminus run -f` and start k6 by its plain name, `command: [k6]`";
 
 #[derive(Debug, Clone, PartialEq)]

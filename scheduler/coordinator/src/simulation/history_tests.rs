@@ -328,3 +328,15 @@ fn an_evicted_pod_that_starts_with_its_replacement_is_extra_load() {
     assert_eq!(count_loads(&simulation), 3);
     assert!(simulation.endings[0].tests[0].warns_of_extra_load);
 }
+
+#[test]
+fn a_runner_that_is_cut_off_with_the_start_time_counts_towards_extra_load() {
+    let agents = [HEALTHY, with_fault(Fault::Evicted(30), 5), with_fault(Fault::CutOff, 12)];
+    let simulation = simulate(&History {
+        script: Some(Script::ONE_TEST),
+        replaces_pods: true,
+        ..History::of("--lead 25s", &agents)
+    });
+    assert_eq!(count_loads(&simulation), 4);
+    assert!(simulation.endings[0].tests[0].warns_of_extra_load);
+}

@@ -4,8 +4,8 @@
 
 pub mod choice;
 pub mod duplicates;
-mod empty_values;
 pub mod exported_job;
+mod loose_values;
 pub mod mistaken_file;
 pub mod objects;
 pub mod placeholder;

@@ -11,7 +11,7 @@ use protocol::{ExitMeaning, RUNNERS_VARIABLE, SPLIT_VARIABLE, exit};
 
 use crate::job_objects::PodContainer;
 
-const WITHOUT_AGENT: &str = "k6 seems to have run without tminus-agent: make the agent the image's entrypoint, and remove any `command:`";
+const WITHOUT_AGENT: &str = "k6 seems to have run without tminus-agent: make the agent the image's entrypoint, remove any `command:`, and begin `args:` with `run`";
 
 /// None if there is nothing to say.
 pub fn exit_message(

@@ -9,7 +9,7 @@ use std::collections::HashMap;
 use std::ops::Range;
 
 use model::{Outcome, Results, Runner, Status};
-use protocol::{ExitMeaning, RunnerName, RunnerResult};
+use protocol::{ExitMeaning, Phase, RunnerName, RunnerResult};
 
 use crate::findings::runner_timing::{
     correct_times, finding_about_absences, findings_about_timing,
@@ -184,8 +184,17 @@ impl Assessment {
         }
         let is_healthy = |row: &&RunnerRow| row.has_started && !row.has_problem;
         let healthy = self.runners.iter().filter(is_healthy).count();
-        if healthy > outcome.wanted {
-            self.findings.push(Finding::TooManyRunners(healthy));
+        // A runner that has the start time starts even if it can no longer report that.
+        let is_armed = |runner: &&Runner| {
+            matches!(runner.status, Status::Armed | Status::Lost(_))
+                && runner
+                    .report
+                    .as_ref()
+                    .is_some_and(|report| report.phase == Phase::Armed)
+        };
+        let with_load = healthy + outcome.runners.iter().filter(is_armed).count();
+        if healthy >= outcome.wanted && with_load > outcome.wanted {
+            self.findings.push(Finding::TooManyRunners(with_load));
         }
     }
 

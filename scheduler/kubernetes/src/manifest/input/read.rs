@@ -7,8 +7,8 @@ use serde_json::{Value, json};
 
 use super::choice::take_tests;
 use super::duplicates::remove_duplicates;
-use super::empty_values::resolve_nulls;
 use super::exported_job::undo_changes_of_run;
+use super::loose_values::resolve_loose_values;
 use super::objects::read_objects;
 use super::placeholder;
 use super::test_run::job_spec_from_test_run;
@@ -41,7 +41,7 @@ pub fn read_manifests(options: &JobOptions) -> Result<Vec<Manifest>, Error> {
     refuse_placeholders(&tests, &objects, &files)?;
     for object in &mut objects {
         if let Some(metadata) = object.get_mut("metadata") {
-            resolve_nulls(metadata);
+            resolve_loose_values(metadata);
         }
         remove_fields_of_api_server(object);
         // Server-side apply rejects duplicates in lists, such as a variable that a container sets twice.
@@ -50,7 +50,7 @@ pub fn read_manifests(options: &JobOptions) -> Result<Vec<Manifest>, Error> {
     let mut manifests = Vec::new();
     for test in tests {
         let mut job = make_job(&test, options)?;
-        resolve_nulls(&mut job);
+        resolve_loose_values(&mut job);
         remove_empty_accounts(&mut job);
         remove_fields_of_api_server(&mut job);
         remove_duplicates(&mut job);
