@@ -87,7 +87,7 @@ impl SteadyTime {
         self.since_1970.abs_diff(other.since_1970)
     }
 
-    /// Without what is finer than `unit`, such as [`SECOND`].
+    /// Without what is finer than `unit`, such as a second.
     pub fn truncated_to(self, unit: Nanoseconds) -> Self {
         Self::after_1970(self.since_1970 / unit * unit)
     }

@@ -41,7 +41,7 @@ struct Counts {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SampleSource {
     Setup,
-    /// A position in [`ScenarioCounts::named`].
+    /// A position among the scenarios that have a name.
     Scenario(usize),
     UnnamedScenario,
     Teardown,
