@@ -85,7 +85,7 @@ fn main() {
     let overload = Load { vus: 1000, rate: None, planned_seconds: 250, seconds: 250, ..flat_out };
     compare("250 s with 1,000 VUs that never pause", || overload);
     compare_modes(
-        "at the limit, 45 s with 1,000 VUs",
+        "at the limit, 45 s with 600 VUs",
         Load { planned_seconds: 45, seconds: 45, ..overload },
     );
     let long_plan = Load {
@@ -136,7 +136,7 @@ fn compare_modes(title: &str, flat_out: Load) {
         return;
     }
     let rate = 0.95 * measure(Runner::PlainK6, flat_out).rate();
-    // With a rate, each of the script's two scenarios has this many VUs.
+    // These are the VUs of the script's loop. Its arrival rate has 100 more.
     let load = Load { rate: Some(rate), vus: flat_out.vus / 2, ..flat_out };
     println!("{title}: {rate:.0} requests/s");
     let modes = [
