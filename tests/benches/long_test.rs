@@ -87,6 +87,8 @@ fn main() {
     compare_modes(
         "at the limit, 45 s with 600 VUs",
         Load { planned_seconds: 45, seconds: 45, ..overload },
+        // The script adds 100 VUs for its arrival rate.
+        500,
     );
     let long_plan = Load {
         vus: 40,
@@ -131,13 +133,12 @@ fn compare_pairs(title: &str, load: Load) {
 }
 
 /// Lets plain k6 and both modes of tminus take turns, at 95% of what plain k6 sends `flat_out`.
-fn compare_modes(title: &str, flat_out: Load) {
+fn compare_modes(title: &str, flat_out: Load, looping_vus: u32) {
     if !is_chosen(title) {
         return;
     }
     let rate = 0.95 * measure(Runner::PlainK6, flat_out).rate();
-    // These are the VUs of the script's loop. Its arrival rate has 100 more.
-    let load = Load { rate: Some(rate), vus: flat_out.vus / 2, ..flat_out };
+    let load = Load { rate: Some(rate), vus: looping_vus, ..flat_out };
     println!("{title}: {rate:.0} requests/s");
     let modes = [
         ("plain k6", Runner::PlainK6),

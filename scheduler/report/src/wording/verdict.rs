@@ -16,7 +16,7 @@ use crate::wording::findings::line_of;
 use crate::wording::phrases::load_text;
 use crate::wording::request_names::public_metric;
 use crate::wording::step_text::held_load_text;
-use crate::wording::warnings::{is_failed_stress_test, warnings_text};
+use crate::wording::warnings::{is_stress_test, warnings_text};
 
 /// The verdict cuts off a problem's text after this many characters. The list of problems shows the full text.
 const MAX_PROBLEM_LENGTH: usize = 240;
@@ -47,8 +47,8 @@ fn final_verdict(summary: &Summary) -> String {
         };
         verdict += &format!("{separator}{explanation}");
     }
-    let has_failed_beside_limit = summary.has_passed_at_limit() && summary.verdict().has_failed();
-    if (is_failed_stress_test(summary) || has_failed_beside_limit)
+    if summary.verdict().has_failed()
+        && is_stress_test(summary)
         && let Some(held) = held_load_text(&summary.steps)
     {
         verdict += &format!("; {held}");

@@ -18,7 +18,7 @@ const SAME_WITHIN_ONE_IN: u64 = 10;
 
 /// Such as `6 of 6 checks failed, and refused has no samples`. None if there is nothing to say.
 pub fn warnings_text(summary: &Summary) -> Option<String> {
-    let is_explained_by_steps = is_failed_stress_test(summary) || summary.has_passed_at_limit();
+    let is_explained_by_steps = is_stress_test(summary);
     let mut texts = Vec::new();
     for finding in &summary.findings {
         // Several runners can have the same one.
@@ -38,8 +38,13 @@ pub fn warnings_text(summary: &Summary) -> Option<String> {
     (!texts.is_empty()).then(|| texts.join(", and "))
 }
 
+/// Whether the steps show at what load the thresholds were missed, with or without `--pass-at-limit`.
+pub fn is_stress_test(summary: &Summary) -> bool {
+    is_failed_stress_test(summary) || summary.has_passed_at_limit()
+}
+
 /// Whether thresholds fail the run, and the steps show at what load.
-pub fn is_failed_stress_test(summary: &Summary) -> bool {
+fn is_failed_stress_test(summary: &Summary) -> bool {
     // `--baseline-fail` and `--min-load` have the same exit code.
     let is_own_failure = |finding: &Finding| {
         finding.is_failure()

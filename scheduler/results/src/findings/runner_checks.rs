@@ -102,7 +102,11 @@ pub fn assess_runners(
         }
         assessment.add_runner(runner, outcome, finding);
     }
-    assessment.check_number_of_runners(outcome);
+    // The stage's own failure explains more than the number of its runners.
+    if !has_stage_failed(outcome) {
+        assessment.check_missing_runners(outcome);
+        assessment.check_extra_load(outcome);
+    }
     assessment.findings.extend(setup_failed_in_some(outcome));
     assessment.add_unfinished(&runners_without_result, outcome);
     // The remaining steps must come after `add_unfinished`, because it adds partial results.
@@ -165,12 +169,8 @@ impl Assessment {
         }
     }
 
-    /// Adds a finding if some of the wanted runners never appeared at all, or if too many sent load.
-    fn check_number_of_runners(&mut self, outcome: &Outcome) {
-        if has_stage_failed(outcome) {
-            // The stage's own failure explains more than the number of missing runners.
-            return;
-        }
+    /// Adds a finding if some of the wanted runners never appeared at all.
+    fn check_missing_runners(&mut self, outcome: &Outcome) {
         let mut appeared = 0;
         for runner in &outcome.runners {
             // `Unexpected` means a report that does not come from any of the test's runners.
@@ -182,17 +182,15 @@ impl Assessment {
             self.findings
                 .push(Finding::NeverAppeared { runners: outcome.wanted - appeared });
         }
+    }
+
+    /// Adds a finding if more runners sent load than were wanted.
+    fn check_extra_load(&mut self, outcome: &Outcome) {
         let is_healthy = |row: &&RunnerRow| row.has_started && !row.has_problem;
         let healthy = self.runners.iter().filter(is_healthy).count();
-        // A runner that has the start time starts even if it can no longer report that.
-        let is_armed = |runner: &&Runner| {
-            matches!(runner.status, Status::Armed | Status::Lost(_))
-                && runner
-                    .report
-                    .as_ref()
-                    .is_some_and(|report| report.phase == Phase::Armed)
-        };
-        let with_load = healthy + outcome.runners.iter().filter(is_armed).count();
+        let armed = outcome.runners.iter().filter(|runner| is_armed(runner));
+        let with_load = healthy + armed.count();
+        // With fewer healthy runners, the result lacks load, and the findings about the others say so.
         if healthy >= outcome.wanted && with_load > outcome.wanted {
             self.findings.push(Finding::TooManyRunners(with_load));
         }
@@ -293,6 +291,12 @@ fn setup_failed_in_some(outcome: &Outcome) -> Option<Finding> {
 /// Whether the stage as a whole failed: it has no start plan, or an error ended it.
 fn has_stage_failed(outcome: &Outcome) -> bool {
     outcome.plan.is_none() || outcome.error.is_some()
+}
+
+/// Whether a runner last reported that it has the start time. It then starts even if it can no longer report that.
+fn is_armed(runner: &Runner) -> bool {
+    let last_phase = runner.report.as_ref().map(|report| report.phase);
+    matches!(runner.status, Status::Armed | Status::Lost(_)) && last_phase == Some(Phase::Armed)
 }
 
 /// Why thresholds cannot be evaluated over all runners. Empty if they can.
