@@ -57,7 +57,7 @@ test: ## Runs the unit tests, and both programs with the real k6 and chronyd; wi
 	$(CARGO_TEST) --test local -- --test-threads 1 alone::
 
 .PHONY: test-slow
-test-slow: ## Runs the few tests that are too slow for `make test`: whole searches for a limit, and the largest tables
+test-slow: ## Runs the few tests that are too slow for `make test`: whole searches for a limit, the manual's commands, and the largest tables
 	@tools/get.sh k6 >/dev/null
 	cargo build $(LOCKED) --workspace --bins --tests
 	@# wrong_clocks is ignored where it cannot run.
@@ -148,12 +148,15 @@ fuzz: ## Looks for input that makes a program panic: SECONDS=60 of each kind
 
 .PHONY: nightly
 nightly: ## Runs what is too long for each change, as root: all releases, searches, many faults, fuzzing, arm64, Kubernetes 1.29
-	$(MAKE) test-compatibility test-pipelines test-recipes test-ntp test-slow test-target fuzz test-nodes many-histories many-faults oldest-kubernetes
+	echo nightly-in-turn many-histories | xargs --max-args 1 --max-procs 2 $(MAKE)
 
 # Each part is a target, so that `make --keep-going nightly` runs them all.
-.PHONY: many-histories many-faults oldest-kubernetes
+.PHONY: nightly-in-turn many-histories many-faults oldest-kubernetes
+nightly-in-turn:
+	$(MAKE) test-slow test-pipelines test-target oldest-kubernetes many-faults test-compatibility test-recipes test-ntp test-nodes fuzz
+# The simulation has its own clock, so it can use the CPU time that the other parts leave.
 many-histories:
-	TMINUS_SEED=$$(date +%s)00000 TMINUS_ROUNDS=20000 $(CARGO_TEST) --lib random_histories
+	TMINUS_SEED=$$(date +%s)00000 TMINUS_ROUNDS=20000 chrt --idle 0 $(CARGO_TEST) --lib random_histories
 many-faults:
 	TMINUS_ROUNDS=100 $(MAKE) faults
 oldest-kubernetes:
