@@ -53,10 +53,24 @@ all() {
     wait $third
 }
 
-# The skipped tests take longer than all the others together.
+# One test for each main use. They are named one by one, so that a new test does not make `.ci/run` longer.
 core_in_cluster() {
-    suite cluster --test-threads 6 baked_image:: shipped_job:: --skip run_and_start_give_the_same \
-        --skip a_plain_job_is_run --skip a_job_that_cannot_start --skip suites::mishaps::
+    local core=(
+        baked_image::each_build_of_the_pages_pipeline_sends_each_row_once
+        baked_image::entrypoint_scripts_behave_as_with_plain_k6
+        baked_image::start_only::the_pods_start_together_and_run_as_without_tminus
+        baked_image::suites::each_test_after_a_warm_up_has_its_start_its_result_and_its_verdict
+        shipped_job::a_cancelled_pipeline_ends_the_load
+        shipped_job::a_pod_that_was_evicted_is_replaced
+        shipped_job::all_stages_start_at_once_in_each_pod_and_nothing_outlives_the_job
+        shipped_job::the_job_of_0_1_runs_again
+    )
+    # The test harness ignores a name that no test has.
+    if [[ $(suite cluster --list --exact "${core[@]}" | grep -c ': test$') != "${#core[@]}" ]]; then
+        echo "$0: a core test was renamed or removed: update the list" >&2
+        return 1
+    fi
+    suite cluster --test-threads 6 --exact "${core[@]}"
     unset TMINUS_LATE_TOLERANCE
     suite cluster alone::six_pods_with_a_spike
 }

@@ -139,6 +139,7 @@ fn a_scenario_without_a_vu_is_named_and_passes_no_threshold() {
 }
 
 #[test]
+#[ignore = "slow: make test-slow"]
 fn new_vus_are_no_overload_and_the_full_load_must_reach_a_minimum() {
     for (options, code, says) in [
         ("", 0, "requests/s, the script's full load"),

@@ -9,6 +9,7 @@ mod alone {
     use super::*;
 
     #[test]
+    #[ignore = "slow: make test-slow"]
     fn the_lesson_passes_and_then_names_the_planted_slowdown() {
         let lesson = Lesson::begin();
         let [start_shop, first_test] = lesson.commands(1);

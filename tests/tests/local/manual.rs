@@ -212,6 +212,7 @@ fn run_as_typed(commands: &[String]) {
 }
 
 #[test]
+#[ignore = "slow: make test-slow"]
 fn the_commands_with_examples_run_as_typed() {
     let by_page = commands_with_examples();
     assert!(by_page.len() >= 3, "{by_page:?}");

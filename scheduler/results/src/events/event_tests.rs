@@ -313,6 +313,7 @@ fn healthy_test(random: &mut StdRng) -> SimulatedTest {
 }
 
 #[test]
+#[ignore = "slow: make test-slow"]
 fn a_thousand_healthy_tests_have_no_event() {
     let mut false_alarms = Vec::new();
     for seed in 0..1000 {
