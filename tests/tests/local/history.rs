@@ -142,7 +142,7 @@ mod alone {
         repeat_first_night(&directory.join("history"), "two-loads.js");
         for (capacity, code, says) in [
             (10.0, 0, "no clear change"),
-            (8.0, 1, "throughput at the highest load is worse than before"),
+            (8.0, 99, "throughput at the highest load is worse than before"),
             (13.0, 0, "better: throughput"),
         ] {
             let log = night(capacity, code);
