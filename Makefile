@@ -148,13 +148,13 @@ fuzz: ## Looks for input that makes a program panic: SECONDS=60 of each kind
 
 .PHONY: nightly
 nightly: ## Runs what is too long for each change, as root: all releases, searches, many faults, fuzzing, arm64, Kubernetes 1.29
-	echo nightly-in-turn many-histories | xargs --max-args 1 --max-procs 2 $(MAKE)
+	$(MAKE) oldest-kubernetes test-slow faults-and-histories test-nodes fuzz test-pipelines test-target test-compatibility test-recipes test-ntp
 
 # Each part is a target, so that `make --keep-going nightly` runs them all.
-.PHONY: nightly-in-turn many-histories many-faults oldest-kubernetes
-nightly-in-turn:
-	$(MAKE) test-slow test-pipelines test-target oldest-kubernetes many-faults test-compatibility test-recipes test-ntp test-nodes fuzz
-# The simulation has its own clock, so it can use the CPU time that the other parts leave.
+.PHONY: faults-and-histories many-histories many-faults oldest-kubernetes
+# The fault rounds mostly wait. The simulation has its own clock, so it can use the CPU time that they leave.
+faults-and-histories:
+	echo many-faults many-histories | xargs --max-args 1 --max-procs 2 $(MAKE)
 many-histories:
 	TMINUS_SEED=$$(date +%s)00000 TMINUS_ROUNDS=20000 chrt --idle 0 $(CARGO_TEST) --lib random_histories
 many-faults:
