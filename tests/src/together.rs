@@ -7,20 +7,21 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 const WIDEST_MEDIAN: Duration = Duration::from_millis(25);
-/// Any one start can be unlucky, so the median of this many counts.
-const STARTS: usize = 5;
+/// If six runners share two slow cores, about one start in eight is wide. So starts are repeated until the narrow ones
+/// outnumber the wide ones by this many, or the reverse.
+const DECIDING_MARGIN: usize = 3;
 const MOST_ROUNDS: usize = 25;
 /// The unit of the times in `/proc/stat`.
 const TICK: Duration = Duration::from_millis(10);
 
-/// Calls `run_round` until the median of five starts of each way is decided. It starts runners in one or more ways, and returns for each the
+/// Calls `run_round` until each median is decided. It starts runners in one or more ways, and returns for each the
 /// time from the first runner's first request to the last runner's. Nothing else may be using the CPUs.
 ///
 /// The host of a virtual machine can stop its CPUs for a tenth of a second. A wide start is repeated if it would have
 /// been narrow without that time.
 ///
 /// # Panics
-/// If a median is 25 ms or more, or if too few starts were undisturbed.
+/// If a median is 25 ms or more, or is still undecided after the last round.
 #[track_caller]
 pub fn assert_median_start_is_together<const WAYS: usize>(
     mut run_round: impl FnMut() -> [Range<Instant>; WAYS],
@@ -35,31 +36,32 @@ pub fn assert_median_start_is_together<const WAYS: usize>(
                 spread >= WIDEST_MEDIAN && spread < WIDEST_MEDIAN + steal_time.most_during(start);
             if is_disturbed {
                 disturbed.push(spread);
-            } else if spreads.len() < STARTS {
+            } else if is_median_narrow(spreads).is_none() {
                 spreads.push(spread);
             }
         }
         if spreads_by_way
             .iter()
-            .all(|spreads| has_narrow_median(spreads))
+            .all(|spreads| is_median_narrow(spreads).is_some())
         {
-            return;
-        }
-        if spreads_by_way.iter().all(|spreads| spreads.len() == STARTS) {
             break;
         }
     }
     for (way, spreads) in spreads_by_way.iter().enumerate() {
         let seen =
             format!("way {way}: {spreads:?}; disturbed by the machine's host: {disturbed:?}");
-        assert!(has_narrow_median(spreads), "{seen}");
+        assert_eq!(is_median_narrow(spreads), Some(true), "{seen}");
     }
 }
 
-/// Three narrow starts decide the median of five, whatever the other two are.
-fn has_narrow_median(spreads: &[Duration]) -> bool {
-    let narrow = spreads.iter().filter(|spread| **spread < WIDEST_MEDIAN);
-    narrow.count() > STARTS / 2
+/// None while more starts are needed to tell.
+fn is_median_narrow(spreads: &[Duration]) -> Option<bool> {
+    let narrow = spreads
+        .iter()
+        .filter(|spread| **spread < WIDEST_MEDIAN)
+        .count();
+    let wide = spreads.len() - narrow;
+    (narrow.abs_diff(wide) >= DECIDING_MARGIN).then_some(narrow > wide)
 }
 
 /// Readings of the steal time so far: how long the host has paused this machine's CPUs.
