@@ -8,7 +8,6 @@
 
 pub(crate) mod baseline;
 pub(crate) mod basis;
-pub(crate) mod chosen_runs;
 pub(crate) mod compare_limit;
 pub(crate) mod compare_run;
 pub(crate) mod compare_steps;
@@ -18,19 +17,16 @@ pub(crate) mod comparison_finding;
 mod conclusion;
 pub(crate) mod difference;
 mod ending;
-pub(crate) mod finished_runs;
-mod finished_suites;
 mod gaps;
 pub(crate) mod noise;
 #[cfg(test)]
 mod pair_tests;
-pub(crate) mod run_files;
+pub(crate) mod runs;
 pub(crate) mod same_plan;
-mod usable_runs;
 pub(crate) mod values;
 
 pub use crate::summary_file::Change;
 pub use compare_run::Comparison;
 pub use conclusion::{Conclusion, conclude};
-pub use finished_suites::FinishedSuites;
-pub use run_files::{result_in, summary_paths, tests_of_suite};
+pub use runs::finished_suites::FinishedSuites;
+pub use runs::run_files::{result_in, summary_paths, tests_of_suite};

@@ -22,7 +22,7 @@ pub use series::{Series, Shift};
 pub use test_history::{HistoryEvent, HistoryEventKind, TestHistory};
 pub use test_id::{EarlierTest, Order, OtherNames, TestId};
 
-use crate::compare::run_files::{FoundRun, read_collection};
+use crate::compare::runs::run_files::{FoundRun, read_collection};
 use crate::summary_file::{SummaryFile, to_json};
 use crate::{Baseline, Baselines, ENOUGH_RUNS, LeftOut, Mismatch, OutputDirectory, ResultOptions};
 

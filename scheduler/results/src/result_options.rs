@@ -8,7 +8,7 @@ use clap::{ArgGroup, Args};
 use program::Output;
 use protocol::{AddedThreshold, Condition, built_in_kind};
 
-use crate::compare::chosen_runs::{ChosenRuns, EARLIER_RUNS};
+use crate::compare::runs::chosen_runs::{ChosenRuns, EARLIER_RUNS};
 use crate::history::{EarlierTest, OtherNames};
 use crate::thresholds::parse_threshold;
 use crate::{OutputDirectory, is_about_target};

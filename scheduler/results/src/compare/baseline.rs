@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use protocol::clean::clean_text;
 
-use super::run_files::{FoundRun, read_path};
+use super::runs::run_files::{FoundRun, read_path};
 use crate::history::test_id::{TestId, add_missing_orders};
 use crate::summary_file::SummaryFile;
 

@@ -15,8 +15,8 @@ use super::conclusion::{Conclusion, conclude};
 use super::difference::{Difference, Gate, classify, main_latency};
 use super::ending::Ending;
 use super::gaps::gaps;
+use super::runs::usable_runs::usable_runs;
 use super::same_plan::other_vus;
-use super::usable_runs::usable_runs;
 use super::values::values;
 use crate::summary_file::{Change, SummaryFile};
 

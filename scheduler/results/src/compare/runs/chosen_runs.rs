@@ -5,7 +5,7 @@ use std::slice;
 
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches};
 
-use super::baseline::Baseline;
+use crate::compare::baseline::Baseline;
 
 /// The ID of the clap group with `--baseline` and `--history`. `--baseline-fail` requires one of them.
 pub const EARLIER_RUNS: &str = "earlier runs";

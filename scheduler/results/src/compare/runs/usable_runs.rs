@@ -1,8 +1,8 @@
 //! Which of the earlier runs a result is compared with.
 
-use super::baseline::{Baseline, Baselines, LeftOut};
-use super::comparison_finding::{ComparisonFinding, GateObstacle};
-use super::same_plan::may_have_same_load;
+use crate::compare::baseline::{Baseline, Baselines, LeftOut};
+use crate::compare::comparison_finding::{ComparisonFinding, GateObstacle};
+use crate::compare::same_plan::may_have_same_load;
 use crate::summary_file::SummaryFile;
 
 /// The runs that can be used, and why each other one is left out. Without any, the findings say what follows.

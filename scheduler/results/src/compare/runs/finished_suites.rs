@@ -1,6 +1,6 @@
 //! Compares each test of a suite with its counterpart in earlier suites, for `tminus compare`.
 
-use super::baseline::{Baseline, counterparts, with_identities};
+use crate::compare::baseline::{Baseline, counterparts, with_identities};
 use crate::{FinishedRuns, Severity, Verdict};
 
 pub struct FinishedSuites {
