@@ -53,6 +53,16 @@ all() {
     wait $third
 }
 
+# named_tests NAME…: runs these cluster tests side by side.
+named_tests() {
+    # The test harness ignores a name that no test has.
+    if [[ $(suite cluster --list --exact "$@" | grep -c ': test$') != "$#" ]]; then
+        echo "$0: one of these tests was renamed or removed: $*" >&2
+        return 1
+    fi
+    suite cluster --test-threads 6 --exact "$@"
+}
+
 # One test for each main use. They are named one by one, so that a new test does not make `.ci/run` longer.
 core_in_cluster() {
     local core=(
@@ -65,14 +75,9 @@ core_in_cluster() {
         shipped_job::all_stages_start_at_once_in_each_pod_and_nothing_outlives_the_job
         shipped_job::the_job_of_0_1_runs_again
     )
-    # The test harness ignores a name that no test has.
-    if [[ $(suite cluster --list --exact "${core[@]}" | grep -c ': test$') != "${#core[@]}" ]]; then
-        echo "$0: a core test was renamed or removed: update the list" >&2
-        return 1
-    fi
-    suite cluster --test-threads 6 --exact "${core[@]}"
+    named_tests "${core[@]}"
     unset TMINUS_LATE_TOLERANCE
-    suite cluster alone::six_pods_with_a_spike
+    named_tests alone::six_pods_with_a_spike_and_a_rate_reach_the_target_together_in_each_stage
 }
 
 core() {

@@ -36,13 +36,13 @@ pub fn assert_median_start_is_together<const WAYS: usize>(
                 spread >= WIDEST_MEDIAN && spread < WIDEST_MEDIAN + steal_time.most_during(start);
             if is_disturbed {
                 disturbed.push(spread);
-            } else if is_median_narrow(spreads).is_none() {
+            } else if judge_median(spreads) == Median::Undecided {
                 spreads.push(spread);
             }
         }
         if spreads_by_way
             .iter()
-            .all(|spreads| is_median_narrow(spreads).is_some())
+            .all(|spreads| judge_median(spreads) != Median::Undecided)
         {
             break;
         }
@@ -50,18 +50,31 @@ pub fn assert_median_start_is_together<const WAYS: usize>(
     for (way, spreads) in spreads_by_way.iter().enumerate() {
         let seen =
             format!("way {way}: {spreads:?}; disturbed by the machine's host: {disturbed:?}");
-        assert_eq!(is_median_narrow(spreads), Some(true), "{seen}");
+        assert_eq!(judge_median(spreads), Median::Narrow, "{seen}");
     }
 }
 
-/// None while more starts are needed to tell.
-fn is_median_narrow(spreads: &[Duration]) -> Option<bool> {
+#[derive(Debug, PartialEq, Eq)]
+enum Median {
+    Narrow,
+    Wide,
+    /// More starts are needed to tell.
+    Undecided,
+}
+
+fn judge_median(spreads: &[Duration]) -> Median {
     let narrow = spreads
         .iter()
         .filter(|spread| **spread < WIDEST_MEDIAN)
         .count();
     let wide = spreads.len() - narrow;
-    (narrow.abs_diff(wide) >= DECIDING_MARGIN).then_some(narrow > wide)
+    if narrow >= wide + DECIDING_MARGIN {
+        Median::Narrow
+    } else if wide >= narrow + DECIDING_MARGIN {
+        Median::Wide
+    } else {
+        Median::Undecided
+    }
 }
 
 /// Readings of the steal time so far: how long the host has paused this machine's CPUs.
