@@ -31,6 +31,7 @@ readonly RELEASED=(
     0.11.0=98591f27c3ba79515ef1504de143525ecb4e5822
     0.12.0=44e27ac04f2eb4ecb065554f4fb574ce2d0a043c
     0.13.0=95976c894669e9409069bdf7b9499add51f97ed2
+    0.14.0=9a391c296fc0b080f65b0482785814efa75c4fc6
 )
 
 # get DIRECTORY RECIPE [ARG]…: calls the function RECIPE to fill .tools/DIRECTORY, if there is no such directory yet.
