@@ -12,6 +12,8 @@ mod majority;
 mod measurement;
 mod ntp;
 mod pacing;
+#[cfg(test)]
+mod simulated_starts;
 
 use std::convert::Infallible;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -28,6 +30,7 @@ use tracing::debug;
 use crate::agent_options::{ClockSource, TimeSource};
 pub use measurement::{Bounds, ClockError, Measurement, largest_drift};
 use ntp::Effort;
+use pacing::Occasion;
 
 /// What the clock showed when this runner resumed its paused k6. Empty before that.
 #[derive(Debug, Clone, Default)]
@@ -174,6 +177,7 @@ impl Clock {
     /// Measures the clock as exactly as the start needs it. That takes at most a second, and at most `time_left`.
     pub async fn measure_exactly(&self, time_left: Duration) {
         let effort = Effort {
+            occasion: Occasion::LastBeforeStart,
             useful_gain: USEFUL_GAIN_AT_START,
             timeout: SERVER_TIMEOUT.min(time_left),
         };
@@ -181,16 +185,25 @@ impl Clock {
     }
 
     async fn measure_roughly(&self) -> Result<(), ClockError> {
-        self.measure(Effort { useful_gain: self.max_error / 2, timeout: SERVER_TIMEOUT })
-            .await
+        let effort = Effort {
+            occasion: Occasion::Regular,
+            useful_gain: self.max_error / 2,
+            timeout: SERVER_TIMEOUT,
+        };
+        self.measure(effort).await
     }
 
     /// Fails if the source has not given the time. An earlier measurement then stays in use.
     async fn measure(&self, effort: Effort) -> Result<(), ClockError> {
         let latest = self.ask_source(effort).await;
         debug!(?latest, "clock");
-        let outcome = latest.clone().map(drop);
         let mut measurement = lock(&self.measurement);
+        if let (Ok(latest), Ok(previous)) = (&latest, &*measurement)
+            && latest.is_outvoted_by(previous)
+        {
+            return Err(ClockError::NoMajority);
+        }
+        let outcome = latest.clone().map(drop);
         *measurement = self.choose(latest, &measurement);
         outcome
     }
@@ -320,6 +333,7 @@ mod tests {
             made_at: TimeDelta::zero(),
             zero_time: zero_time..=zero_time,
             is_error_known: true,
+            is_of_minority: false,
             is_machine_exact: false,
             error_parts: error_parts::ErrorParts::default(),
         });

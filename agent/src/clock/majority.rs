@@ -2,21 +2,21 @@
 
 use super::measurement::ZeroTime;
 
-/// Takes one range of possible times per server, and finds the range that a majority of them covers. For 1–4, 2–5 and
-/// 8–9, that is 2–4. None if no majority agrees.
+/// Takes one range of possible times per server, and finds the range that a majority of the `voters` covers. For 1–4, 2–5
+/// and 8–9, that is 2–4. None if no majority agrees.
 ///
 /// A [`ZeroTime`] is the range of UTC times at which this machine's raw clock may have been at zero. That moment is
 /// fixed, so answers that arrived at different times can be compared.
 ///
 /// The true time is in the common range as long as fewer than half of the servers are wrong. This is Marzullo's
 /// algorithm. NTP's variant (RFC 5905) is not used, because it may miss a majority even if all servers are right.
-pub fn majority(ranges: &[ZeroTime]) -> Option<ZeroTime> {
+pub fn majority(ranges: &[ZeroTime], voters: usize) -> Option<ZeroTime> {
     // The common range begins and ends where one of the given ranges does, so only these times are checked.
     let mut times_with_majority = Vec::new();
     for range in ranges {
         for time in [range.start(), range.end()] {
             let votes = ranges.iter().filter(|other| other.contains(time)).count();
-            if votes > ranges.len() / 2 {
+            if votes > voters / 2 {
                 times_with_majority.push(*time);
             }
         }
@@ -41,9 +41,11 @@ mod tests {
     fn a_majority_outvotes_one_liar() {
         let honest = [range(-2, 3), range(1, 6)];
         let all = [honest[0].clone(), range(500, 501), honest[1].clone()];
-        assert_eq!(majority(&all), Some(range(1, 3)));
-        assert_eq!(majority(&all[..2]), None);
-        assert_eq!(majority(&all[..1]), Some(range(-2, 3)));
-        assert_eq!(majority(&[]), None);
+        assert_eq!(majority(&all, 3), Some(range(1, 3)));
+        assert_eq!(majority(&all[..2], 2), None);
+        assert_eq!(majority(&all[..1], 1), Some(range(-2, 3)));
+        assert_eq!(majority(&[], 0), None);
+        assert_eq!(majority(&all[..1], 3), None);
+        assert_eq!(majority(&all, 5), None);
     }
 }

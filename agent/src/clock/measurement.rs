@@ -118,6 +118,8 @@ pub struct Measurement {
     pub zero_time: ZeroTime,
     /// See [`Bounds::is_error_known`].
     pub is_error_known: bool,
+    /// Whether at most half of the configured NTP servers support it, because others did not reply.
+    pub is_of_minority: bool,
     /// See [`Bounds::is_machine_exact`].
     pub is_machine_exact: bool,
     /// What the error was made of at `made_at`. If measurements were combined, these are the parts of the latest one.
@@ -145,7 +147,7 @@ impl Measurement {
 
     /// `zero_time`, widened by how far the raw clock can have drifted between the measurement and the moment when it
     /// shows `raw`.
-    fn zero_time_at(&self, raw: TimeDelta) -> ZeroTime {
+    pub(super) fn zero_time_at(&self, raw: TimeDelta) -> ZeroTime {
         let drift = largest_drift(raw - self.made_at);
         let earliest = *self.zero_time.start() - drift;
         let latest = *self.zero_time.end() + drift;
@@ -157,20 +159,26 @@ impl Measurement {
         if !self.is_error_known || !earlier.is_error_known {
             return self;
         }
+        // They may contradict each other, for example because the raw clock stopped while this virtual machine was
+        // suspended. Only the new one can then be right.
+        self.overlap_with(earlier).unwrap_or(self)
+    }
+
+    /// Whether too few servers support this measurement for it to replace an earlier one that it contradicts.
+    pub fn is_outvoted_by(&self, earlier: &Self) -> bool {
+        self.is_of_minority && self.overlap_with(earlier).is_none()
+    }
+
+    /// The times that both measurements allow. None if they contradict each other.
+    fn overlap_with(&self, earlier: &Self) -> Option<Self> {
         // Compare both ranges as of the more recent measurement. Despite its name, that can be `earlier`, because
         // measurements can run concurrently.
         let made_at = self.made_at.max(earlier.made_at);
         let this = self.zero_time_at(made_at);
         let other = earlier.zero_time_at(made_at);
-        // The true time is in both ranges, so keep their intersection.
         let start = *this.start().max(other.start());
         let end = *this.end().min(other.end());
-        if start > end {
-            // The measurements contradict each other, for example because the raw clock stopped while this virtual
-            // machine was suspended. Only the new one can be right.
-            return self;
-        }
-        Self { made_at, zero_time: start..=end, ..self }
+        (start <= end).then_some(Self { made_at, zero_time: start..=end, ..*self })
     }
 }
 
@@ -202,6 +210,7 @@ mod tests {
             made_at: TimeDelta::seconds(1000 - seconds_ago),
             zero_time: time(middle - error)..=time(middle + error),
             is_error_known: true,
+            is_of_minority: false,
             is_machine_exact: false,
             error_parts: ErrorParts::default(),
         }
@@ -250,6 +259,17 @@ mod tests {
             };
             assert_eq!(bounds.best_guess(), time(best_guess));
             assert_eq!(bounds.error(), Some(Duration::from_millis(error)));
+        }
+    }
+
+    #[test]
+    fn only_a_majority_replaces_a_measurement_that_it_contradicts() {
+        let previous = measurement(20, 0, 10);
+        for (middle, is_of_minority, is_outvoted) in
+            [(600, true, true), (-600, true, true), (600, false, false), (5, true, false)]
+        {
+            let latest = Measurement { is_of_minority, ..measurement(0, middle, 1) };
+            assert_eq!(latest.is_outvoted_by(&previous), is_outvoted, "{latest:?}");
         }
     }
 }

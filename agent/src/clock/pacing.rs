@@ -14,9 +14,10 @@ use super::measurement::DRIFT_PPM;
 const SHORTEST_INTERVAL: Duration = Duration::from_secs(16);
 /// After the start, only the times of the status reports need the clock.
 pub const LONGEST_INTERVAL: Duration = Duration::from_secs(256);
-const BACKOFF_AFTER_ONE_LOSS: Duration = Duration::from_secs(1);
-const FIRST_BACKOFF: Duration = Duration::from_secs(32);
-const LONGEST_BACKOFF: Duration = Duration::from_secs(64);
+/// After a lost packet. Each further loss doubles it.
+const FIRST_BACKOFF: Duration = Duration::from_secs(2);
+/// A server that has ever said `RATE` gets this at once.
+const LONGEST_BACKOFF: Duration = Duration::from_secs(48);
 
 /// Why a server gave no time.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -39,6 +40,14 @@ impl NoTime {
     }
 }
 
+/// Why a server is asked.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Occasion {
+    /// Another measurement will follow, so this one can wait for the end of a pause.
+    Regular,
+    LastBeforeStart,
+}
+
 /// What this agent has learned about one server.
 #[derive(Debug, Default)]
 pub struct Pace {
@@ -52,25 +61,25 @@ pub struct Pace {
 
 impl Pace {
     /// Fails if the server must not be asked now.
-    pub fn check(&self, now: Instant) -> Result<(), NoTime> {
-        match &self.pause {
-            Some((why, until)) if now < *until || matches!(why, NoTime::Denied(_)) => {
-                Err(why.clone())
-            }
-            _ => Ok(()),
-        }
+    pub fn check(&self, now: Instant, occasion: Occasion) -> Result<(), NoTime> {
+        let Some((why, until)) = &self.pause else {
+            return Ok(());
+        };
+        let is_denied = matches!(why, NoTime::Denied(_));
+        let must_wait = now < *until && occasion == Occasion::Regular;
+        if is_denied || must_wait { Err(why.clone()) } else { Ok(()) }
     }
 
     pub fn note_failure(&mut self, why: &NoTime, now: Instant, random: &mut impl Rng) {
         self.has_limited_rate |= *why == NoTime::RateLimited;
         self.backoff = if !why.may_be_busy() {
             Duration::ZERO
-        } else if *why == NoTime::TimedOut && self.backoff.is_zero() {
-            BACKOFF_AFTER_ONE_LOSS
+        } else if self.has_limited_rate {
+            LONGEST_BACKOFF
         } else {
             (2 * self.backoff).clamp(FIRST_BACKOFF, LONGEST_BACKOFF)
         };
-        self.pause = Some((why.clone(), now + self.backoff.mul_f64(random.random_range(0.5..1.5))));
+        self.pause = Some((why.clone(), now + self.backoff.mul_f64(random.random_range(1.0..1.5))));
     }
 
     /// Returns by how much another request could make the error smaller.
@@ -107,18 +116,28 @@ mod tests {
     #[test]
     fn a_refusal_decides_for_how_long_a_server_is_left_alone() {
         let now = Instant::now();
-        for (why, is_asked_after) in [
-            (NoTime::Other(String::new()), [true; 3]),
-            (NoTime::TimedOut, [false, true, true]),
-            (NoTime::RateLimited, [false, false, true]),
-            (NoTime::Denied("RSTR".to_owned()), [false; 3]),
+        // Whether it is asked after 0, 15 and 72 s, and right before the start.
+        for (failures, is_asked_after, is_asked_last) in [
+            (vec![NoTime::Other(String::new())], [true; 3], true),
+            (vec![NoTime::TimedOut; 3], [false, true, true], true),
+            (vec![NoTime::TimedOut; 9], [false, false, true], true),
+            (vec![NoTime::RateLimited], [false, false, true], true),
+            (vec![NoTime::RateLimited, NoTime::TimedOut], [false, false, true], true),
+            (vec![NoTime::Denied("RSTR".to_owned())], [false; 3], false),
         ] {
             let mut pace = Pace::default();
-            pace.note_failure(&why, now, &mut rand::rng());
+            for why in &failures {
+                pace.note_failure(why, now, &mut rand::rng());
+            }
+            let is_asked = |seconds| {
+                pace.check(now + Duration::from_secs(seconds), Occasion::Regular)
+                    .is_ok()
+            };
+            assert_eq!([0, 15, 72].map(is_asked), is_asked_after, "{failures:?}");
             assert_eq!(
-                [0, 15, 49].map(|seconds| pace.check(now + Duration::from_secs(seconds)).is_ok()),
-                is_asked_after,
-                "{why}"
+                pace.check(now, Occasion::LastBeforeStart).is_ok(),
+                is_asked_last,
+                "{failures:?}"
             );
         }
     }
@@ -144,7 +163,7 @@ mod tests {
             let now = began + Duration::from_secs(second);
             score *= (-1.0_f64 / 20.0).exp();
             for (pace, stale_at) in &mut all {
-                if *stale_at > Some(now) || pace.check(now).is_err() {
+                if *stale_at > Some(now) || pace.check(now, Occasion::Regular).is_err() {
                     continue;
                 }
                 score += 1.0;
