@@ -13,7 +13,7 @@ pub mod whole_test;
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::io;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
 use std::ops::Range;
 use std::process::Stdio;
 use std::time::Duration;
@@ -48,8 +48,8 @@ const PORTS_TO_TRY: usize = 100;
 pub struct Process {
     child: Child,
     pub group: ProcessGroup,
-    /// Keeps other programs from taking the port of k6's API, see [`reserve_port`]. None if the user chose the port.
-    _api_port: Option<TcpSocket>,
+    /// None if the user chose the port.
+    _api_port: Option<ReservedPort>,
     /// The task that copies k6's output to the agent's output, and returns the errors that it found there.
     output_task: JoinHandle<ErrorsInLog>,
     /// How k6 exited. None while it runs.
@@ -111,7 +111,7 @@ pub fn start(start: Start, standard_input: Stdio) -> io::Result<(Process, Api)> 
         Some(address) => (address, None),
         None => {
             let port = reserve_port()?;
-            (port.local_addr()?, Some(port))
+            (port.socket.local_addr()?, Some(port))
         }
     };
 
@@ -200,16 +200,31 @@ pub fn start(start: Start, standard_input: Stdio) -> io::Result<(Process, Api)> 
     Ok((process, api))
 }
 
+/// Keeps other programs from taking the port of k6's API.
+struct ReservedPort {
+    /// Has SO_REUSEADDR, so that k6, which sets it too, can listen on this port. So could another agent's k6.
+    socket: TcpSocket,
+    /// The same number as a UDP port, which only one agent can hold.
+    _lock: UdpSocket,
+}
+
+impl ReservedPort {
+    fn new(port: u16) -> io::Result<Self> {
+        let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
+        let lock = UdpSocket::bind(address)?;
+        let socket = TcpSocket::new_v4()?;
+        // gVisor reads this option only when it binds.
+        socket.set_reuseaddr(true)?;
+        socket.bind(address)?;
+        Ok(Self { socket, _lock: lock })
+    }
+}
+
 /// Binds a free port for k6's API. k6 could choose a port itself, but would not report which one.
-fn reserve_port() -> io::Result<TcpSocket> {
-    let socket = TcpSocket::new_v4()?;
+fn reserve_port() -> io::Result<ReservedPort> {
     for _ in 0..PORTS_TO_TRY {
-        let port = rand::random_range(API_PORTS);
-        if socket.bind((Ipv4Addr::LOCALHOST, port).into()).is_ok() {
-            // SO_REUSEADDR lets k6, which sets it too, listen on this port while the socket here stays bound. Set it
-            // only after the bind, which would otherwise succeed even on a port that another agent has reserved.
-            socket.set_reuseaddr(true)?;
-            return Ok(socket);
+        if let Ok(port) = ReservedPort::new(rand::random_range(API_PORTS)) {
+            return Ok(port);
         }
     }
     Err(io::ErrorKind::AddrInUse.into())
@@ -231,5 +246,22 @@ impl Process {
         };
         self.exit = Some(k6_exit.clone());
         k6_exit
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::TcpListener;
+
+    use super::*;
+
+    #[test]
+    fn a_reserved_port_is_open_to_k6_but_to_no_other_agent() {
+        let reserved = reserve_port().expect("a port is free");
+        let address = reserved.socket.local_addr().expect("it is bound");
+        assert!(ReservedPort::new(address.port()).is_err());
+        let _listener = TcpListener::bind(address).expect("it sets SO_REUSEADDR, as k6 does");
+        drop(reserved);
+        assert!(ReservedPort::new(address.port()).is_err());
     }
 }
