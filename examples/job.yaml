@@ -35,6 +35,7 @@ spec:
         karpenter.sh/do-not-disrupt: "true"
     spec:
       restartPolicy: Never
+      enableServiceLinks: false # or k6 copies the variables of all Services for each VU, which delays its first request
       nodeSelector: {kubernetes.io/os: linux}
       securityContext: {runAsNonRoot: true, seccompProfile: {type: RuntimeDefault}}
       volumes: [{name: script, configMap: {name: load-test-script}}]

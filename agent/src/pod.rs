@@ -1,6 +1,7 @@
 //! What the agent finds out from its pod, so that manifests need not specify it: the pod's name, and how to reach the
 //! API server.
 
+use std::collections::HashSet;
 use std::path::Path;
 use std::{env, fs};
 
@@ -59,6 +60,24 @@ pub fn is_main_process() -> bool {
     std::os::unix::process::parent_id() == 0
 }
 
+/// How many of these variables `enableServiceLinks: false` would remove. For a Service `shop`, their names begin with
+/// `SHOP_SERVICE_` or `SHOP_PORT`.
+pub fn count_service_variables(names: &[String]) -> usize {
+    let mut services: HashSet<&str> = names
+        .iter()
+        .filter_map(|name| name.strip_suffix("_SERVICE_HOST"))
+        .collect();
+    // Every pod has those of the API server.
+    services.remove("KUBERNETES");
+    let is_of_service = |name: &&String| {
+        let mut suffixes = name
+            .match_indices("_SERVICE")
+            .chain(name.match_indices("_PORT"));
+        suffixes.any(|(position, _suffix)| services.contains(&name[..position]))
+    };
+    names.iter().filter(is_of_service).count()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -69,5 +88,17 @@ mod tests {
             r#"{"kubernetes.io":{"namespace":"load","pod":{"name":"a-0-b","uid":"1"}},"sub":"x"}"#;
         let token = format!("e30.{}.sig", BASE64_URL_SAFE_NO_PAD.encode(claims));
         assert_eq!(pod_of_token(&token).expect("it is well-formed"), "a-0-b");
+    }
+
+    #[test]
+    fn only_the_variables_of_a_namespaces_services_count() {
+        for (names, count) in [
+            ("A_SERVICE_HOST A_SERVICE_PORT A_SERVICE_PORT_HTTP A_PORT A_PORT_80_TCP_ADDR", 5),
+            ("PAY_SERVICE_SERVICE_HOST PAY_SERVICE_PORT PAY_TOKEN", 2),
+            ("KUBERNETES_SERVICE_HOST KUBERNETES_PORT DB_PORT PATH", 0),
+        ] {
+            let names = Vec::from_iter(names.split(' ').map(str::to_owned));
+            assert_eq!(count_service_variables(&names), count, "{names:?}");
+        }
     }
 }

@@ -22,6 +22,7 @@ use crate::agent_options::RunOptions;
 use crate::clock::{Clock, ResumedAt};
 use crate::pod;
 use crate::runner::Measuring;
+use crate::trigger::ConfirmedAt;
 
 /// How long to wait after an error before publishing the report again.
 const RETRY_DELAY: Duration = Duration::from_secs(2);
@@ -35,6 +36,7 @@ pub struct Reporter<'a> {
     clock: Clock,
     /// When this runner resumed its paused k6, which then started the test. Empty before that.
     pub resumed_at: ResumedAt,
+    pub confirmed_at: ConfirmedAt,
     measuring: Option<&'a Measuring<'a>>,
     /// The report without its timestamp and the latest metrics, which `publish` adds. It is kept in a channel, so that
     /// each change wakes up `keep_publishing`.
@@ -61,6 +63,7 @@ impl<'a> Reporter<'a> {
             store,
             clock,
             resumed_at,
+            confirmed_at: ConfirmedAt::default(),
             measuring,
             report,
             reported_seconds: Cell::new(0),
@@ -299,6 +302,7 @@ impl<'a> Reporter<'a> {
         report.start = resumed_at.map(|time| Start {
             at: time.best_guess(),
             clock_error: time.error(),
+            confirmed_at: self.confirmed_at.get().copied(),
             ..Start::default()
         });
         if let Some(measuring) = self.measuring {

@@ -19,7 +19,6 @@ use std::future::pending;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use humantime::format_duration;
 use nix::sys::signal::Signal;
 use program::steady_clock::steady_now;
 use program::{K6Command, Signals};
@@ -132,29 +131,8 @@ async fn run_k6(
     let reporter =
         Reporter::new(options, store.clone(), clock.clone(), measuring, resumed_at.clone());
     reporter.change(|report| {
-        // With `--find-limit`, the scheduler needs to know which part of the script's load this runner generates.
-        report.script.scaled_load = test.scaled_load(options);
-        report.script.ramp_foot = test.ramp_foot(options);
-        report.script.skipped = options.settings.skipped().unwrap_or_default();
-        report.script.arrivals = Some(test.arrivals(options));
-        report.script.repeated_number = test
-            .script
-            .repeated_number(options.settings.split, options.index().is_some());
-        report.script.is_split = options.settings.split;
-        report.script.uneven_split = test.uneven_split(options);
+        report.script = test.script_plan(options);
         report.is_quiet = test.command.switch("quiet") == Some(true);
-        report.script.max_duration = test.script.load.longest_duration().map(format_like_k6);
-        report.script.planned_duration = test.planned_duration(options);
-        report.script.planned_iterations = test.planned_iterations(options);
-        report.script.plans_iterations = test.script.load.plans_iterations();
-        report.script.script_content = test.script.checksum.map(|sum| format!("{sum:016x}"));
-        report.script.script_file = test.script.file_name.clone();
-        // If k6 runs setup() itself, the scenarios start whenever that ends.
-        report.script.script_duration = test
-            .script
-            .load
-            .planned_duration()
-            .filter(|_| !test.k6_runs_setup());
     });
     clock.measure_for_first_time().await;
     // A single local runner waits before it starts k6, so that k6 is barely paused and behaves as without tminus.
@@ -265,11 +243,6 @@ async fn report_end_without_k6(
     };
     reporter.publish_end(add_end, REPORT_TIMEOUT).await;
     exit_code
-}
-
-/// Formats a duration without spaces, such as `10m30s`.
-fn format_like_k6(duration: Duration) -> String {
-    format_duration(duration).to_string().replace(' ', "")
 }
 
 /// A runner that has started k6.

@@ -36,6 +36,7 @@ spec:
     spec:
       serviceAccountName: tminus-agent # tminus
       restartPolicy: Never
+      enableServiceLinks: false # or k6 copies the variables of all Services for each VU, which delays its first request
       securityContext: {runAsNonRoot: true, seccompProfile: {type: RuntimeDefault}}
       volumes: [{name: script, configMap: {name: load-test-script}}]
       initContainers:

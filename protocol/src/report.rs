@@ -174,10 +174,13 @@ pub enum Phase {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Start {
-    /// By the runner's own clock.
+    /// When it sent the request, by its own clock.
     pub at: DateTime<Utc>,
     /// That clock's largest possible error. None if it is unknown.
     pub clock_error: Option<Duration>,
+    /// When k6 answered that request. None before 0.15, and if a short test has ended without an answer.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub confirmed_at: Option<DateTime<Utc>>,
     /// When the runner sent its first request, or began its first iteration if it makes no requests. None until that
     /// request or iteration has finished.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -196,6 +199,7 @@ impl Start {
     /// Makes the clock error and the optional times safe to calculate with.
     fn clean(&mut self) {
         self.clock_error = self.clock_error.map(|error| error.min(LARGEST_CLOCK_ERROR));
+        self.confirmed_at = self.confirmed_at.filter(|time| is_plausible(*time));
         self.load_began_at = self.load_began_at.filter(|time| is_plausible(*time));
         self.answered_at = self.answered_at.filter(|time| is_plausible(*time));
         self.running_since = self.running_since.filter(|time| is_plausible(*time));

@@ -246,6 +246,7 @@ fn report() -> Value {
         clock_error: Some(Duration::ZERO),
         load_began_at: Some(samples::start_at()),
         answered_at: Some(samples::start_at()),
+        confirmed_at: Some(samples::start_at()),
         running_since: Some(samples::start_at()),
     };
     let report = Report {

@@ -2,11 +2,14 @@
 //! what one does without it. `make bench` runs this on a real cluster.
 
 use std::env;
+use std::ops::Range;
 use std::path::Path;
 use std::process::Command;
-use std::thread::available_parallelism;
-use std::time::Duration;
+use std::thread::{self, available_parallelism};
+use std::time::{Duration, Instant};
 
+use chrono::{DateTime, Utc};
+use tminus_tests::job::{apply, kubectl};
 use tminus_tests::node::spread_over;
 use tminus_tests::run::summary;
 use tminus_tests::{Job, Node, Process, Run, number, program, project, script, until};
@@ -32,24 +35,25 @@ fn main() {
     let mut by_today = Vec::new();
     let mut by_release = Vec::new();
     let mut by_loop = Vec::new();
+    let mut by_parallel_loop = Vec::new();
     for round in 1..=ROUNDS {
         eprintln!("round {round} of {ROUNDS}");
         by_today.push(spread(&tminus, || run_with(&today, &tminus, &[])));
         by_release.push(spread(&tminus, || run_with(&released, &tminus, &[])));
-        by_loop.push(spread(&plain, || {
-            plain.create();
-            resume_one_by_one(&plain);
-        }));
+        by_loop.push(spread(&plain, || resume_one_by_one(&plain)));
+        by_parallel_loop.push(spread(&plain, || resume_in_parallel(&plain)));
     }
 
     let cores = available_parallelism().map_or(1, usize::from);
     println!(
-        "From the first to the last of {PODS} pods' first requests, on one node with {cores} cores"
+        "From the first to the last of {PODS} pods' first requests, with 2 VUs each, on one node with {cores} cores"
     );
     println!("{:36} {:>8} {:>8} {:>8}", "ms", "median", "least", "most");
     print_row("tminus", by_today);
     print_row("its last release", by_release);
     print_row("loop of kubectl exec … k6 resume", by_loop);
+    print_row("the same loop in parallel", by_parallel_loop);
+    compare_large_tests();
 
     let nodes = [Node::add(2, 7), Node::add(3, -11)];
     let pod = spread_over(&nodes);
@@ -70,6 +74,68 @@ fn main() {
         }
         print_row(&format!("{vus} VUs"), delays);
     }
+}
+
+/// The shipped Job with 1,000 VUs in each of two pods, so that each pod can have a core.
+fn compare_large_tests() {
+    let with_links = |job: Job| job.with("enableServiceLinks: false", "enableServiceLinks: true");
+    let mut rows = [
+        ("no Services", with_links(large_job("no-services", 0))),
+        ("50 Services", with_links(large_job("services", 50))),
+        ("the same, enableServiceLinks: false", large_job("no-links", 50)),
+    ]
+    .map(|(name, job)| (name, job, Vec::new(), Vec::new()));
+    for _ in 0..ROUNDS {
+        for (_name, job, spreads, delays) in &mut rows {
+            job.create();
+            let output = job
+                .scheduler(&[
+                    "start",
+                    "--wait",
+                    "--start-only",
+                    "--no-interleave",
+                    "--output",
+                    "json",
+                ])
+                .ends_with(0);
+            let first_requests = first_requests(job, 2);
+            spreads.push(first_requests.end - first_requests.start);
+            delays.push(first_requests.end - start_time(&output));
+            job.delete();
+        }
+    }
+    println!("Two pods with 1,000 VUs each, and --start-only");
+    for (name, _job, spreads, delays) in rows {
+        println!("{name}");
+        print_row("  first requests apart", spreads);
+        print_row("  the later one after the start time", delays);
+    }
+}
+
+fn large_job(name: &str, services: usize) -> Job {
+    let job = Job::new(name, 2)
+        .without_warm_up()
+        .with(": 6\n", ": 2\n")
+        .with("cpu: 10m", "cpu: 250m")
+        .with(r#"LOAD, value: "1""#, r#"VUS, value: "1000""#)
+        .with(&format!("{name}-script"), "many-vus");
+    let file = format!("--from-file=script.js={}", script("many-vus.js").display());
+    kubectl(&["-n", name, "create", "configmap", "many-vus", &file]);
+    kubectl(&["-n", name, "delete", "resourcequotas", "--all"]);
+    for number in 0..services {
+        let metadata = format!("{{name: shop-{number}, namespace: {name}}}");
+        apply(&format!(
+            "apiVersion: v1\nkind: Service\nmetadata: {metadata}\nspec: {{ports: [{{port: 80}}]}}"
+        ));
+    }
+    job
+}
+
+/// The start time in a result, by the clock of the target.
+fn start_time(output: &str) -> Instant {
+    let start_at: DateTime<Utc> =
+        serde_json::from_value(summary(output)["tminus"]["startAt"].take()).expect("it is a time");
+    Instant::now() - (Utc::now() - start_at).to_std().expect("it has passed")
 }
 
 /// Without a cluster, so that nothing else needs the CPUs.
@@ -99,6 +165,13 @@ fn run_with(programs: &Path, job: &Job, options: &[&str]) {
 /// Has the Job's pods started, and removes them, so that they do not disturb the next ones.
 fn spread(job: &Job, start: impl FnOnce()) -> Duration {
     start();
+    let first_requests = first_requests(job, PODS);
+    job.delete();
+    first_requests.end - first_requests.start
+}
+
+/// From the first pod's first request to the last pod's.
+fn first_requests(job: &Job, pod_count: usize) -> Range<Instant> {
     let first_requests = until("the load of all pods", || {
         let pods = job.pods().into_iter();
         let firsts = pods.filter_map(|pod| {
@@ -106,30 +179,42 @@ fn spread(job: &Job, start: impl FnOnce()) -> Duration {
             requests.first().copied()
         });
         let firsts: Vec<_> = firsts.collect();
-        (firsts.len() == PODS).then_some(firsts)
+        (firsts.len() == pod_count).then_some(firsts)
     });
-    job.delete();
-    let last = first_requests.iter().max().expect("there are six");
-    let first = first_requests.iter().min().expect("there are six");
-    *last - *first
+    let last = first_requests.iter().max().expect("there are some");
+    let first = first_requests.iter().min().expect("there are some");
+    *first..*last
 }
 
 fn resume_one_by_one(job: &Job) {
-    let k6 = |pod: &str, command: &str| {
-        let mut kubectl = Command::new("kubectl");
-        kubectl.args(["-n", &job.name, "exec", pod, "--", "k6", command]);
-        let output = kubectl.output().expect("it is on the PATH");
-        String::from_utf8_lossy(&output.stdout).into_owned()
-    };
+    for pod in create_paused_pods(job) {
+        k6_in_pod(job, &pod, "resume");
+    }
+}
+
+fn resume_in_parallel(job: &Job) {
+    thread::scope(|scope| {
+        for pod in create_paused_pods(job) {
+            scope.spawn(move || k6_in_pod(job, &pod, "resume"));
+        }
+    });
+}
+
+fn create_paused_pods(job: &Job) -> Vec<String> {
+    job.create();
     until("six paused k6", || {
         let pods = job.pods();
         // It has built its VUs.
-        let is_ready = |pod: &String| k6(pod, "status").contains("status: 4");
-        (pods.len() == PODS && pods.iter().all(is_ready)).then_some(())
-    });
-    for pod in job.pods() {
-        k6(&pod, "resume");
-    }
+        let is_ready = |pod: &String| k6_in_pod(job, pod, "status").contains("status: 4");
+        (pods.len() == PODS && pods.iter().all(is_ready)).then_some(pods)
+    })
+}
+
+fn k6_in_pod(job: &Job, pod: &str, command: &str) -> String {
+    let mut kubectl = Command::new("kubectl");
+    kubectl.args(["-n", &job.name, "exec", pod, "--", "k6", command]);
+    let output = kubectl.output().expect("it is on the PATH");
+    String::from_utf8_lossy(&output.stdout).into_owned()
 }
 
 fn print_row(name: &str, mut spreads: Vec<Duration>) {

@@ -108,6 +108,16 @@ impl Executor {
         most.unwrap_or(1).max(1)
     }
 
+    /// The VUs that k6 activates when the scenario starts.
+    pub fn first_vus(&self) -> u64 {
+        match self {
+            Self::RampingVus { start_vus: vus, .. } | Self::ExternallyControlled { vus, .. } => {
+                vus.unwrap_or(1)
+            }
+            _ => self.pre_allocated_vus().unwrap_or(self.most_vus()),
+        }
+    }
+
     /// The VUs that an arrival rate begins with. None for any other executor.
     pub fn pre_allocated_vus(&self) -> Option<u64> {
         match self {

@@ -113,6 +113,19 @@ impl ScriptLoad {
         vus.reduce(u64::saturating_add)
     }
 
+    /// The first VUs of the scenarios that start together, at the moment with the most.
+    pub fn most_vus_activated_at_once(&self) -> u64 {
+        let mut most = 0;
+        for scenario in &self.scenarios {
+            let together = self
+                .scenarios
+                .iter()
+                .filter(|other| other.start_seconds == scenario.start_seconds);
+            most = most.max(together.map(|other| other.executor.first_vus()).sum());
+        }
+        most
+    }
+
     /// Whether any scenario plans a number of iterations. None if the load is unknown.
     pub fn plans_iterations(&self) -> Option<bool> {
         let plans = self.scenarios.iter().map(ScenarioLoad::iterations);

@@ -40,6 +40,8 @@
 //! | | [`Feature::UnansweredRequests`], `is_past_load` | `--stop-if-missed` counts timeouts, and may judge a teardown() that k6 runs |
 //! | 0.13 | [`Feature::Suites`] | a runner's failure aborts the whole run; only a container's end shows a refused `k6 run` |
 //! | 0.14 | [`Feature::StartOnly`] | a warning; its measurements are ignored |
+//! | 0.15 | `confirmed_at` | the result says when k6 "was told to resume", and cannot warn of a late answer |
+//! | | `k6_runs_setup`, `service_variable_copies` | no note |
 
 use std::mem;
 

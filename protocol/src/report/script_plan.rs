@@ -1,5 +1,6 @@
 //! The part of a report that says what load the runner's script plans. It is known before the start.
 
+use std::num::NonZeroU64;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -56,6 +57,12 @@ pub struct ScriptPlan {
     /// The beat of this runner's arrival rates. None if its agent cannot start at an offset.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub arrivals: Option<Arrivals>,
+    /// Whether k6 runs setup() itself, after the start time.
+    #[serde(default, skip_serializing_if = "super::is_false")]
+    pub k6_runs_setup: bool,
+    /// The VUs that k6 activates at once, times the variables that Kubernetes has set for Services. None if that is 0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub service_variable_copies: Option<NonZeroU64>,
 }
 
 /// How far a ramp gets before it is stopped. Both numbers are VUs, or for a rate, iterations per minute.

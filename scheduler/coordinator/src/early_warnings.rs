@@ -6,6 +6,7 @@ pub mod memory_notes;
 pub mod repeated_numbers;
 pub mod repeated_scripts;
 pub mod same_test;
+pub mod service_links;
 pub mod settings_check;
 pub mod split_warnings;
 pub mod unheard_settings;

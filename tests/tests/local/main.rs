@@ -28,6 +28,7 @@ mod in_an_image;
 mod interleaving;
 mod journeys;
 mod killed_runner;
+mod late_load;
 mod lesson;
 #[path = "../both/lesson_page.rs"]
 mod lesson_page;

@@ -29,7 +29,7 @@ fn each_k6_has_its_own_summary_and_the_result_has_no_numbers() {
     let out = local.directory.path().join("out");
     let read = |name: &str| fs::read_to_string(out.join(name)).expect("it is written");
     for name in ["summary.md", "report.html", "junit.xml"] {
-        assert!(read(name).contains("each started within"), "{name}");
+        assert!(read(name).contains("each resumed within"), "{name}");
         assert!(!read(name).contains("requests"), "{name}");
     }
     let result: Value = serde_json::from_str(&read("summary.json")).expect("it is JSON");

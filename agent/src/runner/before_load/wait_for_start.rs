@@ -133,6 +133,7 @@ impl Runner<'_> {
             spin: self.options.spin,
             marker: self.test.marker.clone(),
             resumed_at: self.reporter.resumed_at.clone(),
+            confirmed_at: self.reporter.confirmed_at.clone(),
         };
         // The trigger waits out the remaining time on its own thread, and then resumes k6.
         trigger.fire().await

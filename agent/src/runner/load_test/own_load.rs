@@ -1,17 +1,61 @@
 //! This runner's part of the script's load, and when its iterations are due.
 
+use std::env;
+use std::num::NonZeroU64;
 use std::time::Duration;
 
+use humantime::format_duration;
 use load::PlannedScenario;
 use protocol::RampFoot;
 use protocol::measurements::{Arrivals, LoadShape, Scenarios, UnevenSplit};
-use protocol::{LoadPart, ScaledLoad};
+use protocol::{LoadPart, ScaledLoad, ScriptPlan};
 
 use super::LoadTest;
 use crate::agent_options::RunOptions;
 use crate::k6::arguments::OwnSegment;
+use crate::pod::count_service_variables;
 
 impl LoadTest {
+    /// What the scheduler needs to know about this runner's load before the start.
+    pub fn script_plan(&self, options: &RunOptions) -> ScriptPlan {
+        let script = &self.script;
+        let is_split = options.settings.split;
+        ScriptPlan {
+            script_file: script.file_name.clone(),
+            script_content: script.checksum.map(|sum| format!("{sum:016x}")),
+            max_duration: script.load.longest_duration().map(format_like_k6),
+            planned_duration: self.planned_duration(options),
+            planned_iterations: self.planned_iterations(options),
+            // If k6 runs setup() itself, the scenarios start whenever that ends.
+            script_duration: script
+                .load
+                .planned_duration()
+                .filter(|_| !self.k6_runs_setup()),
+            plans_iterations: script.load.plans_iterations(),
+            repeated_number: script.repeated_number(is_split, options.index().is_some()),
+            is_split,
+            uneven_split: self.uneven_split(options),
+            scaled_load: self.scaled_load(options),
+            ramp_foot: self.ramp_foot(options),
+            skipped: options.settings.skipped().unwrap_or_default(),
+            arrivals: Some(self.arrivals(options)),
+            k6_runs_setup: self.k6_runs_setup(),
+            service_variable_copies: self.service_variable_copies(options),
+        }
+    }
+
+    /// k6 copies its environment for each VU that it activates, and does that only after the start time.
+    fn service_variable_copies(&self, options: &RunOptions) -> Option<NonZeroU64> {
+        if self.command.switch("include-system-env-vars") == Some(false) {
+            return None;
+        }
+        let names =
+            Vec::from_iter(env::vars_os().filter_map(|(name, _value)| name.into_string().ok()));
+        let share = OwnSegment::of_runner(options).map_or(1.0, OwnSegment::share);
+        let vus = share * self.script.load.most_vus_activated_at_once() as f64;
+        NonZeroU64::new((vus * count_service_variables(&names) as f64) as u64)
+    }
+
     pub fn planned_scenarios(&self, options: &RunOptions) -> Vec<PlannedScenario> {
         match OwnSegment::of_runner(options) {
             Some(part) => self.script.load.plan(part.load.share(), part.runners),
@@ -130,4 +174,9 @@ impl LoadTest {
         }
         self.script.load.first_iteration_due()
     }
+}
+
+/// Formats a duration without spaces, such as `10m30s`.
+fn format_like_k6(duration: Duration) -> String {
+    format_duration(duration).to_string().replace(' ', "")
 }

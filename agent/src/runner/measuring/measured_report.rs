@@ -20,7 +20,9 @@ impl Measuring<'_> {
     ) {
         report.samples_may_not_fit = self.plan.samples_may_not_fit;
         report.has_no_summary = self.plan.has_no_summary;
-        report.start = resumed_at.map(|time| self.start(time));
+        if let (Some(start), Some(time)) = (report.start, resumed_at) {
+            report.start = Some(self.with_first_load(start, time));
+        }
         report.longest_lag = self.samples.times().longest_lag();
         report.has_many_series = self.samples.metrics().series_count.has_many();
         report.clock_steps = self.samples.times().clock_steps();
@@ -35,9 +37,9 @@ impl Measuring<'_> {
         time_until_next_second(&self.samples)
     }
 
-    /// When k6 was resumed, sent its first request, and got its first response.
-    fn start(&self, resumed_at: Bounds) -> Start {
-        let at = resumed_at.best_guess();
+    /// Adds when k6 sent its first request, and got its first response.
+    fn with_first_load(&self, start: Start, resumed_at: Bounds) -> Start {
+        let at = start.at;
         // The samples have the steady time, which may be off. Shift them by the offset at the start.
         let clock_offset = at - resumed_at.steady_time;
         let metrics = self.samples.metrics();
@@ -56,6 +58,6 @@ impl Measuring<'_> {
         let since_resume = last_time - at;
         let drift = largest_drift(since_resume).to_std().unwrap_or_default();
         let clock_error = resumed_at.error().map(|error| error + drift);
-        Start { at, clock_error, load_began_at, answered_at, running_since }
+        Start { clock_error, load_began_at, answered_at, running_since, ..start }
     }
 }

@@ -1,6 +1,7 @@
 //! Waits until enough runners are ready for a test stage, has them run setup(), and then has the plan published.
 
 use std::collections::HashSet;
+use std::sync::Once;
 use std::time::Duration;
 
 use model::{Error, Runner, StageKind, Status, Stuck, Waiting};
@@ -9,6 +10,7 @@ use protocol::{Message, Plan, Published, RENEW_EVERY};
 use tokio::time::sleep;
 use tracing::info;
 
+use crate::early_warnings::service_links::note_on_service_links;
 use crate::early_warnings::{
     memory_notes, repeated_numbers, repeated_scripts, same_test, settings_check, split_warnings,
     unheard_settings,
@@ -221,6 +223,11 @@ impl<P: Backend> Run<P> {
     }
 
     fn warn_of_runners(&mut self) {
+        if let Some(note) = note_on_service_links(&self.outcome.runners) {
+            // All stages have the same pods.
+            static SAID: Once = Once::new();
+            SAID.call_once(|| self.say(note));
+        }
         for note in setup_turns::notes_on_old_agents(&self.outcome.runners, &self.published) {
             self.say(&note);
         }

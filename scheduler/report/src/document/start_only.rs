@@ -15,7 +15,7 @@ pub fn runners_table(summary: &Summary) -> Table {
     let mut runners = Vec::from_iter(&summary.runners);
     runners.sort_by_key(|runner| !runner.has_problem);
     let rows = runners.into_iter().map(row).collect();
-    let table = Table::new("Runners", &["late by", "clock error", "status"], rows);
+    let table = Table::new("Runners", &["resumed after", "clock error", "status"], rows);
     Table {
         essential_columns: &["status"],
         conclusion: Some(NOTHING_MEASURED.to_owned()),
@@ -33,7 +33,7 @@ fn row(runner: &RunnerRow) -> Row {
     };
     let cells = vec![
         runner.runner.to_string(),
-        runner.behind_plan.map(duration_text).unwrap_or_default(),
+        runner.resumed.map(duration_text).unwrap_or_default(),
         runner.clock_error.map(duration_text).unwrap_or_default(),
         end,
     ];

@@ -128,6 +128,9 @@ fn text(finding: &RunnerFinding, known_code: Option<u8>) -> Option<String> {
                 .to_owned()
         }
         RunnerFinding::Late { seconds } => format!("started {seconds:.1} s late"),
+        RunnerFinding::ResumedLate { seconds } => {
+            format!("k6 resumed {seconds:.1} s late (--late-tolerance): it may have had no CPU time")
+        }
         RunnerFinding::NoResult(why) => format!("no result: {why}"),
         RunnerFinding::Unfinished { has_partial_result: true } => {
             "ended without a result: only its requests, failures, latencies and iterations up to its last report are \

@@ -18,7 +18,11 @@ pub fn runners_line(summary: &Summary) -> String {
     if summary.started > 1
         && let Some(spread) = summary.spread
     {
-        line += &format!(", each started within {} of its plan", duration_text(spread.measured));
+        line += &format!(
+            ", each {} within {} of its plan",
+            timed_event(summary),
+            duration_text(spread.measured)
+        );
         match spread.at_most {
             Some(at_most) if at_most > spread.measured => {
                 line += &format!(" (at most {} with clock error)", duration_text(at_most));
@@ -32,6 +36,21 @@ pub fn runners_line(summary: &Summary) -> String {
         line += ", arrivals interleaved";
     }
     line
+}
+
+/// What the spread of the start was measured at.
+fn timed_event(summary: &Summary) -> &'static str {
+    let mut started = summary
+        .runners
+        .iter()
+        .filter(|runner| runner.behind_plan.is_some());
+    if summary.start_only.is_none() {
+        "started"
+    } else if started.all(|runner| runner.resumed.is_some()) {
+        "resumed"
+    } else {
+        "was told to resume"
+    }
 }
 
 /// Returns a text such as `main: 4 of 4 runners for 30.2s, each started within 2.9ms of its plan`.

@@ -124,7 +124,7 @@ pub fn warning_text(summary: &Summary, finding: &Finding) -> Option<String> {
         }
         Finding::FailedCheck { .. } => failed_check_text(summary)?,
         Finding::Event(_) => event_warning(summary)?,
-        Finding::Runner(_, finding) => runner_warning(finding)?,
+        Finding::Runner(_, finding) => runner_warning(summary, finding)?,
         Finding::SkippedScenarios(names) => {
             format!("--skip-first left out all of {}", names.join(", "))
         }
@@ -139,6 +139,7 @@ pub fn warning_text(summary: &Summary, finding: &Finding) -> Option<String> {
         | Finding::Progress(_)
         | Finding::NeverAppeared { .. }
         | Finding::SetupFailedInSome { .. }
+        | Finding::SetupAfterStart
         | Finding::AbortedFor(_)
         | Finding::Stopped(_)
         | Finding::AtLimit(_)
@@ -160,11 +161,12 @@ pub fn warning_text(summary: &Summary, finding: &Finding) -> Option<String> {
 
 /// None for a failure or a note.
 #[deny(clippy::wildcard_enum_match_arm)]
-fn runner_warning(finding: &RunnerFinding) -> Option<String> {
+fn runner_warning(summary: &Summary, finding: &RunnerFinding) -> Option<String> {
     Some(match finding {
         RunnerFinding::Overloaded { .. } => "a runner was overloaded".to_owned(),
         RunnerFinding::Shortage(shortage) if shortage.is_of_cpu() => SHORT_OF_CPU.to_owned(),
         RunnerFinding::Shortage(shortage) => format!("a runner {shortage}"),
+        RunnerFinding::ResumedLate { .. } => late_resume_text(summary)?,
         RunnerFinding::ClockSet(_) => "a runner's clock was set".to_owned(),
         RunnerFinding::Absent { .. } => "a runner was cut off for a while".to_owned(),
         RunnerFinding::StillRunning(_) => "a runner's container has not ended".to_owned(),
@@ -198,6 +200,17 @@ fn runner_warning(finding: &RunnerFinding) -> Option<String> {
         | RunnerFinding::ManySeries
         | RunnerFinding::Remark(_) => return None,
     })
+}
+
+/// `runner-2 resumed late`, about the first such runner.
+fn late_resume_text(summary: &Summary) -> Option<String> {
+    let mut texts = Vec::new();
+    for finding in &summary.findings {
+        if let Finding::Runner(runner, RunnerFinding::ResumedLate { .. }) = finding {
+            texts.push(format!("{runner} resumed late"));
+        }
+    }
+    first_and_count(&texts, "more runner")
 }
 
 /// `the check "paid" failed 3 of 3 times`, about the first of the checks that failed often.

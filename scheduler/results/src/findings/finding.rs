@@ -37,6 +37,8 @@ pub enum Finding {
     SetupFailedInSome {
         runners: usize,
     },
+    /// Each k6 ran setup() itself, between the start time and its load.
+    SetupAfterStart,
     /// One runner's end aborted the others. Contains its name, and what happened to it.
     AbortedFor(String),
 
@@ -212,6 +214,7 @@ impl Finding {
             | Self::ScriptWithoutPlan(_)
             | Self::NeedsWait(_)
             | Self::SetupFailedInSome { .. }
+            | Self::SetupAfterStart
             | Self::UnjudgedInterruptions(_)
             | Self::UnlistedStatus(_)
             | Self::PartialRows(_)

@@ -22,7 +22,7 @@ use crate::merge::runner_row::{lateness, was_aborted_because_of_another};
 use crate::merge::scenario_rows::{idle_scenarios, scenario_rows};
 use crate::summary::{StartOnly, unix_seconds};
 use crate::{Finding, MergedResult, RunnerFinding, RunnerRow, ScenarioRow, TargetActivity};
-use runner_end::assess_end;
+use runner_end::{assess_end, late_resume};
 
 /// What is known about all runners of a stage.
 #[derive(Default)]
@@ -108,6 +108,7 @@ pub fn assess_runners(
         assessment.check_extra_load(outcome);
     }
     assessment.findings.extend(setup_failed_in_some(outcome));
+    assessment.findings.extend(setup_after_start(outcome));
     assessment.add_unfinished(&runners_without_result, outcome);
     // The remaining steps must come after `add_unfinished`, because it adds partial results.
     assessment.align_times(outcome);
@@ -149,7 +150,10 @@ impl Assessment {
             self.findings.push(about_runner);
         }
         if row.has_started {
-            for finding in findings_about_timing(runner) {
+            for finding in findings_about_timing(runner)
+                .into_iter()
+                .chain(late_resume(runner, outcome))
+            {
                 self.add_finding(&runner.name, finding);
             }
             if let Some(plan) = &outcome.plan
@@ -262,6 +266,16 @@ impl Assessment {
         runners.retain(|runner| script.is_none() || runner.script.as_deref() == script);
         results_of(&runners, &self.results)
     }
+}
+
+/// Runners that resume together do not begin their load together if each k6 first runs setup().
+fn setup_after_start(outcome: &Outcome) -> Option<Finding> {
+    let mut reports = outcome
+        .runners
+        .iter()
+        .filter_map(|runner| runner.report.as_ref());
+    let is_run_by_k6 = reports.any(|report| report.script.k6_runs_setup);
+    (is_run_by_k6 && outcome.count_started() > 1).then_some(Finding::SetupAfterStart)
 }
 
 /// If each runner ran setup(), and only some failed, they may have collided, as when each creates the same account.
@@ -459,6 +473,24 @@ mod tests {
             let plan = outcome.plan.as_mut().expect("there is a plan");
             plan.start_at -= TimeDelta::seconds(5);
             assert_eq!(findings_about_runners(&outcome), [RunnerFinding::Late { seconds: 5.0 }]);
+        }
+    }
+
+    #[test]
+    fn a_late_answer_to_the_resume_is_a_warning_and_a_missing_one_is_none() {
+        for (answered_after, expected) in [
+            (None, vec![]),
+            (Some(0), vec![]),
+            (Some(5), vec![RunnerFinding::ResumedLate { seconds: 5.0 }]),
+        ] {
+            let mut runner = samples::finished("a", 0, json!({}));
+            let report = Arc::make_mut(runner.report.as_mut().expect("it has finished"));
+            let start = report.start.as_mut().expect("it has started");
+            start.confirmed_at =
+                answered_after.map(|seconds| start.at + TimeDelta::seconds(seconds));
+            let outcome = samples::outcome(vec![runner, samples::finished("b", 0, json!({}))]);
+            assert_eq!(findings_about_runners(&outcome), expected);
+            assert_eq!(samples::summary(&outcome).verdict().exit_code(), 0);
         }
     }
 }

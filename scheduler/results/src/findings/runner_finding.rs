@@ -46,6 +46,10 @@ pub enum RunnerFinding {
     Late {
         seconds: f64,
     },
+    /// It asked k6 to resume in time, but the answer came this late.
+    ResumedLate {
+        seconds: f64,
+    },
     /// Contains the reason, as reported.
     NoResult(String),
     /// It ended without a result. Another finding says what that means for the run.
@@ -152,6 +156,7 @@ impl RunnerFinding {
             | Self::MistakenForTrend(_) => Severity::Failure(ExitReason::ThresholdFailed),
             Self::ClockSet(steps) if steps.largest_at_second < 0 => Severity::Note,
             Self::Absent { .. }
+            | Self::ResumedLate { .. }
             | Self::StillRunning(_)
             | Self::RemovedAfterTest(_)
             | Self::TeardownCutOff

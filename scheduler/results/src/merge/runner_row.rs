@@ -28,15 +28,17 @@ pub struct RunnerRow {
     pub has_started: bool,
     /// How long after the start time the runner was due to start, so that its arrivals interleave with the others'.
     pub offset: f64,
+    /// How much later than planned k6 answered the request to resume. None if no answer was reported.
+    pub resumed: Option<f64>,
     /// How much later than planned k6 got going. None if the runner did not report its start.
     ///
-    /// This is measured at the first iteration. If the runner does not know when that was due, it is measured when the
-    /// runner told k6 to start.
+    /// This is measured at the first iteration. If the runner does not know when that was due, it is measured when k6
+    /// resumed, or else when it was told to.
     pub behind_plan: Option<f64>,
     /// How long after the start time the runner began to generate load. None if it did not report its start.
     ///
     /// The load begins with the first request, or with the first iteration if the test sends no requests. If the runner
-    /// reported neither, the time at which it told k6 to start is used instead.
+    /// reported neither, the time at which k6 resumed is used instead.
     pub lateness: Option<f64>,
     /// How long after the start time the runner got its first answer. None if that is unknown.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -146,7 +148,10 @@ impl RunnerRow {
         if let Some(start) = runner.reported_start()
             && let Some(plan) = &outcome.plan
         {
-            let k6_resumed_at = start.at;
+            row.resumed = start
+                .confirmed_at
+                .map(|at| milliseconds_after_start(at, plan) - row.offset);
+            let k6_resumed_at = start.confirmed_at.unwrap_or(start.at);
             let running_since = start.running_since.unwrap_or(k6_resumed_at);
             row.behind_plan = Some(milliseconds_after_start(running_since, plan) - row.offset);
             let load_began_at = start.load_began_at.unwrap_or(k6_resumed_at);

@@ -118,6 +118,21 @@ fn too_late_by(runner: &Runner, plan: &Plan, outcome: &Outcome) -> Option<TimeDe
     is_late.then_some(lateness)
 }
 
+/// None unless the runner asked its k6 to resume in time, and k6 answered too late.
+pub fn late_resume(runner: &Runner, outcome: &Outcome) -> Option<RunnerFinding> {
+    let plan = outcome.plan.as_ref()?;
+    let start = runner.reported_start()?;
+    // A runner that is alone may ask at any time.
+    let due_at = if outcome.count_started() > 1 {
+        runner.due_at(plan)
+    } else {
+        start.at
+    };
+    let delay = start.confirmed_at? - due_at;
+    let is_late = delay > late_tolerance(plan) && too_late_by(runner, plan, outcome).is_none();
+    is_late.then_some(RunnerFinding::ResumedLate { seconds: delay.as_seconds_f64() })
+}
+
 /// How long after the start time a runner may start without being late.
 fn late_tolerance(plan: &Plan) -> TimeDelta {
     // A damaged plan may have a time that is too long for a `TimeDelta`.
