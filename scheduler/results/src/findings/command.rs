@@ -151,9 +151,7 @@ pub fn judge_suite(end: &SuiteEnd, tests: &[JudgedTest]) -> Vec<CommandFinding> 
         match judged.verdict {
             Verdict::Passed => {}
             Verdict::Doubtful => findings.push(CommandFinding::DoubtfulTest { test }),
-            // A script that ends at a missed threshold leaves too few runners for the next test, which says nothing new.
-            Verdict::Failed(ExitReason::NoQuorum)
-                if Verdict::of_command(&findings).reason() == ExitReason::ThresholdFailed => {}
+            Verdict::Failed(reason) if follows_failure(reason, &findings) => {}
             Verdict::Failed(reason) => findings.push(CommandFinding::FailedTest { test, reason }),
         }
     }
@@ -176,6 +174,11 @@ pub fn judge_suite(end: &SuiteEnd, tests: &[JudgedTest]) -> Vec<CommandFinding> 
     findings
 }
 
+/// The first failure gives the exit code, because later ones may be its effects. A user's abort never is.
+fn follows_failure(reason: ExitReason, earlier: &[CommandFinding]) -> bool {
+    Verdict::of_command(earlier).has_failed() && reason != ExitReason::Aborted
+}
+
 /// `wanted`: `--tests`.
 pub fn missing_tests(tests: &[JudgedTest], wanted: Option<usize>) -> Option<CommandFinding> {
     let ran = tests.iter().filter(|test| test.has_run).count();
@@ -191,6 +194,7 @@ fn hidden_by_success(tests: &[JudgedTest]) -> Vec<CommandFinding> {
         match judged.verdict {
             Verdict::Passed => {}
             Verdict::Doubtful => findings.push(CommandFinding::DoubtfulTest { test }),
+            Verdict::Failed(reason) if follows_failure(reason, &findings) => {}
             Verdict::Failed(reason) if reason.exit_code() == exit::USAGE => {
                 findings.push(CommandFinding::RefusedTest { test });
             }
@@ -219,7 +223,7 @@ mod tests {
             (0, vec![test(Passed), test(Doubtful)], Doubtful),
             (0, vec![test(Failed(threshold)), test(Passed)], Doubtful),
             (0, vec![gated(threshold), test(Passed)], Failed(threshold)),
-            (0, vec![gated(threshold), gated(crash)], Failed(crash)),
+            (0, vec![gated(threshold), gated(crash)], Failed(threshold)),
             (2, vec![gated(threshold)], Failed(ExitReason::Runner(2))),
             (3, vec![test(Passed)], Failed(ExitReason::Runner(3))),
             (0, vec![test(Failed(ExitReason::WrongUsage))], Failed(ExitReason::WrongUsage)),
@@ -238,6 +242,26 @@ mod tests {
             let refusal = Some("it has a path".to_owned());
             let findings = judge_command(CommandEnd::Exited(code), refusal, &[passed]);
             assert_eq!(Verdict::of_command(&findings).exit_code(), expected);
+        }
+    }
+
+    #[test]
+    fn the_first_failure_of_a_suite_gives_its_exit_code() {
+        use ExitReason::{Aborted, Incomplete, NoQuorum, Runner, ThresholdFailed};
+        for (reasons, code) in [
+            ([ThresholdFailed, NoQuorum], 99),
+            ([ThresholdFailed, Runner(exit::NO_PLAN)], 99),
+            ([Incomplete, Runner(137)], 78),
+            ([Runner(107), ThresholdFailed], 107),
+            ([ThresholdFailed, Aborted], 76),
+        ] {
+            let tests = reasons.map(|reason| JudgedTest {
+                verdict: Verdict::Failed(reason),
+                has_run: true,
+                has_passed_gates: true,
+            });
+            let findings = judge_suite(&SuiteEnd::default(), &tests);
+            assert_eq!(Verdict::of_command(&findings).exit_code(), code, "{reasons:?}");
         }
     }
 }

@@ -71,7 +71,7 @@ fn each_test_after_a_warm_up_has_its_start_its_result_and_its_verdict() {
     reader.save(&reader.job_with_line(line));
     let output = reader
         .tminus("run -f job.yaml --history history")
-        .ends_with(107);
+        .ends_with(99);
     assert!(output.contains("2 of 4 tests failed"), "{output}");
     assert_eq!(reader.target.rows("warmup"), Vec::from_iter(0..40));
     reader.assert_whole_load("first", 1);
