@@ -77,8 +77,13 @@ impl Reader {
             .replace("env:", &format!("{resources}\n          env:"))
     }
 
-    /// The page's Job with only the changes that the start needs.
+    /// The page's first Job with only the changes that the start needs.
     fn smallest_job(&self, runners: usize, variables: &str) -> String {
+        self.first_job(runners, variables)
+            .replace("completionMode: Indexed\n  backoffLimitPerIndex", "backoffLimit")
+    }
+
+    fn first_job(&self, runners: usize, variables: &str) -> String {
         let lines = block(&self.page, "diff").split_inclusive('\n');
         let job: String = lines
             .filter_map(|line| line.strip_prefix([' ', '+']))
