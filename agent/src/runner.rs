@@ -156,6 +156,7 @@ async fn run_k6(
         teardown: Teardown::new(api.clone()),
         k6: K6 { api, group: process.group, is_finishing: Cell::new(false) },
         has_run_setup: Cell::new(false),
+        is_in_setup: Cell::new(false),
         setup_data: RefCell::default(),
         setup_took: Cell::default(),
         load_ended_at: OnceCell::new(),
@@ -254,6 +255,8 @@ pub struct Runner<'a> {
     k6: K6,
     /// Whether the agent made k6 run setup() before the start time.
     has_run_setup: Cell<bool>,
+    /// Whether that is under way.
+    is_in_setup: Cell<bool>,
     /// What setup() returned, as JSON. Empty if k6 did not report it.
     setup_data: RefCell<Vec<u8>>,
     /// How long setup() took before the start time.
@@ -287,14 +290,10 @@ impl Runner<'_> {
     /// Gets k6 ready, resumes it at the start time, and tells it to exit after the test. Returns only if something goes
     /// wrong.
     async fn run_load(&self) -> Result<Infallible, EndReason> {
-        self.wait_until_k6_is_paused().await?;
-        let plan = if self.options.is_only_runner() {
-            // `run_k6` has already waited for the start time, before it started k6.
-            self.plan_for_now()?
-        } else {
-            self.get_ready_with_others().await?
-        };
-        self.resume_k6_at_start_time(plan).await?;
+        tokio::select! {
+            resumed = self.get_ready_and_resume() => resumed?,
+            end = self.wait_for_abort_while_paused() => return Err(end),
+        }
         self.wait_until_k6_runs().await?;
         self.reporter.set_phase(Phase::Running);
         self.report_limits_of_teardown();
@@ -306,6 +305,17 @@ impl Runner<'_> {
         // Normally k6 now exits, and the caller drops this future. The wait ends only if k6 hangs.
         let hung = self.wait_for_hung_summary().await;
         Err(hung)
+    }
+
+    async fn get_ready_and_resume(&self) -> Result<(), EndReason> {
+        self.wait_until_k6_is_paused().await?;
+        let plan = if self.options.is_only_runner() {
+            // `run_k6` has already waited for the start time, before it started k6.
+            self.plan_for_now()?
+        } else {
+            self.get_ready_with_others().await?
+        };
+        self.resume_k6_at_start_time(plan).await
     }
 
     /// Does what a lingering k6 waits for after its load, and then lets it exit.

@@ -20,10 +20,10 @@ use coordinator::{Backend, Messages, Publishing, STOPPED_WITHIN, Snapshot};
 use futures_util::future::join_all;
 use model::{AfterK6, Error, Outcome, Runner, Script, Stage, Status, Waiting, check};
 use nix::unistd::Pid;
-use program::k6_log::without_errors_of_k6;
+use program::k6_log::{is_from_console, without_errors_of_k6};
 use program::signs_of_life::with_signs_of_life;
 use program::terminal_text::{is_progress, without_wrapping};
-use program::{Output, Signals, terminal};
+use program::{Output, Signals, shell_quoted, terminal};
 use protocol::store::directory;
 use protocol::{Message, Published, RunMessage, RunnerName, StageName, Store};
 use tokio::task::JoinSet;
@@ -31,7 +31,7 @@ use tokio::time::sleep;
 
 use local_agent::Agent;
 pub use local_agent::{agent_program, child_processes};
-use runner_files::RunnerFile;
+use runner_files::{RunnerFile, add_reported_file};
 use runner_logs::NewLines;
 use script_lines::ScriptLines;
 use start_agents::LocalRun;
@@ -55,6 +55,8 @@ pub struct Machine {
     shows_all_k6_output: bool,
     /// Set if the output goes to the user's command, unless that gets all of it.
     script_lines: Option<ScriptLines>,
+    /// Whether that command gets the summary of each k6, because there is none of all runners.
+    shows_each_summary: bool,
     /// The format of the run's result on standard output.
     result_format: Output,
     /// The files that the user asked k6 for, and that each runner writes under a name of its own.
@@ -79,6 +81,7 @@ impl Machine {
             is_like_plain_k6: false,
             shows_all_k6_output: false,
             script_lines: None,
+            shows_each_summary: false,
             result_format: Output::Text,
             runner_files: Vec::new(),
             terminal_task: JoinSet::new(),
@@ -183,6 +186,19 @@ impl Machine {
         }
     }
 
+    /// Shows what one k6 after another has printed, except for the script's log, which was shown as it came.
+    fn show_each_summary(&mut self) {
+        for agent in &mut self.agents {
+            terminal::print_error_line(format_args!("\nk6 in {}:", agent.runner));
+            for line in agent.output.whole_stdout().into_iter().flatten() {
+                let line = String::from_utf8_lossy(&line);
+                if !is_from_console(&line) {
+                    terminal::print(&format!("{line}\n"));
+                }
+            }
+        }
+    }
+
     /// Shows what follows the last line break in the output of a single runner's k6, which must have exited.
     fn show_unfinished_line(&mut self) {
         if self.shows_all_k6_output
@@ -248,7 +264,8 @@ impl Backend for Machine {
 
     fn command_for_log(&self, runner: &RunnerName, _stage: &StageName) -> Option<String> {
         let agent = self.agents.iter().find(|agent| agent.runner == *runner)?;
-        Some(format!("cat {}", self.log_directory.join(agent.log.file_name()?).display()))
+        let log = self.log_directory.join(agent.log.file_name()?);
+        Some(format!("cat {}", shell_quoted(&log.to_string_lossy())))
     }
 
     fn starts_agents(&self) -> bool {
@@ -304,6 +321,14 @@ impl Backend for Machine {
         // Pass no start time, so that k6's last messages are shown like those before the test: once for each script.
         self.show_output(&Published::default());
         self.show_unfinished_line();
+        for agent in &mut self.agents {
+            // This completes its log.
+            agent.output.take_unfinished_line();
+        }
+        if self.shows_each_summary {
+            self.show_each_summary();
+            self.runner_files.retain(|file| !file.is_standard_output());
+        }
         let with_samples = self.agents.iter().filter(|agent| agent.has_samples);
         let runners = Vec::from_iter(with_samples.map(|agent| &*agent.runner));
         for file in &self.runner_files {
@@ -353,6 +378,11 @@ impl Backend for Machine {
             }
         }
         for report in reports {
+            if let Some(local) = &self.local {
+                for path in &report.end.renamed_files {
+                    add_reported_file(&mut self.runner_files, local.directory_of_k6().join(path));
+                }
+            }
             let name = report.runner.clone();
             let agent = self.agents.iter().find(|agent| agent.runner == name);
             // This is only the status of the process. The caller refines it with what the report says.
@@ -371,7 +401,9 @@ impl Backend for Machine {
                 .find(|agent| agent.runner == runner.name)
             {
                 runner.script.clone_from(&agent.script);
-                agent.has_samples = runner.reported_start().is_some() || has_setup_failed(runner);
+                agent.has_samples = runner.reported_start().is_some()
+                    || has_setup_failed(runner)
+                    || runner.ended_by_threshold();
             }
         }
         // Within each script, shorter names come first, so that runner-9 is before runner-10.

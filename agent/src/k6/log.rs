@@ -87,6 +87,10 @@ fn is_progress_while_paused(line: &str, last_was_progress: bool) -> bool {
 pub async fn copy_stderr(stderr: impl AsyncRead + Unpin, mut logged: ErrorsInLog) -> ErrorsInLog {
     copy_lines(stderr, tokio::io::stderr(), |line| {
         logged.read_line(&String::from_utf8_lossy(line));
+        // The agent's own log follows, and must begin on a new line.
+        if !line.ends_with(b"\n") {
+            line.push(b'\n');
+        }
     })
     .await;
     logged

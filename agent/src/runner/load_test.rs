@@ -1,24 +1,22 @@
 //! The test that k6 should run, as the agent reads it from the user's command and script.
 
+mod own_files;
 mod own_load;
 mod setup_and_teardown;
 mod start_k6;
 mod users_variables;
 
-use std::io;
 use std::path::{Path, PathBuf};
 
-use program::k6_log::BEFORE_HANDLE_SUMMARY;
 use program::{K6Command, StandardInput};
 use protocol::Setup;
-use serde_json::json;
+use tempfile::NamedTempFile;
 
 use crate::agent_options::{RunOptions, Variables};
 use crate::end::EndReason;
 use crate::k6::arguments::is_summary_off;
 use crate::k6::flags;
 use crate::k6::named_files::name_in_files;
-use crate::k6::script::archive::literal;
 use crate::k6::script::script_facts;
 use crate::k6::script::script_facts::Script;
 use crate::k6::script::script_facts::with_variables;
@@ -29,10 +27,6 @@ use crate::runner::measuring::MeasuringPlan;
 use setup_and_teardown::when_setup_runs;
 pub use start_k6::K6Changes;
 use users_variables::with_users_variables;
-
-/// A JavaScript module that wraps the user's script, and adds the runner's name to the files of its handleSummary().
-const RENAME_FILES_MODULE: &str =
-    concat!(include_str!("../k6/named_files.js"), include_str!("../k6/with_name.js"));
 
 /// A k6 test as this runner runs it.
 pub struct LoadTest {
@@ -48,6 +42,8 @@ pub struct LoadTest {
     pub setup: Setup,
     /// Whether this is the single runner of a `tminus local`.
     is_only_runner: bool,
+    /// Whether k6 does everything by itself once it is resumed: `--start-only --setup k6`.
+    is_left_to_k6: bool,
     /// None if the test is not measured.
     pub measuring: Option<MeasuringPlan>,
     /// The file that this runner creates right before the test. If the container is restarted, the agent finds it, and
@@ -56,6 +52,8 @@ pub struct LoadTest {
     /// The runner's name, to add to the names of output files so that runners on one machine do not overwrite each
     /// other's. None if there is no need to.
     name_in_files: Option<String>,
+    /// Where k6 lists the paths that handleSummary() has named. None unless they are changed, and nobody writes to them.
+    summary_paths: Option<NamedTempFile>,
 }
 
 impl LoadTest {
@@ -92,9 +90,11 @@ impl LoadTest {
         let mut test = Self {
             setup: when_setup_runs(options, &script),
             is_only_runner: options.is_only_runner(),
+            is_left_to_k6: options.settings.start_only && options.settings.setup == Some(Setup::K6),
             thresholds: thresholds(&script.options),
             measuring: None,
             name_in_files: name_in_files(),
+            summary_paths: None,
             command,
             script,
             standard_input,
@@ -109,32 +109,13 @@ impl LoadTest {
             keep_only_aborting_thresholds(&mut test.script.options);
             test.thresholds = thresholds(&test.script.options);
         }
-        test.add_runner_name_to_summary_files()
+        test.add_runner_name_to_summary_files(options)
             .map_err(cannot_run)?;
         if test.measuring.is_none() && test.name_in_files.is_none() {
             // Nothing needs it any more, and in a pod it takes up memory.
             test.script.archive = None;
         }
         Ok(test)
-    }
-
-    /// Keeps runners on one machine from overwriting each other's handleSummary() files, by wrapping the script in
-    /// [`RENAME_FILES_MODULE`]. k6 then gets the script and the module as an archive on its standard input.
-    fn add_runner_name_to_summary_files(&mut self) -> io::Result<()> {
-        if let Some(name) = &self.name_in_files
-            && let Some(archive) = &self.script.archive
-            && self.script.has_handle_summary
-        {
-            // A file with the script's lines may be data, and must get no other line.
-            let console_output = self.command.setting("console-output").unwrap_or_default();
-            let is_console_in_log = console_output.is_empty() && self.reads_log();
-            let marker = is_console_in_log.then(|| format!("{BEFORE_HANDLE_SUMMARY} only {name}"));
-            let placeholders =
-                [("'RUNNER'", literal(name)), ("'LOG_MARKER'", json!(marker).to_string())];
-            self.standard_input = archive.with_module(RENAME_FILES_MODULE, &placeholders)?;
-            self.command.set_archive(archive.input_path().into());
-        }
-        Ok(())
     }
 
     /// Whether k6 writes its log to the agent, and not to a file or a server.

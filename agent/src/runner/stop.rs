@@ -208,7 +208,8 @@ impl Runner<'_> {
         // If the other runners have setup()'s data, they can run the test without this one, and one of them then runs
         // teardown() for all. But they run no test if the run was aborted, or if no start time was published.
         let others_have_data = self.messages.borrow().setup_data.is_some();
-        let others_run_no_test = matches!(end, EndReason::Aborted(_) | EndReason::NoPlan(_));
+        let others_run_no_test =
+            matches!(end, EndReason::Aborted(_) | EndReason::Threshold(_) | EndReason::NoPlan(_));
         let has_something_to_do = self.test.script.has_teardown || self.test.setup == Setup::Once;
         has_something_to_do && (!others_have_data || others_run_no_test)
     }
@@ -225,7 +226,7 @@ async fn next_repeated_signal(signals: &mut Signals, count: &Cell<u32>) -> Signa
     }
 }
 
-async fn poll_until(condition: impl Fn() -> bool) {
+pub async fn poll_until(condition: impl Fn() -> bool) {
     while !condition() {
         sleep(POLL_INTERVAL_DURING_TEST).await;
     }

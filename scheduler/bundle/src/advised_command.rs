@@ -5,6 +5,7 @@ use std::env;
 use program::K6Command;
 use program::k6_command::FLAGS_NOT_FOR_ARCHIVE;
 use program::secret_names::may_be_name_of_secret;
+use program::shell_quoted;
 
 /// The flags that change how a script is loaded. `k6 inspect` rejects most others.
 const FLAGS_FOR_INSPECT: [&str; 5] =
@@ -49,13 +50,13 @@ fn word_for_shell(word: &str) -> String {
         } else {
             shown_value(name, value)
         };
-        return format!("-e {}={value}", quoted(name));
+        return format!("-e {}={value}", shell_quoted(name));
     }
     match word.split_once('=') {
         Some((flag, value)) if flag.starts_with("--") => {
             format!("{flag}={}", shown_value(flag, value))
         }
-        _ => quoted(word),
+        _ => shell_quoted(word),
     }
 }
 
@@ -69,21 +70,12 @@ fn shown_value(name: &str, value: &str) -> String {
     if may_be_name_of_secret(name) || may_be_name_of_secret(inner_names) || has_login || has_token {
         HIDDEN.to_owned()
     } else {
-        quoted(value)
+        shell_quoted(value)
     }
 }
 
 fn is_token(word: &str) -> bool {
     word.len() > LONGEST_SHOWN_WORD && word.contains(|char: char| char.is_ascii_digit())
-}
-
-fn quoted(text: &str) -> String {
-    let is_plain = |char: char| char.is_alphanumeric() || "-_./:,=+%".contains(char);
-    if text.chars().all(is_plain) {
-        text.to_owned()
-    } else {
-        format!("'{}'", text.replace('\'', r"'\''"))
-    }
 }
 
 #[cfg(test)]

@@ -152,7 +152,7 @@ pub struct Run<P> {
 impl<P: Backend> Run<P> {
     pub fn new(backend: P, quorum: Quorum, options: StageOptions, signals: Signals) -> Self {
         // `start_and_follow` replaces this with a real stage's outcome.
-        let outcome = outcome_before_start(&backend, &Stage::main(), quorum.wanted);
+        let outcome = outcome_before_start(&backend, &Stage::main(), quorum.wanted, &options);
         Self {
             backend,
             options,
@@ -259,7 +259,8 @@ impl<P: Backend> Run<P> {
 
     /// Forgets the stage before.
     fn begin_stage(&mut self, stage: &Stage, progress_hook: ProgressHook) {
-        self.outcome = outcome_before_start(&self.backend, stage, self.quorum.wanted);
+        self.outcome =
+            outcome_before_start(&self.backend, stage, self.quorum.wanted, &self.options);
         self.outcome.expects_further_test =
             self.outcome.is_main_test() && Some(stage.name.test_number()) < self.options.tests;
         self.after_k6.clear();
@@ -407,7 +408,12 @@ pub fn hides_progress(outcome: &Outcome, is_trial: bool) -> bool {
 }
 
 /// What is known about a stage before it begins.
-pub fn outcome_before_start<P: Backend>(backend: &P, stage: &Stage, wanted: usize) -> Outcome {
+pub fn outcome_before_start<P: Backend>(
+    backend: &P,
+    stage: &Stage,
+    wanted: usize,
+    options: &StageOptions,
+) -> Outcome {
     Outcome {
         test_name: backend.test_name(),
         stage: stage.name.clone(),
@@ -418,6 +424,7 @@ pub fn outcome_before_start<P: Backend>(backend: &P, stage: &Stage, wanted: usiz
         shows_stage: backend.names(stage),
         wanted,
         scripts: backend.scripts(),
+        wants_start_only: options.start_only,
         plan: None,
         error: None,
         aborted_for: None,

@@ -378,7 +378,12 @@ impl Backend for Jobs {
         let (_, container) = stages.find(|(own, _)| own.name == stage.of_container())?;
         let place = job_objects::options_to_find(&member.watched.job, &member.address.cluster);
         let exists = member.watched.known_pods.exists(&pod);
-        exists.then(|| format!("kubectl logs {pod} -c {}{place}", container.spec.name))
+        // The Job may delete any one pod at this moment, so the command takes those that are left.
+        let pods = format!("-l job-name={}", member.watched.job.name_any());
+        let container = &container.spec.name;
+        exists.then(|| {
+            format!("kubectl logs {pods} -c {container}{place} --prefix --tail=-1 --ignore-errors")
+        })
     }
 
     fn is_single_job(&self) -> bool {

@@ -24,6 +24,8 @@ pub struct Outcome {
     pub wanted: usize,
     /// The scripts of the load test. Empty if all runners have the same one.
     pub scripts: Vec<Script>,
+    /// Whether this command has `--start-only`. See [`Outcome::is_start_only`].
+    pub wants_start_only: bool,
     /// The start plan, which tells the runners when to start. `None` until tminus has published it.
     pub plan: Option<Plan>,
     /// Why the stage did not start, or why tminus stopped waiting for its end.
@@ -58,9 +60,11 @@ impl Outcome {
         self.kind == StageKind::Main
     }
 
-    /// Whether the stage was started with `--start-only`, by this command or an earlier one.
+    /// Whether the stage was started with `--start-only`, by this command or an earlier one, or was going to be.
     pub fn is_start_only(&self) -> bool {
-        self.plan.as_ref().is_some_and(|plan| plan.is_start_only)
+        self.plan
+            .as_ref()
+            .map_or(self.wants_start_only, |plan| plan.is_start_only)
     }
 
     /// How many runners started the test.

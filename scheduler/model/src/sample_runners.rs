@@ -52,6 +52,7 @@ pub fn outcome(runners: Vec<Runner>) -> Outcome {
         shows_stage: true,
         wanted: runners.len(),
         scripts: Vec::new(),
+        wants_start_only: false,
         plan: Some(plan()),
         error: None,
         aborted_for: None,

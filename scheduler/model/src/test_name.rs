@@ -67,7 +67,7 @@ impl Outcome {
         first.filter(|_| contents.all(|other| other == first))
     }
 
-    fn script_files(&self) -> BTreeSet<&str> {
+    pub fn script_files(&self) -> BTreeSet<&str> {
         self.runners
             .iter()
             .filter_map(Runner::script_file)

@@ -138,10 +138,13 @@ fn errors_case(summary: &Summary) -> Option<Case> {
 fn problems_case(summary: &Summary) -> Case {
     let problems = complete_problems(summary);
     let name = "all runners ran".to_owned();
-    if problems.is_empty() {
-        Case { name, status: Passed, text: runners_line_with_stage(summary) }
-    } else {
+    if !problems.is_empty() {
         Case { name, status: Failed, text: problems.join("; ") }
+    } else if summary.finished_runners() == 0 {
+        let text = format!("{}; their end was not awaited", runners_line_with_stage(summary));
+        Case { name, status: Warning, text }
+    } else {
+        Case { name, status: Passed, text: runners_line_with_stage(summary) }
     }
 }
 

@@ -42,6 +42,9 @@ pub async fn run(options: RunOptions) -> Result<ExitReason, Error> {
 async fn run_in_cluster(options: RunOptions) -> Result<ExitReason, Error> {
     // There is one manifest per script.
     let mut manifests = Manifest::from_options(&options.job).await?;
+    if options.test.stage.start_only {
+        manifests.iter().for_each(Manifest::warn_of_summary_files);
+    }
     if options.job.dry_run {
         let mut yaml = Vec::new();
         for manifest in &mut manifests {

@@ -380,10 +380,12 @@ async fn judge_stage(
 /// Shows the log of a runner that has failed, or else of any other.
 fn command_for_log(run: &Run<impl Backend>) -> Option<String> {
     let mut runners = Vec::from_iter(&run.outcome.runners);
+    // Without a report, its container may never have started.
+    runners.retain(|runner| runner.report.is_some() && !runner.was_removed);
     runners.sort_by_key(|runner| {
         let has_failed =
             matches!(&runner.status, Status::Ended(end) if ![0, exit::ABORTED].contains(&end.code));
-        (runner.was_removed, !run.outcome.has_taken_part(runner), !has_failed)
+        (!run.outcome.has_taken_part(runner), !has_failed)
     });
     runners.iter().find_map(|runner| {
         run.backend
@@ -504,7 +506,7 @@ fn context<'a>(
 
 /// The result of a stage that did not start because the last of the `earlier` ones failed.
 fn not_started(run: &Run<impl Backend>, stage: &Stage, earlier: &[Rc<Summary>]) -> StageResult {
-    let outcome = outcome_before_start(&run.backend, stage, run.outcome.wanted);
+    let outcome = outcome_before_start(&run.backend, stage, run.outcome.wanted, &run.options);
     let course = if run.is_trial() { Course::Trial } else { Course::NotStarted };
     StageResult {
         summary: summarize_not_started(&outcome, earlier),

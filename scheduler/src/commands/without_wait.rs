@@ -5,6 +5,7 @@ use std::env;
 use coordinator::Others;
 use kubernetes::ObserveOptions;
 use model::{Error, check};
+use program::shell_quoted;
 use program::terminal::print_error_line;
 
 use crate::cli::TestOptions;
@@ -18,17 +19,19 @@ pub fn check_without_wait(test: &TestOptions, target: &ObserveOptions) -> Result
     check(test.stage.tests.is_none(), "--tests needs --wait")?;
     let consequence = if !test.result.baselines.is_empty() {
         "nothing is compared with --baseline"
-    } else if test.result.results.is_some() && !test.stage.start_only {
+    } else if test.result.results.is_some() && test.stage.start_only {
+        "the files in --results do not say how the test ended"
+    } else if test.result.results.is_some() {
         "the files in --results contain no metrics"
     } else if target.is_wanted() {
         "the target is not observed during the main test"
     } else {
         return Ok(());
     };
-    let this_command = Vec::from_iter(env::args_os()).join(" ".as_ref());
+    let words = Vec::from_iter(env::args_os().map(|word| shell_quoted(&word.to_string_lossy())));
     print_error_line(format_args!(
         "warning: without --wait, {consequence}. To get the result, now or later:\n  {} --wait",
-        this_command.display()
+        words.join(" ")
     ));
     Ok(())
 }

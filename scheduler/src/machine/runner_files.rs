@@ -78,10 +78,21 @@ pub fn runner_files(command: &[OsString], directory: &Path) -> Vec<RunnerFile> {
     files
 }
 
+/// Adds a file that only an agent knows of, such as one of handleSummary().
+pub fn add_reported_file(files: &mut Vec<RunnerFile>, path: PathBuf) {
+    if files.iter().all(|file| file.path != path) {
+        files.push(RunnerFile { path, format: Format::Other });
+    }
+}
+
 impl RunnerFile {
+    pub fn is_standard_output(&self) -> bool {
+        self.format == Format::InLog
+    }
+
     /// Joins the files of these runners if that is possible, and says where they are.
     pub fn join_or_name(&self, runners: &[&str]) {
-        if self.format == Format::InLog {
+        if self.is_standard_output() {
             warn!(
                 "the samples are in the runners' logs, not on standard output. To get them in one file: --out \
                  json=FILE, or csv=FILE"

@@ -7,7 +7,7 @@
 
 use std::collections::BTreeMap;
 use std::fs::File;
-use std::io::{self, Write};
+use std::io::{self, BufRead, BufReader, Seek, Write};
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::{env, mem};
@@ -93,6 +93,14 @@ impl RunnerOutput {
         // If the disk is full, the user still sees the line on the terminal.
         let _ = self.log.write_all(&line);
         line
+    }
+
+    /// All lines of k6's standard output once more, without their line breaks. Call this after the agent exits.
+    pub fn whole_stdout(&mut self) -> io::Result<impl Iterator<Item = Vec<u8>>> {
+        self.stdout.file.rewind()?;
+        Ok(BufReader::new(&self.stdout.file)
+            .split(b'\n')
+            .map_while(Result::ok))
     }
 }
 

@@ -15,17 +15,23 @@ const MOST_LINES_OF_OTHERS: usize = 10_000;
 pub struct ScriptLines {
     /// Until then, all runners log the same, so the first one stands for all.
     pub has_test_started: bool,
+    /// Whether each k6 has its own verdict, because of `--start-only`.
+    is_judged_by_k6: bool,
     lines_of_others: usize,
     /// The runners that have called handleSummary(). It logs about only a part of the test, or else `tminus` prints it.
     summarizing: HashSet<RunnerName>,
 }
 
 impl ScriptLines {
+    pub fn new(is_judged_by_k6: bool) -> Self {
+        Self { is_judged_by_k6, ..Self::default() }
+    }
+
     /// Returns those of a runner's new lines that the command gets.
     pub fn choose(&mut self, runner: &RunnerName, is_first: bool, new: &NewLines) -> NewLines {
-        let has_test_started = self.has_test_started;
         // k6's own messages may be untrue for the whole test, as when a threshold fails for one runner.
-        let is_wanted_in_log = |line: &str| !(has_test_started && is_about_k6(line));
+        let hides_k6 = self.has_test_started && !self.is_judged_by_k6;
+        let is_wanted_in_log = |line: &str| !(hides_k6 && is_about_k6(line));
         NewLines {
             // With `--log-output=stdout`, the log is between k6's progress and its summary.
             stdout: self.lines(runner, is_first, &new.stdout, is_from_console),

@@ -45,6 +45,14 @@ pub struct LocalRun {
 }
 
 impl LocalRun {
+    /// Where k6 runs. Empty for this program's own directory.
+    pub(super) fn directory_of_k6(&self) -> &Path {
+        match &self.options.in_command {
+            Some(in_command) => &in_command.working_directory,
+            None => Path::new(""),
+        }
+    }
+
     /// The number of runners of all scripts.
     fn total_runners(&self) -> usize {
         self.scripts.iter().map(|script| script.runners).sum()
@@ -104,16 +112,14 @@ impl Machine {
         self.is_like_plain_k6 = total_runners == 1 && !settings.judges_only_a_part();
         self.shows_all_k6_output = self.is_like_plain_k6 && !is_search;
         let is_for_command = options.in_command.is_some() && !is_search && !settings.is_warm_up;
-        self.script_lines = is_for_command.then(ScriptLines::default);
+        self.script_lines = is_for_command.then(|| ScriptLines::new(settings.start_only));
+        self.shows_each_summary =
+            is_for_command && settings.start_only && !self.shows_all_k6_output;
         // k6's own files cannot stand for the test if they cover only one runner, or also the skipped part.
         let has_files_by_runner = total_runners > 1 || options.test.settings().skipped().is_some();
         if has_files_by_runner {
-            let directory_of_k6 = match &options.in_command {
-                Some(in_command) => &in_command.working_directory,
-                None => Path::new(""),
-            };
             // All scripts have the same flags.
-            self.runner_files = runner_files(&local.scripts[0].command, directory_of_k6);
+            self.runner_files = runner_files(&local.scripts[0].command, local.directory_of_k6());
         }
         self.agents.clear();
         for script in &local.scripts {

@@ -1,11 +1,14 @@
 //! Tells the scheduler that this runner's load is over, long before its result may be ready. The other runners must not
 //! go on after an abort, and teardown() waits for the load of all.
 
+use std::future::pending;
+
 use protocol::{ExitMeaning, Published, Report, exit};
 
 use crate::end::EndReason;
-use crate::k6::api::{INTERRUPTED, has_failed};
+use crate::k6::api::{INTERRUPTED, has_failed, has_load_begun};
 use crate::runner::Runner;
+use crate::runner::stop::poll_until;
 
 impl Runner<'_> {
     /// Reports that k6 has ended the load by itself with this `status`.
@@ -53,6 +56,25 @@ impl Runner<'_> {
                 add_reason(report);
             }
         });
+    }
+
+    /// Returns if a threshold with abortOnFail ends the test before its start. A lingering k6 would still confirm the
+    /// resume. A measuring agent keeps such thresholds from k6.
+    pub async fn wait_for_abort_while_paused(&self) -> EndReason {
+        let mut thresholds = self.test.thresholds.iter();
+        if self.options.settings.start_only
+            && thresholds.any(|threshold| threshold.may_fail_before_load())
+        {
+            let status = self.k6.wait_for_status(has_load_begun).await;
+            // A setup() that is under way still needs its teardown().
+            poll_until(|| !self.is_in_setup.get()).await;
+            if !self.has_started()
+                && let Some(end) = self.threshold_that_ended_load(status).await
+            {
+                return end;
+            }
+        }
+        pending().await
     }
 
     /// Finds out why k6 ended its load early by itself, if a threshold with abortOnFail was the reason. k6 says so only

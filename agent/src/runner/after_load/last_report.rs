@@ -31,6 +31,7 @@ impl Runner<'_> {
         has_k6_died: bool,
         signals: &mut Signals,
     ) -> EndedK6 {
+        let renamed_files = self.test.remove_outdated_files(self.options);
         let measured = match self.measuring {
             Some(measuring) => measuring.finish(self, &k6_exit, signals).await,
             None => MeasuredEnd::default(),
@@ -93,6 +94,7 @@ impl Runner<'_> {
                 self.has_setup_failed(&end, exit_code, measured.has_no_iterations);
             report.end.awaits_metrics = awaits_merged_metrics;
             report.end.awaits_verdict = awaits_verdict;
+            report.end.renamed_files = renamed_files;
             report.result = packed_result;
         };
         // If nothing stopped the runner from outside, there is time to wait for the API server.

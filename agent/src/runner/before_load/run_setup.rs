@@ -66,7 +66,9 @@ impl Runner<'_> {
     /// Makes k6 run setup(), and returns its data.
     async fn run_setup_in_k6(&self) -> Result<Vec<u8>, FunctionError> {
         let began = Instant::now();
+        self.is_in_setup.set(true);
         let data = self.k6.api.set_up().await?;
+        self.is_in_setup.set(false);
         self.setup_took.set(began.elapsed());
         // Keep a copy, because the script's handleSummary() gets this data too.
         self.setup_data.replace(data.clone());

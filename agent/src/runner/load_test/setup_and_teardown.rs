@@ -9,7 +9,10 @@ use crate::k6::script::script_facts::Script;
 impl LoadTest {
     /// Whether k6 keeps running after the test until it gets a signal, because the agent still needs its API.
     pub fn waits_after_load(&self) -> bool {
-        self.agent_runs_teardown() || self.keeps_data_of_late_setup() || self.may_abort_others()
+        let needs_api = self.agent_runs_teardown()
+            || self.keeps_data_of_late_setup()
+            || self.may_abort_others();
+        needs_api && !self.is_left_to_k6
     }
 
     /// Whether k6 may end its load early, and so that of the other runners. Only its API shows that at once, because k6
@@ -30,6 +33,8 @@ impl LoadTest {
     pub fn why_k6_runs_teardown(&self) -> Option<&'static str> {
         if !self.has_teardown_beside_others() || self.setup == Setup::Once {
             None
+        } else if self.is_left_to_k6 {
+            Some("k6 runs it (--setup k6)")
         } else if self.k6_runs_setup() {
             // k6's API does not show whether that setup() has failed, after which teardown() must not run.
             Some("k6 runs it, because it also runs setup() (--setup k6)")

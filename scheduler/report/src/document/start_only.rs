@@ -18,7 +18,7 @@ pub fn runners_table(summary: &Summary) -> Table {
     let table = Table::new("Runners", &["resumed after", "clock error", "status"], rows);
     Table {
         essential_columns: &["status"],
-        conclusion: Some(NOTHING_MEASURED.to_owned()),
+        conclusion: (summary.started > 0).then(|| NOTHING_MEASURED.to_owned()),
         ..table
     }
     .with_rows_in_log(RUNNERS_IN_LOG)

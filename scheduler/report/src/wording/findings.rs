@@ -58,6 +58,8 @@ pub(super) fn line(summary: &Summary, finding: &Finding, names_stage: bool) -> O
             "each runner runs setup(), and it failed in only {runners} of them. If it must not be repeated: --setup once"
         ),
         Finding::SetupAfterStart => "k6 runs setup() after the start time, so each runner's load begins only after its setup()".to_owned(),
+        Finding::AbortedBeforeLoad => "abortOnFail ended the test before its load, because a paused k6 has only the samples of setup(), \
+             and no active VUs: give the threshold a delayAbortEval".to_owned(),
         Finding::AbortedFor(cause) => format!("aborted: {cause}"),
         Finding::AtLimit(excused) => line(summary, excused, names_stage)?,
         Finding::Stopped(stop) => stop.to_string(),

@@ -140,6 +140,7 @@ pub fn warning_text(summary: &Summary, finding: &Finding) -> Option<String> {
         | Finding::NeverAppeared { .. }
         | Finding::SetupFailedInSome { .. }
         | Finding::SetupAfterStart
+        | Finding::AbortedBeforeLoad
         | Finding::AbortedFor(_)
         | Finding::Stopped(_)
         | Finding::AtLimit(_)

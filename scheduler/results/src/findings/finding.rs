@@ -39,6 +39,8 @@ pub enum Finding {
     },
     /// Each k6 ran setup() itself, between the start time and its load.
     SetupAfterStart,
+    /// A threshold with abortOnFail ended a k6 that was still paused.
+    AbortedBeforeLoad,
     /// One runner's end aborted the others. Contains its name, and what happened to it.
     AbortedFor(String),
 
@@ -215,6 +217,7 @@ impl Finding {
             | Self::NeedsWait(_)
             | Self::SetupFailedInSome { .. }
             | Self::SetupAfterStart
+            | Self::AbortedBeforeLoad
             | Self::UnjudgedInterruptions(_)
             | Self::UnlistedStatus(_)
             | Self::PartialRows(_)

@@ -109,6 +109,7 @@ pub fn assess_runners(
     }
     assessment.findings.extend(setup_failed_in_some(outcome));
     assessment.findings.extend(setup_after_start(outcome));
+    assessment.findings.extend(aborted_before_load(outcome));
     assessment.add_unfinished(&runners_without_result, outcome);
     // The remaining steps must come after `add_unfinished`, because it adds partial results.
     assessment.align_times(outcome);
@@ -268,6 +269,16 @@ impl Assessment {
     }
 }
 
+fn aborted_before_load(outcome: &Outcome) -> Option<Finding> {
+    let mut aborted = outcome
+        .runners
+        .iter()
+        .filter(|runner| runner.ended_by_threshold());
+    aborted
+        .any(|runner| runner.reported_start().is_none())
+        .then_some(Finding::AbortedBeforeLoad)
+}
+
 /// Runners that resume together do not begin their load together if each k6 first runs setup().
 fn setup_after_start(outcome: &Outcome) -> Option<Finding> {
     let mut reports = outcome
@@ -335,6 +346,11 @@ fn assess_missing_start(runner: &Runner, outcome: &Outcome) -> Option<RunnerFind
     if has_stage_failed(outcome) && was_ready {
         // This runner is not the reason why the stage failed.
         return None;
+    }
+    if let Status::Ended(end) = &runner.status
+        && runner.ended_by_threshold()
+    {
+        return Some(RunnerFinding::Failed(end.clone()));
     }
     let is_alone = outcome.runners.len() == 1;
     Some(RunnerFinding::DidNotStart { status: runner.status.clone(), is_alone })

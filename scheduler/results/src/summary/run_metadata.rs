@@ -39,7 +39,19 @@ pub struct RunMetadata {
 impl RunMetadata {
     /// Adds what tells this test from the others of its suite.
     #[must_use]
-    pub(crate) fn with_identity(self, outcome: &Outcome, earlier_tests: &[EarlierTest]) -> Self {
+    pub(crate) fn with_identity(
+        mut self,
+        outcome: &Outcome,
+        earlier_tests: &[EarlierTest],
+    ) -> Self {
+        if outcome.is_start_only() {
+            // There are no results that could name them.
+            self.scripts = outcome
+                .script_files()
+                .into_iter()
+                .map(str::to_owned)
+                .collect();
+        }
         let content = outcome.script_content().map(str::to_owned);
         let order = Order::after(earlier_tests, &outcome.name_of_script(), content.as_deref());
         Self { content, order: Some(order), ..self }

@@ -32,6 +32,20 @@ enum Fate {
 }
 
 impl Manifest {
+    /// For `--start-only`, which brings no files of handleSummary() back. Only a script from this machine can be read.
+    pub fn warn_of_summary_files(&self) {
+        let mut contents = self
+            .script_files
+            .iter()
+            .filter_map(|file| fs::read(&file.path).ok());
+        if contents.any(|content| String::from_utf8_lossy(&content).contains("handleSummary")) {
+            warn_once(
+                "with --start-only, any files of handleSummary() stay in the pods. To keep a summary, return it as \
+                 `stdout`, write it to a persistent volume (--pod), or leave out --start-only",
+            );
+        }
+    }
+
     /// Makes `$(HOSTNAME)` work in the containers that run k6, and warns of the files that will be lost.
     pub fn check_written_files(&mut self, options: &JobOptions) -> Result<(), Error> {
         let runners = self.runners()?;
@@ -59,7 +73,8 @@ fn warn_if_lost(path: &str, fate: Fate) {
         Fate::Kept => {}
         Fate::DeletedWithPod => warn_once(format!(
             "{path} is deleted with the pod in which k6 writes it. To keep it, write it to a persistent volume (--pod), \
-             with {POD_NAME} in its name: see docs/kubernetes.md. --results keeps the summary of all runners"
+             with {POD_NAME} in its name: see docs/kubernetes.md. --results keeps the summary of all runners, \
+             except with --start-only"
         )),
         Fate::Overwritten => warn_once(format!(
             "runners that share a volume overwrite each other's {path}: put {POD_NAME} into its name"

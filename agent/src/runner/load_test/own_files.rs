@@ -1,0 +1,94 @@
+//! Runners on one machine each write files of their own, such as `report.runner-1.html` for `report.html`.
+
+use std::fs::{self, Permissions};
+use std::io::{self, ErrorKind};
+use std::os::unix::fs::PermissionsExt;
+use std::path::PathBuf;
+
+use program::k6_command::path_of_runner;
+use program::k6_log::BEFORE_HANDLE_SUMMARY;
+use serde_json::json;
+use tempfile::NamedTempFile;
+use tracing::warn;
+
+use super::LoadTest;
+use crate::agent_options::RunOptions;
+use crate::k6::named_files::replaced_files;
+use crate::k6::script::archive::literal;
+
+/// A JavaScript module that wraps the user's script, and adds the runner's name to the files of its handleSummary().
+const RENAME_FILES_MODULE: &str =
+    concat!(include_str!("../../k6/named_files.js"), include_str!("../../k6/with_name.js"));
+
+impl LoadTest {
+    /// Wraps the script in [`RENAME_FILES_MODULE`]. k6 then gets both as an archive on its standard input.
+    pub(super) fn add_runner_name_to_summary_files(
+        &mut self,
+        options: &RunOptions,
+    ) -> io::Result<()> {
+        if let Some(name) = &self.name_in_files
+            && let Some(archive) = &self.script.archive
+            && self.script.has_handle_summary
+        {
+            if has_only_own_summary(options) {
+                let list = NamedTempFile::new_in(self.directory())?;
+                // The command may start k6 as another user.
+                list.as_file()
+                    .set_permissions(Permissions::from_mode(0o622))?;
+                self.summary_paths = Some(list);
+            }
+            let list = self
+                .summary_paths
+                .as_ref()
+                .map(|list| list.path().to_string_lossy());
+            // A file with the script's lines may be data, and must get no other line.
+            let console_output = self.command.setting("console-output").unwrap_or_default();
+            let needs_marker =
+                console_output.is_empty() && self.reads_log() && !options.settings.start_only;
+            let marker = needs_marker.then(|| format!("{BEFORE_HANDLE_SUMMARY} only {name}"));
+            let placeholders = [
+                ("'RUNNER'", literal(name)),
+                ("'LOG_MARKER'", json!(marker).to_string()),
+                ("'LIST_OF_PATHS'", json!(list).to_string()),
+            ];
+            self.standard_input = archive.with_module(RENAME_FILES_MODULE, &placeholders)?;
+            self.command.set_archive(archive.input_path().into());
+        }
+        Ok(())
+    }
+
+    /// Removes the files that plain k6 would have replaced, because a later command would take them for this test's.
+    /// Returns the names that the user gave them. Call this after k6 exits.
+    pub fn remove_outdated_files(&self, options: &RunOptions) -> Vec<PathBuf> {
+        let Some(runner) = self
+            .name_in_files
+            .as_ref()
+            .filter(|_| has_only_own_summary(options))
+        else {
+            return Vec::new();
+        };
+        let mut paths = replaced_files(&self.command);
+        paths.extend(self.paths_of_handle_summary().unwrap_or_default());
+        paths.retain(|path| path_of_runner(path, runner).is_some_and(|own| own.is_file()));
+        for path in paths.iter().filter(|path| path.is_file()) {
+            // Another runner may be quicker.
+            if let Err(error) = fs::remove_file(path)
+                && error.kind() != ErrorKind::NotFound
+            {
+                warn!("{} is from an earlier run, and cannot be removed: {error}", path.display());
+            }
+        }
+        paths
+    }
+
+    fn paths_of_handle_summary(&self) -> Option<Vec<PathBuf>> {
+        let json = fs::read(self.summary_paths.as_ref()?).ok()?;
+        serde_json::from_slice(&json).ok()
+    }
+}
+
+/// Whether no summary of all runners is going to take the names that the user chose.
+fn has_only_own_summary(options: &RunOptions) -> bool {
+    let settings = &options.settings;
+    (settings.start_only || settings.script.is_some()) && !settings.is_warm_up
+}
