@@ -30,6 +30,15 @@ impl Random {
     }
 }
 
+/// A part of a table that is too long for each run: the same each time, unless TMINUS_SEED chooses another.
+pub fn sample<T: Copy>(all: &[T], count: usize) -> Vec<T> {
+    let mut random = Random::new(seeds_from(1, 1)[0]);
+    let mut left = all.to_vec();
+    (0..count)
+        .map(|_| left.swap_remove(random.below(left.len())))
+        .collect()
+}
+
 /// One for each round, and others each time.
 pub fn seeds(usual_rounds: u64) -> Vec<u64> {
     let now = SystemTime::now()

@@ -7,7 +7,17 @@ use std::process::Command;
 
 use nix::sys::signal::{Signal, killpg};
 use serde_json::Value;
-use tminus_tests::{Local, Process, until, write_program};
+use tminus_tests::{Local, Mode, Process, test_in_both_modes, until, write_program};
+
+test_in_both_modes!(
+    a_command_can_search_what_k6_prints,
+    no_command_reads_the_summary_of_an_earlier_run,
+    the_exit_code_and_the_files_are_those_of_the_command,
+    an_output_is_joined_or_named_wherever_it_is_set,
+    the_name_of_a_test_has_no_values_from_the_command,
+    a_signal_stops_the_test_once_and_ends_the_command,
+    a_k6_that_crashes_at_once_is_still_k6,
+);
 
 /// It makes 6 orders. With `LIMIT=5`, its threshold holds for a part of them, but not for all.
 const ORDERS: &str = "
@@ -23,6 +33,18 @@ export function handleSummary(data) {
   const orders = data.metrics.orders.values.count;
   return { stdout: `orders:\n${orders}`, 'report.txt': `${orders} orders` };
 }
+";
+const LOGS_REPORT: &str = "
+export { default } from './orders.js';
+export function handleSummary() { console.log('is logged'); return { stderr: 'is written' }; }
+";
+const NO_LOGIN: &str = "
+export { default, handleSummary } from './no-numbers.js';
+export function setup() { throw new Error('no login'); }
+";
+const NO_NUMBERS: &str = "
+export default function () {}
+export const handleSummary = async () => ({ 'report.txt': 'new' });
 ";
 const THROWS: &str = "export default function () { throw new Error('no token'); }";
 const ENDLESS: &str = "
@@ -45,6 +67,9 @@ fn project() -> Local {
     for (name, content) in [
         ("orders.js", ORDERS),
         ("with-report.js", WITH_REPORT),
+        ("logs-report.js", LOGS_REPORT),
+        ("no-login.js", NO_LOGIN),
+        ("no-numbers.js", NO_NUMBERS),
         ("throws.js", THROWS),
         ("endless.js", ENDLESS),
         ("Makefile", MAKEFILE),
@@ -132,11 +157,51 @@ fn a_makefile_does_the_same_as_with_plain_k6() {
     }
 }
 
-#[test]
-fn the_exit_code_and_the_files_are_those_of_the_command() {
+fn a_command_can_search_what_k6_prints(mode: Mode) {
+    let line =
+        "k6 run orders.js >summary; k6 run -q with-report.js >report; k6 run logs-report.js 2>log";
+    let (plain, ours) = (project(), project());
+    let mut plain_shell = Command::new("sh");
+    plain_shell.args(["-c", &format!("PATH=$PWD/bin:$PATH; {line}")]);
+    Process::start(plain_shell.current_dir(&plain.directory)).ends_with(0);
+    Process::start(&mut shell(&ours, &mode.with("--runners 2 LIMIT=13"), line)).ends_with(0);
+    let summaries = mode.choose(1, 2);
+    for (file, text) in [
+        ("summary", "p(95)="),
+        ("report", "orders:\n"),
+        ("log", "is logged"),
+        ("log", "is written"),
+    ] {
+        let count = |local| read(local, file).matches(text).count();
+        assert_eq!([count(&plain), count(&ours)], [1, summaries], "{text}: {}", read(&ours, file));
+    }
+    assert_eq!(read(&ours, "report"), mode.choose("orders:\n12", "orders:\n6\norders:\n6\n"));
+}
+
+fn no_command_reads_the_summary_of_an_earlier_run(mode: Mode) {
+    for k6 in [
+        "k6 run no-numbers.js",
+        "k6 run no-login.js",
+        "k6 run --summary-export report.txt orders.js",
+        "(cd bin && K6_SUMMARY_EXPORT=../report.txt k6 run ../orders.js)",
+        ": $TMINUS_INDEX; k6 run --summary-export=report.txt orders.js",
+    ] {
+        let local = project();
+        fs::write(local.directory.path().join("report.txt"), "yesterday").expect("there is room");
+        let line = format!("{k6}; ! grep yesterday report.txt");
+        let output = Process::start(&mut shell(&local, &mode.with("--runners 2 LIMIT=13"), &line))
+            .ends_with(0);
+        let has_whole_summary = !read(&local, "report.txt").is_empty();
+        assert_eq!(has_whole_summary, mode == Mode::Measuring, "{k6}: {output}");
+        assert_eq!(output.matches("report.runner-").count(), mode.choose(0, 1), "{k6}: {output}");
+    }
+}
+
+fn the_exit_code_and_the_files_are_those_of_the_command(mode: Mode) {
+    let missed = mode.choose("count of orders is 12", "thresholds on metrics");
     let mut runs = Vec::new();
     for (line, code, says) in [
-        ("k6 run -e LIMIT=7 orders.js && echo released", 99, "count of orders is 12"),
+        ("k6 run -e LIMIT=6 orders.js && echo released", 99, missed),
         ("k6 run orders.js; exit 3", 3, "1 of 1 test failed"),
         (
             "k6 run -e LIMIT=13 orders.js; exit 3",
@@ -149,7 +214,7 @@ fn the_exit_code_and_the_files_are_those_of_the_command() {
             0,
             "passed",
         ),
-        ("k6 run orders.js; exit $((TMINUS_INDEX * 3))", 99, "count of orders is 12"),
+        ("k6 run orders.js; exit $((TMINUS_INDEX * 3))", 99, missed),
         (
             "LIMIT=13 k6 run orders.js; exit $((TMINUS_INDEX * 3))",
             3,
@@ -157,7 +222,7 @@ fn the_exit_code_and_the_files_are_those_of_the_command() {
         ),
     ] {
         let local = project();
-        let run = Process::start(&mut shell(&local, "--runners 2", line));
+        let run = Process::start(&mut shell(&local, &mode.with("--runners 2 LIMIT=6"), line));
         runs.push((line, code, says, local, run));
     }
     for (line, code, says, local, mut run) in runs {
@@ -170,7 +235,11 @@ fn the_exit_code_and_the_files_are_those_of_the_command() {
         );
         let summary = json(&local, "out/summary.json");
         assert_eq!(summary["tminus"]["exitCode"], code, "{line}");
-        assert_eq!(summary["metrics"]["orders"]["count"], 12, "{line}");
+        assert_eq!(
+            summary["metrics"]["orders"]["count"].as_u64(),
+            mode.choose(Some(12), None),
+            "{line}"
+        );
         let markdown = read(&local, "out/summary.md");
         assert!(
             markdown
@@ -236,14 +305,14 @@ fn a_command_hides_neither_a_warning_nor_a_failed_gate() {
     }
 }
 
-#[test]
-fn an_output_is_joined_or_named_wherever_it_is_set() {
+fn an_output_is_joined_or_named_wherever_it_is_set(mode: Mode) {
     for flags in ["--out csv --out json", "--config k6.json"] {
         let local = project();
         let line = format!(
             r#"mkdir load && cd load && echo '{{"out": ["csv", "json"]}}' >k6.json && k6 run {flags} ../orders.js"#
         );
-        let output = Process::start(&mut shell(&local, "--runners 2 --split", &line)).ends_with(0);
+        let output = Process::start(&mut shell(&local, &mode.with("--runners 2 --split"), &line))
+            .ends_with(0);
         let rows = read(&local, "load/file.csv");
         assert_eq!(
             rows.lines()
@@ -252,12 +321,16 @@ fn an_output_is_joined_or_named_wherever_it_is_set() {
             6,
             "{output}"
         );
-        assert!(output.contains("the samples are in the runners' logs"), "{output}");
+        assert_eq!(
+            output.contains("the samples are in the runners' logs"),
+            mode == Mode::Measuring,
+            "{output}"
+        );
+        assert_eq!(output.contains(r#""type":"Point""#), mode == Mode::StartOnly, "{output}");
     }
 }
 
-#[test]
-fn the_name_of_a_test_has_no_values_from_the_command() {
+fn the_name_of_a_test_has_no_values_from_the_command(mode: Mode) {
     for (command, name) in [
         (
             &["sh", "-c", "k6 run -e PASSWORD=hunter2 orders.js >/dev/null"][..],
@@ -270,7 +343,7 @@ fn the_name_of_a_test_has_no_values_from_the_command() {
         let local = project();
         fs::write(local.directory.path().join("load.sh"), "k6 run orders.js")
             .expect("there is room");
-        Process::start(local.command(&[], "").arg("--").args(command)).ends_with(0);
+        Process::start(local.command(&[], &mode.with("")).arg("--").args(command)).ends_with(0);
         assert_eq!(json(&local, "out/summary.json")["tminus"]["subject"], name, "{command:?}");
     }
 }
@@ -295,15 +368,15 @@ fn no_test_of_a_command_passes_baseline_fail_without_a_comparison() {
     }
 }
 
-#[test]
-fn a_signal_stops_the_test_once_and_ends_the_command() {
+fn a_signal_stops_the_test_once_and_ends_the_command(mode: Mode) {
     for (signal, is_for_group, code) in [
         (Signal::SIGTERM, false, 76),
         (Signal::SIGTERM, true, 76),
         (Signal::SIGKILL, false, 137),
     ] {
         let local = project();
-        let mut command = shell(&local, "--runners 2", "k6 run endless.js; touch released");
+        let mut command =
+            shell(&local, &mode.with("--runners 2"), "k6 run endless.js; touch released");
         let mut run = Process::start(command.process_group(0));
         until("the load", || (!local.target.is_idle()).then_some(()));
         if is_for_group {
@@ -324,13 +397,12 @@ fn a_signal_stops_the_test_once_and_ends_the_command() {
     }
 }
 
-#[test]
-fn a_k6_that_crashes_at_once_is_still_k6() {
+fn a_k6_that_crashes_at_once_is_still_k6(mode: Mode) {
     let local = project();
     let path = local.directory.path().join("my-k6");
     let crash = "#!/bin/sh\nprintf 'panic: no license\\n\\nmain.main()\\n' >&2\nexit 2\n";
     write_program(&path, crash);
-    let mut command = local.command(&[], "");
+    let mut command = local.command(&[], &mode.with(""));
     Process::start(command.args(["--", "./my-k6", "run", "orders.js"])).ends_with(2);
     let markdown = read(&local, "out/summary.md");
     assert!(markdown.contains("panic: no license"), "{markdown}");

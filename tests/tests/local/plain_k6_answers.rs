@@ -1,13 +1,24 @@
 //! Scripts and command lines as people have them get the answer that plain k6 gives.
 
+use std::collections::BTreeSet;
 use std::fs;
-use std::path::Path;
 use std::process::Command;
+use std::thread;
 use std::time::Duration;
 
 use tempfile::TempDir;
-use tminus_tests::{Process, Target, k6, k6_has, program, script};
+use tminus_tests::random::sample;
+use tminus_tests::{Mode, Process, Target, k6, k6_has, program, script, test_in_both_modes};
 
+test_in_both_modes!(
+    some_answers_are_those_of_plain_k6,
+    #[ignore = "slow: make test-slow"]
+    all_answers_are_those_of_plain_k6,
+    a_limit_for_requests_is_dealt_out,
+);
+
+/// `code` and `says` are for two runners together. With `--start-only`, each runner is compared with a plain k6.
+#[derive(Clone, Copy)]
 struct Case {
     script: &'static str,
     /// Flags of k6. With a capital letter in front, it is a variable.
@@ -26,7 +37,8 @@ const fn case(
     Case { script, flags, code, says }
 }
 
-const CASES: [Case; 48] = [
+const CASES: [Case; 49] = [
+    case("orders-in-teardown", &["--setup=k6"], 99, "rate of orders"),
     case(
         "handlesummary-hides-threshold",
         &["-eREPORT=as-it-is"],
@@ -167,77 +179,165 @@ const CASES: [Case; 48] = [
     ),
 ];
 
-fn start(case: &Case, directory: &Path) -> Process {
-    let mut command = Command::new(program("tminus"));
-    command
-        .args(["local", "--runners", "2", "--lead", "1s", "--dir", "out"])
-        .current_dir(directory);
-    let is_ours = |flag: &&&str| ["--split", "--setup=once"].contains(*flag);
-    command
-        .args(case.flags.iter().filter(is_ours))
-        .arg("--")
-        .arg(k6())
-        .args(["run", "-q"]);
-    for flag in case.flags.iter().filter(|flag| !is_ours(flag)) {
-        match flag
-            .split_once('=')
-            .filter(|_| flag.starts_with(char::is_uppercase))
-        {
-            Some((name, value)) => command.env(name, value),
-            None => command.arg(flag),
-        };
-    }
-    Process::start(command.arg(script("answers").join(case.script).with_extension("js")))
+const OPTIONS_OF_TMINUS: [&str; 3] = ["--split", "--setup=once", "--setup=k6"];
+
+/// What a command did in a directory of its own.
+struct Answer {
+    code: i32,
+    output: String,
+    directory: TempDir,
 }
 
-#[test]
-#[ignore = "slow: make test-slow"]
-fn the_answer_is_that_of_plain_k6() {
-    let mut wrong: Vec<String> = Vec::new();
-    let mut cases = Vec::from_iter(&CASES);
+impl Answer {
+    /// `command`: ends with `k6 run`.
+    fn of(command: &mut Command, case: &Case) -> Self {
+        let directory = TempDir::new().expect("there is room");
+        let write = |name: &str, content: &str| fs::write(directory.path().join(name), content);
+        fs::create_dir(directory.path().join("results")).expect("there is room");
+        write("smoke.json", r#"{"iterations": 3}"#).expect("there is room");
+        write("secrets.txt", "user=me").expect("there is room");
+        for flag in case
+            .flags
+            .iter()
+            .filter(|flag| !OPTIONS_OF_TMINUS.contains(flag))
+        {
+            match flag
+                .split_once('=')
+                .filter(|_| flag.starts_with(char::is_uppercase))
+            {
+                Some((name, value)) => command.env(name, value),
+                None => command.arg(flag),
+            };
+        }
+        command
+            .arg("-q")
+            .arg(script("answers").join(case.script).with_extension("js"));
+        let mut process = Process::start(command.current_dir(&directory));
+        Self { code: process.code(), output: process.output(), directory }
+    }
+
+    fn of_tminus(case: &Case, mode: Mode) -> Self {
+        let mut command = Command::new(program("tminus"));
+        command
+            .args(["local", "--runners", "2", "--dir", "out"])
+            // A paused k6 evaluates its thresholds every 2 s.
+            .args(["--lead", if aborts_while_paused(case) { "5s" } else { "1s" }])
+            .args(mode.option())
+            .args(
+                case.flags
+                    .iter()
+                    .filter(|flag| OPTIONS_OF_TMINUS.contains(flag)),
+            );
+        Self::of(command.arg("--").arg(k6()).arg("run"), case)
+    }
+
+    /// A plain k6 with the load of the runner with this index.
+    fn of_plain_k6(case: &Case, index: usize) -> Self {
+        let mut command = Command::new(k6());
+        command
+            .args(["run", "--address="])
+            .env("TMINUS_INDEX", index.to_string());
+        if case.flags.contains(&"--split") {
+            command.args([
+                "--execution-segment-sequence=0,1/2,1",
+                "--execution-segment",
+                ["0:1/2", "1/2:1"][index],
+            ]);
+        }
+        Self::of(&mut command, case)
+    }
+
+    /// Empty if there is no such file.
+    fn read(&self, name: &str) -> String {
+        fs::read_to_string(self.directory.path().join(name)).unwrap_or_default()
+    }
+
+    /// Without those of tminus, and without the runners' names.
+    fn files(&self) -> BTreeSet<String> {
+        let mut names = BTreeSet::new();
+        for place in [".", "results"] {
+            for entry in fs::read_dir(self.directory.path().join(place)).expect("it is there") {
+                let name = format!("{place}/{}", entry.expect("it is ours").file_name().display());
+                names.insert(name.replace(".runner-1", "").replace(".runner-2", ""));
+            }
+        }
+        names.remove("./out");
+        names
+    }
+}
+
+/// The one difference from plain k6 among these cases. Only a measuring agent can prevent it.
+fn aborts_while_paused(case: &Case) -> bool {
+    case.script == "abort-before-the-start" && case.code == 0
+}
+
+/// The count in k6's summary. None if it has printed none.
+fn iterations_in(output: &str) -> Option<&str> {
+    let (_before, line) = output.split_once(" iterations...")?;
+    line.split_whitespace().nth(1)
+}
+
+fn check(case: &Case, mode: Mode) {
+    let ours = Answer::of_tminus(case, mode);
+    let seen = format!("{} {:?}\n{}", case.script, case.flags, ours.output);
+    let logs = ["out/runner-1.log", "out/runner-2.log"].map(|name| ours.read(name));
+    assert!(!logs.concat().contains("has run"), "{seen}");
+    if mode == Mode::Measuring {
+        assert_eq!(ours.code, case.code, "{seen}");
+        // A table wraps a long message, and summary.json has it whole.
+        let is_said =
+            ours.output.contains(case.says) || ours.read("out/summary.json").contains(case.says);
+        assert!(is_said || !ours.read(case.says).is_empty(), "no {}: {seen}", case.says);
+    } else if aborts_while_paused(case) {
+        assert_eq!(ours.code, 99, "{seen}");
+        assert!(seen.contains("delayAbortEval") && !seen.contains("resumed"), "{seen}");
+    } else {
+        let plain = [0, 1].map(|index| Answer::of_plain_k6(case, index));
+        assert_eq!(ours.code, plain[0].code.max(plain[1].code), "{seen}");
+        assert_eq!(ours.files(), plain[0].files(), "{seen}");
+        let runs_for_a_time = case.script.starts_with("abort-");
+        for (log, plain) in logs.iter().zip(&plain).filter(|_| !runs_for_a_time) {
+            assert_eq!(iterations_in(log), iterations_in(&plain.output), "{seen}");
+        }
+    }
+}
+
+fn check_all(mut cases: Vec<Case>, mode: Mode) {
     if !k6_has("--secret-source", [0, 58]) {
         cases.retain(|case| !case.flags.concat().contains("--secret-source"));
     }
-    for some in cases.chunks(4) {
-        let started = some.iter().map(|case| {
-            let directory = TempDir::new().expect("there is room");
-            let write = |name: &str, content: &str| fs::write(directory.path().join(name), content);
-            fs::create_dir(directory.path().join("results")).expect("there is room");
-            write("smoke.json", r#"{"iterations": 3}"#).expect("there is room");
-            write("secrets.txt", "user=me").expect("there is room");
-            (case, start(case, directory.path()), directory)
+    let mut wrong = 0;
+    for some in cases.chunks(3) {
+        thread::scope(|scope| {
+            let checks = Vec::from_iter(
+                some.iter()
+                    .map(|case| scope.spawn(move || check(case, mode))),
+            );
+            wrong += checks
+                .into_iter()
+                .filter_map(|check| check.join().err())
+                .count();
         });
-        for (case, mut run, directory) in started.collect::<Vec<_>>() {
-            let Case { script, flags, code, says } = case;
-            let (ended, output) = (run.code(), run.output());
-            let file = directory.path().join(says);
-            let is_written = fs::metadata(&file).is_ok_and(|file| file.len() > 0);
-            let log = |name: &str| {
-                fs::read_to_string(directory.path().join("out").join(name)).unwrap_or_default()
-            };
-            // A table wraps a long message, and summary.json has it whole.
-            let is_said = output.contains(says) || log("summary.json").contains(says);
-            let is_right = ended == *code && (is_written || is_said);
-            if !is_right
-                || ["runner-1.log", "runner-2.log"]
-                    .into_iter()
-                    .any(|it| log(it).contains("has run"))
-            {
-                wrong
-                    .push(format!("{script} {flags:?}: {ended}, not {code} with {says}\n{output}"));
-            }
-        }
     }
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    assert_eq!(wrong, 0, "so many of {} answers are wrong", cases.len());
 }
 
-#[test]
-fn a_limit_for_requests_is_dealt_out() {
+fn some_answers_are_those_of_plain_k6(mode: Mode) {
+    check_all(sample(&CASES, 6), mode);
+}
+
+fn all_answers_are_those_of_plain_k6(mode: Mode) {
+    check_all(CASES.to_vec(), mode);
+}
+
+fn a_limit_for_requests_is_dealt_out(mode: Mode) {
     let target = Target::start("127.0.0.1:0", |_| Duration::ZERO).expect("it listens");
     let directory = TempDir::new().expect("there is room");
     let mut command = Command::new(program("tminus"));
-    command.args(["local", "--runners", "2", "--split", "--lead", "1s", "--dir", "out", "--"]);
+    command.args(["local", "--runners", "2", "--split", "--lead", "1s", "--dir", "out"]);
     command
+        .args(mode.option())
+        .arg("--")
         .arg(k6())
         .args(["run", "-q"])
         .arg(script("answers/split-leaves-rps.js"));

@@ -1,4 +1,4 @@
-//! One runner of tminus beside plain k6, with random scripts: the same exit code, counts and thresholds.
+//! tminus beside plain k6, with random scripts: the same exit code, counts and thresholds.
 //! TMINUS_ROUNDS=200 makes it long, and TMINUS_SEED repeats one.
 
 use std::fs;
@@ -9,7 +9,9 @@ use std::thread;
 use serde_json::{Value, json};
 use tminus_tests::random::{self, Random};
 use tminus_tests::run::summary;
-use tminus_tests::{Process, k6, program};
+use tminus_tests::{Mode, Process, k6, program, test_in_both_modes};
+
+test_in_both_modes!(random_scripts_have_the_same_result,);
 
 /// What is measured depends on the number of an iteration alone.
 const SCRIPT: &str = "
@@ -76,7 +78,7 @@ fn options(random: &mut Random) -> Value {
     options
 }
 
-fn is_same(seed: u64) -> bool {
+fn is_same(seed: u64, mode: Mode) -> bool {
     let mut random = Random::new(seed);
     let directory = tempfile::tempdir().expect("there is room");
     let options = options(&mut random);
@@ -94,20 +96,32 @@ fn is_same(seed: u64) -> bool {
 
     let code = run_plain(directory.path(), flags, "script.js");
     let mut ours = Command::new(program("tminus"));
-    ours.args(["local", "--runners", "1", "--lead", "1s", "--output", "json", "--"])
+    // Two runners that are measured would add up their counts.
+    ours.args(["local", "--runners", mode.choose("1", "2"), "--lead", "1s", "--output", "json"])
+        .args(mode.option())
+        .arg("--")
         .arg(k6())
-        .arg("run");
+        .arg("run")
+        .args(mode.choose(None, Some("--summary-export=ours.json")));
     let mut ours = Process::start(ours.args(flags).arg("script.js").current_dir(&directory));
     let (our_code, output) = (ours.code(), ours.output());
 
-    if !ending.is_empty() {
+    if !ending.is_empty() && mode == Mode::Measuring {
         // Only without a handleSummary() does k6 export what it has measured.
         fs::write(directory.path().join("measured.js"), &measured).expect("there is room");
         run_plain(directory.path(), flags, "measured.js");
     }
+    let read = |name| read_summary(&directory.path().join(name));
+    let our_summaries = match mode {
+        Mode::Measuring => vec![summary(&output)],
+        Mode::StartOnly => vec![read("ours.runner-1.json"), read("ours.runner-2.json")],
+    };
     // Only thresholds make tminus add up a metric by its tags.
     let has_submetrics = !flags.contains(&"--no-thresholds");
-    let difference = difference(directory.path(), &output, has_submetrics);
+    let plain = read("plain.json");
+    let difference = our_summaries
+        .iter()
+        .find_map(|ours| difference(&plain, &ours["metrics"], has_submetrics));
     let is_same = code == our_code && difference.is_none();
     if !is_same {
         eprintln!(
@@ -128,13 +142,15 @@ fn run_plain(directory: &Path, flags: &[&str], script: &str) -> i32 {
     code
 }
 
+fn read_summary(path: &Path) -> Value {
+    serde_json::from_slice(&fs::read(path).expect("k6 has written it")).expect("it is JSON")
+}
+
 /// The first metric that is not the same.
-fn difference(directory: &Path, output: &str, has_submetrics: bool) -> Option<String> {
-    let plain = fs::read(directory.join("plain.json")).expect("k6 has written it");
-    let plain: Value = serde_json::from_slice(&plain).expect("it is JSON");
-    let ours = &summary(output)["metrics"];
+fn difference(plain: &Value, ours: &Value, has_submetrics: bool) -> Option<String> {
     let deterministic = ["sold", "good", "took", "stock", "checks", "iterations"];
-    for name in deterministic {
+    // One of the summaries deletes `took`.
+    for name in deterministic.into_iter().filter(|name| *name != "took") {
         assert!(plain["metrics"][name].is_object(), "k6 has not measured {name}: {plain}");
     }
     let metrics = plain["metrics"].as_object().expect("there are some").iter();
@@ -157,14 +173,13 @@ fn difference(directory: &Path, output: &str, has_submetrics: bool) -> Option<St
     })
 }
 
-#[test]
-fn random_scripts_have_the_same_result() {
+fn random_scripts_have_the_same_result(mode: Mode) {
     let seeds = random::seeds(8);
     let failed: usize = thread::scope(|scope| {
         let parts: Vec<_> = seeds.chunks(seeds.len().div_ceil(4)).collect();
-        let parts = parts
-            .into_iter()
-            .map(|seeds| scope.spawn(|| seeds.iter().filter(|seed| !is_same(**seed)).count()));
+        let parts = parts.into_iter().map(|seeds| {
+            scope.spawn(|| seeds.iter().filter(|seed| !is_same(**seed, mode)).count())
+        });
         let parts: Vec<_> = parts.collect();
         parts
             .into_iter()

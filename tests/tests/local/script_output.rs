@@ -6,7 +6,17 @@ use std::process::{Command, Stdio};
 
 use serde_json::Value;
 use tempfile::TempDir;
-use tminus_tests::{k6, program, script};
+use tminus_tests::{Mode, k6, program, script, test_in_both_modes};
+
+test_in_both_modes!(
+    a_single_runner_says_what_plain_k6_says,
+    a_report_in_json_is_whole,
+    a_runners_log_has_a_report_without_a_last_line_break,
+    only_the_result_is_on_standard_output_if_it_is_json,
+    several_runners_name_the_logs_that_say_more,
+    a_warning_about_the_shape_of_the_test_is_shown_once,
+    files_are_where_the_script_wants_them,
+);
 
 /// What a command has written.
 struct Written {
@@ -17,15 +27,16 @@ struct Written {
 /// A directory with the directories into which `prints.js` writes.
 struct Directory {
     parent: TempDir,
+    mode: Mode,
 }
 
 impl Directory {
-    fn new() -> Self {
+    fn new(mode: Mode) -> Self {
         let parent = TempDir::new().expect("there is room");
         for directory in ["work", "reports", "absolute"] {
             fs::create_dir(parent.path().join(directory)).expect("there is room");
         }
-        Self { parent }
+        Self { parent, mode }
     }
 
     /// Runs `k6 run` with these flags and a script of `script_output`. `runners`: 0 for plain k6.
@@ -34,7 +45,11 @@ impl Directory {
         if runners > 0 {
             command = Command::new(program("tminus"));
             command.args(["local", "--runners", &runners.to_string(), "--dir", "out"]);
-            command.args(options).arg("--").arg(k6());
+            command
+                .args(self.mode.option())
+                .args(options)
+                .arg("--")
+                .arg(k6());
         }
         let output = command
             .arg("run")
@@ -78,71 +93,85 @@ fn lines_of_script(text: &str) -> Vec<&str> {
     lines
 }
 
-#[test]
-fn a_single_runner_says_what_plain_k6_says() {
+fn a_single_runner_says_what_plain_k6_says(mode: Mode) {
     for flags in [
         &["-e", "REPORT=table"][..],
         &["-e", "REPORT=json", "--log-format=raw"],
         &["-e", "REPORT=table", "--log-format=json", "--quiet"],
         &["-e", "REPORT=none"],
     ] {
-        let plain = Directory::new().run(0, &[], flags, "prints.js");
-        let ours = Directory::new().run(1, &[], flags, "prints.js");
+        let plain = Directory::new(mode).run(0, &[], flags, "prints.js");
+        let ours = Directory::new(mode).run(1, &[], flags, "prints.js");
         for (plain, ours) in [(&plain.stdout, &ours.stdout), (&plain.stderr, &ours.stderr)] {
             assert_eq!(lines_of_script(ours), lines_of_script(plain), "{flags:?}: {ours}");
         }
     }
 }
 
-#[test]
-fn a_report_in_json_is_whole() {
-    let ours = Directory::new().run(1, &[], &["-q", "-e", "REPORT=json"], "prints.js");
+fn a_report_in_json_is_whole(mode: Mode) {
+    let ours = Directory::new(mode).run(1, &[], &["-q", "-e", "REPORT=json"], "prints.js");
     let mut values = serde_json::Deserializer::from_str(&ours.stdout).into_iter::<Value>();
     let report = values.next().expect("it comes first").expect("it is JSON");
     assert_eq!(report["own:"][1], "b");
 }
 
-#[test]
-fn only_the_result_is_on_standard_output_if_it_is_json() {
+fn a_runners_log_has_a_report_without_a_last_line_break(mode: Mode) {
+    let flags = ["-q", "-e", "REPORT=json", "--log-output=none"];
+    let directory = Directory::new(mode);
+    let plain = directory.run(0, &[], &flags, "prints.js");
+    directory.run(2, &[], &flags, "prints.js");
+    let log = fs::read_to_string(directory.parent.path().join("work/out/runner-2.log"))
+        .expect("it is written");
+    for line in plain.stdout.lines() {
+        assert!(log.lines().any(|logged| logged == line), "{line}: {log}");
+    }
+}
+
+fn only_the_result_is_on_standard_output_if_it_is_json(mode: Mode) {
     let options = ["--output", "json"];
-    let ours = Directory::new().run(1, &options, &["-e", "REPORT=table"], "prints.js");
+    let ours = Directory::new(mode).run(1, &options, &["-e", "REPORT=table"], "prints.js");
     assert!(
         ours.stderr
             .contains("\n  own: first line\n\n  own: ✓ last line\n")
     );
     let result: Value = serde_json::from_str(&ours.stdout).expect("it is one line of JSON");
-    assert_eq!(result["metrics"]["iterations"]["count"], 2);
+    assert_eq!(result["metrics"]["iterations"]["count"].as_u64(), mode.choose(Some(2), None));
 }
 
-#[test]
-fn several_runners_name_the_logs_that_say_more() {
-    let ours = Directory::new().run(2, &[], &["-e", "REPORT=table"], "prints.js");
+fn several_runners_name_the_logs_that_say_more(mode: Mode) {
+    let ours = Directory::new(mode).run(2, &[], &["-e", "REPORT=table"], "prints.js");
     assert!(ours.stderr.contains("runner-*.log in out"), "{}", ours.stderr);
-    // The summary of the script is there once, for the whole test.
-    assert_eq!(ours.stdout.matches("own: first line").count(), 1, "{}", ours.stdout);
+    // Only a summary of the whole test is printed.
+    assert_eq!(
+        ours.stdout.matches("own: first line").count(),
+        mode.choose(1, 0),
+        "{}",
+        ours.stdout
+    );
 
-    let directory = Directory::new();
+    let directory = Directory::new(mode);
     let ours = directory.run(2, &[], &[], "is-silent.js");
     assert!(!ours.stderr.contains(".log in out"), "{}", ours.stderr);
 }
 
-#[test]
-fn a_warning_about_the_shape_of_the_test_is_shown_once() {
+fn a_warning_about_the_shape_of_the_test_is_shown_once(mode: Mode) {
     for flags in [&["--vus", "2"][..], &["--vus", "2", "--log-format", "raw"]] {
         let count = |written: &Written| written.stderr.matches("overrides scenarios").count();
         // k6 v1 does not warn.
-        let expected = count(&Directory::new().run(0, &[], flags, "is-silent.js"));
+        let expected = count(&Directory::new(mode).run(0, &[], flags, "is-silent.js"));
         for runners in [1, 3] {
-            let ours = Directory::new().run(runners, &[], flags, "is-silent.js");
+            let ours = Directory::new(mode).run(runners, &[], flags, "is-silent.js");
             assert_eq!(count(&ours), expected, "{runners} {flags:?}: {}", ours.stderr);
         }
     }
 }
 
-#[test]
-fn files_are_where_the_script_wants_them() {
-    for (runners, names) in [(1, &[""][..]), (2, &[".runner-1", ".runner-2", ""])] {
-        let directory = Directory::new();
+fn files_are_where_the_script_wants_them(mode: Mode) {
+    let of_two = mode.choose(&[".runner-1", ".runner-2", ""][..], &[".runner-1", ".runner-2"]);
+    for (runners, names) in [(1, &[""][..]), (2, of_two)] {
+        let directory = Directory::new(mode);
+        // Leaves the files of an earlier run.
+        directory.run(0, &[], &["-e", "REPORT=none"], "prints.js");
         let ours = directory.run(runners, &[], &["-e", "REPORT=none"], "prints.js");
         for (place, file) in [("", "above"), ("reports", "beside"), ("absolute", "absolute")] {
             let expected: Vec<_> = names
@@ -150,6 +179,8 @@ fn files_are_where_the_script_wants_them() {
                 .map(|name| format!("{file}{name}.txt"))
                 .collect();
             assert_eq!(directory.files(place), expected, "{}", ours.stderr);
+            let is_named = ours.stderr.contains(&format!("{file}.runner-1.txt"));
+            assert_eq!(is_named, !names.contains(&""), "{}", ours.stderr);
         }
     }
 }

@@ -4,7 +4,11 @@ use std::fs;
 use std::process::Command;
 
 use serde_json::Value;
-use tminus_tests::{Local, Process, k6, k6_has, program, script, write_program};
+use tminus_tests::{
+    Local, Mode, Process, Run, k6, k6_has, program, script, test_in_both_modes, write_program,
+};
+
+test_in_both_modes!(no_junit_case_passes_without_waiting);
 
 fn run(options: &str, code: i32) -> (Local, String) {
     let local = Local::default();
@@ -43,6 +47,83 @@ fn each_k6_has_its_own_summary_and_the_result_has_no_numbers() {
     )
     .ends_with(64);
     assert!(refusal.contains("it ran with --start-only"), "{refusal}");
+}
+
+#[test]
+fn a_test_that_never_started_has_no_numbers_either_and_names_a_log() {
+    let local = Local::default();
+    let mut command = Command::new(program("tminus"));
+    command.args(["local", "--runners", "2", "--start-only", "--dir", "Monday's logs", "--"]);
+    command
+        .arg(k6())
+        .arg("run")
+        .arg(script("fails-in-setup.js"));
+    let output = Process::start(command.current_dir(&local.directory)).ends_with(107);
+    let json =
+        fs::read(local.directory.path().join("Monday's logs/summary.json")).expect("it is written");
+    let result = &serde_json::from_slice::<Value>(&json).expect("it is JSON")["tminus"];
+    assert_eq!(result["startOnly"], true);
+    assert_eq!(result["tested"]["scripts"][0], "fails-in-setup.js");
+    for key in ["protocols", "requests", "errors", "shortOfCpu"] {
+        assert_eq!(result.get(key), Some(&Value::Null), "{key}");
+    }
+    let printed = output
+        .lines()
+        .find(|line| line.starts_with("  cat "))
+        .expect("it is printed");
+    Process::start(
+        Command::new("sh")
+            .args(["-c", printed])
+            .current_dir(&local.directory),
+    )
+    .ends_with(0);
+}
+
+#[test]
+fn run_warns_that_the_files_of_a_summary_stay_in_the_pods() {
+    for (name, mode, warns) in [
+        ("own-verdict.js", Mode::StartOnly, true),
+        ("own-verdict.js", Mode::Measuring, false),
+        ("load.js", Mode::StartOnly, false),
+    ] {
+        let mut command = Command::new(program("tminus"));
+        command
+            .args(["run", "--dry-run"])
+            .arg(script(name))
+            .args(mode.option());
+        let output = Process::start(&mut command).ends_with(0);
+        assert_eq!(output.contains("stay in the pods"), warns, "{name}: {output}");
+    }
+}
+
+fn no_junit_case_passes_without_waiting(mode: Mode) {
+    let run = Run::default();
+    let _agents = ["a", "b"].map(|name| run.agent(name, &[]));
+    let results = run.directory.path().join("my results");
+    let mut options = vec![
+        "--runners",
+        "2",
+        "--lead",
+        "1s",
+        "--results",
+        results.to_str().expect("it is text"),
+    ];
+    options.extend(mode.option());
+    let output = run.start(&options).ends_with(0);
+    let skipped_cases = || {
+        fs::read_to_string(results.join("main/junit.xml"))
+            .expect("it is written")
+            .matches("<skipped")
+            .count()
+    };
+    assert_eq!(skipped_cases(), 1);
+
+    let advised = output
+        .lines()
+        .find(|line| line.ends_with(" --wait"))
+        .expect("it has warned");
+    Process::start(run.join(Command::new("sh")).args(["-c", advised])).ends_with(0);
+    assert_eq!(skipped_cases(), 0);
 }
 
 #[test]

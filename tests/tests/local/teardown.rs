@@ -8,22 +8,34 @@ use std::time::{Duration, Instant};
 use nix::sys::signal::Signal;
 use tempfile::TempDir;
 use tminus_tests::run::summary;
-use tminus_tests::{Local, Process, Target, k6, k6_has, number, program, script, until};
+use tminus_tests::{
+    Local, Mode, Process, Target, k6, k6_has, number, program, script, test_in_both_modes, until,
+};
+
+test_in_both_modes!(
+    it_waits_for_the_load_of_all_runners_or_the_result_says_so,
+    its_failure_has_the_exit_code_of_k6,
+    its_error_and_that_of_setup_take_no_secrets_into_the_result,
+    a_runner_that_waits_for_it_still_aborts_the_others,
+    it_outlasts_the_grace_time_after_an_abort_and_the_result_says_if_a_signal_cuts_it_off,
+);
 
 struct Run {
     scheduler: Process,
     target: Target,
-    _directory: TempDir,
+    directory: TempDir,
 }
 
 impl Run {
     /// `variable`: for the script, such as `END=throw`.
-    fn start(options: &[&str], variable: &str) -> Self {
+    fn start(mode: Mode, options: &[&str], variable: &str) -> Self {
         let target = Target::start("127.0.0.1:0", |_| Duration::ZERO).expect("it listens");
         let directory = TempDir::new().expect("there is room");
         let mut command = Command::new(program("tminus"));
         command
             .args(["local", "--runners", "2", "--lead", "1s", "--late-tolerance", "1m"])
+            .args(mode.option())
+            .args(["--dir", "out"])
             .args(options)
             .arg("--")
             .arg(k6())
@@ -31,7 +43,7 @@ impl Run {
             .arg(script("teardown.js"))
             .env("TARGET", &target.url)
             .current_dir(&directory);
-        Self { scheduler: Process::start(&mut command), target, _directory: directory }
+        Self { scheduler: Process::start(&mut command), target, directory }
     }
 
     fn times(&self, what: &str) -> Vec<Instant> {
@@ -40,21 +52,31 @@ impl Run {
     }
 }
 
-#[test]
-fn it_waits_for_the_load_of_all_runners_or_the_result_says_so() {
+fn it_waits_for_the_load_of_all_runners_or_the_result_says_so(mode: Mode) {
     for (setup, teardowns, waits) in [("early", 2, true), ("once", 1, true), ("k6", 2, false)] {
-        let mut run = Run::start(&["--setup", setup], "END=");
+        let mut run = Run::start(mode, &["--setup", setup], "END=");
         let output = run.scheduler.ends_with(0);
         assert_eq!(run.times("teardown").len(), teardowns, "{setup}: {output}");
         let is_last = run.times("teardown").iter().min() > run.times("load").iter().max();
         assert!(is_last || !waits, "{setup}: {output}");
         assert_eq!(output.contains("teardown() did not wait"), !waits, "{setup}: {output}");
-        assert!(output.contains("build b-42 in all"), "{setup}: {output}");
+        assert_eq!(
+            output.contains("load begins only after its setup()"),
+            setup == "k6",
+            "{output}"
+        );
+        assert_eq!(
+            output.contains("build b-42 in all"),
+            mode == Mode::Measuring,
+            "{setup}: {output}"
+        );
+        let log = fs::read_to_string(run.directory.path().join("out/runner-2.log"))
+            .expect("it is written");
+        assert!(log.contains("build b-42 in runner-2"), "{setup}: {log}");
     }
 }
 
-#[test]
-fn its_failure_has_the_exit_code_of_k6() {
+fn its_failure_has_the_exit_code_of_k6(mode: Mode) {
     let mut cases = vec![
         ("early", "END=throw", 107, "3 orders were lost"),
         ("once", "END=abort", 108, "3 orders were lost"),
@@ -66,14 +88,13 @@ fn its_failure_has_the_exit_code_of_k6() {
         cases.push(("once", "END=fail", 110, "3 orders were lost"));
     }
     for (setup, variable, code, reason) in cases {
-        let mut run = Run::start(&["--setup", setup], variable);
+        let mut run = Run::start(mode, &["--setup", setup], variable);
         let output = run.scheduler.ends_with(code);
         assert!(output.contains(reason), "{setup} {variable}: {output}");
     }
 }
 
-#[test]
-fn its_error_and_that_of_setup_take_no_secrets_into_the_result() {
+fn its_error_and_that_of_setup_take_no_secrets_into_the_result(mode: Mode) {
     let mut cases = vec![("", "//shop/?key=… for guest")];
     if k6_has("k6/secrets", [1, 0]) {
         cases.push(("K6_SECRET_SOURCE=mock=key=hunter2", "the error is hidden"));
@@ -83,7 +104,7 @@ fn its_error_and_that_of_setup_take_no_secrets_into_the_result() {
             let local = Local::default();
             let options = format!("--runners 2 --late-tolerance 1m IN={function} {variables}");
             local
-                .start(&[&script("leaks-in-setup.js")], &options)
+                .start(&[&script("leaks-in-setup.js")], &mode.with(&options))
                 .ends_with(255);
             for file in ["summary.md", "summary.json", "junit.xml", "report.html"] {
                 let text = fs::read_to_string(local.directory.path().join("out").join(file));
@@ -94,26 +115,26 @@ fn its_error_and_that_of_setup_take_no_secrets_into_the_result() {
     }
 }
 
-#[test]
-fn a_runner_that_waits_for_it_still_aborts_the_others() {
-    let mut run = Run::start(&[], "LOAD=abort");
+fn a_runner_that_waits_for_it_still_aborts_the_others(mode: Mode) {
+    let mut run = Run::start(mode, &[], "LOAD=abort");
     let output = run.scheduler.ends_with(108);
     assert!(run.times("load").is_empty(), "{output}");
     assert_eq!(run.times("teardown").len(), 2, "{output}");
 }
 
-#[test]
-fn it_outlasts_the_grace_time_after_an_abort_and_the_result_says_if_a_signal_cuts_it_off() {
+fn it_outlasts_the_grace_time_after_an_abort_and_the_result_says_if_a_signal_cuts_it_off(
+    mode: Mode,
+) {
     thread::scope(|scope| {
         for setup in ["early", "k6"] {
-            scope.spawn(move || abort_before_slow_teardown(setup, None));
-            scope.spawn(move || abort_before_slow_teardown(setup, Some(Signal::SIGTERM)));
+            scope.spawn(move || abort_before_slow_teardown(mode, setup, None));
+            scope.spawn(move || abort_before_slow_teardown(mode, setup, Some(Signal::SIGTERM)));
         }
     });
 }
 
 /// `signal`: for the runner that `tminus` has aborted, once it is in teardown().
-fn abort_before_slow_teardown(setup: &str, signal: Option<Signal>) {
+fn abort_before_slow_teardown(mode: Mode, setup: &str, signal: Option<Signal>) {
     let run = tminus_tests::Run::default();
     let start_agent = |name, variables: &str| {
         let options = format!("--grace 5s --setup {setup} {variables}");
@@ -122,17 +143,8 @@ fn abort_before_slow_teardown(setup: &str, signal: Option<Signal>) {
     let seconds = if signal.is_some() { 50 } else { 7 };
     let _failing = start_agent("a", "SECONDS_OF_TEARDOWN=7 ABORT=1");
     let aborted = start_agent("b", &format!("SECONDS_OF_TEARDOWN={seconds}"));
-    let mut scheduler = run.start(&[
-        "--runners",
-        "2",
-        "--lead",
-        "1s",
-        "--late-tolerance",
-        "1m",
-        "--wait",
-        "--output",
-        "json",
-    ]);
+    let options = mode.with("--runners 2 --lead 1s --late-tolerance 1m --wait --output json");
+    let mut scheduler = run.start(&Vec::from_iter(options.split(' ')));
     if let Some(signal) = signal {
         until("its teardown()", || {
             run.report_of("b")
@@ -151,10 +163,12 @@ fn abort_before_slow_teardown(setup: &str, signal: Option<Signal>) {
         signal.is_some(),
         "{output}"
     );
-    let load = run.target.requests("/load/b");
-    let seconds_of_load = (load[load.len() - 1] - load[0]).as_secs_f64();
-    assert!(
-        number(&result["scenarios"][0]["end"]) < seconds_of_load + 7.0,
-        "teardown() is no load: {output}"
-    );
+    if mode == Mode::Measuring {
+        let load = run.target.requests("/load/b");
+        let seconds_of_load = (load[load.len() - 1] - load[0]).as_secs_f64();
+        assert!(
+            number(&result["scenarios"][0]["end"]) < seconds_of_load + 7.0,
+            "teardown() is no load: {output}"
+        );
+    }
 }

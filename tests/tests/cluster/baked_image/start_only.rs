@@ -72,15 +72,21 @@ fn the_pods_start_together_and_run_as_without_tminus() {
 #[test]
 fn a_threshold_that_each_pod_misses_fails_the_job_and_names_a_log() {
     let reader = Reader::new("start-only-fails");
-    reader.deploy_smallest_job("NEEDED=>3");
-    let output = reader.start("--start-only --wait").ends_with(99);
-    reader.wait_until_job_is("Failed");
-    let command = output
-        .lines()
-        .find_map(|line| line.trim().strip_prefix("kubectl "))
-        .expect("it is printed");
-    let log = kubectl(&Vec::from_iter(command.split(' ')));
-    assert!(log.contains("thresholds on metrics 'iterations'"), "{log}");
+    // The smallest Job deletes the other pods when the first one fails.
+    for (job, fewest_logs) in
+        [(reader.first_job(3, "NEEDED=>3"), 3), (reader.smallest_job(3, "NEEDED=>3"), 1)]
+    {
+        reader.deploy(&job.replace("/tests/script.js", "/tests/own.js"));
+        let output = reader.start("--start-only --wait").ends_with(99);
+        reader.wait_until_job_is("Failed");
+        let command = output
+            .lines()
+            .find_map(|line| line.trim().strip_prefix("kubectl "))
+            .expect("it is printed");
+        let logs = kubectl(&Vec::from_iter(command.split(' ')));
+        let failures = logs.matches(r#"level=error msg="thresholds on metrics 'iterations'"#);
+        assert!(failures.count() >= fewest_logs, "{logs}");
+    }
 }
 
 #[test]
