@@ -1,9 +1,10 @@
 //! Reads Kubernetes objects from a file, a directory or standard input, like `kubectl apply -f`.
 
+use std::fs::{self, File};
+use std::io::{self, BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
-use std::{fs, io};
 
-use model::{Error, on_file};
+use model::{Error, check, on_file};
 use program::decode_text;
 use serde_json::{Deserializer, Value};
 use serde_saphyr::DuplicateKeyPolicy;
@@ -14,6 +15,7 @@ use crate::manifest::lists::items;
 
 /// The names that a kustomization can have.
 const KUSTOMIZATIONS: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
+const LONGEST_FIRST_LINE: u64 = 64 << 10;
 
 /// Reads all objects in a file, in a directory's files, or, for the path `-`, on standard input.
 pub fn read_objects(path: &Path) -> Result<Vec<Value>, Error> {
@@ -30,6 +32,9 @@ pub fn read_objects(path: &Path) -> Result<Vec<Value>, Error> {
     let read_result = if path == Path::new("-") {
         io::read_to_string(io::stdin()).map(String::into_bytes)
     } else {
+        if let Some(first) = object_in_first_line(path) {
+            with_kind(first, path)?;
+        }
         fs::read(path)
     };
     let content = read_result.map_err(on_file(path))?;
@@ -41,9 +46,11 @@ pub fn read_objects(path: &Path) -> Result<Vec<Value>, Error> {
     let mut objects = Vec::new();
     for document in documents {
         if document["kind"] == "List" {
-            objects.extend_from_slice(items(&document["items"]));
+            for item in items(&document["items"]) {
+                objects.push(with_kind(item.clone(), path)?);
+            }
         } else if !document.is_null() {
-            objects.push(document);
+            objects.push(with_kind(document, path)?);
         }
     }
     Ok(objects)
@@ -56,8 +63,31 @@ fn parse_documents(path: &Path, text: &str) -> Result<Vec<Value>, Error> {
     if !has_json_objects_in_row(&text) {
         return parse_yaml(&text).map_err(|error| syntax_error(path, &text, &error));
     }
-    let objects: Result<_, _> = Deserializer::from_str(&text).into_iter().collect();
-    objects.map_err(|error| Error::Usage(format!("{}: {error}", path.display())))
+    let mut objects = Vec::new();
+    for parsed in Deserializer::from_str(&text).into_iter() {
+        let object =
+            parsed.map_err(|error| Error::Usage(format!("{}: {error}", path.display())))?;
+        objects.push(with_kind(object, path)?);
+    }
+    Ok(objects)
+}
+
+/// Fails if this is no object of Kubernetes. `path`: where it was read.
+fn with_kind(object: Value, path: &Path) -> Result<Value, Error> {
+    let mistake =
+        format!("{} has an object without a `kind`: give -f only manifests", path.display());
+    check(object["kind"].is_string(), mistake)?;
+    Ok(object)
+}
+
+/// k6's samples have an object in each line, and can be larger than the memory. A pipe can be read only once.
+fn object_in_first_line(path: &Path) -> Option<Value> {
+    let file = path.is_file().then(|| File::open(path))?.ok()?;
+    let line = BufReader::new(file.take(LONGEST_FIRST_LINE))
+        .lines()
+        .next()?
+        .ok()?;
+    serde_json::from_str(&line).ok().filter(Value::is_object)
 }
 
 fn has_json_objects_in_row(text: &str) -> bool {
@@ -148,23 +178,25 @@ mod tests {
 
     #[test]
     fn a_manifest_is_read_as_kubectl_reads_it() {
-        let objects =
-            read("labels: {a: 1, a: 2}\nmode: 0444\n---\n\n---\nkind: List\nitems: [{b: 1}]\n");
-        let expected = [json!({"labels": {"a": 2}, "mode": 0o444}), json!({"b": 1})];
+        let objects = read(
+            "kind: A\nlabels: {a: 1, a: 2}\nmode: 0444\n---\n\n---\nkind: List\nitems: [{kind: B}]\n",
+        );
+        let expected =
+            [json!({"kind": "A", "labels": {"a": 2}, "mode": 0o444}), json!({"kind": "B"})];
         assert_eq!(objects.expect("it is YAML"), expected);
     }
 
     #[test]
     fn joined_files_are_read() {
         for content in [
-            "\u{feff}a: 1\r\n---\r\n\u{feff}b: 2\r\n",
-            "a: 1\n\u{feff}---\nb: 2\n",
-            "{\"a\": 1}\n{\n  \"b\": 2\n}\n",
-            "\u{feff}{\"a\": 1}\u{feff}{\"kind\": \"List\", \"items\": [{\"b\": 2}]}",
-            "{\"a\": 1}\n---\n{b: 2}\n",
+            "\u{feff}kind: A\r\n---\r\n\u{feff}kind: B\r\n",
+            "kind: A\n\u{feff}---\nkind: B\n",
+            "{\"kind\": \"A\"}\n{\n  \"kind\": \"B\"\n}\n",
+            "\u{feff}{\"kind\": \"A\"}\u{feff}{\"kind\": \"List\", \"items\": [{\"kind\": \"B\"}]}",
+            "{\"kind\": \"A\"}\n---\n{kind: B}\n",
         ] {
             let objects = read(content).expect("kubectl reads it");
-            assert_eq!(objects, [json!({"a": 1}), json!({"b": 2})], "{content}");
+            assert_eq!(objects, [json!({"kind": "A"}), json!({"kind": "B"})], "{content}");
         }
     }
 
@@ -172,7 +204,10 @@ mod tests {
     fn an_error_names_the_line_and_no_secret() {
         for (content, expected) in [
             ("user: hunter1\npassword: @hunter2\nkey: hunter3\n", "line 2"),
-            ("{\"a\": 1}\n{\"password\": hunter2}", "line 2"),
+            ("{\"kind\": \"A\"}\n{\"password\": hunter2}", "line 2"),
+            ("{\"metric\": 1}\n{ is never read", "job.yaml has an object without a `kind`"),
+            ("{\"kind\": \"A\"}{}{ is never read", "without a `kind`"),
+            ("kind: A\n---\npassword: hunter2\n", "without a `kind`"),
             ("name: a\nimage: {{IMAGE}}:1\n", "Fill in the placeholder {{IMAGE}} first"),
         ] {
             let error = read(content).expect_err("it is no YAML").to_string();
