@@ -153,6 +153,7 @@ impl Metrics {
             .is_some_and(|judged| judged.uses_tags(metric));
         Meaning::depends_on_tags(metric)
             || is_judged_by_part
+            || self.tallies.judges(metric)
             || submetrics.any(|submetric| submetric.metric == metric)
     }
 

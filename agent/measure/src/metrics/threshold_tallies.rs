@@ -33,8 +33,18 @@ impl ThresholdTallies {
         Self { thresholds }
     }
 
+    pub fn judges(&self, metric: &str) -> bool {
+        self.thresholds
+            .iter()
+            .any(|threshold| threshold.selection.metric == metric)
+    }
+
     /// The positions of the thresholds that judge a sample with this metric and these tags.
     pub fn positions(&self, metric: &str, tags: &impl Tags) -> Vec<usize> {
+        // teardown() can begin within the last second of an aborted ramp, but belongs to no load.
+        if tags.get("scenario").is_empty() && tags.get("group").starts_with("::teardown") {
+            return Vec::new();
+        }
         let mut positions = Vec::new();
         for (position, threshold) in self.thresholds.iter().enumerate() {
             if threshold.selection.includes(metric, tags) {
