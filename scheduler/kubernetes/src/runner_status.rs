@@ -29,7 +29,7 @@ pub use exit_message::see_log;
 use later_steps::status_before_further_test;
 pub use later_steps::{after_k6, after_k6_without_pod};
 use refused_pod::refused_pod_status;
-pub use removal::{has_failed_by_itself, removal_reason, time_until_reason};
+pub use removal::{failure_by_storage, has_failed_by_itself, removal_reason, time_until_reason};
 
 /// The state of the cluster at one moment.
 pub struct ClusterState {

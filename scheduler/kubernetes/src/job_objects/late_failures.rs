@@ -9,7 +9,7 @@ use protocol::exit;
 
 use super::remainder::{agent_container_statuses, are_all_stages_init_containers};
 use super::termination;
-use crate::runner_status::{removal_reason, see_log};
+use crate::runner_status::{failure_by_storage, removal_reason, see_log};
 
 /// The names of a pod's containers whose shell tried to start k6 a second time. An agent before 0.13 refuses that
 /// without a report.
@@ -29,7 +29,7 @@ pub fn failure_after_stages(pod: &Pod, job: &Job) -> Option<AfterK6> {
         return None;
     }
     if let Some(reason) = removal_reason(pod, job) {
-        return Some(AfterK6::Removed(reason));
+        return failure_by_storage(pod).or(Some(AfterK6::Removed(reason)));
     }
     for container in pod.status.as_ref()?.container_statuses.iter().flatten() {
         if let Some(end) = termination(container)

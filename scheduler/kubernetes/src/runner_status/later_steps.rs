@@ -9,7 +9,7 @@ use protocol::clean::first_clean_line;
 use protocol::{Phase, Report, StageName, exit};
 
 use super::container::{runner_end, stage_container};
-use super::{see_log, waiting_because};
+use super::{failure_by_storage, see_log, waiting_because};
 use crate::job_objects::{
     container_statuses, containers_with_second_load, has_finished, has_index_failed, termination,
 };
@@ -27,7 +27,13 @@ pub fn after_k6(
     let container = stage_container(pod, stage)?;
     let name = &container.spec.name;
     let started_at = runner.reported_start().map(|start| start.at);
-    let Some(terminated) = end_since(pod, name, started_at.or(runner.reported_at())) else {
+    let end_of_container = end_since(pod, name, started_at.or(runner.reported_at()));
+    if end_of_container.is_none_or(|end| end.exit_code != 0)
+        && let Some(failure) = failure_by_storage(pod)
+    {
+        return Some(failure);
+    }
+    let Some(terminated) = end_of_container else {
         if has_finished(pod) {
             // The kubelet can leave a container "running" in a pod that it has stopped.
             return runner.removal_reason.clone().map(AfterK6::Removed);

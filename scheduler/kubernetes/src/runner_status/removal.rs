@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::{ContainerStateTerminated, ContainerStatus, Pod, PodCondition};
+use model::{AfterK6, RunnerEnd};
 use protocol::clean::first_clean_line;
 use protocol::{ExitMeaning, Report, exit};
 
@@ -16,6 +17,12 @@ use crate::job_objects::{
 
 /// The kubelet makes up an end with this reason if it cannot find a container, and may count that as a restart.
 const LOST_CONTAINER: &str = "ContainerStatusUnknown";
+/// Only the kubelet's message tells the limit of a pod, a container or an `emptyDir` from a node's full disk.
+const STORAGE_LIMITS: [&str; 3] = [
+    "ephemeral local storage usage exceeds",
+    "exceeded its local ephemeral storage limit",
+    "Usage of EmptyDir volume",
+];
 const DEFAULT_GRACE_SECONDS: i64 = 30;
 const LONGEST_AWAITED_GRACE_SECONDS: i64 = 120;
 /// How long the kubelet may take to publish a pod's end.
@@ -48,6 +55,13 @@ fn reason_of_kubelet(pod: &Pod) -> Option<String> {
         }
         (reason, None) => format!("pod stopped by its node ({reason})"),
     })
+}
+
+/// None unless the kubelet has stopped the pod for exceeding its own storage limit.
+pub fn failure_by_storage(pod: &Pod) -> Option<AfterK6> {
+    let reason = reason_of_kubelet(pod)?;
+    let is_own_limit = STORAGE_LIMITS.iter().any(|words| reason.contains(words));
+    is_own_limit.then(|| AfterK6::Failed(RunnerEnd::killed(Some(first_clean_line(&reason)))))
 }
 
 /// How long the kubelet may take to say that it has stopped this pod. None if nothing suggests that it has.
@@ -86,6 +100,7 @@ pub fn has_failed_by_itself(pod: &Pod, is_being_removed: bool, had_failed: bool)
     let failures = Vec::from_iter(ends.filter(|end| end.exit_code != 0));
     if statuses.iter().any(|status| was_restarted(status))
         || failures.iter().any(|end| is_out_of_memory(end))
+        || failure_by_storage(pod).is_some()
     {
         return true;
     }
@@ -277,6 +292,24 @@ mod tests {
             );
             assert_eq!(time_until_reason(&stopped, None), None);
             assert_eq!(has_failed_by_itself(&stopped, true, had_failed), is_own_failure, "{state}");
+        }
+    }
+
+    #[test]
+    fn a_pod_that_exceeds_its_own_storage_limit_has_failed_by_itself() {
+        for (message, is_own_failure) in [
+            (
+                "Pod ephemeral local storage usage exceeds the total limit of containers 5Mi. ",
+                true,
+            ),
+            ("Container k6 exceeded its local ephemeral storage limit \"5Mi\". ", true),
+            ("Usage of EmptyDir volume \"data\" exceeds the limit \"5Mi\". ", true),
+            ("The node was low on resource: ephemeral-storage. ", false),
+        ] {
+            let pod =
+                json!({"status": {"phase": "Failed", "reason": "Evicted", "message": message}});
+            let pod = serde_json::from_value(pod).expect("it is a pod");
+            assert_eq!(has_failed_by_itself(&pod, true, false), is_own_failure, "{message}");
         }
     }
 }
