@@ -311,6 +311,11 @@ fn without_values(query: &str, is_kept: IsKept) -> String {
     parameters.join("&")
 }
 
+/// `a b.js` for `a%20b.js`. k6 knows its script only by a URL, and agents of all versions report the end of that.
+pub fn file_name_of_segment(segment: &str) -> String {
+    percent_decode_str(segment).decode_utf8_lossy().into_owned()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

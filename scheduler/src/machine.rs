@@ -213,13 +213,6 @@ impl Machine {
     }
 }
 
-fn has_setup_failed(runner: &Runner) -> bool {
-    runner
-        .report
-        .as_ref()
-        .is_some_and(|report| report.end.has_setup_failed)
-}
-
 fn runner_of<'a>(agent: &Agent, runners: &'a [Runner]) -> Option<&'a Runner> {
     runners.iter().find(|runner| runner.name == agent.runner)
 }
@@ -402,7 +395,7 @@ impl Backend for Machine {
             {
                 runner.script.clone_from(&agent.script);
                 agent.has_samples = runner.reported_start().is_some()
-                    || has_setup_failed(runner)
+                    || runner.has_setup_failed()
                     || runner.ended_by_threshold();
             }
         }

@@ -1,5 +1,6 @@
 //! A runner's script, k6 version, variables and resource limits, for comparing its result with others.
 
+use program::url_text::file_name_of_segment;
 use serde::{Deserialize, Serialize};
 
 use crate::report::clean::{clean_count, clean_texts};
@@ -28,6 +29,7 @@ impl MadeWith {
     pub(super) fn clean(&mut self) {
         self.variables.truncate(MOST_VARIABLES);
         clean_texts([&mut self.k6_version]);
+        self.script = self.script.as_deref().map(file_name_of_segment);
         clean_texts(self.script.as_mut());
         clean_texts(&mut self.variables);
         self.cpu_limit = self.cpu_limit.map(clean_count);

@@ -3,6 +3,7 @@
 use std::num::NonZeroU64;
 use std::time::Duration;
 
+use program::url_text::file_name_of_segment;
 use serde::{Deserialize, Serialize};
 
 use super::IMPOSSIBLE_SECOND;
@@ -106,6 +107,7 @@ impl ScriptPlan {
                 .filter(|vus| (1..LARGEST_DENOMINATOR).contains(vus));
         }
         clean_texts(self.max_duration.as_mut());
+        self.script_file = self.script_file.as_deref().map(file_name_of_segment);
         clean_texts(self.script_file.as_mut());
         clean_texts(self.script_content.as_mut());
         let longest_test = Duration::from_secs(IMPOSSIBLE_SECOND.into());

@@ -183,6 +183,8 @@ async fn run_tests(run: &mut Run<Connection>, mut stage: Stage) -> (Vec<SeenTest
         verdict: test.verdict,
         has_run: test.plan.is_some(),
         has_passed_gates: true,
+        has_excuse_at_limit: false,
+        lacks_baseline: false,
     }));
     (tests, Verdict::of_command(&judge_suite(&end, &judged)))
 }

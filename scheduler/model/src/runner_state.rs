@@ -322,6 +322,12 @@ impl Runner {
         }
     }
 
+    pub fn has_setup_failed(&self) -> bool {
+        self.report
+            .as_ref()
+            .is_some_and(|report| report.end.has_setup_failed)
+    }
+
     pub fn script_file(&self) -> Option<&str> {
         self.report.as_ref()?.script.script_file.as_deref()
     }

@@ -13,7 +13,7 @@ use program::terminal::print_json;
 use program::units::number_text;
 use protocol::clean::clean_text;
 use results::compare::{Change, Comparison, result_in};
-use results::summary_file::{ComparedPaths, SummaryFile, TminusFields, to_json};
+use results::summary_file::{ComparedPaths, FileKind, SummaryFile, TminusFields, to_json};
 use results::{
     Baseline, ComparisonFinding, Difference, FinishedRuns, Meaning, OutputDirectory, Severity,
     Topic, Verdict,
@@ -299,7 +299,7 @@ pub(crate) fn summary_file(runs: &FinishedRuns) -> SummaryFile {
             before: before.collect(),
             after: runs.after.name().to_owned(),
         }),
-        ..TminusFields::default()
+        ..TminusFields::new(FileKind::Comparison)
     };
     SummaryFile { tminus, ..SummaryFile::default() }
 }

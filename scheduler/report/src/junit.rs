@@ -157,14 +157,16 @@ fn threshold_cases(summary: &Summary) -> Vec<Case> {
             Some(bounds) => format!("{} ({bounds})", measured.value),
             None => measured.value,
         };
-        let is_ignored = summary.findings.iter().any(|finding| {
-            matches!(finding, Finding::IgnoredThreshold(ignored) if ignored.name() == threshold.name())
-        });
+        let is_excused = summary
+            .findings
+            .iter()
+            .filter_map(Finding::excused_threshold)
+            .any(|excused| excused.name() == threshold.name());
         let case = Case {
             name: threshold.name(),
             status: match threshold.verdict {
                 ThresholdVerdict::Passed => Passed,
-                ThresholdVerdict::Failed if is_ignored || summary.has_passed_at_limit() => Warning,
+                ThresholdVerdict::Failed if is_excused => Warning,
                 ThresholdVerdict::Failed | ThresholdVerdict::NotEvaluated => Failed,
                 ThresholdVerdict::NoSamples => Warning,
             },

@@ -20,6 +20,8 @@ mod document;
 mod wording;
 
 mod command;
+#[cfg(test)]
+mod excuse_tests;
 mod files;
 #[cfg(test)]
 mod sample_shop;

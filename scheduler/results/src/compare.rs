@@ -29,4 +29,4 @@ pub use crate::summary_file::Change;
 pub use compare_run::Comparison;
 pub use conclusion::{Conclusion, conclude};
 pub use runs::finished_suites::FinishedSuites;
-pub use runs::run_files::{result_in, summary_paths, tests_of_suite};
+pub use runs::run_files::{is_failed_run, result_in, summary_paths, tests_of_suite};

@@ -2,6 +2,7 @@
 //!
 //! In: the runners' states and the merged result. Out: findings, from which the verdict follows.
 
+mod at_limit;
 pub mod command;
 pub mod deciding;
 pub mod excuses;

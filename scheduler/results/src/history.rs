@@ -128,6 +128,7 @@ impl History {
             Baselines::chosen(
                 options.baselines.to_vec(),
                 &TestId::new(test_name, &load.tested),
+                options.is_in_suite,
                 has_gate,
             )
         } else if options.history.is_some() {
@@ -168,13 +169,16 @@ impl History {
             }
             return Baselines { runs: Vec::new(), ruled_out: Vec::from_iter(mismatches) };
         }
-        // A run that does not name its test or its scripts may have had others.
-        keep_only_if_enough(&mut comparable, |run| !run.file.is_of_k6());
+        let of_k6 = Vec::from_iter(comparable.extract_if(.., |run| run.file.is_of_k6()));
         // 0.13 gave commands such as `npm run k6:dev` and `npm run k6:staging` one name.
         keep_only_if_enough(&mut comparable, |run| {
             !run.is_before_0_14() || run.is_of(test_name, stage)
         });
-        test.keep_closest(&mut comparable, |run| &run.test, ENOUGH_RUNS);
+        test.keep_counterparts(&mut comparable, |run| &run.test, ENOUGH_RUNS);
+        // These do not name their test or their scripts, and may have had others.
+        if comparable.len() < ENOUGH_RUNS {
+            comparable.extend(of_k6);
+        }
         // A run that fell short of its plan may have been overloaded, and would set the bar too low.
         keep_only_if_enough(&mut comparable, |run| run.status() != RunStatus::Incomplete);
         // So would one whose runners added their own delays.

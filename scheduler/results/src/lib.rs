@@ -35,7 +35,7 @@ pub use compare::runs::finished_runs::FinishedRuns;
 pub use events::{Medians, TestEvent, Trouble, Unanswered, unanswered_times};
 pub use failures::allowed_failures::MANY_FAILED_REQUESTS;
 pub use findings::command;
-pub use findings::finding::{Demand, Finding, Obstacle, StageProblem};
+pub use findings::finding::{Demand, Finding, Obstacle, StageProblem, Unexcused};
 pub use findings::runner_checks::{Assessment, assess_runners};
 pub use findings::runner_finding::{AbortingThreshold, Loss, RunnerFinding};
 pub use merge::dropped_iterations::DroppedIterations;

@@ -55,6 +55,9 @@ pub struct ResultOptions {
     /// The tests that the same container or command has run before this one.
     #[arg(skip)]
     pub earlier_tests: Vec<EarlierTest>,
+    /// Whether the test is known to be one of several. It may then be new, and missing from `--baseline`.
+    #[arg(skip)]
+    pub is_in_suite: bool,
 }
 
 impl ResultOptions {

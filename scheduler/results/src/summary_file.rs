@@ -47,6 +47,11 @@ pub struct SummaryFile {
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct TminusFields {
+    /// The version of tminus that wrote this file. Missing before 0.15.
+    pub version: Option<String>,
+    /// What the file is about, which decides the keys that it has. Missing before 0.15.
+    #[serde(deserialize_with = "or_default")]
+    pub kind: Option<FileKind>,
     /// What was tested, such as `Job checkout in load-test`.
     pub subject: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -98,6 +103,30 @@ pub struct TminusFields {
     pub tests: Option<Vec<TestFields>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub compared: Option<ComparedPaths>,
+}
+
+impl TminusFields {
+    /// For a file that this program writes.
+    pub fn new(kind: FileKind) -> Self {
+        Self {
+            version: Some(protocol::VERSION.to_owned()),
+            kind: Some(kind),
+            ..Self::default()
+        }
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum FileKind {
+    /// One test or warm-up, with its metrics and runners.
+    Run,
+    /// The result of `--find-limit`, with `limit`, `trials`, and the metrics of its best trial.
+    Search,
+    /// Only the list `tests`, of a container or a command.
+    Suite,
+    /// The result of `tminus compare`, with `compared` and no metrics.
+    Comparison,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

@@ -65,7 +65,14 @@ pub fn check_gates(
         Some(main) => {
             check_baselines(options, Some(&main.name), options.skip_first.or(cut_of_agents))
         }
-        None => Ok(()),
+        None => {
+            if run.options.tests.is_some() {
+                warn!(
+                    "--tests has no effect here: give it to the command that starts the main test"
+                );
+            }
+            Ok(())
+        }
     }
 }
 
@@ -117,7 +124,10 @@ pub fn check_baselines_of_search(options: &ResultOptions, stage: &str) -> Result
 pub fn scripts_of_baselines(options: &ResultOptions) -> Vec<BTreeSet<String>> {
     let usable = options.baselines.iter().filter(|run| run.flaw.is_none());
     let mut scripts = Vec::from_iter(usable.map(|run| run.file.scripts()));
-    if options.baseline_fail.is_none() || scripts.iter().any(BTreeSet::is_empty) {
+    if options.baseline_fail.is_none()
+        || options.is_in_suite
+        || scripts.iter().any(BTreeSet::is_empty)
+    {
         scripts.clear();
     }
     scripts

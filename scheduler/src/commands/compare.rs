@@ -7,7 +7,8 @@ use std::path::{Path, PathBuf};
 use model::{Error, check};
 use protocol::clean::clean_text;
 use report::{Pages, comparison};
-use results::compare::{FinishedSuites, tests_of_suite};
+use results::compare::{FinishedSuites, is_failed_run, tests_of_suite};
+use results::history::TestId;
 use results::{Baseline, ComparisonFinding, ExitReason, FinishedRuns, OutputDirectory};
 
 use super::check_writable;
@@ -22,6 +23,9 @@ pub fn compare(options: &CompareOptions) -> Result<ExitReason, Error> {
         return compare_suites(before, suite, options);
     }
     let after = read_new_run(&options.after)?;
+    if is_failed_run(&options.after) && had_further_tests(&after, &before) {
+        return compare_suites(before, &options.after, options);
+    }
     let runs = FinishedRuns::compare(before, after, options.baseline_fail);
     check_that_runs_were_compared(&runs)?;
     let pages = write_results(options, |directory| comparison::write(&runs, directory))?;
@@ -43,6 +47,14 @@ fn new_suite<'a>(options: &'a CompareOptions, before: &[Baseline]) -> Option<&'a
     (named + 1 == tests.len() && named < before.len()).then_some(suite)
 }
 
+/// Whether a run with one test is of a Job or command that had more of them.
+fn had_further_tests(after: &Baseline, before: &[Baseline]) -> bool {
+    let is_of_command = after.file.tminus.tests.is_some();
+    let test = TestId::of_file(&after.file);
+    let mut further_tests = before.iter().filter(|run| run.is_further_test());
+    further_tests.any(|run| is_of_command || TestId::of_file(&run.file).has_same_owner(&test))
+}
+
 fn is_among(run: &Baseline, tests: &[PathBuf]) -> bool {
     tests
         .iter()
@@ -60,7 +72,13 @@ fn compare_suites(
         before.retain(|run| !is_among(run, &own_tests));
     }
     let name = clean_text(&path.to_string_lossy());
-    let suites = FinishedSuites::compare(name, &before, &read_runs(path)?, options.baseline_fail);
+    let suites = FinishedSuites::compare(
+        name,
+        &before,
+        &read_runs(path)?,
+        is_failed_run(path),
+        options.baseline_fail,
+    );
     let checks = suites.tests.iter().map(check_that_runs_were_compared);
     // One test with a counterpart is enough.
     checks.reduce(Result::or).transpose()?;

@@ -122,10 +122,11 @@ pub async fn start_stages(
     wait: bool,
     target: &Observation,
 ) -> Result<UnshownRun, Error> {
+    let is_in_suite = options.is_in_suite || run.options.tests > Some(1);
+    let options = &ResultOptions { is_in_suite, ..options.clone() };
     check_gates(run, options, stages, target)?;
     run.skip_first = options.skip_first;
     run.needs_planned_iterations = options.min_load.is_some() && wait;
-    run.scripts_of_baselines = scripts_of_baselines(options);
     run.contents_of_baselines = options
         .baselines
         .iter()
@@ -320,6 +321,7 @@ async fn run_stage(
     start: &StageStart<'_>,
     target: &Observation,
 ) -> Result<StageResult, Error> {
+    run.scripts_of_baselines = scripts_of_baselines(options);
     run.backend.start_agents(start.stage)?;
     let directory = results_directory(options, &start.stage.name, run.backend.names(start.stage));
     let hook = live_view::progress_hook(run, directory, target, options.is_output_of_k6);

@@ -7,9 +7,10 @@ use std::process::Command;
 
 use nix::sys::signal::{Signal, killpg};
 use serde_json::Value;
-use tminus_tests::{Local, Mode, Process, test_in_both_modes, until, write_program};
+use tminus_tests::{Local, Mode, Process, program, test_in_both_modes, until, write_program};
 
 test_in_both_modes!(
+    a_test_counts_only_if_it_got_past_its_setup,
     a_command_can_search_what_k6_prints,
     no_command_reads_the_summary_of_an_earlier_run,
     the_exit_code_and_the_files_are_those_of_the_command,
@@ -297,7 +298,10 @@ fn a_command_hides_neither_a_warning_nor_a_failed_gate() {
         let verdict = summary["tminus"]["verdict"].as_str().expect("it is a text");
         assert!(verdict.contains(says), "{line}: {verdict}");
         assert!(output.trim_end().ends_with(verdict), "{output}");
-        let page = read(&local, "out/report.html");
+        let page = read(&local, "out/report.html")
+            .replace("&gt;", ">")
+            .replace("&quot;", "\"")
+            .replace("&#39;", "'");
         assert!(page.contains(&format!(r#"<b class="{colour}">{verdict}"#)), "{page}");
         assert!(page.contains(r#"href="test-1/report.html""#), "{page}");
         assert!(read(&local, "out/test-1/report.html").contains("orders"), "{line}");
@@ -349,15 +353,23 @@ fn the_name_of_a_test_has_no_values_from_the_command(mode: Mode) {
 }
 
 #[test]
-fn no_test_of_a_command_passes_baseline_fail_without_a_comparison() {
+fn no_command_passes_baseline_fail_without_a_comparison() {
     let local = project();
     let line = "k6 run orders.js && k6 run with-report.js";
     Process::start(&mut shell(&local, "--results old", line)).ends_with(0);
+    Process::start(&mut shell(
+        &local,
+        "--results other",
+        "k6 run no-numbers.js; k6 run no-numbers.js",
+    ))
+    .ends_with(0);
     fs::write(local.directory.path().join("empty.json"), r#"{"metrics": {}}"#)
         .expect("there is room");
     for (baselines, code, says) in [
         ("old/test-1/summary.json old/test-2/summary.json", 0, "passed: 2 tests"),
-        ("old/test-1/summary.json", 64, "needs a summary.json of the same script"),
+        ("old/test-1/summary.json", 0, "this test is new"),
+        ("other", 99, "--baseline has none of these tests"),
+        ("other/test-1", 64, "needs a summary.json of the same script"),
         ("old/summary.json", 0, "passed: 2 tests"),
         ("empty.json", 64, "it has no metrics"),
     ] {
@@ -365,6 +377,72 @@ fn no_test_of_a_command_passes_baseline_fail_without_a_comparison() {
         let options = format!("--baseline {baselines} --baseline-fail 100000000%");
         let output = Process::start(&mut shell(&local, &options, line)).ends_with(code);
         assert!(output.contains(says), "{baselines}: {output}");
+    }
+}
+
+#[test]
+fn a_gate_fails_if_a_failed_suite_lacks_an_earlier_test() {
+    let local = project();
+    let run = |results: &str, line: &str| {
+        Process::start(&mut shell(&local, &format!("--results {results}"), line)).code()
+    };
+    run("old", "k6 run orders.js; k6 run with-report.js; k6 run no-numbers.js");
+    for (line, compared, code) in [
+        ("k6 run orders.js; k6 run with-report.js", "new", 0),
+        ("k6 run orders.js; k6 run with-report.js; exit 1", "new", 99),
+        ("k6 run orders.js; exit 1", "new", 99),
+        ("k6 run orders.js; exit 1", "new/test-1", 0),
+    ] {
+        run("new", line);
+        let mut compare = Command::new(program("tminus"));
+        compare.args(["compare", "old", compared, "--baseline-fail", "100000000%"]);
+        let output = Process::start(compare.current_dir(&local.directory)).ends_with(code);
+        assert_eq!(output.trim_end().ends_with("lacks an earlier test"), code != 0, "{output}");
+    }
+}
+
+#[test]
+fn a_script_has_the_name_of_its_file_and_matches_an_old_result_with_that_of_its_url() {
+    let local = project();
+    let run = |options| {
+        Process::start(&mut shell(
+            &local,
+            options,
+            "cat orders.js >'größe %41.js'; echo //$$ >>'größe %41.js'; k6 run g*.js",
+        ))
+        .ends_with(0)
+    };
+    run("");
+    let mut old = json(&local, "out/summary.json");
+    assert_eq!(old["tminus"]["tested"]["scripts"][0], "größe %41.js");
+    old["tminus"]["tested"]["scripts"][0] = "gr%C3%B6%C3%9Fe%20%2541.js".into();
+    old["tminus"]["version"].take();
+    fs::write(local.directory.path().join("old.json"), old.to_string()).expect("there is room");
+    run("--baseline old.json --baseline-fail 100000000%");
+    assert!(json(&local, "out/summary.json")["tminus"]["change"].is_string());
+}
+
+fn a_test_counts_only_if_it_got_past_its_setup(mode: Mode) {
+    for (function, code) in [
+        ("function setup() { throw new Error('down'); }", 78),
+        ("async function setup() { throw new Error('down'); }", 78),
+        ("function setup() { exec.test.abort('down'); }", 78),
+        (
+            "function setup() {}; export function teardown() { throw new Error('down'); }",
+            0,
+        ),
+        ("function setup() { return true; }", 0),
+    ] {
+        for runners in [1, 2] {
+            let local = project();
+            let load = "export default function (aborts) { if (aborts) exec.test.abort(); }";
+            let script = format!("import exec from 'k6/execution'; export {function}; {load}");
+            fs::write(local.directory.path().join("a.js"), script).expect("there is room");
+            let options = mode.with(&format!("--runners {runners} --tests 1"));
+            let output =
+                Process::start(&mut shell(&local, &options, "k6 run a.js || true")).ends_with(code);
+            assert_eq!(output.contains("0 of 1 test ran"), code != 0, "{output}");
+        }
     }
 }
 

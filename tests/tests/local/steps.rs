@@ -39,3 +39,20 @@ fn the_shares_of_a_split_load_add_up_to_the_scripts_steps() {
 fn the_steps_of_a_single_runner_begin_after_its_setup() {
     assert!(check_steps("--runners 1") >= 1.0);
 }
+
+#[test]
+fn the_limit_of_an_aborted_ramp_excuses_no_failure_in_teardown() {
+    for (variable, code, says) in [
+        ("", 0, "passed at its limit"),
+        ("LOST=1", 99, "--pass-at-limit does not excuse stored rate==1"),
+    ] {
+        let local = Local::default();
+        let output = local
+            .start(
+                &[&script("loses-orders-under-stress.js")],
+                &format!("--pass-at-limit {variable}"),
+            )
+            .ends_with(code);
+        assert!(output.contains(says), "{output}");
+    }
+}

@@ -90,8 +90,7 @@ impl Runner<'_> {
             report.reason = reason_in_report;
             report.end.ended_by_threshold =
                 Some(is_aborted_by_k6 || matches!(end, EndReason::Threshold(_)));
-            report.end.has_setup_failed =
-                self.has_setup_failed(&end, exit_code, measured.has_no_iterations);
+            report.end.has_setup_failed = self.has_setup_failed(&end, measured.has_iterations);
             report.end.awaits_metrics = awaits_merged_metrics;
             report.end.awaits_verdict = awaits_verdict;
             report.end.renamed_files = renamed_files;
@@ -114,11 +113,22 @@ impl Runner<'_> {
         EndedK6 { has_sent_result, ..ended }
     }
 
-    fn has_setup_failed(&self, end: &EndReason, exit_code: u8, has_no_iterations: bool) -> bool {
-        // k6 does not say that its own setup() failed, but an exception in an iteration would not make it exit.
-        let has_failed_in_k6 = self.test.k6_runs_setup()
-            && matches!(exit_code, exit::SCRIPT_THREW | exit::SETUP_TIMED_OUT)
-            && has_no_iterations;
-        has_failed_in_k6 || matches!(end, EndReason::Setup(_))
+    /// `has_iterations`: None without measurements.
+    fn has_setup_failed(&self, end: &EndReason, has_iterations: Option<bool>) -> bool {
+        let EndReason::K6Exited(K6Exit { code, errors, .. }) = end else {
+            return matches!(end, EndReason::Setup(_));
+        };
+        // k6 has the same codes for teardown(), so only its samples or its stack trace tell which it was.
+        let has_function_failed =
+            matches!(*code, exit::SCRIPT_THREW | exit::SCRIPT_ABORTED | exit::K6_FAILED);
+        let was_before_load =
+            has_iterations.map_or(may_come_from_setup(errors), |has_any| !has_any);
+        self.test.k6_runs_setup()
+            && (*code == exit::SETUP_TIMED_OUT || (has_function_failed && was_before_load))
     }
+}
+
+/// An abort has a stack trace only in an iteration, so one in `teardown()` looks like one in `setup()`.
+fn may_come_from_setup(errors: &str) -> bool {
+    errors.contains("at setup (") || (errors.contains("test aborted") && !errors.ends_with("))"))
 }

@@ -24,8 +24,8 @@ pub struct MeasuredEnd {
     pub failed_aborting_thresholds: Vec<String>,
     /// Whether the agent evaluates the thresholds instead of k6, and one failed or cannot be evaluated.
     pub agent_finds_failed_threshold: bool,
-    /// Whether k6 was resumed, but completed no iteration.
-    pub has_no_iterations: bool,
+    /// Whether k6 began an iteration. None unless it was resumed, and measured.
+    pub has_iterations: Option<bool>,
     /// Whether this runner should call handleSummary() for the whole test.
     pub is_chosen_for_summary: bool,
 }
@@ -53,10 +53,15 @@ impl Measuring<'_> {
         let result = self.result(runner, k6_exit, last_sample_at);
         self.keep_metrics_for_own_summary(&result);
         let iterations = self.samples.metrics().iterations;
+        let was_any_interrupted = self
+            .samples
+            .metrics()
+            .scenarios
+            .has_interrupted_iterations();
         MeasuredEnd {
             failed_aborting_thresholds: failed_aborting_thresholds(&result),
             agent_finds_failed_threshold: self.agent_finds_failed_threshold(&result),
-            has_no_iterations: iterations == 0,
+            has_iterations: Some(iterations > 0 || was_any_interrupted),
             is_chosen_for_summary: self.is_chosen_for_summary(runner),
             result: Some(result),
         }

@@ -13,9 +13,9 @@ use program::posing::K6_IS_OUT_OF_REACH;
 use program::terminal::{print_error_line, print_json};
 use program::units::counted;
 use results::command::{
-    CommandEnd, CommandFinding, SuiteEnd, judge_command, judge_suite, missing_tests,
+    CommandEnd, CommandFinding, SuiteEnd, judge_command, judge_list_of_tests, judge_suite,
 };
-use results::summary_file::{SummaryFile, TestFields, to_json};
+use results::summary_file::{FileKind, SummaryFile, TestFields, TminusFields, to_json};
 use results::{OutputDirectory, Severity, Verdict};
 use screen::Stream;
 use serde_json::{Map, Value};
@@ -187,7 +187,7 @@ impl CommandResult {
     ) -> Self {
         let judged = Vec::from_iter(tests.iter().map(|test| test.judged));
         let mut findings = judge_command(end, refusal, &judged);
-        findings.extend(missing_tests(&judged, wanted_tests));
+        findings.extend(judge_list_of_tests(&judged, wanted_tests));
         Self { name, findings, tests }
     }
 
@@ -260,6 +260,10 @@ impl CommandResult {
         if doubtful.len() > 1 {
             sentence += &format!(" ({} with warnings)", counted(doubtful.len() - 1, "more test"));
         }
+        if self.findings.contains(&CommandFinding::SeveralAtLimit) {
+            sentence +=
+                "; --pass-at-limit excused several tests, so check that each is a stress test";
+        }
         for test in &self.tests {
             if let Some(held) = &test.held_load {
                 sentence += &format!("; in {}, {held}", test.heading());
@@ -283,37 +287,64 @@ impl CommandResult {
             ),
             CommandFinding::RefusedK6 { reason, .. } => reason.clone(),
             CommandFinding::RefusedTest { test } => format!(
-                "the command exited with 0, but tminus refused {}",
-                self.tests[*test].heading()
+                "the command exited with 0, but tminus refused {}: {}",
+                self.tests[*test].heading(),
+                self.tests[*test].cause()
             ),
             CommandFinding::FailedBeforeTest(_) => {
                 "the command failed before its first test".to_owned()
             }
+            CommandFinding::OnlyNewTests => {
+                "--baseline-fail compared nothing, because --baseline has none of these tests"
+                    .to_owned()
+            }
+            CommandFinding::MissingTests { .. } => self.first_failure_text()?,
             CommandFinding::Failed(_) => self
-                .failed_tests_text()
+                .first_failure_text()
                 .unwrap_or("the command failed, but none of its tests did".to_owned()),
             CommandFinding::IgnoredGate { test, .. } => {
                 let test = &self.tests[*test];
                 let failure = match test.stop() {
                     Some(stop) => format!("was {stop}"),
-                    None => "did not pass the checks that were given to tminus".to_owned(),
+                    None => format!(
+                        "did not pass the checks that were given to tminus: {}",
+                        test.cause()
+                    ),
                 };
                 format!("the command exited with 0, but {} {failure}", test.heading())
             }
             CommandFinding::FailedTest { test, .. } => {
-                format!("{}: see {}", self.failed_tests_text()?, self.tests[*test].heading())
+                self.failure_of_test_text(&self.tests[*test])?
             }
             CommandFinding::CutOff => format!(
                 "all pods were removed after test {}, so later tests may be missing",
                 self.tests.len()
             ),
             CommandFinding::Runner(..)
-            | CommandFinding::MissingTests { .. }
+            | CommandFinding::SeveralAtLimit
             | CommandFinding::IgnoredFailure { .. }
             | CommandFinding::DoubtfulTest { .. } => {
                 return None;
             }
         })
+    }
+
+    /// None if no test has failed.
+    fn first_failure_text(&self) -> Option<String> {
+        self.failure_of_test_text(
+            self.tests
+                .iter()
+                .find(|test| test.judged.verdict.has_failed())?,
+        )
+    }
+
+    fn failure_of_test_text(&self, test: &TestOfCommand) -> Option<String> {
+        Some(format!(
+            "{}: see {}: {}",
+            self.failed_tests_text()?,
+            test.heading(),
+            test.cause()
+        ))
     }
 
     /// Such as `1 of 2 tests failed`. None if none did.
@@ -341,10 +372,14 @@ impl CommandResult {
     }
 
     /// The JSON of the only test, or else one without metrics, with the command's verdict and its list of tests.
-    fn summary_file(&self) -> SummaryFile {
+    pub(crate) fn summary_file(&self) -> SummaryFile {
         let mut file = match &self.tests[..] {
             [TestOfCommand { json: Some(only), .. }] => only.clone(),
-            _ => SummaryFile { root_group: Map::new().into(), ..SummaryFile::default() },
+            _ => SummaryFile {
+                root_group: Map::new().into(),
+                tminus: TminusFields::new(FileKind::Suite),
+                ..SummaryFile::default()
+            },
         };
         let mut tests = Vec::new();
         for test in &self.tests {
@@ -368,20 +403,27 @@ impl CommandResult {
         }
         match verdict {
             Verdict::Passed => {}
-            Verdict::Doubtful => fields.notes.push(self.sentence()),
+            Verdict::Doubtful => {
+                // The command has ignored any problems of its test.
+                fields.notes.append(&mut fields.problems);
+                fields.notes.push(self.sentence());
+            }
             Verdict::Failed(_) => fields.problems.push(self.sentence()),
         }
         file
     }
 
     /// The JUnit suites of all tests, and one for the command.
-    fn suites(&self) -> Vec<Suite> {
+    pub(crate) fn suites(&self) -> Vec<Suite> {
         let mut suites = Vec::new();
         for test in &self.tests {
             for mut suite in test.suites.iter().cloned() {
                 // The first test keeps its names, and those of the others must differ from them.
                 if test.number > 1 {
                     suite.name = format!("{}.{}", subdirectory(test.number), suite.name);
+                }
+                if !self.verdict().has_failed() {
+                    suite.turn_failures_into_warnings();
                 }
                 suites.push(suite);
             }

@@ -9,7 +9,7 @@ use results::command::JudgedTest;
 use results::history::EarlierTest;
 use results::search::Search;
 use results::summary_file::SummaryFile;
-use results::{ExitReason, RunMetadata, Summary, Verdict};
+use results::{ExitReason, Finding, Mismatch, RunMetadata, Summary, Verdict};
 use serde::{Deserialize, Serialize};
 
 use crate::document::{Document, VerdictKind, run_document, search_document};
@@ -18,6 +18,7 @@ use crate::limit::{answer_text, search_json, search_junit};
 use crate::verdict;
 use crate::wording::obstacle_text::ruled_out_text;
 use crate::wording::step_text::held_load_text;
+use crate::wording::verdict::explanation;
 use crate::wording::warnings::warnings_text;
 use crate::{json, junit, markdown};
 
@@ -31,6 +32,8 @@ pub struct TestOfCommand {
     pub(crate) judged: JudgedTest,
     /// The verdict in words.
     pub(crate) sentence: String,
+    /// The part of it that says why.
+    pub(crate) explanation: Option<String>,
     pub(crate) warnings: Option<String>,
     /// Its cells for [`NUMBER_COLUMNS`]. Each is empty if it is unknown.
     pub(crate) numbers: [String; 3],
@@ -69,11 +72,11 @@ impl TestOfCommand {
             number,
             script,
             judged: JudgedTest {
-                verdict: verdict_of_end,
-                has_run: false,
                 has_passed_gates: !has_gates || has_passed_gates,
+                ..JudgedTest::new(verdict_of_end)
             },
             sentence: String::new(),
+            explanation: None,
             warnings: None,
             numbers: Default::default(),
             held_load: None,
@@ -84,10 +87,14 @@ impl TestOfCommand {
         match end {
             TestEnd::Run(summary) => {
                 test.sentence = verdict(summary);
-                test.judged.has_run = summary.started > 0;
+                test.explanation = explanation(summary);
+                test.judged.has_run = summary.runners.iter().any(|runner| runner.has_sent_load);
+                test.judged.has_excuse_at_limit = summary.has_excuse_at_limit();
+                test.judged.lacks_baseline =
+                    summary.findings.iter().any(Finding::is_gate_on_new_test);
                 test.numbers = numbers(summary);
                 test.held_load =
-                    held_load_text(&summary.steps).filter(|_| summary.has_passed_at_limit());
+                    held_load_text(&summary.steps).filter(|_| summary.has_excuse_at_limit());
                 test.judged.has_passed_gates &= summary.stop().is_none();
                 test.warnings = warnings_text(summary);
                 test.markdown = test.section(run_document::document(summary));
@@ -98,6 +105,7 @@ impl TestOfCommand {
                 test.sentence = answer_text(search);
                 test.judged.has_run = search.metadata().is_some();
                 let mismatches = &search.history_ruled_out;
+                test.judged.lacks_baseline = mismatches.contains(&Mismatch::NewTest);
                 test.warnings = (!mismatches.is_empty()).then(|| ruled_out_text(mismatches));
                 // Markdown has no links to the trials, so their directory does not matter.
                 test.markdown = test.section(search_document::document(search, Path::new("")));
@@ -107,6 +115,7 @@ impl TestOfCommand {
             TestEnd::Error(error) => {
                 let code = verdict_of_end.exit_code();
                 test.sentence = format!("failed with exit code {code}: {error}");
+                test.explanation = Some(error.to_string());
             }
             TestEnd::Killed => test.sentence = "was killed, and has no result".to_owned(),
         }
@@ -116,6 +125,11 @@ impl TestOfCommand {
     /// `test 2, load.js`
     pub(crate) fn heading(&self) -> String {
         test_label(self.number, &self.script)
+    }
+
+    /// Why it failed.
+    pub(crate) fn cause(&self) -> &str {
+        self.explanation.as_ref().unwrap_or(&self.sentence)
     }
 
     /// What a later test of the same command has to know about this one.

@@ -9,7 +9,7 @@ use program::terminal::print_json;
 use program::units::counted;
 use protocol::clean::clean_text;
 use results::compare::FinishedSuites;
-use results::summary_file::{Change, ComparedPaths, SummaryFile, TminusFields, to_json};
+use results::summary_file::{Change, ComparedPaths, FileKind, SummaryFile, TminusFields, to_json};
 use results::{FinishedRuns, OutputDirectory};
 use screen::Stream;
 use serde_json::Value;
@@ -17,10 +17,12 @@ use serde_json::Value;
 use crate::command_result::subdirectory;
 use crate::document::{Document, Line, Part, Table, VerdictKind};
 use crate::files::result_files::write_files;
-use crate::junit::junit_file;
+use crate::junit::junit_file::{self, Case, CaseStatus, Suite};
 use crate::text::{marked_sentence, verdict_lines};
 use crate::wording::marks::NOTE;
 use crate::{HTML_REPORT_FILE, Pages};
+
+const ENDED_EARLY: &str = "the new suite has failed, and lacks an earlier test";
 
 /// Returns the HTML report's path.
 pub fn write(suites: &FinishedSuites, directory: &OutputDirectory) -> Result<PathBuf> {
@@ -36,6 +38,10 @@ pub fn write(suites: &FinishedSuites, directory: &OutputDirectory) -> Result<Pat
                 ..table
             }));
         }
+    }
+    if suites.has_ended_early {
+        let case = Case::new("all earlier tests ran", CaseStatus::Failed, ENDED_EARLY.to_owned());
+        junit_suites.push(Suite::new("command", vec![case]));
     }
     let document = Document {
         name: suites.name.clone(),
@@ -138,7 +144,17 @@ fn verdict(suites: &FinishedSuites) -> String {
     let changes = format!("{}: {}", counted(suites.tests.len(), "test"), parts.join(", "));
     match suites.verdict().exit_code() {
         0 => changes,
-        code => format!("failed with exit code {code}: {changes}"),
+        code => format!("failed with exit code {code}: {changes}; {}", cause_of_failure(suites)),
+    }
+}
+
+fn cause_of_failure(suites: &FinishedSuites) -> String {
+    match (1..)
+        .zip(&suites.tests)
+        .find(|(_number, test)| test.verdict().has_failed())
+    {
+        Some((number, test)) => format!("see {}", label(number, test)),
+        None => ENDED_EARLY.to_owned(),
     }
 }
 
@@ -167,7 +183,7 @@ fn json(suites: &FinishedSuites) -> Value {
             before: before.map(|run| run.name().to_owned()).collect(),
             after: suites.name.clone(),
         }),
-        ..TminusFields::default()
+        ..TminusFields::new(FileKind::Comparison)
     };
     to_json(&SummaryFile { tminus, ..SummaryFile::default() })
 }

@@ -37,6 +37,16 @@ impl Suite {
         Self { name: name.into(), time: None, properties: Vec::new(), cases }
     }
 
+    pub fn turn_failures_into_warnings(&mut self) {
+        for case in self
+            .cases
+            .iter_mut()
+            .filter(|case| case.status == CaseStatus::Failed)
+        {
+            case.status = CaseStatus::Warning;
+        }
+    }
+
     pub fn add_property(&mut self, name: &str, text: String) {
         self.properties.push((name.to_owned(), text));
     }

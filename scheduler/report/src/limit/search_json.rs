@@ -4,7 +4,9 @@
 use results::Verdict;
 use results::compare::Change;
 use results::search::{Search, Trial, TrialVerdict};
-use results::summary_file::{LimitFields, SummaryFile, TminusFields, TrialFields, to_json};
+use results::summary_file::{
+    FileKind, LimitFields, SummaryFile, TminusFields, TrialFields, to_json,
+};
 use serde_json::Value;
 
 use super::answer_text::{answer_text, note, trial_text};
@@ -36,7 +38,7 @@ pub fn summary_file(search: &Search) -> SummaryFile {
         baseline: to_json(&search.difference),
         limit: Some(limit_fields(search)),
         trials: Some(trials.collect()),
-        ..TminusFields::default()
+        ..TminusFields::new(FileKind::Search)
     };
     SummaryFile { tminus, ..of_best_trial.unwrap_or_default() }
 }

@@ -2,7 +2,7 @@
 
 use program::units::counted;
 use protocol::RunnerName;
-use results::{DroppedIterations, Finding, RunnerFinding, Summary};
+use results::{DroppedIterations, Finding, RunnerFinding, Summary, Unexcused};
 
 use crate::wording::comparison_lines::comparison_line;
 use crate::wording::obstacle_text::{not_evaluated_text, target_note_text};
@@ -62,6 +62,7 @@ pub(super) fn line(summary: &Summary, finding: &Finding, names_stage: bool) -> O
              and no active VUs: give the threshold a delayAbortEval".to_owned(),
         Finding::AbortedFor(cause) => format!("aborted: {cause}"),
         Finding::AtLimit(excused) => line(summary, excused, names_stage)?,
+        Finding::NotAtLimit { threshold, why } => format!("--pass-at-limit does not excuse {}, because {}", public_metric(threshold), unexcused_text(*why)),
         Finding::Stopped(stop) => stop.to_string(),
         Finding::AbortedByOneRunner(threshold) => format!(
             "{} holds over all runners, but abortOnFail judges each runner alone. --stop-if-missed judges the requests \
@@ -142,6 +143,17 @@ pub(super) fn line(summary: &Summary, finding: &Finding, names_stage: bool) -> O
         | Finding::Event(_)
         | Finding::TargetDisrupted => return None,
     })
+}
+
+fn unexcused_text(why: Unexcused) -> &'static str {
+    match why {
+        Unexcused::Counter => "a Counter does not show at what load it failed: use a Rate",
+        Unexcused::UnknownLoad => "it is unknown at what load it failed",
+        Unexcused::NoLimit => {
+            "the test has found no limit: a load must hold, and a higher one fail"
+        }
+        Unexcused::MissedElsewhere => "no step missed it above a load that held",
+    }
 }
 
 /// A clause for each reason.

@@ -55,7 +55,12 @@ pub fn ruled_out_text(mismatches: &[Mismatch]) -> String {
 
 /// The same without a gate.
 pub fn unused_history_text(mismatches: &[Mismatch]) -> String {
-    let mut text = format!("--history compared nothing, because {}", mismatches_text(mismatches));
+    let option = if mismatches == [Mismatch::NewTest] {
+        "--baseline"
+    } else {
+        "--history"
+    };
+    let mut text = format!("{option} compared nothing, because {}", mismatches_text(mismatches));
     if mismatches.contains(&Mismatch::Failed) || mismatches.contains(&Mismatch::MoreFailedRequests)
     {
         text += ". `tminus compare` takes such runs too";
@@ -68,6 +73,7 @@ fn mismatches_text(mismatches: &[Mismatch]) -> String {
     for mismatch in mismatches {
         let difference = match mismatch {
             Mismatch::NoRuns => return "there is no earlier run yet".to_owned(),
+            Mismatch::NewTest => return "this test is new".to_owned(),
             Mismatch::OtherTest(name) => &format!("are of other tests, such as {name}"),
             Mismatch::OtherLoad => "planned another load",
             Mismatch::OtherCut => "had another --skip-first",

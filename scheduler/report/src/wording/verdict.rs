@@ -38,14 +38,10 @@ pub fn verdict(summary: &Summary) -> String {
 fn final_verdict(summary: &Summary) -> String {
     let mut verdict = outcome_text(summary);
     if let Some(explanation) = explanation(summary) {
-        let separator = if is_incomplete_with_results(summary) {
-            // For example:
-            // `incomplete, exit code 78: 5 of 6 runners have a result; based on those, 3 of 3 thresholds hold`
-            "; based on those, "
-        } else {
-            ": "
-        };
-        verdict += &format!("{separator}{explanation}");
+        verdict += &format!(": {explanation}");
+    }
+    if is_incomplete_with_results(summary) {
+        verdict += &format!("; {}", remaining_results_text(summary));
     }
     if summary.verdict().has_failed()
         && is_stress_test(summary)
@@ -60,24 +56,32 @@ fn final_verdict(summary: &Summary) -> String {
     verdict
 }
 
-/// Returns a text such as `passed`, `failed with exit code 107`, or
-/// `incomplete, exit code 78: 5 of 6 runners have a result`.
+/// Returns a text such as `passed`, `failed with exit code 107`, or `incomplete, exit code 78`.
 fn outcome_text(summary: &Summary) -> String {
     let code = summary.verdict().exit_code();
     let results = summary.finished_runners();
     if is_incomplete_with_results(summary) {
-        let have = if results == 1 { "has" } else { "have" };
-        let wanted = counted(summary.wanted, "runner");
-        format!("incomplete, exit code {code}: {results} of {wanted} {have} a result")
+        format!("incomplete, exit code {code}")
     } else if summary.verdict().has_failed() {
         format!("failed with exit code {code}")
     } else if results == 0 {
         // A run can only pass without any results if the user did not ask to wait for them.
         "started".to_owned()
-    } else if summary.has_passed_at_limit() {
+    } else if summary.has_excuse_at_limit() {
         "passed at its limit".to_owned()
     } else {
         "passed".to_owned()
+    }
+}
+
+/// `5 of 6 runners have a result; based on those, 3 of 3 thresholds hold`
+fn remaining_results_text(summary: &Summary) -> String {
+    let results = summary.finished_runners();
+    let have = if results == 1 { "has" } else { "have" };
+    let text = format!("{results} of {} {have} a result", counted(summary.wanted, "runner"));
+    match passed_thresholds_text(summary) {
+        Some(thresholds) => format!("{text}; based on those, {thresholds}"),
+        None => text,
     }
 }
 
@@ -94,17 +98,13 @@ fn is_incomplete_with_results(summary: &Summary) -> bool {
 
 /// For a failed run, why it failed, such as `p(95) of http_req_duration is 612ms, not <500ms`. For any other run, how
 /// many thresholds passed. None if there is nothing to say.
-fn explanation(summary: &Summary) -> Option<String> {
+pub(crate) fn explanation(summary: &Summary) -> Option<String> {
     let Some(deciding) = summary.deciding_finding() else {
-        if summary.has_passed_at_limit() {
+        if summary.has_excuse_at_limit() {
             return held_load_text(&summary.steps);
         }
         return passed_thresholds_text(summary).or_else(|| passed_runners_text(summary));
     };
-    if is_incomplete_with_results(summary) {
-        // `outcome_text` already says what went wrong, so add how the thresholds did for the remaining runners.
-        return passed_thresholds_text(summary);
-    }
     if summary.verdict().reason() == ExitReason::ThresholdFailed
         && let Some(text) = failed_metric_text(summary)
     {
@@ -112,8 +112,13 @@ fn explanation(summary: &Summary) -> Option<String> {
     }
     match deciding {
         Finding::EarlierStage(earlier) => Some(earlier_stage_text(summary, earlier)),
-        _ => line_of(summary, cause(summary, deciding), Some(summary.verdict().exit_code()))
-            .map(shortened),
+        _ => {
+            let cause = cause(summary, deciding);
+            let line = line_of(summary, cause, Some(summary.verdict().exit_code()));
+            // If a runner gave only its exit code, at least name the runner.
+            line.or_else(|| line_of(summary, cause, None))
+                .map(shortened)
+        }
     }
 }
 
@@ -161,9 +166,7 @@ fn earlier_stage_text(summary: &Summary, earlier: &Summary) -> String {
     if summary.start_at.is_none() {
         text += &format!(", so {} did not run", stage_name(summary));
     }
-    if is_incomplete_with_results(earlier) {
-        format!("{text}: runners were missing, lost or late")
-    } else if let Some(why) = explanation(earlier) {
+    if let Some(why) = explanation(earlier) {
         format!("{text}: {why}")
     } else {
         text
@@ -233,6 +236,15 @@ fn failed_metric_text(summary: &Summary) -> Option<String> {
     {
         reasons.push(format!("{}, not {}%", load_text(part), number_text(100.0 * required_share)));
     }
+    let unevaluated = summary
+        .findings
+        .iter()
+        .find(|finding| matches!(finding, Finding::NotEvaluated(..)));
+    reasons.extend(
+        unevaluated
+            .and_then(|finding| line_of(summary, finding, None))
+            .map(shortened),
+    );
     (!reasons.is_empty()).then(|| reasons.join("; "))
 }
 
@@ -314,7 +326,7 @@ mod tests {
             (0, json!({}), 1, "passed"),
             (0, metrics(holds.clone()), 1, "passed: 1 of 1 threshold holds"),
             (0, with_unused_rate, 1, "passed: 1 threshold holds, but paid has no samples"),
-            (107, metrics(holds.clone()), 1, "failed with exit code 107"),
+            (107, metrics(holds.clone()), 1, "failed with exit code 107: a: exit code 107"),
             (
                 99,
                 metrics(fails),
@@ -331,7 +343,7 @@ mod tests {
                 0,
                 metrics(holds),
                 2,
-                "incomplete, exit code 78: 1 of 2 runners has a result; based on those, 1 of 1 threshold holds",
+                "incomplete, exit code 78: 1 runner never appeared; 1 of 2 runners has a result; based on those, 1 of 1 threshold holds",
             ),
         ] {
             let mut outcome = samples::outcome(vec![samples::finished("a", exit_code, metrics)]);

@@ -40,7 +40,7 @@ pub fn warnings_text(summary: &Summary) -> Option<String> {
 
 /// Whether the steps show at what load the thresholds were missed, with or without `--pass-at-limit`.
 pub fn is_stress_test(summary: &Summary) -> bool {
-    is_failed_stress_test(summary) || summary.has_passed_at_limit()
+    is_failed_stress_test(summary) || summary.has_excuse_at_limit()
 }
 
 /// Whether thresholds fail the run, and the steps show at what load.
@@ -144,6 +144,7 @@ pub fn warning_text(summary: &Summary, finding: &Finding) -> Option<String> {
         | Finding::AbortedFor(_)
         | Finding::Stopped(_)
         | Finding::AtLimit(_)
+        | Finding::NotAtLimit { .. }
         | Finding::AbortedByOneRunner(_)
         | Finding::ThresholdFailed(_)
         | Finding::LoadTooSmall(_)

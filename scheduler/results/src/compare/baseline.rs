@@ -22,7 +22,7 @@ pub struct Baseline {
     pub path: Option<String>,
     /// Why no run at all can be compared with it.
     pub flaw: Option<String>,
-    /// Whether it is known to be the result of another script, or of another test of the same command.
+    /// Whether it is known to be the result of another script.
     is_of_other_test: bool,
 }
 
@@ -38,6 +38,8 @@ pub struct Baselines {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Mismatch {
     NoRuns,
+    /// It is a test of a suite that `--baseline` lacks.
+    NewTest,
     /// It is a run of the test with this name.
     OtherTest(String),
     OtherLoad,
@@ -94,23 +96,23 @@ impl From<Vec<Baseline>> for Baselines {
 impl Baselines {
     /// The runs that the user chose for a `test`. Those of other scripts are compared only if there is nothing else, and no
     /// gate.
-    pub fn chosen(mut runs: Vec<Baseline>, test: &TestId, has_gate: bool) -> Self {
-        let is_of_suite =
-            test.number > 1 || runs.iter().any(|run| TestId::of_file(&run.file).number > 1);
-        if is_of_suite {
+    ///
+    /// `is_in_suite`: whether a test without a counterpart is a new one.
+    pub fn chosen(
+        mut runs: Vec<Baseline>,
+        test: &TestId,
+        is_in_suite: bool,
+        has_gate: bool,
+    ) -> Self {
+        if is_in_suite || test.number > 1 || runs.iter().any(Baseline::is_further_test) {
             let found = counterparts(&runs, test);
             if !found.is_empty() {
                 return found.into();
             }
-            // Without any, `--baseline-fail` would pass as it does when a history begins.
-            for run in &mut runs {
-                run.is_of_other_test = test.number > 1;
+            if is_in_suite {
+                return Self { runs: Vec::new(), ruled_out: vec![Mismatch::NewTest] };
             }
         }
-        Self::of_same_scripts(runs, test, has_gate)
-    }
-
-    pub(super) fn of_same_scripts(mut runs: Vec<Baseline>, test: &TestId, has_gate: bool) -> Self {
         let is_of_others = |run: &Baseline| TestId::of_file(&run.file).has_other_scripts(test);
         if has_gate
             || runs
@@ -118,7 +120,7 @@ impl Baselines {
                 .any(|run| run.flaw.is_none() && !is_of_others(run))
         {
             for run in &mut runs {
-                run.is_of_other_test |= is_of_others(run);
+                run.is_of_other_test = is_of_others(run);
             }
         }
         runs.into()
@@ -128,10 +130,9 @@ impl Baselines {
 /// Those of the runs that have the place of `test` in their suites.
 pub fn counterparts(runs: &[Baseline], test: &TestId) -> Vec<Baseline> {
     let mut found = with_identities(runs);
-    found.retain(|(run, own)| !run.file.is_of_k6() && own.is_counterpart(test));
-    let same_owner = found.iter().any(|(_run, own)| own.has_same_owner(test));
-    found.retain(|(_run, own)| own.has_same_owner(test) == same_owner);
-    test.keep_closest(&mut found, |(_run, own)| own, 1);
+    // A file of k6 counts as a first test, unless it is no result at all.
+    found.retain(|(run, _own)| !(run.file.is_of_k6() && run.flaw.is_some()));
+    test.keep_counterparts(&mut found, |(_run, own)| own, 1);
     found.into_iter().map(|(run, _own)| run.clone()).collect()
 }
 
@@ -171,6 +172,11 @@ impl Baseline {
             Ok(file) => Self::chosen(&path, file),
             Err(flaw) => Self { flaw: Some(flaw), ..Self::chosen(&path, SummaryFile::default()) },
         }
+    }
+
+    /// Whether another test came before it in its suite.
+    pub fn is_further_test(&self) -> bool {
+        TestId::of_file(&self.file).number > 1
     }
 
     pub fn name(&self) -> &str {

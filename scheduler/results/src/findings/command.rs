@@ -24,10 +24,25 @@ pub enum CommandEnd {
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub struct JudgedTest {
     pub verdict: Verdict,
-    /// Whether any runner has started it.
+    /// Whether any runner has sent its load.
     pub has_run: bool,
     /// Whether `--threshold`, `--min-load`, `--baseline-fail` and `--stop-if-missed` were evaluated and passed, if given.
     pub has_passed_gates: bool,
+    pub has_excuse_at_limit: bool,
+    /// Whether `--baseline-fail` has taken it for a new test.
+    pub lacks_baseline: bool,
+}
+
+impl JudgedTest {
+    pub fn new(verdict: Verdict) -> Self {
+        Self {
+            verdict,
+            has_run: false,
+            has_passed_gates: true,
+            has_excuse_at_limit: false,
+            lacks_baseline: false,
+        }
+    }
 }
 
 /// Tests are identified by their index.
@@ -47,6 +62,10 @@ pub enum CommandFinding {
         ran: usize,
         wanted: usize,
     },
+    /// `--baseline-fail` has judged nothing, because `--baseline` has none of these tests.
+    OnlyNewTests,
+    /// `--pass-at-limit` has excused several tests, which may not all be stress tests.
+    SeveralAtLimit,
     CannotRun {
         was_found: bool,
         error: String,
@@ -91,9 +110,12 @@ impl CommandFinding {
                 ExitReason::Runner(code)
             }
             Self::IgnoredGate { reason, .. } | Self::FailedTest { reason, .. } => reason,
+            Self::OnlyNewTests => ExitReason::ThresholdFailed,
             Self::CutOff | Self::MissingTests { .. } => ExitReason::Incomplete,
             Self::Runner(_, ref finding) => return finding.severity(),
-            Self::IgnoredFailure { .. } | Self::DoubtfulTest { .. } => return Severity::Warning,
+            Self::IgnoredFailure { .. } | Self::DoubtfulTest { .. } | Self::SeveralAtLimit => {
+                return Severity::Warning;
+            }
         };
         Severity::Failure(reason)
     }
@@ -170,7 +192,7 @@ pub fn judge_suite(end: &SuiteEnd, tests: &[JudgedTest]) -> Vec<CommandFinding> 
     if !verdict.has_failed() && removed.count() >= end.started {
         findings.push(CommandFinding::CutOff);
     }
-    findings.extend(missing_tests(tests, end.wanted_tests));
+    findings.extend(judge_list_of_tests(tests, end.wanted_tests));
     findings
 }
 
@@ -179,12 +201,22 @@ fn follows_failure(reason: ExitReason, earlier: &[CommandFinding]) -> bool {
     Verdict::of_command(earlier).has_failed() && reason != ExitReason::Aborted
 }
 
-/// `wanted`: `--tests`.
-pub fn missing_tests(tests: &[JudgedTest], wanted: Option<usize>) -> Option<CommandFinding> {
+/// What no single test shows. `wanted`: `--tests`.
+pub fn judge_list_of_tests(tests: &[JudgedTest], wanted: Option<usize>) -> Vec<CommandFinding> {
+    let mut findings = Vec::new();
     let ran = tests.iter().filter(|test| test.has_run).count();
-    wanted
-        .filter(|wanted| ran < *wanted)
-        .map(|wanted| CommandFinding::MissingTests { ran, wanted })
+    if let Some(wanted) = wanted
+        && ran < wanted
+    {
+        findings.push(CommandFinding::MissingTests { ran, wanted });
+    }
+    if ran > 0 && tests.iter().all(|test| test.lacks_baseline) {
+        findings.push(CommandFinding::OnlyNewTests);
+    }
+    if tests.iter().filter(|test| test.has_excuse_at_limit).count() > 1 {
+        findings.push(CommandFinding::SeveralAtLimit);
+    }
+    findings
 }
 
 /// What the exit code 0 of a command does not tell about its tests.
@@ -214,9 +246,8 @@ mod tests {
     #[test]
     fn a_command_can_ignore_a_failed_test_but_neither_a_gate_nor_a_warning() {
         use Verdict::{Doubtful, Failed, Passed};
-        let test = |verdict| JudgedTest { has_run: true, verdict, has_passed_gates: true };
-        let gated =
-            |reason| JudgedTest { has_run: true, verdict: Failed(reason), has_passed_gates: false };
+        let test = JudgedTest::new;
+        let gated = |reason| JudgedTest { has_passed_gates: false, ..test(Failed(reason)) };
         let (threshold, crash) = (ExitReason::ThresholdFailed, ExitReason::Runner(107));
         for (code, tests, expected) in [
             (0, vec![test(Passed), test(Passed)], Passed),
@@ -237,7 +268,7 @@ mod tests {
 
     #[test]
     fn a_refused_k6_fails_the_command() {
-        let passed = JudgedTest { has_run: true, verdict: Verdict::Passed, has_passed_gates: true };
+        let passed = JudgedTest::new(Verdict::Passed);
         for (code, expected) in [(0, exit::WRONG_CONFIGURATION), (2, 2)] {
             let refusal = Some("it has a path".to_owned());
             let findings = judge_command(CommandEnd::Exited(code), refusal, &[passed]);
@@ -255,13 +286,22 @@ mod tests {
             ([Runner(107), ThresholdFailed], 107),
             ([ThresholdFailed, Aborted], 76),
         ] {
-            let tests = reasons.map(|reason| JudgedTest {
-                verdict: Verdict::Failed(reason),
-                has_run: true,
-                has_passed_gates: true,
-            });
+            let tests = reasons.map(|reason| JudgedTest::new(Verdict::Failed(reason)));
             let findings = judge_suite(&SuiteEnd::default(), &tests);
             assert_eq!(Verdict::of_command(&findings).exit_code(), code, "{reasons:?}");
         }
+    }
+
+    #[test]
+    fn an_excuse_that_is_meant_for_one_test_does_not_quietly_cover_all() {
+        let plain = JudgedTest { has_run: true, ..JudgedTest::new(Verdict::Passed) };
+        let at_limit = JudgedTest { has_excuse_at_limit: true, ..plain };
+        let new = JudgedTest { lacks_baseline: true, ..plain };
+        assert_eq!(judge_list_of_tests(&[plain, at_limit, new], Some(3)), []);
+        assert_eq!(
+            judge_list_of_tests(&[at_limit, at_limit], None),
+            [CommandFinding::SeveralAtLimit]
+        );
+        assert_eq!(judge_list_of_tests(&[new, new], None), [CommandFinding::OnlyNewTests]);
     }
 }

@@ -8,27 +8,6 @@ use protocol::{RunnerName, exit};
 use crate::{ExitReason, Finding, RunnerFinding, Severity, Summary};
 
 impl Summary {
-    /// Applies `--pass-at-limit`. Call this when all else is judged.
-    pub(crate) fn excuse_limit(&mut self) {
-        if self.file_without_words().tminus.failed_at_limit != Some(true) {
-            return;
-        }
-        for finding in self
-            .findings
-            .iter_mut()
-            .filter(|finding| finding.is_failure())
-        {
-            *finding = Finding::AtLimit(Box::new(finding.clone()));
-        }
-    }
-
-    /// A command after k6 may still have failed the run.
-    pub fn has_passed_at_limit(&self) -> bool {
-        self.findings
-            .iter()
-            .any(|finding| matches!(finding, Finding::AtLimit(_)))
-    }
-
     /// `min_runners`: this command's `--min-runners`.
     pub fn excuse_allowed_failures(
         &mut self,
@@ -71,8 +50,8 @@ impl Summary {
         }
         let have_others_started = self.started + replaced.len() >= self.wanted;
         for finding in &mut self.findings {
-            if finding.is_failure()
-                && let Finding::Runner(runner, cause) = finding
+            if let Finding::Runner(runner, cause) = finding
+                && is_absence(cause)
             {
                 let is_replacement =
                     have_others_started && matches!(cause, RunnerFinding::DidNotStart { .. });
@@ -96,11 +75,14 @@ impl Summary {
 
 /// Whether a runner came late or was taken away, and did not fail by itself.
 fn is_missing_load(finding: &RunnerFinding) -> bool {
-    let is_absence = matches!(
+    is_absence(finding) && finding.severity() == Severity::Failure(ExitReason::Incomplete)
+}
+
+fn is_absence(finding: &RunnerFinding) -> bool {
+    matches!(
         finding,
         RunnerFinding::DidNotStart { .. } | RunnerFinding::Late { .. } | RunnerFinding::Lost(_)
-    );
-    is_absence && finding.severity() == Severity::Failure(ExitReason::Incomplete)
+    )
 }
 
 #[cfg(test)]

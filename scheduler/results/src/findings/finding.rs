@@ -8,8 +8,8 @@ use model::StageKind;
 use protocol::{Protocol, RunnerName, StageName, Stop};
 
 use crate::{
-    ComparisonFinding, ExitReason, PartOfLoad, RunnerFinding, Severity, Summary, TargetNote,
-    TestEvent, Threshold, Verdict,
+    ComparisonFinding, ExitReason, Mismatch, PartOfLoad, RunnerFinding, Severity, Summary,
+    TargetNote, TestEvent, Threshold, Verdict,
 };
 
 #[derive(Debug, Clone)]
@@ -52,6 +52,11 @@ pub enum Finding {
     Stopped(Stop),
     /// `--pass-at-limit` has excused this failure, because a lighter load held.
     AtLimit(Box<Finding>),
+    /// It has not excused the threshold with this name.
+    NotAtLimit {
+        threshold: String,
+        why: Unexcused,
+    },
     /// This threshold holds over all runners, but its abortOnFail stopped the test for the samples of one.
     AbortedByOneRunner(Threshold),
     /// Each runner has the whole load, and alone would judge this threshold on a Counter otherwise than their sum does.
@@ -137,6 +142,15 @@ pub struct StageProblem {
     pub is_explained_by_runners: bool,
 }
 
+/// Why `--pass-at-limit` does not apply. The first two come first, because they keep all steps from holding.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Unexcused {
+    Counter,
+    UnknownLoad,
+    NoLimit,
+    MissedElsewhere,
+}
+
 /// Something that a test must satisfy.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Demand {
@@ -172,6 +186,17 @@ pub enum Obstacle {
 }
 
 impl Finding {
+    /// The threshold that this finding lets fail.
+    pub fn excused_threshold(&self) -> Option<&Threshold> {
+        match self {
+            Self::IgnoredThreshold(threshold) => Some(threshold),
+            Self::AtLimit(excused) if let Self::ThresholdFailed(threshold) = &**excused => {
+                Some(threshold)
+            }
+            _ => None,
+        }
+    }
+
     pub fn severity(&self) -> Severity {
         match self {
             Self::EarlierStage(stage) => severity_of_earlier_stage(stage),
@@ -212,6 +237,7 @@ impl Finding {
 
             Self::Progress(_)
             | Self::AtLimit(_)
+            | Self::NotAtLimit { .. }
             | Self::AbortedByOneRunner(_)
             | Self::ScriptWithoutPlan(_)
             | Self::NeedsWait(_)
@@ -244,6 +270,15 @@ impl Finding {
                 | Self::Exceptions { .. }
                 | Self::LoadIncomplete(_)
         )
+    }
+
+    /// Whether `--baseline-fail` has let a test pass, because `--baseline` lacks it.
+    pub fn is_gate_on_new_test(&self) -> bool {
+        let Self::Comparison(ComparisonFinding::NothingCompared { mismatches, has_gate }) = self
+        else {
+            return false;
+        };
+        *has_gate && mismatches.contains(&Mismatch::NewTest)
     }
 
     /// Whether this is a failure of `--threshold`, `--min-load` or `--baseline-fail`.

@@ -85,9 +85,7 @@ fn aborted_by_one_runner(summary: &Summary) -> Option<Finding> {
         for aborting in thresholds {
             let of_all = summary.thresholds.iter().find(|threshold| {
                 let is_of_runner = threshold.script.is_none() || threshold.script == row.script;
-                is_of_runner
-                    && threshold.metric == aborting.metric
-                    && threshold.expression == aborting.expression
+                is_of_runner && aborting.is(threshold)
             })?;
             if of_all.has_failed() {
                 return None;

@@ -5,7 +5,7 @@ use std::ops::Range;
 use model::{AfterK6, RunnerEnd, Status};
 use protocol::{Attempts, ClockSteps, ExitMeaning, Refusal, Shortage};
 
-use crate::{ExitReason, Severity, Verdict};
+use crate::{ExitReason, Severity, Threshold, Verdict};
 
 #[derive(Debug, Clone, PartialEq)]
 pub enum RunnerFinding {
@@ -117,6 +117,12 @@ pub struct AbortingThreshold {
     pub expression: String,
     /// With its unit.
     pub value: Option<String>,
+}
+
+impl AbortingThreshold {
+    pub(crate) fn is(&self, threshold: &Threshold) -> bool {
+        self.metric == threshold.metric && self.expression == threshold.expression
+    }
 }
 
 impl RunnerFinding {

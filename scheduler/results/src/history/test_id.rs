@@ -98,15 +98,16 @@ impl TestId {
     }
 
     /// Whether they would be the same test in the same suite.
-    pub fn is_counterpart(&self, other: &Self) -> bool {
+    fn is_counterpart(&self, other: &Self) -> bool {
         if self.scripts.is_empty() || other.scripts.is_empty() {
             return self.number == other.number;
         }
         self.matches_by_name(other) || self.matches_by_content(other)
     }
 
-    /// Chooses among counterparts that may be of different tests, as long as `enough` are left.
-    pub(crate) fn keep_closest<T>(
+    /// Finds the earlier runs of this test, for `tminus compare`, `--baseline` and `--history`. If those may be of
+    /// different tests, it keeps the closest, as long as `enough` are left.
+    pub(crate) fn keep_counterparts<T>(
         &self,
         runs: &mut Vec<T>,
         test_of: fn(&T) -> &Self,
@@ -122,6 +123,8 @@ impl TestId {
                 runs.retain(|run| is_closer(self, test_of(run)));
             }
         };
+        runs.retain(|run| self.is_counterpart(test_of(run)));
+        prefer(runs, Self::has_same_owner);
         prefer(runs, |one, other| one.scripts == other.scripts);
         // Files in different directories can have one name, and a new one then changes the order of the others.
         if !runs.iter().all(|run| self.matches_by_name(test_of(run))) {

@@ -26,6 +26,9 @@ pub struct RunnerRow {
     /// Whether the runner started the test. This is true even if it was killed before it could report its start.
     #[serde(skip)]
     pub has_started: bool,
+    /// Whether it also got past a setup() that k6 ran after the start.
+    #[serde(skip)]
+    pub has_sent_load: bool,
     /// How long after the start time the runner was due to start, so that its arrivals interleave with the others'.
     pub offset: f64,
     /// How much later than planned k6 answered the request to resume. None if no answer was reported.
@@ -137,6 +140,7 @@ impl RunnerRow {
             node: runner.node.clone(),
             script: runner.script.clone(),
             has_started,
+            has_sent_load: has_started && !runner.has_setup_failed(),
             offset: runner.offset().as_secs_f64() * 1e3,
             status,
             has_problem: has_problem(runner, outcome),

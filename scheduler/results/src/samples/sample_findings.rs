@@ -88,6 +88,7 @@ fn of_stage() -> Vec<(Finding, Severity)> {
         (Finding::Progress(text()), Note),
         (Finding::SetupFailedInSome { runners: 1 }, Note),
         (Finding::SetupAfterStart, Note),
+        (Finding::NotAtLimit { threshold: text(), why: crate::Unexcused::Counter }, Note),
         (Finding::AbortedBeforeLoad, Note),
         (Finding::ScriptWithoutPlan(text()), Note),
         (Finding::NeedsWait("--threshold"), Note),

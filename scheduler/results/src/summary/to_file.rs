@@ -6,7 +6,7 @@ use protocol::{Kind, Timeline, built_in_kind};
 
 use crate::merge::merged_result::Latency;
 use crate::summary_file::{
-    ClusterFields, GroupFields, IntervalFields, LatencyFields, MetricFields, Metrics,
+    ClusterFields, FileKind, GroupFields, IntervalFields, LatencyFields, MetricFields, Metrics,
     NamedRequests, RequestCounts, RequestFields, RunFields, RunnersFields, ScenarioFields,
     ScriptFields, SummaryFile, TminusFields, to_json,
 };
@@ -17,9 +17,7 @@ use crate::{
 
 impl Summary {
     pub fn file_without_words(&self) -> SummaryFile {
-        let mut failures = self.findings.iter().filter(|finding| finding.is_failure());
-        let have_only_thresholds_failed = failures.all(is_failure_by_threshold);
-        let mut file = SummaryFile {
+        SummaryFile {
             root_group: self.merged.root_group.clone(),
             metrics: metrics(&self.merged, &Vec::from_iter(&self.thresholds)),
             tminus: TminusFields {
@@ -31,29 +29,15 @@ impl Summary {
                 tested: Some(self.run_metadata.clone()),
                 exit_code: Some(self.verdict().exit_code()),
                 amber: self.verdict() == Verdict::Doubtful,
+                failed_at_limit: Some(self.has_failed_only_at_limit()),
                 stop: self.stop().cloned(),
                 change: self.conclusion().map(|conclusion| conclusion.change),
                 baseline: to_json(&self.differences),
                 baseline_steps: to_json(&self.compared_steps),
                 run: run_fields(self),
-                ..TminusFields::default()
+                ..TminusFields::new(FileKind::Run)
             },
-        };
-        file.tminus.failed_at_limit = Some(
-            have_only_thresholds_failed
-                && (self.has_passed_at_limit() || file.has_failed_at_limit()),
-        );
-        file
-    }
-}
-
-fn is_failure_by_threshold(finding: &Finding) -> bool {
-    match finding {
-        Finding::ThresholdFailed(_)
-        | Finding::Stopped(_)
-        | Finding::Runner(_, RunnerFinding::EndedByThreshold { .. }) => true,
-        Finding::Runner(_, RunnerFinding::Failed(end)) => end.code == protocol::exit::THRESHOLDS,
-        _ => false,
+        }
     }
 }
 

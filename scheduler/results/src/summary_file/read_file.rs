@@ -5,6 +5,7 @@ use std::io::{self, Read};
 use std::path::Path;
 
 use program::decode_text;
+use program::url_text::file_name_of_segment;
 use protocol::clean::clean_text;
 use serde::Deserialize;
 use serde_json::Value;
@@ -27,21 +28,20 @@ impl SummaryFile {
         Self::parse(read_if_small(path)?, path)
     }
 
+    /// Also reads a list of tests, or a comparison. Empty if the file cannot be read.
+    pub(crate) fn read_any(path: &Path) -> Self {
+        let text = read_if_small(path).ok().and_then(decode_text);
+        serde_json::from_str(&text.unwrap_or_default()).unwrap_or_default()
+    }
+
     /// Whether `tminus compare` has written this file.
     pub fn is_comparison(path: &Path) -> bool {
-        let file = serde_json::from_slice::<Self>(&read_if_small(path).unwrap_or_default());
-        file.is_ok_and(|file| file.tminus.compared.is_some())
+        Self::read_any(path).tminus.compared.is_some()
     }
 
     /// 0 unless the file only lists the tests of a command.
     pub(crate) fn count_listed_tests(path: &Path) -> usize {
-        let text = read_if_small(path)
-            .ok()
-            .and_then(decode_text)
-            .unwrap_or_default();
-        let tminus = serde_json::from_str::<Self>(&text)
-            .unwrap_or_default()
-            .tminus;
+        let tminus = Self::read_any(path).tminus;
         let listed = tminus
             .tests
             .filter(|tests| tests.len() > 1 && tminus.compared.is_none());
@@ -76,6 +76,16 @@ impl SummaryFile {
         for scenario in &mut file.tminus.run.scenarios {
             // It is the upper end of a range that begins at 0.
             scenario.row.load.due_at_end = scenario.row.load.due_at_end.max(0.0);
+        }
+        if file.tminus.version.is_none()
+            && let Some(tested) = &mut file.tminus.tested
+        {
+            // Up to 0.14, these names were stored as in a URL.
+            tested.scripts = tested
+                .scripts
+                .iter()
+                .map(|name| file_name_of_segment(name))
+                .collect();
         }
         add_doubts_to_old_steps(&mut file);
         Ok(file)

@@ -20,7 +20,7 @@ use program::{Output, Signals};
 use protocol::exit;
 use report::command_result::directory_of_test;
 use report::test_of_command::{TestEnd, TestOfCommand};
-use results::{ExitReason, OutputDirectory};
+use results::{Baseline, ExitReason, OutputDirectory};
 use tokio::time::sleep;
 
 use super::command_directory::{CommandDirectory, Invocation, LOG_OUTPUT, TestRecord};
@@ -141,6 +141,14 @@ impl K6Call {
         if number > 1 {
             options.test.stage.at = None;
         }
+        let was_suite = options
+            .test
+            .result
+            .baselines
+            .iter()
+            .any(Baseline::is_further_test);
+        options.test.result.is_in_suite =
+            number > 1 || was_suite || options.test.stage.tests > Some(1);
         // `tminus local` counts the tests.
         options.test.stage.tests = None;
         let has_gates = false;

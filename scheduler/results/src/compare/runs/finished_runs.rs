@@ -18,8 +18,19 @@ pub struct FinishedRuns {
 }
 
 impl FinishedRuns {
-    pub fn compare(
-        mut before: Vec<Baseline>,
+    pub fn compare(before: Vec<Baseline>, after: Baseline, allowed_change: Option<f64>) -> Self {
+        let is_in_suite = false;
+        let baselines = Baselines::chosen(
+            before,
+            &TestId::of_file(&after.file),
+            is_in_suite,
+            allowed_change.is_some(),
+        );
+        Self::with_counterparts(baselines, after, allowed_change)
+    }
+
+    pub(super) fn with_counterparts(
+        mut baselines: Baselines,
         after: Baseline,
         allowed_change: Option<f64>,
     ) -> Self {
@@ -27,10 +38,9 @@ impl FinishedRuns {
         // Whoever has mended a script that threw, or a target that held no load, may want to see the difference. Only a
         // gate must not rely on such a run.
         let is_broken = |run: &Baseline| run.file.threw_throughout() || run.file.has_held_no_load();
-        if !has_gate && before.iter().all(is_broken) {
-            before.iter_mut().for_each(|run| run.flaw = None);
+        if !has_gate && baselines.runs.iter().all(is_broken) {
+            baselines.runs.iter_mut().for_each(|run| run.flaw = None);
         }
-        let baselines = Baselines::of_same_scripts(before, &TestId::of_file(&after.file), has_gate);
         let mut comparison = match &after.file.tminus.limit {
             Some(limit) => compare_searches(&after.file, &limit.unit, &baselines, allowed_change),
             None => compare(&after.file, &baselines, allowed_change),

@@ -1,7 +1,7 @@
 //! Compares each test of a suite with its counterpart in earlier suites, for `tminus compare`.
 
 use crate::compare::baseline::{Baseline, counterparts, with_identities};
-use crate::{FinishedRuns, Severity, Verdict};
+use crate::{ExitReason, FinishedRuns, Severity, Verdict};
 
 pub struct FinishedSuites {
     /// As the user named the new suite.
@@ -10,6 +10,8 @@ pub struct FinishedSuites {
     pub tests: Vec<FinishedRuns>,
     /// The earlier tests that it lacks.
     pub missing: Vec<Baseline>,
+    /// Whether the gate fails because of those: the suite has failed, so they may not have been removed on purpose.
+    pub has_ended_early: bool,
 }
 
 impl FinishedSuites {
@@ -17,6 +19,7 @@ impl FinishedSuites {
         name: String,
         before: &[Baseline],
         after: &[Baseline],
+        has_failed: bool,
         allowed_change: Option<f64>,
     ) -> Self {
         let mut missing = before.to_vec();
@@ -27,18 +30,24 @@ impl FinishedSuites {
             // As in a history, a new test cannot have regressed. If it has failed, the gate fails too.
             let is_new =
                 earlier.is_empty() && run.flaw.is_none() && run.file.tminus.exit_code == Some(0);
-            tests.push(FinishedRuns::compare(
-                earlier,
+            tests.push(FinishedRuns::with_counterparts(
+                earlier.into(),
                 run.clone(),
                 allowed_change.filter(|_| !is_new),
             ));
         }
         tests.sort_by_key(|test| after.iter().position(|run| run.path == test.after.path));
-        Self { name, tests, missing }
+        let lacks_test = missing.iter().any(|run| run.flaw.is_none());
+        let has_ended_early = allowed_change.is_some() && has_failed && lacks_test;
+        Self { name, tests, missing, has_ended_early }
     }
 
     pub fn verdict(&self) -> Verdict {
         let mut severities = Vec::from_iter(self.missing.iter().map(|_| Severity::Warning));
+        severities.extend(
+            self.has_ended_early
+                .then_some(Severity::Failure(ExitReason::ThresholdFailed)),
+        );
         for test in &self.tests {
             severities.push(match test.verdict() {
                 Verdict::Failed(reason) => Severity::Failure(reason),

@@ -8,6 +8,7 @@ use std::{fs, io};
 
 use protocol::MAIN;
 
+use crate::history::test_id::TestId;
 use crate::summary_file::SummaryFile;
 
 const SUMMARY: &str = "summary.json";
@@ -31,7 +32,7 @@ pub fn read_path(path: &Path) -> io::Result<Vec<FoundRun>> {
     if !is_collection(path) {
         return Ok(with_tests_of_suite(read_run(path.to_owned())));
     }
-    let runs = Vec::from_iter(read_collection(path)?.flat_map(with_tests_of_suite));
+    let runs = Vec::from_iter(read_collection(path)?);
     if runs.is_empty() {
         return Ok(vec![FoundRun { path: path.to_owned(), file: Err(NO_SUMMARY.to_owned()) }]);
     }
@@ -41,7 +42,10 @@ pub fn read_path(path: &Path) -> io::Result<Vec<FoundRun>> {
 /// Reads one run at a time, because a history may have thousands.
 pub fn read_collection(directory: &Path) -> io::Result<impl Iterator<Item = FoundRun> + use<>> {
     let mut seen = BTreeSet::new();
-    let runs = entries_of(directory)?.into_iter().map(read_entry);
+    let runs = entries_of(directory)?
+        .into_iter()
+        .map(read_entry)
+        .flat_map(with_tests_of_suite);
     // A pipeline may keep `--results` inside `--history`, which then has the run twice.
     Ok(runs.filter(move |run| {
         let identity = run.file.as_ref().ok().and_then(SummaryFile::identity);
@@ -73,6 +77,16 @@ pub fn tests_of_suite(run: &Path) -> Vec<PathBuf> {
     (1..=count)
         .map(|number| summary.with_file_name(format!("test-{number}")))
         .collect()
+}
+
+/// Whether this is the result of a whole Job or command that has failed. False for one test of a suite or a history.
+pub fn is_failed_run(path: &Path) -> bool {
+    let Some(summary) = summary_of(path).filter(|summary| summary.ends_with(SUMMARY)) else {
+        return false;
+    };
+    let is_first_test = summary.ends_with(Path::new("test-1").join(SUMMARY));
+    let file = SummaryFile::read_any(&summary);
+    !is_first_test && TestId::of_file(&file).number == 1 && file.tminus.exit_code > Some(0)
 }
 
 /// A suite stands for its tests.

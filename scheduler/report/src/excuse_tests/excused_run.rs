@@ -1,0 +1,258 @@
+//! Judges a stress test that has an excuse and a failure, in the order in which the commands do that.
+
+use std::ops::Range;
+use std::rc::Rc;
+
+use model::{AfterK6, Outcome, Runner, Stage};
+use protocol::measurements::{Corners, LoadShape, Scenario};
+use protocol::{Interval, LiveMetrics, Report, RunnerResult, Stop, exit};
+use results::command::{CommandEnd, SuiteEnd};
+use results::summary_file::TminusFields;
+use results::{
+    ComparisonFinding, Context, Finding, Mismatch, Summary, assess_runners, judge, samples,
+};
+use serde_json::{Value, json};
+
+use super::{Excuse, Failure, Missed};
+use crate::command_result::CommandResult;
+use crate::junit::junit_file::CaseStatus;
+use crate::test_of_command::{TestEnd, TestOfCommand};
+use crate::wording::findings::line_of;
+use crate::{json, junit};
+
+/// A smoke scenario has the first 10 s. Then come 10 and 20 iterations/s, and a recovery at 10.
+const CORNERS: [(f64, f64); 8] = [
+    (0.0, 0.0),
+    (10.0, 0.0),
+    (10.0, 10.0),
+    (20.0, 10.0),
+    (20.0, 20.0),
+    (30.0, 20.0),
+    (30.0, 10.0),
+    (40.0, 10.0),
+];
+const LOAD: Range<usize> = 10..40;
+/// The runner that an excuse is for. The findings of `samples` are about it too.
+const EXCUSED_RUNNER: &str = "a";
+
+pub struct Shown {
+    pub exit_code: u8,
+    /// Its verdict is the last line.
+    pub json: TminusFields,
+    pub has_failed_case: bool,
+    /// Words that name the failure.
+    pub cause: String,
+}
+
+impl Shown {
+    pub fn of(excuse: Excuse, failure: Option<&Failure>) -> Self {
+        let summary = summary(excuse, failure);
+        let (verdict, file, suites) = match command(excuse, &summary) {
+            Some(command) => (command.verdict(), command.summary_file(), command.suites()),
+            None => (summary.verdict(), json::summary_file(&summary), junit::suites(&summary)),
+        };
+        let mut cases = suites.iter().flat_map(|suite| &suite.cases);
+        Self {
+            exit_code: verdict.exit_code(),
+            json: file.tminus,
+            has_failed_case: cases.any(|case| case.status == CaseStatus::Failed),
+            cause: failure
+                .map(|failure| cause(failure, &summary))
+                .unwrap_or_default(),
+        }
+    }
+}
+
+fn cause(failure: &Failure, summary: &Summary) -> String {
+    match failure {
+        Failure::Threshold(_) | Failure::Stop(_) | Failure::AbortOnFail(_) => "paid".to_owned(),
+        Failure::AfterK6(_) => "no upload".to_owned(),
+        Failure::FailedWarmUp => "never appeared".to_owned(),
+        Failure::Other(Finding::LoadTooSmall(_)) => "of the planned iterations".to_owned(),
+        Failure::Other(Finding::Comparison(_)) => "worse than before".to_owned(),
+        Failure::Other(finding) => {
+            let line = line_of(summary, finding, Some(summary.verdict().exit_code()));
+            line.unwrap_or(format!(" {EXCUSED_RUNNER}: "))
+        }
+    }
+}
+
+fn command(excuse: Excuse, summary: &Summary) -> Option<CommandResult> {
+    let has_gates = true;
+    let tests =
+        vec![TestOfCommand::new(1, "stress.js".to_owned(), has_gates, TestEnd::Run(summary))];
+    match excuse {
+        Excuse::CommandDropsCode => {
+            Some(CommandResult::new(String::new(), CommandEnd::Exited(0), None, tests, None))
+        }
+        Excuse::SuiteDropsCode => Some(CommandResult::of_suite(
+            String::new(),
+            &SuiteEnd { started: 1, ..SuiteEnd::default() },
+            tests,
+        )),
+        _ => None,
+    }
+}
+
+fn summary(excuse: Excuse, failure: Option<&Failure>) -> Summary {
+    let stage = stage(excuse);
+    let outcome = Outcome { kind: stage.kind, ..outcome(excuse, failure) };
+    let mut assessment = assess_runners(&outcome, outcome.reported.results.clone(), true);
+    if let Some(Failure::Other(finding)) = failure {
+        assessment.findings.push(finding.clone());
+    }
+    let earlier_stages =
+        Vec::from_iter(matches!(failure, Some(Failure::FailedWarmUp)).then(failed_warm_up));
+    let mut context = Context {
+        passes_at_limit: excuse == Excuse::PassAtLimit,
+        earlier_stages: &earlier_stages,
+        ..Context::default()
+    };
+    if excuse == Excuse::GateWithNothingToCompare {
+        context.allowed_change = Some(0.1);
+        context.baselines.ruled_out.push(Mismatch::NoRuns);
+    }
+    let mut summary = judge(&outcome, assessment, &context);
+    summary.excuse_allowed_failures(
+        &stage,
+        &outcome,
+        (excuse == Excuse::MinRunnersInWarmUp).then_some(1),
+    );
+    let mut after_k6 = Vec::new();
+    match excuse {
+        Excuse::PodReplacedInWarmUp => summary.excuse_replaced_runners(&[EXCUSED_RUNNER.into()]),
+        Excuse::PodRemovedAfterResult => {
+            after_k6.push((EXCUSED_RUNNER.into(), AfterK6::Removed("evicted".to_owned())))
+        }
+        Excuse::ContainerStillRunning => {
+            after_k6.push((EXCUSED_RUNNER.into(), AfterK6::StillRunning("k6".to_owned())))
+        }
+        _ => {}
+    }
+    match failure {
+        Some(Failure::AfterK6(after)) => after_k6.push(("b".into(), after.clone())),
+        // These two findings come with numbers in the summary.
+        Some(Failure::Other(Finding::LoadTooSmall(part))) => {
+            summary.completed_iterations = Some(part.iterations)
+        }
+        Some(Failure::Other(Finding::Comparison(ComparisonFinding::Regression(row)))) => {
+            summary.differences.push(row.clone())
+        }
+        _ => {}
+    }
+    summary.add_ends_of_commands(&after_k6);
+    summary
+}
+
+fn failed_warm_up() -> Rc<Summary> {
+    let outcome = samples::outcome(vec![samples::finished("b", 0, json!({}))]);
+    Rc::new(samples::summary(&Outcome { wanted: 2, ..outcome }))
+}
+
+fn stage(excuse: Excuse) -> Stage {
+    let warm_up = Stage::named(&["warmup".into(), "main".into()]).remove(0);
+    match excuse {
+        Excuse::WarmUpMayMissThresholds => Stage { may_miss_thresholds: true, ..warm_up },
+        Excuse::MinRunnersInWarmUp | Excuse::PodReplacedInWarmUp => warm_up,
+        _ => Stage::main(),
+    }
+}
+
+fn outcome(excuse: Excuse, failure: Option<&Failure>) -> Outcome {
+    let (excused_runner, wanted) = match excuse {
+        Excuse::MinRunnersInWarmUp | Excuse::PodReplacedInWarmUp => {
+            (Some(samples::finished(EXCUSED_RUNNER, exit::INTERRUPTED, json!({}))), 2)
+        }
+        Excuse::PodReplacedBeforeStart => {
+            (Some(samples::not_started(EXCUSED_RUNNER, exit::SIGKILLED, "evicted")), 1)
+        }
+        Excuse::LateSkip => (Some(samples::not_started(EXCUSED_RUNNER, 0, "too late")), 1),
+        _ => (None, 1),
+    };
+    let mut outcome = samples::outcome(
+        excused_runner
+            .into_iter()
+            .chain([measured_runner(excuse, failure)])
+            .collect(),
+    );
+    outcome.wanted = wanted;
+    outcome.plan.as_mut().expect("there is one").runners = wanted;
+    if let Some(Failure::Stop(missed)) = failure {
+        let Range { start, end } = seconds_of(*missed);
+        outcome.stop = Some(Stop {
+            threshold: "paid".to_owned(),
+            missed_from: start as u32,
+            at: end as u32,
+        });
+    }
+    outcome
+}
+
+/// The threshold on `found` is the one that an excuse is for, and that on `paid` is the failure beside it.
+fn measured_runner(excuse: Excuse, failure: Option<&Failure>) -> Runner {
+    let gives_way = matches!(
+        excuse,
+        Excuse::PassAtLimit | Excuse::WarmUpMayMissThresholds | Excuse::CommandDropsCode
+    );
+    let mut metrics = json!({"found": rate(200, if gives_way { 100 } else { 0 })});
+    if excuse == Excuse::ThresholdWithoutSamples {
+        metrics["unused"] = rate(0, 0);
+    }
+    let mut unpaid = 0..0;
+    if let Some(Failure::Threshold(missed) | Failure::AbortOnFail(missed)) = failure {
+        let counter = json!({"count": 9, "rate": 1, "thresholds": {"count<1": true}});
+        metrics["paid"] = if *missed == Missed::ByCounter { counter } else { rate(0, 100) };
+        unpaid = seconds_of(*missed);
+    }
+    let runner = runner_with(metrics, matches!(failure, Some(Failure::AbortOnFail(_))));
+    samples::with_tallies(runner, seconds_of(Missed::InTeardown).end, |metric, second| match metric
+    {
+        "found" if gives_way && seconds_of(Missed::AtHighestLoad).contains(&second) => {
+            vec![0.0; 10]
+        }
+        "found" if LOAD.contains(&second) => vec![1.0; 10],
+        "paid" if unpaid.contains(&second) => vec![0.0; 10],
+        _ => Vec::new(),
+    })
+}
+
+fn seconds_of(missed: Missed) -> Range<usize> {
+    match missed {
+        Missed::InSetup | Missed::ByCounter => 0..0,
+        Missed::InSmokeScenario => 0..10,
+        Missed::AtHighestLoad => 20..30,
+        Missed::InRecovery => 30..40,
+        Missed::InTeardown => 40..50,
+    }
+}
+
+fn rate(passes: u32, fails: u32) -> Value {
+    let value = f64::from(passes) / f64::from((passes + fails).max(1));
+    json!({"passes": passes, "fails": fails, "value": value, "thresholds": {"rate==1": fails > 0}})
+}
+
+fn runner_with(metrics: Value, is_aborted: bool) -> Runner {
+    let mut live = LiveMetrics::default();
+    for second in LOAD {
+        live.timeline
+            .add(second, &Interval { iterations: 10, ..Interval::default() });
+    }
+    let result = RunnerResult {
+        metrics: serde_json::from_value(metrics).expect("they are metrics"),
+        aborting_thresholds: is_aborted
+            .then(|| ("paid".to_owned(), vec!["rate==1".to_owned()]))
+            .into_iter()
+            .collect(),
+        scenarios: [("stress".to_owned(), Scenario::default())].into(),
+        load_shape: Some(LoadShape { rate: Corners(CORNERS.into()), ..LoadShape::default() }),
+        load_seconds: Some(LOAD.end as f64),
+        live: Some(live),
+        exceptions: Some(0),
+        ..RunnerResult::default()
+    };
+    let finished = samples::finished("b", if is_aborted { exit::THRESHOLDS } else { 0 }, json!({}));
+    let mut report = Report::clone(&finished.report.expect("it has ended"));
+    report.end.ended_by_threshold = Some(is_aborted);
+    report.result = Some(result.pack().expect("it is small"));
+    samples::from_report(report)
+}

@@ -1,0 +1,108 @@
+//! `--pass-at-limit` and `failedAtLimit`: a threshold may fail if a step missed it at a higher load than one that held.
+
+use protocol::Kind;
+
+use crate::{Finding, LimitRange, LoadLimit, RunnerFinding, Step, Summary, Threshold, Unexcused};
+
+impl Summary {
+    /// Applies `--pass-at-limit`. Call this when all else is judged.
+    pub(crate) fn excuse_limit(&mut self) {
+        let overloaded = steps_above_held_load(&self.steps);
+        for position in 0..self.findings.len() {
+            let finding = &self.findings[position];
+            if self.is_missed_in(finding, &overloaded) {
+                self.findings[position] = Finding::AtLimit(Box::new(finding.clone()));
+            }
+        }
+        let unexcused = self
+            .findings
+            .iter()
+            .filter_map(|finding| self.why_unexcused(finding, &overloaded));
+        if let Some((why, threshold)) = unexcused.min() {
+            self.findings.push(Finding::NotAtLimit { threshold, why });
+        }
+    }
+
+    /// Whether `--pass-at-limit` has excused anything. Another failure may still have failed the run.
+    pub fn has_excuse_at_limit(&self) -> bool {
+        self.findings
+            .iter()
+            .any(|finding| matches!(finding, Finding::AtLimit(_)))
+    }
+
+    /// Whether `--pass-at-limit` turns this run from failed to passed, or would do so.
+    pub(crate) fn has_failed_only_at_limit(&self) -> bool {
+        let overloaded = steps_above_held_load(&self.steps);
+        let mut failures = self.findings.iter().filter(|finding| finding.is_failure());
+        let has_missed = self.has_excuse_at_limit() || self.verdict().has_failed();
+        has_missed && failures.all(|finding| self.is_missed_in(finding, &overloaded))
+    }
+
+    /// False for any finding that is not about a missed threshold.
+    fn is_missed_in(&self, finding: &Finding, steps: &[&Step]) -> bool {
+        let is_missed = |threshold: &Threshold| {
+            steps
+                .iter()
+                .any(|step| step.missed.contains(&threshold.name()))
+        };
+        match finding {
+            Finding::ThresholdFailed(threshold) => is_missed(threshold),
+            Finding::Stopped(stop) => steps
+                .iter()
+                .any(|step| step.from < stop.at.into() && step.to > stop.missed_from.into()),
+            Finding::Runner(_, RunnerFinding::EndedByThreshold { thresholds, .. }) => {
+                let missed = Vec::from_iter(
+                    self.thresholds
+                        .iter()
+                        .filter(|threshold| is_missed(threshold)),
+                );
+                !missed.is_empty()
+                    && thresholds
+                        .iter()
+                        .all(|aborting| missed.iter().any(|threshold| aborting.is(threshold)))
+            }
+            _ => false,
+        }
+    }
+
+    /// With the threshold's name. None if the finding is about none.
+    fn why_unexcused(
+        &self,
+        finding: &Finding,
+        overloaded: &[&Step],
+    ) -> Option<(Unexcused, String)> {
+        let by_steps = if overloaded.is_empty() {
+            Unexcused::NoLimit
+        } else {
+            Unexcused::MissedElsewhere
+        };
+        Some(match finding {
+            Finding::ThresholdFailed(threshold) if threshold.has_failed_at_unknown_time() => {
+                let is_counter =
+                    self.merged_for(threshold).kind(&threshold.metric) == Some(Kind::Counter);
+                (
+                    if is_counter { Unexcused::Counter } else { Unexcused::UnknownLoad },
+                    threshold.name(),
+                )
+            }
+            Finding::ThresholdFailed(threshold) => (by_steps, threshold.name()),
+            Finding::Stopped(stop) => (by_steps, stop.threshold.clone()),
+            _ => return None,
+        })
+    }
+}
+
+/// Empty unless the test has found a limit. A ramp-down counts, because the peak's timeouts end in it.
+fn steps_above_held_load(steps: &[Step]) -> Vec<&Step> {
+    let Some(LoadLimit { measure, range: LimitRange::Between { .. }, .. }) = LoadLimit::of(steps)
+    else {
+        return Vec::new();
+    };
+    let held = Vec::from_iter(
+        steps
+            .iter()
+            .filter(|step| step.holds == Some(true) && !step.is_falling()),
+    );
+    let is_above_one = |step: &&Step| held.iter().any(|held| measure.order(step, held).is_gt());
+    steps.iter().filter(is_above_one).collect()
+}
