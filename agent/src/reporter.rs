@@ -19,9 +19,8 @@ use tokio::time::{Instant, sleep, timeout};
 use tracing::{debug, info, warn};
 
 use crate::agent_options::RunOptions;
-use crate::clock::{Clock, ResumedAt};
+use crate::clock::{Bounds, Clock, ResumedAt};
 use crate::pod;
-use crate::runner::Measuring;
 use crate::trigger::ConfirmedAt;
 
 /// How long to wait after an error before publishing the report again.
@@ -31,13 +30,29 @@ const MAX_RANDOM_DELAY: Duration = Duration::from_secs(2);
 /// The same for a report each second, which has to be on the user's screen within a second.
 const MAX_DELAY_OF_SECOND: Duration = Duration::from_millis(300);
 
+/// What a runner that measures adds to each report.
+pub trait LiveNumbers {
+    /// - `plan`: says what the scheduler can read of the live metrics.
+    /// - `reported_seconds`: how many seconds of the test the earlier reports have covered.
+    fn add_to_report(
+        &self,
+        report: &mut Report,
+        resumed_at: Option<Bounds>,
+        plan: Option<&Plan>,
+        reported_seconds: u32,
+    );
+
+    /// How long it takes until another second of the test is complete.
+    fn time_until_next_second(&self) -> Duration;
+}
+
 pub struct Reporter<'a> {
     store: Store,
     clock: Clock,
     /// When this runner resumed its paused k6, which then started the test. Empty before that.
     pub resumed_at: ResumedAt,
     pub confirmed_at: ConfirmedAt,
-    measuring: Option<&'a Measuring<'a>>,
+    live_numbers: Option<&'a dyn LiveNumbers>,
     /// The report without its timestamp and the latest metrics, which `publish` adds. It is kept in a channel, so that
     /// each change wakes up `keep_publishing`.
     report: watch::Sender<Report>,
@@ -50,7 +65,7 @@ impl<'a> Reporter<'a> {
         options: &RunOptions,
         store: Store,
         clock: Clock,
-        measuring: Option<&'a Measuring<'a>>,
+        live_numbers: Option<&'a dyn LiveNumbers>,
         resumed_at: ResumedAt,
     ) -> Self {
         let report = Report {
@@ -64,7 +79,7 @@ impl<'a> Reporter<'a> {
             clock,
             resumed_at,
             confirmed_at: ConfirmedAt::default(),
-            measuring,
+            live_numbers,
             report,
             reported_seconds: Cell::new(0),
         }
@@ -227,9 +242,9 @@ impl<'a> Reporter<'a> {
     fn time_until_next_second(&self, phase: Phase, published: &Published) -> Option<Duration> {
         let is_wanted =
             phase == Phase::Running && published.plan.as_ref().is_some_and(Plan::wants_each_second);
-        self.measuring
+        self.live_numbers
             .filter(|_| is_wanted)
-            .map(Measuring::time_until_next_second)
+            .map(LiveNumbers::time_until_next_second)
     }
 
     /// Publishes the last report, to which `add_end` adds how the runner ended. Gives up after `time_limit`. Returns
@@ -305,8 +320,8 @@ impl<'a> Reporter<'a> {
             confirmed_at: self.confirmed_at.get().copied(),
             ..Start::default()
         });
-        if let Some(measuring) = self.measuring {
-            measuring.add_to_report(&mut report, resumed_at, plan, self.reported_seconds.get());
+        if let Some(numbers) = self.live_numbers {
+            numbers.add_to_report(&mut report, resumed_at, plan, self.reported_seconds.get());
         }
         let newest_second = report.recent.keys().next_back().copied();
         if plan.is_some_and(|plan| plan.reads_packed_metrics) && !report.recent.is_empty() {

@@ -32,14 +32,14 @@ use crate::clock::{Clock, ResumedAt};
 use crate::end::{EndReason, end_without_k6};
 use crate::k6::api::{FunctionError, has_failed, has_load_begun, is_load_over};
 use crate::k6::{Api, ProcessGroup};
-use crate::reporter::Reporter;
+use crate::reporter::{LiveNumbers, Reporter};
 use after_load::run_teardown::Teardown;
 use after_load::wait_for_verdict::wait_for_return;
 use before_load::claim_test::Claim;
 use before_load::read_test::{end_without_test, read_test};
 use before_load::single_runner::wait_for_start_time;
 use load_test::LoadTest;
-pub use measuring::Measuring;
+use measuring::{Measuring, MeasuringPlan};
 use read_messages::{read_messages, wait_for_error};
 
 /// How often to ask k6 for its status before the test.
@@ -77,14 +77,14 @@ pub async fn run(
         test = read_test(command, options, &store, &claim, marker) => test,
         signal = signals.next() => Err(EndReason::Signal(signal)),
     };
-    let (mut test, all_options) = match test_or_end {
+    let (mut test, plan, all_options) = match test_or_end {
         Ok(test) => test,
         Err(end) => return end_without_test(&end, options, &store, &mut signals).await,
     };
 
     let options = &test.options_with_some_load(&all_options);
     loop {
-        match run_k6(options, &test, &store, &mut signals).await {
+        match run_k6(options, &test, plan.as_ref(), &store, &mut signals).await {
             AfterK6::ExitWith(exit_code) => return exit_code,
             // With `Setup::K6`, k6 runs setup() itself after the start time. The agent then no longer runs it early, so
             // this loop repeats at most once.
@@ -112,13 +112,17 @@ enum AfterK6 {
 async fn run_k6(
     options: &RunOptions,
     test: &LoadTest,
+    plan: Option<&MeasuringPlan>,
     store: &Store,
     signals: &mut Signals,
 ) -> AfterK6 {
     // Clones of this clock share its measurements.
     let clock = Clock::new(&options.clock);
     let (messages, mut message_reader) = read_messages(store.clone(), options.stage.clone());
-    let measuring = match Measuring::begin(test, options) {
+    let measuring = match plan
+        .map(|plan| Measuring::begin(plan, test, options))
+        .transpose()
+    {
         Ok(measuring) => measuring,
         Err(error) => {
             let program = test.command.words[0].clone();
@@ -128,8 +132,13 @@ async fn run_k6(
     };
     let measuring = measuring.as_ref();
     let resumed_at = ResumedAt::default();
-    let reporter =
-        Reporter::new(options, store.clone(), clock.clone(), measuring, resumed_at.clone());
+    let reporter = Reporter::new(
+        options,
+        store.clone(),
+        clock.clone(),
+        measuring.map(|it| it as &dyn LiveNumbers),
+        resumed_at.clone(),
+    );
     reporter.change(|report| {
         report.script = test.script_plan(options);
         report.is_quiet = test.command.switch("quiet") == Some(true);

@@ -6,6 +6,7 @@ mod setup_and_teardown;
 mod start_k6;
 mod users_variables;
 
+use std::io;
 use std::path::{Path, PathBuf};
 
 use program::{K6Command, StandardInput};
@@ -23,7 +24,6 @@ use crate::k6::script::script_facts::with_variables;
 use crate::k6::script::script_thresholds::{
     ScriptThreshold, keep_only_aborting_thresholds, thresholds,
 };
-use crate::runner::measuring::MeasuringPlan;
 use setup_and_teardown::when_setup_runs;
 pub use start_k6::K6Changes;
 use users_variables::with_users_variables;
@@ -44,8 +44,7 @@ pub struct LoadTest {
     is_only_runner: bool,
     /// Whether k6 does everything by itself once it is resumed: `--start-only --setup k6`.
     is_left_to_k6: bool,
-    /// None if the test is not measured.
-    pub measuring: Option<MeasuringPlan>,
+    pub is_measured: bool,
     /// The file that this runner creates right before the test. If the container is restarted, the agent finds it, and
     /// does not repeat the test.
     pub marker: PathBuf,
@@ -87,12 +86,12 @@ impl LoadTest {
         let wants_summary =
             !options.settings.is_warm_up && !is_summary_off(&command, &script.k6_version);
         script.has_handle_summary &= wants_summary;
-        let mut test = Self {
+        Ok(Self {
             setup: when_setup_runs(options, &script),
             is_only_runner: options.is_only_runner(),
             is_left_to_k6: options.settings.start_only && options.settings.setup == Some(Setup::K6),
             thresholds: thresholds(&script.options),
-            measuring: None,
+            is_measured: !options.settings.start_only,
             name_in_files: name_in_files(),
             summary_paths: None,
             command,
@@ -100,22 +99,27 @@ impl LoadTest {
             standard_input,
             variables,
             marker,
-        };
-        if !options.settings.start_only {
-            MeasuringPlan::add_to(&mut test, options)?;
-        }
+        })
+    }
+
+    /// Changes the user's test into the one that this runner's k6 gets.
+    pub fn adapt_to_runner(&mut self, options: &RunOptions) -> Result<(), EndReason> {
         if options.settings.is_warm_up {
             // A cold target is expected to miss its goals.
-            keep_only_aborting_thresholds(&mut test.script.options);
-            test.thresholds = thresholds(&test.script.options);
+            keep_only_aborting_thresholds(&mut self.script.options);
+            self.thresholds = thresholds(&self.script.options);
         }
-        test.add_runner_name_to_summary_files(options)
-            .map_err(cannot_run)?;
-        if test.measuring.is_none() && test.name_in_files.is_none() {
+        self.add_runner_name_to_summary_files(options)
+            .map_err(|error| self.cannot_run(error))?;
+        if !self.is_measured && self.name_in_files.is_none() {
             // Nothing needs it any more, and in a pod it takes up memory.
-            test.script.archive = None;
+            self.script.archive = None;
         }
-        Ok(test)
+        Ok(())
+    }
+
+    pub fn cannot_run(&self, error: io::Error) -> EndReason {
+        EndReason::CannotRun(self.command.words[0].clone(), error)
     }
 
     /// Whether k6 writes its log to the agent, and not to a file or a server.

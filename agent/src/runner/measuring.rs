@@ -32,7 +32,6 @@ use crate::clock::Bounds;
 use crate::end::EndReason;
 use crate::k6::known_metrics::KnownMetrics;
 use crate::k6::script::script_thresholds::selections;
-pub use measured_end::MeasuredEnd;
 pub use measuring_plan::MeasuringPlan;
 
 /// The measuring of one k6 process.
@@ -48,19 +47,20 @@ pub struct Measuring<'a> {
 }
 
 impl<'a> Measuring<'a> {
-    /// Call this before k6 starts. None if the test is not measured.
-    pub fn begin(test: &'a LoadTest, options: &'a RunOptions) -> io::Result<Option<Self>> {
-        let Some(plan) = &test.measuring else {
-            return Ok(None);
-        };
-        Ok(Some(Self {
+    /// Call this before k6 starts.
+    pub fn begin(
+        plan: &'a MeasuringPlan,
+        test: &'a LoadTest,
+        options: &'a RunOptions,
+    ) -> io::Result<Self> {
+        Ok(Self {
             options,
             test,
             plan,
             samples: receive_samples(test, plan, options)?,
             known_metrics: RefCell::new(plan.known_metrics.clone()),
             own_metrics: Cell::default(),
-        }))
+        })
     }
 
     pub async fn learn_from_paused_k6(&self, runner: &Runner<'_>) {

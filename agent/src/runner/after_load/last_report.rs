@@ -12,13 +12,26 @@ use crate::end::EndReason;
 use crate::end::decision::{End, EndFacts, decide_end};
 use crate::k6::K6Exit;
 use crate::runner::Runner;
-use crate::runner::measuring::MeasuredEnd;
 
 /// How long to try to publish the last report after the test. The API server may be unreachable at that moment.
 const TIMEOUT_AFTER_TEST: Duration = Duration::from_secs(120);
 /// How long to try to publish the last report of a runner that was stopped. If Kubernetes stopped the pod, it kills it
 /// after 30 s, of which k6 may have used 20 s (`--grace`).
 const TIMEOUT_AFTER_STOP: Duration = Duration::from_secs(5);
+
+/// The default is for a runner that has measured no test.
+#[derive(Default)]
+pub struct MeasuredEnd {
+    pub result: Option<RunnerResult>,
+    /// The thresholds with abortOnFail that fail for this runner's samples, such as `checks rate>0.9`.
+    pub failed_aborting_thresholds: Vec<String>,
+    /// Whether the agent evaluates the thresholds instead of k6, and one failed or cannot be evaluated.
+    pub agent_finds_failed_threshold: bool,
+    /// Whether k6 began an iteration. None unless it was resumed, and measured.
+    pub has_iterations: Option<bool>,
+    /// Whether this runner should call handleSummary() for the whole test.
+    pub is_chosen_for_summary: bool,
+}
 
 impl Runner<'_> {
     /// Reports to the scheduler how this runner ended, with its result.

@@ -24,6 +24,7 @@ use crate::pod;
 use crate::runner::REPORT_TIMEOUT;
 use crate::runner::after_load::wait_for_verdict::{is_behind_script, wait_for_return};
 use crate::runner::load_test::LoadTest;
+use crate::runner::measuring::MeasuringPlan;
 use crate::runner::read_messages::{read_messages, wait_for_error};
 
 /// A shorter wait is not worth a report.
@@ -31,14 +32,14 @@ const REPORT_WAIT_AFTER: Duration = Duration::from_secs(1);
 const READING: &str = "k6 is reading the script";
 const WAITING: &str = "ready for `tminus start`";
 
-/// Returns the test, and the runner's options with the settings from `tminus`.
+/// Returns the test, how to measure it, and the runner's options with the settings from `tminus`.
 pub async fn read_test(
     command: K6Command,
     own_options: &RunOptions,
     store: &Store,
     claim: &Claim,
     marker: PathBuf,
-) -> Result<(LoadTest, RunOptions), EndReason> {
+) -> Result<(LoadTest, Option<MeasuringPlan>, RunOptions), EndReason> {
     if claim.number > 1 {
         ask_for_further_test(claim, own_options, store).await?;
     }
@@ -51,17 +52,31 @@ pub async fn read_test(
 
     // Reading the test runs k6 on the script, which may take a while. Do it on another thread, to react to signals.
     let options_for_reading = options.clone();
-    let reading = spawn_blocking(move || LoadTest::read(command, &options_for_reading, marker));
+    let reading = spawn_blocking(move || read_and_plan(command, &options_for_reading, marker));
     let Ok(test_or_panic) = timeout(options.ready_timeout, reading).await else {
         return Err(EndReason::NotReady(options.ready_timeout));
     };
-    let test = test_or_panic.expect("reading the script's options does not panic")?;
+    let (test, plan) = test_or_panic.expect("reading the script's options does not panic")?;
     if test.script.needs_runner_index && options.index().is_none() && has_others_in_job {
         return Err(EndReason::Usage(
             "the script picks data by TMINUS_INDEX, but the pods have no index: add `completionMode: Indexed` to the Job".to_owned(),
         ));
     }
-    Ok((test, options))
+    Ok((test, plan, options))
+}
+
+fn read_and_plan(
+    command: K6Command,
+    options: &RunOptions,
+    marker: PathBuf,
+) -> Result<(LoadTest, Option<MeasuringPlan>), EndReason> {
+    let mut test = LoadTest::read(command, options, marker)?;
+    let mut plan = None;
+    if test.is_measured {
+        plan = Some(MeasuringPlan::new(&mut test, options)?);
+    }
+    test.adapt_to_runner(options)?;
+    Ok((test, plan))
 }
 
 /// Tells the scheduler that this container has come to a further test, unless that is refused.

@@ -69,7 +69,7 @@ impl LoadTest {
             has_terminal: options.is_only_runner() && options.is_on_terminal(),
             newest_errors: changes.newest_errors,
         };
-        let cannot_run = |error| EndReason::CannotRun(self.command.words[0].clone(), error);
+        let cannot_run = |error| self.cannot_run(error);
         // Unless k6 gets the test on its standard input, it inherits the agent's, because the script may read from it.
         let input = self.standard_input.or_inherited().map_err(cannot_run)?;
         k6::start(start, input).map_err(cannot_run)

@@ -15,20 +15,7 @@ use super::abort_on_fail::remove_thresholds_that_cannot_abort;
 use super::results::{failed_thresholds, runner_result};
 use crate::k6::K6Exit;
 use crate::runner::Runner;
-
-/// The default is for a runner that has measured no test.
-#[derive(Default)]
-pub struct MeasuredEnd {
-    pub result: Option<RunnerResult>,
-    /// The thresholds with abortOnFail that fail for this runner's samples, such as `checks rate>0.9`.
-    pub failed_aborting_thresholds: Vec<String>,
-    /// Whether the agent evaluates the thresholds instead of k6, and one failed or cannot be evaluated.
-    pub agent_finds_failed_threshold: bool,
-    /// Whether k6 began an iteration. None unless it was resumed, and measured.
-    pub has_iterations: Option<bool>,
-    /// Whether this runner should call handleSummary() for the whole test.
-    pub is_chosen_for_summary: bool,
-}
+use crate::runner::after_load::last_report::MeasuredEnd;
 
 impl Measuring<'_> {
     /// Call this once, after k6 exits.

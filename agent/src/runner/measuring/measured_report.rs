@@ -7,11 +7,10 @@ use protocol::{Phase, Plan, Report, Start};
 
 use super::Measuring;
 use crate::clock::{Bounds, largest_drift};
+use crate::reporter::LiveNumbers;
 
-impl Measuring<'_> {
-    /// - `plan`: says what the scheduler can read of the live metrics.
-    /// - `reported_seconds`: how many seconds of the test the earlier reports have covered.
-    pub fn add_to_report(
+impl LiveNumbers for Measuring<'_> {
+    fn add_to_report(
         &self,
         report: &mut Report,
         resumed_at: Option<Bounds>,
@@ -32,11 +31,12 @@ impl Measuring<'_> {
         }
     }
 
-    /// How long it takes until another second of the test is complete.
-    pub fn time_until_next_second(&self) -> Duration {
+    fn time_until_next_second(&self) -> Duration {
         time_until_next_second(&self.samples)
     }
+}
 
+impl Measuring<'_> {
     /// Adds when k6 sent its first request, and got its first response.
     fn with_first_load(&self, start: Start, resumed_at: Bounds) -> Start {
         let at = start.at;

@@ -29,9 +29,7 @@ pub struct MeasuringPlan {
 
 impl MeasuringPlan {
     /// Fails if a threshold can never be evaluated. This may run k6, and blocks the thread.
-    pub fn add_to(test: &mut LoadTest, options: &RunOptions) -> Result<(), EndReason> {
-        // A measured k6 may wait after its load, and the plan depends on that.
-        test.measuring = Some(Self::default());
+    pub fn new(test: &mut LoadTest, options: &RunOptions) -> Result<Self, EndReason> {
         let mut plan = Self { usable_memory: usable_memory(), ..Self::default() };
         // A single runner of `tminus local` leaves the summary and the thresholds to k6, as without tminus.
         if !options.is_only_runner() {
@@ -54,8 +52,7 @@ impl MeasuringPlan {
         // This must come after the decision above, because it only looks at thresholds that the agent evaluates.
         plan.learn_types_of_threshold_metrics(test, options)?;
         plan.check_thresholds(test, options)?;
-        test.measuring = Some(plan);
-        Ok(())
+        Ok(plan)
     }
 
     /// Whether k6 could run out of memory if it kept the samples of the whole test.
