@@ -24,10 +24,9 @@ use crate::Pages;
 use crate::document::compared_steps_table::compared_steps_table;
 use crate::document::tables::differences_table;
 use crate::document::{Document, Line, Part, Row, Table, VerdictKind};
+use crate::files::file_names::{HTML_REPORT_FILE, JSON, JUNIT, MARKDOWN};
 use crate::files::part_marker::is_marked;
-use crate::files::result_files::{
-    HTML_REPORT_FILE, JSON, JUNIT, MARKDOWN, old_files, remove_old, write_files,
-};
+use crate::files::result_files::{old_files, remove_old, write_files};
 use crate::html::STYLES_FILE;
 use crate::html::overlay_charts::overlay_charts;
 use crate::junit::junit_file::{self, Case, CaseStatus, Suite};

@@ -3,6 +3,7 @@
 //! In: a result, and the files from the script's handleSummary(). Out: this run's files, and none of an earlier run.
 
 pub mod earlier_results;
+pub mod file_names;
 mod foreign_files;
 pub mod part_marker;
 pub mod result_files;

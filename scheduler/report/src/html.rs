@@ -89,13 +89,13 @@ fn verdict_class(verdict_kind: VerdictKind) -> &'static str {
     }
 }
 
-/// Draws details such as the tested hosts and the k6 version on one line.
 /// Links a test's page to the list of all tests, which is one directory further up.
 pub(crate) fn with_link_to_list(page: &str) -> String {
     let link = html! { nav { a href={ "../" (crate::HTML_REPORT_FILE) } { "← All tests" } } };
     page.replacen("<header><h1>", &format!("<header>{}<h1>", link.into_string()), 1)
 }
 
+/// Draws details such as the tested hosts and the k6 version on one line.
 fn draw_facts(facts: &[Fact]) -> Markup {
     html! {
         @if !facts.is_empty() {

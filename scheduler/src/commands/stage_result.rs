@@ -3,7 +3,8 @@
 use model::StageKind;
 use program::terminal::print_error_line;
 use protocol::{ScriptSummary, StageName};
-use report::command_result::{directory_of_test, subdirectory};
+use report::command_result::directory_of_test;
+use report::subdirectory;
 use report::{Destination, Pages};
 use results::history::History;
 use results::{OutputDirectory, ResultOptions, Summary};

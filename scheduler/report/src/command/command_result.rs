@@ -25,10 +25,9 @@ use super::test_list::{Verdicts, date_and_build, link_back, list_of_tests};
 use crate::command::test_of_command::TestOfCommand;
 use crate::document::{Document, Part};
 use crate::files::earlier_results::remove_part;
+use crate::files::file_names::{HTML_REPORT_FILE, JSON, JUNIT, MARKDOWN, subdirectory};
 use crate::files::part_marker::{is_marked, mark};
-use crate::files::result_files::{
-    HTML_REPORT_FILE, JSON, JUNIT, MARKDOWN, remove_old, write_rendered,
-};
+use crate::files::result_files::{remove_old, write_rendered};
 use crate::html::STYLES_FILE;
 use crate::junit::junit_file;
 use crate::junit::junit_file::{Case, CaseStatus, Suite};
@@ -50,10 +49,6 @@ pub fn directory_of_test(directory: &OutputDirectory, number: usize) -> OutputDi
     } else {
         directory.join(subdirectory(number))
     }
-}
-
-pub fn subdirectory(number: usize) -> String {
-    format!("test-{number}")
 }
 
 /// Writes the files of a command that has ended, and prints the list of its tests.

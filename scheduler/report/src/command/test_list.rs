@@ -4,10 +4,10 @@ use std::{fs, io};
 
 use results::{OutputDirectory, RunMetadata};
 
-use super::command_result::subdirectory;
 use super::test_of_command::{NUMBER_COLUMNS, TestOfCommand};
 use crate::document::facts::{Fact, facts};
 use crate::document::{REMARK_COLUMN, Row, Table};
+use crate::files::file_names::subdirectory;
 use crate::wording::values::date_text;
 use crate::{HTML_REPORT_FILE, html};
 

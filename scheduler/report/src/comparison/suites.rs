@@ -14,8 +14,8 @@ use results::{FinishedRuns, OutputDirectory};
 use screen::Stream;
 use serde_json::Value;
 
-use crate::command_result::subdirectory;
 use crate::document::{Document, Line, Part, Table, VerdictKind};
+use crate::files::file_names::subdirectory;
 use crate::files::result_files::write_files;
 use crate::junit::junit_file::{self, Case, CaseStatus, Suite};
 use crate::text::{marked_sentence, verdict_lines};

@@ -6,8 +6,9 @@ use std::path::PathBuf;
 use results::OutputDirectory;
 use results::summary_file::SummaryFile;
 
+use crate::files::file_names::JSON;
 use crate::files::part_marker::{is_marked, unmark};
-use crate::files::result_files::{JSON, old_files};
+use crate::files::result_files::old_files;
 
 /// Removes the result in this directory, and those of its stages, tests and trials. All other files stay, and so does a
 /// result that the user has put there, whatever its name.
@@ -73,8 +74,8 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
+    use crate::files::file_names::MARKDOWN;
     use crate::files::part_marker::mark;
-    use crate::files::result_files::MARKDOWN;
 
     fn write_result(directory: &OutputDirectory, fields: &Value) {
         for name in [JSON, MARKDOWN] {

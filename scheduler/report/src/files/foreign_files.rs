@@ -9,7 +9,7 @@ use std::sync::Mutex;
 use program::{lock, warn_once};
 use results::OutputDirectory;
 
-use super::result_files::shows_tminus;
+use super::file_names::shows_tminus;
 use super::script_files;
 
 /// The hashes of what this process has written. Those of earlier runs are removed before a test.

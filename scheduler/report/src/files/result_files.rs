@@ -1,8 +1,8 @@
 //! The files of a result: HTML and Markdown for people, JUnit for build servers, and JSON for other programs.
 //! `--results` sets their directory.
 
+use std::io;
 use std::path::{Path, PathBuf};
-use std::{fs, io};
 
 use anyhow::{Context, Result};
 use program::warn_once;
@@ -10,6 +10,7 @@ use results::history::PastRun;
 use results::{OutputDirectory, Summary};
 use serde_json::Value;
 
+use super::file_names::{HTML_REPORT_FILE, JSON, JUNIT, MARKDOWN, shows_tminus};
 use super::foreign_files::move_aside;
 use crate::document::Document;
 use crate::document::run_document::document;
@@ -18,10 +19,6 @@ use crate::html;
 use crate::html::{STYLES, STYLES_FILE};
 use crate::{json, junit, markdown};
 
-pub const HTML_REPORT_FILE: &str = "report.html";
-pub const JUNIT: &str = "junit.xml";
-pub const JSON: &str = "summary.json";
-pub const MARKDOWN: &str = "summary.md";
 /// The page of `--history`, which has its own directory.
 const HISTORY: &str = "history.html";
 
@@ -155,19 +152,10 @@ pub(crate) fn old_files(path: &Path) -> Vec<&'static str> {
     }
 }
 
-/// Whether the content of this file shows that tminus has written it. That of the other files does not.
-pub(super) fn shows_tminus(directory: &Path, name: &str) -> bool {
-    let sign = match name {
-        JSON => "\"tminus\"",
-        HTML_REPORT_FILE => STYLES_FILE,
-        STYLES_FILE => "--unsure:",
-        _ => return false,
-    };
-    fs::read_to_string(directory.join(name)).is_ok_and(|content| content.contains(sign))
-}
-
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use results::{samples, summarize_so_far};
 
     use super::*;

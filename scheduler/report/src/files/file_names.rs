@@ -1,0 +1,26 @@
+//! What the files and directories of a result are called, and how to recognise them.
+
+use std::fs;
+use std::path::Path;
+
+use crate::html::STYLES_FILE;
+
+pub const HTML_REPORT_FILE: &str = "report.html";
+pub const JUNIT: &str = "junit.xml";
+pub const JSON: &str = "summary.json";
+pub const MARKDOWN: &str = "summary.md";
+
+pub fn subdirectory(number: usize) -> String {
+    format!("test-{number}")
+}
+
+/// Whether the content of this file shows that tminus has written it. That of the other files does not.
+pub(super) fn shows_tminus(directory: &Path, name: &str) -> bool {
+    let sign = match name {
+        JSON => "\"tminus\"",
+        HTML_REPORT_FILE => STYLES_FILE,
+        STYLES_FILE => "--unsure:",
+        _ => return false,
+    };
+    fs::read_to_string(directory.join(name)).is_ok_and(|content| content.contains(sign))
+}
