@@ -20,7 +20,7 @@ pub use measure::{Measure, Reading};
 pub use past_run::{LoadToCompare, PastRun, RunStatus};
 pub use series::{Series, Shift};
 pub use test_history::{HistoryEvent, HistoryEventKind, TestHistory};
-pub use test_id::{EarlierTest, Order, OtherNames, TestId};
+pub use test_id::{OtherNames, TestId};
 
 use crate::compare::runs::run_files::{FoundRun, read_collection};
 use crate::summary_file::{SummaryFile, to_json};

@@ -64,7 +64,7 @@ pub use steps::request_courses::{CoursePoint, RequestCourse, request_courses};
 pub use steps::step::{Step, StepDoubt, StepRequests};
 pub use steps::turning_points::TurningPoints;
 pub use summary::pipeline::Pipeline;
-pub use summary::run_metadata::RunMetadata;
+pub use summary::run_metadata::{EarlierTest, RunMetadata};
 pub use summary::{Context, State, Summary, judge, summarize_not_started, summarize_so_far};
 pub use threshold_course::ThresholdCourse;
 pub use thresholds::{Threshold, ThresholdVerdict};

@@ -9,7 +9,8 @@ use program::Output;
 use protocol::{AddedThreshold, Condition, built_in_kind};
 
 use crate::compare::runs::chosen_runs::{ChosenRuns, EARLIER_RUNS};
-use crate::history::{EarlierTest, OtherNames};
+use crate::history::OtherNames;
+use crate::summary::run_metadata::EarlierTest;
 use crate::thresholds::parse_threshold;
 use crate::{OutputDirectory, is_about_target};
 

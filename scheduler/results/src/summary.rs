@@ -17,7 +17,6 @@ use crate::findings::deciding::deciding_finding;
 use crate::findings::option_checks::check_demands;
 use crate::findings::quality_checks::doubts;
 use crate::findings::unfinished::UnfinishedRunner;
-use crate::history::EarlierTest;
 use crate::merge::group::{groups_by_cluster, groups_by_script};
 use crate::merge::start_spread::{Spread, spread};
 use crate::steps::find_steps;
@@ -29,6 +28,7 @@ use crate::{
     MeasuredByRunner, MergedResult, Pipeline, RunMetadata, RunnerFinding, RunnerGroup, RunnerRow,
     ScenarioRow, StageProblem, Step, TargetActivity, TestEvent, TestLoad, Threshold, Verdict,
 };
+use run_metadata::EarlierTest;
 
 #[derive(Debug)]
 pub struct Summary {

@@ -6,10 +6,9 @@ use model::{Error, test_label};
 use program::units::{counted, number_text, short_duration_text};
 use protocol::{Stop, exit};
 use results::command::JudgedTest;
-use results::history::EarlierTest;
 use results::search::Search;
 use results::summary_file::SummaryFile;
-use results::{ExitReason, Finding, Mismatch, RunMetadata, Summary, Verdict};
+use results::{EarlierTest, ExitReason, Finding, Mismatch, RunMetadata, Summary, Verdict};
 use serde::{Deserialize, Serialize};
 
 use crate::document::{Document, VerdictKind, run_document, search_document};

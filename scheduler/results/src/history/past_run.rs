@@ -7,14 +7,13 @@ use model::Outcome;
 use protocol::Feature;
 use serde_json::Value;
 
-use super::EarlierTest;
 use super::TestId;
 use crate::compare::same_plan::{is_same_plan, is_similar_or_unknown};
 use crate::failures::outage::are_far_more;
 use crate::merge::scenario_rows::COMPLETE_SHARE;
 use crate::summary::run_metadata::script_files;
 use crate::summary_file::SummaryFile;
-use crate::{Assessment, CompletedIterations, Mismatch, RunMetadata, ScenarioRow};
+use crate::{Assessment, CompletedIterations, EarlierTest, Mismatch, RunMetadata, ScenarioRow};
 
 /// An earlier run is not comparable if its share of completed iterations is lower than the new run's by more than this.
 /// Some tests fall a little short in each run, for example because k6 drops an iteration for each VU that it adds.

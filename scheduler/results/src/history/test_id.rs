@@ -5,9 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use serde::{Deserialize, Serialize};
-
-use crate::RunMetadata;
+use crate::summary::run_metadata::{Order, RunMetadata};
 use crate::summary_file::SummaryFile;
 
 #[derive(Debug, Clone, Default)]
@@ -28,32 +26,6 @@ struct Owner {
     is_job: bool,
     names: BTreeSet<String>,
     clusters: String,
-}
-
-/// How many earlier tests of a suite have the same script.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
-pub struct Order {
-    by_name: usize,
-    by_content: usize,
-}
-
-#[derive(Debug, Clone)]
-pub struct EarlierTest {
-    pub script: String,
-    pub content: Option<String>,
-}
-
-impl Order {
-    pub(crate) fn after(earlier: &[EarlierTest], script: &str, content: Option<&str>) -> Self {
-        Self {
-            by_name: earlier.iter().filter(|test| test.script == script).count(),
-            by_content: earlier
-                .iter()
-                .filter(|test| test.content.as_deref() == content)
-                .count(),
-        }
-    }
 }
 
 impl TestId {
@@ -219,6 +191,7 @@ pub struct OtherNames {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::EarlierTest;
 
     fn id(subject: &str) -> TestId {
         TestId::new(subject, &RunMetadata::default())

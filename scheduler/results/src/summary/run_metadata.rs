@@ -8,7 +8,6 @@ use protocol::{LiveMetrics, RunnerResult};
 use serde::{Deserialize, Serialize};
 
 use crate::Pipeline;
-use crate::history::{EarlierTest, Order};
 
 /// How many hosts are named at most.
 const MAX_HOSTS: usize = 5;
@@ -34,6 +33,32 @@ pub struct RunMetadata {
     pub memory_limit: Option<u64>,
     #[serde(flatten)]
     pub pipeline: Pipeline,
+}
+
+/// How many earlier tests of a suite have the same script.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Order {
+    pub(crate) by_name: usize,
+    pub(crate) by_content: usize,
+}
+
+#[derive(Debug, Clone)]
+pub struct EarlierTest {
+    pub script: String,
+    pub content: Option<String>,
+}
+
+impl Order {
+    pub(crate) fn after(earlier: &[EarlierTest], script: &str, content: Option<&str>) -> Self {
+        Self {
+            by_name: earlier.iter().filter(|test| test.script == script).count(),
+            by_content: earlier
+                .iter()
+                .filter(|test| test.content.as_deref() == content)
+                .count(),
+        }
+    }
 }
 
 impl RunMetadata {
