@@ -66,7 +66,6 @@ impl<'a> Reporter<'a> {
         store: Store,
         clock: Clock,
         live_numbers: Option<&'a dyn LiveNumbers>,
-        resumed_at: ResumedAt,
     ) -> Self {
         let report = Report {
             is_main_process: pod::is_main_process(),
@@ -77,7 +76,7 @@ impl<'a> Reporter<'a> {
         Self {
             store,
             clock,
-            resumed_at,
+            resumed_at: ResumedAt::default(),
             confirmed_at: ConfirmedAt::default(),
             live_numbers,
             report,

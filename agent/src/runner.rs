@@ -22,16 +22,17 @@ use std::time::Duration;
 use nix::sys::signal::Signal;
 use program::steady_clock::steady_now;
 use program::{K6Command, Signals};
-use protocol::{Phase, Published, Report, Setup, Store};
+use protocol::{Phase, Published, Report, Setup, Store, StoreError};
 use tokio::sync::watch;
+use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::info;
 
 use crate::agent_options::RunOptions;
-use crate::clock::{Clock, ResumedAt};
+use crate::clock::Clock;
 use crate::end::{EndReason, end_without_k6};
 use crate::k6::api::{FunctionError, has_failed, has_load_begun, is_load_over};
-use crate::k6::{Api, ProcessGroup};
+use crate::k6::{Api, Process, ProcessGroup};
 use crate::reporter::{LiveNumbers, Reporter};
 use after_load::run_teardown::Teardown;
 use after_load::wait_for_verdict::wait_for_return;
@@ -116,29 +117,47 @@ async fn run_k6(
     store: &Store,
     signals: &mut Signals,
 ) -> AfterK6 {
+    let (messages, mut message_reader) = read_messages(store.clone(), options.stage.clone());
+    let measuring = plan.map(|plan| Measuring::begin(plan, test, options));
+    let measuring = match measuring.transpose() {
+        Ok(measuring) => measuring,
+        Err(error) => return AfterK6::ExitWith(end_without_k6(&test.cannot_run(error), options)),
+    };
+    let starting = start_paused_k6(options, test, measuring.as_ref(), store, messages, signals);
+    let (runner, mut process) = match starting.await {
+        Ok(started) => started,
+        Err(exit_code) => return AfterK6::ExitWith(exit_code),
+    };
+
+    let trigger = runner
+        .run_until_end(&mut process, &mut message_reader, signals)
+        .await;
+
+    if let EndReason::Setup(error) = &trigger
+        && runner.can_run_setup_later(error)
+    {
+        info!("k6 runs setup() after the start time: {error}");
+        // k6 has not run the test here, so it has no summary to write.
+        process.group.signal(Signal::SIGKILL);
+        process.wait_for_end().await;
+        return AfterK6::RestartWithLaterSetup;
+    }
+    AfterK6::ExitWith(runner.finish(trigger, &mut process, signals).await)
+}
+
+/// If k6 does not start, this reports why, and returns the agent's exit code.
+async fn start_paused_k6<'a>(
+    options: &'a RunOptions,
+    test: &'a LoadTest,
+    measuring: Option<&'a Measuring<'a>>,
+    store: &'a Store,
+    messages: watch::Receiver<Published>,
+    signals: &mut Signals,
+) -> Result<(Runner<'a>, Process), u8> {
     // Clones of this clock share its measurements.
     let clock = Clock::new(&options.clock);
-    let (messages, mut message_reader) = read_messages(store.clone(), options.stage.clone());
-    let measuring = match plan
-        .map(|plan| Measuring::begin(plan, test, options))
-        .transpose()
-    {
-        Ok(measuring) => measuring,
-        Err(error) => {
-            let program = test.command.words[0].clone();
-            let end = EndReason::CannotRun(program, error);
-            return AfterK6::ExitWith(end_without_k6(&end, options));
-        }
-    };
-    let measuring = measuring.as_ref();
-    let resumed_at = ResumedAt::default();
-    let reporter = Reporter::new(
-        options,
-        store.clone(),
-        clock.clone(),
-        measuring.map(|it| it as &dyn LiveNumbers),
-        resumed_at.clone(),
-    );
+    let live_numbers = measuring.map(|measuring| measuring as &dyn LiveNumbers);
+    let reporter = Reporter::new(options, store.clone(), clock.clone(), live_numbers);
     reporter.change(|report| {
         report.script = test.script_plan(options);
         report.is_quiet = test.command.switch("quiet") == Some(true);
@@ -148,14 +167,12 @@ async fn run_k6(
     if options.is_only_runner()
         && let Err(end) = wait_for_start_time(&reporter, &messages, signals).await
     {
-        return AfterK6::ExitWith(report_end_without_k6(&end, options, &reporter).await);
+        return Err(report_end_without_k6(&end, options, &reporter).await);
     }
     let changes = measuring.map(Measuring::k6_changes).unwrap_or_default();
-    let (mut process, api) = match test.start_k6(options, changes, &resumed_at) {
+    let (process, api) = match test.start_k6(options, changes, &reporter.resumed_at) {
         Ok(started) => started,
-        Err(end) => {
-            return AfterK6::ExitWith(report_end_without_k6(&end, options, &reporter).await);
-        }
+        Err(end) => return Err(report_end_without_k6(&end, options, &reporter).await),
     };
 
     let runner = Runner {
@@ -171,73 +188,11 @@ async fn run_k6(
         load_ended_at: OnceCell::new(),
         has_k6_failed: Cell::new(false),
         measuring,
-        messages: messages.clone(),
+        messages,
         reporter,
         store,
     };
-
-    // All of these run concurrently, and the first to finish ends the runner. If all goes well, that is k6's exit after
-    // the test.
-    let trigger = tokio::select! {
-        k6_exit = process.wait_for_end() => EndReason::K6Exited(k6_exit),
-        // This takes k6 through the test, and returns only if something goes wrong.
-        Err(end) = runner.run_load() => end,
-        signal = signals.next() => EndReason::Signal(signal),
-        reason = runner.wait_for_message(|messages| runner.reason_to_abort(messages)) => EndReason::Aborted(reason),
-        // These two return only after an error, for example if this runner has no permission to read messages or to
-        // write reports.
-        error = wait_for_error(&mut message_reader) => EndReason::Store(error),
-        error = runner.reporter.keep_publishing(messages) => EndReason::Store(error),
-        // This keeps the clock accurate, and never returns.
-        never = runner.clock.keep_measuring(&resumed_at) => match never {},
-    };
-
-    if let EndReason::Setup(error) = &trigger
-        && runner.can_run_setup_later(error)
-    {
-        info!("k6 runs setup() after the start time: {error}");
-        // k6 has not run the test here, so it has no summary to write.
-        process.group.signal(Signal::SIGKILL);
-        process.wait_for_end().await;
-        return AfterK6::RestartWithLaterSetup;
-    }
-
-    // A failed request to k6 can mean that k6 has just died.
-    let has_request_failed = matches!(trigger, EndReason::Setup(_) | EndReason::NotResumed(_));
-    let exit_after_request = if has_request_failed {
-        timeout(SILENT_K6_TIMEOUT, process.wait_for_end())
-            .await
-            .ok()
-    } else {
-        None
-    };
-    let has_k6_died = exit_after_request.is_some();
-    let k6_exit = if let EndReason::K6Exited(k6_exit) = &trigger {
-        k6_exit.clone()
-    } else if let Some(k6_exit) = exit_after_request {
-        k6_exit
-    } else {
-        runner.stop_k6(&trigger, &mut process, signals).await
-    };
-    let has_setup_failed = matches!(trigger, EndReason::Setup(_));
-    // Report this runner's result first, because the summary below needs the results of all runners.
-    let ended = runner
-        .report_end(trigger, k6_exit, has_k6_died, signals)
-        .await;
-    let Some(measuring) = measuring else {
-        return AfterK6::ExitWith(wait_for_return(ended, runner.messages.clone()).await);
-    };
-    if has_setup_failed {
-        tokio::select! {
-            () = measuring.summarize_failed_setup(&runner) => {}
-            _signal = signals.next() => {}
-        }
-    }
-    AfterK6::ExitWith(
-        measuring
-            .summarize_and_return(&runner, ended, signals)
-            .await,
-    )
+    Ok((runner, process))
 }
 
 /// Reports to the scheduler why k6 does not run, and returns the agent's exit code.
@@ -296,6 +251,64 @@ struct K6 {
 }
 
 impl Runner<'_> {
+    /// Returns the first thing that ends the runner. If all goes well, that is k6's exit after the test.
+    async fn run_until_end(
+        &self,
+        process: &mut Process,
+        message_reader: &mut JoinSet<StoreError>,
+        signals: &mut Signals,
+    ) -> EndReason {
+        tokio::select! {
+            k6_exit = process.wait_for_end() => EndReason::K6Exited(k6_exit),
+            // This takes k6 through the test, and returns only if something goes wrong.
+            Err(end) = self.run_load() => end,
+            signal = signals.next() => EndReason::Signal(signal),
+            reason = self.wait_for_message(|messages| self.reason_to_abort(messages)) => EndReason::Aborted(reason),
+            // These two return only after an error, for example if this runner has no permission to read messages or to
+            // write reports.
+            error = wait_for_error(message_reader) => EndReason::Store(error),
+            error = self.reporter.keep_publishing(self.messages.clone()) => EndReason::Store(error),
+            // This keeps the clock accurate, and never returns.
+            never = self.clock.keep_measuring(&self.reporter.resumed_at) => match never {},
+        }
+    }
+
+    /// Stops k6 if it still runs, reports the end, and returns the agent's exit code.
+    async fn finish(&self, trigger: EndReason, process: &mut Process, signals: &mut Signals) -> u8 {
+        // A failed request to k6 can mean that k6 has just died.
+        let has_request_failed = matches!(trigger, EndReason::Setup(_) | EndReason::NotResumed(_));
+        let exit_after_request = if has_request_failed {
+            timeout(SILENT_K6_TIMEOUT, process.wait_for_end())
+                .await
+                .ok()
+        } else {
+            None
+        };
+        let has_k6_died = exit_after_request.is_some();
+        let k6_exit = if let EndReason::K6Exited(k6_exit) = &trigger {
+            k6_exit.clone()
+        } else if let Some(k6_exit) = exit_after_request {
+            k6_exit
+        } else {
+            self.stop_k6(&trigger, process, signals).await
+        };
+        let has_setup_failed = matches!(trigger, EndReason::Setup(_));
+        // Report this runner's result first, because the summary below needs the results of all runners.
+        let ended = self
+            .report_end(trigger, k6_exit, has_k6_died, signals)
+            .await;
+        let Some(measuring) = self.measuring else {
+            return wait_for_return(ended, self.messages.clone()).await;
+        };
+        if has_setup_failed {
+            tokio::select! {
+                () = measuring.summarize_failed_setup(self) => {}
+                _signal = signals.next() => {}
+            }
+        }
+        measuring.summarize_and_return(self, ended, signals).await
+    }
+
     /// Gets k6 ready, resumes it at the start time, and tells it to exit after the test. Returns only if something goes
     /// wrong.
     async fn run_load(&self) -> Result<Infallible, EndReason> {
