@@ -110,7 +110,11 @@ impl Corners {
         }
     }
 
-    fn plus(&self, other: &Self) -> Self {
+    pub fn highest(&self) -> f64 {
+        self.0.iter().map(|(_, load)| *load).fold(0.0, f64::max)
+    }
+
+    pub fn plus(&self, other: &Self) -> Self {
         let mut corners = Vec::new();
         for second in times_of_both(self, other) {
             corners.push((second, self.before(second) + other.before(second)));

@@ -4,11 +4,14 @@ use std::path::Path;
 
 use model::{Error, test_label};
 use program::units::{counted, number_text, short_duration_text};
+use protocol::measurements::{Corners, LoadShape, Scenario};
 use protocol::{Stop, exit};
 use results::command::JudgedTest;
 use results::search::Search;
 use results::summary_file::SummaryFile;
-use results::{EarlierTest, ExitReason, Finding, Mismatch, RunMetadata, Summary, Verdict};
+use results::{
+    EarlierTest, ExitReason, Finding, Mismatch, RunMetadata, ScenarioRow, Summary, Verdict,
+};
 use serde::{Deserialize, Serialize};
 
 use crate::document::{Document, VerdictKind, run_document, search_document};
@@ -173,23 +176,9 @@ fn numbers(summary: &Summary) -> [String; 3] {
 
 /// `40 VUs`, or `10 VUs + 50 iter./s`
 fn highest_load_text(summary: &Summary) -> String {
-    let highest = |corners: &[(f64, f64)]| {
-        corners
-            .iter()
-            .map(|(_second, load)| *load)
-            .fold(0.0, f64::max)
-    };
     let shape = summary.load.as_ref().map(|load| &load.shape);
-    let rate = shape.map_or(0.0, |shape| highest(&shape.rate.0));
-    // A scenario with a number of iterations is not part of the shape.
-    let of_largest_scenario = summary
-        .scenarios
-        .iter()
-        .filter_map(|row| row.load.looping_vus)
-        .fold(0.0, f64::max);
-    let vus = shape
-        .map_or(0.0, |shape| highest(&shape.vus.0))
-        .max(of_largest_scenario);
+    let rate = shape.map_or(0.0, |shape| shape.rate.highest());
+    let vus = most_vus(shape, &summary.scenarios);
     let mut parts = Vec::new();
     if vus > 0.0 {
         parts.push(counted(vus.round() as usize, "VU"));
@@ -198,4 +187,42 @@ fn highest_load_text(summary: &Summary) -> String {
         parts.push(format!("{} iter./s", number_text(rate)));
     }
     parts.join(" + ")
+}
+
+/// The most VUs that ran at the same time.
+fn most_vus(shape: Option<&LoadShape>, scenarios: &[ScenarioRow]) -> f64 {
+    let mut sum = shape.map(|shape| shape.vus.clone()).unwrap_or_default();
+    for Scenario { start, end, looping_vus, planned, .. } in scenarios.iter().map(|row| row.load) {
+        // A scenario with a number of iterations is not part of the shape.
+        if let Some(vus) = looping_vus
+            && (planned.is_some() || shape.is_none())
+        {
+            sum = sum.plus(&Corners(vec![(start, vus), (end.max(start.next_up()), vus)]));
+        }
+    }
+    sum.highest()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn the_vus_of_scenarios_add_up_only_while_they_overlap() {
+        let ramp =
+            LoadShape { vus: Corners(vec![(0.0, 0.0), (10.0, 10.0)]), ..LoadShape::default() };
+        for (shape, times, expected) in [
+            (None, [(0, 5), (0, 3)], 8.0),
+            (None, [(0, 5), (5, 9)], 4.0),
+            (None, [(0, 0), (0, 0)], 8.0),
+            (Some(&ramp), [(0, 5), (0, 5)], 13.0),
+            (Some(&ramp), [(0, 1), (10, 12)], 10.0),
+        ] {
+            let rows = times.map(|(start, end)| json!({"name": "a", "start": start, "end": end, "loopingVus": 4, "planned": 9}));
+            let rows = rows.map(|row| serde_json::from_value(row).expect("it is a scenario"));
+            assert_eq!(most_vus(shape, &rows), expected, "{times:?}");
+        }
+    }
 }
