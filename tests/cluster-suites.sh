@@ -66,11 +66,13 @@ named_tests() {
 # One test for each main use. They are named one by one, so that a new test does not make `.ci/run` longer.
 core_in_cluster() {
     local core=(
+        baked_image::a_job_that_would_give_a_wrong_result_gets_no_load
         baked_image::each_build_of_the_pages_pipeline_sends_each_row_once
         baked_image::entrypoint_scripts_behave_as_with_plain_k6
         baked_image::start_only::the_pods_start_together_and_run_as_without_tminus
         baked_image::suites::each_test_after_a_warm_up_has_its_start_its_result_and_its_verdict
         shipped_job::a_cancelled_pipeline_ends_the_load
+        shipped_job::a_container_that_is_started_again_makes_no_second_load
         shipped_job::a_pod_that_was_evicted_is_replaced
         shipped_job::all_stages_start_at_once_in_each_pod_and_nothing_outlives_the_job
         shipped_job::the_job_of_0_1_runs_again
