@@ -34,7 +34,7 @@ for program in "$programs"/tminus-{scheduler,agent,agent-amd64,agent-arm64}; do
 done
 # The same program has two names. Neither is a link, as krew unpacks no links.
 install "$programs/tminus-scheduler" "$staged/bin/tminus"
-install -D -m 644 -t "$staged/share/doc/tminus" LICENSE
+install -D -m 644 -t "$staged/share/doc/tminus" LICENSE docs/summary.schema.json
 install -D -m 644 -t "$staged/share/doc/tminus/examples" examples/*
 name=tminus-$version-$system
 tools/linked.py "$version" "$target" "$staged/share/doc/tminus/LICENSES-OF-PACKAGES" "$name.cdx.json"

@@ -15,6 +15,7 @@ pub mod process;
 pub mod random;
 pub mod relay;
 pub mod run;
+pub mod schema;
 pub mod skewed_clock;
 pub mod target;
 pub mod together;

@@ -4,11 +4,12 @@ use std::os::unix::fs::symlink;
 use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
-use std::{env, fs};
+use std::{env, fs, thread};
 
 use tempfile::TempDir;
 
 use crate::run::add_options;
+use crate::schema::assert_valid_summaries;
 use crate::{Process, Target, k6, program};
 
 pub struct Local {
@@ -20,6 +21,15 @@ pub struct Local {
 impl Default for Local {
     fn default() -> Self {
         Self::with_latency(|_path| Duration::ZERO)
+    }
+}
+
+/// So every test also tests the schema.
+impl Drop for Local {
+    fn drop(&mut self) {
+        if !thread::panicking() {
+            assert_valid_summaries(self.directory.path());
+        }
     }
 }
 

@@ -1,5 +1,6 @@
 //! The protocols whose requests are counted, and how many of them failed.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::report::clean::clean_count;
@@ -109,7 +110,7 @@ fn with_method(method: &str, name: &str) -> String {
     }
 }
 
-#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct ProtocolCounts {
     /// 0 in results up to version 0.7, like `browser`.
@@ -119,7 +120,7 @@ pub struct ProtocolCounts {
     browser: Attempts,
 }
 
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Attempts {
     pub requests: u64,

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{Kind, RunnerResult, is_zero};
@@ -18,7 +19,7 @@ pub const ALL_SCENARIOS: &str = "";
 pub const EARLY_END_SECONDS: f64 = 0.1;
 
 /// One scenario, in one runner or in several together. Times are in seconds after the start.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Scenario {
     pub start: f64,
@@ -53,8 +54,8 @@ pub struct Scenario {
     pub interrupted: u64,
     /// Iterations that are in no other count because of `--skip-first`.
     pub skipped: u64,
-    /// Those of `interrupted` that hung. None in results up to version 0.8, so read it with
-    /// [`stuck_iterations`](Self::stuck_iterations).
+    /// Those of `interrupted` that hung. None before 0.9.
+    // So read it with `stuck_iterations`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub stuck: Option<u64>,
     /// What versions 0.7 and 0.8 have instead of `stuck`: whether the interruptions are normal.

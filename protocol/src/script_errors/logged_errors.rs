@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::mem;
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::report::clean::{clean_count, clean_number, clean_text};
@@ -22,7 +23,7 @@ const LONGEST_MESSAGE: usize = 300;
 const LONGEST_PLACE: usize = 60;
 
 /// The most frequent errors of one runner, or of several.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 pub struct LoggedErrors {
     /// The most frequent one comes first.
@@ -32,7 +33,7 @@ pub struct LoggedErrors {
 }
 
 /// An error that was logged once or many times, perhaps with different numbers and IDs.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct LoggedError {
     pub source: ErrorSource,
@@ -45,7 +46,9 @@ pub struct LoggedError {
     pub first_at: f64,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+)]
 #[serde(rename_all = "lowercase")]
 pub enum ErrorSource {
     /// An exception that ended an iteration.

@@ -3,10 +3,11 @@
 use std::fmt;
 
 use program::units::clock_text;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// The times are in seconds after the start.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Stop {
     /// Such as `http_req_failed rate<0.1`.

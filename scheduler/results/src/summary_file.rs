@@ -1,12 +1,14 @@
 //! The content of `summary.json`. The same types write today's file, and read that of any release, or k6's own
 //! summaries. So no key may change, and each may be missing.
 //!
-//! A field of the type `Value` is written by the type that its comment names. Most are read only to be written again.
+//! A field of the type `Value` is written by the type that its schema names. Most are read only to be written again.
 
 mod k6_files;
 mod metric_fields;
 mod read_file;
 mod run_fields;
+#[cfg(test)]
+mod schema_tests;
 mod search_fields;
 mod target_fields;
 
@@ -15,6 +17,7 @@ use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 use protocol::{Shortage, Stop};
+use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
@@ -33,18 +36,19 @@ pub use target_fields::{
 use crate::merge::unit::built_in_unit;
 use crate::{RunMetadata, ScenarioRow, Unit};
 
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct SummaryFile {
     /// k6's tree of groups and checks.
     pub root_group: Value,
+    /// For all runners together, in the format of k6's `--summary-export`.
     pub metrics: Metrics,
-    /// Of k6's own files, it has only the units, and the exit code if a threshold failed.
+    // Of k6's own files, it has only the units, and the exit code if a threshold failed.
     pub tminus: TminusFields,
 }
 
 /// What k6's format lacks. The file is about a run, a search, the tests of a command, or a comparison.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 pub struct TminusFields {
     /// The version of tminus that wrote this file. Missing before 0.15.
@@ -54,6 +58,7 @@ pub struct TminusFields {
     pub kind: Option<FileKind>,
     /// What was tested, such as `Job checkout in load-test`.
     pub subject: Option<String>,
+    /// `main`, or the name of a warm-up.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub stage: Option<String>,
     pub start_at: Option<DateTime<Utc>>,
@@ -67,10 +72,11 @@ pub struct TminusFields {
     pub tested: Option<RunMetadata>,
 
     pub exit_code: Option<u8>,
+    /// The last line of the log. Its wording may change.
     pub verdict: String,
     /// Whether it passed with warnings.
     pub amber: bool,
-    /// Whether it has a limit, and only its thresholds failed. None up to 0.12, and unless it is a single run.
+    /// Whether it has no failure but those that `--pass-at-limit` excuses. None before 0.13.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub failed_at_limit: Option<bool>,
     /// None unless `--stop-if-missed` has ended the run.
@@ -79,14 +85,18 @@ pub struct TminusFields {
         skip_serializing_if = "Option::is_none"
     )]
     pub stop: Option<Stop>,
+    /// Why it failed, as the log says it.
     pub problems: Vec<String>,
+    /// The warnings and remarks of the log.
     pub notes: Vec<String>,
     /// The conclusion of the comparison with earlier runs. None if nothing was compared.
     #[serde(deserialize_with = "or_default")]
     pub change: Option<Change>,
-    /// A list of [`Difference`](crate::Difference), or a single one for a search.
+    /// The compared values, in the order in which they decide. A search has a single one, or null.
+    #[schemars(schema_with = "one_or_many::<crate::Difference>")]
     pub baseline: Value,
-    /// [`ComparedSteps`](crate::ComparedSteps)
+    /// Only if both sides have steps, and the same plan.
+    #[schemars(with = "crate::ComparedSteps")]
     #[serde(skip_serializing_if = "Value::is_null")]
     pub baseline_steps: Value,
 
@@ -116,7 +126,7 @@ impl TminusFields {
     }
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum FileKind {
     /// One test or warm-up, with its metrics and runners.
@@ -129,7 +139,7 @@ pub enum FileKind {
     Comparison,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Change {
     Better,
@@ -139,7 +149,7 @@ pub enum Change {
 }
 
 /// One of the tests that a command has started.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 pub struct TestFields {
     pub script: String,
@@ -149,7 +159,7 @@ pub struct TestFields {
 }
 
 /// The arguments of `tminus compare`.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct ComparedPaths {
     pub before: Vec<String>,
     pub after: String,
@@ -270,6 +280,11 @@ impl SummaryFile {
 pub fn to_json(part: &impl Serialize) -> Value {
     // Only a map whose keys are no texts could fail, and there is none.
     serde_json::to_value(part).unwrap_or_default()
+}
+
+fn one_or_many<Item: JsonSchema>(generator: &mut SchemaGenerator) -> Schema {
+    let item = generator.subschema_for::<Item>();
+    json_schema!({"anyOf": [{"type": ["array", "null"], "items": item}, item]})
 }
 
 /// For a part that no comparison needs: another shape in another release must not make the file unreadable.

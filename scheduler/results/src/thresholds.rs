@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use model::Outcome;
 use protocol::{AddedThreshold, Condition, Kind, RunnerResult, built_in_kind};
+use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::merge::merge_metrics::{merged_value, metric_kind, metrics_with_samples};
@@ -14,7 +15,7 @@ use crate::{Assessment, Obstacle, ThresholdCourse};
 /// The statistics for thresholds in k6, except percentiles.
 const STATISTICS: [&str; 7] = ["count", "rate", "value", "avg", "min", "med", "max"];
 
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Serialize, JsonSchema)]
 pub struct Threshold {
     /// If the test has several scripts, the one whose runners this threshold applies to. None if it applies to all
     /// runners.
@@ -31,7 +32,7 @@ pub struct Threshold {
     pub condition: String,
     /// The number in the expression.
     pub limit: f64,
-    /// The statistic over all runners, with a lower and an upper bound for its exact value.
+    /// The statistic over all runners: a lower bound, the most likely value, and an upper bound.
     pub measured: Estimate,
     /// The value that was compared with the limit, usually `measured.value`. For a Gauge, each runner has its own
     /// value, and this is the lowest one if that fails the threshold.
@@ -52,7 +53,7 @@ pub struct Threshold {
     pub agent_without_course: Option<String>,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum ThresholdVerdict {
     Passed,

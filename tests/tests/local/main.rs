@@ -56,6 +56,7 @@ mod start_only;
 mod start_precision;
 mod steps;
 mod stop_if_missed;
+mod summary_schema;
 mod teardown;
 mod test_data;
 mod unlike_scripts;

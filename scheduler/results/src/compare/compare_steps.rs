@@ -1,5 +1,6 @@
 //! Compares runs with the same plan load by load. Totals hide a gain at one load behind the overload at the next.
 
+use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::basis::{is_judged, load_limit};
@@ -7,7 +8,7 @@ use super::noise::median;
 use crate::summary_file::SummaryFile;
 use crate::{LoadMeasure, Step};
 
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ComparedSteps {
     /// In the order of time.
@@ -19,7 +20,7 @@ pub struct ComparedSteps {
 }
 
 /// A side lacks a step that it did not reach, or that it has cut elsewhere.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Serialize, JsonSchema)]
 pub struct StepPair {
     pub before: Option<Step>,
     pub now: Option<Step>,

@@ -5,6 +5,7 @@ mod simulated_gate;
 
 use protocol::Protocol;
 use protocol::clean::clean_text;
+use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::baseline::{Baseline, runs_needed};
@@ -25,13 +26,17 @@ pub struct Gate {
 }
 
 /// Compares one number, such as the p(95) of `http_req_duration`, between this run and earlier runs.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Difference {
+    /// Stress tests add `held_load` (in `iterations/s` or `users`), `good requests at the highest load`, `duration at
+    /// the highest load`, `downtime`, and `failed requests`, `failed checks` and `duration` followed by `at light
+    /// load`. Hangs add `hung iterations`, and two outages `failed requests or checks`.
     pub metric: String,
     #[serde(rename = "method")]
     pub statistic: String,
     pub now: f64,
+    /// The lowest, the median and the highest earlier value.
     pub before: EarlierValues,
     /// How much the number changed from the earlier runs' median, as a share of that median: 0.1 for 10% more.
     pub change: f64,

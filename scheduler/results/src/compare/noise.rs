@@ -1,5 +1,6 @@
 //! How much a number varies between runs although nothing has changed.
 
+use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::merge::percentile::exact_percentile;
@@ -17,7 +18,7 @@ const SEVERAL_FAILURES: f64 = 3.0;
 const LARGE_SHARE: f64 = 0.05;
 
 /// A number's values in the earlier runs.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Serialize, JsonSchema)]
 #[serde(into = "[f64; 3]")]
 pub struct EarlierValues {
     pub all: Vec<f64>,

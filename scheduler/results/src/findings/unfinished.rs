@@ -5,12 +5,14 @@ use std::collections::BTreeMap;
 
 use model::{MetricsOfRunner, ReportedMetrics};
 use protocol::{Interval, LiveMetrics, Metric, Protocol, RunnerName, RunnerResult};
+use schemars::JsonSchema;
 use serde::Serialize;
 
 /// A runner that started, but ended without reporting a result.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct UnfinishedRunner {
+    #[schemars(with = "String")]
     #[serde(rename = "runner")]
     pub name: RunnerName,
     /// Whether this runner has a partial result, which the merged result then includes.

@@ -17,10 +17,11 @@
 
 use protocol::Metric;
 use protocol::measurements::quantiles;
+use schemars::JsonSchema;
 use serde::Serialize;
 
 /// A value over all runners. The exact value is certainly between the bounds.
-#[derive(Debug, Clone, Copy, PartialEq, Serialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, JsonSchema)]
 #[serde(into = "[f64; 3]")]
 pub struct Estimate {
     pub low: f64,

@@ -5,14 +5,16 @@ use model::{Outcome, Runner, Status};
 use protocol::{
     Attempts, ExitMeaning, FailureCause, Feature, Plan, RunnerName, RunnerResult, Shortage,
 };
+use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::merge::merged_result::all_requests;
 
 /// What is shown about one runner. Times are in milliseconds.
-#[derive(Debug, Clone, Default, Serialize)]
+#[derive(Debug, Clone, Default, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct RunnerRow {
+    #[schemars(with = "String")]
     pub runner: RunnerName,
     /// None if all runners are in one cluster.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use protocol::RunnerResult;
 use protocol::measurements::{Scenario, Scenarios};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::dropped_iterations::DroppedIterations;
@@ -15,7 +16,7 @@ pub const COMPLETE_SHARE: f64 = 0.99;
 const ENOUGH_TO_COMPARE: u64 = 5;
 
 /// A scenario in all runners of its script together.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct ScenarioRow {
     /// None if all runners have the same script.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -118,7 +119,7 @@ pub fn idle_scenarios(rows: &[ScenarioRow]) -> Vec<String> {
 }
 
 /// The iterations of all scenarios that plan a number of them.
-#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct CompletedIterations {
     pub planned: f64,
     /// How many planned iterations completed, or were [cut off by the planned end](Scenario::cut_by_planned_end).

@@ -1,11 +1,12 @@
 //! How far from their plans the runners of a test stage started.
 
+use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::RunnerRow;
 
 /// How far from their plans the runners started, in milliseconds.
-#[derive(Debug, Clone, Copy, PartialEq, Serialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Spread {
     /// By their own clocks, no runner was further from its plan, and no two were further apart than planned.

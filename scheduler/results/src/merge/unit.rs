@@ -1,9 +1,10 @@
 //! Whether the values of a metric are times, sizes or plain numbers.
 
 use protocol::{BUILT_IN_METRICS, RunnerResult, without_tags};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Unit {
     /// In milliseconds.

@@ -4,12 +4,13 @@ use std::collections::BTreeMap;
 
 use protocol::Interval;
 use protocol::measurements::LoadShape;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::load_phase::LoadPhase;
 
 /// A plateau, or a part of a ramp. Requests count by their end.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Step {
     /// In seconds after the start.
@@ -49,7 +50,7 @@ pub struct Step {
 }
 
 /// The requests of one name in one step.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct StepRequests {
     pub requests: u64,
@@ -59,7 +60,7 @@ pub struct StepRequests {
     pub median: f64,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum StepDoubt {
     /// Many requests failed, and no threshold limits that.

@@ -3,6 +3,7 @@
 use std::env;
 use std::process::{Command, Stdio};
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// Of GitHub, GitLab, Jenkins, CircleCI, Buildkite, Drone and Azure Pipelines.
@@ -27,7 +28,7 @@ const BUILD_LINKS: [&str; 7] = [
 ];
 
 /// The pipeline that started tminus.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Pipeline {
     /// The commit that the pipeline runs for.
     pub commit: Option<String>,

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use model::Outcome;
 use protocol::measurements::MadeWith;
 use protocol::{LiveMetrics, RunnerResult};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::Pipeline;
@@ -12,7 +13,7 @@ use crate::Pipeline;
 /// How many hosts are named at most.
 const MAX_HOSTS: usize = 5;
 
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 pub struct RunMetadata {
     /// The hosts that got requests. A host is missing if the script gave all requests to it a name other than the URL.
@@ -36,7 +37,7 @@ pub struct RunMetadata {
 }
 
 /// How many earlier tests of a suite have the same script.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Order {
     pub(crate) by_name: usize,

@@ -3,19 +3,21 @@
 use std::collections::BTreeMap;
 
 use protocol::clean::clean_number;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 /// By name.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Metrics(pub BTreeMap<String, MetricFields>);
 
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct MetricFields {
     /// By expression. As in k6, `true` means that the threshold failed.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub thresholds: BTreeMap<String, bool>,
     /// By name, such as `p(95)`. k6 writes `null` for an infinite one.
+    #[schemars(with = "BTreeMap<String, Option<f64>>")]
     #[serde(flatten)]
     statistics: BTreeMap<String, Value>,
 }

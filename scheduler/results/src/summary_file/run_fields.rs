@@ -4,45 +4,49 @@ use std::collections::BTreeMap;
 use std::ops::Not;
 
 use protocol::ProtocolCounts;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::{Metrics, TargetFields, or_default};
 use crate::{CompletedIterations, ScenarioRow, Step, Trouble, Unit};
 
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 pub struct RunFields {
     /// How many runners should have started.
     pub wanted: Option<usize>,
     pub started: usize,
-    /// A list of [`RunnerRow`](crate::RunnerRow).
+    #[schemars(with = "Vec<crate::RunnerRow>")]
     pub runners: Value,
-    /// A list of `UnfinishedRunner`.
+    #[schemars(with = "Vec<crate::findings::unfinished::UnfinishedRunner>")]
     pub unfinished: Value,
-    /// `Spread`
+    #[schemars(with = "Option<crate::merge::start_spread::Spread>")]
     pub spread: Value,
-    /// A list of [`Threshold`](crate::Threshold).
+    #[schemars(with = "Vec<crate::Threshold>")]
     pub thresholds: Value,
-    /// `ScriptErrors`
+    #[schemars(with = "Option<protocol::LoggedErrors>")]
     pub errors: Value,
     /// Whether the test had ended before this `tminus start`.
     #[serde(skip_serializing_if = "Not::not")]
     pub old_result: bool,
-    /// Whether nothing was measured, because of `--start-only`.
+    /// Whether nothing was measured (`--start-only`). Keys that need measurements are then null or empty.
     #[serde(skip_serializing_if = "Not::not")]
     pub start_only: bool,
-    /// Whether any runner was. None before 0.11.
+    /// Whether any runner was short of CPU. None before 0.11.
     pub short_of_cpu: Option<bool>,
     /// The key metrics as the reports show them, by name.
     pub figures: BTreeMap<String, String>,
     /// What each of the script's own Trends measures.
     pub units: BTreeMap<String, Unit>,
     pub events: Vec<EventFields>,
+    /// The result at each load, in the order of time.
     pub steps: Vec<Step>,
+    /// Longer steps of an aborted ramp, to compare it with a run that got further.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub coarser_steps: Vec<Step>,
     pub load: Option<CompletedIterations>,
+    /// None if exceptions could not be counted.
     pub iterations_that_threw: Option<u64>,
     pub scenarios: Vec<ScenarioFields>,
     /// The requests whose own tag `scenario` names none of the script's scenarios.
@@ -52,16 +56,19 @@ pub struct RunFields {
     pub by_request: BTreeMap<String, RequestFields>,
     pub protocols: Option<ProtocolCounts>,
     pub requests: Option<RequestCounts>,
-    /// Empty before 0.3.
+    /// The intervals of the test. Empty before 0.3.
     pub over_time: Vec<IntervalFields>,
     /// How often requests failed for each reason.
     pub failures: BTreeMap<String, u64>,
     /// When each reason first occurred.
     pub first_failures: BTreeMap<String, f64>,
+    /// Only with several clusters.
     #[serde(skip_serializing_if = "Vec::is_empty", deserialize_with = "or_default")]
     pub clusters: Vec<ClusterFields>,
+    /// Only with several scripts.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub scripts: Vec<ScriptFields>,
+    /// What `--observe` and `--query` saw.
     #[serde(
         skip_serializing_if = "Option::is_none",
         deserialize_with = "or_default"
@@ -85,9 +92,10 @@ impl RunFields {
     }
 }
 
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 pub struct EventFields {
+    /// `stall`, `failures`, `slow` or `slowing`.
     pub kind: String,
     pub from: i64,
     pub to: i64,
@@ -104,7 +112,7 @@ impl EventFields {
 }
 
 /// Empty without requests.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 pub struct LatencyFields {
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -119,7 +127,7 @@ pub struct LatencyFields {
     pub max: Option<f64>,
 }
 
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 pub struct RequestFields {
     pub requests: u64,
@@ -131,7 +139,7 @@ pub struct RequestFields {
     pub partial: bool,
 }
 
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 pub struct NamedRequests {
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -141,7 +149,7 @@ pub struct NamedRequests {
     pub requests: RequestFields,
 }
 
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct ScenarioFields {
     /// Its plan, and its counts of iterations and requests.
     #[serde(flatten)]
@@ -155,7 +163,7 @@ pub struct ScenarioFields {
 }
 
 /// A `group()` of the script.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 pub struct GroupFields {
     #[serde(flatten)]
@@ -166,7 +174,7 @@ pub struct GroupFields {
 }
 
 /// These counts are also in `overTime`, but programs written for version 0.2 look for them here.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 pub struct RequestCounts {
     /// How many seconds an interval lasts.
@@ -174,7 +182,7 @@ pub struct RequestCounts {
     pub counts: Vec<u64>,
 }
 
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 pub struct IntervalFields {
     /// When the interval begins.
@@ -192,7 +200,7 @@ pub struct IntervalFields {
 }
 
 /// What the runners of a cluster or a script measured.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 pub struct RunnersFields {
     pub started: usize,
@@ -205,7 +213,7 @@ pub struct RunnersFields {
     pub iterations: Option<u64>,
 }
 
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 pub struct ClusterFields {
     pub cluster: String,
@@ -213,7 +221,7 @@ pub struct ClusterFields {
     pub runners: RunnersFields,
 }
 
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 pub struct ScriptFields {
     pub script: String,
