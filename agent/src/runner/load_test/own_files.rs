@@ -71,8 +71,8 @@ impl LoadTest {
         paths.extend(self.paths_of_handle_summary().unwrap_or_default());
         paths.retain(|path| path_of_runner(path, runner).is_some_and(|own| own.is_file()));
         for path in paths.iter().filter(|path| path.is_file()) {
-            // Another runner may be quicker.
-            if let Err(error) = fs::remove_file(path)
+            // k6 writes through a link. Another runner may be quicker.
+            if let Err(error) = path.canonicalize().and_then(fs::remove_file)
                 && error.kind() != ErrorKind::NotFound
             {
                 warn!("{} is from an earlier run, and cannot be removed: {error}", path.display());
