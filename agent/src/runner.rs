@@ -180,7 +180,12 @@ async fn start_paused_k6<'a>(
         test,
         clock,
         teardown: Teardown::new(api.clone()),
-        k6: K6 { api, group: process.group, is_finishing: Cell::new(false) },
+        k6: K6 {
+            api,
+            group: process.group,
+            is_finishing: Cell::new(false),
+            was_seen_past_setup: Cell::new(false),
+        },
         has_run_setup: Cell::new(false),
         is_in_setup: Cell::new(false),
         setup_data: RefCell::default(),
@@ -248,6 +253,8 @@ struct K6 {
     group: ProcessGroup,
     /// Whether k6 was told to write its summary and exit. One more signal would stop it before the summary is complete.
     is_finishing: Cell<bool>,
+    /// Whether it has reported its load or teardown(). A very short test can pass between two polls.
+    was_seen_past_setup: Cell<bool>,
 }
 
 impl Runner<'_> {

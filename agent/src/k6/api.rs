@@ -16,6 +16,7 @@ use tokio::time::timeout;
 /// The status of a k6 process that has created its VUs and waits to be resumed. k6 numbers its statuses in
 /// `lib.ExecutionStatus`; later ones have higher numbers.
 pub const PAUSED_BEFORE_RUN: u64 = 4;
+pub const IN_SETUP: u64 = 6;
 /// The status while k6 runs teardown() by itself, also after the test was stopped.
 pub const IN_TEARDOWN: u64 = 8;
 /// The status after the whole test and teardown(). k6 reports a higher one if something stopped the test early.

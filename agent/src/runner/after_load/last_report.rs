@@ -131,17 +131,13 @@ impl Runner<'_> {
         let EndReason::K6Exited(K6Exit { code, errors, .. }) = end else {
             return matches!(end, EndReason::Setup(_));
         };
-        // k6 has the same codes for teardown(), so only its samples or its stack trace tell which it was.
+        // k6 has the same codes for a failure after setup().
         let has_function_failed =
             matches!(*code, exit::SCRIPT_THREW | exit::SCRIPT_ABORTED | exit::K6_FAILED);
-        let was_before_load =
-            has_iterations.map_or(may_come_from_setup(errors), |has_any| !has_any);
+        let has_other_stack_trace = errors.contains("file://") && !errors.contains("at setup (");
+        let was_past_setup =
+            has_iterations.unwrap_or(self.k6.was_seen_past_setup.get() || has_other_stack_trace);
         self.test.k6_runs_setup()
-            && (*code == exit::SETUP_TIMED_OUT || (has_function_failed && was_before_load))
+            && (*code == exit::SETUP_TIMED_OUT || (has_function_failed && !was_past_setup))
     }
-}
-
-/// An abort has a stack trace only in an iteration, so one in `teardown()` looks like one in `setup()`.
-fn may_come_from_setup(errors: &str) -> bool {
-    errors.contains("at setup (") || (errors.contains("test aborted") && !errors.ends_with("))"))
 }

@@ -7,7 +7,7 @@ use protocol::K6_IS_SILENT_AFTER;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::end::EndReason;
-use crate::k6::api::{IN_TEARDOWN, PAUSED_BEFORE_RUN, has_load_begun, is_load_over};
+use crate::k6::api::{IN_SETUP, IN_TEARDOWN, PAUSED_BEFORE_RUN, has_load_begun, is_load_over};
 use crate::runner::{POLL_INTERVAL_DURING_TEST, Runner};
 
 /// How long k6 may take to resume. It usually takes a few milliseconds.
@@ -56,6 +56,7 @@ impl Runner<'_> {
                 Some(status) if is_load_over(status) => return,
                 Some(status) => {
                     answered_at = Instant::now();
+                    self.k6.was_seen_past_setup.set(status > IN_SETUP);
                     if status >= IN_TEARDOWN {
                         self.note_end_of_load();
                     }
