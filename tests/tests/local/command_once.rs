@@ -371,6 +371,7 @@ fn no_command_passes_baseline_fail_without_a_comparison() {
         ("other", 99, "--baseline has none of these tests"),
         ("other/test-1", 64, "needs a summary.json of the same script"),
         ("old/summary.json", 0, "passed: 2 tests"),
+        ("old/test-1 empty.json", 99, "no baseline can be used"),
         ("empty.json", 64, "it has no metrics"),
     ] {
         // The tests take milliseconds, so their times vary a lot.
@@ -431,12 +432,19 @@ fn a_test_counts_only_if_it_got_past_its_setup(mode: Mode) {
             "function setup() {}; export function teardown() { throw new Error('down'); }",
             0,
         ),
+        ("async function setup() { throw 'without a stack trace'; }", 78),
+        (
+            "function setup() {}; export function teardown() { sleep(3); exec.test.abort(); }",
+            0,
+        ),
         ("function setup() { return true; }", 0),
     ] {
         for runners in [1, 2] {
             let local = project();
             let load = "export default function (aborts) { if (aborts) exec.test.abort(); }";
-            let script = format!("import exec from 'k6/execution'; export {function}; {load}");
+            let script = format!(
+                "import exec from 'k6/execution'; import {{ sleep }} from 'k6'; export {function}; {load}"
+            );
             fs::write(local.directory.path().join("a.js"), script).expect("there is room");
             let options = mode.with(&format!("--runners {runners} --tests 1"));
             let output =

@@ -109,7 +109,8 @@ impl Baselines {
             if !found.is_empty() {
                 return found.into();
             }
-            if is_in_suite {
+            // An unreadable file may be its counterpart.
+            if is_in_suite && !runs.iter().any(Baseline::is_no_result) {
                 return Self { runs: Vec::new(), ruled_out: vec![Mismatch::NewTest] };
             }
         }
@@ -131,7 +132,7 @@ impl Baselines {
 pub fn counterparts(runs: &[Baseline], test: &TestId) -> Vec<Baseline> {
     let mut found = with_identities(runs);
     // A file of k6 counts as a first test, unless it is no result at all.
-    found.retain(|(run, _own)| !(run.file.is_of_k6() && run.flaw.is_some()));
+    found.retain(|(run, _own)| !run.is_no_result());
     test.keep_counterparts(&mut found, |(_run, own)| own, 1);
     found.into_iter().map(|(run, _own)| run.clone()).collect()
 }
@@ -172,6 +173,10 @@ impl Baseline {
             Ok(file) => Self::chosen(&path, file),
             Err(flaw) => Self { flaw: Some(flaw), ..Self::chosen(&path, SummaryFile::default()) },
         }
+    }
+
+    fn is_no_result(&self) -> bool {
+        self.file.is_of_k6() && self.flaw.is_some()
     }
 
     /// Whether another test came before it in its suite.
