@@ -257,3 +257,21 @@ fn an_excuse_covers_only_the_failures_that_it_names() {
     }
     assert!(wrong_cells.is_empty(), "\n{}", wrong_cells.join("\n"));
 }
+
+#[test]
+fn pass_at_limit_says_why_it_does_not_apply() {
+    for (missed, reason) in [
+        (Missed::InRecovery, "no step missed it above"),
+        (Missed::ByCounter, "use a Rate"),
+    ] {
+        let notes = Shown::of(Excuse::PassAtLimit, Some(&Failure::Threshold(missed)))
+            .json
+            .notes;
+        assert!(
+            notes
+                .iter()
+                .any(|note| note.contains("excuse paid") && note.contains(reason)),
+            "{notes:?}"
+        );
+    }
+}

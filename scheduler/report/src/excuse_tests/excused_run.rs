@@ -20,11 +20,13 @@ use crate::test_of_command::{TestEnd, TestOfCommand};
 use crate::wording::findings::line_of;
 use crate::{json, junit};
 
-/// A smoke scenario has the first 10 s. Then come 10 and 20 iterations/s, and a recovery at 10.
-const CORNERS: [(f64, f64); 8] = [
+/// A smoke scenario has the first 10 s. Then come 5, 10 and 20 iterations/s, and a recovery at 10.
+const CORNERS: [(f64, f64); 10] = [
     (0.0, 0.0),
     (10.0, 0.0),
-    (10.0, 10.0),
+    (10.0, 5.0),
+    (15.0, 5.0),
+    (15.0, 10.0),
     (20.0, 10.0),
     (20.0, 20.0),
     (30.0, 20.0),

@@ -152,7 +152,7 @@ fn unexcused_text(why: Unexcused) -> &'static str {
         Unexcused::NoLimit => {
             "the test has found no limit: a load must hold, and a higher one fail"
         }
-        Unexcused::MissedElsewhere => "no step missed it above a load that held",
+        Unexcused::MissedElsewhere => "no step missed it above the load that held",
     }
 }
 

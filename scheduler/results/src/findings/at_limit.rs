@@ -1,4 +1,4 @@
-//! `--pass-at-limit` and `failedAtLimit`: a threshold may fail if a step missed it at a higher load than one that held.
+//! `--pass-at-limit` and `failedAtLimit`: a threshold may fail if a step missed it above the load that held.
 
 use protocol::Kind;
 
@@ -76,8 +76,13 @@ impl Summary {
         } else {
             Unexcused::MissedElsewhere
         };
+        // A finding's copy of a threshold lacks its course.
+        let is_unplaced = |failed: &Threshold| {
+            let mut all = self.thresholds.iter();
+            all.any(|it| it.name() == failed.name() && it.has_failed_at_unknown_time())
+        };
         Some(match finding {
-            Finding::ThresholdFailed(threshold) if threshold.has_failed_at_unknown_time() => {
+            Finding::ThresholdFailed(threshold) if is_unplaced(threshold) => {
                 let is_counter =
                     self.merged_for(threshold).kind(&threshold.metric) == Some(Kind::Counter);
                 (
@@ -94,15 +99,11 @@ impl Summary {
 
 /// Empty unless the test has found a limit. A ramp-down counts, because the peak's timeouts end in it.
 fn steps_above_held_load(steps: &[Step]) -> Vec<&Step> {
-    let Some(LoadLimit { measure, range: LimitRange::Between { .. }, .. }) = LoadLimit::of(steps)
+    let Some(LoadLimit { measure, range: LimitRange::Between { low, .. }, .. }) =
+        LoadLimit::of(steps)
     else {
         return Vec::new();
     };
-    let held = Vec::from_iter(
-        steps
-            .iter()
-            .filter(|step| step.holds == Some(true) && !step.is_falling()),
-    );
-    let is_above_one = |step: &&Step| held.iter().any(|held| measure.order(step, held).is_gt());
-    steps.iter().filter(is_above_one).collect()
+    let is_above = |step: &&Step| measure.order(step, low).is_gt();
+    steps.iter().filter(is_above).collect()
 }
