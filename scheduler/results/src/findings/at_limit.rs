@@ -40,32 +40,24 @@ impl Summary {
 
     /// False for any finding that is not about a missed threshold.
     fn is_missed_in(&self, finding: &Finding, steps: &[&Step]) -> bool {
-        let is_missed = |threshold: &Threshold| {
-            steps
-                .iter()
-                .any(|step| step.missed.contains(&threshold.name()))
-        };
         match finding {
-            Finding::ThresholdFailed(threshold) => is_missed(threshold),
+            Finding::ThresholdFailed(threshold) => has_any_missed(steps, threshold),
             Finding::Stopped(stop) => steps
                 .iter()
                 .any(|step| step.from < stop.at.into() && step.to > stop.missed_from.into()),
             Finding::Runner(_, RunnerFinding::EndedByThreshold { thresholds, .. }) => {
-                let missed = Vec::from_iter(
-                    self.thresholds
-                        .iter()
-                        .filter(|threshold| is_missed(threshold)),
-                );
-                !missed.is_empty()
-                    && thresholds
-                        .iter()
-                        .all(|aborting| missed.iter().any(|threshold| aborting.is(threshold)))
+                let mut missed = Vec::from_iter(&self.thresholds);
+                missed.retain(|threshold| has_any_missed(steps, threshold));
+                let are_all_missed = thresholds
+                    .iter()
+                    .all(|aborting| missed.iter().any(|threshold| aborting.is(threshold)));
+                !missed.is_empty() && are_all_missed
             }
             _ => false,
         }
     }
 
-    /// With the threshold's name. None if the finding is about none.
+    /// Returns the reason and the threshold's name. None if the finding is not about a threshold.
     fn why_unexcused(
         &self,
         finding: &Finding,
@@ -76,25 +68,36 @@ impl Summary {
         } else {
             Unexcused::MissedElsewhere
         };
-        // A finding's copy of a threshold lacks its course.
-        let is_unplaced = |failed: &Threshold| {
-            let mut all = self.thresholds.iter();
-            all.any(|it| it.name() == failed.name() && it.has_failed_at_unknown_time())
-        };
-        Some(match finding {
-            Finding::ThresholdFailed(threshold) if is_unplaced(threshold) => {
-                let is_counter =
-                    self.merged_for(threshold).kind(&threshold.metric) == Some(Kind::Counter);
-                (
-                    if is_counter { Unexcused::Counter } else { Unexcused::UnknownLoad },
-                    threshold.name(),
-                )
+        match finding {
+            Finding::ThresholdFailed(threshold) => {
+                let why = self.why_no_step_judges(threshold).unwrap_or(by_steps);
+                Some((why, threshold.name()))
             }
-            Finding::ThresholdFailed(threshold) => (by_steps, threshold.name()),
-            Finding::Stopped(stop) => (by_steps, stop.threshold.clone()),
-            _ => return None,
-        })
+            Finding::Stopped(stop) => Some((by_steps, stop.threshold.clone())),
+            _ => None,
+        }
     }
+
+    /// None if it is known when this threshold failed.
+    fn why_no_step_judges(&self, failed: &Threshold) -> Option<Unexcused> {
+        // A finding's copy of a threshold lacks its course.
+        let mut originals = self
+            .thresholds
+            .iter()
+            .filter(|threshold| threshold.name() == failed.name());
+        if !originals.any(Threshold::has_failed_at_unknown_time) {
+            None
+        } else if self.merged_for(failed).kind(&failed.metric) == Some(Kind::Counter) {
+            Some(Unexcused::Counter)
+        } else {
+            Some(Unexcused::UnknownLoad)
+        }
+    }
+}
+
+fn has_any_missed(steps: &[&Step], threshold: &Threshold) -> bool {
+    let name = threshold.name();
+    steps.iter().any(|step| step.missed.contains(&name))
 }
 
 /// Empty unless the test has found a limit. A ramp-down counts, because the peak's timeouts end in it.
