@@ -51,7 +51,7 @@ pub struct LoadTest {
     /// The runner's name, to add to the names of output files so that runners on one machine do not overwrite each
     /// other's. None if there is no need to.
     name_in_files: Option<String>,
-    /// Where k6 lists the paths that handleSummary() has named. None unless they are changed, and nobody writes to them.
+    /// Where k6 lists the paths that handleSummary() has named. None if any summary will be written to those paths.
     summary_paths: Option<NamedTempFile>,
 }
 
