@@ -194,3 +194,41 @@ fn k6_can_run_as_another_user_than_tminus() {
     assert!(output.contains("count of orders is 10, not <8"), "{output}");
     assert_eq!(home.orders("orders.txt"), "10", "{output}");
 }
+
+#[test]
+fn root_removes_only_the_old_summaries_that_the_user_of_k6_could_remove() {
+    if !is_root() {
+        let _ = writeln!(io::stderr(), "not tested, because it needs root: k6 as another user");
+        return;
+    }
+    let home = Home::new();
+    home.write(
+        "files.js",
+        "export default () => {};
+        export const handleSummary = () => ({'old.txt': '', 'link.txt': '', 'tmp/own.txt': '', 'tmp/roots.txt': ''});",
+    );
+    let files = [
+        ("old.txt", false),
+        ("link.txt", false),
+        ("etc/target.txt", true),
+        ("tmp/own.txt", false),
+        ("tmp/roots.txt", true),
+    ];
+    for (file, _stays) in files {
+        home.write(file, "yesterday");
+    }
+    let line = format!(
+        "ln -sf etc/target.txt link.txt; chmod 1777 tmp; chown {NOBODY} tmp/own.txt; umask 022
+        tminus local --runners 2 --start-only -- setpriv --reuid {NOBODY} k6 run files.js"
+    );
+    let mut shell = Command::new("sh");
+    shell
+        .args(["-ec", &line])
+        .current_dir(&home.directory)
+        .env("HOME", home.directory.path())
+        .env("PATH", home.path());
+    let output = Process::start(&mut shell).ends_with(0);
+    for (file, stays) in files {
+        assert_eq!(home.directory.path().join(file).exists(), stays, "{file}: {output}");
+    }
+}

@@ -1,10 +1,13 @@
 //! Runners on one machine each write files of their own, such as `report.runner-1.html` for `report.html`.
 
-use std::fs::{self, Permissions};
+use std::fs::{self, File, Permissions};
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::PermissionsExt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
+use nix::fcntl::AtFlags;
+use nix::sys::stat::{Mode, fstat, fstatat};
+use nix::unistd::{UnlinkatFlags, unlinkat};
 use program::k6_command::path_of_runner;
 use program::k6_log::BEFORE_HANDLE_SUMMARY;
 use serde_json::json;
@@ -71,8 +74,8 @@ impl LoadTest {
         paths.extend(self.paths_of_handle_summary().unwrap_or_default());
         paths.retain(|path| path_of_runner(path, runner).is_some_and(|own| own.is_file()));
         for path in paths.iter().filter(|path| path.is_file()) {
-            // k6 writes through a link. Another runner may be quicker.
-            if let Err(error) = path.canonicalize().and_then(fs::remove_file)
+            // Another runner may be quicker.
+            if let Err(error) = remove_beside_own_file(path, runner)
                 && error.kind() != ErrorKind::NotFound
             {
                 warn!("{} is from an earlier run, and cannot be removed: {error}", path.display());
@@ -85,6 +88,22 @@ impl LoadTest {
         let json = fs::read(self.summary_paths.as_ref()?).ok()?;
         serde_json::from_slice(&json).ok()
     }
+}
+
+/// Removes only what k6's user could remove too, because the script names the path, and the agent may be root. The
+/// runner's own file shows that this user may write to the directory. A link is removed, and its target stays.
+fn remove_beside_own_file(path: &Path, runner: &str) -> io::Result<()> {
+    // It is opened once, so that nobody can swap it after the check.
+    let directory = File::open(path.with_file_name("."))?;
+    let name = Path::new(path.file_name().unwrap_or_default());
+    let own_name = path_of_runner(name, runner).unwrap_or_default();
+    let own = fstatat(&directory, &own_name, AtFlags::AT_SYMLINK_NOFOLLOW)?;
+    let old = fstatat(&directory, name, AtFlags::AT_SYMLINK_NOFOLLOW)?;
+    let is_shared_like_tmp = fstat(&directory)?.st_mode & Mode::S_ISVTX.bits() != 0;
+    if is_shared_like_tmp && old.st_uid != own.st_uid {
+        return Err(ErrorKind::PermissionDenied.into());
+    }
+    Ok(unlinkat(&directory, name, UnlinkatFlags::NoRemoveDir)?)
 }
 
 /// Whether no summary of all runners is going to take the names that the user chose.
