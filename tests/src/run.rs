@@ -150,10 +150,12 @@ pub fn add_options(command: &mut Command, options: &[&str]) {
 /// The result that a scheduler has written with `--output json`: its first line of JSON.
 ///
 /// # Panics
-/// If there is none.
+/// If there is none, or it violates the schema.
 #[track_caller]
 pub fn summary(output: &str) -> Value {
     let json = output.lines().find(|line| line.starts_with('{'));
     let json = json.unwrap_or_else(|| panic!("no JSON in {output}"));
-    serde_json::from_str(json).expect("a line that starts with { is JSON")
+    let summary = serde_json::from_str(json).expect("a line that starts with { is JSON");
+    crate::schema::assert_valid(&summary);
+    summary
 }

@@ -36,9 +36,15 @@ pub fn assert_valid_summaries(directory: &Path) {
             let summary: Value =
                 serde_json::from_slice(&fs::read(entry.path()).unwrap_or_default())
                     .unwrap_or_default();
-            if summary["tminus"]["version"] == protocol::VERSION {
-                assert_eq!(schema_violation(&summary), None, "{}", entry.path().display());
-            }
+            assert_valid(&summary);
         }
+    }
+}
+
+/// Validates a summary if today's tminus has written it.
+#[track_caller]
+pub fn assert_valid(summary: &Value) {
+    if summary["tminus"]["version"] == protocol::VERSION {
+        assert_eq!(schema_violation(summary), None, "{}", summary["tminus"]["subject"]);
     }
 }

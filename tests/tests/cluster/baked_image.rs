@@ -6,11 +6,13 @@ mod suites;
 use std::fs;
 use std::process::Command;
 use std::sync::Once;
+use std::thread;
 use std::time::Duration;
 
 use serde_json::Value;
 use tempfile::{NamedTempFile, TempDir};
 use tminus_tests::job::{apply, build_image, kubeconfig, kubectl, try_kubectl};
+use tminus_tests::schema::assert_valid_summaries;
 use tminus_tests::{Local, Process, Target, k6, program, project, script};
 
 use crate::entrypoint_shapes::{Behaviour, Container, SHAPES};
@@ -164,6 +166,9 @@ impl Drop for Reader {
             &format!("{}-pipeline", self.name),
             "--wait=false",
         ]);
+        if !thread::panicking() {
+            assert_valid_summaries(self.directory.path());
+        }
     }
 }
 

@@ -10,6 +10,7 @@ use serde_json::Value;
 use tempfile::{NamedTempFile, TempDir};
 use tminus_tests::job::{apply, kubeconfig, kubectl};
 use tminus_tests::monitoring::Monitoring;
+use tminus_tests::schema::assert_valid;
 use tminus_tests::{Process, as_with_enough_cpu, program, project, script};
 
 /// Where pods reach this machine's NTP server.
@@ -89,6 +90,7 @@ fn an_overloaded_target_is_named_with_the_seconds(pipeline: &NamedTempFile) {
         fs::read_to_string(results.path().join("main").join(name)).expect("it is there")
     };
     let json: Value = serde_json::from_str(&read("summary.json")).expect("it is JSON");
+    assert_valid(&json);
     let cart = &json["tminus"]["target"]["workloads"][0];
     assert_eq!(cart["name"], "cart");
     let second = |value: &Value| value.as_i64().unwrap_or_else(|| panic!("{cart}"));
