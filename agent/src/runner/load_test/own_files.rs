@@ -93,12 +93,14 @@ impl LoadTest {
 /// Removes only what k6's user could remove too, because the script names the path, and the agent may be root. The
 /// runner's own file shows that this user may write to the directory. A link is removed, and its target stays.
 fn remove_beside_own_file(path: &Path, runner: &str) -> io::Result<()> {
-    // It is opened once, so that nobody can swap it after the check.
+    // Use one directory handle for all steps, so that swapping the directory cannot bypass the checks.
     let directory = File::open(path.with_file_name("."))?;
     let name = Path::new(path.file_name().unwrap_or_default());
     let own_name = path_of_runner(name, runner).unwrap_or_default();
+    // This fails unless the runner's own file is in this directory.
     let own = fstatat(&directory, &own_name, AtFlags::AT_SYMLINK_NOFOLLOW)?;
     let old = fstatat(&directory, name, AtFlags::AT_SYMLINK_NOFOLLOW)?;
+    // In a directory with the sticky bit, users may remove only their own files.
     let is_shared_like_tmp = fstat(&directory)?.st_mode & Mode::S_ISVTX.bits() != 0;
     if is_shared_like_tmp && old.st_uid != own.st_uid {
         return Err(ErrorKind::PermissionDenied.into());
