@@ -92,6 +92,17 @@ impl Home {
         Process::start(&mut shell)
     }
 
+    /// Runs a line in a shell, which stops at its first failure. The test must run as root.
+    fn run_as_root(&self, line: &str) -> Process {
+        let mut shell = Command::new("sh");
+        shell
+            .args(["-ec", line])
+            .current_dir(&self.directory)
+            .env("HOME", self.directory.path())
+            .env("PATH", self.path());
+        Process::start(&mut shell)
+    }
+
     fn path(&self) -> std::ffi::OsString {
         let old = std::env::var_os("PATH").unwrap_or_default();
         let programs = [self.programs.path().to_owned()];
@@ -184,13 +195,8 @@ fn k6_can_run_as_another_user_than_tminus() {
     }
     let home = Home::new();
     let k6 = format!("setpriv --reuid {NOBODY} --regid {NOBODY} --clear-groups k6");
-    let mut shell = Command::new("sh");
-    shell
-        .args(["-c", &format!("umask 022; tminus local --runners 2 -- {k6} run shop.js")])
-        .current_dir(&home.directory)
-        .env("HOME", home.directory.path())
-        .env("PATH", home.path());
-    let output = Process::start(&mut shell).ends_with(99);
+    let line = format!("umask 022; tminus local --runners 2 -- {k6} run shop.js");
+    let output = home.run_as_root(&line).ends_with(99);
     assert!(output.contains("count of orders is 10, not <8"), "{output}");
     assert_eq!(home.orders("orders.txt"), "10", "{output}");
 }
@@ -221,13 +227,7 @@ fn root_removes_only_the_old_summaries_that_the_user_of_k6_could_remove() {
         "ln -sf etc/target.txt link.txt; chmod 1777 tmp; chown {NOBODY} tmp/own.txt; umask 022
         tminus local --runners 2 --start-only -- setpriv --reuid {NOBODY} k6 run files.js"
     );
-    let mut shell = Command::new("sh");
-    shell
-        .args(["-ec", &line])
-        .current_dir(&home.directory)
-        .env("HOME", home.directory.path())
-        .env("PATH", home.path());
-    let output = Process::start(&mut shell).ends_with(0);
+    let output = home.run_as_root(&line).ends_with(0);
     for (file, stays) in files {
         assert_eq!(home.directory.path().join(file).exists(), stays, "{file}: {output}");
     }
