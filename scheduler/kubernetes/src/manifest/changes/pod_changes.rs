@@ -6,7 +6,7 @@ use model::{Error, check};
 use serde_json::{Value, json};
 
 use crate::manifest::Manifest;
-use crate::manifest::input::objects::{parse_yaml, read_objects};
+use crate::manifest::input::objects::{KindField, parse_yaml, read_objects};
 
 /// Fields of a Pod, as JSON.
 #[derive(Debug, Clone, PartialEq)]
@@ -19,7 +19,7 @@ impl PodChanges {
         let objects = if text.contains(':') {
             parse_yaml(text).map_err(|error| Error::Usage(error.to_string()))?
         } else {
-            read_objects(Path::new(text))?
+            read_objects(Path::new(text), KindField::Optional)?
         };
         let [pod] = &objects[..] else {
             return Err(Error::Usage(format!("expected one Pod, found {}", objects.len())));
@@ -170,10 +170,15 @@ mod tests {
     fn fields_may_be_typed_or_in_a_file() {
         let directory = tempfile::tempdir().expect("there is room");
         let file = directory.path().join("pod.yaml");
-        let text = "kind: Pod\nspec: {hostNetwork: true}\n";
-        std::fs::write(&file, text).expect("there is room");
-        let from_file = PodChanges::parse(&file.to_string_lossy()).expect("it is a Pod");
-        assert_eq!(from_file, PodChanges::parse(text).expect("it is a Pod"));
+        for text in [
+            "kind: Pod\nspec: {hostNetwork: true}\n",
+            "spec: {hostNetwork: true}\n",
+            r#"{"spec": {"hostNetwork": true}}"#,
+        ] {
+            std::fs::write(&file, text).unwrap();
+            let from_file = PodChanges::parse(&file.to_string_lossy()).unwrap();
+            assert_eq!(from_file, PodChanges::parse(text).unwrap());
+        }
         for (text, says) in [
             ("nodeSelector: {pool: load}", "no field `nodeSelector`"),
             ("{spec: {nodeSelector: {pool: load}}", "line 1"),

@@ -17,15 +17,32 @@ use crate::manifest::lists::items;
 const KUSTOMIZATIONS: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
 const LONGEST_FIRST_LINE: u64 = 64 << 10;
 
+/// Whether an object must name its `kind`. A manifest must, but a patch has only the fields to change.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum KindField {
+    Required,
+    Optional,
+}
+
+impl KindField {
+    /// `path`: where the object was read.
+    fn check(self, object: Value, path: &Path) -> Result<Value, Error> {
+        let mistake =
+            format!("{} has an object without a `kind`: give -f only manifests", path.display());
+        check(self == Self::Optional || object["kind"].is_string(), mistake)?;
+        Ok(object)
+    }
+}
+
 /// Reads all objects in a file, in a directory's files, or, for the path `-`, on standard input.
-pub fn read_objects(path: &Path) -> Result<Vec<Value>, Error> {
+pub fn read_objects(path: &Path, kind: KindField) -> Result<Vec<Value>, Error> {
     refuse_kustomization(path)?;
     // The user may have passed a k6 script to `-f` by mistake.
     refuse_script(path)?;
     if path.is_dir() {
         let mut objects = Vec::new();
         for file in find_manifests(path)? {
-            objects.extend(read_objects(&file)?);
+            objects.extend(read_objects(&file, kind)?);
         }
         return Ok(objects);
     }
@@ -33,7 +50,7 @@ pub fn read_objects(path: &Path) -> Result<Vec<Value>, Error> {
         io::read_to_string(io::stdin()).map(String::into_bytes)
     } else {
         if let Some(first) = object_in_first_line(path) {
-            with_kind(first, path)?;
+            kind.check(first, path)?;
         }
         fs::read(path)
     };
@@ -42,22 +59,22 @@ pub fn read_objects(path: &Path) -> Result<Vec<Value>, Error> {
         return Err(Error::Usage(format!("{}: save it as UTF-8", path.display())));
     };
 
-    let documents = parse_documents(path, &text)?;
+    let documents = parse_documents(path, &text, kind)?;
     let mut objects = Vec::new();
     for document in documents {
         if document["kind"] == "List" {
             for item in items(&document["items"]) {
-                objects.push(with_kind(item.clone(), path)?);
+                objects.push(kind.check(item.clone(), path)?);
             }
         } else if !document.is_null() {
-            objects.push(with_kind(document, path)?);
+            objects.push(kind.check(document, path)?);
         }
     }
     Ok(objects)
 }
 
 /// Reads YAML documents, or JSON objects in a row, as `jq` prints them.
-fn parse_documents(path: &Path, text: &str) -> Result<Vec<Value>, Error> {
+fn parse_documents(path: &Path, text: &str, kind: KindField) -> Result<Vec<Value>, Error> {
     // Each of several joined files may have begun with a byte order mark.
     let text = text.replace("\n\u{feff}", "\n").replace("}\u{feff}{", "}{");
     if !has_json_objects_in_row(&text) {
@@ -67,17 +84,9 @@ fn parse_documents(path: &Path, text: &str) -> Result<Vec<Value>, Error> {
     for parsed in Deserializer::from_str(&text).into_iter() {
         let object =
             parsed.map_err(|error| Error::Usage(format!("{}: {error}", path.display())))?;
-        objects.push(with_kind(object, path)?);
+        objects.push(kind.check(object, path)?);
     }
     Ok(objects)
-}
-
-/// Fails if this is no object of Kubernetes. `path`: where it was read.
-fn with_kind(object: Value, path: &Path) -> Result<Value, Error> {
-    let mistake =
-        format!("{} has an object without a `kind`: give -f only manifests", path.display());
-    check(object["kind"].is_string(), mistake)?;
-    Ok(object)
 }
 
 /// k6's samples have an object in each line, and can be larger than the memory. A pipe can be read only once.
@@ -173,7 +182,7 @@ mod tests {
         let directory = tempfile::tempdir().expect("there is room");
         let file = directory.path().join("job.yaml");
         fs::write(&file, content).expect("there is room");
-        read_objects(&file)
+        read_objects(&file, KindField::Required)
     }
 
     #[test]

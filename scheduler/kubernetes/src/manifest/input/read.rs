@@ -9,7 +9,7 @@ use super::choice::take_tests;
 use super::duplicates::remove_duplicates;
 use super::exported_job::undo_changes_of_run;
 use super::loose_values::resolve_loose_values;
-use super::objects::read_objects;
+use super::objects::{KindField, read_objects};
 use super::placeholder;
 use super::test_run::job_spec_from_test_run;
 use crate::JobOptions;
@@ -32,7 +32,7 @@ pub fn read_manifests(options: &JobOptions) -> Result<Vec<Manifest>, Error> {
     let mut objects = Vec::new();
     let mut names_of_files = Vec::new();
     for path in &options.files {
-        objects.extend(read_objects(path)?);
+        objects.extend(read_objects(path, KindField::Required)?);
         names_of_files.push(path.display().to_string());
     }
     let files = names_of_files.join(", ");
