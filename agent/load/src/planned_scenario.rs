@@ -62,13 +62,14 @@ impl ScriptLoad {
     /// - `runners`: how many runners share that part. k6 deals it out in whole VUs, so only the sum of their plans is
     ///   exact.
     pub fn plan(&self, part: f64, runners: u32) -> Vec<PlannedScenario> {
-        let mut plans = Vec::new();
-        for load in &self.scenarios {
-            let mut plan = load.plan_share(load.share_in_part(part) / f64::from(runners));
-            plan.scenario.due_at_end /= f64::from(runners);
-            plans.push(plan);
-        }
-        plans
+        self.scenarios
+            .iter()
+            .map(|load| {
+                let mut plan = load.plan_share(load.share_in_part(part) / f64::from(runners));
+                plan.scenario.due_at_end /= f64::from(runners);
+                plan
+            })
+            .collect()
     }
 
     /// What a runner should do in each scenario, if it generates the whole load, or the user's own execution segment.
@@ -76,17 +77,18 @@ impl ScriptLoad {
         let Some(segment) = self.users_segment() else {
             return self.plan(1.0, 1);
         };
-        let mut plans = Vec::new();
-        for load in &self.scenarios {
-            let all_vus = load.most_vus();
-            let mut plan = load.plan_share(segment.own_vus(all_vus) as f64 / all_vus as f64);
-            if let Some(all_iterations) = load.iterations() {
-                let own_iterations = segment.own_iterations(all_iterations as u64, all_vus);
-                plan.scenario.planned = Some(own_iterations as f64);
-            }
-            plans.push(plan);
-        }
-        plans
+        self.scenarios
+            .iter()
+            .map(|load| {
+                let all_vus = load.most_vus();
+                let mut plan = load.plan_share(segment.own_vus(all_vus) as f64 / all_vus as f64);
+                if let Some(all_iterations) = load.iterations() {
+                    let own_iterations = segment.own_iterations(all_iterations as u64, all_vus);
+                    plan.scenario.planned = Some(own_iterations as f64);
+                }
+                plan
+            })
+            .collect()
     }
 }
 

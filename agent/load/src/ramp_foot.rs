@@ -14,11 +14,9 @@ impl ScriptLoad {
     ///
     /// `part`: the part of the script's load that is generated, such as 0.25.
     pub fn lowest_ramp_foot(&self, part: f64, time: Duration) -> Option<RampFoot> {
-        let mut feet = Vec::new();
-        for scenario in &self.scenarios {
-            feet.extend(ramp_foot(scenario, part, time));
-        }
-        feet.into_iter()
+        self.scenarios
+            .iter()
+            .filter_map(|scenario| ramp_foot(scenario, part, time))
             .min_by_key(|foot| foot.reached.saturating_mul(100) / foot.peak.max(1))
     }
 }

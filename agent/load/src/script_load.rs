@@ -67,12 +67,16 @@ impl ScriptLoad {
         let Ok(options) = LoadOptions::deserialize(options) else {
             return Self::default();
         };
-        let mut scenarios = Vec::new();
-        for (name, scenario) in options.scenarios.iter().flatten() {
-            let timing = Timing::deserialize(scenario).unwrap_or_default();
-            let executor = Executor::deserialize(scenario).unwrap_or(Executor::Unknown);
-            scenarios.push(ScenarioLoad::new(name, timing, executor));
-        }
+        let mut scenarios: Vec<_> = options
+            .scenarios
+            .iter()
+            .flatten()
+            .map(|(name, scenario)| {
+                let timing = Timing::deserialize(scenario).unwrap_or_default();
+                let executor = Executor::deserialize(scenario).unwrap_or(Executor::Unknown);
+                ScenarioLoad::new(name, timing, executor)
+            })
+            .collect();
         if scenarios.is_empty() {
             let executor = options.executor_of_shortcuts();
             scenarios.push(ScenarioLoad::new(DEFAULT_SCENARIO, Timing::default(), executor));

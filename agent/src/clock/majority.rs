@@ -12,15 +12,11 @@ use super::measurement::ZeroTime;
 /// algorithm. NTP's variant (RFC 5905) is not used, because it may miss a majority even if all servers are right.
 pub fn majority(ranges: &[ZeroTime], voters: usize) -> Option<ZeroTime> {
     // The common range begins and ends where one of the given ranges does, so only these times are checked.
-    let mut times_with_majority = Vec::new();
-    for range in ranges {
-        for time in [range.start(), range.end()] {
-            let votes = ranges.iter().filter(|other| other.contains(time)).count();
-            if votes > voters / 2 {
-                times_with_majority.push(*time);
-            }
-        }
-    }
+    let edges = ranges
+        .iter()
+        .flat_map(|range| [*range.start(), *range.end()]);
+    let votes_for = |time| ranges.iter().filter(|range| range.contains(&time)).count();
+    let times_with_majority: Vec<_> = edges.filter(|time| votes_for(*time) > voters / 2).collect();
     let earliest = times_with_majority.iter().min()?;
     let latest = times_with_majority.iter().max()?;
     Some(*earliest..=*latest)

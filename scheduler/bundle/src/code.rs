@@ -54,12 +54,12 @@ enum WantedPaths {
 impl<'a> ScriptCode<'a> {
     /// `script`: the absolute path of the script.
     pub fn new(script: &'a Path, project: &'a Project, k6: &K6Command) -> Self {
-        let mut variables = HashMap::new();
-        for variable in k6.values("env") {
-            if let Some((name, value)) = variable.split_once('=') {
-                variables.insert(name.to_owned(), value.to_owned());
-            }
-        }
+        let variables = k6
+            .values("env")
+            .into_iter()
+            .filter_map(|variable| variable.split_once('='))
+            .map(|(name, value)| (name.to_owned(), value.to_owned()))
+            .collect();
         Self { script, project, variables }
     }
 
@@ -221,10 +221,10 @@ impl<'a> ScriptCode<'a> {
                 directories.push(directory);
             }
         }
-        let mut files = Vec::new();
-        for directory in directories {
-            files.extend(matching_files(directory, path));
-        }
+        let mut files: Vec<_> = directories
+            .into_iter()
+            .flat_map(|directory| matching_files(directory, path))
+            .collect();
         if path.has_unknown_part() {
             // Outside the project, a path such as `../../${name}` could match private files on this machine.
             files.retain(|file| self.project.contains(file));

@@ -52,13 +52,10 @@ impl<'a> PathFinder<'a> {
                 }
                 paths
             }
-            Value::OneOf(values) => {
-                let mut paths = BTreeSet::new();
-                for alternative in values {
-                    paths.extend(self.paths(alternative, module_directory));
-                }
-                paths
-            }
+            Value::OneOf(values) => values
+                .iter()
+                .flat_map(|alternative| self.paths(alternative, module_directory))
+                .collect(),
             Value::Joined(parts) => self.joined_paths(parts, module_directory),
         }
     }
@@ -120,13 +117,10 @@ fn join_each<'a>(
     starts: &BTreeSet<CodePath<'a>>,
     ends: &BTreeSet<CodePath<'a>>,
 ) -> BTreeSet<CodePath<'a>> {
-    let mut joined = BTreeSet::new();
-    for start in starts {
-        for end in ends {
-            joined.insert(start.followed_by(end));
-        }
-    }
-    joined
+    starts
+        .iter()
+        .flat_map(|start| ends.iter().map(|end| start.followed_by(end)))
+        .collect()
 }
 
 #[cfg(test)]

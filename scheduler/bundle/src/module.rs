@@ -221,11 +221,10 @@ impl ModuleReader<'_> {
     }
 
     fn values_of(&self, arguments: &[Argument]) -> Vec<Value> {
-        let mut values = Vec::new();
-        for argument in arguments {
-            values.push(self.names.value_of_argument(argument));
-        }
-        values
+        arguments
+            .iter()
+            .map(|argument| self.names.value_of_argument(argument))
+            .collect()
     }
 
     /// Notes which files a call opens, if it is one of k6's functions that open files.

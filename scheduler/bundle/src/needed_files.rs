@@ -58,12 +58,11 @@ pub async fn find_files(
     kubeconfig_files: &[PathBuf],
 ) -> Result<Bundle, Error> {
     let script = absolute_without_dots(script)?;
-    let mut files_named_by_user = BTreeSet::new();
-    for path in paths_of_flags(k6) {
-        if path.is_file() {
-            files_named_by_user.insert(absolute_without_dots(path)?);
-        }
-    }
+    let mut files_named_by_user: BTreeSet<_> = paths_of_flags(k6)
+        .into_iter()
+        .filter(|path| path.is_file())
+        .map(absolute_without_dots)
+        .collect::<Result<_, _>>()?;
     for path in &options.allow_file {
         let mistake = format!("--allow-file {}: there is no such file", path.display());
         check(path.is_file(), mistake)?;

@@ -62,15 +62,11 @@ pub fn matching_files(directory: &Path, path: &CodePath) -> Vec<PathBuf> {
     } else {
         vec![directory.join(start)]
     };
-    let mut files = Vec::new();
-    for candidate in candidates {
-        if let Ok(file) = absolute_without_dots(&candidate)
-            && file.is_file()
-        {
-            files.push(file);
-        }
-    }
-    files
+    candidates
+        .into_iter()
+        .filter_map(|candidate| absolute_without_dots(&candidate).ok())
+        .filter(|file| file.is_file())
+        .collect()
 }
 
 /// The existing paths that match a path with unknown parts.

@@ -55,15 +55,12 @@ impl ClustersOptions {
             check(is_different, format!("--context names {} twice", neighbours[0]))?;
         }
         let has_several_clusters = contexts.len() > 1;
-        let mut clusters = Vec::new();
-        for context in contexts {
-            clusters.push(ClusterOptions {
-                namespace: self.namespace.clone(),
-                name: if has_several_clusters { Some(context.clone()) } else { None },
-                context: Some(context),
-            });
-        }
-        Ok(clusters)
+        let clusters = contexts.into_iter().map(|context| ClusterOptions {
+            namespace: self.namespace.clone(),
+            name: if has_several_clusters { Some(context.clone()) } else { None },
+            context: Some(context),
+        });
+        Ok(clusters.collect())
     }
 }
 
@@ -101,16 +98,15 @@ impl RunnerCounts {
         };
         // The names are either scripts or contexts. If they match both, they count as scripts.
         if let Some(count_per_script) = look_up_counts(counts, scripts) {
-            let mut rows = Vec::new();
-            for count in count_per_script {
-                rows.push(vec![count; clusters.len()]);
-            }
-            return Ok(rows);
+            let rows = count_per_script
+                .into_iter()
+                .map(|count| vec![count; clusters.len()]);
+            return Ok(rows.collect());
         }
-        let mut contexts = Vec::new();
-        for cluster in clusters {
-            contexts.push(cluster.context.as_deref().unwrap_or_default());
-        }
+        let contexts: Vec<_> = clusters
+            .iter()
+            .map(|cluster| cluster.context.as_deref().unwrap_or_default())
+            .collect();
         if let Some(count_per_cluster) = look_up_counts(counts, &contexts) {
             // Each script gets the same row.
             return Ok(vec![count_per_cluster; scripts.len()]);
@@ -132,12 +128,13 @@ fn look_up_counts(counts: &[(String, usize)], names: &[&str]) -> Option<Vec<usiz
     if counts.len() != names.len() {
         return None;
     }
-    let mut found = Vec::new();
-    for wanted_name in names {
-        let (_name, count) = counts.iter().find(|(name, _count)| name == wanted_name)?;
-        found.push(*count);
-    }
-    Some(found)
+    names
+        .iter()
+        .map(|wanted_name| {
+            let (_name, count) = counts.iter().find(|(name, _count)| name == wanted_name)?;
+            Some(*count)
+        })
+        .collect()
 }
 
 /// The error message if the value of `--runners` cannot be parsed.

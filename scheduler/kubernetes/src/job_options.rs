@@ -96,11 +96,10 @@ impl JobOptions {
         // There is one cluster for each `--context`, or else only the current one.
         let clusters = self.clusters.each()?;
         let Some(counts) = &self.runners else {
-            let mut rows = Vec::new();
-            for (_name, count) in defaults {
-                rows.push(vec![*count; clusters.len()]);
-            }
-            return Ok(rows);
+            let rows = defaults
+                .iter()
+                .map(|(_name, count)| vec![*count; clusters.len()]);
+            return Ok(rows.collect());
         };
         let script_names: Vec<&str> = defaults.iter().map(|(name, _count)| *name).collect();
         counts.by_script(&script_names, &clusters)

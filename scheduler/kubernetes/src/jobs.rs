@@ -348,11 +348,10 @@ impl Backend for Jobs {
             let runners = job_objects::pods_at_once(&member.watched.job);
             *runners_by_script.entry(member.script()).or_default() += runners;
         }
-        let mut scripts = Vec::new();
-        for (name, runners) in runners_by_script {
-            scripts.push(Script { name, wanted: runners });
-        }
-        scripts
+        runners_by_script
+            .into_iter()
+            .map(|(name, wanted)| Script { name, wanted })
+            .collect()
     }
 
     fn settings_of(
@@ -500,10 +499,8 @@ impl Backend for Jobs {
         }
         Box::pin(async move {
             // `join_all` waits for all clusters, so if one fails, the others still get the message.
-            let mut published_in_each = Vec::new();
-            for published in join_all(publishing).await {
-                published_in_each.push(published?);
-            }
+            let results = join_all(publishing).await;
+            let mut published_in_each: Vec<_> = results.into_iter().collect::<Result<_, _>>()?;
             // Return the first Job's messages, which apply to all Jobs.
             Ok(published_in_each.swap_remove(0))
         })
@@ -516,10 +513,10 @@ impl Backend for Jobs {
         plan: &Plan,
         longest_wait: Duration,
     ) -> Result<(), Error> {
-        let mut copying = Vec::new();
-        for member in &self.members[1..] {
-            copying.push(member.copy_plan(stage, plan, longest_wait));
-        }
+        let copying: Vec<_> = self.members[1..]
+            .iter()
+            .map(|member| member.copy_plan(stage, plan, longest_wait))
+            .collect();
         // `join_all` waits for all clusters, so if one fails, the others still get the plan.
         for copied in join_all(copying).await {
             copied?;

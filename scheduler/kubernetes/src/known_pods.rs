@@ -45,12 +45,11 @@ impl KnownPods {
     pub fn new(job: &Job, pods: &[Arc<Pod>], reports: &[Arc<Report>]) -> Self {
         let mut known = Self::default();
         known.update(job, pods);
-        let mut runners_without_pod = HashSet::new();
-        for report in reports {
-            if known.claims_start_without_known_pod(report) {
-                runners_without_pod.insert(report.runner.clone());
-            }
-        }
+        let runners_without_pod: HashSet<_> = reports
+            .iter()
+            .filter(|report| known.claims_start_without_known_pod(report))
+            .map(|report| report.runner.clone())
+            .collect();
         // These runners are real if their pods ran the test and were deleted before `tminus` started. If there are more
         // of them than deleted pods, some are invented. There is no way to know which, so none is accepted then.
         let can_all_be_real = runners_without_pod.len() <= count_gone_pods(job, pods);

@@ -107,11 +107,12 @@ impl Manifest {
 
     /// The largest of the script's files, for a message about their size: `users.csv (3 MB), main.js (2 kB)`.
     fn largest_files(&self) -> String {
-        let mut sizes = Vec::new();
-        for file in &self.script_files {
-            let size = fs::metadata(&file.path).map_or(0, |metadata| metadata.len());
-            sizes.push((size, &file.relative_path));
-        }
+        let file_size = |path| fs::metadata(path).map_or(0, |metadata| metadata.len());
+        let mut sizes: Vec<_> = self
+            .script_files
+            .iter()
+            .map(|file| (file_size(&file.path), &file.relative_path))
+            .collect();
         sizes.sort();
         let largest = sizes.iter().rev().take(3);
         let texts = largest.map(|(size, path)| format!("{path} ({})", bytes_text(*size as f64)));
@@ -179,10 +180,10 @@ impl Manifest {
 /// Sets how many runners each load test has in each cluster.
 fn set_runners(manifests: &mut [Manifest], options: &JobOptions) -> Result<(), Error> {
     // Each Job's own number of runners applies unless the user specifies `--runners`.
-    let mut default_counts = Vec::new();
-    for manifest in manifests.iter() {
-        default_counts.push((manifest.name(), manifest.runners()?));
-    }
+    let default_counts: Vec<_> = manifests
+        .iter()
+        .map(|manifest| Ok((manifest.name(), manifest.runners()?)))
+        .collect::<Result<_, Error>>()?;
     // This has a row for each Job, with its number of runners in each cluster.
     let counts_of_all_jobs = options.count_runners(&default_counts)?;
     for (manifest, runners_in_clusters) in manifests.iter_mut().zip(counts_of_all_jobs) {

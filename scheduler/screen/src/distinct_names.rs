@@ -20,15 +20,17 @@ pub fn fit_names(names: &[&str], columns: usize) -> Vec<Vec<String>> {
             short[index] = shorten_beginning(shared, own, columns);
         }
     }
-    let mut lines = Vec::new();
-    for (index, name) in names.iter().enumerate() {
-        if lookalikes(index, names, &short).next().is_some() {
-            lines.push(wrap(name, columns, LongPaths::Break));
-        } else {
-            lines.push(vec![short[index].clone()]);
-        }
-    }
-    lines
+    names
+        .iter()
+        .enumerate()
+        .map(|(index, name)| {
+            if lookalikes(index, names, &short).next().is_some() {
+                wrap(name, columns, LongPaths::Break)
+            } else {
+                vec![short[index].clone()]
+            }
+        })
+        .collect()
 }
 
 fn shorten(name: &str, columns: usize) -> String {

@@ -90,13 +90,16 @@ impl Grid {
 
     /// Chooses the columns that fit beside the names.
     fn place_columns(&self, names_width: usize, columns: usize) -> Vec<Placed> {
-        let mut placed = Vec::new();
-        for (index, column) in self.columns.iter().enumerate() {
-            let widest_cell = self.rows.iter().map(|row| width(&row.cells[index])).max();
-            if let Some(cell_width @ 1..) = widest_cell {
-                placed.push(Placed { index, width: cell_width.max(width(&column.heading)) });
-            }
-        }
+        let mut placed: Vec<_> = self
+            .columns
+            .iter()
+            .enumerate()
+            .filter_map(|(index, column)| {
+                let widest_cell = self.rows.iter().map(|row| width(&row.cells[index])).max()?;
+                let column_width = widest_cell.max(width(&column.heading));
+                (widest_cell > 0).then_some(Placed { index, width: column_width })
+            })
+            .collect();
         let shortened_width = names_width.min(MARK_WIDTH + SHORTEST_NAME);
         for need in [Need::Spare, Need::Usual, Need::Essential] {
             let wanted_width = if need == Need::Spare { names_width } else { shortened_width };

@@ -103,11 +103,11 @@ fn parse_server(url: &str) -> Result<Uri, Error> {
 }
 
 fn certificates_in(pem: &[u8]) -> Result<Vec<Vec<u8>>, Error> {
-    let mut certificates = Vec::new();
     // Like kubectl, skip a damaged certificate in a bundle.
-    for certificate in CertificateDer::pem_slice_iter(pem).flatten() {
-        certificates.push(certificate.to_vec());
-    }
+    let certificates: Vec<_> = CertificateDer::pem_slice_iter(pem)
+        .flatten()
+        .map(|certificate| certificate.to_vec())
+        .collect();
     if certificates.is_empty() {
         return Err(no_cluster("the kubeconfig's certificate authority has no PEM certificate"));
     }

@@ -14,13 +14,11 @@ use crate::runner_status::{failure_by_storage, removal_reason, see_log};
 /// The names of a pod's containers whose shell tried to start k6 a second time. An agent before 0.13 refuses that
 /// without a report.
 pub fn containers_with_second_load(pod: &Pod) -> Vec<String> {
-    let mut names = Vec::new();
-    for status in agent_container_statuses(pod).into_iter().flatten() {
-        if was_second_test_refused(status) {
-            names.push(status.name.clone());
-        }
-    }
-    names
+    let statuses = agent_container_statuses(pod).into_iter().flatten();
+    statuses
+        .filter(|status| was_second_test_refused(status))
+        .map(|status| status.name.clone())
+        .collect()
 }
 
 /// If all of a pod's stages are init containers: how a container after them has failed. It may be the real main test.

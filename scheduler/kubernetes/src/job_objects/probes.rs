@@ -10,20 +10,16 @@ const DEFAULT_PORT: i32 = 6565;
 /// The fields of a container that hold such a probe, such as `livenessProbe`.
 pub fn probes_of_k6(container: &PodContainer) -> Vec<&'static str> {
     let spec = container.spec;
-    let mut fields = Vec::new();
-    for (field, probe) in [
-        ("startupProbe", &spec.startup_probe),
-        ("livenessProbe", &spec.liveness_probe),
-        ("readinessProbe", &spec.readiness_probe),
-    ] {
-        if probe
-            .as_ref()
-            .is_some_and(|probe| asks_k6(probe, container))
-        {
-            fields.push(field);
-        }
-    }
-    fields
+    let probes = [
+        ("startupProbe", spec.startup_probe.as_ref()),
+        ("livenessProbe", spec.liveness_probe.as_ref()),
+        ("readinessProbe", spec.readiness_probe.as_ref()),
+    ];
+    probes
+        .into_iter()
+        .filter(|(_field, probe)| probe.is_some_and(|probe| asks_k6(probe, container)))
+        .map(|(field, _probe)| field)
+        .collect()
 }
 
 fn asks_k6(probe: &Probe, container: &PodContainer) -> bool {

@@ -172,10 +172,10 @@ pub fn has_succeeded(pod: &Pod) -> bool {
 
 /// The exit codes of the regular containers. `None` unless all have exited. Kubernetes then ends any native sidecars.
 fn exit_codes(pod: &Pod) -> Option<Vec<i32>> {
-    let mut codes = Vec::new();
-    for container in pod.status.as_ref()?.container_statuses.iter().flatten() {
-        codes.push(termination(container)?.exit_code);
-    }
+    let statuses = pod.status.as_ref()?.container_statuses.iter().flatten();
+    let codes: Vec<_> = statuses
+        .map(|container| termination(container).map(|end| end.exit_code))
+        .collect::<Option<_>>()?;
     (!codes.is_empty()).then_some(codes)
 }
 
@@ -219,14 +219,13 @@ fn user_container_statuses(pod: &Pod) -> Vec<&ContainerStatus> {
 /// The status of each container that starts tminus-agent, or `None` if the node has not reported one yet.
 pub fn agent_container_statuses(pod: &Pod) -> Vec<Option<&ContainerStatus>> {
     let statuses = container_statuses(pod);
-    let mut of_agents = Vec::new();
-    for container in pod.spec.iter().flat_map(containers) {
-        if container.starts_agent() {
-            let mut statuses = statuses.iter().copied();
-            of_agents.push(statuses.find(|status| status.name == container.spec.name));
-        }
-    }
-    of_agents
+    let status_of = |name: &str| statuses.iter().copied().find(|status| status.name == name);
+    pod.spec
+        .iter()
+        .flat_map(containers)
+        .filter(|container| container.starts_agent())
+        .map(|container| status_of(&container.spec.name))
+        .collect()
 }
 
 /// The containers that are running. Once all stages have succeeded, those that have yet to start count too, such as an
@@ -239,15 +238,15 @@ fn busy_containers(pod: &Pod) -> BTreeSet<String> {
             .is_some_and(|end| end.exit_code == 0)
     };
     let have_stages_passed = !stages.is_empty() && stages.iter().all(has_passed);
-    let mut busy = BTreeSet::new();
-    for container in user_container_statuses(pod) {
-        if let Some(state) = &container.state
-            && (state.running.is_some() || (state.waiting.is_some() && have_stages_passed))
-        {
-            busy.insert(container.name.clone());
-        }
-    }
-    busy
+    user_container_statuses(pod)
+        .into_iter()
+        .filter(|container| {
+            container.state.as_ref().is_some_and(|state| {
+                state.running.is_some() || (state.waiting.is_some() && have_stages_passed)
+            })
+        })
+        .map(|container| container.name.clone())
+        .collect()
 }
 
 /// Whether a Job's pods end with their last stage: no other container runs then, and no other pods follow.

@@ -23,13 +23,13 @@ impl Member {
         if waited > STEPS_BEFORE_SLEEP_WITHIN && self.sleeps_after(outcome) {
             return Vec::new();
         }
-        let mut running = Vec::new();
-        for (runner, after) in self.after_k6(outcome) {
-            if let AfterK6::StillRunning(container) = after {
-                running.push((runner, container));
-            }
-        }
-        running
+        self.after_k6(outcome)
+            .into_iter()
+            .filter_map(|(runner, after)| match after {
+                AfterK6::StillRunning(container) => Some((runner, container)),
+                _ => None,
+            })
+            .collect()
     }
 
     pub fn has_running_steps(&self, outcome: &Outcome) -> bool {
@@ -51,20 +51,19 @@ impl Member {
 
     /// This Job's runners whose containers had not ended as their k6 did at the last poll.
     pub fn after_k6(&self, outcome: &Outcome) -> Vec<(RunnerName, AfterK6)> {
-        let mut all = Vec::new();
-        for runner in &outcome.runners {
-            let is_of_this_job = runner
-                .script
-                .as_ref()
-                .is_none_or(|script| *script == self.script());
-            if is_of_this_job
-                && outcome.has_taken_part(runner)
-                && let Some(after) = self.after_k6_of(runner, outcome)
-            {
-                all.push((runner.name.clone(), after));
-            }
-        }
-        all
+        let own_script = self.script();
+        outcome
+            .runners
+            .iter()
+            .filter(|runner| {
+                runner
+                    .script
+                    .as_ref()
+                    .is_none_or(|script| *script == own_script)
+            })
+            .filter(|runner| outcome.has_taken_part(runner))
+            .filter_map(|runner| Some((runner.name.clone(), self.after_k6_of(runner, outcome)?)))
+            .collect()
     }
 
     fn after_k6_of(&self, runner: &Runner, outcome: &Outcome) -> Option<AfterK6> {

@@ -131,15 +131,14 @@ impl Prometheus {
         let answer = self
             .ask(&self.url("query_range", &parameters), query)
             .await?;
-        let mut result = Vec::new();
-        for (series, name) in answer.iter().zip(distinct_names(&answer)) {
-            let mut readings = Vec::new();
-            for (to, value) in series.samples() {
-                readings.push(Reading { from: to - step, to, value, ..Reading::default() });
-            }
-            result.push((name, readings));
-        }
-        Ok(result)
+        let readings = answer.iter().map(|series| {
+            series
+                .samples()
+                .into_iter()
+                .map(|(to, value)| Reading { from: to - step, to, value, ..Reading::default() })
+                .collect()
+        });
+        Ok(distinct_names(&answer).into_iter().zip(readings).collect())
     }
 
     /// `subject`: what to call the query if there is a problem.

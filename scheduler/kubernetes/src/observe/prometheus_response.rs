@@ -67,31 +67,28 @@ pub fn distinct_names(all: &[TimeSeries]) -> Vec<String> {
 
 impl TimeSeries {
     fn name(&self, labels: &[&str]) -> String {
-        let mut parts = Vec::new();
-        for label in labels {
-            match self.labels.get(*label) {
-                Some(value) if *label == METRIC_NAME => parts.push(value.clone()),
-                Some(value) => parts.push(format!("{label}={value}")),
-                None => {}
-            }
-        }
+        let parts: Vec<_> = labels
+            .iter()
+            .filter_map(|label| self.labels.get_key_value(*label))
+            .map(|(label, value)| match label.as_str() {
+                METRIC_NAME => value.clone(),
+                _ => format!("{label}={value}"),
+            })
+            .collect();
         clean_text(&parts.join(", "))
     }
 
     /// The values by Unix time, without those that cannot be calculated with.
     pub fn samples(&self) -> BTreeMap<i64, f64> {
-        let mut samples = BTreeMap::new();
-        for (time, text) in &self.values {
-            let second = time.round() as i64;
-            let is_valid_time = DateTime::from_timestamp_secs(second).is_some();
-            if is_valid_time
-                && let Ok(value) = text.parse::<f64>()
-                && value.is_finite()
-            {
-                samples.insert(second, clean_number(value));
-            }
-        }
-        samples
+        self.values
+            .iter()
+            .filter_map(|(time, text)| {
+                let second = time.round() as i64;
+                let value: f64 = text.parse().ok()?;
+                let is_valid_time = DateTime::from_timestamp_secs(second).is_some();
+                (is_valid_time && value.is_finite()).then(|| (second, clean_number(value)))
+            })
+            .collect()
     }
 }
 

@@ -40,29 +40,28 @@ pub fn add_throttling(observed: &mut ObservedPods, answer: &[TimeSeries]) {
 
 /// The counters of one metric, by their other labels. Both counters of a container have the same ones.
 fn counters(answer: &[TimeSeries], metric: &str) -> BTreeMap<Labels, Counter> {
-    let mut counters = BTreeMap::new();
-    for series in answer {
-        let mut labels = series.labels.clone();
-        if labels.remove(METRIC_NAME).as_deref() == Some(metric) {
-            counters.insert(labels, series.samples());
-        }
-    }
-    counters
+    answer
+        .iter()
+        .filter_map(|series| {
+            let mut labels = series.labels.clone();
+            let name = labels.remove(METRIC_NAME)?;
+            (name == metric).then(|| (labels, series.samples()))
+        })
+        .collect()
 }
 
 /// The share of throttled periods from each sample to the next.
 fn shares(throttled: &Counter, all: &Counter) -> Vec<Reading> {
-    let mut readings = Vec::new();
-    for (&from, &to) in all.keys().zip(all.keys().skip(1)) {
-        if let Some(throttled_periods) = increase(throttled, from, to)
-            && let Some(periods) = increase(all, from, to)
-        {
+    let intervals = all.keys().zip(all.keys().skip(1));
+    intervals
+        .filter_map(|(&from, &to)| {
+            let throttled_periods = increase(throttled, from, to)?;
+            let periods = increase(all, from, to)?;
             // An idle container runs in no period at all.
             let value = (throttled_periods / periods.max(1.0)).min(1.0);
-            readings.push(Reading { from, to, value, ..Reading::default() });
-        }
-    }
-    readings
+            Some(Reading { from, to, value, ..Reading::default() })
+        })
+        .collect()
 }
 
 /// `None` if a sample is missing, or if the counter was reset.

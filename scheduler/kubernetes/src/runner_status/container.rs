@@ -31,9 +31,10 @@ pub fn container_status(
         return waiting_or_stuck(why);
     }
 
-    let mut statuses: Vec<&ContainerStatus> = Vec::new();
-    statuses.extend(pod_status.init_container_statuses.iter().flatten());
-    statuses.extend(pod_status.container_statuses.iter().flatten());
+    let init_statuses = pod_status.init_container_statuses.iter().flatten();
+    let statuses: Vec<&ContainerStatus> = init_statuses
+        .chain(pod_status.container_statuses.iter().flatten())
+        .collect();
     let in_spec = stage_container(pod, stage);
     let stage_container_name = in_spec.as_ref().map(|container| &container.spec.name);
     let container_of_stage = statuses

@@ -98,20 +98,15 @@ fn is_quota_large_enough(message: &str, pods: usize) -> bool {
 
 /// Parses the amounts after a label in a message, such as `limits.cpu=2,pods=1` after `requested: `.
 fn amounts_after<'a>(message: &'a str, label: &str) -> BTreeMap<&'a str, f64> {
-    let mut amounts = BTreeMap::new();
     let Some((_before, after)) = message.split_once(label) else {
-        return amounts;
+        return BTreeMap::new();
     };
     // The amounts are separated by commas only. The next label comes after a comma and a space.
     let list = after.split(", ").next().unwrap_or_default();
-    for amount in list.split(',') {
-        if let Some((resource, quantity_text)) = amount.split_once('=')
-            && let Some(quantity) = parse_quantity(quantity_text)
-        {
-            amounts.insert(resource, quantity);
-        }
-    }
-    amounts
+    list.split(',')
+        .filter_map(|amount| amount.split_once('='))
+        .filter_map(|(resource, quantity)| Some((resource, parse_quantity(quantity)?)))
+        .collect()
 }
 
 #[cfg(test)]

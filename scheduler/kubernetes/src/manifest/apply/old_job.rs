@@ -138,10 +138,11 @@ fn is_overdue(pod: &Pod, job: &Job, waited: Duration) -> bool {
 
 /// `load-0-x7k2p on node2, load-1-b5m9q on node2`
 fn pods_text(pods: &[Pod]) -> String {
-    let mut texts = Vec::new();
-    for pod in pods.iter().take(MAX_LISTED_PODS) {
-        texts.push(name_with_node(&RunnerName::new(pod.name_any()), job_objects::node_of(pod)));
-    }
+    let texts: Vec<_> = pods
+        .iter()
+        .take(MAX_LISTED_PODS)
+        .map(|pod| name_with_node(&RunnerName::new(pod.name_any()), job_objects::node_of(pod)))
+        .collect();
     match pods.len() - texts.len() {
         0 => texts.join(", "),
         others => format!("{} and {others} more", texts.join(", ")),

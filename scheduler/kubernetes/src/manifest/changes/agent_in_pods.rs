@@ -105,11 +105,11 @@ pub fn start_agent_of_image(container: &PodContainer, json: &mut Value) -> Resul
 fn check_shell(container: &PodContainer) -> Result<(), Error> {
     let name = &container.spec.name;
     // What the shell starts for each `k6 run`, such as `k6` or `/opt/k6`.
-    let mut programs = Vec::new();
-    for word in container.command().words {
-        programs.extend(k6_in_shell(&word.to_string_lossy()));
-    }
-    for program in &programs {
+    let words = container.command().words;
+    let programs = words
+        .iter()
+        .flat_map(|word| k6_in_shell(&word.to_string_lossy()));
+    for program in programs {
         // The shell does not look up a path on the PATH, so it would bypass the agent.
         if program.contains('/') {
             return Err(Error::Usage(format!(
@@ -146,11 +146,11 @@ pub fn add_unpacking(pod: &mut Value, first_container: &PodContainer, package: &
     insert(&mut pod["initContainers"], 0, [unpacking]);
 
     // A projected volume shows the files of all the parts' ConfigMaps in one directory.
-    let mut sources = Vec::new();
-    for (name, _content) in parts {
-        // The parts are deleted after the run. With `optional`, a pod that starts later does not wait for them forever.
-        sources.push(json!({"configMap": {"name": name, "optional": true}}));
-    }
+    // The parts are deleted after the run. With `optional`, a pod that starts later does not wait for them forever.
+    let sources: Vec<_> = parts
+        .iter()
+        .map(|(name, _content)| json!({"configMap": {"name": name, "optional": true}}))
+        .collect();
     let volume = json!({"name": "tminus-parts", "projected": {"sources": sources}});
     append(&mut pod["volumes"], volume);
     append(&mut pod["volumes"], json!({"name": "tminus", "emptyDir": {}}));

@@ -99,10 +99,10 @@ impl Manifest {
                 start_agent_of_image(&stage.container, container)?;
             }
         }
-        let mut container_pointers = Vec::new();
-        for stage in &stages {
-            container_pointers.push(stage.container.json_pointer());
-        }
+        let container_pointers: Vec<_> = stages
+            .iter()
+            .map(|stage| stage.container.json_pointer())
+            .collect();
         // Give the agents the service account's token. This must happen before the account is set below, because
         // `mount_token` checks whether the manifest itself names one.
         mount_token(pod, &container_pointers);

@@ -77,15 +77,14 @@ pub fn limits_text(container: &Value) -> String {
     let Some(limits) = container["resources"]["limits"].as_object() else {
         return String::new();
     };
-    let mut texts = Vec::new();
-    for (name, amount) in limits {
-        let setting = match amount.as_str() {
+    let texts: Vec<_> = limits
+        .iter()
+        .map(|(name, amount)| match amount.as_str() {
             Some(text) => format!("{name}={text}"),
             // YAML reads `cpu: 2` as a number.
             None => format!("{name}={amount}"),
-        };
-        texts.push(setting);
-    }
+        })
+        .collect();
     texts.join(",")
 }
 

@@ -41,16 +41,12 @@ pub fn passed_options_of_k6(options: &JobOptions) -> Vec<Value> {
 }
 
 pub fn passed_variables_of_k6(options: &JobOptions) -> Vec<(&str, String)> {
-    let mut variables = Vec::new();
-    for name in &options.env {
-        if name.starts_with(PREFIX_OF_OPTIONS)
-            && !name.contains('=')
-            && let Ok(value) = env::var(name)
-        {
-            variables.push((name.as_str(), value));
-        }
-    }
-    variables
+    options
+        .env
+        .iter()
+        .filter(|name| name.starts_with(PREFIX_OF_OPTIONS) && !name.contains('='))
+        .filter_map(|name| Some((name.as_str(), env::var(name).ok()?)))
+        .collect()
 }
 
 /// The variables of this process that the script or k6 would read, and that the command does not set.
@@ -61,16 +57,16 @@ pub fn variables_set_here(read_by_script: &BTreeSet<String>, k6: &K6Command) -> 
             .iter()
             .any(|flag| flag.split('=').next() == Some(name))
     };
-    let mut names = Vec::new();
-    for (name, _value) in env::vars_os() {
-        let name = name.to_string_lossy().into_owned();
-        let is_option = name.starts_with(PREFIX_OF_OPTIONS) && !HARMLESS_OPTIONS.contains(&&*name);
-        // The agent sets `TMINUS_…` itself.
-        let is_for_script = read_by_script.contains(&name) && !name.starts_with("TMINUS_");
-        if (is_option || is_for_script) && !has_flag(&name) {
-            names.push(name);
-        }
-    }
+    let mut names: Vec<_> = env::vars_os()
+        .map(|(name, _value)| name.to_string_lossy().into_owned())
+        .filter(|name| {
+            let is_option =
+                name.starts_with(PREFIX_OF_OPTIONS) && !HARMLESS_OPTIONS.contains(&name.as_str());
+            // The agent sets `TMINUS_…` itself.
+            let is_for_script = read_by_script.contains(name) && !name.starts_with("TMINUS_");
+            (is_option || is_for_script) && !has_flag(name)
+        })
+        .collect();
     names.sort();
     names
 }

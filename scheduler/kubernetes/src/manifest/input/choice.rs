@@ -101,11 +101,13 @@ fn no_test_error(objects: &[Value], files: &str) -> Error {
             ));
         }
     }
-    let mut kinds_and_names = Vec::new();
-    for object in objects {
-        let kind = object["kind"].as_str().unwrap_or("?");
-        kinds_and_names.push(format!("{kind} {}", name_of(object)));
-    }
+    let kinds_and_names: Vec<_> = objects
+        .iter()
+        .map(|object| {
+            let kind = object["kind"].as_str().unwrap_or("?");
+            format!("{kind} {}", name_of(object))
+        })
+        .collect();
     let others = if kinds_and_names.is_empty() {
         "it has no objects".to_owned()
     } else {

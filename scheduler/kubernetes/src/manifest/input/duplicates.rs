@@ -88,16 +88,12 @@ fn key_of(item: &Value, key: &[&str]) -> Option<Vec<Value>> {
     if item[required_field].is_null() {
         return None;
     }
-    let mut values = Vec::new();
-    for field in key {
-        let mut value = item[*field].clone();
+    let values = key.iter().map(|field| match &item[*field] {
         // Kubernetes uses TCP if the manifest names no protocol.
-        if *field == "protocol" && value.is_null() {
-            value = Value::from("TCP");
-        }
-        values.push(value);
-    }
-    Some(values)
+        Value::Null if *field == "protocol" => Value::from("TCP"),
+        value => value.clone(),
+    });
+    Some(values.collect())
 }
 
 #[cfg(test)]

@@ -143,17 +143,15 @@ fn refuse_kustomization(path: &Path) -> Result<(), Error> {
 
 /// The manifests in a directory, sorted by name. Subdirectories are skipped.
 fn find_manifests(directory: &Path) -> Result<Vec<PathBuf>, Error> {
-    let mut files = Vec::new();
-    for entry in fs::read_dir(directory)
-        .map_err(on_file(directory))?
+    let entries = fs::read_dir(directory).map_err(on_file(directory))?;
+    let mut files: Vec<_> = entries
         .flatten()
-    {
-        let path = entry.path();
-        let extension = path.extension().unwrap_or_default();
-        if extension == "yaml" || extension == "yml" || extension == "json" {
-            files.push(path);
-        }
-    }
+        .map(|entry| entry.path())
+        .filter(|path| {
+            let extension = path.extension().unwrap_or_default();
+            extension == "yaml" || extension == "yml" || extension == "json"
+        })
+        .collect();
     files.sort();
     Ok(files)
 }

@@ -40,10 +40,7 @@ pub(crate) async fn make_manifests(options: &JobOptions) -> Result<Vec<Manifest>
     let paths = Vec::from_iter(options.scripts.iter().map(PathBuf::as_path));
     let names = script_names(&paths)?;
     // Without `--runners`, each script has one runner in each cluster.
-    let mut default_counts = Vec::new();
-    for name in &names {
-        default_counts.push((name.as_str(), 1));
-    }
+    let default_counts: Vec<_> = names.iter().map(|name| (name.as_str(), 1)).collect();
     let runners_by_script_and_cluster = options.count_runners(&default_counts)?;
     let mut manifests = Vec::new();
     for (position, script) in paths.iter().enumerate() {
@@ -92,12 +89,12 @@ async fn make_manifest(
         FILES_DIRECTORY
     };
     let k6_in_pod = rewrite_paths(&k6, |path| path_in_pod(path, &script_files, directory_in_pod));
-    let mut arguments = Vec::new();
     // Skip the first word, `k6`, because the image starts k6 by itself.
-    for word in &k6_in_pod.words[1..] {
+    let arguments: Vec<_> = k6_in_pod.words[1..]
+        .iter()
         // Escape each `$`, because Kubernetes would replace `$(NAME)` with an environment variable.
-        arguments.push(escape(&word.to_string_lossy()));
-    }
+        .map(|word| escape(&word.to_string_lossy()))
+        .collect();
 
     Ok(Manifest {
         job: make_job(name, &arguments, options),
@@ -173,15 +170,16 @@ fn place_in_one_directory(script: &Path, mut files: BTreeSet<PathBuf>) -> Vec<Sc
 
     let mut script_then_others = vec![script.to_owned()];
     script_then_others.extend(files);
-    let mut script_files = Vec::new();
-    for path in script_then_others {
-        let path_below = path
-            .strip_prefix(common_directory)
-            .expect("this directory has all files");
-        let relative_path = path_below.display().to_string();
-        script_files.push(ScriptFile { path, relative_path });
-    }
-    script_files
+    script_then_others
+        .into_iter()
+        .map(|path| {
+            let path_below = path
+                .strip_prefix(common_directory)
+                .expect("this directory has all files");
+            let relative_path = path_below.display().to_string();
+            ScriptFile { path, relative_path }
+        })
+        .collect()
 }
 
 /// The path in a pod for a file on this machine. `None` if the pods do not get it.

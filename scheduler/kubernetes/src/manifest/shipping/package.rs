@@ -75,11 +75,11 @@ impl Package {
 
     /// Each ConfigMap's name, and its part of the archive. A pod joins the parts in the order of these names.
     pub fn parts(&self) -> Vec<(String, &[u8])> {
-        let mut parts = Vec::new();
-        for (number, content) in self.archive.chunks(PART_SIZE).enumerate() {
-            parts.push((format!("{}-{number:02}", self.name), content));
-        }
-        parts
+        self.archive
+            .chunks(PART_SIZE)
+            .enumerate()
+            .map(|(number, content)| (format!("{}-{number:02}", self.name), content))
+            .collect()
     }
 }
 
