@@ -75,7 +75,10 @@ mod tests {
             (json!({"vus": 2, "duration": "3s"}), None, vec![]),
             (Value::Null, None, vec![]),
         ] {
-            let expected = Vec::from_iter(milliseconds.into_iter().map(Duration::from_millis));
+            let expected: Vec<_> = milliseconds
+                .into_iter()
+                .map(Duration::from_millis)
+                .collect();
             let load = ScriptLoad::of_options(&options);
             assert_eq!(load.arrivals(part).intervals, expected, "{options}");
         }

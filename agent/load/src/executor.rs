@@ -381,7 +381,7 @@ mod tests {
     fn ramp(stages: &[(&str, u64)]) -> Executor {
         let as_json =
             |(duration, target): &(&str, u64)| json!({"duration": duration, "target": target});
-        let stages = Vec::from_iter(stages.iter().map(as_json));
+        let stages: Vec<_> = stages.iter().map(as_json).collect();
         let options =
             json!({"executor": "ramping-arrival-rate", "timeUnit": null, "stages": stages});
         Executor::deserialize(options).expect("it is an executor")

@@ -22,7 +22,10 @@ impl Segment {
         boundaries.extend(sequence.unwrap_or_default().split(',').filter_map(fraction));
         boundaries.sort_by(f64::total_cmp);
         boundaries.dedup();
-        let lengths = Vec::from_iter(boundaries.windows(2).map(|pair| pair[1] - pair[0]));
+        let lengths: Vec<_> = boundaries
+            .windows(2)
+            .map(|pair| pair[1] - pair[0])
+            .collect();
         let own = boundaries.iter().position(|boundary| *boundary == from)?;
         (own < lengths.len()).then_some(Self { lengths, own })
     }
@@ -40,7 +43,7 @@ impl Segment {
     /// How many of a scenario's iterations it gets.
     pub fn own_iterations(&self, all_iterations: u64, all_vus: u64) -> u64 {
         let vus = deal(all_vus, &self.lengths);
-        let shares = Vec::from_iter(vus.iter().map(|vus| *vus as f64 / all_vus as f64));
+        let shares: Vec<_> = vus.iter().map(|vus| *vus as f64 / all_vus as f64).collect();
         // In each full round, each VU gets one iteration.
         let full_rounds = all_iterations / all_vus;
         full_rounds * vus[self.own] + deal(all_iterations % all_vus, &shares)[self.own]
@@ -49,7 +52,7 @@ impl Segment {
 
 /// Deals out items one by one. Each goes to the largest share that is not ahead yet, or to the first of equal ones.
 fn deal(items: u64, shares: &[f64]) -> Vec<u64> {
-    let mut largest_first = Vec::from_iter(0..shares.len());
+    let mut largest_first: Vec<_> = (0..shares.len()).collect();
     largest_first.sort_by_key(|position| -(shares[*position] / ROUNDING_ERROR).round() as i64);
     let mut counts = vec![0; shares.len()];
     for dealt in 0..items {

@@ -15,7 +15,9 @@ pub fn uneven_split(
     runners: u64,
     numbers: &[RepeatedNumber],
 ) -> Option<UnevenSplit> {
-    let vus = Vec::from_iter((0..runners).map(|index| vus_of_runner(load, index, runners)));
+    let vus: Vec<_> = (0..runners)
+        .map(|index| vus_of_runner(load, index, runners))
+        .collect();
     let (first, last) = (*vus.first()?, *vus.last()?);
     let is_beyond_one_round = first > last + 1;
     let is_lopsided =
@@ -89,7 +91,9 @@ fn too_few_pre_allocated(scenario: &ScenarioLoad, runners: u64) -> Option<Scenar
 
 fn shares(vus_by_runner: &[u64]) -> Vec<VuShare> {
     let alike = vus_by_runner.chunk_by(|a, b| a == b);
-    Vec::from_iter(alike.map(|runners| VuShare { runners: runners.len() as u64, vus: runners[0] }))
+    alike
+        .map(|runners| VuShare { runners: runners.len() as u64, vus: runners[0] })
+        .collect()
 }
 
 #[cfg(test)]
@@ -111,11 +115,12 @@ mod tests {
     }
 
     fn among_three(scenarios: &[Value], numbers: &[RepeatedNumber]) -> Option<UnevenSplit> {
-        let named = scenarios
+        let named: Value = scenarios
             .iter()
             .enumerate()
-            .map(|(index, scenario)| (index.to_string(), scenario.clone()));
-        let load = ScriptLoad::of_options(&json!({"scenarios": Value::from_iter(named)}));
+            .map(|(index, scenario)| (index.to_string(), scenario.clone()))
+            .collect();
+        let load = ScriptLoad::of_options(&json!({"scenarios": named}));
         uneven_split(&load, 3, numbers)
     }
 
@@ -133,7 +138,10 @@ mod tests {
             (vec![rate(1, 1)], vec![(1, 1), (2, 0)]),
         ] {
             let shares = among_three(&scenarios, &[]).unwrap_or_default().shares;
-            let shares = Vec::from_iter(shares.iter().map(|share| (share.runners, share.vus)));
+            let shares: Vec<_> = shares
+                .iter()
+                .map(|share| (share.runners, share.vus))
+                .collect();
             assert_eq!(shares, expected, "{scenarios:?}");
         }
     }

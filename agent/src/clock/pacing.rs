@@ -157,7 +157,7 @@ mod tests {
     /// How long it takes until all runners have had an answer from a model of NTPsec's default limit.
     fn seconds_until_all_know_the_time(runners: usize, random: &mut StdRng) -> Option<u64> {
         let began = Instant::now();
-        let mut all = Vec::from_iter((0..runners).map(|_| (Pace::default(), None)));
+        let mut all: Vec<_> = (0..runners).map(|_| (Pace::default(), None)).collect();
         let mut score = 0.0;
         for second in 0..180 {
             let now = began + Duration::from_secs(second);

@@ -177,7 +177,9 @@ fn does_start_fail(runners: usize, error: f64, network: Network, seed: u64) -> b
         score: 0.0,
         asked_at: 0.0,
     };
-    let mut all = Vec::from_iter((0..runners).map(|_| Runner::new(start_at, random)));
+    let mut all: Vec<_> = (0..runners)
+        .map(|_| Runner::new(start_at, random))
+        .collect();
     loop {
         all.sort_by(|a, b| a.next_measurement_at().total_cmp(&b.next_measurement_at()));
         if all[0].next_measurement_at() > start_at {

@@ -95,7 +95,7 @@ impl Message {
             Self::MaxWait(wait) => (key("max-wait"), serde_json::to_string(wait)?),
             Self::Rules(json) => (key("rules"), json.clone()),
             Self::Settings(settings) => {
-                let variables = BTreeMap::from_iter(settings.variables());
+                let variables: BTreeMap<_, _> = settings.variables().into_iter().collect();
                 (key("settings"), serde_json::to_string(&variables)?)
             }
             // Only the start plan's key has no suffix.

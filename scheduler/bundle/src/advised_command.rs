@@ -18,10 +18,10 @@ const LONGEST_SHOWN_WORD: usize = 15;
 /// `k6 inspect -e STAGE=test a.js`. `variables`: further ones that the runners set, such as `TMINUS_INDEX=0`.
 pub fn inspect_command(k6: &K6Command, variables: &[(&str, String)]) -> String {
     let k6 = k6.clone().with_env_flags(variables);
-    let left_out = Vec::from_iter(
-        k6.flag_names()
-            .filter(|name| !FLAGS_FOR_INSPECT.contains(name)),
-    );
+    let left_out: Vec<_> = k6
+        .flag_names()
+        .filter(|name| !FLAGS_FOR_INSPECT.contains(name))
+        .collect();
     command_line(&k6, "inspect", &left_out.join(" "))
 }
 
@@ -32,12 +32,11 @@ pub fn archive_command(k6: &K6Command) -> String {
 
 fn command_line(k6: &K6Command, action: &str, left_out_flags: &str) -> String {
     let words = k6.with_action(action, &[], left_out_flags, |_flag, _value| None);
-    Vec::from_iter(
-        words
-            .iter()
-            .map(|word| word_for_shell(&word.to_string_lossy())),
-    )
-    .join(" ")
+    let quoted: Vec<_> = words
+        .iter()
+        .map(|word| word_for_shell(&word.to_string_lossy()))
+        .collect();
+    quoted.join(" ")
 }
 
 fn word_for_shell(word: &str) -> String {

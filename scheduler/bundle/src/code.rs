@@ -98,7 +98,7 @@ impl<'a> ScriptCode<'a> {
     /// `files`: the script and the files that it opens.
     pub fn facts(&self, files: &BTreeSet<PathBuf>) -> Result<CodeFacts, Error> {
         let modules = self.read_modules(files)?;
-        let env_names = Vec::from_iter(modules.iter().map(|module| &module.env_names));
+        let env_names: Vec<_> = modules.iter().map(|module| &module.env_names).collect();
         let mut facts = CodeFacts { variables: variables_of(&env_names), ..CodeFacts::default() };
         facts.imports_urls = self.imports_urls(&modules);
         facts.may_open_other_files = self.opens_unknown_files(&modules)
@@ -394,7 +394,8 @@ mod tests {
             let project = Project::of_script(&script, &[]);
             let facts = ScriptCode::new(&script, &project, &k6).facts(&[script.clone()].into());
             let variables = facts.expect("it can be read").variables;
-            assert_eq!(Vec::from_iter(variables).join(" "), expected, "{code}");
+            let names: Vec<_> = variables.into_iter().collect();
+            assert_eq!(names.join(" "), expected, "{code}");
         }
     }
 

@@ -194,7 +194,7 @@ mod tests {
             }
             // A completely unknown path matches no files.
             paths.remove("*");
-            let paths = Vec::from_iter(paths);
+            let paths: Vec<_> = paths.into_iter().collect();
             assert_eq!(paths.join(" "), expected, "{code}");
         }
     }

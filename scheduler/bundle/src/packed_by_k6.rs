@@ -114,7 +114,7 @@ fn archive_command(k6: &K6Command, script: &Path, runners: usize, archive: &Path
     let archive = archive.to_string_lossy();
     let variables =
         variables_of_first_runner(runners).map(|(name, value)| format!("--env={name}={value}"));
-    let mut added_words = Vec::from_iter(variables.iter().map(String::as_str));
+    let mut added_words: Vec<_> = variables.iter().map(String::as_str).collect();
     added_words.extend(["--exclude-env-vars", "--archive-out", &archive]);
     let prefixed_script = format!("{ROOT}{}", script.display());
     // This is called for the value of each flag, and for the script's path, which has no flag name. `None` keeps the

@@ -96,9 +96,11 @@ impl Jobs {
                 context_options.insert(format!(" --context {context}"));
             }
         }
-        let mut options = String::from_iter(job_options);
+        let mut options: String = job_options.into_iter().collect();
         // If the namespaces differ, each comes from its kubeconfig context, and `-n` would override all of them.
-        if let [only_namespace] = Vec::from_iter(namespaces).as_slice() {
+        if namespaces.len() == 1
+            && let Some(only_namespace) = namespaces.first()
+        {
             options += &format!(" -n {only_namespace}");
         }
         options.extend(context_options);
@@ -139,7 +141,7 @@ impl Jobs {
     pub fn stages(&self) -> Result<Vec<Stage>, Error> {
         let job = &self.members[0].watched.job;
         let mut stages = Stage::named(&job_objects::stages(job)?);
-        let containers_by_job = Vec::from_iter(self.members.iter().map(Member::stage_containers));
+        let containers_by_job: Vec<_> = self.members.iter().map(Member::stage_containers).collect();
         for (position, stage) in stages.iter_mut().enumerate() {
             let mut containers = containers_by_job.iter().map(|of_job| &of_job[position]);
             if containers_by_job[0][position].is_added_warm_up() {
@@ -177,13 +179,13 @@ impl Jobs {
 /// clusters `eu` and `us`, `Job checkout in load-test of eu, us`.
 fn display_name(members: &[Member]) -> String {
     // A script goes by the name of its Job, so these are the Jobs' names.
-    let mut jobs = Vec::from_iter(members.iter().map(Member::script));
+    let mut jobs: Vec<_> = members.iter().map(Member::script).collect();
     jobs.sort();
     jobs.dedup();
     let word = if jobs.len() > 1 { "Jobs" } else { "Job" };
     let namespace = members[0].watched.job.namespace().unwrap_or_default();
     let mut name = format!("{word} {} in {namespace}", jobs.join(", "));
-    let mut clusters = Vec::from_iter(members.iter().filter_map(Member::cluster_name));
+    let mut clusters: Vec<_> = members.iter().filter_map(Member::cluster_name).collect();
     clusters.sort();
     clusters.dedup();
     if !clusters.is_empty() && members.len() > 1 {

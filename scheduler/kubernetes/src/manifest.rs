@@ -115,8 +115,10 @@ impl Manifest {
             .collect();
         sizes.sort();
         let largest = sizes.iter().rev().take(3);
-        let texts = largest.map(|(size, path)| format!("{path} ({})", bytes_text(*size as f64)));
-        Vec::from_iter(texts).join(", ")
+        let texts: Vec<_> = largest
+            .map(|(size, path)| format!("{path} ({})", bytes_text(*size as f64)))
+            .collect();
+        texts.join(", ")
     }
 
     /// The resource limits in a Job that was created for a script, such as `cpu=2,memory=2Gi`.

@@ -51,7 +51,7 @@ pub fn runners(stage: &StageName, cluster: &ClusterState) -> Vec<Runner> {
         .reports
         .iter()
         .filter(|report| report.start.is_some());
-    let started_stages = HashSet::<_>::from_iter(started.map(|report| &report.stage));
+    let started_stages: HashSet<_> = started.map(|report| &report.stage).collect();
     for report in &cluster.reports {
         // A runner that is too late for a stage is about to skip it.
         let awaits_start = report.phase <= Phase::Ready && !started_stages.contains(&report.stage);
@@ -106,10 +106,8 @@ pub fn runners(stage: &StageName, cluster: &ClusterState) -> Vec<Runner> {
     }
     // A pod that is gone since an earlier test keeps its place until another one takes it.
     let free_places = pods_at_once(&cluster.job).saturating_sub(runners.len());
-    for name in BTreeSet::from_iter(of_first_test.into_keys())
-        .into_iter()
-        .take(free_places)
-    {
+    let gone: BTreeSet<_> = of_first_test.into_keys().collect();
+    for name in gone.into_iter().take(free_places) {
         runners.push(Runner::new(name, None, ended_without_code("pod gone")));
     }
     for runner in &mut runners {

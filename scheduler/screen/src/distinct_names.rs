@@ -8,7 +8,7 @@ const SEPARATORS: [char; 4] = [' ', '/', '?', '&'];
 /// The lines of each name. A long one loses its query and then its middle. If it would look like another, it loses the
 /// beginning that they share instead, and if even that does not help, it is wrapped.
 pub fn fit_names(names: &[&str], columns: usize) -> Vec<Vec<String>> {
-    let plain = Vec::from_iter(names.iter().map(|name| shorten(name, columns)));
+    let plain: Vec<_> = names.iter().map(|name| shorten(name, columns)).collect();
     let mut short = plain.clone();
     for (index, name) in names.iter().enumerate() {
         let shared_lengths =

@@ -110,10 +110,13 @@ impl Grid {
                 placed.remove(position);
             }
         }
-        let stretched = Vec::from_iter(placed.iter().map(|column| Placed {
-            index: column.index,
-            width: column.width.max(USUAL_COLUMN_WIDTH),
-        }));
+        let stretched: Vec<_> = placed
+            .iter()
+            .map(|column| Placed {
+                index: column.index,
+                width: column.width.max(USUAL_COLUMN_WIDTH),
+            })
+            .collect();
         if names_width + total_width(&stretched) <= columns {
             stretched
         } else {
@@ -123,10 +126,11 @@ impl Grid {
 
     /// The lines of each row's name.
     fn name_lines(&self, room: usize) -> Vec<Vec<String>> {
-        let names = self.rows.iter().map(|row| row.name.as_str());
+        let names: Vec<_> = self.rows.iter().map(|row| row.name.as_str()).collect();
         match self.long_names {
-            LongNames::Shorten => fit_names(&Vec::from_iter(names), room),
+            LongNames::Shorten => fit_names(&names, room),
             LongNames::Wrap => names
+                .iter()
                 .map(|name| wrap(name, room, LongPaths::Break))
                 .collect(),
         }

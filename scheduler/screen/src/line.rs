@@ -97,7 +97,11 @@ impl Line {
 /// Without colours, and without spaces at the end.
 impl fmt::Display for Line {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let text = String::from_iter(self.parts.iter().map(|(_tone, text)| text.as_str()));
+        let text: String = self
+            .parts
+            .iter()
+            .map(|(_tone, text)| text.as_str())
+            .collect();
         f.write_str(text.trim_end())
     }
 }

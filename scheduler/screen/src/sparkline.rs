@@ -31,7 +31,7 @@ impl Sparkline {
     }
 
     pub fn with_clipped_spikes(points: &[Point]) -> Self {
-        let mut sorted = Vec::from_iter(values(points));
+        let mut sorted: Vec<_> = values(points).collect();
         sorted.sort_by(f64::total_cmp);
         match sorted.get(sorted.len() * 4 / 5) {
             Some(&usual) if usual > 0.0 => Self::up_to(SPIKE_FACTOR * usual, points),

@@ -74,6 +74,7 @@ impl Stream {
 
     pub(crate) fn render(self, lines: &[Line]) -> String {
         let has_colours = self.has_colours();
-        Vec::from_iter(lines.iter().map(|line| line.render(has_colours))).join("\n")
+        let rendered: Vec<_> = lines.iter().map(|line| line.render(has_colours)).collect();
+        rendered.join("\n")
     }
 }

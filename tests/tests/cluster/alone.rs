@@ -107,7 +107,8 @@ fn the_runners_of_a_script_spread_over_nodes_that_could_each_hold_all() {
     });
     scheduler.signal(Signal::SIGKILL);
     kubectl(&["delete", "nodes", "--selector", "pool=spread"]);
-    assert_eq!(BTreeSet::from_iter(nodes.split_whitespace()).len(), 3, "{nodes}");
+    let distinct: BTreeSet<_> = nodes.split_whitespace().collect();
+    assert_eq!(distinct.len(), 3, "{nodes}");
 }
 
 /// Beside other tests, the runner may name the busy machine instead of its limit.

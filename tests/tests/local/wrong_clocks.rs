@@ -47,7 +47,11 @@ fn a_clock_that_was_never_set_is_not_fit() {
 
 /// How many requests the target got later than `seconds` after the first.
 fn requests_after(target: &Target, seconds: f64) -> f64 {
-    let times = Vec::from_iter(target.all_requests().into_iter().map(|(_path, time)| time));
+    let times: Vec<_> = target
+        .all_requests()
+        .into_iter()
+        .map(|(_path, time)| time)
+        .collect();
     let cut = *times.iter().min().expect("there is a load") + Duration::from_secs_f64(seconds);
     times.iter().filter(|time| **time >= cut).count() as f64
 }

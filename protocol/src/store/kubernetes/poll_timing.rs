@@ -110,7 +110,7 @@ mod tests {
     #[test]
     fn runners_that_have_the_plan_do_not_poll_together() {
         let pause = |_runner| PollHistory::default().next_poll(true).after;
-        let pauses = BTreeSet::from_iter((0..100).map(pause));
+        let pauses: BTreeSet<_> = (0..100).map(pause).collect();
         assert!(pauses.len() > 20, "{pauses:?}");
         let allowed = Duration::from_secs(10)..=Duration::from_secs(20);
         assert!(pauses.iter().all(|pause| allowed.contains(pause)));

@@ -18,11 +18,10 @@ const RUN_LINES: &str = "
 /// `is_split`: whether the command has `--split`.
 pub fn check_for_start(job: &Job, is_split: bool) -> Result<(), Error> {
     let containers = containers_of_job(job);
-    let runners = Vec::from_iter(
-        containers
-            .iter()
-            .filter(|container| is_meant_as_stage(container, &containers)),
-    );
+    let runners: Vec<_> = containers
+        .iter()
+        .filter(|container| is_meant_as_stage(container, &containers))
+        .collect();
     let mut changes = Vec::new();
     if lacks_index(job, &runners, is_split) {
         let pods = pods_at_once(job);
@@ -66,7 +65,7 @@ fn is_meant_as_stage(container: &PodContainer, all: &[PodContainer]) -> bool {
     if container.starts_agent() || container.runs_k6_without_agent() {
         return true;
     }
-    let stages = Vec::from_iter(all.iter().filter(|other| other.starts_agent()));
+    let stages: Vec<_> = all.iter().filter(|other| other.starts_agent()).collect();
     let has_image_of_stage = stages
         .iter()
         .any(|stage| stage.spec.image == container.spec.image);

@@ -104,9 +104,9 @@ impl Jobs {
         of_main_test: &StageSettings,
     ) -> Vec<RunnerSettings> {
         let all_stages = self.stages_with_containers(member).into_iter();
-        let remaining = Vec::from_iter(
-            all_stages.skip_while(|(stage, _)| stage.name != current.of_container()),
-        );
+        let remaining: Vec<_> = all_stages
+            .skip_while(|(stage, _)| stage.name != current.of_container())
+            .collect();
         let image = remaining
             .first()
             .map(|(_, container)| &container.spec.image);

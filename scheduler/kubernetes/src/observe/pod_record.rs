@@ -64,7 +64,7 @@ fn update_allowances(record: &mut PodRecord, pod: &Pod) {
     // Sidecars, such as a service mesh's proxy, can be init containers that keep running.
     let init_containers = spec.init_containers.iter().flatten();
     let sidecars = init_containers.filter(|init| init.restart_policy.as_deref() == Some("Always"));
-    let containers = Vec::from_iter(spec.containers.iter().chain(sidecars));
+    let containers: Vec<_> = spec.containers.iter().chain(sidecars).collect();
     let statuses = container_statuses(pod);
     let of_pod = spec.resources.as_ref();
     set_allowances(&mut record.total, &[of_pod]);
@@ -258,7 +258,8 @@ mod tests {
             let usages = [&record.total]
                 .into_iter()
                 .chain(record.containers.values());
-            assert_eq!(Vec::from_iter(usages.map(|usage| usage.cpu_allowance.limit)), expected);
+            let limits: Vec<_> = usages.map(|usage| usage.cpu_allowance.limit).collect();
+            assert_eq!(limits, expected);
             assert_eq!(record.total.memory_allowance.limit, Some(1_073_741_824.0));
             assert_eq!((record.workload.as_str(), record.revision.as_str()), ("cart", "5d9c7b"));
         }
@@ -356,8 +357,9 @@ mod tests {
                 record_pod(&mut observed, &pod(changes));
             }
             let events = observed.pods.values().flat_map(|pod| &pod.events);
-            let events =
-                Vec::from_iter(events.map(|event| (event.kind, event.at, event.recovered_at)));
+            let events: Vec<_> = events
+                .map(|event| (event.kind, event.at, event.recovered_at))
+                .collect();
             assert_eq!(events, expected, "{case}");
         }
     }

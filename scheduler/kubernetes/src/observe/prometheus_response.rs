@@ -45,7 +45,7 @@ pub fn distinct_names(all: &[TimeSeries]) -> Vec<String> {
         let longest = longest_values.entry(label.as_str()).or_insert(0);
         *longest = value.len().max(*longest);
     }
-    let mut shortest_first = Vec::from_iter(longest_values);
+    let mut shortest_first: Vec<_> = longest_values.into_iter().collect();
     shortest_first.sort_by_key(|(_label, length)| *length);
 
     let mut chosen = Vec::new();
@@ -55,7 +55,7 @@ pub fn distinct_names(all: &[TimeSeries]) -> Vec<String> {
             break;
         }
         chosen.push(label);
-        let names = BTreeSet::from_iter(all.iter().map(|series| series.name(&chosen)));
+        let names: BTreeSet<_> = all.iter().map(|series| series.name(&chosen)).collect();
         if names.len() > distinct {
             distinct = names.len();
         } else {

@@ -79,8 +79,9 @@ mod tests {
         let all = [(0, 100.0), (10, 200.0), (25, 200.0), (40, 10.0), (50, 20.0), (60, 30.0)];
         let throttled = [(0, 5.0), (10, 60.0), (25, 60.0), (40, 0.0), (50, 10.0)];
         let readings = shares(&throttled.into(), &all.into()).into_iter();
-        let found =
-            Vec::from_iter(readings.map(|reading| (reading.from, reading.to, reading.value)));
+        let found: Vec<_> = readings
+            .map(|reading| (reading.from, reading.to, reading.value))
+            .collect();
         assert_eq!(found, [(0, 10, 0.55), (10, 25, 0.0), (40, 50, 1.0)]);
     }
 }

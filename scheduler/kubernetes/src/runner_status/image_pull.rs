@@ -112,7 +112,7 @@ mod tests {
             let read = |event: &Value| {
                 Arc::new(serde_json::from_value(event.clone()).expect("it is an event"))
             };
-            let all = Vec::from_iter(events.iter().map(read));
+            let all: Vec<_> = events.iter().map(read).collect();
             let now = DateTime::from_timestamp_secs(30).expect("it is a time");
             assert_eq!(
                 status_of_pull(&container, &pod, &Events::new(&all), now),

@@ -95,9 +95,12 @@ pub fn time_until_reason(pod: &Pod, report: Option<&Report>) -> Option<Duration>
 ///
 /// `had_failed`: the answer when the pod was last seen.
 pub fn has_failed_by_itself(pod: &Pod, is_being_removed: bool, had_failed: bool) -> bool {
-    let statuses = Vec::from_iter(agent_container_statuses(pod).into_iter().flatten());
+    let statuses: Vec<_> = agent_container_statuses(pod)
+        .into_iter()
+        .flatten()
+        .collect();
     let ends = statuses.iter().filter_map(|status| termination(status));
-    let failures = Vec::from_iter(ends.filter(|end| end.exit_code != 0));
+    let failures: Vec<_> = ends.filter(|end| end.exit_code != 0).collect();
     if statuses.iter().any(|status| was_restarted(status))
         || failures.iter().any(|end| is_out_of_memory(end))
         || failure_by_storage(pod).is_some()

@@ -96,8 +96,11 @@ impl Manifest {
 /// Escapes a text for a container's arguments and variables, where Kubernetes replaces `$(NAME)` with a variable, and
 /// `$$` with `$`. Only [`POD_NAME`] is left for Kubernetes to replace.
 pub fn escape(text: &str) -> String {
-    let parts = text.split(POD_NAME).map(|part| part.replace('$', "$$"));
-    Vec::from_iter(parts).join(POD_NAME)
+    let parts: Vec<_> = text
+        .split(POD_NAME)
+        .map(|part| part.replace('$', "$$"))
+        .collect();
+    parts.join(POD_NAME)
 }
 
 /// Stands for the pod's name in the user's flags for k6, so that each runner can write a file of its own.

@@ -146,7 +146,8 @@ mod tests {
             let mut objects = objects;
             let names: Vec<String> = names.into_iter().map(str::to_owned).collect();
             let tests = take_tests(&mut objects, &names, "a.yaml").expect("there is one");
-            assert_eq!(Vec::from_iter(tests.iter().map(name_of)), chosen);
+            let taken: Vec<_> = tests.iter().map(name_of).collect();
+            assert_eq!(taken, chosen);
             let others: Vec<&str> = objects.iter().map(name_of).collect();
             assert_eq!(others, left, "{chosen:?}");
         }
@@ -165,7 +166,7 @@ mod tests {
             (vec![], None, "found 0, it has no objects"),
         ] {
             let mut objects = objects;
-            let names = Vec::from_iter(name.map(str::to_owned));
+            let names: Vec<_> = name.map(str::to_owned).into_iter().collect();
             let error = take_tests(&mut objects, &names, "a.yaml").expect_err("there is none");
             assert!(error.to_string().contains(says), "{error}");
         }

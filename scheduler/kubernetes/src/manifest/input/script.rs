@@ -37,7 +37,7 @@ const RUNNER_LABEL: &str = "tminus/runner";
 
 /// Creates a manifest for each of the user's scripts.
 pub(crate) async fn make_manifests(options: &JobOptions) -> Result<Vec<Manifest>, Error> {
-    let paths = Vec::from_iter(options.scripts.iter().map(PathBuf::as_path));
+    let paths: Vec<_> = options.scripts.iter().map(PathBuf::as_path).collect();
     let names = script_names(&paths)?;
     // Without `--runners`, each script has one runner in each cluster.
     let default_counts: Vec<_> = names.iter().map(|name| (name.as_str(), 1)).collect();

@@ -252,7 +252,10 @@ mod tests {
                 "containers": [{"name": regular, "image": image}],
             });
             let pod = serde_json::from_value(pod).expect("it is a pod");
-            let named = Vec::from_iter(named.map(|name| (StageName::main(), name.to_owned())));
+            let named: Vec<_> = named
+                .map(|name| (StageName::main(), name.to_owned()))
+                .into_iter()
+                .collect();
             let last = find_stages(job_objects::containers(&pod), &named)
                 .expect("one runs k6")
                 .pop()

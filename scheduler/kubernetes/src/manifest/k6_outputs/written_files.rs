@@ -169,7 +169,8 @@ fn values_of<'a>(setting: &str, k6: &'a K6Command, container: &'a PodContainer) 
     let prefix = format!("{name}=");
     let mut last_to_first = k6.values("env").into_iter().rev();
     let of_env_flag = last_to_first.find_map(|variable| variable.strip_prefix(&prefix));
-    Vec::from_iter(of_env_flag.or(container.variable(&name)))
+    let value = of_env_flag.or(container.variable(&name));
+    value.into_iter().collect()
 }
 
 /// False for standard output, and for devices.

@@ -46,7 +46,7 @@ impl Package {
     /// Deletes the ConfigMaps. Otherwise they would stay as long as the Job, which the user may keep for its logs.
     pub async fn delete(&self, client: &Client) {
         let parts = self.parts();
-        let names = Vec::from_iter(parts.into_iter().map(|(name, _content)| name));
+        let names: Vec<_> = parts.into_iter().map(|(name, _content)| name).collect();
         delete_config_maps(client, &names).await;
     }
 }
@@ -101,7 +101,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn all_parts_are_deleted_as_long_as_the_api_server_answers() {
-        let names = Vec::from_iter((0..20).map(|number| format!("part-{number}")));
+        let names: Vec<_> = (0..20).map(|number| format!("part-{number}")).collect();
         for (seconds, code, expected) in [(0, 200, 20), (5, 200, 20), (5, 404, 20), (3600, 200, 1)]
         {
             let (client, requests) = client_of_slow_server(Duration::from_secs(seconds), code);
