@@ -157,13 +157,15 @@ mod tests {
     /// How long it takes until all runners have had an answer from a model of NTPsec's default limit.
     fn seconds_until_all_know_the_time(runners: usize, random: &mut StdRng) -> Option<u64> {
         let began = Instant::now();
-        let mut all: Vec<_> = (0..runners).map(|_| (Pace::default(), None)).collect();
+        let mut all: Vec<(Pace, Option<Instant>)> =
+            (0..runners).map(|_| (Pace::default(), None)).collect();
         let mut score = 0.0;
         for second in 0..180 {
             let now = began + Duration::from_secs(second);
             score *= (-1.0_f64 / 20.0).exp();
             for (pace, stale_at) in &mut all {
-                if *stale_at > Some(now) || pace.check(now, Occasion::Regular).is_err() {
+                let is_fresh = stale_at.is_some_and(|at| at > now);
+                if is_fresh || pace.check(now, Occasion::Regular).is_err() {
                     continue;
                 }
                 score += 1.0;

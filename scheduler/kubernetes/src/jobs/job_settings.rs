@@ -18,7 +18,7 @@ impl Jobs {
     pub fn check_settings(&self, of_main_test: &StageSettings) -> Result<(), Error> {
         let pods = self.count_pods(|_| true);
         check(
-            !of_main_test.split || of_main_test.runners >= Some(pods),
+            !of_main_test.split || of_main_test.runners.is_some_and(|runners| runners >= pods),
             format!(
                 "--split needs all {pods} pods, because each gets a share: leave out --runners"
             ),
@@ -73,15 +73,21 @@ impl Jobs {
     /// `of_command`: its `runners` are those of all Jobs. A Job's runners count only those that have the same script.
     fn settings_of_job(&self, member: &Member, of_command: &StageSettings) -> StageSettings {
         let has_same_script = |other: &Member| other.script() == member.script();
-        let is_before =
-            |other: &Member| has_same_script(other) && other.cluster_name() < member.cluster_name();
+        let is_before = |other: &Member| {
+            has_same_script(other)
+                && member
+                    .cluster_name()
+                    .is_some_and(|own| other.cluster_name().is_none_or(|name| name < own))
+        };
         let mut runners = self.count_pods(has_same_script);
         if !self.has_several_scripts {
             runners = runners.max(of_command.runners.unwrap_or_default());
         }
         // In these cases, a Job may rightly count other runners than its own pods.
-        let is_cluster_missing =
-            member.cluster_name().is_some() && of_command.runners > Some(self.count_pods(|_| true));
+        let is_cluster_missing = member.cluster_name().is_some()
+            && of_command
+                .runners
+                .is_some_and(|runners| runners > self.count_pods(|_| true));
         let are_numbered_in_jobs = self.members.iter().any(Member::numbers_its_runners);
         let agrees_with_command =
             !self.has_several_scripts && member.own_count() == of_command.runners;

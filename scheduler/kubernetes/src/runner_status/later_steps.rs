@@ -112,7 +112,8 @@ fn end_since<'a>(
         .as_ref()
         .and_then(|state| state.terminated.as_ref());
     let ended_test = earlier_end.filter(|end| {
-        runner_end(end).at.map(|at| at.timestamp()) >= since.map(|at| at.timestamp())
+        let ended_at = runner_end(end).at;
+        since.is_none_or(|since| ended_at.is_some_and(|at| at.timestamp() >= since.timestamp()))
     });
     ended_test.or(termination(status))
 }
