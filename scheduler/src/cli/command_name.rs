@@ -40,7 +40,7 @@ fn ends_with_name(command: &[OsString]) -> bool {
 
 /// Such as `npm run k6:dev`, `make load-100` or `./run.sh k6-soak`, whose digits belong to no token or build.
 fn ends_with_task(command: &[OsString]) -> bool {
-    let words = Vec::from_iter(command.iter().map(file_name));
+    let words: Vec<_> = command.iter().map(file_name).collect();
     let [before @ .., last] = &words[..] else {
         return false;
     };
@@ -129,7 +129,7 @@ mod tests {
             ("./load.sh https://shop/secret", "load.sh"),
             ("make load TOKEN=secret", "make"),
         ] {
-            let command = Vec::from_iter(line.split(' ').map(OsString::from));
+            let command: Vec<_> = line.split(' ').map(OsString::from).collect();
             assert_eq!(name_of_test(&command), expected, "{line}");
         }
     }

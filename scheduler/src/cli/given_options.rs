@@ -104,8 +104,10 @@ impl GivenOptions {
 
     /// The stored values of an option that apply besides, or instead of, those that are given now.
     fn values_to_add(&self, name: &str, stored: &[String]) -> Vec<OsString> {
-        let mut values =
-            Vec::from_iter(stored.iter().map(|value| OsString::from(clean_text(value))));
+        let mut values: Vec<_> = stored
+            .iter()
+            .map(|value| OsString::from(clean_text(value)))
+            .collect();
         let Some(given) = self.0.get(name) else {
             return values;
         };
@@ -156,7 +158,10 @@ fn cannot_apply(error: clap::Error) -> Error {
     // The first paragraph says what is wrong. The others are about a command line that the user did not write.
     let text = error.to_string();
     let mistake = text.split("\n\n").next().unwrap_or_default();
-    let words = Vec::from_iter(mistake.trim_start_matches("error: ").split_whitespace());
+    let words: Vec<_> = mistake
+        .trim_start_matches("error: ")
+        .split_whitespace()
+        .collect();
     Error::Usage(format!("the run's options cannot be applied: {}", words.join(" ")))
 }
 
@@ -170,7 +175,7 @@ impl FromArgMatches for GivenOptions {
                 && matches.value_source(id) != Some(ValueSource::DefaultValue)
                 && let Some(name) = option.get_long()
             {
-                let values = Vec::from_iter(values.map(OsString::from));
+                let values: Vec<_> = values.map(OsString::from).collect();
                 if option.get_action().takes_values() {
                     given.insert(name.to_owned(), values);
                 } else if values == ["true"] {

@@ -98,7 +98,7 @@ mod tests {
     #[test]
     fn only_the_paths_of_baseline_are_kept() {
         let line = "local a.js --results out --baseline one two --baseline=three --dir logs";
-        let words = Vec::from_iter(line.split(' ').map(OsString::from));
+        let words: Vec<_> = line.split(' ').map(OsString::from).collect();
         let found = UnparsedOptions { words: &words, variable: |_| None }.baselines();
         assert_eq!(found, ["one", "three", "two"].map(PathBuf::from));
     }
@@ -118,7 +118,7 @@ mod tests {
             ("start --job a --stage main --results out", "", None),
             ("status --job a", "TMINUS_RESULTS", None),
         ] {
-            let words = Vec::from_iter(line.split(' ').map(OsString::from));
+            let words: Vec<_> = line.split(' ').map(OsString::from).collect();
             let variable = |name: String| (name == variable).then(|| "true".into());
             let found = UnparsedOptions { words: &words, variable }.results_of_new_run();
             assert_eq!(found, expected.map(PathBuf::from), "{line}");
