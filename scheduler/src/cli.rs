@@ -45,6 +45,10 @@ pub struct Cli {
 }
 
 const AFTER_HELP: &str = "\
+Examples:
+  tminus local script.js --runners 4
+  tminus start --job load-test -n load-test --wait --start-only
+
 Each option can also be set by a variable: --max-wait by TMINUS_MAX_WAIT.
 
 Exit codes:
@@ -59,6 +63,21 @@ Exit codes:
   127  tminus-agent or k6 was not found
 Any other is the worst exit code of a runner.";
 
+const RUN_EXAMPLES: &str = "\
+Examples:
+  tminus run script.js --runners 6 -n load-test
+  tminus run -f job.yaml -n load-test --agent none --start-only";
+
+const LOCAL_EXAMPLES: &str = "\
+Examples:
+  tminus local script.js --runners 4
+  tminus local --runners 2 -- make load";
+
+const START_EXAMPLES: &str = "\
+Examples:
+  tminus start --job load-test -n load-test --wait --start-only
+  tminus start --job load-test --wait --min-runners 5 --results results";
+
 /// Options from version 0.1 that no longer have an effect. They are still accepted, with a warning.
 pub const OPTIONS_WITHOUT_EFFECT: [&str; 4] =
     ["unarmed", "first-requests", "setup-max-age", "max-clock-error"];
@@ -66,13 +85,13 @@ pub const OPTIONS_WITHOUT_EFFECT: [&str; 4] =
 #[derive(Debug, Subcommand)]
 pub enum Command {
     /// Runs a load test in a cluster, from a script or from any manifest that runs k6
-    #[command(mut_args = only_common_in_short_help)]
+    #[command(mut_args = only_common_in_short_help, after_help = RUN_EXAMPLES)]
     Run(Box<RunOptions>),
     /// Runs a load test on this machine, with one or more runners
-    #[command(mut_args = only_common_in_short_help)]
+    #[command(mut_args = only_common_in_short_help, after_help = LOCAL_EXAMPLES)]
     Local(Box<LocalOptions>),
     /// Waits for the runners of an existing Job, and starts them together
-    #[command(mut_args = only_common_in_short_help)]
+    #[command(mut_args = only_common_in_short_help, after_help = START_EXAMPLES)]
     Start(Box<StartOptions>),
     /// Compares a finished run with earlier ones
     Compare(CompareOptions),
@@ -119,8 +138,9 @@ fn is_quiet_flag(word: impl AsRef<OsStr>) -> bool {
     word.as_ref() == "--quiet" || word.as_ref() == "-q"
 }
 
-/// The options that most people need. `-h` shows only these, and `--help` all.
-const COMMON_OPTIONS: &str = "file runners env split start-only job wait image dry-run namespace context results threshold warm-up find-limit observe";
+/// The options that a first pipeline needs. `-h` shows only these, and `--help` all.
+const COMMON_OPTIONS: &str = "file runners env split job wait image agent dry-run namespace context \
+    results threshold start-only min-runners max-wait lead at tests";
 
 fn only_common_in_short_help(argument: Arg) -> Arg {
     let is_common = |name| COMMON_OPTIONS.split(' ').any(|common| common == name);
