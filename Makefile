@@ -57,7 +57,7 @@ test: ## Runs the unit tests, and both programs with the real k6 and chronyd; wi
 	$(CARGO_TEST) --test local -- --test-threads 1 alone::
 
 .PHONY: test-slow
-test-slow: ## Runs the few tests that are too slow for `make test`: whole searches for a limit, the manual's commands, and the largest tables
+test-slow: ## Runs the few tests that are too slow for `make test`: whole searches for a limit, the manual's examples to their end, and the largest tables
 	@tools/get.sh k6 >/dev/null
 	cargo build $(LOCKED) --workspace --bins --tests
 	@# wrong_clocks is ignored where it cannot run.

@@ -2,7 +2,7 @@
 # Puts the programs that the demo, the tests and the checks need below .tools/, and prints their paths.
 # It gets each program once: what is already there stays as it is.
 #
-# usage: tools/get.sh k6|list-releases|released-VERSION|last-release-optimized|chronyd|tmux|kubernetes|
+# usage: tools/get.sh k6|list-releases|released-VERSION|last-release-commit|last-release-optimized|chronyd|tmux|kubernetes|
 #                     metrics-server|prometheus|etcd|containerd|node|arm64|linting-cargo|linters|python-linters|
 #                     cargo-deny|cargo-bolero|ntpsec|pipeline-runners
 #
@@ -279,6 +279,7 @@ for tool in "$@"; do
     case $tool in
         k6) get_k6 ;;
         list-releases) echo "${RELEASED[@]%=*}" ;;
+        last-release-commit) echo "${RELEASED[-1]#*=}" ;;
         released-*) get_released "${tool#released-}" ;;
         last-release-optimized)
             last=${RELEASED[-1]}

@@ -3,9 +3,14 @@
 
 mod commands;
 mod entrypoints;
+#[path = "../both/manual_lines.rs"]
+mod manual_lines;
+#[path = "../both/manual_reader.rs"]
+mod manual_reader;
 mod old_agents;
 mod options;
 mod pipelines;
+mod released_manual;
 mod results;
 mod runs;
 

@@ -35,6 +35,11 @@ mod lesson_page;
 mod live_screen;
 mod long_tests;
 mod manual;
+mod manual_commands;
+#[path = "../both/manual_lines.rs"]
+mod manual_lines;
+#[path = "../both/manual_reader.rs"]
+mod manual_reader;
 mod merged_result;
 mod metric_types;
 mod once_per_test;
