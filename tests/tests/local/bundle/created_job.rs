@@ -3,7 +3,7 @@
 use std::fs;
 use std::process::Command;
 
-use serde_json::json;
+use serde_json::{Value, json};
 use tminus_tests::{Process, program, project};
 
 use super::api_server::{ApiServer, Trouble};
@@ -122,5 +122,47 @@ fn what_kubectl_refuses_is_refused_before_anything_is_changed() {
         let output = run(&server, &options).ends_with(64);
         assert!(output.contains(says), "{output}");
         assert!(server.job().is_none() && server.config_maps().is_empty());
+    }
+}
+
+/// The spec of the pods that `run -f` creates for a manifest.
+fn created_pod(manifest: &Value, options: &[&str]) -> Value {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    fs::write(&file, manifest.to_string()).unwrap();
+    let server = ApiServer::start(Trouble::None, None);
+    let mut command = Command::new(program("tminus"));
+    command
+        .args(["run", "-n", "test", "--ntp", "none", "-f"])
+        .arg(file.path())
+        .args(options)
+        .env("KUBECONFIG", server.kubeconfig.path());
+    let output = Process::start(&mut command).ends_with(69);
+    server.job().expect(&output)["spec"]["template"]["spec"].take()
+}
+
+#[test]
+fn a_test_run_does_not_run_the_entrypoint_of_its_image() {
+    let test_run = json!({
+        "apiVersion": "k6.io/v1alpha1",
+        "kind": "TestRun",
+        "metadata": {"name": "a"},
+        "spec": {"parallelism": 2, "script": {"localFile": "/a.js"}},
+    });
+    let own_command = "--pod={spec: {containers: [{name: k6, command: [nice, k6]}]}}";
+    let entrypoint = "--pod={spec: {containers: [{name: k6, command: null}]}}";
+    for (mut options, command) in [
+        (vec!["--agent=/bin/true"], json!(["k6"])),
+        (vec!["--agent=/bin/true", "--start-only"], json!(["k6"])),
+        (vec!["--agent=/bin/true", own_command], json!(["nice", "k6"])),
+        (vec!["--agent=none"], json!(["tminus-agent", "--", "k6"])),
+        (vec!["--agent=none", entrypoint], json!(null)),
+    ] {
+        options.extend(["--warm-up=25%", "--", "--vus=4"]);
+        let pod = created_pod(&test_run, &options);
+        let warm_up = pod["initContainers"].as_array().unwrap().last().unwrap();
+        for container in [warm_up, &pod["containers"][0]] {
+            assert_eq!(container["command"], command, "{options:?}");
+            assert_eq!(container["args"], json!(["run", "/a.js", "--vus=4"]), "{options:?}");
+        }
     }
 }

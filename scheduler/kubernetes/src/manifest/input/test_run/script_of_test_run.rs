@@ -76,7 +76,8 @@ impl TestRunScript {
             arguments.extend(text.split_whitespace());
         }
         arguments.push(&self.path);
-        json!({"args": arguments})
+        // As in k6-operator, the image's entrypoint is replaced. It might run another script.
+        json!({"command": ["k6"], "args": arguments})
     }
 }
 
@@ -132,7 +133,7 @@ mod tests {
     fn arguments_are_read_as_the_operator_reads_them() {
         let in_image = json!({"localFile": "/a.js"});
         let in_config_map = json!({"configMap": {"name": "a"}});
-        let words = |words: &[&str]| json!({"args": words});
+        let words = |words: &[&str]| json!({"command": ["k6"], "args": words});
         let in_shell = |text: &str| json!({"command": ["sh", "-c", text]});
         for (script, arguments, args, expected) in [
             (&in_image, "", &[][..], words(&["run", "/a.js"])),
