@@ -79,6 +79,11 @@ impl PodContainer<'_> {
         self.is_init && self.has_variable(WARM_UP_VARIABLE)
     }
 
+    /// Whether this is an init container that keeps running beside the others.
+    pub fn is_sidecar(&self) -> bool {
+        self.is_init && self.spec.restart_policy.as_deref() == Some("Always")
+    }
+
     pub fn has_variable(&self, name: &str) -> bool {
         let mut variables = self.spec.env.iter().flatten();
         variables.any(|variable| variable.name == name)
@@ -163,8 +168,7 @@ impl PodContainer<'_> {
     /// Whether the container runs a test with k6, judging by its command.
     pub fn runs_k6(&self) -> bool {
         // k6 in a sidecar cannot be the test, because Kubernetes restarts sidecars whenever they exit.
-        let is_sidecar = self.spec.restart_policy.as_deref() == Some("Always");
-        makes_load(&self.command()) && !is_sidecar
+        makes_load(&self.command()) && !self.is_sidecar()
     }
 
     /// Whether the container starts k6 directly, so that no agent can make it wait for the start time.

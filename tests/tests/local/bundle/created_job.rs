@@ -166,3 +166,34 @@ fn a_test_run_does_not_run_the_entrypoint_of_its_image() {
         }
     }
 }
+
+#[test]
+fn only_containers_without_k6_keep_their_restart_policy() {
+    let rules = json!([{"action": "Restart", "exitCodes": {"operator": "In", "values": [99]}}]);
+    let proxy = json!({"name": "proxy", "image": "proxy", "restartPolicy": "Always"});
+    let upload = json!({"name": "upload", "image": "upload", "restartPolicy": "OnFailure"});
+    for (policy, option) in
+        [("Never", "--start-only"), ("OnFailure", "--split"), ("Always", "--split")]
+    {
+        let k6 = json!({
+            "name": "k6",
+            "image": "k6",
+            "args": ["run", "a.js"],
+            "restartPolicy": policy,
+            "restartPolicyRules": rules,
+        });
+        let job = json!({
+            "apiVersion": "batch/v1",
+            "kind": "Job",
+            "metadata": {"name": "a"},
+            "spec": {"template": {"spec": {"initContainers": [proxy], "containers": [k6, upload]}}},
+        });
+        let pod = created_pod(&job, &["--agent=none", "--warm-up=25%", option]);
+        assert_eq!(pod["initContainers"][0]["restartPolicy"], "Always");
+        assert_eq!(pod["containers"][1]["restartPolicy"], "OnFailure");
+        for stage in [&pod["initContainers"][1], &pod["containers"][0]] {
+            assert_eq!(stage["image"], "k6");
+            assert!(!stage.to_string().contains("restartPolicy"), "{stage}");
+        }
+    }
+}

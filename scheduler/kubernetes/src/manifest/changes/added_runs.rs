@@ -6,7 +6,7 @@ use program::warn_once;
 use protocol::{LoadPart, StageSettings, WARM_UP};
 use serde_json::{Value, json};
 
-use super::prepare::{apply_settings, override_variable};
+use super::prepare::{apply_settings, override_variable, remove_restart_policy};
 use crate::JobOptions;
 use crate::job_objects::{self, PodContainer};
 use crate::manifest::Manifest;
@@ -49,6 +49,8 @@ impl Manifest {
                 fields.remove(field);
             }
         }
+        // With `Always`, the copy would be a sidecar.
+        remove_restart_policy(&mut container);
         end_after_k6(AddedRun::WarmUp, &main_test.container, &mut container)?;
         override_variable(&mut container, &json!({"name": "TMINUS_STAGE", "value": WARM_UP}));
         apply_settings(&mut container, settings);

@@ -73,6 +73,9 @@ impl Manifest {
                 .pointer_mut(&stage.container.json_pointer())
                 .expect("the copy has the same containers");
             remove_probes(container);
+            if !stage.container.is_sidecar() {
+                remove_restart_policy(container);
+            }
             add_variable(container, &json!({"name": "TMINUS_STAGE", "value": stage.name}));
             for variable in &default_variables {
                 add_variable(container, variable);
@@ -188,6 +191,15 @@ fn remove_probes(container: &mut Value) {
         for probe in ["livenessProbe", "readinessProbe", "startupProbe"] {
             fields.remove(probe);
         }
+    }
+}
+
+/// Since Kubernetes 1.35, a container can override its pod's `restartPolicy`. A restarted agent refuses to run the test
+/// again, and such restarts count towards no limit, so the Job would never end.
+pub fn remove_restart_policy(container: &mut Value) {
+    if let Some(fields) = container.as_object_mut() {
+        fields.remove("restartPolicy");
+        fields.remove("restartPolicyRules");
     }
 }
 
