@@ -13,6 +13,7 @@ pub mod jobs;
 mod known_pods;
 pub mod manifest;
 pub mod observe;
+mod parse_errors;
 mod quantity;
 mod reports;
 mod runner_status;

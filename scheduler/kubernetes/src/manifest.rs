@@ -26,6 +26,7 @@ pub use shipping::package::Package;
 
 use model::{Error, check};
 
+use crate::parse_errors::describe_type_error;
 use crate::{JobOptions, job_objects};
 use changes::resources;
 use input::read;
@@ -156,7 +157,8 @@ impl Manifest {
     fn typed_job(&self) -> Result<Job, Error> {
         // The error names the field, such as `spec.template.spec.containers[0].env[1].value`.
         let job = serde_path_to_error::deserialize(&self.job);
-        job.map_err(|error| Error::Usage(format!("the Job {} is not valid: {error}", self.name())))
+        job.map_err(describe_type_error)
+            .map_err(|why| Error::Usage(format!("the Job {} is not valid: {why}", self.name())))
     }
 
     /// Fails if the Job's runners cannot run one test together with those of another script.

@@ -148,3 +148,51 @@ fn proxy_variables_that_kubectl_ignores_do_no_harm() {
         assert!(output.contains(GREETING), "{proxy} {no_proxy}: {output}");
     }
 }
+
+#[test]
+fn no_error_quotes_a_kubeconfig() {
+    let server = ApiServer::start();
+    let directory = server.directory.path();
+    let key = "-----BEGIN PRIVATE KEY----- hunter2";
+    fs::write(directory.join("one-line.key"), key).unwrap();
+    fs::write(directory.join("login"), "echo hunter2; echo expired >&2; exit 1").unwrap();
+    for (cluster, user, says) in [
+        ("", "\n    token: hunter2\n preferences: {}", "at line 8"),
+        ("", "hunter2", "the kubeconfig my-config cannot be read: expected"),
+        ("", "{token: *hunter2}", "at line 6"),
+        ("", "{token: 'hunter2}", "at line "),
+        ("", "{hunter2, hunter2}", "duplicate key at line 6"),
+        ("", "{exec: {env: [TOKEN=hunter2]}}", "at line 6"),
+        ("", "{exec: {interactiveMode: hunter2}}", "at line 6"),
+        ("", "{token: &a hunter2, exec: {interactiveMode: *a}}", "at line 6"),
+        (
+            "",
+            "{exec: {command: echo, args: ['status: hunter2']}}",
+            "no valid ExecCredential",
+        ),
+        ("", "{client-certificate: v3.crt, client-key: hunter2}", "cannot be used"),
+        ("", "{client-certificate: v3.crt, client-key: one-line.key}", "not valid PEM"),
+        (
+            "",
+            "{auth-provider: {name: gcp, config: {cmd-path: sh, cmd-args: login}}}",
+            "expired",
+        ),
+        ("proxy-url: 'ftp://me:hunter2@127.0.0.1:0'", "{}", "ftp is not supported"),
+    ] {
+        let kubeconfig = format!(
+            "current-context: a\n\
+             contexts: [{{name: a, context: {{cluster: a, user: a}}}}]\n\
+             clusters: [{{name: a, cluster: {{server: 'https://{}', certificate-authority: ca.crt, {cluster}}}}}]\n\
+             users:\n- name: a\n  user: {user}\n",
+            server.address
+        );
+        fs::write(directory.join("my-config"), kubeconfig).unwrap();
+        let mut command = Command::new(program("tminus"));
+        command
+            .args(["status", "--job", "load"])
+            .env("KUBECONFIG", "my-config")
+            .current_dir(directory);
+        let output = output_of(&mut command);
+        assert!(output.contains(says) && !output.contains("hunter2"), "{user}: {output}");
+    }
+}

@@ -4,6 +4,7 @@ use std::io;
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
+use kube::client::{AuthError, RustlsTlsError};
 use kube::runtime::watcher;
 use kube::{Client, Config, Error};
 use rustls::CertificateError;
@@ -46,6 +47,9 @@ pub fn in_short(error: &Error) -> String {
         }
         return status.message.clone();
     }
+    if let Some(text) = without_credentials(error) {
+        return text;
+    }
     let cause = innermost_cause(error);
     if matches!(error, Error::RustlsTls(_) | Error::InferKubeconfig(_)) {
         return format!("the certificates or the key for the cluster cannot be used: {cause}");
@@ -64,6 +68,29 @@ pub fn in_short(error: &Error) -> String {
         "from the API server"
     };
     format!("no response {from_whom}: {cause}")
+}
+
+/// Describes the errors whose own text would show a private key, a token or a proxy's password.
+fn without_credentials(error: &Error) -> Option<String> {
+    match error {
+        Error::RustlsTls(RustlsTlsError::InvalidIdentityPem(_)) => {
+            Some("the client certificate or key for the cluster is not valid PEM".to_owned())
+        }
+        Error::Auth(AuthError::AuthExecRun { out, .. }) => {
+            let complaint = String::from_utf8_lossy(&out.stderr);
+            Some(format!(
+                "the kubeconfig's auth-provider failed ({}): {}",
+                out.status,
+                complaint.trim()
+            ))
+        }
+        Error::ProxyProtocolUnsupported { proxy_url }
+        | Error::ProxyProtocolDisabled { proxy_url, .. } => {
+            let scheme = proxy_url.scheme_str().unwrap_or_default();
+            Some(format!("the proxy's protocol {scheme} is not supported"))
+        }
+        _ => None,
+    }
 }
 
 impl StoreError {

@@ -3,13 +3,14 @@
 //! error.
 
 use std::env;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use kube::Config;
 use kube::config::{Kubeconfig, KubeconfigError};
 use model::Error;
 
 use crate::access::context_config::{config_of_context, no_cluster};
+use crate::parse_errors::describe_yaml_error;
 
 /// The address of an API server, and the user's credentials for it.
 pub struct Access {
@@ -20,7 +21,7 @@ pub struct Access {
 
 /// `chosen_context`: the context that the user chose. `None` for the current one.
 pub fn find_access(chosen_context: Option<&str>) -> Result<Access, Error> {
-    let kubeconfig = read().map_err(|error| no_cluster(&error.to_string()))?;
+    let kubeconfig = read()?;
     let chosen_or_current = chosen_context.or(kubeconfig.current_context.as_deref());
     let Some(context) = chosen_or_current.map(str::to_owned) else {
         if files_in_kubeconfig_variable().is_empty() {
@@ -48,7 +49,7 @@ fn in_cluster_access() -> Result<Access, Error> {
 }
 
 /// Reads the kubeconfig. It is empty if there is none.
-fn read() -> Result<Kubeconfig, KubeconfigError> {
+fn read() -> Result<Kubeconfig, Error> {
     merge(&files())
 }
 
@@ -71,21 +72,32 @@ fn files_in_kubeconfig_variable() -> Vec<PathBuf> {
 }
 
 /// Merges the files that exist. If several files set the same value, the first one wins.
-fn merge(files: &[PathBuf]) -> Result<Kubeconfig, KubeconfigError> {
+fn merge(files: &[PathBuf]) -> Result<Kubeconfig, Error> {
     let mut merged = Kubeconfig::default();
     for file in files {
         let is_missing = matches!(file.try_exists(), Ok(false));
         if is_missing {
             continue;
         }
-        let mut kubeconfig = Kubeconfig::read_from(file)?;
+        let mut kubeconfig = Kubeconfig::read_from(file).map_err(|error| unusable(file, error))?;
         // `kubectl config unset current-context` leaves an empty name behind, which would hide the next file's context.
         if kubeconfig.current_context.as_deref() == Some("") {
             kubeconfig.current_context = None;
         }
-        merged = merged.merge(kubeconfig)?;
+        merged = merged
+            .merge(kubeconfig)
+            .map_err(|error| unusable(file, error))?;
     }
     Ok(merged)
+}
+
+fn unusable(file: &Path, error: KubeconfigError) -> Error {
+    let why = match error {
+        KubeconfigError::Parse(cause) => describe_yaml_error(&cause),
+        KubeconfigError::ReadConfig(cause, _file) => cause.to_string(),
+        other => other.to_string(),
+    };
+    no_cluster(&format!("the kubeconfig {} cannot be read: {why}", file.display()))
 }
 
 /// The files that give this program and `kubectl` access to a cluster.

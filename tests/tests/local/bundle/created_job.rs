@@ -197,3 +197,29 @@ fn only_containers_without_k6_keep_their_restart_policy() {
         }
     }
 }
+
+#[test]
+fn no_error_quotes_a_text_from_a_manifest() {
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("a.yaml");
+    let server = ApiServer::start(Trouble::None, None);
+    let test_run = |more: &str| {
+        let spec = format!("parallelism: 1, script: {{localFile: a.js}}, {more}");
+        format!(
+            "{{apiVersion: k6.io/v1alpha1, kind: TestRun, metadata: {{name: a}}, spec: {{{spec}}}}}"
+        )
+    };
+    let pod = "spec: {containers: [{name: k6, env: [TOKEN=hunter2]}]}";
+    let secret = "kind: Secret\nstringData: {token: *hunter2}";
+    for (mut options, content, says) in [
+        (vec!["-f"], secret.to_owned(), "line 2"),
+        (vec!["-f"], test_run("args: -e TOKEN=hunter2"), "spec.args"),
+        (vec!["-f"], test_run("runner: {env: [TOKEN=hunter2]}"), "env[0]"),
+        (vec!["part.js", "--pod"], pod.to_owned(), "string, expected EnvVar"),
+    ] {
+        fs::write(&file, content).unwrap();
+        options.push(file.to_str().unwrap());
+        let output = run(&server, &options).ends_with(64);
+        assert!(output.contains(says) && !output.contains("hunter2"), "{output}");
+    }
+}

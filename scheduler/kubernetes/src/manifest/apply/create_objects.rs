@@ -23,6 +23,7 @@ use super::field_owners::{OWNER, take_over_fields};
 use super::old_job::still_runs;
 use crate::manifest::changes::pull_secrets::add_pull_secrets;
 use crate::manifest::{Manifest, Package, check_namespace};
+use crate::parse_errors::describe_type_error;
 use crate::{ClusterOptions, job_objects};
 
 /// How long this program tries to delete one object that it created. It stays if the API server is unreachable.
@@ -218,7 +219,8 @@ pub async fn apply(client: &Client, object: &Value) -> Result<(), Error> {
 /// Reads an object that has an apiVersion, a kind and a name.
 fn read_object(object: &Value) -> Result<DynamicObject, Error> {
     let object: DynamicObject = serde_json::from_value(object.clone())
-        .map_err(|error| Error::Usage(format!("this is not a Kubernetes object: {error}")))?;
+        .map_err(describe_type_error)
+        .map_err(|why| Error::Usage(format!("this is not a Kubernetes object: {why}")))?;
     let is_complete = object.metadata.name.is_some() && object.types.is_some();
     check(is_complete, "an object in the manifest has no apiVersion, kind or name")?;
     Ok(object)

@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 
 use crate::manifest::Manifest;
 use crate::manifest::input::objects::{KindField, parse_yaml, read_objects};
+use crate::parse_errors::describe_yaml_error;
 
 /// Fields of a Pod, as JSON.
 #[derive(Debug, Clone, PartialEq)]
@@ -17,7 +18,7 @@ impl PodChanges {
     pub fn parse(text: &str) -> Result<Self, Error> {
         // YAML and JSON have a colon after each field name. A path is assumed to have none.
         let objects = if text.contains(':') {
-            parse_yaml(text).map_err(|error| Error::Usage(error.to_string()))?
+            parse_yaml(text).map_err(|error| Error::Usage(describe_yaml_error(&error)))?
         } else {
             read_objects(Path::new(text), KindField::Optional)?
         };

@@ -12,6 +12,7 @@ use serde_saphyr::DuplicateKeyPolicy;
 use super::mistaken_file::refuse_script;
 use super::placeholder;
 use crate::manifest::lists::items;
+use crate::parse_errors::describe_yaml_error;
 
 /// The names that a kustomization can have.
 const KUSTOMIZATIONS: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
@@ -112,8 +113,6 @@ pub fn parse_yaml(text: &str) -> Result<Vec<Value>, serde_saphyr::Error> {
         legacy_octal_numbers: true,
         // Helm charts may set the same label twice. The last one wins.
         duplicate_keys: DuplicateKeyPolicy::LastWins,
-        // Errors show no lines of the text, because it may contain secrets.
-        with_snippet: false,
     };
     serde_saphyr::from_multiple_with_options(text, options)
 }
@@ -158,7 +157,7 @@ fn find_manifests(directory: &Path) -> Result<Vec<PathBuf>, Error> {
 
 /// The error for invalid YAML, with a hint if the line contains a placeholder. `text`: the content of the file.
 fn syntax_error(path: &Path, text: &str, error: &serde_saphyr::Error) -> Error {
-    let mut message = format!("{}: {error}", path.display());
+    let mut message = format!("{}: {}", path.display(), describe_yaml_error(error));
     let line_number = error.location().map_or(1, |location| location.line());
     let line_index = line_number as usize - 1;
     let wrong_line = text.lines().nth(line_index);

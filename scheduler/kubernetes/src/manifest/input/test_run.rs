@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 
 use super::script::K6_IMAGE;
 use crate::manifest::lists::{append, insert, items_mut};
+use crate::parse_errors::describe_type_error;
 use fields::{Cleanup, TestRun};
 use script_of_test_run::TestRunScript;
 
@@ -118,7 +119,7 @@ fn read_test_run(test_run: &Value) -> Result<TestRun, Error> {
     // The error names the field, such as `spec.paralellism`.
     serde_path_to_error::deserialize(without_nulls).map_err(|error| {
         let field = error.path().to_string();
-        let why = error.into_inner();
+        let why = describe_type_error(error.into_inner());
         Error::Usage(format!("the TestRun's field `{field}` is not valid: {why}"))
     })
 }
@@ -132,7 +133,8 @@ fn check_types(metadata: &Value, pod: &Value, container: &Value) -> Result<(), E
     match serde_path_to_error::deserialize::<_, PodTemplateSpec>(template) {
         Ok(_) => Ok(()),
         Err(error) => Err(Error::Usage(format!(
-            "the TestRun's field `runner` results in an invalid pod: {error}"
+            "the TestRun's field `runner` results in an invalid pod: {}",
+            describe_type_error(error)
         ))),
     }
 }
