@@ -164,9 +164,9 @@ impl Measurement {
         self.overlap_with(earlier).unwrap_or(self)
     }
 
-    /// Whether too few servers support this measurement for it to replace an earlier one that it contradicts.
+    /// Whether this is a minority's measurement, and contradicts an earlier one of a majority.
     pub fn is_outvoted_by(&self, earlier: &Self) -> bool {
-        self.is_of_minority && self.overlap_with(earlier).is_none()
+        self.is_of_minority && !earlier.is_of_minority && self.overlap_with(earlier).is_none()
     }
 
     /// The times that both measurements allow. None if they contradict each other.
@@ -178,7 +178,9 @@ impl Measurement {
         let other = earlier.zero_time_at(made_at);
         let start = *this.start().max(other.start());
         let end = *this.end().min(other.end());
-        (start <= end).then_some(Self { made_at, zero_time: start..=end, ..*self })
+        // A majority supports each part of its range, also the one that a minority narrows it to.
+        let is_of_minority = self.is_of_minority && earlier.is_of_minority;
+        (start <= end).then_some(Self { made_at, zero_time: start..=end, is_of_minority, ..*self })
     }
 }
 
@@ -270,6 +272,21 @@ mod tests {
         {
             let latest = Measurement { is_of_minority, ..measurement(0, middle, 1) };
             assert_eq!(latest.is_outvoted_by(&previous), is_outvoted, "{latest:?}");
+        }
+    }
+
+    #[test]
+    fn only_what_a_majority_has_supported_outvotes_a_later_measurement() {
+        let latest = Measurement { is_of_minority: true, ..measurement(0, 600, 1) };
+        for (are_of_minority, is_outvoted) in
+            [([true, true], false), ([false, true], true), ([true, false], true)]
+        {
+            let first =
+                Measurement { is_of_minority: are_of_minority[0], ..measurement(20, 0, 10) };
+            let second =
+                Measurement { is_of_minority: are_of_minority[1], ..measurement(10, 0, 1) };
+            let combined = second.combined_with(&first);
+            assert_eq!(latest.is_outvoted_by(&combined), is_outvoted, "{are_of_minority:?}");
         }
     }
 }
