@@ -7,6 +7,7 @@
 //! Runners then use it unless the servers contradict it, so all pods on a node use the same clock.
 
 mod error_parts;
+mod host;
 mod kernel;
 mod majority;
 mod measurement;
@@ -23,11 +24,12 @@ use chrono::TimeDelta;
 use program::lock;
 use program::steady_clock::sum_of_steps;
 use program::warn_once;
-use protocol::store::jitter::with_jitter;
+use protocol::store::jitter::with_jitter_from;
 use tokio::time::{Instant, sleep};
 use tracing::debug;
 
 use crate::agent_options::{ClockSource, TimeSource};
+use host::{Host, RealHost};
 pub use measurement::{Bounds, ClockError, Measurement, largest_drift};
 use ntp::Effort;
 use pacing::Occasion;
@@ -68,7 +70,9 @@ const PLAN_ARRIVES_WITHIN: Duration = Duration::from_secs(1);
 
 /// A clock that is measured regularly. Clones share their measurements.
 #[derive(Debug, Clone)]
-pub struct Clock {
+pub struct Clock<H = RealHost> {
+    host: H,
+    ntp: Arc<ntp::Client<H>>,
     source: TimeSource,
     /// The largest error with which a runner may start.
     pub max_error: Duration,
@@ -93,6 +97,12 @@ enum ErrorBound {
 
 impl Clock {
     pub fn new(options: &ClockSource) -> Self {
+        Self::with_host(options, RealHost)
+    }
+}
+
+impl<H: Host + Clone> Clock<H> {
+    fn with_host(options: &ClockSource, host: H) -> Self {
         let error_bound = if options.require_ntp {
             ErrorBound::Required
         } else if options.ntp == TimeSource::None {
@@ -104,6 +114,8 @@ impl Clock {
             ErrorBound::Required
         };
         Self {
+            ntp: Arc::new(ntp::Client::new(host.clone())),
+            host,
             source: options.ntp.clone(),
             max_error: options.max_clock_error.unwrap_or(DEFAULT_MAX_ERROR),
             error_bound,
@@ -115,7 +127,7 @@ impl Clock {
     /// Call this before k6 starts. A reply that has to wait for the CPU has a large error.
     pub async fn measure_for_first_time(&self) {
         if matches!(self.source, TimeSource::Servers(_)) {
-            sleep(with_jitter(FIRST_REQUEST_WITHIN)).await;
+            sleep(self.with_jitter(FIRST_REQUEST_WITHIN)).await;
         }
         self.measure_roughly().await.ok();
     }
@@ -125,15 +137,15 @@ impl Clock {
         let mut is_fresh = self.measurement().is_ok();
         loop {
             let pause = if resumed_at.get().is_some() {
-                with_jitter(pacing::LONGEST_INTERVAL)
+                self.with_jitter(pacing::LONGEST_INTERVAL)
             } else if !is_fresh && self.error_bound == ErrorBound::Required {
                 // A busy server is not asked until its own pause is over.
-                with_jitter(RETRY_DELAY)
+                self.with_jitter(RETRY_DELAY)
             } else {
                 let headroom = self
                     .max_error
-                    .saturating_sub(possible_error(&self.measurement()));
-                pacing::time_until_stale(headroom, &mut rand::rng())
+                    .saturating_sub(self.possible_error(&self.measurement()));
+                pacing::time_until_stale(headroom, &mut self.host.random())
             };
             sleep(pause).await;
             is_fresh = self.measure_roughly().await.is_ok();
@@ -161,7 +173,7 @@ impl Clock {
                 explain(&error);
             }
             explained = Some(error);
-            sleep(with_jitter(RETRY_DELAY)).await;
+            sleep(self.with_jitter(RETRY_DELAY)).await;
         }
         Ok(())
     }
@@ -210,9 +222,9 @@ impl Clock {
 
     async fn ask_source(&self, effort: Effort) -> Result<Measurement, ClockError> {
         match &self.source {
-            TimeSource::Servers(servers) => ntp::measure(servers, effort).await,
+            TimeSource::Servers(servers) => self.ntp.measure(servers, effort).await,
             // Ask the cloud provider's NTP server. Without one, ask the kernel how exact this machine's clock is.
-            TimeSource::Auto => match ntp::measure_by_cloud(effort).await {
+            TimeSource::Auto => match self.ntp.measure_by_cloud(effort).await {
                 Some(measurement) => Ok(measurement),
                 None => kernel::measure(),
             },
@@ -247,11 +259,11 @@ impl Clock {
         // A runner refuses to start if its error exceeds `max_error`, and the error keeps growing after a measurement.
         // So fall back to this machine's unchecked clock a little earlier, at 90% of `max_error`.
         let may_fall_back = self.error_bound == ErrorBound::Preferred;
-        if may_fall_back && possible_error(&combined) > self.max_error * 9 / 10 {
+        if may_fall_back && self.possible_error(&combined) > self.max_error * 9 / 10 {
             let reason = match combined {
                 Ok(measurement) => {
                     // Leave out the numbers, or the warning would be a new one each time.
-                    let cause = measurement.now().largest_error_part().cause;
+                    let cause = self.now_by(&measurement).largest_error_part().cause;
                     format!("its error is too large, mostly from {cause}")
                 }
                 Err(error) => error.to_string(),
@@ -297,21 +309,30 @@ impl Clock {
 
     /// The earliest and the latest time that it can be now.
     pub fn now(&self) -> Result<Bounds, ClockError> {
-        Ok(self.measurement()?.now())
+        Ok(self.now_by(&self.measurement()?))
     }
 
     /// Reads the clock, and fails if it is not accurate enough to start the test.
     pub fn check(&self) -> Result<Bounds, ClockError> {
         self.now()?.within(self.max_error)
     }
-}
 
-/// How far off the current time can be according to this measurement. [`Duration::MAX`] if that is unknown, or if there
-/// is no measurement.
-fn possible_error(measurement: &Result<Measurement, ClockError>) -> Duration {
-    match measurement {
-        Ok(measurement) => measurement.now().error().unwrap_or(Duration::MAX),
-        Err(_) => Duration::MAX,
+    fn now_by(&self, measurement: &Measurement) -> Bounds {
+        let (raw, machine_time) = self.host.read_both_clocks();
+        measurement.at(raw, machine_time)
+    }
+
+    /// How far off the current time can be according to this measurement. [`Duration::MAX`] if that is unknown, or if
+    /// there is no measurement.
+    fn possible_error(&self, measurement: &Result<Measurement, ClockError>) -> Duration {
+        match measurement {
+            Ok(measurement) => self.now_by(measurement).error().unwrap_or(Duration::MAX),
+            Err(_) => Duration::MAX,
+        }
+    }
+
+    fn with_jitter(&self, longest: Duration) -> Duration {
+        with_jitter_from(longest, &mut self.host.random())
     }
 }
 

@@ -130,6 +130,11 @@ impl Measurement {
     /// The current time according to this measurement.
     pub fn now(&self) -> Bounds {
         let (raw, machine_time) = read_both_clocks();
+        self.at(raw, machine_time)
+    }
+
+    /// The time at the moment when the raw clock and this machine's own clock show these values.
+    pub(super) fn at(&self, raw: TimeDelta, machine_time: DateTime<Utc>) -> Bounds {
         let zero_time = self.zero_time_at(raw);
         Bounds {
             earliest: *zero_time.start() + raw,
@@ -147,7 +152,7 @@ impl Measurement {
 
     /// `zero_time`, widened by how far the raw clock can have drifted between the measurement and the moment when it
     /// shows `raw`.
-    pub(super) fn zero_time_at(&self, raw: TimeDelta) -> ZeroTime {
+    fn zero_time_at(&self, raw: TimeDelta) -> ZeroTime {
         let drift = largest_drift(raw - self.made_at);
         let earliest = *self.zero_time.start() - drift;
         let latest = *self.zero_time.end() + drift;

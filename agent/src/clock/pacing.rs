@@ -3,10 +3,11 @@
 //! By default, NTPsec answers an address 20 times at once, and then once a second. It counts the requests that it refuses
 //! too, and above 30 it no longer says `RATE`. So runners that retry soon would keep each other out for good.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use chrono::TimeDelta;
 use rand::Rng;
+use tokio::time::Instant;
 
 use super::measurement::DRIFT_PPM;
 

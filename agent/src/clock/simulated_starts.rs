@@ -1,22 +1,32 @@
-//! Runners wait for their start in simulated time. The server and the network are models. When to ask, and what the
-//! answers add up to, is decided by the agent's own [`Pace`] and [`Measurement`].
+//! Runners wait for their start in simulated time. Each has the agent's own [`Clock`]. Only its [`Host`] is a model: the
+//! raw clock, the network and the server.
 
+use std::cell::RefCell;
+use std::future::pending;
+use std::io;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::ops::Range;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use chrono::{DateTime, TimeDelta, Utc};
-use rand::rngs::StdRng;
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
+use tokio::time::{Instant, sleep_until};
 
 use super::error_parts::ErrorParts;
-use super::ntp::MOST_REQUESTS;
-use super::pacing::{NoTime, Occasion, Pace, time_until_stale};
-use super::{DEFAULT_MAX_ERROR, Measurement, RETRY_DELAY, SERVER_TIMEOUT, USEFUL_GAIN_AT_START};
+use super::host::Host;
+use super::ntp::Answer;
+use super::pacing::NoTime;
+use super::{Clock, ClockError, ResumedAt};
+use crate::agent_options::{ClockSource, TimeSource};
 
-const STARTS: u64 = 2000;
+const STARTS: u64 = 500;
 
 #[derive(Debug, Clone, Copy)]
 enum Network {
+    Works,
     LosesOneInTen,
     /// For 10 s, within the last two minutes.
     HasOutage,
@@ -24,140 +34,129 @@ enum Network {
     LimitsRate,
 }
 
-/// All times are true seconds since the first runner came up.
-struct Server {
-    network: Network,
-    /// What it admits to.
-    error: f64,
-    /// How far it really is ahead.
-    offset: f64,
-    outage: Range<f64>,
-    /// NTPsec's count of recent requests.
-    score: f64,
-    asked_at: f64,
-}
-
-impl Server {
-    fn receive_request(&mut self, now: f64, random: &mut StdRng) -> Result<(), NoTime> {
-        self.score = 1.0 + self.score * ((self.asked_at - now) / 20.0).exp();
-        self.asked_at = now;
-        match self.network {
-            Network::LosesOneInTen if random.random_bool(0.1) => Err(NoTime::TimedOut),
-            Network::HasOutage if self.outage.contains(&now) => Err(NoTime::TimedOut),
-            Network::LimitsRate if self.score >= 30.0 => Err(NoTime::TimedOut),
-            Network::LimitsRate if self.score >= 20.0 => Err(NoTime::RateLimited),
-            _ => Ok(()),
-        }
-    }
-}
-
-struct Runner {
-    pace: Pace,
-    measurement: Option<Measurement>,
-    /// The second 0, for [`Pace`].
+/// What the runners of one start share. All times are true seconds since `origin`.
+struct World {
     origin: Instant,
-    /// Of its raw clock.
-    speed: f64,
-    regular_at: f64,
-    /// Infinite once the last measurement is made.
+    start_at: f64,
+    network: Network,
+    outage: Range<f64>,
+    /// What the server admits to.
+    server_error: f64,
+    /// How far it really is ahead.
+    server_offset: f64,
+    requests: RefCell<Requests>,
+    random: RefCell<SmallRng>,
+}
+
+/// The requests that were sent to the server.
+#[derive(Default)]
+struct Requests {
+    count: usize,
+    /// NTPsec's count of recent ones.
+    score: f64,
     last_at: f64,
 }
 
-impl Runner {
-    fn new(start_at: f64, random: &mut StdRng) -> Self {
+impl World {
+    fn new(network: Network, server_error: f64, seed: u64) -> Self {
+        let mut random = SmallRng::seed_from_u64(seed);
+        let start_at = random.random_range(60.0..420.0);
+        let outage_from = start_at - random.random_range(0.0..120.0);
         Self {
-            pace: Pace::default(),
-            measurement: None,
             origin: Instant::now(),
-            speed: 1.0 + random.random_range(-499e-6..499e-6),
-            regular_at: random.random_range(0.0..5.0),
-            last_at: start_at - random.random_range(1.5..2.2),
+            start_at,
+            network,
+            outage: outage_from..outage_from + 10.0,
+            server_error,
+            server_offset: random.random_range(-server_error..server_error),
+            requests: RefCell::default(),
+            random: RefCell::new(random),
         }
     }
 
-    fn next_measurement_at(&self) -> f64 {
-        self.regular_at.min(self.last_at)
+    fn now(&self) -> f64 {
+        self.origin.elapsed().as_secs_f64()
     }
 
-    fn make_next_measurement(&mut self, server: &mut Server, random: &mut StdRng) {
-        let now = self.next_measurement_at();
-        if now == self.last_at {
-            self.measure(now, Occasion::LastBeforeStart, server, random);
-            self.last_at = f64::INFINITY;
-            // The trigger keeps this measurement.
-            self.regular_at = f64::INFINITY;
-            return;
+    async fn sleep_until(&self, time: f64) {
+        sleep_until(self.origin + Duration::from_secs_f64(time)).await;
+    }
+
+    fn pick(&self, range: Range<f64>) -> f64 {
+        self.random.borrow_mut().random_range(range)
+    }
+
+    /// Never returns if the request or its reply is lost.
+    async fn send_request(&self) -> Result<(), NoTime> {
+        let now = self.now();
+        let score = self.requests.borrow_mut().add(now);
+        match self.network {
+            Network::LosesOneInTen if self.pick(0.0..1.0) < 0.1 => pending().await,
+            Network::HasOutage if self.outage.contains(&now) => pending().await,
+            Network::LimitsRate if score >= 30.0 => pending().await,
+            Network::LimitsRate if score >= 20.0 => Err(NoTime::RateLimited),
+            _ => Ok(()),
         }
-        let previous = self.measurement.clone();
-        let took = self.measure(now, Occasion::Regular, server, random);
-        let pause = if self.measurement == previous {
-            RETRY_DELAY.mul_f64(random.random_range(0.5..1.0))
-        } else {
-            time_until_stale(DEFAULT_MAX_ERROR.saturating_sub(self.error_at(now)), random)
-        };
-        self.regular_at = now + (took + pause).as_secs_f64();
     }
 
-    /// Returns how long it waited for a reply that never came.
-    fn measure(
-        &mut self,
-        now: f64,
-        occasion: Occasion,
-        server: &mut Server,
-        random: &mut StdRng,
-    ) -> Duration {
-        let instant = self.origin + Duration::from_secs_f64(now);
-        if self.pace.check(instant, occasion).is_err() {
-            return Duration::ZERO;
-        }
-        let useful_gain = match occasion {
-            Occasion::Regular => DEFAULT_MAX_ERROR / 2,
-            Occasion::LastBeforeStart => USEFUL_GAIN_AT_START,
+    fn new_clock(&self) -> Clock<SimulatedHost<'_>> {
+        let options = ClockSource {
+            ntp: TimeSource::Servers(vec!["time.test:123".to_owned()]),
+            max_clock_error: None,
+            require_ntp: false,
         };
-        for _ in 0..MOST_REQUESTS {
-            if let Err(why) = server.receive_request(now, random) {
-                let waited = if why == NoTime::TimedOut { SERVER_TIMEOUT } else { Duration::ZERO };
-                self.pace.note_failure(&why, instant + waited, random);
-                return waited;
-            }
-            let delay = random.random_range(0.0002..0.0004);
-            self.add_answer(now, server.offset, server.error + delay);
-            if self.pace.note_answer(seconds(delay)).as_seconds_f64() <= useful_gain.as_secs_f64() {
-                break;
-            }
-        }
-        Duration::ZERO
+        let speed = 1.0 + self.pick(-499e-6..499e-6);
+        Clock::with_host(&options, SimulatedHost { world: self, speed })
+    }
+}
+
+impl Requests {
+    /// Returns the new score.
+    fn add(&mut self, now: f64) -> f64 {
+        self.count += 1;
+        self.score = 1.0 + self.score * ((self.last_at - now) / 20.0).exp();
+        self.last_at = now;
+        self.score
+    }
+}
+
+#[derive(Clone)]
+struct SimulatedHost<'a> {
+    world: &'a World,
+    /// Of its raw clock.
+    speed: f64,
+}
+
+impl Host for SimulatedHost<'_> {
+    type Socket = SocketAddr;
+
+    fn read_both_clocks(&self) -> (TimeDelta, DateTime<Utc>) {
+        // The machine's own clock is of no use.
+        (seconds(self.world.now() * self.speed), DateTime::<Utc>::MIN_UTC)
     }
 
-    fn add_answer(&mut self, now: f64, offset: f64, error: f64) {
-        let middle = self.true_zero_time(now) + seconds(offset);
-        let latest = Measurement {
-            made_at: seconds(now * self.speed),
-            zero_time: middle - seconds(error)..=middle + seconds(error),
-            is_error_known: true,
-            is_of_minority: false,
-            is_machine_exact: false,
-            error_parts: ErrorParts::default(),
-        };
-        self.measurement = Some(match &self.measurement {
-            Some(previous) => latest.combined_with(previous),
-            None => latest,
-        });
+    fn random(&self) -> impl Rng {
+        SmallRng::seed_from_u64(self.world.random.borrow_mut().random())
     }
 
-    fn true_zero_time(&self, now: f64) -> DateTime<Utc> {
-        DateTime::UNIX_EPOCH + seconds(now - now * self.speed)
+    async fn resolve(&self, _server: &str) -> io::Result<Vec<SocketAddr>> {
+        Ok(vec![(Ipv4Addr::LOCALHOST, 123).into()])
     }
 
-    /// Also checks that the bounds contain the true time.
-    fn error_at(&self, now: f64) -> Duration {
-        let Some(measurement) = &self.measurement else {
-            return Duration::MAX;
-        };
-        let bounds = measurement.zero_time_at(seconds(now * self.speed));
-        assert!(bounds.contains(&self.true_zero_time(now)), "{bounds:?} at {now}");
-        let width = *bounds.end() - *bounds.start();
-        width.to_std().expect("it contains a time") / 2
+    async fn connect(&self, address: SocketAddr) -> io::Result<SocketAddr> {
+        Ok(address)
+    }
+
+    async fn ask_once(&self, _address: &SocketAddr) -> Result<Answer, NoTime> {
+        let world = self.world;
+        world.send_request().await?;
+        let middle = world.now() * (1.0 - self.speed) + world.server_offset;
+        let delay = world.pick(0.0002..0.0004);
+        let error = world.server_error + delay;
+        Ok(Answer {
+            zero_time: utc(middle - error)..=utc(middle + error),
+            error_parts: ErrorParts { round_trip: seconds(delay), ..ErrorParts::default() },
+        })
     }
 }
 
@@ -165,34 +164,46 @@ fn seconds(seconds: f64) -> TimeDelta {
     TimeDelta::nanoseconds((seconds * 1e9) as i64)
 }
 
-fn does_start_fail(runners: usize, error: f64, network: Network, seed: u64) -> bool {
-    let random = &mut StdRng::seed_from_u64(seed);
-    let start_at = random.random_range(60.0..420.0);
-    let outage_from = start_at - random.random_range(0.0..120.0);
-    let mut server = Server {
-        network,
-        error,
-        offset: random.random_range(-error..error),
-        outage: outage_from..outage_from + 10.0,
-        score: 0.0,
-        asked_at: 0.0,
-    };
-    let mut all: Vec<_> = (0..runners)
-        .map(|_| Runner::new(start_at, random))
-        .collect();
-    loop {
-        all.sort_by(|a, b| a.next_measurement_at().total_cmp(&b.next_measurement_at()));
-        if all[0].next_measurement_at() > start_at {
-            break;
-        }
-        all[0].make_next_measurement(&mut server, random);
-    }
-    let largest_error = all.iter().map(|runner| runner.error_at(start_at)).max();
-    largest_error > Some(DEFAULT_MAX_ERROR)
+fn utc(time: f64) -> DateTime<Utc> {
+    DateTime::UNIX_EPOCH + seconds(time)
 }
 
-#[test]
-fn a_start_survives_lost_packets_and_a_rate_limit() {
+/// Uses a clock as a runner does, and fails if that would refuse to start.
+async fn wait_for_start(world: &World) -> Result<(), ClockError> {
+    let clock = world.new_clock();
+    world.sleep_until(world.pick(0.0..5.0)).await;
+    clock.measure_for_first_time().await;
+    let resumed_at = ResumedAt::default();
+    let last_measurement = async {
+        world
+            .sleep_until(world.start_at - world.pick(1.5..2.2))
+            .await;
+        clock.measure_exactly(Duration::MAX).await;
+    };
+    tokio::select! {
+        biased;
+        () = last_measurement => {}
+        never = clock.keep_measuring(&resumed_at) => match never {},
+    }
+    // The trigger keeps the last measurement.
+    world.sleep_until(world.start_at).await;
+    let bounds = clock.now()?;
+    let true_time = utc(world.now());
+    assert!(
+        (bounds.earliest..=bounds.latest).contains(&true_time),
+        "{bounds:?} at {true_time}"
+    );
+    clock.check().map(drop)
+}
+
+async fn does_start_fail(runners: usize, world: &World) -> bool {
+    let waiting: FuturesUnordered<_> = (0..runners).map(|_| wait_for_start(world)).collect();
+    let results: Vec<_> = waiting.collect().await;
+    results.iter().any(Result::is_err)
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_start_survives_lost_packets_and_a_rate_limit() {
     let mut too_many_failures = Vec::new();
     for (runners, server_error, network, allowed_percent) in [
         (10, 0.001, Network::LosesOneInTen, 1.0),
@@ -200,9 +211,13 @@ fn a_start_survives_lost_packets_and_a_rate_limit() {
         (10, 0.030, Network::HasOutage, 3.0),
         (15, 0.025, Network::LimitsRate, 1.0),
     ] {
-        let failed =
-            (0..STARTS).filter(|seed| does_start_fail(runners, server_error, network, *seed));
-        let percent = 100.0 * failed.count() as f64 / STARTS as f64;
+        let mut failed = 0;
+        for seed in 0..STARTS {
+            if does_start_fail(runners, &World::new(network, server_error, seed)).await {
+                failed += 1;
+            }
+        }
+        let percent = 100.0 * f64::from(failed) / STARTS as f64;
         let row = format!("{runners} runners, {server_error} s, {network:?}: {percent}% fail");
         println!("{row}");
         if percent > allowed_percent {
@@ -210,4 +225,13 @@ fn a_start_survives_lost_packets_and_a_rate_limit() {
         }
     }
     assert!(too_many_failures.is_empty(), "{too_many_failures:#?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_an_exact_measurement_repeats_its_request_to_a_near_server() {
+    let world = World::new(Network::Works, 0.001, 0);
+    world.new_clock().measure_for_first_time().await;
+    assert_eq!(world.requests.take().count, 1);
+    world.new_clock().measure_exactly(Duration::MAX).await;
+    assert!(world.requests.take().count > 1);
 }

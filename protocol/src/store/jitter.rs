@@ -2,8 +2,15 @@
 
 use std::time::Duration;
 
+use rand::Rng;
+
 /// A random pause between half of `longest` and all of it. An outage hits all runners at the same moment, and with
 /// equal pauses, they would all come back at the same moment too.
 pub fn with_jitter(longest: Duration) -> Duration {
-    rand::random_range(longest / 2..=longest)
+    with_jitter_from(longest, &mut rand::rng())
+}
+
+/// [`with_jitter`], with the caller's random numbers.
+pub fn with_jitter_from(longest: Duration, random: &mut impl Rng) -> Duration {
+    random.random_range(longest / 2..=longest)
 }

@@ -1,0 +1,59 @@
+//! What measuring needs from outside: the clocks, the network and chance. Tests replace them with models.
+
+use std::io;
+use std::net::SocketAddr;
+
+use chrono::{DateTime, TimeDelta, Utc};
+use rand::Rng;
+use tokio::net::{UdpSocket, lookup_host};
+
+use super::measurement::read_both_clocks;
+use super::ntp::{self, Answer};
+use super::pacing::NoTime;
+
+pub trait Host {
+    type Socket;
+
+    /// What the raw clock and the machine's own clock show at the same moment.
+    fn read_both_clocks(&self) -> (TimeDelta, DateTime<Utc>);
+
+    fn random(&self) -> impl Rng;
+
+    async fn resolve(&self, server: &str) -> io::Result<Vec<SocketAddr>>;
+
+    async fn connect(&self, address: SocketAddr) -> io::Result<Self::Socket>;
+
+    /// Sends one request, and waits for the reply, however long that takes.
+    async fn ask_once(&self, socket: &Self::Socket) -> Result<Answer, NoTime>;
+}
+
+/// The machine that this agent runs on.
+#[derive(Debug, Clone, Copy)]
+pub struct RealHost;
+
+impl Host for RealHost {
+    type Socket = UdpSocket;
+
+    fn read_both_clocks(&self) -> (TimeDelta, DateTime<Utc>) {
+        read_both_clocks()
+    }
+
+    fn random(&self) -> impl Rng {
+        rand::rng()
+    }
+
+    async fn resolve(&self, server: &str) -> io::Result<Vec<SocketAddr>> {
+        Ok(lookup_host(server).await?.collect())
+    }
+
+    async fn connect(&self, address: SocketAddr) -> io::Result<UdpSocket> {
+        let any_port = if address.is_ipv4() { "0.0.0.0:0" } else { "[::]:0" };
+        let socket = UdpSocket::bind(any_port).await?;
+        socket.connect(address).await?;
+        Ok(socket)
+    }
+
+    async fn ask_once(&self, socket: &UdpSocket) -> Result<Answer, NoTime> {
+        ntp::ask_once(socket).await
+    }
+}
