@@ -6,6 +6,7 @@
 //! If chronyd or a PTP daemon sets this machine's own clock, that clock is more exact than any NTP server's answer.
 //! Runners then use it unless the servers contradict it, so all pods on a node use the same clock.
 
+mod addresses;
 mod error_parts;
 mod host;
 mod kernel;
@@ -194,6 +195,14 @@ impl<H: Host + Clone> Clock<H> {
             timeout: SERVER_TIMEOUT.min(time_left),
         };
         self.measure(effort).await.ok();
+    }
+
+    /// Measures the clock for a caller that will not keep measuring, and so would never get past a silent address.
+    pub async fn measure_once(&self) {
+        self.measure_exactly(Duration::MAX).await;
+        if self.measurement().is_err() && self.ntp.has_another_address_to_try() {
+            self.measure_exactly(Duration::MAX).await;
+        }
     }
 
     async fn measure_roughly(&self) -> Result<(), ClockError> {

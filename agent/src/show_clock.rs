@@ -1,7 +1,5 @@
 //! `tminus-agent clock`: shows whether this machine's clock is accurate enough for a runner, and how far off it is.
 
-use std::time::Duration;
-
 use program::Output;
 use program::units::ahead_or_behind;
 use protocol::exit;
@@ -13,7 +11,7 @@ use crate::clock::{Bounds, Clock, ClockError};
 /// Measures the clock, prints the time, and returns the exit code.
 pub async fn show_clock(options: &ClockOptions) -> u8 {
     let clock = Clock::new(&options.source);
-    clock.measure_exactly(Duration::MAX).await;
+    clock.measure_once().await;
     // This is an error if the clock is not accurate enough to start a test.
     let reading = clock.check();
     let machine_ahead = clock.now().ok().and_then(seconds_of_machine_ahead);

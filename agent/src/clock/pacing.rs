@@ -30,6 +30,9 @@ pub enum NoTime {
     Denied(String),
     #[error("timed out")]
     TimedOut,
+    /// The request has reached no server.
+    #[error("{0}")]
+    Unreachable(String),
     #[error("{0}")]
     Other(String),
 }

@@ -34,11 +34,21 @@ enum Network {
     LimitsRate,
 }
 
+/// Where an address of the server's name leads.
+#[derive(Debug, Clone, Copy)]
+enum Route {
+    ToServer,
+    Refused,
+    Silent,
+}
+
 /// What the runners of one start share. All times are true seconds since `origin`.
 struct World {
     origin: Instant,
     start_at: f64,
     network: Network,
+    /// One for each address, whose port is its position here.
+    routes: &'static [Route],
     outage: Range<f64>,
     /// What the server admits to.
     server_error: f64,
@@ -66,6 +76,7 @@ impl World {
             origin: Instant::now(),
             start_at,
             network,
+            routes: &[Route::ToServer],
             outage: outage_from..outage_from + 10.0,
             server_error,
             server_offset: random.random_range(-server_error..server_error),
@@ -140,16 +151,23 @@ impl Host for SimulatedHost<'_> {
     }
 
     async fn resolve(&self, _server: &str) -> io::Result<Vec<SocketAddr>> {
-        Ok(vec![(Ipv4Addr::LOCALHOST, 123).into()])
+        let ports = 0..self.world.routes.len() as u16;
+        Ok(ports
+            .map(|port| (Ipv4Addr::LOCALHOST, port).into())
+            .collect())
     }
 
     async fn connect(&self, address: SocketAddr) -> io::Result<SocketAddr> {
         Ok(address)
     }
 
-    async fn ask_once(&self, _address: &SocketAddr) -> Result<Answer, NoTime> {
+    async fn ask_once(&self, address: &SocketAddr) -> Result<Answer, NoTime> {
         let world = self.world;
-        world.send_request().await?;
+        match world.routes[usize::from(address.port())] {
+            Route::ToServer => world.send_request().await?,
+            Route::Refused => return Err(io::Error::from(io::ErrorKind::ConnectionRefused).into()),
+            Route::Silent => pending().await,
+        }
         let middle = world.now() * (1.0 - self.speed) + world.server_offset;
         let delay = world.pick(0.0002..0.0004);
         let error = world.server_error + delay;
@@ -234,4 +252,34 @@ async fn only_an_exact_measurement_repeats_its_request_to_a_near_server() {
     assert_eq!(world.requests.take().count, 1);
     world.new_clock().measure_exactly(Duration::MAX).await;
     assert!(world.requests.take().count > 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn one_address_that_leads_to_the_server_is_enough() {
+    for (routes, is_fit, seconds) in [
+        (&[Route::ToServer, Route::Silent][..], true, 0),
+        (&[Route::Refused, Route::Refused, Route::ToServer], true, 0),
+        (&[Route::Silent, Route::ToServer], true, 1),
+        (&[Route::Refused, Route::Silent], false, 1),
+    ] {
+        let world = World { routes, ..World::new(Network::Works, 0.030, 0) };
+        let clock = world.new_clock();
+        clock.measure_once().await;
+        assert_eq!(clock.check().is_ok(), is_fit, "{routes:?}");
+        assert_eq!(world.origin.elapsed().as_secs(), seconds, "{routes:?}");
+        assert_eq!(wait_for_start(&world).await.is_ok(), is_fit, "{routes:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_busy_server_gets_no_more_requests_for_having_more_addresses() {
+    let count_requests = async |routes| {
+        let world = World { routes, ..World::new(Network::LimitsRate, 0.025, 0) };
+        does_start_fail(40, &world).await;
+        world.requests.take().count
+    };
+    assert_eq!(
+        count_requests(&[Route::ToServer; 4]).await,
+        count_requests(&[Route::ToServer]).await
+    );
 }
