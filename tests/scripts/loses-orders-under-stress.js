@@ -11,6 +11,7 @@ export const options = {
 
 export default function () {
   found.add(exec.instance.vusActive <= 5);
+  stored.add(true);
   sleep(0.05);
 }
 

@@ -63,6 +63,10 @@ enum Missed {
     InSetup,
     InSmokeScenario,
     AtHighestLoad,
+    /// It holds at the highest load, and its timeouts end later.
+    AfterPeak,
+    /// It holds at the highest load.
+    InColdStart,
     InRecovery,
     InTeardown,
     /// Nobody knows when.
@@ -70,13 +74,17 @@ enum Missed {
 }
 
 fn failures() -> Vec<Failure> {
-    use Missed::{AtHighestLoad, ByCounter, InRecovery, InSetup, InSmokeScenario, InTeardown};
+    use Missed::{
+        AfterPeak, AtHighestLoad, ByCounter, InColdStart, InRecovery, InSetup, InSmokeScenario,
+        InTeardown,
+    };
     let mut all = Vec::from(
         [InSetup, InSmokeScenario, AtHighestLoad, InRecovery, InTeardown, ByCounter]
             .map(Failure::Threshold),
     );
+    all.extend([AfterPeak, InColdStart].map(Failure::Threshold));
     all.extend([AtHighestLoad, InRecovery].map(Failure::Stop));
-    all.extend([AtHighestLoad, InRecovery].map(Failure::AbortOnFail));
+    all.extend([AtHighestLoad, AfterPeak, InRecovery].map(Failure::AbortOnFail));
     all.push(Failure::AfterK6(AfterK6::Failed(RunnerEnd {
         code: 3,
         reason: Some("no upload".to_owned()),
@@ -96,7 +104,8 @@ fn failures() -> Vec<Failure> {
 fn covers(failure: &Failure) -> Vec<Excuse> {
     use Excuse::{CommandDropsCode, PassAtLimit, WarmUpMayMissThresholds};
     match failure {
-        Failure::Threshold(Missed::AtHighestLoad) | Failure::AbortOnFail(Missed::AtHighestLoad) => {
+        Failure::Threshold(Missed::AtHighestLoad | Missed::AfterPeak)
+        | Failure::AbortOnFail(Missed::AtHighestLoad | Missed::AfterPeak) => {
             vec![PassAtLimit, WarmUpMayMissThresholds, CommandDropsCode]
         }
         Failure::Threshold(_) | Failure::AbortOnFail(_) => {
@@ -260,13 +269,13 @@ fn an_excuse_covers_only_the_failures_that_it_names() {
 
 #[test]
 fn pass_at_limit_says_why_it_does_not_apply() {
-    for (missed, reason) in [
-        (Missed::InRecovery, "no step missed it above"),
-        (Missed::ByCounter, "use a Rate"),
+    for (failure, reason) in [
+        (Failure::Threshold(Missed::InRecovery), "no samples above the load that held"),
+        (Failure::Threshold(Missed::InColdStart), "held from the overload to the end"),
+        (Failure::Threshold(Missed::ByCounter), "use a Rate"),
+        (Failure::Stop(Missed::InRecovery), "no step missed it above"),
     ] {
-        let notes = Shown::of(Excuse::PassAtLimit, Some(&Failure::Threshold(missed)))
-            .json
-            .notes;
+        let notes = Shown::of(Excuse::PassAtLimit, Some(&failure)).json.notes;
         assert!(
             notes
                 .iter()

@@ -7,13 +7,15 @@ use std::ops::Range;
 use protocol::{Condition, Feature, Kind, Protocol, RunnerResult, Tallies, Tally, TallyRule};
 
 use crate::merge::group::results_of;
-use crate::{MergedResult, Summary, Threshold, limit};
+use crate::{MergedResult, Step, Summary, Threshold, limit};
 
 /// How a threshold's samples were spread over the test.
 #[derive(Debug, Clone)]
 pub struct ThresholdCourse {
     pub rule: TallyRule,
     pub tallies: Tallies,
+    /// From this second on, the tallies may have samples of teardown(). None if they have none.
+    teardown_from: Option<usize>,
 }
 
 impl ThresholdCourse {
@@ -21,6 +23,17 @@ impl ThresholdCourse {
     pub fn judge(&self, seconds: &Range<usize>) -> Option<(Tally, bool)> {
         let tally = self.tallies.sum(seconds);
         Some((tally, self.rule.holds(tally)?))
+    }
+
+    pub(crate) fn has_samples_in(&self, step: &Step) -> bool {
+        self.judge(&(step.from as usize..step.to as usize))
+            .is_some()
+    }
+
+    /// Whether it is missed over all the time from the beginning of this step to the end of the last iteration.
+    pub(crate) fn is_missed_from(&self, step: &Step) -> bool {
+        let seconds = step.from as usize..self.teardown_from.unwrap_or(usize::MAX);
+        self.judge(&seconds).is_some_and(|(_tally, holds)| !holds)
     }
 }
 
@@ -41,10 +54,18 @@ pub(crate) fn add_courses(summary: &mut Summary, results: &[RunnerResult]) {
         let Some(rule) = rule(threshold, merged) else {
             continue;
         };
-        let tallies = reported_tallies(threshold, runners)
-            .or_else(|| tallies_from_timeline(threshold, &rule, merged));
+        let reported = reported_tallies(threshold, runners);
+        // A timeline includes teardown(), and so do the tallies of some older agents.
+        let teardown_from = runners
+            .iter()
+            .filter(|runner| reported.is_none() || runner.agent_version != protocol::VERSION)
+            .map(|runner| runner.load_seconds() as usize)
+            .min();
+        let tallies = reported.or_else(|| tallies_from_timeline(threshold, &rule, merged));
         match tallies {
-            Some(tallies) => threshold.course = Some(ThresholdCourse { rule, tallies }),
+            Some(tallies) => {
+                threshold.course = Some(ThresholdCourse { rule, tallies, teardown_from })
+            }
             None => {
                 let old = runners.iter().find(|runner| runner.lacks(Feature::Tallies));
                 threshold.agent_without_course = old.map(|runner| runner.agent_version.clone());

@@ -200,11 +200,15 @@ fn measured_runner(excuse: Excuse, failure: Option<&Failure>) -> Runner {
     if excuse == Excuse::ThresholdWithoutSamples {
         metrics["unused"] = rate(0, 0);
     }
+    let mut paid = 0..0;
     let mut unpaid = 0..0;
     if let Some(Failure::Threshold(missed) | Failure::AbortOnFail(missed)) = failure {
         let counter = json!({"count": 9, "rate": 1, "thresholds": {"count<1": true}});
         metrics["paid"] = if *missed == Missed::ByCounter { counter } else { rate(0, 100) };
         unpaid = seconds_of(*missed);
+        if matches!(missed, Missed::AfterPeak | Missed::InColdStart) {
+            paid = seconds_of(Missed::AtHighestLoad);
+        }
     }
     let runner = runner_with(metrics, matches!(failure, Some(Failure::AbortOnFail(_))));
     samples::with_tallies(runner, seconds_of(Missed::InTeardown).end, |metric, second| match metric
@@ -213,6 +217,7 @@ fn measured_runner(excuse: Excuse, failure: Option<&Failure>) -> Runner {
             vec![0.0; 10]
         }
         "found" if LOAD.contains(&second) => vec![1.0; 10],
+        "paid" if paid.contains(&second) => vec![1.0; 10],
         "paid" if unpaid.contains(&second) => vec![0.0; 10],
         _ => Vec::new(),
     })
@@ -221,9 +226,9 @@ fn measured_runner(excuse: Excuse, failure: Option<&Failure>) -> Runner {
 fn seconds_of(missed: Missed) -> Range<usize> {
     match missed {
         Missed::InSetup | Missed::ByCounter => 0..0,
-        Missed::InSmokeScenario => 0..10,
+        Missed::InSmokeScenario | Missed::InColdStart => 0..10,
         Missed::AtHighestLoad => 20..30,
-        Missed::InRecovery => 30..40,
+        Missed::AfterPeak | Missed::InRecovery => 30..40,
         Missed::InTeardown => 40..50,
     }
 }

@@ -152,7 +152,11 @@ fn unexcused_text(why: Unexcused) -> &'static str {
         Unexcused::NoLimit => {
             "the test has found no limit: a load must hold, and a higher one fail"
         }
-        Unexcused::MissedElsewhere => "no step missed it above the load that held",
+        Unexcused::NoSamplesInOverload => {
+            "it has no samples above the load that held, up to the peak"
+        }
+        Unexcused::MissedElsewhere => "it held from the overload to the end of the load",
+        Unexcused::StoppedElsewhere => "no step missed it above the load that held",
     }
 }
 

@@ -1,23 +1,29 @@
-//! `--pass-at-limit` and `failedAtLimit`: a threshold may fail if a step missed it above the load that held.
+//! `--pass-at-limit` and `failedAtLimit`: a threshold may fail if the overload explains that.
+//!
+//! The overload is the steps above the load that held, up to and including the peak. A threshold must have samples in
+//! it, which that of a smoke test or a recovery has not. Its misses may come later, because a request counts where it
+//! ends: the peak's timeouts end in the ramp-down, or after the planned end.
 
-use protocol::Kind;
+use protocol::{Kind, Stop};
 
-use crate::{Finding, LimitRange, LoadLimit, RunnerFinding, Step, Summary, Threshold, Unexcused};
+use crate::{
+    Finding, LimitRange, LoadLimit, RunnerFinding, Step, Summary, Threshold, ThresholdCourse,
+    ThresholdVerdict, Unexcused,
+};
 
 impl Summary {
     /// Applies `--pass-at-limit`. Call this when all else is judged.
     pub(crate) fn excuse_limit(&mut self) {
-        let overloaded = steps_above_held_load(&self.steps);
         for position in 0..self.findings.len() {
             let finding = &self.findings[position];
-            if self.is_missed_in(finding, &overloaded) {
+            if self.is_due_to_overload(finding) {
                 self.findings[position] = Finding::AtLimit(Box::new(finding.clone()));
             }
         }
         let unexcused = self
             .findings
             .iter()
-            .filter_map(|finding| self.why_unexcused(finding, &overloaded));
+            .filter_map(|finding| self.why_unexcused(finding));
         if let Some((why, threshold)) = unexcused.min() {
             self.findings.push(Finding::NotAtLimit { threshold, why });
         }
@@ -32,22 +38,22 @@ impl Summary {
 
     /// Whether `--pass-at-limit` turns this run from failed to passed, or would do so.
     pub(crate) fn has_failed_only_at_limit(&self) -> bool {
-        let overloaded = steps_above_held_load(&self.steps);
         let mut failures = self.findings.iter().filter(|finding| finding.is_failure());
         let has_missed = self.has_excuse_at_limit() || self.verdict().has_failed();
-        has_missed && failures.all(|finding| self.is_missed_in(finding, &overloaded))
+        has_missed && failures.all(|finding| self.is_due_to_overload(finding))
     }
 
     /// False for any finding that is not about a missed threshold.
-    fn is_missed_in(&self, finding: &Finding, steps: &[&Step]) -> bool {
+    fn is_due_to_overload(&self, finding: &Finding) -> bool {
         match finding {
-            Finding::ThresholdFailed(threshold) => has_any_missed(steps, threshold),
-            Finding::Stopped(stop) => steps
-                .iter()
-                .any(|step| step.from < stop.at.into() && step.to > stop.missed_from.into()),
+            Finding::ThresholdFailed(threshold) => self.check_threshold(threshold).is_ok(),
+            Finding::Stopped(stop) => self.check_stop(stop).is_ok(),
             Finding::Runner(_, RunnerFinding::EndedByThreshold { thresholds, .. }) => {
-                let mut missed = Vec::from_iter(&self.thresholds);
-                missed.retain(|threshold| has_any_missed(steps, threshold));
+                let missed: Vec<_> = self
+                    .thresholds
+                    .iter()
+                    .filter(|threshold| self.check_threshold(threshold).is_ok())
+                    .collect();
                 let are_all_missed = thresholds
                     .iter()
                     .all(|aborting| missed.iter().any(|threshold| aborting.is(threshold)));
@@ -58,55 +64,143 @@ impl Summary {
     }
 
     /// Returns the reason and the threshold's name. None if the finding is not about a threshold.
-    fn why_unexcused(
-        &self,
-        finding: &Finding,
-        overloaded: &[&Step],
-    ) -> Option<(Unexcused, String)> {
-        let by_steps = if overloaded.is_empty() {
-            Unexcused::NoLimit
-        } else {
-            Unexcused::MissedElsewhere
-        };
+    fn why_unexcused(&self, finding: &Finding) -> Option<(Unexcused, String)> {
         match finding {
             Finding::ThresholdFailed(threshold) => {
-                let why = self.why_no_step_judges(threshold).unwrap_or(by_steps);
-                Some((why, threshold.name()))
+                Some((self.check_threshold(threshold).err()?, threshold.name()))
             }
-            Finding::Stopped(stop) => Some((by_steps, stop.threshold.clone())),
+            Finding::Stopped(stop) => Some((self.check_stop(stop).err()?, stop.threshold.clone())),
             _ => None,
         }
     }
 
-    /// None if it is known when this threshold failed.
-    fn why_no_step_judges(&self, failed: &Threshold) -> Option<Unexcused> {
-        // A finding's copy of a threshold lacks its course.
-        let mut originals = self
+    fn check_threshold(&self, threshold: &Threshold) -> Result<(), Unexcused> {
+        let name = threshold.name();
+        let course = self.course_of(threshold)?;
+        let is_missed = |step: &Step| step.missed.contains(&name);
+        // The last step of an aborted test can be missed by samples just after its end.
+        let first = overload(&self.steps)?
+            .into_iter()
+            .find(|step| course.has_samples_in(step) || is_missed(step))
+            .ok_or(Unexcused::NoSamplesInOverload)?;
+        let mut remaining_steps = self.steps.iter().filter(|step| step.from >= first.from);
+        if remaining_steps.any(is_missed) || course.is_missed_from(first) {
+            Ok(())
+        } else {
+            Err(Unexcused::MissedElsewhere)
+        }
+    }
+
+    /// `--stop-if-missed` has conditions of its own, which have no course, and do not wait for timeouts.
+    fn check_stop(&self, stop: &Stop) -> Result<(), Unexcused> {
+        let overlaps =
+            |step: &Step| step.from < stop.at.into() && step.to > stop.missed_from.into();
+        if steps_above_held_load(&self.steps)?
+            .into_iter()
+            .any(overlaps)
+        {
+            Ok(())
+        } else {
+            Err(Unexcused::StoppedElsewhere)
+        }
+    }
+
+    /// A finding's copy of a threshold lacks its course.
+    fn course_of(&self, copy: &Threshold) -> Result<&ThresholdCourse, Unexcused> {
+        let original = self
             .thresholds
             .iter()
-            .filter(|threshold| threshold.name() == failed.name());
-        if !originals.any(Threshold::has_failed_at_unknown_time) {
-            None
-        } else if self.merged_for(failed).kind(&failed.metric) == Some(Kind::Counter) {
-            Some(Unexcused::Counter)
+            .find(|threshold| threshold.name() == copy.name());
+        if let Some(course) = original.and_then(|threshold| threshold.course.as_ref()) {
+            Ok(course)
+        } else if copy.verdict == ThresholdVerdict::NotEvaluated {
+            Err(Unexcused::NoSamplesInOverload)
+        } else if self.merged_for(copy).kind(&copy.metric) == Some(Kind::Counter) {
+            Err(Unexcused::Counter)
         } else {
-            Some(Unexcused::UnknownLoad)
+            Err(Unexcused::UnknownLoad)
         }
     }
 }
 
-fn has_any_missed(steps: &[&Step], threshold: &Threshold) -> bool {
-    let name = threshold.name();
-    steps.iter().any(|step| step.missed.contains(&name))
+/// If the test reaches its peak several times, the overload ends with the last one.
+fn overload(steps: &[Step]) -> Result<Vec<&Step>, Unexcused> {
+    let LoadLimit { measure, peak, .. } = LoadLimit::of(steps).ok_or(Unexcused::NoLimit)?;
+    let mut above = steps_above_held_load(steps)?;
+    let last_peak = above
+        .iter()
+        .rposition(|step| !step.is_falling() && measure.order(step, peak).is_eq());
+    above.truncate(last_peak.map_or(0, |position| position + 1));
+    Ok(above)
 }
 
-/// Empty unless the test has found a limit. A ramp-down counts, because the peak's timeouts end in it.
-fn steps_above_held_load(steps: &[Step]) -> Vec<&Step> {
+fn steps_above_held_load(steps: &[Step]) -> Result<Vec<&Step>, Unexcused> {
     let Some(LoadLimit { measure, range: LimitRange::Between { low, .. }, .. }) =
         LoadLimit::of(steps)
     else {
-        return Vec::new();
+        return Err(Unexcused::NoLimit);
     };
     let is_above = |step: &&Step| measure.order(step, low).is_gt();
-    steps.iter().filter(is_above).collect()
+    Ok(steps.iter().filter(is_above).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use protocol::VERSION;
+    use serde_json::json;
+
+    use super::*;
+    use crate::samples;
+
+    /// `outcomes` has a character for each 10 s, which is a step: all samples are good (`+`), all are bad (`x`), or
+    /// there are none. The last iteration ends at 55 s.
+    fn check(marks: &str, outcomes: &str, agent_version: &str) -> Result<(), Unexcused> {
+        let metrics = json!({"paid": {"passes": 1, "fails": 1, "value": 0.5, "thresholds": {"rate>0.7": true}}});
+        let outcomes = outcomes.as_bytes();
+        let values = |_metric: &str, second: usize| match outcomes[second / 10] {
+            b'+' => vec![1.0],
+            b'x' => vec![0.0],
+            _ => Vec::new(),
+        };
+        let runner =
+            samples::with_tallies(samples::finished("a", 0, metrics), 10 * outcomes.len(), values);
+        let mut outcome = samples::outcome(vec![runner]);
+        for result in outcome.reported.results.values_mut().flatten() {
+            result.agent_version = agent_version.to_owned();
+            result.load_seconds = Some(55.0);
+        }
+        let mut summary = samples::summary(&outcome);
+        summary.steps = samples::steps(marks);
+        for (step, outcome) in summary.steps.iter_mut().zip(outcomes) {
+            if *outcome == b'x' {
+                step.missed.push(summary.thresholds[0].name());
+            }
+        }
+        summary.check_threshold(&summary.thresholds[0])
+    }
+
+    #[test]
+    fn a_threshold_needs_samples_in_the_overload_and_a_miss_from_then_on() {
+        use Unexcused::{MissedElsewhere, NoLimit, NoSamplesInOverload};
+        for (case, marks, outcomes, expected) in [
+            ("at the peak", "✓10 ✗30", "+x", Ok(())),
+            ("only below the peak", "✓10 ✗20 ✗30", "+x ", Ok(())),
+            ("timeouts after the last step", "✓10 ✗30", "++x", Ok(())),
+            ("timeouts before a long recovery", "✓10 ✗30 ✗10 ✓10 ✓10", "++x++", Ok(())),
+            ("a second spike's own", "✓10 ✗30 ✓10 ✗30", "   x", Ok(())),
+            ("a recovery's own", "✓19→20 ✗50 ✗20", "  x", Err(NoSamplesInOverload)),
+            ("a smoke test's own", "✗1 ✓10 ✗30", "x  ", Err(NoSamplesInOverload)),
+            ("a cold start", "✗1 ✓10 ✗30", "x++", Err(MissedElsewhere)),
+            ("at every load", "✗10 ✗30", "xx", Err(NoLimit)),
+            ("after a peak that held", "✓10 ✓30", "++x", Err(NoLimit)),
+        ] {
+            assert_eq!(check(marks, outcomes, VERSION), expected, "{case}");
+        }
+    }
+
+    #[test]
+    fn what_an_old_agent_tallied_after_its_load_is_from_teardown() {
+        assert_eq!(check("✓10 ✗30", "++  x", "0.14.0"), Ok(()));
+        assert_eq!(check("✓10 ✗30", "++    x", "0.14.0"), Err(Unexcused::MissedElsewhere));
+    }
 }

@@ -148,7 +148,10 @@ pub enum Unexcused {
     Counter,
     UnknownLoad,
     NoLimit,
+    NoSamplesInOverload,
     MissedElsewhere,
+    /// By `--stop-if-missed`.
+    StoppedElsewhere,
 }
 
 /// Something that a test must satisfy.
