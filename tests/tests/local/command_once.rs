@@ -203,7 +203,7 @@ fn the_exit_code_and_the_files_are_those_of_the_command(mode: Mode) {
     let mut runs = Vec::new();
     for (line, code, says) in [
         ("k6 run -e LIMIT=6 orders.js && echo released", 99, missed),
-        ("k6 run orders.js; exit 3", 3, "1 of 1 test failed"),
+        ("k6 run orders.js; exit 3", 3, "its own exit code, after 1 of 1 test failed"),
         (
             "k6 run -e LIMIT=13 orders.js; exit 3",
             3,

@@ -294,9 +294,7 @@ impl CommandResult {
                     .to_owned()
             }
             CommandFinding::MissingTests { .. } => self.first_failure_text()?,
-            CommandFinding::Failed(_) => self
-                .first_failure_text()
-                .unwrap_or("the command failed, but none of its tests did".to_owned()),
+            CommandFinding::Failed(code) => self.exit_code_text(*code),
             CommandFinding::IgnoredGate { test, .. } => {
                 let test = &self.tests[*test];
                 let failure = match test.stop() {
@@ -322,6 +320,21 @@ impl CommandResult {
                 return None;
             }
         })
+    }
+
+    /// Blames the last test with the command's exit code, because the command went on after any earlier one.
+    fn exit_code_text(&self, code: u8) -> String {
+        let blamed = self
+            .tests
+            .iter()
+            .rfind(|test| test.judged.verdict.exit_code() == code);
+        if let Some(text) = blamed.and_then(|test| self.failure_of_test_text(test)) {
+            return text;
+        }
+        match self.failed_tests_text() {
+            Some(failed) => format!("the command failed with its own exit code, after {failed}"),
+            None => "the command failed, but none of its tests did".to_owned(),
+        }
     }
 
     /// None if no test has failed.
@@ -431,5 +444,37 @@ impl CommandResult {
         let case = Case::new("the command succeeded", status, self.sentence());
         suites.push(Suite::new("command", vec![case]));
         suites
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use results::ExitReason;
+
+    use super::*;
+    use crate::test_of_command::TestEnd;
+
+    fn failed_test(number: usize, code: u8) -> TestOfCommand {
+        let mut test = TestOfCommand::new(number, "a.js".to_owned(), false, TestEnd::Killed);
+        test.judged.verdict = Verdict::Failed(ExitReason::Runner(code));
+        test
+    }
+
+    #[test]
+    fn the_last_test_with_the_commands_exit_code_is_blamed() {
+        for (first, second, code, expected) in [
+            (99, 107, 107, "see test 2"),
+            (99, 107, 99, "see test 1"),
+            (99, 99, 99, "see test 2"),
+            (99, 107, 3, "its own exit code, after 2 of 2 tests failed"),
+        ] {
+            for wanted_tests in [None, Some(3)] {
+                let tests = vec![failed_test(1, first), failed_test(2, second)];
+                let end = CommandEnd::Exited(code);
+                let sentence =
+                    CommandResult::new(String::new(), end, None, tests, wanted_tests).sentence();
+                assert!(sentence.contains(expected), "{first} {second} {code}: {sentence}");
+            }
+        }
     }
 }
