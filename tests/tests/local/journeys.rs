@@ -2,10 +2,16 @@
 
 use std::fs;
 use std::path::Path;
+use std::process::Command;
 use std::time::Duration;
 
+use protocol::measurements::FEW_SAMPLES;
 use serde_json::Value;
 use tminus_tests::{Local, Process, number, percentile, script};
+
+const PERCENTILES: [(&str, f64); 3] = [("med", 50.0), ("p(90)", 90.0), ("p(95)", 95.0)];
+/// In ms. k6 counts in nanoseconds.
+const ROUNDING: f64 = 1e-6;
 
 /// The samples that k6 itself wrote in all runners.
 fn samples_of_k6(directory: &Path) -> Vec<Value> {
@@ -21,9 +27,53 @@ fn samples_of_k6(directory: &Path) -> Vec<Value> {
     samples
 }
 
-/// Holds the percentiles in `fields` against the samples of a metric that have these tags.
+/// `http_req_duration{scenario:buyers}`
+fn submetric(metric: &str, tags: &[(&str, &str)]) -> String {
+    let pairs: Vec<_> = tags
+        .iter()
+        .map(|(name, value)| format!("{name}:{value}"))
+        .collect();
+    format!("{metric}{{{}}}", pairs.join(","))
+}
+
+/// Only a threshold shows the bounds of an estimate, so each row of the buyers gets some that always hold.
+fn add_thresholds(command: &mut Command) {
+    let buyers = ("scenario", "buyers");
+    let mut metrics = vec![
+        submetric("http_req_duration", &[buyers]),
+        submetric("group_duration", &[buyers, ("group", "::Leave")]),
+    ];
+    for group in ["::Shop", "::Shop::Search", "::Shop::Pay"] {
+        metrics.push(submetric("group_duration", &[buyers, ("group", group)]));
+        metrics.push(submetric("http_req_duration", &[buyers, ("group", group)]));
+    }
+    for metric in metrics {
+        for (statistic, _percent) in PERCENTILES {
+            command.args(["--threshold", &format!("{metric}: {statistic}>=0")]);
+        }
+    }
+}
+
+/// A threshold's lower bound, estimate and upper bound.
+fn estimate(summary: &Value, metric: &str, statistic: &str) -> [f64; 3] {
+    let thresholds = summary["tminus"]["thresholds"].as_array().unwrap();
+    let threshold = thresholds
+        .iter()
+        .find(|threshold| threshold["metric"] == metric && threshold["method"] == statistic)
+        .unwrap();
+    [0, 1, 2].map(|index| number(&threshold["measured"][index]))
+}
+
+/// Holds the percentiles in `fields` against the samples of a metric that have these tags. With few samples, they are
+/// k6's. With more, they are estimates whose bounds contain k6's.
 #[track_caller]
-fn check_percentiles(fields: &Value, samples: &[Value], metric: &str, tags: &[(&str, &str)]) {
+fn check_percentiles(
+    summary: &Value,
+    fields: &Value,
+    samples: &[Value],
+    metric: &str,
+    tags: &[(&str, &str)],
+) {
     let mut values = Vec::new();
     for sample in samples.iter().filter(|sample| sample["metric"] == metric) {
         if tags
@@ -33,15 +83,22 @@ fn check_percentiles(fields: &Value, samples: &[Value], metric: &str, tags: &[(&
             values.push(number(&sample["data"]["value"]));
         }
     }
-    for (statistic, percent) in [("med", 50.0), ("p(90)", 90.0), ("p(95)", 95.0)] {
-        // An estimate may be any value between the neighbours of the exact one, which a busy machine spreads widely.
-        let one_sample = 100.0 / (values.len() - 1) as f64;
-        let lowest = 0.99 * percentile(&values, percent - one_sample);
-        let highest = 1.01 * percentile(&values, percent + one_sample);
-        let value = number(&fields[statistic]);
+    let name = submetric(metric, tags);
+    for (statistic, percent) in PERCENTILES {
+        let exact = percentile(&values, percent);
+        let [low, expected, high] = if values.len() as u64 <= FEW_SAMPLES {
+            [exact; 3]
+        } else {
+            estimate(summary, &name, statistic)
+        };
+        let shown = number(&fields[statistic]);
         assert!(
-            (lowest..=highest).contains(&value),
-            "{statistic} of {tags:?}: {value}, not {lowest} to {highest}"
+            (shown - expected).abs() <= ROUNDING,
+            "{statistic} of {name}: {shown}, not {expected}"
+        );
+        assert!(
+            (low - ROUNDING..=high + ROUNDING).contains(&exact),
+            "{statistic} of {name}: {exact} is not within {low} to {high}"
         );
     }
 }
@@ -52,6 +109,7 @@ fn three_runners_have_the_groups_and_scenarios_of_one_big_k6() {
         Local::with_latency(|path| Duration::from_millis(if path == "/pay/" { 10 } else { 1 }));
     let mut command =
         local.command(&[&script("journey.js")], "--runners 3 --split --late-tolerance 1m");
+    add_thresholds(&mut command);
     let log = Process::start(command.args(["--", "--out", "json=samples.json"])).ends_with(0);
     let read = |name: &str| {
         fs::read_to_string(local.directory.path().join("out").join(name)).expect("it is there")
@@ -79,9 +137,9 @@ fn three_runners_have_the_groups_and_scenarios_of_one_big_k6() {
             "{group}"
         );
         let tags = [("scenario", scenario), ("group", &format!("::{name}"))];
-        check_percentiles(&group["duration"], &samples, "group_duration", &tags);
+        check_percentiles(&summary, &group["duration"], &samples, "group_duration", &tags);
         if requests > 0 {
-            check_percentiles(group, &samples, "http_req_duration", &tags);
+            check_percentiles(&summary, group, &samples, "http_req_duration", &tags);
         }
     }
 
@@ -92,7 +150,7 @@ fn three_runners_have_the_groups_and_scenarios_of_one_big_k6() {
     ] {
         assert_eq!(row["name"], name);
         assert_eq!([&row["requests"], &row["failed"]], [requests, failed], "{row}");
-        check_percentiles(row, &samples, "http_req_duration", &[("scenario", name)]);
+        check_percentiles(&summary, row, &samples, "http_req_duration", &[("scenario", name)]);
     }
     for text in [log, read("report.html"), read("summary.md")] {
         assert!(text.contains("buyers: Shop › Pay") && text.contains("pixels"), "{text}");

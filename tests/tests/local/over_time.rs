@@ -101,8 +101,9 @@ fn each_moment_has_the_percentiles_of_all_runners() {
                     .filter(|(at, _)| (from..from + 1.0).contains(at));
                 let mut took: Vec<_> = within.map(|(_, took)| *took).collect();
                 took.sort_by(f64::total_cmp);
+                // A histogram takes the next higher sample, and in a second with few requests, that is over 1% away.
                 [-0.01, 0.01]
-                    .map(|more| took[((percent + more) * (took.len() - 1) as f64) as usize])
+                    .map(|more| took[((percent + more) * took.len() as f64).ceil() as usize - 1])
             });
             let truths = truths.concat();
             let measured = moment[method].as_f64().expect("there were requests");

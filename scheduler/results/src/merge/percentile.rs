@@ -460,6 +460,34 @@ mod tests {
         }
     }
 
+    /// With just too many samples to report them all, neighbouring ones are furthest apart.
+    #[test]
+    fn an_estimate_from_few_samples_is_unbiased_and_usually_within_one_percent() {
+        let mut errors = Vec::new();
+        for seed in 0..300 {
+            let mut random = StdRng::seed_from_u64(seed);
+            // As on a busy machine: 10 ms, and a wait with a long tail.
+            let mut all: Vec<_> = (0..720)
+                .map(|_| 10.0 + random.random_range(0.001..1.0_f64).powf(-0.85))
+                .collect();
+            let runners: Vec<_> = all
+                .chunks(240)
+                .map(|own| runner_with(own.to_vec()))
+                .collect();
+            all.sort_by(f64::total_cmp);
+            for percent in [50.0, 90.0, 95.0] {
+                let exact = exact_percentile(&all, percent);
+                let Estimate { low, value, high } = estimate(&runners, percent);
+                assert!((low..=high).contains(&exact), "seed {seed}, p({percent})");
+                errors.push(value / exact - 1.0);
+            }
+        }
+        let bias = errors.iter().sum::<f64>() / errors.len() as f64;
+        assert!(bias.abs() < 0.001, "{bias}");
+        let close = errors.iter().filter(|error| error.abs() < 0.01).count();
+        assert!(100 * close >= 95 * errors.len(), "{close} of {}", errors.len());
+    }
+
     #[test]
     fn a_percentile_at_a_gap_is_where_k6_puts_it() {
         for seed in 0..400 {
