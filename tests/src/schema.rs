@@ -9,12 +9,29 @@ use serde_json::Value;
 
 static SCHEMA: LazyLock<(Schemas, SchemaIndex)> = LazyLock::new(|| {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/summary.schema.json");
+    let mut schema: Value =
+        serde_json::from_slice(&fs::read(path).expect("it is there")).expect("it is JSON");
+    close_enums(&mut schema);
+    let mut compiler = Compiler::new();
+    compiler
+        .add_resource(path, schema)
+        .expect("the path is valid");
     let mut schemas = Schemas::new();
-    let index = Compiler::new()
+    let index = compiler
         .compile(path, &mut schemas)
         .expect("it is a schema");
     (schemas, index)
 });
+
+/// The schema allows the values of later releases, but no release so far may write one that it does not list.
+fn close_enums(schema: &mut Value) {
+    let definitions = schema["$defs"].as_object_mut().expect("it has named types");
+    for definition in definitions.values_mut() {
+        if let Some(known_values) = definition.get("examples") {
+            definition["enum"] = known_values.clone();
+        }
+    }
+}
 
 /// None if the summary is valid.
 pub fn schema_violation(summary: &Value) -> Option<String> {

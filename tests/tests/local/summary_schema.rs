@@ -29,10 +29,12 @@ fn each_kind_of_result_is_valid_and_names_its_kind(mode: Mode) {
         kinds.push(("change", "comparison"));
     }
     for (results, kind) in kinds {
-        let summary = read(&directory.join(results));
+        let mut summary = read(&directory.join(results));
         assert_eq!(schema_violation(&summary), None, "{kind}");
         assert_eq!(summary["tminus"]["kind"], kind);
         assert_eq!(summary["tminus"]["version"], protocol::VERSION);
+        summary["tminus"]["kind"] = json!("unlisted");
+        assert!(schema_violation(&summary).is_some(), "{kind}");
     }
 }
 

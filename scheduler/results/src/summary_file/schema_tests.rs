@@ -43,6 +43,39 @@ fn adapt(schema: &mut Schema) {
     if let Some(Value::String(description)) = schema.get_mut("description") {
         *description = for_readers_of_json(description);
     }
+    open_enum(schema);
+}
+
+/// A later release may add values, which a reader that was generated from an `enum` would reject. So this makes it a
+/// string, whose `examples` are all known values, and whose description explains them.
+fn open_enum(schema: &mut Schema) {
+    let mut values = Vec::new();
+    let mut lines = Vec::new();
+    if let Some(Value::Array(undocumented)) = schema.remove("enum") {
+        values.extend(undocumented);
+    }
+    if let Some(Value::Array(variants)) = schema.remove("oneOf") {
+        for variant in variants {
+            if let Some(undocumented) = variant["enum"].as_array() {
+                values.extend_from_slice(undocumented);
+            } else {
+                let value = variant["const"].as_str().expect("no variant has fields");
+                let meaning = for_readers_of_json(variant["description"].as_str().unwrap());
+                lines.push(format!("- `{value}`: {meaning}"));
+                values.push(value.into());
+            }
+        }
+    }
+    if values.is_empty() {
+        return;
+    }
+    lines.insert(0, "One of `examples`, or a value that a later release adds.".to_owned());
+    if let Some(Value::String(description)) = schema.remove("description") {
+        lines.insert(0, description);
+    }
+    schema.insert("description".to_owned(), lines.join("\n").into());
+    schema.insert("examples".to_owned(), values.into());
+    schema.insert("type".to_owned(), "string".into());
 }
 
 fn for_readers_of_json(doc_comment: &str) -> String {
@@ -64,4 +97,10 @@ fn the_published_schema_is_that_of_the_types() {
         fs::write(&path, current).expect("it can be written");
         panic!("docs/summary.schema.json was outdated: review and commit the new one");
     }
+}
+
+#[test]
+fn no_list_of_values_is_closed() {
+    let text = schema().to_string();
+    assert!(!text.contains(r#""enum":"#) && !text.contains(r#""const":"#));
 }
