@@ -139,10 +139,16 @@ fn title(runs: &FinishedRuns) -> String {
 }
 
 fn runs_table(runs: &FinishedRuns) -> Table {
-    let mut rows = Vec::new();
-    for (position, run) in runs.comparison.runs.iter().enumerate() {
-        rows.push(Row { is_minor: position >= EARLIER_RUNS_IN_LOG, ..run_row("before", run) });
-    }
+    let mut rows: Vec<_> = runs
+        .comparison
+        .runs
+        .iter()
+        .enumerate()
+        .map(|(position, run)| Row {
+            is_minor: position >= EARLIER_RUNS_IN_LOG,
+            ..run_row("before", run)
+        })
+        .collect();
     rows.push(run_row("now", &runs.after));
     Table {
         rows_in_log: EARLIER_RUNS_IN_LOG + 1,

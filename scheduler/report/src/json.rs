@@ -38,17 +38,16 @@ pub fn summary_file(summary: &Summary) -> SummaryFile {
 
 /// What happened during the test, in the order of time.
 fn events(summary: &Summary) -> Vec<EventFields> {
-    let mut all = Vec::new();
-    for event in summary.events() {
-        all.push(EventFields {
+    summary
+        .events()
+        .map(|event| EventFields {
             kind: event.trouble.name().to_owned(),
             from: event.time.start,
             to: event.time.end,
             request: event.request.clone(),
             text: event_sentence(summary, event),
-        });
-    }
-    all
+        })
+        .collect()
 }
 
 #[cfg(test)]

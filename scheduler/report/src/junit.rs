@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use protocol::checks;
 use quick_junit::SerializeError;
-use results::{Difference, Finding, Summary, ThresholdVerdict};
+use results::{Difference, Finding, Summary, Threshold, ThresholdVerdict};
 
 use crate::document::errors;
 use crate::document::facts::{Fact, facts};
@@ -149,32 +149,36 @@ fn problems_case(summary: &Summary) -> Case {
 }
 
 fn threshold_cases(summary: &Summary) -> Vec<Case> {
-    let mut cases = Vec::new();
-    for threshold in &summary.thresholds {
-        let measured = measured_text(summary, threshold);
-        // If the merged value is not exact, `bounds` is the range that contains the exact one.
-        let text = match measured.bounds {
-            Some(bounds) => format!("{} ({bounds})", measured.value),
-            None => measured.value,
-        };
-        let is_excused = summary
-            .findings
-            .iter()
-            .filter_map(Finding::excused_threshold)
-            .any(|excused| excused.name() == threshold.name());
-        let case = Case {
-            name: threshold.name(),
-            status: match threshold.verdict {
-                ThresholdVerdict::Passed => Passed,
-                ThresholdVerdict::Failed if is_excused => Warning,
-                ThresholdVerdict::Failed | ThresholdVerdict::NotEvaluated => Failed,
-                ThresholdVerdict::NoSamples => Warning,
-            },
-            text,
-        };
-        cases.push(case.note_missing_runners(summary, &threshold.metric));
-    }
-    cases
+    summary
+        .thresholds
+        .iter()
+        .map(|threshold| threshold_case(summary, threshold))
+        .collect()
+}
+
+fn threshold_case(summary: &Summary, threshold: &Threshold) -> Case {
+    let measured = measured_text(summary, threshold);
+    // If the merged value is not exact, `bounds` is the range that contains the exact one.
+    let text = match measured.bounds {
+        Some(bounds) => format!("{} ({bounds})", measured.value),
+        None => measured.value,
+    };
+    let is_excused = summary
+        .findings
+        .iter()
+        .filter_map(Finding::excused_threshold)
+        .any(|excused| excused.name() == threshold.name());
+    let case = Case {
+        name: threshold.name(),
+        status: match threshold.verdict {
+            ThresholdVerdict::Passed => Passed,
+            ThresholdVerdict::Failed if is_excused => Warning,
+            ThresholdVerdict::Failed | ThresholdVerdict::NotEvaluated => Failed,
+            ThresholdVerdict::NoSamples => Warning,
+        },
+        text,
+    };
+    case.note_missing_runners(summary, &threshold.metric)
 }
 
 impl Case {
@@ -192,26 +196,27 @@ impl Case {
 }
 
 fn check_cases(summary: &Summary) -> Vec<Case> {
-    let mut cases = Vec::new();
-    for check in checks(&summary.merged.root_group) {
-        let case = Case {
+    checks(&summary.merged.root_group)
+        .into_iter()
+        .map(|check| Case {
             name: check.name(),
             status: if check.fails == 0 { Passed } else { Warning },
             text: format!("{} of {} failed", check.fails, check.total()),
-        };
-        cases.push(case.note_missing_runners(summary, "checks"));
-    }
-    cases
+        })
+        .map(|case| case.note_missing_runners(summary, "checks"))
+        .collect()
 }
 
 fn comparison_cases(summary: &Summary) -> Vec<Case> {
-    let mut cases = Vec::new();
-    for difference in by_name(&summary.differences) {
-        let case =
-            difference_case(difference, |value| compared_value_text(summary, difference, value));
-        cases.push(case.note_missing_runners(summary, &difference.metric));
-    }
-    cases
+    by_name(&summary.differences)
+        .into_iter()
+        .map(|difference| {
+            let case = difference_case(difference, |value| {
+                compared_value_text(summary, difference, value)
+            });
+            case.note_missing_runners(summary, &difference.metric)
+        })
+        .collect()
 }
 
 /// Tests keep their order from run to run, unlike the rows of a comparison.

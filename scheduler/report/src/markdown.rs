@@ -144,21 +144,22 @@ fn short_lines(lines: &[Line]) -> String {
 }
 
 fn facts_line(facts: &[Fact]) -> String {
-    let mut texts = Vec::new();
-    for Fact { name, text, is_link } in facts {
-        let text = if *is_link {
-            // Markdown makes a link of `<URL>`, unless the URL contains one of these characters.
-            format!("<{}>", text.replace(['<', '>', ' '], ""))
-        } else {
-            escape(text)
-        };
-        texts.push(format!("{name}: {text}"));
-    }
+    let texts: Vec<_> = facts.iter().map(fact_text).collect();
     if texts.is_empty() {
         String::new()
     } else {
         format!("\n{}\n", texts.join("; "))
     }
+}
+
+fn fact_text(Fact { name, text, is_link }: &Fact) -> String {
+    let text = if *is_link {
+        // Markdown makes a link of `<URL>`, unless the URL contains one of these characters.
+        format!("<{}>", text.replace(['<', '>', ' '], ""))
+    } else {
+        escape(text)
+    };
+    format!("{name}: {text}")
 }
 
 /// Escapes a text so that it appears unchanged. Scripts can put anything into a name, and a name must not become a

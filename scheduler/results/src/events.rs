@@ -169,10 +169,11 @@ fn after_load(timeline: &Timeline, scenarios: &[Scenario]) -> Range<usize> {
 
 /// A paused k6 looks like a stall, and a busy one like a slow target.
 fn was_short_of_cpu(timeline: &Timeline, time: &Range<i64>, runners: usize) -> bool {
-    let mut waits = Vec::new();
-    for interval in &timeline.intervals {
-        waits.push(interval.milliseconds_without_cpu as f64 / 1e3);
-    }
+    let waits: Vec<_> = timeline
+        .intervals
+        .iter()
+        .map(|interval| interval.milliseconds_without_cpu as f64 / 1e3)
+        .collect();
     // A runner books a pause in the second before it.
     let covering = intervals_of(timeline, &(time.start - 1..time.end));
     let seconds = (time.end - time.start + 1) as f64;

@@ -63,6 +63,7 @@ pub use steps::load_measure::LoadMeasure;
 pub use steps::request_courses::{CoursePoint, RequestCourse, request_courses};
 pub use steps::step::{Step, StepDoubt, StepRequests};
 pub use steps::turning_points::TurningPoints;
+pub use summary::by_script::ScenarioWithRequests;
 pub use summary::pipeline::Pipeline;
 pub use summary::run_metadata::{EarlierTest, RunMetadata};
 pub use summary::{Context, State, Summary, judge, summarize_not_started, summarize_so_far};

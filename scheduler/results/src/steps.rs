@@ -45,10 +45,10 @@ pub(crate) fn find_steps(summary: &Summary) -> (Vec<Step>, Vec<Step>) {
     let times = StepTimes::new(&phases, skipped..load.end, shortest_seconds(summary, load.end));
     let mut judge = StepJudge::new(summary, load);
 
-    let mut parts = Vec::new();
-    for part in parts_at(&load.shape, times.usual()) {
-        parts.extend(cut_at_recovery(part, &phases, &load.shape, &judge));
-    }
+    let mut parts: Vec<_> = parts_at(&load.shape, times.usual())
+        .into_iter()
+        .flat_map(|part| cut_at_recovery(part, &phases, &load.shape, &judge))
+        .collect();
     judge.adapt_to(&parts);
     if let Some(plateau) = first_broken_plateau(&parts, &judge) {
         let on_way_up = parts_at(&load.shape, times.of_ramp_up_to(plateau.time.start));

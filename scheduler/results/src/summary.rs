@@ -1,6 +1,6 @@
 //! Evaluates a test stage (a warm-up or the main test), and collects everything that the reports show about it.
 
-mod by_script;
+pub(crate) mod by_script;
 pub mod pipeline;
 pub mod run_metadata;
 mod to_file;
@@ -385,10 +385,11 @@ pub(crate) fn unix_seconds(start_at: DateTime<Utc>, seconds: f64) -> Range<i64> 
 /// `results`: the metrics that the runners reported so far.
 pub fn summarize_so_far(outcome: &Outcome, results: &[RunnerResult]) -> Summary {
     let state = if outcome.plan.is_some() { State::Running } else { State::Gathering };
-    let mut runners = Vec::new();
-    for runner in &outcome.runners {
-        runners.push(RunnerRow::new(runner, outcome));
-    }
+    let runners: Vec<_> = outcome
+        .runners
+        .iter()
+        .map(|runner| RunnerRow::new(runner, outcome))
+        .collect();
     Summary {
         merged: MergedResult::new(&Vec::from_iter(results)),
         scripts: groups_by_script(&runners, results),

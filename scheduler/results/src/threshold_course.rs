@@ -111,10 +111,11 @@ fn tallies_from_timeline(
         return None;
     }
     let timeline = &merged.live_metrics.timeline;
-    let mut intervals = Vec::new();
-    for interval in &timeline.intervals {
-        intervals.push(metric.tally(rule, interval));
-    }
+    let intervals: Vec<_> = timeline
+        .intervals
+        .iter()
+        .map(|interval| metric.tally(rule, interval))
+        .collect();
     // It has only the most frequent names.
     let has_samples = intervals.iter().any(|tally| tally.samples > 0);
     has_samples.then_some(Tallies { step: timeline.step, intervals })

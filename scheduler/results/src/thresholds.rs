@@ -205,21 +205,20 @@ pub fn judge_added_threshold(
 /// Evaluates each threshold that any runner has.
 fn judge_thresholds(runners: &[&RunnerResult]) -> Vec<Threshold> {
     // Runners of the same script have the same thresholds. The set removes duplicates.
-    let mut metrics_with_expressions = BTreeSet::new();
-    for runner in runners {
-        for (name, metric) in &runner.metrics {
-            for expression in metric.thresholds.keys() {
-                metrics_with_expressions.insert((name, expression));
-            }
-        }
-    }
-    let mut thresholds = Vec::new();
-    for (metric, expression) in metrics_with_expressions {
-        if let Some(threshold) = judge_threshold(runners, metric, expression) {
-            thresholds.push(threshold);
-        }
-    }
-    thresholds
+    let metrics_with_expressions: BTreeSet<_> = runners
+        .iter()
+        .flat_map(|runner| &runner.metrics)
+        .flat_map(|(name, metric)| {
+            metric
+                .thresholds
+                .keys()
+                .map(move |expression| (name, expression))
+        })
+        .collect();
+    metrics_with_expressions
+        .into_iter()
+        .filter_map(|(metric, expression)| judge_threshold(runners, metric, expression))
+        .collect()
 }
 
 /// For a runner whose k6 exited because of a failed threshold: whether the values in its result show that failure, too.
@@ -249,13 +248,10 @@ pub fn confirms_failed_threshold(result: &RunnerResult) -> bool {
 /// The thresholds with abortOnFail that failed for this runner's samples alone. Call this only for a runner that such a
 /// threshold stopped.
 pub fn failed_aborting_thresholds(result: &RunnerResult) -> Vec<Threshold> {
-    let mut failed = Vec::new();
-    for threshold in judge_thresholds(&[result]) {
-        if threshold.has_failed() && may_abort(&threshold, result) {
-            failed.push(threshold);
-        }
-    }
-    failed
+    judge_thresholds(&[result])
+        .into_iter()
+        .filter(|threshold| threshold.has_failed() && may_abort(threshold, result))
+        .collect()
 }
 
 /// Whether a threshold has abortOnFail, or may have it. Call this only for a runner that such a threshold stopped.

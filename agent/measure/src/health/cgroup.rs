@@ -104,15 +104,12 @@ impl Cgroup {
     pub fn memory_cgroups_of(&self, memberships: &str) -> Vec<Self> {
         let top = self.of_memory().directory;
         let path = memory_path(memberships).unwrap_or_default();
-        let mut cgroups = Vec::new();
-        for ancestor in Path::new(path.trim_start_matches('/')).ancestors() {
-            let directory = top.join(ancestor);
-            // A container may be told its path on the node, although it sees only its own directory.
-            if directory.is_dir() {
-                cgroups.push(Self { directory });
-            }
-        }
-        cgroups
+        // A container may be told its path on the node, although it sees only its own directory.
+        Path::new(path.trim_start_matches('/'))
+            .ancestors()
+            .map(|ancestor| Self { directory: top.join(ancestor) })
+            .filter(|cgroup| cgroup.directory.is_dir())
+            .collect()
     }
 
     /// How much CPU time the container has used since it was created. Zero if the kernel does not report it.

@@ -130,10 +130,10 @@ impl CpuTimes {
 
     /// `numbers`: a CPU's times, separated by spaces.
     fn of_one_cpu(numbers: &str) -> Option<Self> {
-        let mut times = Vec::new();
-        for number in numbers.split(' ') {
-            times.push(number.parse::<u64>().ok()?);
-        }
+        let times: Vec<u64> = numbers
+            .split(' ')
+            .map(|number| number.parse().ok())
+            .collect::<Option<_>>()?;
         // Skip the last two columns, `guest` and `guest_nice`, because `user` and `nice` already include them.
         let [user, nice, system, idle, io_wait, irq, soft_irq, steal, ..] = times[..] else {
             return None;

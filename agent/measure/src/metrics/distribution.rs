@@ -105,15 +105,15 @@ impl Distribution {
 
     fn sort_new_samples(&mut self) {
         self.unsorted.sort_unstable();
-        let mut new_buckets = Vec::new();
         let ignored_bits = self.ignored_bits;
-        for keys in self
+        let new_buckets: Vec<_> = self
             .unsorted
             .chunk_by(|a, b| a >> ignored_bits == b >> ignored_bits)
-        {
-            let count = keys.len();
-            new_buckets.push(Bucket { count: count as u64, min: keys[0], max: keys[count - 1] });
-        }
+            .map(|keys| {
+                let count = keys.len();
+                Bucket { count: count as u64, min: keys[0], max: keys[count - 1] }
+            })
+            .collect();
         self.unsorted.clear();
         self.merge(&new_buckets);
     }

@@ -167,11 +167,11 @@ impl Requests {
 
     /// A Trend for each name.
     pub fn durations_by_name(&self) -> BTreeMap<String, Metric> {
-        let mut durations = BTreeMap::new();
-        for (name, totals) in self.by_name.all() {
-            durations.insert(name.clone(), totals.durations.trend(&SHOWN_PERCENTILES));
-        }
-        durations
+        self.by_name
+            .all()
+            .iter()
+            .map(|(name, totals)| (name.clone(), totals.durations.trend(&SHOWN_PERCENTILES)))
+            .collect()
     }
 
     pub fn breakdown(&self, time: TestTime) -> Breakdown {

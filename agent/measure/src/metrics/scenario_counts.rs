@@ -68,11 +68,13 @@ impl TestTime {
 impl ScenarioCounts {
     pub fn new(planned: Vec<PlannedScenario>) -> Self {
         let unnamed = Counts::of(&Vec::from_iter(planned.iter().map(|plan| &plan.load)));
-        let mut named = Vec::new();
-        for plan in planned {
-            let counts = Counts::of(&[&plan.load]);
-            named.push((plan, counts));
-        }
+        let named: Vec<_> = planned
+            .into_iter()
+            .map(|plan| {
+                let counts = Counts::of(&[&plan.load]);
+                (plan, counts)
+            })
+            .collect();
         Self { named, unnamed, ..Self::default() }
     }
 

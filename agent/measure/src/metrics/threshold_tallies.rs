@@ -45,13 +45,12 @@ impl ThresholdTallies {
         if tags.get("scenario").is_empty() && tags.get("group").starts_with("::teardown") {
             return Vec::new();
         }
-        let mut positions = Vec::new();
-        for (position, threshold) in self.thresholds.iter().enumerate() {
-            if threshold.selection.includes(metric, tags) {
-                positions.push(position);
-            }
-        }
-        positions
+        self.thresholds
+            .iter()
+            .enumerate()
+            .filter(|(_position, threshold)| threshold.selection.includes(metric, tags))
+            .map(|(position, _threshold)| position)
+            .collect()
     }
 
     pub fn add(&mut self, positions: &[usize], second: u32, value: f64) {

@@ -239,12 +239,14 @@ impl CommandResult {
             Some(failed) => format!("passed, because the command ignored that {failed}"),
             None => format!("passed: {}", counted(self.tests.len(), "test")),
         };
-        let mut doubtful = Vec::new();
-        for finding in &self.findings {
-            if let CommandFinding::DoubtfulTest { test } = finding {
-                doubtful.push(&self.tests[*test]);
-            }
-        }
+        let doubtful: Vec<_> = self
+            .findings
+            .iter()
+            .filter_map(|finding| match finding {
+                CommandFinding::DoubtfulTest { test } => Some(&self.tests[*test]),
+                _ => None,
+            })
+            .collect();
         // Name a test whose warnings can be put into the sentence, if there is one.
         if let Some(first) = doubtful.iter().min_by_key(|test| test.warnings.is_none()) {
             sentence += &match &first.warnings {
@@ -389,15 +391,16 @@ impl CommandResult {
                 ..SummaryFile::default()
             },
         };
-        let mut tests = Vec::new();
-        for test in &self.tests {
-            tests.push(TestFields {
+        let tests: Vec<_> = self
+            .tests
+            .iter()
+            .map(|test| TestFields {
                 script: test.script.clone(),
                 k6_exit_code: test.judged.verdict.exit_code(),
                 verdict: test.sentence.clone(),
                 directory: subdirectory(test.number),
-            });
-        }
+            })
+            .collect();
         let verdict = self.verdict();
         let fields = &mut file.tminus;
         fields.subject.get_or_insert_with(|| self.name.clone());

@@ -19,24 +19,25 @@ pub enum Verdicts {
 }
 
 pub fn list_of_tests(tests: &[TestOfCommand], verdicts: Verdicts) -> Table {
-    let mut rows = Vec::new();
-    for test in tests {
-        let verdict = if verdicts == Verdicts::Shown {
-            test.sentence.clone()
-        } else {
-            String::new()
-        };
-        let mut row =
-            Row::new(test.mark(), [&[test.heading()][..], &test.numbers, &[verdict]].concat());
-        if test.json.is_some() {
-            row.link = Some(format!("{}/{HTML_REPORT_FILE}", subdirectory(test.number)));
-        }
-        rows.push(row);
-    }
+    let rows: Vec<_> = tests.iter().map(|test| test_row(test, verdicts)).collect();
     let columns = [&NUMBER_COLUMNS[..], &[REMARK_COLUMN]].concat();
     Table::new("Tests", &columns, rows)
         .with_rows_in_log(usize::MAX)
         .without_idle_columns()
+}
+
+fn test_row(test: &TestOfCommand, verdicts: Verdicts) -> Row {
+    let verdict = if verdicts == Verdicts::Shown {
+        test.sentence.clone()
+    } else {
+        String::new()
+    };
+    let mut row =
+        Row::new(test.mark(), [&[test.heading()][..], &test.numbers, &[verdict]].concat());
+    if test.json.is_some() {
+        row.link = Some(format!("{}/{HTML_REPORT_FILE}", subdirectory(test.number)));
+    }
+    row
 }
 
 pub fn date_and_build(tests: &[TestOfCommand]) -> Vec<Fact> {

@@ -129,18 +129,18 @@ fn count(suites: &FinishedSuites, change: Option<Change>) -> usize {
 
 /// `3 tests: 1 worse, 2 without a clear change`
 fn verdict(suites: &FinishedSuites) -> String {
-    let mut parts = Vec::new();
-    for (change, words) in [
+    let kinds = [
         (Some(Change::Worse), "worse"),
         (Some(Change::Better), "better"),
         (Some(Change::Same), "without a clear change"),
         (None, "not compared"),
-    ] {
-        let count = count(suites, change);
-        if count > 0 {
-            parts.push(format!("{count} {words}"));
-        }
-    }
+    ];
+    let parts: Vec<_> = kinds
+        .into_iter()
+        .map(|(change, words)| (count(suites, change), words))
+        .filter(|(count, _words)| *count > 0)
+        .map(|(count, words)| format!("{count} {words}"))
+        .collect();
     let changes = format!("{}: {}", counted(suites.tests.len(), "test"), parts.join(", "));
     match suites.verdict().exit_code() {
         0 => changes,

@@ -17,19 +17,7 @@ const LONGEST_PUBLIC_MESSAGE: usize = 80;
 /// The most frequent errors come first.
 pub fn table(summary: &Summary) -> Table {
     let errors = &summary.merged.live_metrics.errors;
-    let mut rows = Vec::new();
-    for error in &errors.most_frequent {
-        let mark = if error.source == ErrorSource::Exception { FAILED } else { NOTE };
-        let cells = vec![
-            error.message.clone(),
-            error.count.to_string(),
-            first_time_text(error.first_at),
-            place_text(error).to_owned(),
-        ];
-        let without_secrets = without_tokens(&without_body(&error.message));
-        let public_name = Some(shortened(&without_secrets, LONGEST_PUBLIC_MESSAGE));
-        rows.push(Row { public_name, ..Row::new(mark, cells) });
-    }
+    let mut rows: Vec<_> = errors.most_frequent.iter().map(error_row).collect();
     if errors.others > 0 {
         let cells =
             vec![OTHERS.to_owned(), errors.others.to_string(), String::new(), String::new()];
@@ -39,15 +27,29 @@ pub fn table(summary: &Summary) -> Table {
     Table { long_names: LongNames::Wrap, ..table }.with_rows_in_log(ERRORS_IN_LOG)
 }
 
+fn error_row(error: &LoggedError) -> Row {
+    let mark = if error.source == ErrorSource::Exception { FAILED } else { NOTE };
+    let cells = vec![
+        error.message.clone(),
+        error.count.to_string(),
+        first_time_text(error.first_at),
+        place_text(error).to_owned(),
+    ];
+    let without_secrets = without_tokens(&without_body(&error.message));
+    let public_name = Some(shortened(&without_secrets, LONGEST_PUBLIC_MESSAGE));
+    Row { public_name, ..Row::new(mark, cells) }
+}
+
 /// A line for each error, such as `Error: no cart (6 times, first at 0:21, orders.js:12)`.
 pub fn lines(summary: &Summary) -> Vec<String> {
-    let mut lines = Vec::new();
-    for error in &summary.merged.live_metrics.errors.most_frequent {
-        let times = counted(error.count as usize, "time");
-        let first = first_time_text(error.first_at);
-        lines.push(format!("{} ({times}, first at {first}, {})", error.message, place_text(error)));
-    }
-    lines
+    let errors = &summary.merged.live_metrics.errors.most_frequent;
+    errors.iter().map(error_line).collect()
+}
+
+fn error_line(error: &LoggedError) -> String {
+    let times = counted(error.count as usize, "time");
+    let first = first_time_text(error.first_at);
+    format!("{} ({times}, first at {first}, {})", error.message, place_text(error))
 }
 
 /// When something first happened: `0:21`, or `setup` if that was before the start time.

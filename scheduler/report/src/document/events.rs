@@ -12,11 +12,13 @@ const MOST_SENTENCES: usize = 5;
 
 /// The events and the target's changes, in the order of time. If there are too many, warnings and events stay.
 pub fn event_lines(summary: &Summary) -> Vec<Line> {
-    let mut changes = Vec::new();
-    for event in shown_events(summary) {
-        let text = event_sentence(summary, event);
-        changes.push(Change { second: event.time.start, text, is_warning: event.is_warning() });
-    }
+    let mut changes: Vec<_> = shown_events(summary)
+        .map(|event| Change {
+            second: event.time.start,
+            text: event_sentence(summary, event),
+            is_warning: event.is_warning(),
+        })
+        .collect();
     let mut of_target = timed_changes(summary);
     of_target.sort_by_key(|change| change.second);
     for change in of_target {
@@ -27,10 +29,13 @@ pub fn event_lines(summary: &Summary) -> Vec<Line> {
     changes.truncate(MOST_SENTENCES);
     changes.sort_by_key(|change| change.second);
 
-    let mut lines = Vec::new();
-    for Change { text, is_warning, .. } in changes {
-        lines.push(Line { mark: if is_warning { NOTE } else { "" }, text });
-    }
+    let mut lines: Vec<_> = changes
+        .into_iter()
+        .map(|Change { text, is_warning, .. }| Line {
+            mark: if is_warning { NOTE } else { "" },
+            text,
+        })
+        .collect();
     if left_out > 0
         && let Some(last) = lines.last_mut()
     {

@@ -91,13 +91,12 @@ fn verdict_kind(summary: &Summary) -> VerdictKind {
 
 /// The lines that go with the verdict: problems, notes, and how many runners took part.
 fn lines(summary: &Summary) -> Vec<Line> {
-    let mut lines = Vec::new();
     let in_verdict = problem_in_verdict(summary);
-    for text in problems(summary) {
-        if in_verdict.as_ref() != Some(&text) {
-            lines.push(Line { mark: FAILED, text });
-        }
-    }
+    let mut lines: Vec<_> = problems(summary)
+        .into_iter()
+        .filter(|text| in_verdict.as_ref() != Some(text))
+        .map(|text| Line { mark: FAILED, text })
+        .collect();
     for text in notes(summary) {
         lines.push(Line { mark: NOTE, text });
     }

@@ -123,25 +123,30 @@ fn key_metric(name: &'static str, text: String) -> KeyMetric {
 }
 
 fn table_of_trials(search: &Search, directory: &Path) -> Table {
-    let mut rows = Vec::new();
-    for trial in &search.trials {
-        // Such as `, when cart had no CPU left`, or empty.
-        let target_shortages = target_text(search, trial);
-        let cells = vec![
-            format!("Trial {}: {}{}", trial.number, trial_text(trial), target_shortages),
-            share_text(trial.part.share()),
-            amount_text(search.load(trial)),
-            amount_text(trial.measured.rate),
-            trial.measured.median.map(duration_text).unwrap_or_default(),
-            trial.measured.p95.map(duration_text).unwrap_or_default(),
-        ];
-        let mark = trial_mark(trial).symbol();
-        rows.push(Row { link: page_of_trial(trial, directory), ..Row::new(mark, cells) });
-    }
+    let rows: Vec<_> = search
+        .trials
+        .iter()
+        .map(|trial| trial_row(search, trial, directory))
+        .collect();
     // The first cell of each row is its name, which comes before these columns.
     let columns = ["part of the load", search.unit.name(), "served per second", "median", "p(95)"];
     let all_rows = usize::MAX;
     Table::new("Trials", &columns, rows).with_rows_in_log(all_rows)
+}
+
+fn trial_row(search: &Search, trial: &Trial, directory: &Path) -> Row {
+    // Such as `, when cart had no CPU left`, or empty.
+    let target_shortages = target_text(search, trial);
+    let cells = vec![
+        format!("Trial {}: {}{}", trial.number, trial_text(trial), target_shortages),
+        share_text(trial.part.share()),
+        amount_text(search.load(trial)),
+        amount_text(trial.measured.rate),
+        trial.measured.median.map(duration_text).unwrap_or_default(),
+        trial.measured.p95.map(duration_text).unwrap_or_default(),
+    ];
+    let mark = trial_mark(trial).symbol();
+    Row { link: page_of_trial(trial, directory), ..Row::new(mark, cells) }
 }
 
 /// A chart with a point for each trial, and the load on the x axis.
@@ -156,20 +161,19 @@ fn chart(
     label: fn(f64) -> String,
     value: impl Fn(&Trial) -> Option<f64>,
 ) -> Chart {
-    let mut points = Vec::new();
-    for trial in &search.trials {
-        if let Some(height) = value(trial) {
-            let load = search.load(trial);
-            let load_text = load_text(search.unit, load);
-            points.push(Point {
-                load,
-                height,
-                mark: trial_mark(trial),
-                text: format!("{load_text}: {}, {}", label(height), trial_text(trial)),
-                link: page_of_trial(trial, directory),
-            });
-        }
-    }
+    let point = |trial: &Trial| {
+        let height = value(trial)?;
+        let load = search.load(trial);
+        let load_text = load_text(search.unit, load);
+        Some(Point {
+            load,
+            height,
+            mark: trial_mark(trial),
+            text: format!("{load_text}: {}, {}", label(height), trial_text(trial)),
+            link: page_of_trial(trial, directory),
+        })
+    };
+    let points: Vec<_> = search.trials.iter().filter_map(point).collect();
     let answer = search.answer();
     // The maximum load is between the one that holds and the one that fails, so the chart shades this range.
     let gap = match (answer.holds, answer.fails) {

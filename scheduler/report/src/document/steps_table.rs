@@ -16,10 +16,12 @@ const GOOD_PER_SECOND_CELL: usize = 2;
 
 pub fn steps_table(summary: &Summary) -> Table {
     let in_log = positions_in_log(&summary.steps);
-    let mut rows = Vec::new();
-    for (position, step) in summary.steps.iter().enumerate() {
-        rows.push(Row { is_minor: !in_log.contains(&position), ..row(step) });
-    }
+    let mut rows: Vec<_> = summary
+        .steps
+        .iter()
+        .enumerate()
+        .map(|(position, step)| Row { is_minor: !in_log.contains(&position), ..row(step) })
+        .collect();
     // A script may measure only metrics of its own.
     if summary.steps.iter().all(|step| step.requests == 0) {
         for row in &mut rows {

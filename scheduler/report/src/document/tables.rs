@@ -8,6 +8,7 @@ mod comparison_table;
 mod failure_table;
 pub(crate) mod load_parts;
 
+use protocol::measurements::Check;
 use std::cmp::Reverse;
 use std::ops::Range;
 
@@ -57,15 +58,17 @@ pub fn all_others(summary: &Summary) -> Vec<Table> {
 
 /// A row for each script or cluster. `groups` is empty if the test has only one.
 pub fn runner_groups(title: &str, groups: &[RunnerGroup]) -> Table {
-    let mut rows = Vec::new();
-    for RunnerGroup { name, started: started_runners, merged } in groups {
-        let mut cells = vec![name.clone(), started_runners.to_string()];
-        cells.extend(request_cells(&merged.all_requests));
-        cells.push(merged.text("iterations", "count"));
-        rows.push(Row::of_requests(Some(&merged.all_requests), cells));
-    }
+    let rows: Vec<_> = groups.iter().map(group_row).collect();
     let columns = [&["runners"][..], &REQUEST_COLUMNS, &["iterations"]].concat();
     Table::new(title, &columns, rows).with_rows_in_log(usize::MAX)
+}
+
+fn group_row(group: &RunnerGroup) -> Row {
+    let RunnerGroup { name, started, merged } = group;
+    let mut cells = vec![name.clone(), started.to_string()];
+    cells.extend(request_cells(&merged.all_requests));
+    cells.push(merged.text("iterations", "count"));
+    Row::of_requests(Some(&merged.all_requests), cells)
 }
 
 /// The host that all requests have in common, which their names can do without.
@@ -81,10 +84,10 @@ pub fn requests(summary: &Summary) -> Table {
     let median = |row: &RequestRow| row.median().unwrap_or(0.0);
     requests.sort_by(|one, other| median(other).total_cmp(&median(one)));
     requests.sort_by_key(|row| (row.failed == 0, row.is_rare()));
-    let mut rows = Vec::new();
-    for row in requests {
-        rows.push(request_row(without_origin(&row.name, origin.as_deref()), row));
-    }
+    let rows: Vec<_> = requests
+        .into_iter()
+        .map(|row| request_row(without_origin(&row.name, origin.as_deref()), row))
+        .collect();
     let all = &summary.merged.all_requests;
     let total = (rows.len() > 1 && all.requests > 0)
         .then(|| Box::new(Row { mark: "", ..request_row("all".to_owned(), all) }));
@@ -107,36 +110,41 @@ fn request_row(name: String, row: &RequestRow) -> Row {
 
 /// The thresholds. Failed ones come first, in the order in which they were missed.
 pub fn thresholds(summary: &Summary) -> Table {
-    let mut thresholds = Vec::new();
-    for threshold in &summary.thresholds {
-        thresholds.push((threshold, threshold_limits::misses(threshold, summary)));
-    }
+    let mut thresholds: Vec<_> = summary
+        .thresholds
+        .iter()
+        .map(|threshold| (threshold, threshold_limits::misses(threshold, summary)))
+        .collect();
     thresholds.sort_by_key(|(threshold, missed)| {
         let missed_from = missed.first().map_or(i64::MAX, |time| time.start);
         // `false` sorts before `true`, so failed thresholds come first.
         (!threshold.has_failed(), missed_from)
     });
 
-    let mut rows = Vec::new();
-    for (threshold, missed) in thresholds {
-        let measured = measured_text(summary, threshold);
-        let mut remarks = Vec::new();
-        // A merged percentile is an estimate. Show its bounds if the exact value could change the verdict.
-        if let Some(bounds) = measured.bounds
-            && threshold.is_close_to_limit()
-        {
-            remarks.push(format!("in the range {bounds}"));
-        }
-        remarks.extend(missing_runners_text(summary, &threshold.metric));
-        remarks.extend(missed_text(summary, threshold, &missed));
-        let cells = vec![threshold.name(), measured.value, remarks.join("; ")];
-        let public_name = Some(public_metric(&threshold.name()));
-        rows.push(Row { public_name, ..Row::new(threshold_mark(threshold.verdict), cells) });
-    }
+    let rows: Vec<_> = thresholds
+        .iter()
+        .map(|(threshold, missed)| threshold_row(summary, threshold, missed))
+        .collect();
     // If there are several scripts, each threshold is evaluated over the runners of one of them.
     let heading = if summary.scripts.is_empty() { "all runners" } else { "measured" };
     let table = Table::new("Thresholds", &[heading, REMARK_COLUMN], rows);
     Table { long_names: LongNames::Wrap, ..table }.with_rows_in_log(usize::MAX)
+}
+
+fn threshold_row(summary: &Summary, threshold: &Threshold, missed: &[Range<i64>]) -> Row {
+    let measured = measured_text(summary, threshold);
+    let mut remarks = Vec::new();
+    // A merged percentile is an estimate. Show its bounds if the exact value could change the verdict.
+    if let Some(bounds) = measured.bounds
+        && threshold.is_close_to_limit()
+    {
+        remarks.push(format!("in the range {bounds}"));
+    }
+    remarks.extend(missing_runners_text(summary, &threshold.metric));
+    remarks.extend(missed_text(summary, threshold, missed));
+    let cells = vec![threshold.name(), measured.value, remarks.join("; ")];
+    let public_name = Some(public_metric(&threshold.name()));
+    Row { public_name, ..Row::new(threshold_mark(threshold.verdict), cells) }
 }
 
 /// When or where a threshold was missed, such as `missed from 0:20 to 0:34`. None if there is nothing to add.
@@ -167,28 +175,31 @@ pub fn checks_table(summary: &Summary) -> Table {
     let has_threshold_failed =
         thresholds.any(|threshold| threshold.metric == "checks" && threshold.has_failed());
     let are_failures_tolerated = summary.has_threshold_on("checks") && !has_threshold_failed;
-    let mut rows = Vec::new();
-    for check in checks {
-        let total = check.total();
-        let share = check.passes as f64 / total.max(1) as f64;
-        let cells =
-            vec![check.name(), percent_text(share), check.fails.to_string(), total.to_string()];
-        let mark = if check.fails == 0 {
-            PASSED
-        } else if are_failures_tolerated {
-            ""
-        } else {
-            FAILED
-        };
-        rows.push(Row {
-            is_minor: check.fails == 0,
-            public_name: Some(public_name(&check.name())),
-            ..Row::new(mark, cells)
-        });
-    }
+    let rows: Vec<_> = checks
+        .iter()
+        .map(|check| check_row(check, are_failures_tolerated))
+        .collect();
     let columns = ["succeeded", "failed", "of"];
     let table = Table::new("Checks", &columns, rows).with_rows_in_log(CHECKS_IN_LOG);
     Table { minor_rows: "that passed", long_names: LongNames::Wrap, ..table }
+}
+
+fn check_row(check: &Check, are_failures_tolerated: bool) -> Row {
+    let total = check.total();
+    let share = check.passes as f64 / total.max(1) as f64;
+    let cells = vec![check.name(), percent_text(share), check.fails.to_string(), total.to_string()];
+    let mark = if check.fails == 0 {
+        PASSED
+    } else if are_failures_tolerated {
+        ""
+    } else {
+        FAILED
+    };
+    Row {
+        is_minor: check.fails == 0,
+        public_name: Some(public_name(&check.name())),
+        ..Row::new(mark, cells)
+    }
 }
 
 /// The table of runners. Those with a problem come first, and all of them are shown. The rest are sorted by latency,
@@ -211,22 +222,23 @@ fn runners(summary: &Summary) -> Table {
         title += &format!(" ({} of {all})", runners.len());
     }
 
-    let mut rows = Vec::new();
-    for runner in runners {
-        let measured = runner.measured.as_ref();
-        let requests = measured.and_then(|measured| measured.requests);
-        let p95 = measured.and_then(|measured| measured.p95);
-        let cells = vec![
-            runner.runner.to_string(),
-            requests.map(number_text).unwrap_or_default(),
-            p95.map(duration_text).unwrap_or_default(),
-            runner.lateness.map(duration_text).unwrap_or_default(),
-            runner.status.clone(),
-        ];
-        rows.push(Row::new("", cells));
-    }
+    let rows: Vec<_> = runners.into_iter().map(runner_row).collect();
     let columns = ["requests", "p(95)", "first request after", REMARK_COLUMN];
     Table::new(&title, &columns, rows)
+}
+
+fn runner_row(runner: &RunnerRow) -> Row {
+    let measured = runner.measured.as_ref();
+    let requests = measured.and_then(|measured| measured.requests);
+    let p95 = measured.and_then(|measured| measured.p95);
+    let cells = vec![
+        runner.runner.to_string(),
+        requests.map(number_text).unwrap_or_default(),
+        p95.map(duration_text).unwrap_or_default(),
+        runner.lateness.map(duration_text).unwrap_or_default(),
+        runner.status.clone(),
+    ];
+    Row::new("", cells)
 }
 
 /// The 95th percentile of a runner's requests. 0 if it made none.
@@ -237,17 +249,21 @@ fn p95_latency(runner: &RunnerRow) -> f64 {
 
 /// All metrics of a type, with a column for each of these statistics.
 fn metrics_table(summary: &Summary, title: &str, kind: Kind, statistics: &[&'static str]) -> Table {
-    let mut rows = Vec::new();
-    for (name, its_kind) in summary.merged.metrics() {
-        if its_kind != kind {
-            continue;
-        }
+    let row = |name: &str| {
         let mut cells = vec![name.to_owned()];
-        for statistic in statistics {
-            cells.push(summary.merged.text(name, statistic));
-        }
-        rows.push(Row::new("", cells));
-    }
+        cells.extend(
+            statistics
+                .iter()
+                .map(|statistic| summary.merged.text(name, statistic)),
+        );
+        Row::new("", cells)
+    };
+    let rows: Vec<_> = summary
+        .merged
+        .metrics()
+        .filter(|(_name, its_kind)| *its_kind == kind)
+        .map(|(name, _kind)| row(name))
+        .collect();
     Table::new(title, statistics, rows)
 }
 

@@ -22,27 +22,11 @@ pub fn target_table(target: &TargetActivity) -> Table {
     let has_throttling = target
         .workloads_and_containers()
         .any(|part| part.throttling.peak().is_some());
-    let mut rows = Vec::new();
-    for workload in most_notable_first(target)
+    let rows: Vec<_> = most_notable_first(target)
         .into_iter()
         .flat_map(Workload::with_containers)
-    {
-        let mut cells = vec![
-            workload.name.clone(),
-            pod_numbers(workload).join(" → "),
-            cpu_cell(&workload.cpu).unwrap_or_default(),
-            memory_cell(&workload.memory).unwrap_or_default(),
-            workload.restarts.to_string(),
-        ];
-        if has_throttling {
-            let peak = workload.throttling.peak();
-            cells.push(
-                peak.map(|peak| percent_text(peak.value))
-                    .unwrap_or_default(),
-            );
-        }
-        rows.push(Row::new("", cells));
-    }
+        .map(|workload| workload_row(workload, has_throttling))
+        .collect();
     let mut columns = vec!["pods", "peak CPU", "memory", "restarts"];
     if has_throttling {
         columns.push("throttled");
@@ -50,6 +34,24 @@ pub fn target_table(target: &TargetActivity) -> Table {
     let essential_columns = &["peak CPU", "restarts"];
     Table { essential_columns, ..Table::new("Workloads", &columns, rows) }
         .with_rows_in_log(ROWS_IN_LOG)
+}
+
+fn workload_row(workload: &Workload, has_throttling: bool) -> Row {
+    let mut cells = vec![
+        workload.name.clone(),
+        pod_numbers(workload).join(" → "),
+        cpu_cell(&workload.cpu).unwrap_or_default(),
+        memory_cell(&workload.memory).unwrap_or_default(),
+        workload.restarts.to_string(),
+    ];
+    if has_throttling {
+        let peak = workload.throttling.peak();
+        cells.push(
+            peak.map(|peak| percent_text(peak.value))
+                .unwrap_or_default(),
+        );
+    }
+    Row::new("", cells)
 }
 
 /// `95m (95% of limit)`, for the busiest pod.

@@ -98,12 +98,8 @@ pub fn ticks(end: f64) -> Vec<f64> {
             break;
         }
     }
-    let mut ticks = Vec::new();
-    for number in 0..=MAX_STEPS {
-        let tick = f64::from(number) * step;
-        if tick <= end {
-            ticks.push(tick);
-        }
-    }
-    ticks
+    (0..=MAX_STEPS)
+        .map(|number| f64::from(number) * step)
+        .filter(|tick| *tick <= end)
+        .collect()
 }

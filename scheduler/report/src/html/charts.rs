@@ -80,11 +80,11 @@ pub fn all_charts(summary: &Summary) -> PageCharts {
 }
 
 fn draw_section(summary: &Summary, charts: Vec<Chart>) -> Markup {
-    let mut drawn = Vec::new();
-    for mut chart in charts {
-        chart.shades = shown_events(summary).map(shade).collect();
-        drawn.extend(chart.draw(summary.start_at));
-    }
+    let drawn: Vec<_> = charts
+        .into_iter()
+        .map(|chart| Chart { shades: shown_events(summary).map(shade).collect(), ..chart })
+        .filter_map(|chart| chart.draw(summary.start_at))
+        .collect();
     html! { @if !drawn.is_empty() { section.charts { @for chart in drawn { (chart) } } } }
 }
 
@@ -112,10 +112,12 @@ fn latency_chart(summary: &Summary, timeline: &Timeline, marks: Vec<Mark>) -> Ch
         ("95th percentile", YELLOW, 95.0),
         ("99th percentile", VIOLET, 99.0),
     ];
-    let mut lines = Vec::new();
-    for (name, colour, percent) in percentiles {
-        lines.push(line(name, colour, timeline, |interval| interval.percentile(percent)));
-    }
+    let lines: Vec<_> = percentiles
+        .into_iter()
+        .map(|(name, colour, percent)| {
+            line(name, colour, timeline, |interval| interval.percentile(percent))
+        })
+        .collect();
     let limits = limit_lines(summary, None, timeline, |metric| {
         // `request: None` means that the threshold covers all requests, not only those with a certain name.
         let LimitedMetric::Latency { percent, request: None } = metric else {
@@ -182,19 +184,23 @@ fn latency_by_request(
     if known.len() < 2 {
         return None;
     }
-    let mut lines = Vec::new();
     let mut names = Vec::from_iter(changed.iter().map(|course| course.name));
     for row in &summary.merged.requests {
         if known.contains_key(&row.name) && !names.contains(&row.name.as_str()) {
             names.push(&row.name);
         }
     }
-    for (colour, name) in names.into_iter().take(COLOURS).enumerate() {
-        lines.push(line(name, colour, timeline, |interval| {
-            let latency = interval.by_name.get(name)?;
-            latency.percentile(95.0)
-        }));
-    }
+    let mut lines: Vec<_> = names
+        .into_iter()
+        .take(COLOURS)
+        .enumerate()
+        .map(|(colour, name)| {
+            line(name, colour, timeline, |interval| {
+                let latency = interval.by_name.get(name)?;
+                latency.percentile(95.0)
+            })
+        })
+        .collect();
     let limits = limit_lines(summary, None, timeline, |metric| {
         let LimitedMetric::Latency { percent: 95.0, request: Some(name) } = metric else {
             return Placement::Elsewhere;
@@ -283,10 +289,9 @@ fn planned_line(corners: &Corners, timeline: &Timeline) -> Option<Line> {
     if corners.0.is_empty() {
         return None;
     }
-    let mut values = Vec::new();
-    for index in 0..timeline.intervals.len() {
-        values.push(Some(corners.after((index as f64 + 0.5) * timeline.step as f64)));
-    }
+    let values: Vec<_> = (0..timeline.intervals.len())
+        .map(|index| Some(corners.after((index as f64 + 0.5) * timeline.step as f64)))
+        .collect();
     Some(Line { name: "planned".to_owned(), colour: YELLOW, values })
 }
 
@@ -325,19 +330,19 @@ fn iterations(timeline: &Timeline, planned: Option<Line>) -> Option<Chart> {
 
 /// Shows runners that had to wait for a CPU, because their latencies may be too high.
 fn waits_for_cpu(summary: &Summary, timeline: &Timeline) -> Chart {
-    let mut lines = Vec::new();
-    for runner in &summary.runners {
-        if let Some(measured) = &runner.measured
-            && !measured.waits_for_cpu.is_empty()
-            && lines.len() < COLOURS
-        {
-            lines.push(Line {
-                name: runner.runner.to_string(),
-                colour: lines.len(),
-                values: measured.waits_for_cpu.iter().copied().map(Some).collect(),
-            });
-        }
-    }
+    let waiting = summary
+        .runners
+        .iter()
+        .filter_map(|row| Some((&row.runner, &row.measured.as_ref()?.waits_for_cpu)))
+        .filter(|(_runner, waits)| !waits.is_empty());
+    let lines: Vec<_> = waiting
+        .zip(0..COLOURS)
+        .map(|((runner, waits), colour)| Line {
+            name: runner.to_string(),
+            colour,
+            values: waits.iter().copied().map(Some).collect(),
+        })
+        .collect();
     let title = "Share of the time that runners had to wait for a CPU";
     // `draw` draws nothing if there are no lines, which means that no runner was short of CPU time.
     Chart::new(title, timeline, lines, percent_text)

@@ -216,11 +216,14 @@ impl Chart {
 
     /// The labels above the chart. Those that point at one moment come first, so they stay nearest to it.
     fn labels(&self, highest_values: &[f64], scale: &Scale) -> Vec<Label> {
-        let mut labels = Vec::new();
-        for mark in &self.marks {
-            let details = Some(mark.text.clone());
-            labels.push(Label { details, ..scale.label(mark.symbol, mark.second, mark.class) });
-        }
+        let mut labels: Vec<_> = self
+            .marks
+            .iter()
+            .map(|mark| {
+                let details = Some(mark.text.clone());
+                Label { details, ..scale.label(mark.symbol, mark.second, mark.class) }
+            })
+            .collect();
         for (index, value) in spikes(highest_values, scale.peak) {
             let middle = (index as f64 + 0.5) * self.seconds_per_value as f64;
             labels.push(scale.label(&format!("↑ {}", (self.label)(value)), middle, "other"));
@@ -346,10 +349,10 @@ fn draw_mark(mark: &Mark, scale: &Scale) -> Markup {
 
 /// Explains each symbol once.
 fn legend_of_marks(marks: &[Mark]) -> Markup {
-    let mut symbols = BTreeSet::new();
-    for mark in marks {
-        symbols.insert((&mark.name, mark.symbol, mark.class));
-    }
+    let symbols: BTreeSet<_> = marks
+        .iter()
+        .map(|mark| (&mark.name, mark.symbol, mark.class))
+        .collect();
     html! {
         @for (name, symbol, class) in symbols { small { b.(class) { (symbol) } " " (name) } }
     }

@@ -61,14 +61,16 @@ fn chart(
     let seconds_per_value = shortest_interval.max(seconds.div_ceil(MOST_VALUES));
     let number_of_values = seconds / seconds_per_value;
 
-    let mut lines = Vec::new();
-    for (run, name, colour) in drawn {
-        let times = (0..seconds).step_by(seconds_per_value);
-        let values = times
-            .map(|second| value_at(&run.file.tminus.run, second, value))
-            .collect();
-        lines.push(Line { name, colour, values });
-    }
+    let lines: Vec<_> = drawn
+        .into_iter()
+        .map(|(run, name, colour)| {
+            let times = (0..seconds).step_by(seconds_per_value);
+            let values = times
+                .map(|second| value_at(&run.file.tminus.run, second, value))
+                .collect();
+            Line { name, colour, values }
+        })
+        .collect();
     let chart = Chart {
         seconds_per_value,
         number_of_values,
@@ -81,14 +83,17 @@ fn chart(
 /// The runs that have values over time, each with the name and the colour of its line.
 fn drawn_runs(runs: &FinishedRuns) -> Vec<(&Baseline, String, usize)> {
     let before = &runs.comparison.runs;
-    let mut drawn = Vec::new();
-    for (position, run) in before.iter().enumerate() {
-        if before.len() <= COLOURS_OF_EARLIER_RUNS.len() {
-            drawn.push((run, run.name().to_owned(), COLOURS_OF_EARLIER_RUNS[position]));
-        } else {
-            drawn.push((run, "earlier runs".to_owned(), GREY));
-        }
-    }
+    let mut drawn: Vec<_> = before
+        .iter()
+        .enumerate()
+        .map(|(position, run)| {
+            if before.len() <= COLOURS_OF_EARLIER_RUNS.len() {
+                (run, run.name().to_owned(), COLOURS_OF_EARLIER_RUNS[position])
+            } else {
+                (run, "earlier runs".to_owned(), GREY)
+            }
+        })
+        .collect();
     drawn.push((&runs.after, runs.after.name().to_owned(), BLUE));
     drawn.retain(|(run, _name, _colour)| !whole_intervals(&run.file.tminus.run).is_empty());
     drawn

@@ -4,22 +4,12 @@ use results::summary_file::{
     PodCountFields, PodEventFields, QueryFields, TargetFields, TimeAtLimit, UsageFields,
     WorkloadFields,
 };
-use results::{EventKind, Summary, TargetActivity, UsageSeries, Workload, WorkloadEvent};
+use results::{EventKind, Query, Summary, TargetActivity, UsageSeries, Workload, WorkloadEvent};
 
 use crate::wording::target_lines::target_lines;
 
 pub fn target_fields(summary: &Summary, target: &TargetActivity) -> TargetFields {
-    let mut queries = Vec::new();
-    for query in &target.queries {
-        let highest = query
-            .series
-            .first()
-            .and_then(|(_labels, series)| series.peak());
-        queries.push(QueryFields {
-            query: query.text.clone(),
-            highest: highest.map(|reading| reading.value),
-        });
-    }
+    let queries: Vec<_> = target.queries.iter().map(query_fields).collect();
     TargetFields {
         lines: target_lines(summary),
         workloads: target
@@ -30,14 +20,29 @@ pub fn target_fields(summary: &Summary, target: &TargetActivity) -> TargetFields
     }
 }
 
-fn workload_fields(workload: &Workload) -> WorkloadFields {
-    let mut at_cpu_limit = Vec::new();
-    let last_reading = workload.cpu.readings().map(|reading| reading.to).max();
-    for time in workload.cpu.times_at_limit() {
-        // If the readings stop there, it may have stayed at its limit.
-        let is_end_known = Some(time.end) < last_reading;
-        at_cpu_limit.push(TimeAtLimit { from: time.start, to: is_end_known.then_some(time.end) });
+fn query_fields(query: &Query) -> QueryFields {
+    let highest = query
+        .series
+        .first()
+        .and_then(|(_labels, series)| series.peak());
+    QueryFields {
+        query: query.text.clone(),
+        highest: highest.map(|reading| reading.value),
     }
+}
+
+fn workload_fields(workload: &Workload) -> WorkloadFields {
+    let last_reading = workload.cpu.readings().map(|reading| reading.to).max();
+    let at_cpu_limit: Vec<_> = workload
+        .cpu
+        .times_at_limit()
+        .into_iter()
+        .map(|time| {
+            // If the readings stop there, it may have stayed at its limit.
+            let is_end_known = Some(time.end) < last_reading;
+            TimeAtLimit { from: time.start, to: is_end_known.then_some(time.end) }
+        })
+        .collect();
     let counts = workload.pods.counts.iter();
     let pods = counts.map(|count| PodCountFields { second: count.second, count: count.pods });
     WorkloadFields {

@@ -154,17 +154,17 @@ pub(crate) fn target_text(search: &Search, trial: &Trial) -> String {
     // Leave out what the target lacks even under the lightest load, such as CPU for a worker that is always busy.
     let lightest = lightest_that_holds(&search.trials);
     let always_lacking = lightest.map_or(&[][..], |lightest| &lightest.measured.target_shortages);
-    let mut texts = Vec::new();
-    for shortage in &trial.measured.target_shortages {
-        if always_lacking.contains(shortage) {
-            continue;
-        }
-        texts.push(match shortage {
+    let mut texts: Vec<_> = trial
+        .measured
+        .target_shortages
+        .iter()
+        .filter(|shortage| !always_lacking.contains(shortage))
+        .map(|shortage| match shortage {
             TargetShortage::AtCpuLimit(name) => format!("{name} had no CPU left"),
             TargetShortage::KilledForMemory(name) => format!("{name} was killed for memory"),
             TargetShortage::NotReady(name) => format!("{name} was not ready"),
-        });
-    }
+        })
+        .collect();
     if texts.is_empty() {
         return String::new();
     }

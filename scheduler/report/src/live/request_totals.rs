@@ -30,12 +30,14 @@ impl RequestTotals {
             // Agents before 0.9 list no requests.
             has_unlisted_runner |= listed.is_empty() && metrics.requests > 0;
         }
-        let mut rows = Vec::new();
-        for (name, totals) in sums {
-            let is_in_all_lists = shortened_lists.iter().all(|list| list.contains_key(name));
-            let is_complete = is_in_all_lists && !has_unlisted_runner;
-            rows.push(Self { name: name.clone(), totals, is_complete });
-        }
+        let mut rows: Vec<_> = sums
+            .into_iter()
+            .map(|(name, totals)| {
+                let is_in_all_lists = shortened_lists.iter().all(|list| list.contains_key(name));
+                let is_complete = is_in_all_lists && !has_unlisted_runner;
+                Self { name: name.clone(), totals, is_complete }
+            })
+            .collect();
         // Rows with similar counts keep the order of their names, instead of changing places all the time.
         let most = rows
             .iter()

@@ -124,10 +124,12 @@ fn time_axis(chart: &Columns) -> Line {
 }
 
 fn rate_line(label: &str, chart: &Columns, count: fn(&Interval) -> u64) -> Line {
-    let mut points = Vec::new();
-    for (interval, seconds) in chart.intervals.iter().zip(&chart.seconds) {
-        points.push(rate_point(count(interval) as f64 / *seconds as f64));
-    }
+    let points: Vec<_> = chart
+        .intervals
+        .iter()
+        .zip(&chart.seconds)
+        .map(|(interval, seconds)| rate_point(count(interval) as f64 / *seconds as f64))
+        .collect();
     chart_line(label, Sparkline::with_clipped_spikes(&points), rounded_text)
 }
 

@@ -70,27 +70,29 @@ fn checks_total(summary: &Summary) -> Option<Total> {
 
 /// Each Counter, Rate and Gauge, except for `checks`.
 fn metrics(summary: &Summary) -> Vec<Total> {
-    let mut totals = Vec::new();
-    for (name, kind) in summary.merged.metrics() {
-        if name == "checks" {
-            continue;
+    summary
+        .merged
+        .metrics()
+        .filter(|(name, _kind)| *name != "checks")
+        .filter_map(|(name, kind)| metric_total(summary, name, kind))
+        .collect()
+}
+
+fn metric_total(summary: &Summary, name: &str, kind: Kind) -> Option<Total> {
+    let value = |statistic| summary.merged.text(name, statistic);
+    Some(match kind {
+        Kind::Counter => Total::new(name, value("count"), value("rate")),
+        Kind::Rate => {
+            let counts = format!("{} out of {}", value("passes"), value("count"));
+            Total::new(name, value("rate"), counts)
         }
-        let value = |statistic| summary.merged.text(name, statistic);
-        totals.push(match kind {
-            Kind::Counter => Total::new(name, value("count"), value("rate")),
-            Kind::Rate => {
-                let counts = format!("{} out of {}", value("passes"), value("count"));
-                Total::new(name, value("rate"), counts)
-            }
-            Kind::Gauge => {
-                let range = format!("min={} max={}", value("min"), value("max"));
-                Total::new(name, value("value"), range)
-            }
-            // Trends have a table of their own.
-            Kind::Trend => continue,
-        });
-    }
-    totals
+        Kind::Gauge => {
+            let range = format!("min={} max={}", value("min"), value("max"));
+            Total::new(name, value("value"), range)
+        }
+        // Trends have a table of their own.
+        Kind::Trend => return None,
+    })
 }
 
 fn total_line(name: &str, Total { value, details, .. }: &Total) -> Line {

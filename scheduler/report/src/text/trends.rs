@@ -26,15 +26,17 @@ struct Column<'a> {
 /// The user has chosen the statistics. So those that do not fit are not dropped, but continue in another table.
 pub fn lines(summary: &Summary, window: Window) -> Vec<Line> {
     let columns = window.columns;
-    let mut trends = Vec::new();
-    for (name, kind) in summary.merged.metrics() {
-        // A terminal has few rows, and its table of requests shows which have failed.
-        let is_spare =
-            window.is_terminal && name == GOOD_REQUESTS && !summary.has_threshold_on(name);
-        if kind == Kind::Trend && is_in_table(summary, name) && !is_spare {
-            trends.push(name);
-        }
-    }
+    // A terminal has few rows, and its table of requests shows which have failed.
+    let is_spare =
+        |name: &str| window.is_terminal && name == GOOD_REQUESTS && !summary.has_threshold_on(name);
+    let trends: Vec<_> = summary
+        .merged
+        .metrics()
+        .filter(|(name, kind)| {
+            *kind == Kind::Trend && is_in_table(summary, name) && !is_spare(name)
+        })
+        .map(|(name, _kind)| name)
+        .collect();
     let mut lines = Vec::new();
     let mut table: Vec<Column> = Vec::new();
     for heading in &summary.merged.chosen_statistics {

@@ -23,11 +23,14 @@ pub fn event_sentence(summary: &Summary, event: &TestEvent) -> String {
 
 /// For the verdict: the first event that makes it amber, such as `there was no response from 0:20 to 0:25`.
 pub fn event_warning(summary: &Summary) -> Option<String> {
-    let mut texts = Vec::new();
-    for event in summary.events().filter(|event| event.is_warning()) {
-        let beginning = if event.is_stall() { "there was " } else { "" };
-        texts.push(format!("{beginning}{}", event_text(summary, event)));
-    }
+    let texts: Vec<_> = summary
+        .events()
+        .filter(|event| event.is_warning())
+        .map(|event| {
+            let beginning = if event.is_stall() { "there was " } else { "" };
+            format!("{beginning}{}", event_text(summary, event))
+        })
+        .collect();
     first_and_count(&texts, "more event")
 }
 

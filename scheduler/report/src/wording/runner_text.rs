@@ -17,10 +17,10 @@ pub fn runner_lines<'a>(
     rows: &[RunnerRow],
     known_code: Option<u8>,
 ) -> Vec<String> {
-    let mut nodes = HashMap::new();
-    for row in rows {
-        nodes.extend(row.node.as_deref().map(|node| (&row.runner, node)));
-    }
+    let nodes: HashMap<_, _> = rows
+        .iter()
+        .filter_map(|row| Some((&row.runner, row.node.as_deref()?)))
+        .collect();
     let mut runners = GroupedRunners::default();
     let mut subjects = GroupedRunners::default();
     let mut short_of_cpu = Vec::new();
@@ -266,10 +266,10 @@ fn loss_text(loss: &Loss, known_code: Option<u8>) -> String {
 
 /// `did not report from 0:10 to 0:55, …`
 fn absence_text(times: &[Range<i64>]) -> String {
-    let mut texts = Vec::new();
-    for time in times {
-        texts.push(format!("from {} to {}", clock_text(time.start), clock_text(time.end)));
-    }
+    let texts: Vec<_> = times
+        .iter()
+        .map(|time| format!("from {} to {}", clock_text(time.start), clock_text(time.end)))
+        .collect();
     format!(
         "did not report {}, while others did: its own node or network may have caused slow, failed or missing requests",
         texts.join(" and ")
@@ -282,13 +282,13 @@ fn early_end_text(seconds: Option<f64>, thresholds: &[AbortingThreshold]) -> Str
     if thresholds.is_empty() {
         return "ended early by a threshold with abortOnFail".to_owned();
     }
-    let mut texts = Vec::new();
-    for AbortingThreshold { metric, expression, value } in thresholds {
-        texts.push(match value {
+    let texts: Vec<_> = thresholds
+        .iter()
+        .map(|AbortingThreshold { metric, expression, value }| match value {
             Some(value) => format!("{metric} {expression}, which was {value}"),
             None => format!("{metric} {expression}"),
-        });
-    }
+        })
+        .collect();
     let time = seconds.map(|seconds| format!(" after {seconds:.1} s"));
     format!("ended early{} by {}", time.unwrap_or_default(), texts.join(", and "))
 }

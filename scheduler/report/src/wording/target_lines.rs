@@ -234,14 +234,12 @@ fn limit_change(
 
 /// `p(95) exceeded 200ms at 0:25`
 fn first_missed_threshold(summary: &Summary) -> Option<Change> {
-    let mut misses = Vec::new();
-    for threshold in &summary.thresholds {
-        if let Some(first) = threshold_limits::misses(threshold, summary).first() {
-            let text = format!("{} at {}", exceeded_text(threshold), clock_text(first.start));
-            misses.push(Change::new(first.start, text));
-        }
-    }
-    misses.into_iter().min_by_key(|miss| miss.second)
+    let misses = summary.thresholds.iter().filter_map(|threshold| {
+        let start = threshold_limits::misses(threshold, summary).first()?.start;
+        let text = format!("{} at {}", exceeded_text(threshold), clock_text(start));
+        Some(Change::new(start, text))
+    });
+    misses.min_by_key(|miss| miss.second)
 }
 
 fn period_text(first: i64, last: i64) -> String {

@@ -206,29 +206,35 @@ fn runner_warning(summary: &Summary, finding: &RunnerFinding) -> Option<String> 
 
 /// `runner-2 resumed late`, about the first such runner.
 fn late_resume_text(summary: &Summary) -> Option<String> {
-    let mut texts = Vec::new();
-    for finding in &summary.findings {
-        if let Finding::Runner(runner, RunnerFinding::ResumedLate { .. }) = finding {
-            texts.push(format!("{runner} resumed late"));
-        }
-    }
+    let texts: Vec<_> = summary
+        .findings
+        .iter()
+        .filter_map(|finding| match finding {
+            Finding::Runner(runner, RunnerFinding::ResumedLate { .. }) => {
+                Some(format!("{runner} resumed late"))
+            }
+            _ => None,
+        })
+        .collect();
     first_and_count(&texts, "more runner")
 }
 
 /// `the check "paid" failed 3 of 3 times`, about the first of the checks that failed often.
 fn failed_check_text(summary: &Summary) -> Option<String> {
-    let mut texts = Vec::new();
-    for finding in &summary.findings {
-        if let Finding::FailedCheck { script, name, failed, all } = finding {
-            let text = format!(
-                "the check \"{}\" failed {failed} of {}",
-                public_name(name),
-                counted(*all as usize, "time")
-            );
-            texts.push(with_name(script.as_deref(), text));
-        }
-    }
+    let texts: Vec<_> = summary.findings.iter().filter_map(one_check_text).collect();
     first_and_count(&texts, "more failing check")
+}
+
+fn one_check_text(finding: &Finding) -> Option<String> {
+    let Finding::FailedCheck { script, name, failed, all } = finding else {
+        return None;
+    };
+    let text = format!(
+        "the check \"{}\" failed {failed} of {}",
+        public_name(name),
+        counted(*all as usize, "time")
+    );
+    Some(with_name(script.as_deref(), text))
 }
 
 pub fn old_result_text(start_at: DateTime<Utc>) -> String {

@@ -34,11 +34,11 @@ struct Failures {
 pub fn find_failure_bursts(requests: &Requests) -> Vec<TestEvent> {
     let normal_share = normal_share(&requests.all);
     let scores = scores(requests, normal_share);
-    let mut candidates = Vec::new();
-    for stretch in stretches(&scores, 0..scores.len(), LEAST_SCORE) {
-        candidates.extend(split_at_pauses(requests, stretch, normal_share));
-    }
-    candidates.retain(|candidate| requests.all.failed_in(candidate) >= FEWEST_FAILURES);
+    let candidates: Vec<_> = stretches(&scores, 0..scores.len(), LEAST_SCORE)
+        .into_iter()
+        .flat_map(|stretch| split_at_pauses(requests, stretch, normal_share))
+        .filter(|candidate| requests.all.failed_in(candidate) >= FEWEST_FAILURES)
+        .collect();
     // One burst must not make another look normal.
     let mut is_elsewhere = Vec::from_iter(
         requests
@@ -49,23 +49,22 @@ pub fn find_failure_bursts(requests: &Requests) -> Vec<TestEvent> {
     for candidate in &candidates {
         is_elsewhere[candidate.clone()].fill(false);
     }
-    let mut bursts = Vec::new();
-    for candidate in candidates {
-        let burst = without_stray_failures(requests, candidate, normal_share);
-        if is_unusual(requests, &burst, &is_elsewhere) {
-            bursts.push(event(requests, &burst, normal_share));
-        }
-    }
-    bursts
+    candidates
+        .into_iter()
+        .map(|candidate| without_stray_failures(requests, candidate, normal_share))
+        .filter(|burst| is_unusual(requests, burst, &is_elsewhere))
+        .map(|burst| event(requests, &burst, normal_share))
+        .collect()
 }
 
 fn normal_share(all: &RequestSeries) -> f64 {
-    let mut shares = Vec::new();
-    for (failed, requests) in all.failed.iter().zip(&all.requests) {
-        if *requests > 0.0 {
-            shares.push(failed / requests);
-        }
-    }
+    let mut shares: Vec<_> = all
+        .failed
+        .iter()
+        .zip(&all.requests)
+        .filter(|(_failed, requests)| **requests > 0.0)
+        .map(|(failed, requests)| failed / requests)
+        .collect();
     shares.sort_by(f64::total_cmp);
     let of_better_intervals = shares.get(shares.len() / 5).unwrap_or(&0.0);
     HIGHEST_NORMAL_SHARE.min(NORMAL_SHARE + 2.0 * of_better_intervals)
@@ -73,12 +72,15 @@ fn normal_share(all: &RequestSeries) -> f64 {
 
 fn scores(requests: &Requests, normal_share: f64) -> Vec<f64> {
     let all = &requests.all;
-    let mut scores = Vec::new();
-    for (index, is_explained) in requests.is_explained.iter().enumerate() {
-        let score = all.failed[index] - normal_share * all.requests[index];
-        scores.push(if *is_explained { 0.0 } else { score });
-    }
-    scores
+    requests
+        .is_explained
+        .iter()
+        .enumerate()
+        .map(|(index, is_explained)| {
+            let score = all.failed[index] - normal_share * all.requests[index];
+            if *is_explained { 0.0 } else { score }
+        })
+        .collect()
 }
 
 fn split_at_pauses(

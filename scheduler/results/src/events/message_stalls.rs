@@ -39,19 +39,22 @@ pub struct Unanswered {
 
 pub fn find_message_stalls(timeline: &Timeline, scenarios: &[Scenario]) -> Vec<TestEvent> {
     let counts = Vec::from_iter(timeline.intervals.iter().map(|interval| interval.messages));
-    let mut stalls = Vec::new();
-    for Unanswered { intervals, sent, .. } in unanswered_times(&counts, timeline.step) {
+    let is_end_of_scenario = |intervals: &Range<usize>| {
         let last_reply = counts[..intervals.start]
             .iter()
             .rposition(|messages| messages.received > 0);
         let onset = seconds_of(&(last_reply.unwrap_or(0)..intervals.start), timeline.step);
-        if !scenarios.iter().any(|scenario| ends_in(scenario, &onset)) {
-            let trouble = Trouble::Unanswered { sent, script: None };
-            let time = seconds_of(&intervals, timeline.step);
-            stalls.push(TestEvent { trouble, time, request: None });
-        }
-    }
-    stalls
+        scenarios.iter().any(|scenario| ends_in(scenario, &onset))
+    };
+    unanswered_times(&counts, timeline.step)
+        .into_iter()
+        .filter(|unanswered| !is_end_of_scenario(&unanswered.intervals))
+        .map(|Unanswered { intervals, sent, .. }| TestEvent {
+            trouble: Trouble::Unanswered { sent, script: None },
+            time: seconds_of(&intervals, timeline.step),
+            request: None,
+        })
+        .collect()
 }
 
 /// The messages that go on may be those of another scenario, which never got replies.
@@ -82,12 +85,13 @@ pub fn unanswered_times(counts: &[MessageCounts], step: usize) -> Vec<Unanswered
 /// message for each is left out, unless the sessions are too short to tell it from a reply.
 fn has_replies(counts: &[MessageCounts]) -> Vec<bool> {
     let are_sessions_long = MessageCounts::sum(counts).has_more_than_greetings();
-    let mut has_replies = Vec::new();
-    for messages in counts {
-        let greetings = if are_sessions_long { messages.sessions } else { 0 };
-        has_replies.push(messages.received > greetings);
-    }
-    has_replies
+    counts
+        .iter()
+        .map(|messages| {
+            let greetings = if are_sessions_long { messages.sessions } else { 0 };
+            messages.received > greetings
+        })
+        .collect()
 }
 
 /// The first of the last [`ANSWERED_INTERVALS`] before `end` in which the script sent. None unless all were answered.

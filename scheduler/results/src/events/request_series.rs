@@ -44,10 +44,11 @@ pub struct RequestSeries<'a> {
 impl<'a> Requests<'a> {
     pub fn new(live: &'a LiveMetrics) -> Self {
         let timeline = &live.timeline;
-        let mut names = BTreeSet::new();
-        for interval in &timeline.intervals {
-            names.extend(interval.by_name.keys());
-        }
+        let names: BTreeSet<_> = timeline
+            .intervals
+            .iter()
+            .flat_map(|interval| interval.by_name.keys())
+            .collect();
         let by_name = Vec::from_iter(
             names
                 .into_iter()
@@ -126,20 +127,20 @@ impl<'a> RequestSeries<'a> {
     }
 
     fn of_name(name: &'a str, timeline: &Timeline) -> Self {
-        let mut requests = Vec::new();
-        let mut failed = Vec::new();
-        let mut latencies = Vec::new();
-        for interval in &timeline.intervals {
-            let latency = interval.by_name.get(name).cloned().unwrap_or_default();
-            requests.push(latency.count() as f64);
-            failed.push(
-                interval
-                    .failed_by_name
-                    .get(name)
-                    .map_or(0.0, |count| *count as f64),
-            );
-            latencies.push(latency);
-        }
+        let latencies: Vec<_> = timeline
+            .intervals
+            .iter()
+            .map(|interval| interval.by_name.get(name).cloned().unwrap_or_default())
+            .collect();
+        let requests = latencies
+            .iter()
+            .map(|latency| latency.count() as f64)
+            .collect();
+        let failed = timeline
+            .intervals
+            .iter()
+            .map(|interval| interval.failed_by_name.get(name).copied().unwrap_or(0) as f64)
+            .collect();
         Self { name: Some(name), requests, failed, latencies }
     }
 

@@ -28,12 +28,12 @@ pub struct SlowTime {
 pub fn find_slow_times(names: &[Name], requests: &Requests) -> Vec<TestEvent> {
     let timeline = requests.timeline;
     let slow_from: SlowFrom = |name| far_above(name.usual);
-    let mut events = Vec::new();
     let mut times_of_all = slow_times(names, timeline.step, slow_from);
     times_of_all.retain(|time| are_all_raised(names, &time.intervals));
-    for time in &times_of_all {
-        events.extend(event(names, time, requests));
-    }
+    let mut events: Vec<_> = times_of_all
+        .iter()
+        .filter_map(|time| event(names, time, requests))
+        .collect();
     for mut name in names.iter().cloned() {
         for time in &times_of_all {
             name.leave_out(intervals_around(timeline, &seconds_of(&time.intervals, timeline.step)));

@@ -68,17 +68,19 @@ pub fn find_stalls(requests: &Requests, scenarios: &[Scenario]) -> Vec<TestEvent
             is_elsewhere[gap.intervals_with_release(timeline)].fill(false);
         }
     }
-    let mut stalls = Vec::new();
-    for gap in gaps {
-        let has_held = has_held_requests(requests, &watched, &gap, &is_elsewhere);
-        if has_held || (gap.is_last && has_hung_iterations(scenarios, &gap)) {
+    let is_stall = |gap: &Gap| {
+        has_held_requests(requests, &watched, gap, &is_elsewhere)
+            || (gap.is_last && has_hung_iterations(scenarios, gap))
+    };
+    gaps.into_iter()
+        .filter(is_stall)
+        .map(|gap| {
             let has_failures = requests.all.failed_in(&intervals_of(timeline, &gap.time)) > 0.0;
             let trouble =
                 Trouble::Stall { has_successes: gap.has_successes, has_failures, script: None };
-            stalls.push(TestEvent { trouble, time: gap.time, request: None });
-        }
-    }
-    stalls
+            TestEvent { trouble, time: gap.time, request: None }
+        })
+        .collect()
 }
 
 fn watched_series<'a>(requests: &'a Requests) -> Vec<Watched<'a>> {
@@ -87,13 +89,13 @@ fn watched_series<'a>(requests: &'a Requests) -> Vec<Watched<'a>> {
     } else {
         slice::from_ref(&requests.all)
     };
-    let mut watched = Vec::new();
-    for series in all_series {
-        if let Some(usual) = usual_latency(&requests.latencies_of_successes(series)) {
-            watched.push(Watched { series, unusual_from: HELD_FACTOR * usual });
-        }
-    }
-    watched
+    all_series
+        .iter()
+        .filter_map(|series| {
+            let usual = usual_latency(&requests.latencies_of_successes(series))?;
+            Some(Watched { series, unusual_from: HELD_FACTOR * usual })
+        })
+        .collect()
 }
 
 fn has_held_requests(

@@ -49,21 +49,21 @@ fn failures_among(failed: f64, all: f64) -> Attempts {
 }
 
 pub fn failure_metrics(run: &SummaryFile) -> Vec<FailureMetric<'_>> {
-    let mut metrics = Vec::new();
-    for (name, fields) in &run.metrics.0 {
-        if built_in_kind(name).is_some() || name.contains('{') || name == SCRIPT_EXCEPTIONS {
-            continue;
-        }
-        let mut expressions = fields.thresholds.keys();
-        if let Some(failures) =
-            expressions.find_map(|expression| limited_failures(fields.is_rate(), expression))
-            && !fields.is_trend()
-        {
+    let is_own = |name: &str| {
+        built_in_kind(name).is_none() && !name.contains('{') && name != SCRIPT_EXCEPTIONS
+    };
+    run.metrics
+        .0
+        .iter()
+        .filter(|(name, fields)| is_own(name) && !fields.is_trend())
+        .filter_map(|(name, fields)| {
+            let mut expressions = fields.thresholds.keys();
+            let failures = expressions
+                .find_map(|expression| limited_failures(fields.is_rate(), expression))?;
             let has_failed = fields.thresholds.values().any(|has_failed| *has_failed);
-            metrics.push(FailureMetric { name, failures, has_failed });
-        }
-    }
-    metrics
+            Some(FailureMetric { name, failures, has_failed })
+        })
+        .collect()
 }
 
 /// None unless the threshold is a limit on failures.

@@ -241,14 +241,11 @@ impl Assessment {
     /// Makes the times of all runners count from the start of the first one, so that rates cover the whole test.
     /// Offsets do not count, because they only fill the gaps between the others' arrivals.
     fn align_times(&mut self, outcome: &Outcome) {
-        let mut lateness_by_runner = HashMap::new();
-        for runner in &outcome.runners {
-            let lateness = outcome
-                .plan
-                .as_ref()
-                .and_then(|plan| lateness(runner, plan));
-            lateness_by_runner.extend(lateness.map(|lateness| (&runner.name, lateness)));
-        }
+        let lateness_by_runner: HashMap<_, _> = outcome
+            .runners
+            .iter()
+            .filter_map(|runner| Some((&runner.name, lateness(runner, outcome.plan.as_ref()?)?)))
+            .collect();
         let earliest = lateness_by_runner
             .values()
             .min()

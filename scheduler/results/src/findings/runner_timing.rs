@@ -29,14 +29,15 @@ pub fn findings_about_timing(runner: &Runner) -> Vec<RunnerFinding> {
 /// None unless the runner was lost for a part of the test, and came back.
 pub fn finding_about_absences(runner: &Runner, plan: &Plan) -> Option<RunnerFinding> {
     let start_by_its_clock = plan.start_at + runner.clock_ahead.unwrap_or_default();
-    let mut times = Vec::new();
-    for absence in &runner.absences {
-        let from = (absence.start - start_by_its_clock).num_seconds();
-        let to = (absence.end - start_by_its_clock).num_seconds();
-        if to > 0 {
-            times.push(from.max(0)..to);
-        }
-    }
+    let times: Vec<_> = runner
+        .absences
+        .iter()
+        .filter_map(|absence| {
+            let from = (absence.start - start_by_its_clock).num_seconds();
+            let to = (absence.end - start_by_its_clock).num_seconds();
+            (to > 0).then_some(from.max(0)..to)
+        })
+        .collect();
     (!times.is_empty()).then_some(RunnerFinding::Absent { times })
 }
 

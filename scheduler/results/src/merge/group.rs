@@ -43,16 +43,14 @@ fn groups(
             runners_by_name.entry(name).or_default().push(runner);
         }
     }
-    let mut groups = Vec::new();
-    for (name, members) in runners_by_name {
-        let started = members.iter().filter(|runner| runner.has_started);
-        groups.push(RunnerGroup {
+    runners_by_name
+        .into_iter()
+        .map(|(name, members)| RunnerGroup {
             name: name.to_owned(),
-            started: started.count(),
+            started: members.iter().filter(|runner| runner.has_started).count(),
             merged: MergedResult::new(&results_of(&members, results)),
-        });
-    }
-    groups
+        })
+        .collect()
 }
 
 /// Selects the results that belong to these runners.

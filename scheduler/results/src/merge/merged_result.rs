@@ -67,20 +67,12 @@ impl MergedResult {
     pub fn new(runners: &[&RunnerResult]) -> Self {
         let chosen_statistics = common_setting(runners, |runner| &runner.trend_stats)
             .unwrap_or_else(|| USUAL_STATS.split(',').map(str::to_owned).collect());
-        let mut metrics = BTreeMap::new();
-        for name in metric_names(runners) {
-            let Some(kind) = metric_kind(runners, name) else {
-                continue;
-            };
-            let mut values = BTreeMap::new();
-            for statistic in statistics(kind, &chosen_statistics) {
-                if let Some(merged) = merged_value(runners, name, statistic) {
-                    values.insert(statistic.to_owned(), merged.value);
-                }
-            }
-            let metric = MergedMetric { kind, unit: metric_unit(runners, name), values };
-            metrics.insert(name.to_owned(), metric);
-        }
+        let metrics: BTreeMap<_, _> = metric_names(runners)
+            .into_iter()
+            .filter_map(|name| {
+                Some((name.to_owned(), merged_metric(runners, name, &chosen_statistics)?))
+            })
+            .collect();
         let mut live_metrics = merged_live_metrics(runners);
         live_metrics.protocols = counts_by_protocol(runners);
         Self {
@@ -176,6 +168,21 @@ impl MergedResult {
             _ => duration_text(milliseconds),
         }
     }
+}
+
+fn merged_metric(
+    runners: &[&RunnerResult],
+    name: &str,
+    chosen_statistics: &[String],
+) -> Option<MergedMetric> {
+    let kind = metric_kind(runners, name)?;
+    let values = statistics(kind, chosen_statistics)
+        .into_iter()
+        .filter_map(|statistic| {
+            Some((statistic.to_owned(), merged_value(runners, name, statistic)?.value))
+        })
+        .collect();
+    Some(MergedMetric { kind, unit: metric_unit(runners, name), values })
 }
 
 /// All statistics that a result shows for metrics of this type.

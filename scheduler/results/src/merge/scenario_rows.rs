@@ -229,16 +229,17 @@ pub fn incomplete_parts(
 
 /// The scripts that plan iterations. Empty if all runners have the same script.
 fn load_by_script(rows: &[ScenarioRow], required_share: Option<f64>) -> Vec<PartOfLoad> {
-    let mut parts = Vec::new();
-    for script in BTreeSet::from_iter(rows.iter().filter_map(|row| row.script.as_ref())) {
-        let own_rows = rows
-            .iter()
-            .filter(|row| row.script.as_ref() == Some(script));
-        if let Some(iterations) = CompletedIterations::of(own_rows.clone(), required_share) {
-            parts.push(PartOfLoad::new(Some(script.clone()), iterations, own_rows));
-        }
-    }
-    parts
+    let scripts: BTreeSet<_> = rows.iter().filter_map(|row| row.script.as_ref()).collect();
+    scripts
+        .into_iter()
+        .filter_map(|script| {
+            let own_rows = rows
+                .iter()
+                .filter(|row| row.script.as_ref() == Some(script));
+            let iterations = CompletedIterations::of(own_rows.clone(), required_share)?;
+            Some(PartOfLoad::new(Some(script.clone()), iterations, own_rows))
+        })
+        .collect()
 }
 
 #[cfg(test)]

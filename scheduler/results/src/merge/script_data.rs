@@ -12,10 +12,10 @@ use crate::{MergedResult, Threshold};
 /// - `merged`: what the script's runners measured.
 /// - `thresholds`: the script's thresholds.
 pub fn metrics_for_script(merged: &MergedResult, thresholds: &[&Threshold]) -> Value {
-    let mut metrics = Map::new();
-    for (name, kind) in merged.metrics() {
-        metrics.insert(name.to_owned(), metric_json(merged, thresholds, name, kind));
-    }
+    let metrics: Map<_, _> = merged
+        .metrics()
+        .map(|(name, kind)| (name.to_owned(), metric_json(merged, thresholds, name, kind)))
+        .collect();
     json!({
         "metrics": metrics,
         "root_group": merged.root_group,
@@ -32,12 +32,10 @@ fn metric_json(merged: &MergedResult, thresholds: &[&Threshold], name: &str, kin
         Kind::Rate => ("rate", vec!["rate", "passes", "fails"]),
         Kind::Trend => ("trend", trend_statistics.collect()),
     };
-    let mut values = Map::new();
-    for statistic in statistics {
-        if let Some(value) = merged.value(name, statistic) {
-            values.insert(statistic.to_owned(), json!(value));
-        }
-    }
+    let values: Map<_, _> = statistics
+        .into_iter()
+        .filter_map(|statistic| Some((statistic.to_owned(), json!(merged.value(name, statistic)?))))
+        .collect();
     let unit = match merged.unit(name) {
         Unit::Time => "time",
         Unit::Data => "data",
@@ -45,13 +43,11 @@ fn metric_json(merged: &MergedResult, thresholds: &[&Threshold], name: &str, kin
     };
     let mut metric = json!({"type": type_name, "contains": unit, "values": values});
 
-    let mut thresholds_of_metric = Map::new();
-    for threshold in thresholds {
-        if threshold.metric == name {
-            let verdict = json!({ "ok": !threshold.has_failed() });
-            thresholds_of_metric.insert(threshold.expression.clone(), verdict);
-        }
-    }
+    let thresholds_of_metric: Map<_, _> = thresholds
+        .iter()
+        .filter(|threshold| threshold.metric == name)
+        .map(|threshold| (threshold.expression.clone(), json!({ "ok": !threshold.has_failed() })))
+        .collect();
     // k6 omits the field `thresholds` for a metric that has none.
     if !thresholds_of_metric.is_empty() {
         metric["thresholds"] = thresholds_of_metric.into();

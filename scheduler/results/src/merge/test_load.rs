@@ -76,15 +76,16 @@ fn participants<'a>(
     script: Option<&str>,
     results: &'a [RunnerResult],
 ) -> Vec<Participant<'a>> {
-    let mut participants = Vec::new();
-    for runner in &outcome.runners {
-        let has_script = script.is_none() || runner.script.as_deref() == script;
-        if has_script && runner.has_started(outcome.plan.as_ref()) {
-            let result = results.iter().find(|result| result.runner == runner.name);
-            participants.push(Participant { runner, result });
-        }
-    }
-    participants
+    outcome
+        .runners
+        .iter()
+        .filter(|runner| script.is_none() || runner.script.as_deref() == script)
+        .filter(|runner| runner.has_started(outcome.plan.as_ref()))
+        .map(|runner| Participant {
+            runner,
+            result: results.iter().find(|result| result.runner == runner.name),
+        })
+        .collect()
 }
 
 /// Lost runners and old agents report no shape, but plan the same as the others.

@@ -44,12 +44,14 @@ impl TargetActivity {
                 }
             }
         }
-        let mut workloads = Vec::new();
-        for (name, pods) in pods_by_workload {
-            let mut workload = Workload::new(name, &pods, test);
-            workload.pods.forget_until(recording.seconds_missed(test));
-            workloads.push(workload);
-        }
+        let workloads: Vec<_> = pods_by_workload
+            .into_iter()
+            .map(|(name, pods)| {
+                let mut workload = Workload::new(name, &pods, test);
+                workload.pods.forget_until(recording.seconds_missed(test));
+                workload
+            })
+            .collect();
         let windows = recording
             .observed
             .iter()
@@ -71,14 +73,14 @@ impl TargetActivity {
 impl Query {
     /// `answer`: the readings of each time series, with its labels.
     pub fn new(text: String, answer: Vec<(String, Vec<Reading>)>, test: &Range<i64>) -> Self {
-        let mut all = Vec::new();
-        for (labels, readings) in answer {
-            let mut series = UsageSeries::default();
-            series.add(&labels, &readings, test);
-            if let Some(peak) = series.peak() {
-                all.push((peak.value, labels, series));
-            }
-        }
+        let mut all: Vec<_> = answer
+            .into_iter()
+            .filter_map(|(labels, readings)| {
+                let mut series = UsageSeries::default();
+                series.add(&labels, &readings, test);
+                Some((series.peak()?.value, labels, series))
+            })
+            .collect();
         all.sort_by(|(one, ..), (other, ..)| other.total_cmp(one));
         let series = all
             .into_iter()

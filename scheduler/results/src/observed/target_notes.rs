@@ -30,10 +30,13 @@ pub enum TargetNote {
 
 /// `test`: its start and its end, in Unix time.
 pub fn target_notes(recording: &Recording, test: &Range<i64>) -> Vec<TargetNote> {
-    let mut notes = Vec::new();
-    for observed in &recording.observed {
-        notes.extend(missing_pods_note(observed).or_else(|| missing_metrics_note(observed, test)));
-    }
+    let mut notes: Vec<_> = recording
+        .observed
+        .iter()
+        .filter_map(|observed| {
+            missing_pods_note(observed).or_else(|| missing_metrics_note(observed, test))
+        })
+        .collect();
     notes.extend(late_start_note(recording, test));
     notes.extend(
         recording
@@ -88,12 +91,11 @@ fn missing_metrics_note(observed: &ObservedPods, test: &Range<i64>) -> Option<Ta
 
 /// The longest part of the test for which no pod has a reading, in Unix time.
 fn longest_gap(observed: &ObservedPods, test: &Range<i64>) -> Range<i64> {
-    let mut covered = Vec::new();
-    for reading in observed.pods.values().flat_map(|pod| &pod.total.cpu) {
-        if reading.overlaps(test) {
-            covered.push(reading.from..reading.to);
-        }
-    }
+    let readings = observed.pods.values().flat_map(|pod| &pod.total.cpu);
+    let mut covered: Vec<_> = readings
+        .filter(|reading| reading.overlaps(test))
+        .map(|reading| reading.from..reading.to)
+        .collect();
     covered.sort_by_key(|time| time.start);
     // This empty time ends the last gap.
     covered.push(test.end..test.end);

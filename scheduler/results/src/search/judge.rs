@@ -40,18 +40,19 @@ pub fn judge_all(trials: &mut [Trial]) {
 /// The full load must reach all lower limits on Counters. If even that load counts nothing, the size of the load is not
 /// the reason, so a lighter one that counts nothing fails too.
 fn add_missed_minimums(trials: &mut [Trial]) {
-    let mut never_counted = Vec::new();
-    for trial in trials.iter().filter(|trial| trial.part == LoadPart::WHOLE) {
-        never_counted.extend(trial.measured.missed_minimums.clone());
-    }
-    never_counted.retain(|minimum| minimum.has_counted_nothing);
+    let never_counted: Vec<_> = trials
+        .iter()
+        .filter(|trial| trial.part == LoadPart::WHOLE)
+        .flat_map(|trial| trial.measured.missed_minimums.clone())
+        .filter(|minimum| minimum.has_counted_nothing)
+        .collect();
     for Trial { part, measured, .. } in trials {
-        let mut missed = Vec::new();
-        for minimum in &measured.missed_minimums {
-            if *part == LoadPart::WHOLE || never_counted.contains(minimum) {
-                missed.push(minimum.threshold.clone());
-            }
-        }
+        let missed: Vec<_> = measured
+            .missed_minimums
+            .iter()
+            .filter(|minimum| *part == LoadPart::WHOLE || never_counted.contains(minimum))
+            .map(|minimum| minimum.threshold.clone())
+            .collect();
         if measured.failed_test.is_none() && !missed.is_empty() {
             measured.failed_test = Some(TrialFailure::Thresholds(missed));
         }

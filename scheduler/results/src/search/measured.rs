@@ -216,24 +216,15 @@ fn measured_by_runners(summary: &Summary) -> impl Iterator<Item = &MeasuredByRun
 
 /// The runners' shortages as two lists: those caused by their own load, and those caused by other programs.
 fn shortages(summary: &Summary) -> (Vec<Shortage>, Vec<Shortage>) {
-    let mut due_to_load = Vec::new();
-    let mut due_to_others = Vec::new();
     let all_shortages =
         measured_by_runners(summary).flat_map(|measured| measured.shortages.clone());
-    for shortage in all_shortages {
-        let is_due_to_load = match shortage {
-            // A runner does not share these with other programs.
-            Shortage::Memory | Shortage::Ports | Shortage::OpenFiles => true,
-            // The CPUs are shared, so blame the load only if k6 itself used much of their time.
-            Shortage::NoCpuLeft | Shortage::WaitedForCpu => is_k6_busy(summary),
-        };
-        if is_due_to_load {
-            due_to_load.push(shortage);
-        } else {
-            due_to_others.push(shortage);
-        }
-    }
-    (due_to_load, due_to_others)
+    let is_due_to_load = |shortage: &Shortage| match shortage {
+        // A runner does not share these with other programs.
+        Shortage::Memory | Shortage::Ports | Shortage::OpenFiles => true,
+        // The CPUs are shared, so blame the load only if k6 itself used much of their time.
+        Shortage::NoCpuLeft | Shortage::WaitedForCpu => is_k6_busy(summary),
+    };
+    all_shortages.partition(is_due_to_load)
 }
 
 /// The requests of all protocols, without those of setup().
@@ -295,37 +286,40 @@ fn served(scenario: &Scenario, has_requests: bool) -> f64 {
 /// Why the test failed: the thresholds that failed because of the target, or else runners that were stopped by a
 /// threshold or whose script marked the test as failed. `None` if there are neither.
 fn failed_test(summary: &Summary) -> Option<TrialFailure> {
-    let mut failed = Vec::new();
-    for threshold in &summary.thresholds {
-        if threshold.has_failed() && !needs_full_load(summary, threshold) {
-            failed.push(threshold.name());
-        }
-    }
+    let failed: Vec<_> = summary
+        .thresholds
+        .iter()
+        .filter(|threshold| threshold.has_failed() && !needs_full_load(summary, threshold))
+        .map(Threshold::name)
+        .collect();
     if !failed.is_empty() {
         return Some(TrialFailure::Thresholds(failed));
     }
     // The thresholds pass over all runners together, but the test may have failed in a single runner. Any other
     // problem, such as a late start, says nothing about the target.
-    let mut failed_runners = Vec::new();
-    for finding in &summary.findings {
-        if let Finding::Runner(runner, finding) = finding
-            && finding.blames_target()
-        {
-            failed_runners.push((runner.clone(), finding.clone()));
-        }
-    }
+    let failed_runners: Vec<_> = summary
+        .findings
+        .iter()
+        .filter_map(|finding| match finding {
+            Finding::Runner(runner, finding) if finding.blames_target() => {
+                Some((runner.clone(), finding.clone()))
+            }
+            _ => None,
+        })
+        .collect();
     (!failed_runners.is_empty()).then_some(TrialFailure::Runners(failed_runners))
 }
 
 fn missed_minimums(summary: &Summary) -> Vec<Minimum> {
-    let mut minimums = Vec::new();
-    for threshold in &summary.thresholds {
-        if threshold.has_failed() && needs_full_load(summary, threshold) {
-            let has_counted_nothing = !summary.merged_for(threshold).has_samples(&threshold.metric);
-            minimums.push(Minimum { threshold: threshold.name(), has_counted_nothing });
-        }
-    }
-    minimums
+    summary
+        .thresholds
+        .iter()
+        .filter(|threshold| threshold.has_failed() && needs_full_load(summary, threshold))
+        .map(|threshold| Minimum {
+            threshold: threshold.name(),
+            has_counted_nothing: !summary.merged_for(threshold).has_samples(&threshold.metric),
+        })
+        .collect()
 }
 
 /// Whether a threshold requires a high load, such as `http_reqs: count>5000`. With a part of the load, it fails however

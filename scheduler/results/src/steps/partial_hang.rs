@@ -24,10 +24,10 @@ pub fn hung_from(summary: &Summary) -> Option<usize> {
             intervals_by_name.entry(name).or_default().push(index);
         }
     }
-    let mut seconds = Vec::new();
-    for with_samples in intervals_by_name.values() {
-        seconds.extend(silent_from(with_samples, timeline.step));
-    }
+    let mut seconds: Vec<_> = intervals_by_name
+        .values()
+        .filter_map(|with_samples| silent_from(with_samples, timeline.step))
+        .collect();
     for course in summary
         .thresholds
         .iter()

@@ -148,19 +148,20 @@ impl StepRequests {
 }
 
 fn requests_by_name(total: &Interval) -> BTreeMap<String, StepRequests> {
-    let mut by_name = BTreeMap::new();
-    for (name, latency) in &total.by_name {
-        // The range keeps the estimate within what was measured.
-        let of_name = Interval {
-            latency: latency.clone(),
-            latency_range: total.latency_range,
-            ..Interval::default()
-        };
-        if let Some(median) = of_name.percentile(50.0) {
+    total
+        .by_name
+        .iter()
+        .filter_map(|(name, latency)| {
+            // The range keeps the estimate within what was measured.
+            let of_name = Interval {
+                latency: latency.clone(),
+                latency_range: total.latency_range,
+                ..Interval::default()
+            };
+            let median = of_name.percentile(50.0)?;
             let requests = latency.count();
             let failed = total.failed_by_name.get(name).copied().unwrap_or(0);
-            by_name.insert(name.clone(), StepRequests { requests, failed, median });
-        }
-    }
-    by_name
+            Some((name.clone(), StepRequests { requests, failed, median }))
+        })
+        .collect()
 }

@@ -43,16 +43,14 @@ struct WatchedThreshold<'a> {
 
 impl<'a> StepJudge<'a> {
     pub fn new(summary: &'a Summary, load: &'a TestLoad) -> Self {
-        let mut thresholds = Vec::new();
-        for threshold in &summary.thresholds {
-            if let Some(course) = &threshold.course {
-                thresholds.push(WatchedThreshold {
-                    threshold,
-                    course,
-                    fewest_misses: FEWEST_MISSES,
-                });
-            }
-        }
+        let thresholds: Vec<_> = summary
+            .thresholds
+            .iter()
+            .filter_map(|threshold| {
+                let course = threshold.course.as_ref()?;
+                Some(WatchedThreshold { threshold, course, fewest_misses: FEWEST_MISSES })
+            })
+            .collect();
         let stalls = summary.events().filter(|event| event.is_stall());
         Self {
             load,

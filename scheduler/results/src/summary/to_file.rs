@@ -1,5 +1,6 @@
 //! Puts a result's numbers into the form of `summary.json`. The crate `report` adds the words.
 
+use super::by_script::ScenarioWithRequests;
 use std::collections::BTreeMap;
 
 use protocol::{Kind, Timeline, built_in_kind};
@@ -42,10 +43,10 @@ impl Summary {
 }
 
 fn metrics(merged: &MergedResult, thresholds: &[&Threshold]) -> Metrics {
-    let mut metrics = BTreeMap::new();
-    for (name, kind) in merged.metrics() {
-        metrics.insert(name.to_owned(), metric_fields(merged, name, kind));
-    }
+    let mut metrics: BTreeMap<_, _> = merged
+        .metrics()
+        .map(|(name, kind)| (name.to_owned(), metric_fields(merged, name, kind)))
+        .collect();
     for threshold in thresholds {
         let metric = metrics.entry(threshold.metric.clone()).or_default();
         // Several scripts may have the same threshold.
@@ -123,13 +124,11 @@ fn is_shortage_of_cpu(finding: &Finding) -> bool {
 }
 
 fn units_of_own_trends(merged: &MergedResult) -> BTreeMap<String, Unit> {
-    let mut units = BTreeMap::new();
-    for (name, kind) in merged.metrics() {
-        if kind == Kind::Trend && built_in_kind(name).is_none() {
-            units.insert(name.to_owned(), merged.unit(name));
-        }
-    }
-    units
+    merged
+        .metrics()
+        .filter(|(name, kind)| *kind == Kind::Trend && built_in_kind(name).is_none())
+        .map(|(name, _kind)| (name.to_owned(), merged.unit(name)))
+        .collect()
 }
 
 fn cluster_fields(cluster: &RunnerGroup) -> ClusterFields {
@@ -137,16 +136,16 @@ fn cluster_fields(cluster: &RunnerGroup) -> ClusterFields {
 }
 
 fn scripts(summary: &Summary) -> Vec<ScriptFields> {
-    let mut all = Vec::new();
-    for script in &summary.scripts {
-        all.push(ScriptFields {
+    summary
+        .scripts
+        .iter()
+        .map(|script| ScriptFields {
             script: script.name.clone(),
             runners: runners_fields(script),
             metrics: metrics(&script.merged, &summary.thresholds_of(Some(&script.name))),
             over_time: over_time(&script.merged.live_metrics.timeline),
-        });
-    }
-    all
+        })
+        .collect()
 }
 
 fn runners_fields(group: &RunnerGroup) -> RunnersFields {
@@ -163,34 +162,36 @@ fn runners_fields(group: &RunnerGroup) -> RunnersFields {
 }
 
 fn scenarios(summary: &Summary) -> Vec<ScenarioFields> {
-    let mut all = Vec::new();
-    for scenario in summary.scenarios_with_requests() {
-        let is_own = |row: &&ScenarioRow| {
-            row.script.as_deref() == scenario.script && row.name == scenario.name
-        };
-        let Some(row) = summary.scenarios.iter().find(is_own) else {
-            continue;
-        };
-        let requests = scenario.requests.map(request_fields).unwrap_or_default();
-        all.push(ScenarioFields {
-            // The load's own count of requests includes those of old agents.
-            row: row.as_planned(),
-            failed: scenario.requests.map(|row| row.failed),
-            latency: requests.latency,
-            partial: requests.partial,
-        });
-    }
-    all
+    summary
+        .scenarios_with_requests()
+        .iter()
+        .filter_map(|scenario| planned_scenario(summary, scenario))
+        .collect()
+}
+
+fn planned_scenario(summary: &Summary, scenario: &ScenarioWithRequests) -> Option<ScenarioFields> {
+    let is_own =
+        |row: &&ScenarioRow| row.script.as_deref() == scenario.script && row.name == scenario.name;
+    let row = summary.scenarios.iter().find(is_own)?;
+    let requests = scenario.requests.map(request_fields).unwrap_or_default();
+    Some(ScenarioFields {
+        // The load's own count of requests includes those of old agents.
+        row: row.as_planned(),
+        failed: scenario.requests.map(|row| row.failed),
+        latency: requests.latency,
+        partial: requests.partial,
+    })
 }
 
 fn scenario_tags(summary: &Summary) -> Vec<NamedRequests> {
-    let mut all = Vec::new();
-    for scenario in summary.scenarios_with_requests() {
-        if let (None, Some(requests)) = (scenario.load, scenario.requests) {
-            all.push(named_requests(scenario.script, scenario.name, requests));
-        }
-    }
-    all
+    summary
+        .scenarios_with_requests()
+        .into_iter()
+        .filter(|scenario| scenario.load.is_none())
+        .filter_map(|scenario| {
+            Some(named_requests(scenario.script, scenario.name, scenario.requests?))
+        })
+        .collect()
 }
 
 /// The script's groups, in its order.
@@ -237,9 +238,11 @@ fn latency_fields(Latency { median, p90, p95, p99, max }: Latency) -> LatencyFie
 }
 
 fn over_time(timeline: &Timeline) -> Vec<IntervalFields> {
-    let mut all = Vec::new();
-    for (index, interval) in timeline.intervals.iter().enumerate() {
-        all.push(IntervalFields {
+    timeline
+        .intervals
+        .iter()
+        .enumerate()
+        .map(|(index, interval)| IntervalFields {
             second: index * timeline.step,
             requests: interval.requests,
             failed: interval.failed,
@@ -249,9 +252,8 @@ fn over_time(timeline: &Timeline) -> Vec<IntervalFields> {
             med: interval.percentile(50.0),
             p95: interval.percentile(95.0),
             p99: interval.percentile(99.0),
-        });
-    }
-    all
+        })
+        .collect()
 }
 
 #[cfg(test)]

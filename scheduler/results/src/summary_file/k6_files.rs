@@ -41,11 +41,15 @@ fn as_exported(metric: &Value) -> Value {
     {
         fields.insert("value".to_owned(), share);
     }
-    let mut thresholds = Map::new();
-    for (expression, result) in metric["thresholds"].as_object().into_iter().flatten() {
-        let has_failed = result["ok"] == false;
-        thresholds.insert(expression.clone(), has_failed.into());
-    }
+    let thresholds: Map<_, _> = metric["thresholds"]
+        .as_object()
+        .into_iter()
+        .flatten()
+        .map(|(expression, result)| {
+            let has_failed = result["ok"] == false;
+            (expression.clone(), has_failed.into())
+        })
+        .collect();
     fields.insert("thresholds".to_owned(), thresholds.into());
     fields.into()
 }

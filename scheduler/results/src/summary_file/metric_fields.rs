@@ -54,16 +54,15 @@ impl Metrics {
 
     /// Each threshold's metric and expression.
     pub fn thresholds(&self) -> Vec<(&String, &String)> {
-        let mut all = Vec::new();
-        for (metric, fields) in &self.0 {
-            all.extend(
+        self.0
+            .iter()
+            .flat_map(|(metric, fields)| {
                 fields
                     .thresholds
                     .keys()
-                    .map(|expression| (metric, expression)),
-            );
-        }
-        all
+                    .map(move |expression| (metric, expression))
+            })
+            .collect()
     }
 }
 

@@ -40,34 +40,10 @@ pub fn differences_table(
     let reference = main_latency(all).or(all.first());
     let origin = shared_origin(all.iter().filter_map(|row| row.value.request.as_deref()));
 
-    let mut rows = Vec::new();
-    for difference in differences {
-        let text = |value: f64| {
-            let has_held_none = difference.value.quantity == Quantity::Amount && value == 0.0;
-            if has_held_none {
-                "none".to_owned()
-            } else {
-                with_unit(difference, value)
-            }
-        };
-        let before = &difference.before;
-        let (lowest, highest) = (text(before.lowest), text(before.highest));
-        let range = if lowest == highest {
-            String::new()
-        } else {
-            format!("{lowest} to {highest}")
-        };
-        let cells = vec![
-            name(difference, origin.as_deref()),
-            range,
-            text(before.median),
-            text(difference.now),
-            comparison_text(difference),
-        ];
-        let is_reference = reference.is_some_and(|it| std::ptr::eq(it, difference));
-        let is_minor = !is_news(difference) && !is_reference && !is_key(difference);
-        rows.push(Row { is_minor, ..Row::new(difference_mark(difference), cells) });
-    }
+    let rows: Vec<_> = differences
+        .into_iter()
+        .map(|difference| difference_row(difference, reference, origin.as_deref(), &with_unit))
+        .collect();
     let columns = ["earlier range", "before", "now", "change"];
     let table = Table {
         minor_rows: "more values in the report",
@@ -78,6 +54,39 @@ pub fn differences_table(
     table
         .without_idle_columns()
         .with_rows_in_log(CHANGES_IN_LOG)
+}
+
+fn difference_row(
+    difference: &Difference,
+    reference: Option<&Difference>,
+    origin: Option<&str>,
+    with_unit: impl Fn(&Difference, f64) -> String,
+) -> Row {
+    let text = |value: f64| {
+        let has_held_none = difference.value.quantity == Quantity::Amount && value == 0.0;
+        if has_held_none {
+            "none".to_owned()
+        } else {
+            with_unit(difference, value)
+        }
+    };
+    let before = &difference.before;
+    let (lowest, highest) = (text(before.lowest), text(before.highest));
+    let range = if lowest == highest {
+        String::new()
+    } else {
+        format!("{lowest} to {highest}")
+    };
+    let cells = vec![
+        name(difference, origin),
+        range,
+        text(before.median),
+        text(difference.now),
+        comparison_text(difference),
+    ];
+    let is_reference = reference.is_some_and(|it| std::ptr::eq(it, difference));
+    let is_minor = !is_news(difference) && !is_reference && !is_key(difference);
+    Row { is_minor, ..Row::new(difference_mark(difference), cells) }
 }
 
 fn is_key(difference: &Difference) -> bool {

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use program::units::{clock_text, counted, number_text, percent_text, short_duration_text};
 use protocol::measurements::{ALL_SCENARIOS, Scenario};
-use results::{RequestRow, Summary};
+use results::{RequestRow, ScenarioWithRequests, Summary};
 
 use crate::document::{REMARK_COLUMN, Row, Table};
 
@@ -41,20 +41,7 @@ pub fn scenarios(summary: &Summary) -> Table {
         let order = |load: &Scenario| (!is_skipped(load), (1e3 * load.start) as u64);
         (scenario.load.is_none(), scenario.load.map(order))
     });
-    let mut rows = Vec::new();
-    for scenario in scenarios {
-        let name = match (scenario.name, scenario.load) {
-            (ALL_SCENARIOS, Some(_)) => "all scenarios",
-            (ALL_SCENARIOS, None) => "no scenario",
-            (name, _) => name,
-        };
-        let mut cells = vec![with_prefix(scenario.script, name)];
-        let judged_load = scenario.load.filter(|load| !is_skipped(load));
-        cells.extend(judged_load.map(iteration_cells).unwrap_or_default());
-        cells.extend(scenario.requests.map(request_cells).unwrap_or_default());
-        cells.push(scenario.load.and_then(skipped_text).unwrap_or_default());
-        rows.push(Row::of_requests(scenario.requests, cells));
-    }
+    let mut rows: Vec<_> = scenarios.iter().map(scenario_row).collect();
     if rows.len() == 1 {
         rows.clear();
     }
@@ -66,6 +53,20 @@ pub fn scenarios(summary: &Summary) -> Table {
         ..table.without_idle_columns()
     };
     table.with_rows_in_log(SCENARIOS_IN_LOG)
+}
+
+fn scenario_row(scenario: &ScenarioWithRequests) -> Row {
+    let name = match (scenario.name, scenario.load) {
+        (ALL_SCENARIOS, Some(_)) => "all scenarios",
+        (ALL_SCENARIOS, None) => "no scenario",
+        (name, _) => name,
+    };
+    let mut cells = vec![with_prefix(scenario.script, name)];
+    let judged_load = scenario.load.filter(|load| !is_skipped(load));
+    cells.extend(judged_load.map(iteration_cells).unwrap_or_default());
+    cells.extend(scenario.requests.map(request_cells).unwrap_or_default());
+    cells.push(scenario.load.and_then(skipped_text).unwrap_or_default());
+    Row::of_requests(scenario.requests, cells)
 }
 
 /// Whether `--skip-first` has left out all of its iterations.

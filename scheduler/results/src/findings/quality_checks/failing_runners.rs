@@ -16,17 +16,13 @@ const MARGIN: f64 = 10.0;
 pub fn failing_runners(summary: &Summary) -> Vec<Finding> {
     let mut findings = Vec::new();
     for (script, _merged) in summary.merged_by_script() {
-        let mut names = Vec::new();
-        let mut runners = Vec::new();
-        for row in &summary.runners {
-            if let Some(measured) = &row.measured
-                && measured.attempts.requests > 0
-                && (script.is_none() || row.script.as_deref() == script)
-            {
-                names.push(&row.runner);
-                runners.push(measured);
-            }
-        }
+        let (names, runners): (Vec<_>, Vec<_>) = summary
+            .runners
+            .iter()
+            .filter(|row| script.is_none() || row.script.as_deref() == script)
+            .filter_map(|row| Some((&row.runner, row.measured.as_ref()?)))
+            .filter(|(_name, measured)| measured.attempts.requests > 0)
+            .unzip();
         if let Some(Outliers { positions, here, elsewhere }) = outliers(&runners) {
             for position in positions {
                 let finding = RunnerFinding::HasMostFailures { here, elsewhere };

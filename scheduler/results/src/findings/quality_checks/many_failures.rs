@@ -108,15 +108,14 @@ fn failures_limited_by_tags(
     let Some(rate) = protocol.failure_metric() else {
         return 0;
     };
-    let mut limited = Vec::new();
-    for threshold in allowing_thresholds(summary, script, rate) {
-        let count = |field| merged.value(&threshold.metric, field).unwrap_or(0.0);
-        let requests = (count("passes") + count("fails")) as u64;
-        limited.push((
-            threshold.metric.as_str(),
-            Attempts { requests, failed: count("passes") as u64 },
-        ));
-    }
+    let limited: Vec<_> = allowing_thresholds(summary, script, rate)
+        .into_iter()
+        .map(|threshold| {
+            let count = |field| merged.value(&threshold.metric, field).unwrap_or(0.0);
+            let requests = (count("passes") + count("fails")) as u64;
+            (threshold.metric.as_str(), Attempts { requests, failed: count("passes") as u64 })
+        })
+        .collect();
     covered_attempts(&limited).failed
 }
 

@@ -31,26 +31,28 @@ pub fn group_rows(runners: &[&RunnerResult]) -> Vec<GroupRow> {
         let path = GroupPath::of_key(key);
         (*key == OTHERS, path.scenario, place_in_script(path, &groups))
     });
-    let mut rows = Vec::new();
-    for key in keys {
-        let path = GroupPath::of_key(key);
-        let durations = Vec::from_iter(groups[key].iter().flat_map(|group| &group.durations));
-        let requests = Vec::from_iter(groups[key].iter().flat_map(|group| &group.requests));
-        let is_partial = runners.iter().any(|runner| {
-            runner
-                .breakdown
-                .iter()
-                .any(|breakdown| runner.may_lack_samples(&breakdown.groups, key))
-        });
-        rows.push(GroupRow {
-            scenario: path.scenario.to_owned(),
-            names: path.names.to_owned(),
-            count: count_samples(&durations),
-            duration: Latency::of_trends(&durations),
-            requests: RequestRow { is_partial, ..RequestRow::of_sums("", &requests) },
-        });
+    keys.into_iter()
+        .map(|key| group_row(key, &groups[key], runners))
+        .collect()
+}
+
+fn group_row(key: &str, parts: &[&GroupSums], runners: &[&RunnerResult]) -> GroupRow {
+    let path = GroupPath::of_key(key);
+    let durations = Vec::from_iter(parts.iter().flat_map(|group| &group.durations));
+    let requests = Vec::from_iter(parts.iter().flat_map(|group| &group.requests));
+    let is_partial = runners.iter().any(|runner| {
+        runner
+            .breakdown
+            .iter()
+            .any(|breakdown| runner.may_lack_samples(&breakdown.groups, key))
+    });
+    GroupRow {
+        scenario: path.scenario.to_owned(),
+        names: path.names.to_owned(),
+        count: count_samples(&durations),
+        duration: Latency::of_trends(&durations),
+        requests: RequestRow { is_partial, ..RequestRow::of_sums("", &requests) },
     }
-    rows
 }
 
 fn any_trend(group: &GroupSums) -> Option<&Metric> {

@@ -136,28 +136,10 @@ pub fn rows_by_name(
     totals_by_name: &BTreeMap<String, Interval>,
     runners: &[&RunnerResult],
 ) -> Vec<RequestRow> {
-    let mut rows = Vec::new();
-    for (name, totals) in totals_by_name {
-        let durations = Vec::from_iter(
-            runners
-                .iter()
-                .filter_map(|runner| runner.request_durations.get(name)),
-        );
-        // Old agents and very large results only have the coarser histogram.
-        let latency = if count_samples(&durations) == totals.requests {
-            Latency::of_trends(&durations)
-        } else {
-            Latency::new(|percent| totals.percentile(percent))
-        };
-        let attempts = Attempts { requests: totals.requests, failed: totals.failed };
-        let is_partial = runners.iter().any(|runner| {
-            runner
-                .live
-                .iter()
-                .any(|live| runner.may_lack_samples(&live.requests, name))
-        });
-        rows.push(RequestRow { is_partial, ..RequestRow::new(name, attempts, latency) });
-    }
+    let mut rows: Vec<_> = totals_by_name
+        .iter()
+        .map(|(name, totals)| named_row(name, totals, runners))
+        .collect();
     rows.sort_by(|one, other| {
         other
             .p95()
@@ -168,14 +150,35 @@ pub fn rows_by_name(
     rows
 }
 
+fn named_row(name: &str, totals: &Interval, runners: &[&RunnerResult]) -> RequestRow {
+    let durations = Vec::from_iter(
+        runners
+            .iter()
+            .filter_map(|runner| runner.request_durations.get(name)),
+    );
+    // Old agents and very large results only have the coarser histogram.
+    let latency = if count_samples(&durations) == totals.requests {
+        Latency::of_trends(&durations)
+    } else {
+        Latency::new(|percent| totals.percentile(percent))
+    };
+    let attempts = Attempts { requests: totals.requests, failed: totals.failed };
+    let is_partial = runners.iter().any(|runner| {
+        runner
+            .live
+            .iter()
+            .any(|live| runner.may_lack_samples(&live.requests, name))
+    });
+    RequestRow { is_partial, ..RequestRow::new(name, attempts, latency) }
+}
+
 pub fn rows_by_scenario(runners: &[&RunnerResult]) -> Vec<RequestRow> {
     let breakdowns = runners.iter().flat_map(|runner| &runner.breakdown);
     let sums = breakdowns.flat_map(|breakdown| &breakdown.scenarios);
-    let mut rows = Vec::new();
-    for (name, parts) in parts_by_name(sums, |sums| Some(&sums.durations)) {
-        rows.push(RequestRow::of_sums(&name, &parts));
-    }
-    rows
+    parts_by_name(sums, |sums| Some(&sums.durations))
+        .into_iter()
+        .map(|(name, parts)| RequestRow::of_sums(&name, &parts))
+        .collect()
 }
 
 /// Collects what the runners report under each name. Beyond [`MOST_ROWS`], the unimportant names become [`OTHERS`].
