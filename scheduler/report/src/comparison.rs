@@ -249,14 +249,15 @@ fn gate_text(runs: &FinishedRuns, allowed_change: f64) -> String {
             format!("passed --baseline-fail {}%", number_text(100.0 * allowed_change))
         }
         Verdict::Doubtful => {
-            let warnings = findings
+            let warnings: Vec<_> = findings
                 .iter()
-                .filter_map(|finding| warning_text(finding, differences));
-            format!("passed, but {}", Vec::from_iter(warnings).join(", and "))
+                .filter_map(|finding| warning_text(finding, differences))
+                .collect();
+            format!("passed, but {}", warnings.join(", and "))
         }
         Verdict::Failed(reason) => {
-            let failed = Vec::from_iter(differences.iter().filter(|value| value.fails));
-            let mut reasons = Vec::from_iter(failed_gate_text(&failed));
+            let failed: Vec<_> = differences.iter().filter(|value| value.fails).collect();
+            let mut reasons: Vec<_> = failed_gate_text(&failed).into_iter().collect();
             reasons.extend(problems(runs));
             format!("failed with exit code {}: {}", reason.exit_code(), reasons.join("; "))
         }

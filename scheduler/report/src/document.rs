@@ -213,8 +213,12 @@ impl Table {
 
     /// Chooses about this many rows: those with the most failures, the slowest, and then the first. They keep their order.
     fn most_important_rows(&self, most: usize) -> Vec<&Row> {
-        let mut candidates = Vec::from_iter(self.rows.iter().enumerate());
-        candidates.retain(|(_position, row)| !row.is_minor);
+        let candidates: Vec<_> = self
+            .rows
+            .iter()
+            .enumerate()
+            .filter(|(_position, row)| !row.is_minor)
+            .collect();
         let count = shown_count(candidates.len(), most);
 
         let mut failing = candidates.clone();

@@ -84,7 +84,8 @@ fn runners_cases(summary: &Summary) -> Vec<Case> {
                 Warning
             },
             text: text.unwrap_or_else(|| {
-                Vec::from_iter(target.notes.iter().map(target_note_text)).join("; ")
+                let notes: Vec<_> = target.notes.iter().map(target_note_text).collect();
+                notes.join("; ")
             }),
         });
     }
@@ -221,7 +222,7 @@ fn comparison_cases(summary: &Summary) -> Vec<Case> {
 
 /// Tests keep their order from run to run, unlike the rows of a comparison.
 pub(crate) fn by_name(differences: &[Difference]) -> Vec<&Difference> {
-    let mut sorted = Vec::from_iter(differences);
+    let mut sorted: Vec<_> = differences.iter().collect();
     sorted.sort_by_key(|row| (&row.metric, &row.statistic));
     sorted
 }

@@ -22,7 +22,8 @@ pub fn render(document: &Document) -> String {
             .trim_start()
             .to_owned()
     };
-    text += &list(EVENTS_TITLE, &Vec::from_iter(events.iter().map(marked)));
+    let event_lines: Vec<_> = events.iter().map(marked).collect();
+    text += &list(EVENTS_TITLE, &event_lines);
     for part in parts {
         match part {
             Part::Metrics(key_metrics) => text += &metrics_table(key_metrics),

@@ -52,8 +52,9 @@ impl Shop {
         outcome(RUNNERS.map(|name| {
             let mut report = running_report(name);
             report.written_at = Some(samples::start_at() + TimeDelta::seconds(seconds.into()));
-            report.recent =
-                BTreeMap::from_iter((0..seconds).map(|second| (second, self.interval(second))));
+            report.recent = (0..seconds)
+                .map(|second| (second, self.interval(second)))
+                .collect();
             let requests = self.totals_by_name(seconds);
             report.requests = requests.values().map(|totals| totals.requests).sum();
             report.failed_requests = requests.values().map(|totals| totals.failed).sum();
@@ -62,7 +63,10 @@ impl Shop {
                 text: FAILURE.to_owned(),
                 first_at: FAILURE_AT.into(),
             };
-            let problems = Vec::from_iter((report.failed_requests > 0).then_some(failure));
+            let problems: Vec<_> = (report.failed_requests > 0)
+                .then_some(failure)
+                .into_iter()
+                .collect();
             report.highlights = Some(Highlights { requests, has_other_requests: false, problems });
             samples::from_report(report)
         }))
@@ -121,9 +125,14 @@ impl Shop {
 
     /// The durations of one runner's requests with this name, or of all.
     fn trend(self, name: Option<&str>) -> Metric {
-        let mut requests = Vec::from_iter((0..SECONDS).flat_map(|second| self.requests(second)));
-        requests.retain(|request| name.is_none_or(|name| name == request.name));
-        let mut sorted = Vec::from_iter(requests.iter().map(|request| request.milliseconds));
+        let requests: Vec<_> = (0..SECONDS)
+            .flat_map(|second| self.requests(second))
+            .filter(|request| name.is_none_or(|name| name == request.name))
+            .collect();
+        let mut sorted: Vec<_> = requests
+            .iter()
+            .map(|request| request.milliseconds)
+            .collect();
         sorted.sort_by(f64::total_cmp);
         let average = sorted.iter().sum::<f64>() / sorted.len() as f64;
         let percentile = |percent: f64| {

@@ -183,7 +183,7 @@ fn heading(summary: &Summary, window: Window) -> Vec<Line> {
         title += &format!(" against {}", tested.hosts.join(", "));
     }
     if !tested.k6_versions.is_empty() {
-        let versions = Vec::from_iter(tested.k6_versions.iter().map(String::as_str));
+        let versions: Vec<_> = tested.k6_versions.iter().map(String::as_str).collect();
         title += &format!(", with k6 {}", versions.join(", "));
     }
     let runners = if summary.shows_stage {

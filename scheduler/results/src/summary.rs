@@ -223,9 +223,10 @@ impl Summary {
 
     /// The thresholds of one of several scripts. If `script` is `None`, the thresholds that apply to all runners.
     pub fn thresholds_of(&self, script: Option<&str>) -> Vec<&Threshold> {
-        let mut thresholds = Vec::from_iter(&self.thresholds);
-        thresholds.retain(|threshold| threshold.script.as_deref() == script);
-        thresholds
+        self.thresholds
+            .iter()
+            .filter(|threshold| threshold.script.as_deref() == script)
+            .collect()
     }
 }
 
@@ -296,10 +297,12 @@ pub fn judge(outcome: &Outcome, assessment: Assessment, context: &Context) -> Su
     };
     // The scripts must not be told that this run has passed.
     let refusals = outcome.refusals().into_iter();
-    summary.add_ends_of_commands(&Vec::from_iter(
-        refusals.map(|(runner, why)| (runner, AfterK6::Refused(why))),
-    ));
-    check_demands(&mut summary, &Vec::from_iter(&results), context);
+    let refused: Vec<_> = refusals
+        .map(|(runner, why)| (runner, AfterK6::Refused(why)))
+        .collect();
+    summary.add_ends_of_commands(&refused);
+    let all_results: Vec<_> = results.iter().collect();
+    check_demands(&mut summary, &all_results, context);
     // In a cluster, failed requests to localhost suggest a wrong address. With `tminus local`, it is a valid target.
     if outcome.is_in_cluster
         && let Some(address) = unreachable_localhost(&summary.merged.live_metrics)
@@ -339,7 +342,11 @@ fn findings_of_run(
     earlier_stages: &[Rc<Summary>],
 ) -> Vec<Finding> {
     let has_failed_runner = of_runners.iter().any(Finding::is_failure);
-    let mut findings = Vec::from_iter(earlier_stages.iter().cloned().map(Finding::EarlierStage));
+    let mut findings: Vec<_> = earlier_stages
+        .iter()
+        .cloned()
+        .map(Finding::EarlierStage)
+        .collect();
     findings.extend(outcome.stop.clone().map(Finding::Stopped));
     findings.extend(of_runners);
     if let Some(error) = &outcome.error {
@@ -390,8 +397,9 @@ pub fn summarize_so_far(outcome: &Outcome, results: &[RunnerResult]) -> Summary 
         .iter()
         .map(|runner| RunnerRow::new(runner, outcome))
         .collect();
+    let all_results: Vec<_> = results.iter().collect();
     Summary {
-        merged: MergedResult::new(&Vec::from_iter(results)),
+        merged: MergedResult::new(&all_results),
         scripts: groups_by_script(&runners, results),
         // The names, the times and the runners are known without results.
         ..summary_without_results(outcome, state, runners)

@@ -39,11 +39,14 @@ impl ThresholdCourse {
 
 /// Gives each threshold its course, if it can be judged for a part of the test.
 pub(crate) fn add_courses(summary: &mut Summary, results: &[RunnerResult]) {
-    let mut runners_by_script = BTreeMap::from([(None, Vec::from_iter(results))]);
+    let mut runners_by_script = BTreeMap::from([(None, results.iter().collect())]);
     for script in &summary.scripts {
         let name = Some(script.name.clone());
-        let mut rows = Vec::from_iter(&summary.runners);
-        rows.retain(|row| row.script == name);
+        let rows: Vec<_> = summary
+            .runners
+            .iter()
+            .filter(|row| row.script == name)
+            .collect();
         runners_by_script.insert(name, results_of(&rows, results));
     }
     let mut thresholds = mem::take(&mut summary.thresholds);

@@ -502,12 +502,11 @@ mod tests {
         let mut runner = result(
             json!({"metrics": {"orders": {"count": 3, "rate": 1, "thresholds": thresholds}}}),
         );
-        let names = |runner: &RunnerResult| {
-            Vec::from_iter(
-                failed_aborting_thresholds(runner)
-                    .iter()
-                    .map(Threshold::name),
-            )
+        let names = |runner: &RunnerResult| -> Vec<_> {
+            failed_aborting_thresholds(runner)
+                .iter()
+                .map(Threshold::name)
+                .collect()
         };
         // An old agent does not list them.
         assert_eq!(names(&runner), ["orders count>5", "orders count>7"]);
@@ -529,13 +528,14 @@ mod tests {
         let added = parse_threshold("orders: count>5").expect("it is a threshold");
         let summary =
             samples::summary_in(&Context { thresholds: &[added], ..Context::default() }, &outcome);
-        let judged = summary
+        let judged: Vec<_> = summary
             .thresholds
             .iter()
-            .map(|threshold| (threshold.name(), threshold.has_failed()));
+            .map(|threshold| (threshold.name(), threshold.has_failed()))
+            .collect();
         let expected =
             [("a: orders count>5".to_owned(), true), ("orders count>5".to_owned(), false)];
-        assert_eq!(Vec::from_iter(judged), expected);
+        assert_eq!(judged, expected);
     }
 
     #[test]

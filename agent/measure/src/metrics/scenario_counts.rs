@@ -67,7 +67,8 @@ impl TestTime {
 
 impl ScenarioCounts {
     pub fn new(planned: Vec<PlannedScenario>) -> Self {
-        let unnamed = Counts::of(&Vec::from_iter(planned.iter().map(|plan| &plan.load)));
+        let loads: Vec<_> = planned.iter().map(|plan| &plan.load).collect();
+        let unnamed = Counts::of(&loads);
         let named: Vec<_> = planned
             .into_iter()
             .map(|plan| {

@@ -101,9 +101,11 @@ fn a_request_with_its_own_tag_belongs_to_the_only_scenario_or_to_that_tag() {
         add(&mut metrics, 1, "scenario=checkout,group=::setup", &request);
         add(&mut metrics, 2, "scenario=checkout,group=::pay", &request);
         let breakdown = metrics.requests.breakdown(TIME);
-        assert_eq!(Vec::from_iter(breakdown.scenarios.keys()), [expected]);
+        let scenarios: Vec<_> = breakdown.scenarios.keys().collect();
+        assert_eq!(scenarios, [expected]);
         assert_eq!(breakdown.scenarios[expected].attempts().requests, 1);
-        assert_eq!(Vec::from_iter(breakdown.groups.into_keys()), [format!("{expected}::pay")]);
+        let groups: Vec<_> = breakdown.groups.into_keys().collect();
+        assert_eq!(groups, [format!("{expected}::pay")]);
     }
 }
 
@@ -315,6 +317,8 @@ fn sessions_and_messages_are_counted_by_second() {
     );
     let seconds = metrics.over_time.seconds(0..2).into_values();
     let counts = seconds.map(|second| second.messages);
-    let listed = Vec::from_iter(counts.map(|all| [all.sessions, all.sent, all.received]));
+    let listed: Vec<_> = counts
+        .map(|all| [all.sessions, all.sent, all.received])
+        .collect();
     assert_eq!(listed, [[2, 2, 0], [0, 0, 2]]);
 }

@@ -86,7 +86,9 @@ mod tests {
         let expression = "avg<500";
         let condition = Condition::parse(expression).expect("it has an operator");
         let rule = TallyRule::of(&condition).expect("it can be tallied");
-        let mut names = Vec::from_iter((0..2000).map(|page| format!("took{{page:{page}}}")));
+        let mut names: Vec<_> = (0..2000)
+            .map(|page| format!("took{{page:{page}}}"))
+            .collect();
         names.push("took".to_owned());
         let threshold =
             |name: &String| TalliedThreshold::new(Selection::parse(name), expression.into(), rule);

@@ -53,13 +53,12 @@ pub fn directory_of_test(directory: &OutputDirectory, number: usize) -> OutputDi
 
 /// Writes the files of a command that has ended, and prints the list of its tests.
 pub fn show(command: &CommandResult, directory: &OutputDirectory, output: Output) {
-    let mut json_lines = Vec::from_iter(
-        command
-            .tests
-            .iter()
-            .flat_map(|test| &test.json)
-            .map(to_json),
-    );
+    let mut json_lines: Vec<_> = command
+        .tests
+        .iter()
+        .flat_map(|test| &test.json)
+        .map(to_json)
+        .collect();
     if command.is_told_by_only_test() {
         remove_tests_from(1, directory);
     } else {
@@ -180,14 +179,14 @@ impl CommandResult {
         tests: Vec<TestOfCommand>,
         wanted_tests: Option<usize>,
     ) -> Self {
-        let judged = Vec::from_iter(tests.iter().map(|test| test.judged));
+        let judged: Vec<_> = tests.iter().map(|test| test.judged).collect();
         let mut findings = judge_command(end, refusal, &judged);
         findings.extend(judge_list_of_tests(&judged, wanted_tests));
         Self { name, findings, tests }
     }
 
     pub fn of_suite(name: String, end: &SuiteEnd, tests: Vec<TestOfCommand>) -> Self {
-        let judged = Vec::from_iter(tests.iter().map(|test| test.judged));
+        let judged: Vec<_> = tests.iter().map(|test| test.judged).collect();
         Self { name, findings: judge_suite(end, &judged), tests }
     }
 
@@ -224,7 +223,7 @@ impl CommandResult {
         let lines = runner_lines(about_runners, &[], Some(verdict.exit_code()));
         if verdict.has_failed() {
             let about_tests = [self.missing_tests_text(), self.failure_text()];
-            let reasons = Vec::from_iter(about_tests.into_iter().flatten().chain(lines));
+            let reasons: Vec<_> = about_tests.into_iter().flatten().chain(lines).collect();
             return format!(
                 "failed with exit code {}: {}",
                 verdict.exit_code(),

@@ -44,11 +44,10 @@ pub fn date_and_build(tests: &[TestOfCommand]) -> Vec<Fact> {
     let start_at = tests
         .iter()
         .find_map(|test| test.json.as_ref()?.tminus.start_at);
-    let mut all = Vec::from_iter(start_at.map(|at| Fact {
-        name: "started",
-        text: date_text(at),
-        is_link: false,
-    }));
+    let mut all: Vec<_> = start_at
+        .map(|at| Fact { name: "started", text: date_text(at), is_link: false })
+        .into_iter()
+        .collect();
     if let Some(tested) = tests.iter().find_map(TestOfCommand::tested) {
         all.extend(facts(&RunMetadata {
             pipeline: tested.pipeline.clone(),

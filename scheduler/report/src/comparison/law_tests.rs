@@ -66,11 +66,11 @@ impl Target {
     }
 
     fn run(self, plan: &[f64]) -> Baseline {
-        let steps = Vec::from_iter(
-            plan.iter()
-                .enumerate()
-                .map(|(at, rate)| self.step(at, *rate)),
-        );
+        let steps: Vec<_> = plan
+            .iter()
+            .enumerate()
+            .map(|(at, rate)| self.step(at, *rate))
+            .collect();
         let sum = |key| {
             steps
                 .iter()
@@ -165,7 +165,10 @@ fn headline_table_exit_code_junit_and_json_agree() {
                 .into_iter()
                 .find(|word| text.contains(word))
         };
-        let words = Vec::from_iter(rows.iter().filter_map(|row| word_in(&row.cells.concat())));
+        let words: Vec<_> = rows
+            .iter()
+            .filter_map(|row| word_in(&row.cells.concat()))
+            .collect();
         assert_eq!(to_json(&json.change), *words.first().unwrap_or(&"same"), "{context}");
         assert_eq!(word_in(&json.verdict), words.first().copied(), "{context}");
         let is_mixed = words.contains(&"better") && words.contains(&"worse");

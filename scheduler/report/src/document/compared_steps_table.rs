@@ -18,7 +18,7 @@ pub fn compared_steps_table(compared: Option<&ComparedSteps>) -> Table {
     let first_miss = pairs.iter().position(is_missed).unwrap_or(pairs.len());
     let surplus = pairs.len().saturating_sub(STEPS_IN_LOG);
     let skipped = surplus.min(first_miss.saturating_sub(1));
-    let mut rows = Vec::from_iter(pairs.iter().filter_map(row));
+    let mut rows: Vec<_> = pairs.iter().filter_map(row).collect();
     for row in rows.iter_mut().take(skipped) {
         row.is_minor = true;
     }

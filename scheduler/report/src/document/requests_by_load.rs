@@ -33,7 +33,10 @@ impl<'a> RequestsByLoad<'a> {
     pub fn of(summary: &'a Summary) -> Option<Self> {
         let steps = &summary.steps;
         let courses = request_courses(steps);
-        let first_changes = Vec::from_iter(courses.iter().filter_map(RequestCourse::first_change));
+        let first_changes: Vec<_> = courses
+            .iter()
+            .filter_map(RequestCourse::first_change)
+            .collect();
         if first_changes.is_empty() || courses.len() == 1 {
             return None;
         }
@@ -78,7 +81,7 @@ impl<'a> RequestsByLoad<'a> {
         let first_change = self.first_changes[0];
         let mut by_importance = vec![0, first_change, self.peak, first_change.saturating_sub(1)];
         by_importance.extend(&self.first_changes);
-        let mut nearest_first = Vec::from_iter(0..steps.len());
+        let mut nearest_first: Vec<_> = (0..steps.len()).collect();
         nearest_first.sort_by_key(|position| position.abs_diff(first_change + 1));
         by_importance.extend(nearest_first);
 
@@ -135,7 +138,9 @@ impl<'a> RequestsByLoad<'a> {
 
     fn too_few_text(&self, origin: Option<&str>) -> Option<String> {
         let courses = self.with_too_few_samples();
-        let names = Vec::from_iter(courses.map(|course| without_origin(course.name, origin)));
+        let names: Vec<_> = courses
+            .map(|course| without_origin(course.name, origin))
+            .collect();
         let named = first_and_count(&names, "more name")?;
         Some(format!("Too few responses at the highest load to tell: {named}."))
     }

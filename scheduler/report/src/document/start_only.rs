@@ -12,7 +12,7 @@ const RUNNERS_IN_LOG: usize = 10;
 const NOTHING_MEASURED: &str = "Nothing is measured (--start-only). Each k6 has its own summary.";
 
 pub fn runners_table(summary: &Summary) -> Table {
-    let mut runners = Vec::from_iter(&summary.runners);
+    let mut runners: Vec<_> = summary.runners.iter().collect();
     runners.sort_by_key(|runner| !runner.has_problem);
     let rows = runners.into_iter().map(row).collect();
     let table = Table::new("Runners", &["resumed after", "clock error", "status"], rows);

@@ -40,7 +40,9 @@ pub fn steps_table(summary: &Summary) -> Table {
 }
 
 fn conclusion(summary: &Summary) -> Option<String> {
-    let mut sentences = Vec::from_iter(steps_sentence(&summary.steps, &summary.thresholds));
+    let mut sentences: Vec<_> = steps_sentence(&summary.steps, &summary.thresholds)
+        .into_iter()
+        .collect();
     // Otherwise, the lack of that table would say that no request changed.
     if RequestsByLoad::of(summary).is_none() {
         sentences.extend(missing_names_text(summary));
@@ -106,7 +108,10 @@ mod tests {
         let mut summary = results::samples::summary(&results::samples::outcome(Vec::new()));
         summary.steps = steps("✓1 ✓2 ✓3 ✓4 ✗5 ✗6 ✗7 ✗6 ✗5 ✗4 ✓3 ✓2 ✓1");
         let (rows, rest) = steps_table(&summary).shortened(STEPS_IN_LOG);
-        let names = Vec::from_iter(rows.iter().map(|row| row.cells[0].replace(" iter./s", "")));
+        let names: Vec<_> = rows
+            .iter()
+            .map(|row| row.cells[0].replace(" iter./s", ""))
+            .collect();
         assert_eq!(names.join(", "), "1, … 2 more, 4, 5, 6, 7, … 2 more, 4, 3, 2, 1");
         assert_eq!(rest, None);
     }
@@ -121,7 +126,8 @@ mod tests {
                 &[0, 1, 2, 3, 4, 5, 6, 7, 12, 13, 14],
             ),
         ] {
-            assert_eq!(Vec::from_iter(positions_in_log(&steps(marks))), expected, "{marks}");
+            let positions: Vec<_> = positions_in_log(&steps(marks)).into_iter().collect();
+            assert_eq!(positions, expected, "{marks}");
         }
     }
 }

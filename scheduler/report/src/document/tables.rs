@@ -79,7 +79,7 @@ pub(crate) fn origin_of_requests(summary: &Summary) -> Option<String> {
 /// The requests by name, such as `GET /orders`. Failing ones come first, and then those that are usually slowest.
 pub fn requests(summary: &Summary) -> Table {
     let origin = origin_of_requests(summary);
-    let mut requests = Vec::from_iter(&summary.merged.requests);
+    let mut requests: Vec<_> = summary.merged.requests.iter().collect();
     // Unlike the p(95), the median does not depend on which request happened to meet a short stall.
     let median = |row: &RequestRow| row.median().unwrap_or(0.0);
     requests.sort_by(|one, other| median(other).total_cmp(&median(one)));
@@ -205,7 +205,7 @@ fn check_row(check: &Check, are_failures_tolerated: bool) -> Row {
 /// The table of runners. Those with a problem come first, and all of them are shown. The rest are sorted by latency,
 /// the highest first: if only one runner measured high latencies, the cause may be that runner, not the target.
 fn runners(summary: &Summary) -> Table {
-    let mut runners = Vec::from_iter(&summary.runners);
+    let mut runners: Vec<_> = summary.runners.iter().collect();
     runners.sort_by(|one, other| p95_latency(other).total_cmp(&p95_latency(one)));
     // Move those with a problem to the front. The sort is stable, so both groups stay sorted by latency.
     runners.sort_by_key(|runner| !runner.has_problem);

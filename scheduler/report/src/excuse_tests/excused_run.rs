@@ -103,8 +103,10 @@ fn summary(excuse: Excuse, failure: Option<&Failure>) -> Summary {
     if let Some(Failure::Other(finding)) = failure {
         assessment.findings.push(finding.clone());
     }
-    let earlier_stages =
-        Vec::from_iter(matches!(failure, Some(Failure::FailedWarmUp)).then(failed_warm_up));
+    let earlier_stages: Vec<_> = matches!(failure, Some(Failure::FailedWarmUp))
+        .then(failed_warm_up)
+        .into_iter()
+        .collect();
     let mut context = Context {
         passes_at_limit: excuse == Excuse::PassAtLimit,
         earlier_stages: &earlier_stages,

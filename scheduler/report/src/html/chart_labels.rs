@@ -79,7 +79,8 @@ mod tests {
                 details: None,
             };
             let rows = stack(labels.map(label).into());
-            assert_eq!(Vec::from_iter(rows.iter().map(Vec::len)), row_lengths, "{labels:?}");
+            let lengths: Vec<_> = rows.iter().map(Vec::len).collect();
+            assert_eq!(lengths, row_lengths, "{labels:?}");
         }
     }
 }

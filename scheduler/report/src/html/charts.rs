@@ -184,7 +184,7 @@ fn latency_by_request(
     if known.len() < 2 {
         return None;
     }
-    let mut names = Vec::from_iter(changed.iter().map(|course| course.name));
+    let mut names: Vec<_> = changed.iter().map(|course| course.name).collect();
     for row in &summary.merged.requests {
         if known.contains_key(&row.name) && !names.contains(&row.name.as_str()) {
             names.push(&row.name);
@@ -318,7 +318,7 @@ fn iterations(timeline: &Timeline, planned: Option<Line>) -> Option<Chart> {
         return None;
     }
     let per_second = |count: u64| Some(count as f64 / timeline.step as f64);
-    let mut lines = Vec::from_iter(planned);
+    let mut lines: Vec<_> = planned.into_iter().collect();
     lines.push(line("completed", BLUE, timeline, |interval| per_second(interval.iterations)));
     let mut title = "Iterations per second";
     if has_dropped {

@@ -154,7 +154,8 @@ fn draw_run(test: &TestHistory, position: usize, has_builds: bool) -> Markup {
 fn draw_commit(pipeline: &Pipeline) -> Markup {
     html! {
         @if let Some(commit) = &pipeline.commit {
-            code title=(commit) { (String::from_iter(commit.chars().take(COMMIT_DIGITS))) }
+            @let digits: String = commit.chars().take(COMMIT_DIGITS).collect();
+            code title=(commit) { (digits) }
         }
     }
 }
@@ -182,7 +183,8 @@ mod tests {
                 "tested": {"commit": format!("<i>{day}"), "pipeline": address},
             }})))
         };
-        render(&Vec::from_iter((10..16).filter_map(search)))
+        let runs: Vec<_> = (10..16).filter_map(search).collect();
+        render(&runs)
     }
 
     #[test]

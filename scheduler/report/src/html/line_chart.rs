@@ -241,7 +241,11 @@ impl Chart {
     }
 
     fn legend_of_lines(&self) -> Markup {
-        let mut entries = Vec::from_iter(self.lines.iter().map(|line| (line.colour, &line.name)));
+        let mut entries: Vec<_> = self
+            .lines
+            .iter()
+            .map(|line| (line.colour, &line.name))
+            .collect();
         entries.dedup();
         entries.retain(|(_colour, name)| !name.is_empty());
         html! {
@@ -270,7 +274,9 @@ impl Chart {
 
     /// Invisible columns. When the mouse is over one, the browser shows its title: the time and each line's value.
     fn values_on_hover(&self, scale: &Scale) -> Markup {
-        let texts = Vec::from_iter((0..self.number_of_values).map(|index| self.values_text(index)));
+        let texts: Vec<_> = (0..self.number_of_values)
+            .map(|index| self.values_text(index))
+            .collect();
         let mut columns = Vec::new();
         let mut from = 0;
         for same in texts.chunk_by(|one, other| one == other) {

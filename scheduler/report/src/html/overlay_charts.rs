@@ -38,7 +38,7 @@ pub fn overlay_charts(runs: &FinishedRuns) -> (Markup, Markup) {
 }
 
 fn section(charts: [Option<Markup>; 2]) -> Markup {
-    let drawn = Vec::from_iter(charts.into_iter().flatten());
+    let drawn: Vec<_> = charts.into_iter().flatten().collect();
     html! { @if !drawn.is_empty() { section.charts { @for chart in drawn { (chart) } } } }
 }
 

@@ -24,8 +24,12 @@ pub fn highest_to_scale(values: &[f64]) -> f64 {
 
 /// The indexes and values to label among those above the `cutoff`. Of neighbours, only the highest gets a label.
 pub fn spikes(values: &[f64], cutoff: f64) -> Vec<(usize, f64)> {
-    let mut clipped = Vec::from_iter(values.iter().copied().enumerate());
-    clipped.retain(|(_index, value)| *value > cutoff);
+    let mut clipped: Vec<_> = values
+        .iter()
+        .copied()
+        .enumerate()
+        .filter(|(_index, value)| *value > cutoff)
+        .collect();
     clipped.sort_by(|(_, one), (_, other)| other.total_cmp(one));
     let label_width = ((LABEL_WIDTH_SHARE * values.len() as f64) as usize).max(1);
     let mut labelled: Vec<(usize, f64)> = Vec::new();

@@ -70,7 +70,7 @@ fn has_own_charts(part: &Workload, workload: &Workload) -> bool {
 fn usage_charts(workload: &Workload, timeline: &Timeline) -> [Chart; 3] {
     let Workload { name, cpu, memory, throttling, .. } = workload;
     let chart = |title: &str, series: &UsageSeries, unit: f64, label| {
-        let mut pods = Vec::from_iter(&series.by_pod);
+        let mut pods: Vec<_> = series.by_pod.iter().collect();
         pods.sort_by(|(_, one), (_, other)| highest(other).total_cmp(&highest(one)));
         let lines = lines(pods.into_iter(), timeline, unit);
         let limits = allowance_lines(series, unit, label);
@@ -168,7 +168,11 @@ fn allowance_lines(series: &UsageSeries, unit: f64, label: fn(f64) -> String) ->
 fn marks_of(workload: &Workload) -> Vec<Mark> {
     let mut marks = Vec::new();
     for part in workload.with_containers() {
-        let mut events = Vec::from_iter(part.events.iter().filter(|event| event.second >= 0));
+        let mut events: Vec<_> = part
+            .events
+            .iter()
+            .filter(|event| event.second >= 0)
+            .collect();
         // If there are too many, keep the most serious ones.
         events.sort_by_key(|event| event.kind);
         for event in events.into_iter().take(MOST_MARKS) {

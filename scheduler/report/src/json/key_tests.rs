@@ -120,7 +120,8 @@ fn todays_keys() -> BTreeSet<String> {
 
 #[test]
 fn all_published_keys() {
-    insta::assert_snapshot!(Vec::from_iter(todays_keys()).join("\n"));
+    let keys: Vec<_> = todays_keys().into_iter().collect();
+    insta::assert_snapshot!(keys.join("\n"));
 }
 
 #[test]
@@ -133,5 +134,7 @@ fn no_release_has_another_key() {
         }
     }
     assert!(keys.contains(".tminus.exitCode"));
-    assert_eq!(Vec::from_iter(keys.difference(&todays_keys())), Vec::<&String>::new());
+    let today = todays_keys();
+    let lost: Vec<_> = keys.difference(&today).collect();
+    assert_eq!(lost, Vec::<&String>::new());
 }

@@ -118,11 +118,13 @@ fn charts(view: &LiveView, columns: usize) -> Vec<Line> {
     let room = columns - LABEL_WIDTH - VALUE_WIDTH;
     let chart_width = room.saturating_sub(DETAILS_WIDTH + 2).max(SHORTEST_CHART);
     let shown_seconds = (newest_second + 1).saturating_sub(chart_width as u32)..=newest_second;
-    let points = |point_of: fn(&Interval) -> Point| {
+    let points = |point_of: fn(&Interval) -> Point| -> Vec<_> {
         let intervals = shown_seconds
             .clone()
             .map(|second| view.seconds.get(&second));
-        Vec::from_iter(intervals.map(|interval| interval.map_or(Point::Unknown, point_of)))
+        intervals
+            .map(|interval| interval.map_or(Point::Unknown, point_of))
+            .collect()
     };
     let line = |label: &str, chart: &Sparkline, value: String, details: String| {
         let tone = if shown_age(view).is_some() { Tone::Faint } else { Tone::Strong };
@@ -194,7 +196,10 @@ fn requests(view: &LiveView, room: Window) -> Vec<Line> {
             column("median", Need::Usual),
             column("p(95)", Need::Essential),
         ],
-        rows: Vec::from_iter(shown.iter().map(|row| request_row(row, origin.as_deref()))),
+        rows: shown
+            .iter()
+            .map(|row| request_row(row, origin.as_deref()))
+            .collect(),
         long_names: LongNames::Shorten,
     };
     let mut lines = grid.lines(room.columns);

@@ -66,7 +66,9 @@ impl NewsDesk {
                 .of_all()
                 .map(|(_runner, metrics)| &metrics.highlights)
         };
-        let mut problems = Vec::from_iter(highlights().flat_map(|of_runner| &of_runner.problems));
+        let mut problems: Vec<_> = highlights()
+            .flat_map(|of_runner| &of_runner.problems)
+            .collect();
         // What went wrong in setup() is no news of the running test.
         problems.retain(|problem| problem.first_at >= 0.0);
         problems.sort_by(|one, other| one.first_at.total_cmp(&other.first_at));
@@ -239,9 +241,11 @@ mod tests {
                 text: text.to_owned(),
                 first_at,
             };
-            let problems = Vec::from_iter(texts.split(", ").map(problem));
-            let news = desk.tell(&Vec::from_iter(&problems), &HashSet::new());
-            assert_eq!(Vec::from_iter(news.iter().map(News::text)).join(", "), expected);
+            let problems: Vec<_> = texts.split(", ").map(problem).collect();
+            let borrowed: Vec<_> = problems.iter().collect();
+            let news = desk.tell(&borrowed, &HashSet::new());
+            let texts: Vec<_> = news.iter().map(News::text).collect();
+            assert_eq!(texts.join(", "), expected);
         }
     }
 }

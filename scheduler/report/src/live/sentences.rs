@@ -165,7 +165,7 @@ fn unanswered_messages(view: &LiveView) -> Option<String> {
     let known = (0..=newest_second)
         .rev()
         .map_while(|second| view.seconds.get(&second));
-    let mut counts = Vec::from_iter(known.map(|second| second.messages));
+    let mut counts: Vec<_> = known.map(|second| second.messages).collect();
     counts.reverse();
     let seconds_per_count = 1;
     let last = unanswered_times(&counts, seconds_per_count)
@@ -224,7 +224,11 @@ fn silence(view: &LiveView) -> Option<String> {
     let since = (0..end).rev().take_while(is_silent).last()?;
     let seconds = end - since;
     let before = steady_seconds_before(since, view)?;
-    let during = Vec::from_iter(view.seconds.range(since..end).map(|(_second, it)| it));
+    let during: Vec<_> = view
+        .seconds
+        .range(since..end)
+        .map(|(_second, it)| it)
+        .collect();
     if were_sessions_only_opened(&before) || is_pause_of_chat(&before, &during) {
         return None;
     }

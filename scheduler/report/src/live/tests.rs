@@ -61,7 +61,9 @@ fn only_current_numbers_are_called_now() {
 #[test]
 fn a_stall_is_told_while_it_lasts() {
     let is_told = |shop, seconds| !look(shop, seconds, 500, alerts).is_empty();
-    let told = Vec::from_iter((1..45).filter(|seconds| is_told(Shop::Troubled, *seconds)));
+    let told: Vec<_> = (1..45)
+        .filter(|seconds| is_told(Shop::Troubled, *seconds))
+        .collect();
     assert_eq!(told, [22, 23, 24, 25]);
     assert!(!(1..45).any(|seconds| is_told(Shop::Healthy, seconds)));
 }

@@ -15,7 +15,7 @@ use screen::{Line, Tone};
 const FEWEST_DOTS: usize = 3;
 
 pub fn lines(merged: &MergedResult) -> Vec<Line> {
-    let mut metrics = Vec::from_iter(merged.metrics());
+    let mut metrics: Vec<_> = merged.metrics().collect();
     // A submetric comes right after its metric.
     metrics.sort_by_key(|(name, _kind)| without_tags(name));
     let mut lines = lines_of_checks(merged);
@@ -67,7 +67,10 @@ fn values(merged: &MergedResult, metric: &str, kind: Kind) -> String {
         Kind::Rate => share(value("passes"), value("count")),
         Kind::Trend => {
             let statistics = merged.chosen_statistics.iter();
-            Vec::from_iter(statistics.map(|name| format!("{name}={}", text(name)))).join(" ")
+            let values: Vec<_> = statistics
+                .map(|name| format!("{name}={}", text(name)))
+                .collect();
+            values.join(" ")
         }
     }
 }
@@ -113,6 +116,7 @@ mod tests {
             "orders_left........: 3 min=0 max=40",
             "size...............: avg=1234.5 min=1234.5 med=1234.5 max=1234.5 p(90)=1234.5 p(95)=1234.5",
         ];
-        assert_eq!(Vec::from_iter(text.lines().map(str::trim)), expected);
+        let trimmed: Vec<_> = text.lines().map(str::trim).collect();
+        assert_eq!(trimmed, expected);
     }
 }

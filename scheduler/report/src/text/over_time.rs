@@ -53,18 +53,19 @@ pub fn lines(summary: &Summary, columns: usize) -> Vec<Line> {
     }
     // The oldest agents report only how many requests there were.
     if total.latency.count() > 0 {
-        let p95 = Vec::from_iter(chart.intervals.iter().map(p95_point));
+        let p95: Vec<_> = chart.intervals.iter().map(p95_point).collect();
         lines.push(chart_line("p(95)", Sparkline::with_clipped_spikes(&p95), short_duration_text));
     }
     if total.messages.received > 0 {
         lines.push(rate_line(RECEIVED_LABEL, &chart, |interval| interval.messages.received));
     }
     if total.vus > 0 {
-        let vus = chart
+        let vus: Vec<_> = chart
             .intervals
             .iter()
-            .map(|interval| Point::Value(interval.vus as f64));
-        lines.push(chart_line("VUs", Sparkline::new(&Vec::from_iter(vus)), rounded_text));
+            .map(|interval| Point::Value(interval.vus as f64))
+            .collect();
+        lines.push(chart_line("VUs", Sparkline::new(&vus), rounded_text));
     }
     if total.failed > 0 {
         lines.push(failures_line(&chart, total.failed));

@@ -14,7 +14,7 @@ pub fn table_lines(table: &Table, columns: usize) -> Vec<Line> {
     let mut grid = Grid {
         title: upper_case_title(&table.title),
         columns: Vec::new(),
-        rows: Vec::from_iter(rows.iter().map(|row| grid_row(table, row))),
+        rows: rows.iter().map(|row| grid_row(table, row)).collect(),
         long_names: table.long_names,
     };
     grid.rows

@@ -63,7 +63,7 @@ fn at_any_width_each_line_fits_and_the_numbers_are_whole() {
         let row = text
             .lines()
             .find(|line| line.starts_with("✗ POST /checkout  "));
-        let cells = Vec::from_iter(row.unwrap_or_default().split_whitespace());
+        let cells: Vec<_> = row.unwrap_or_default().split_whitespace().collect();
         assert!(cells.contains(&"255") && cells.contains(&"5.07s"), "{columns}:\n{text}");
     }
 }

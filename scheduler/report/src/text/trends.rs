@@ -40,7 +40,10 @@ pub fn lines(summary: &Summary, window: Window) -> Vec<Line> {
     let mut lines = Vec::new();
     let mut table: Vec<Column> = Vec::new();
     for heading in &summary.merged.chosen_statistics {
-        let values = Vec::from_iter(trends.iter().map(|name| summary.merged.text(name, heading)));
+        let values: Vec<_> = trends
+            .iter()
+            .map(|name| summary.merged.text(name, heading))
+            .collect();
         let widest = values.iter().chain([heading]).map(|text| width(text)).max();
         let column = Column { heading, values, width: widest.unwrap_or(0).max(MIN_COLUMN_WIDTH) };
         let used: usize = table.iter().map(|column| column.width + 1).sum();

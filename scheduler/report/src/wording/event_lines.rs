@@ -195,12 +195,14 @@ mod tests {
 
     #[test]
     fn of_many_events_the_warnings_stay_and_the_verdict_names_the_first() {
-        let mut events =
-            Vec::from_iter((0..5).map(|number| (Trouble::Slow(MEDIANS), 6 * number, None)));
+        let mut events: Vec<_> = (0..5)
+            .map(|number| (Trouble::Slow(MEDIANS), 6 * number, None))
+            .collect();
         events.extend([(STALL, 40, None), (STALL, 50, None)]);
         let summary = summary(&events);
         let lines = event_lines(&summary);
-        assert_eq!(Vec::from_iter(lines.iter().map(|line| line.mark)), ["", "", "", "!", "!"]);
+        let marks: Vec<_> = lines.iter().map(|line| line.mark).collect();
+        assert_eq!(marks, ["", "", "", "!", "!"]);
         assert_eq!(lines[4].text, "No response from 0:50 to 0:55. (2 more in summary.json)");
         assert_eq!(
             verdict(&summary),

@@ -89,7 +89,12 @@ pub fn reading_text(measure: &Measure, reading: Reading) -> String {
 
 /// `throughput at the highest load fell from 40/s to 32/s (-20%)`
 pub fn event_text(event: &HistoryEvent) -> String {
-    let mut clauses = Vec::from_iter(event.shifts.iter().take(SHIFTS_IN_SENTENCE).map(shift_text));
+    let mut clauses: Vec<_> = event
+        .shifts
+        .iter()
+        .take(SHIFTS_IN_SENTENCE)
+        .map(shift_text)
+        .collect();
     let others = event.shifts.len() - clauses.len();
     if others > 0 {
         clauses.push(format!("{} changed", counted(others, "more value")));

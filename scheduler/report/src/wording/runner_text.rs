@@ -34,8 +34,8 @@ pub fn runner_lines<'a>(
             group.add_by_name(runner, nodes.get(runner).copied(), text);
         }
     }
-    let cpu_text =
-        worst_cpu_text(&Vec::from_iter(short_of_cpu.iter().map(|(_runner, text)| *text)));
+    let cpu_remarks: Vec<_> = short_of_cpu.iter().map(|(_runner, text)| *text).collect();
+    let cpu_text = worst_cpu_text(&cpu_remarks);
     for (runner, _own_text) in short_of_cpu {
         subjects.add_by_name(runner, nodes.get(runner).copied(), cpu_text.clone());
     }

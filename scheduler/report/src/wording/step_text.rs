@@ -15,7 +15,8 @@ pub fn step_load_text(step: &Step) -> String {
         number => format!("{number} VUs"),
     });
     let rate = step.rate.map(|rate| format!("{} iter./s", rate_text(rate)));
-    Vec::from_iter(vus.into_iter().chain(rate)).join(" + ")
+    let loads: Vec<_> = vus.into_iter().chain(rate).collect();
+    loads.join(" + ")
 }
 
 pub fn load_unit(measure: LoadMeasure) -> &'static str {
@@ -147,7 +148,10 @@ fn miss_text(steps: &[Step], points: TurningPoints, missed: &Step) -> Option<Str
     let highest_held = step_at(points.highest_held);
     // A step can hold without this threshold, if none of its samples are about it.
     let held = highest_held.filter(|step| step.held.contains(threshold));
-    let mut clauses = Vec::from_iter(held.map(|step| format!("held at {}", step_load_text(step))));
+    let mut clauses: Vec<_> = held
+        .map(|step| format!("held at {}", step_load_text(step)))
+        .into_iter()
+        .collect();
 
     let load = held.map_or_else(|| step_load_text(missed), |held| next_load_text(missed, held));
     if missed.is_falling() {

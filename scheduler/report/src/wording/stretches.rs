@@ -49,7 +49,7 @@ mod tests {
                 "3 times from 0:00 to 0:18, longest from 0:06 to 0:12",
             ),
         ] {
-            let stretches = Vec::from_iter(times.iter().map(|(from, to)| *from..*to));
+            let stretches: Vec<_> = times.iter().map(|(from, to)| *from..*to).collect();
             assert_eq!(stretches_text(&stretches, &timeline).as_deref(), Some(expected));
         }
     }

@@ -52,7 +52,7 @@ pub fn target_lines(summary: &Summary) -> Vec<String> {
     changes.truncate(shown_count(all, MOST_CHANGES));
     changes.sort_by_key(|change| change.second);
 
-    let mut lines = Vec::from_iter(changes.into_iter().map(|change| change.text));
+    let mut lines: Vec<_> = changes.into_iter().map(|change| change.text).collect();
     if lines.len() < all {
         lines.push(format!("and {} more (summary.json has all events)", all - lines.len()));
     }
@@ -188,7 +188,12 @@ fn pods_change(workload: &Workload) -> Option<Change> {
 
 /// The number of pods at the start, at its highest or lowest in between, and at the end, without repetitions.
 pub fn pod_numbers(workload: &Workload) -> Vec<String> {
-    let counts = Vec::from_iter(workload.pods.counts.iter().map(|count| count.pods));
+    let counts: Vec<_> = workload
+        .pods
+        .counts
+        .iter()
+        .map(|count| count.pods)
+        .collect();
     let (Some(&first), Some(&last)) = (counts.first(), counts.last()) else {
         return Vec::new();
     };
@@ -264,11 +269,11 @@ fn query_line(query: &Query) -> Option<String> {
 
 /// `CPU and memory were measured about every 15s, last at 1:27`. `None` if they were not.
 fn resolution_line(target: &TargetActivity) -> Option<String> {
-    let readings = target
+    let mut readings: Vec<_> = target
         .workloads
         .iter()
-        .flat_map(|workload| workload.cpu.readings());
-    let mut readings = Vec::from_iter(readings);
+        .flat_map(|workload| workload.cpu.readings())
+        .collect();
     let last = clock_text(readings.iter().map(|reading| reading.to).max()?);
     readings.sort_by_key(|reading| reading.to - reading.from);
     // Take one of the longer readings, because a pod's start and the end of the test cut some short.

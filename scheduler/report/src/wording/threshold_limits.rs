@@ -153,8 +153,9 @@ mod tests {
             (1, &[(10, 20), (28, 30)], &[(10, 20), (28, 30)]),
             (16, &[(16, 32)], &[(20, 25)]),
         ] {
-            let ranges =
-                |ends: &[(i64, i64)]| Vec::from_iter(ends.iter().map(|(from, to)| *from..*to));
+            let ranges = |ends: &[(i64, i64)]| -> Vec<_> {
+                ends.iter().map(|(from, to)| *from..*to).collect()
+            };
             let mut misses = ranges(missed);
             move_into_stall(&mut misses, &(20..25), step);
             assert_eq!(misses, ranges(expected), "{missed:?}");

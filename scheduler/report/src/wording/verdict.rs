@@ -261,12 +261,12 @@ fn failed_thresholds_text(summary: &Summary, failed: &[&Threshold]) -> String {
         summary.thresholds.len()
     };
     let mut text = format!("{} of {} failed", failed.len(), counted(total, "threshold"));
-    let metrics = BTreeSet::from_iter(
-        failed
-            .iter()
-            .map(|threshold| public_metric(&threshold.metric)),
-    );
-    text += &shortened(format!(", on {}", Vec::from_iter(metrics).join(", ")));
+    let metrics: BTreeSet<_> = failed
+        .iter()
+        .map(|threshold| public_metric(&threshold.metric))
+        .collect();
+    let names: Vec<_> = metrics.into_iter().collect();
+    text += &shortened(format!(", on {}", names.join(", ")));
     if are_of_same_script { first.with_script(&text) } else { text }
 }
 

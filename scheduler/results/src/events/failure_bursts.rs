@@ -40,12 +40,11 @@ pub fn find_failure_bursts(requests: &Requests) -> Vec<TestEvent> {
         .filter(|candidate| requests.all.failed_in(candidate) >= FEWEST_FAILURES)
         .collect();
     // One burst must not make another look normal.
-    let mut is_elsewhere = Vec::from_iter(
-        requests
-            .is_explained
-            .iter()
-            .map(|is_explained| !is_explained),
-    );
+    let mut is_elsewhere: Vec<_> = requests
+        .is_explained
+        .iter()
+        .map(|is_explained| !is_explained)
+        .collect();
     for candidate in &candidates {
         is_elsewhere[candidate.clone()].fill(false);
     }

@@ -32,7 +32,10 @@ pub fn find_lasting_rises(
         .retain(|event| !has_load_grown(timeline, scenarios, &intervals_of(timeline, &event.time)));
     // Whatever the load did before or after, times with the same load can be compared with each other.
     for times in times_of_equal_load(timeline, scenarios, load) {
-        let at_this_load = Vec::from_iter(names.iter().filter_map(|name| name.within(&times)));
+        let at_this_load: Vec<_> = names
+            .iter()
+            .filter_map(|name| name.within(&times))
+            .collect();
         for rise in rises(&at_this_load, requests) {
             let covers_it =
                 |known: &TestEvent| known.request.is_none() || known.request == rise.request;

@@ -38,7 +38,11 @@ pub struct Unanswered {
 }
 
 pub fn find_message_stalls(timeline: &Timeline, scenarios: &[Scenario]) -> Vec<TestEvent> {
-    let counts = Vec::from_iter(timeline.intervals.iter().map(|interval| interval.messages));
+    let counts: Vec<_> = timeline
+        .intervals
+        .iter()
+        .map(|interval| interval.messages)
+        .collect();
     let is_end_of_scenario = |intervals: &Range<usize>| {
         let last_reply = counts[..intervals.start]
             .iter()
@@ -118,9 +122,15 @@ fn unanswered_in(
     flow_start: usize,
     step: usize,
 ) -> Option<Unanswered> {
-    let sending = Vec::from_iter(silence.clone().filter(|index| counts[*index].sent > 0));
+    let sending: Vec<_> = silence
+        .clone()
+        .filter(|index| counts[*index].sent > 0)
+        .collect();
     // The replies to the last interval may be on their way.
-    let overdue = Vec::from_iter(sending.iter().filter(|index| **index + 1 < silence.end));
+    let overdue: Vec<_> = sending
+        .iter()
+        .filter(|index| **index + 1 < silence.end)
+        .collect();
     let first = *sending.first()?;
     let after_last = sending.last()? + 1;
     let before = MessageCounts::sum(&counts[flow_start..silence.start]);
@@ -161,11 +171,10 @@ mod tests {
 
     fn times(timeline: &Timeline, scenarios: &[Scenario]) -> Vec<(i64, i64)> {
         let stalls = find_message_stalls(timeline, scenarios);
-        Vec::from_iter(
-            stalls
-                .iter()
-                .map(|stall| (stall.time.start, stall.time.end)),
-        )
+        stalls
+            .iter()
+            .map(|stall| (stall.time.start, stall.time.end))
+            .collect()
     }
 
     const CHAT: &[[u64; 3]] = &[[0, 8, 8]];

@@ -180,10 +180,11 @@ fn telling_names<'a>(names: &'a [Name], intervals: &Range<usize>) -> Vec<&'a Nam
     let median = latency_in(names, intervals)
         .percentile(50.0)
         .unwrap_or_default();
-    let mut telling = Vec::from_iter(names);
-    telling.retain(|name| name.latency_in(intervals).count() >= FEWEST_REQUESTS_OF_NAME);
-    telling.retain(|name| name.lowest_median <= 2.0 * median);
-    telling
+    names
+        .iter()
+        .filter(|name| name.latency_in(intervals).count() >= FEWEST_REQUESTS_OF_NAME)
+        .filter(|name| name.lowest_median <= 2.0 * median)
+        .collect()
 }
 
 /// `bad_from`: the latency above which a request counts as bad.
@@ -200,8 +201,9 @@ pub fn scores(names: &[Name], bad_from: impl Fn(&Name) -> f64) -> Vec<f64> {
 /// The median in these intervals, and in the best part of the test. None if they are too close to show the rise.
 pub fn medians(names: &[Name], intervals: &Range<usize>) -> Option<Medians> {
     let all_intervals = 0..names.first()?.latencies.len();
-    let together =
-        Vec::from_iter(all_intervals.map(|index| latency_in(names, &(index..index + 1))));
+    let together: Vec<_> = all_intervals
+        .map(|index| latency_in(names, &(index..index + 1)))
+        .collect();
     let usual = lowest_median(&together)?;
     let raised = latency_in(names, intervals).percentile(50.0)?;
     (raised > VISIBLE_FACTOR * usual).then_some(Medians { usual, raised })

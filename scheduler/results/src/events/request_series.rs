@@ -49,11 +49,10 @@ impl<'a> Requests<'a> {
             .iter()
             .flat_map(|interval| interval.by_name.keys())
             .collect();
-        let by_name = Vec::from_iter(
-            names
-                .into_iter()
-                .map(|name| RequestSeries::of_name(name, timeline)),
-        );
+        let by_name: Vec<_> = names
+            .into_iter()
+            .map(|name| RequestSeries::of_name(name, timeline))
+            .collect();
         let all = RequestSeries::of_all(timeline);
         let named_requests: f64 = by_name.iter().flat_map(|series| &series.requests).sum();
         let named_failures: f64 = by_name.iter().flat_map(|series| &series.failed).sum();
@@ -169,8 +168,11 @@ fn lowest_percentile(latencies: &[LatencyHistogram], percent: f64, parts: u64) -
     let part_size = (all.count() / parts).max(FEWEST_REQUESTS_OF_PART);
     let mut lowest = all.percentile(percent)?;
     // Parts end with an interval, so the last one is too small. Going backwards too gives the end a part of its own.
-    let forwards = Vec::from_iter(latencies.iter().filter(|latency| !latency.0.is_empty()));
-    let backwards = Vec::from_iter(forwards.iter().copied().rev());
+    let forwards: Vec<_> = latencies
+        .iter()
+        .filter(|latency| !latency.0.is_empty())
+        .collect();
+    let backwards: Vec<_> = forwards.iter().copied().rev().collect();
     for intervals in [forwards, backwards] {
         let mut part = LatencyHistogram::default();
         for latency in intervals {

@@ -51,7 +51,10 @@ mod tests {
             (&[5.0, -9.0, 2.0, 4.0, -9.0, 4.0], &[(0, 1), (2, 4), (5, 6)]),
         ] {
             let found = stretches(scores, 0..scores.len(), 4.0);
-            let ends = Vec::from_iter(found.iter().map(|stretch| (stretch.start, stretch.end)));
+            let ends: Vec<_> = found
+                .iter()
+                .map(|stretch| (stretch.start, stretch.end))
+                .collect();
             assert_eq!(ends, expected, "{scores:?}");
         }
     }

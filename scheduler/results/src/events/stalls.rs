@@ -181,10 +181,10 @@ impl Successes {
         let is_quiet = |count: &f64| *count < quiet_below;
         let lasts = |counts: usize, seconds| counts * self.seconds_per_count >= seconds;
         // Quiet runs and normal ones alternate.
-        let runs = Vec::from_iter(
-            self.counts
-                .chunk_by(|one, next| is_quiet(one) == is_quiet(next)),
-        );
+        let runs: Vec<_> = self
+            .counts
+            .chunk_by(|one, next| is_quiet(one) == is_quiet(next))
+            .collect();
         let mut gaps = Vec::new();
         let mut start = 0;
         for (position, run) in runs.iter().enumerate() {

@@ -79,7 +79,7 @@ pub fn covered_attempts(thresholds: &[(&str, Attempts)]) -> Attempts {
     // Only other values of the same tags are sure to select other requests.
     let mut by_tag_names: BTreeMap<Vec<String>, BTreeMap<_, Attempts>> = BTreeMap::new();
     for (metric, attempts) in thresholds {
-        let tags = BTreeMap::from_iter(tags_of_metric(metric));
+        let tags: BTreeMap<_, _> = tags_of_metric(metric).into_iter().collect();
         let names = tags.keys().cloned().collect();
         by_tag_names
             .entry(names)

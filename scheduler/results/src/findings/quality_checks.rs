@@ -29,7 +29,7 @@ pub(crate) fn doubts(summary: &Summary) -> Vec<Finding> {
             findings.push(Finding::TargetDisrupted);
         }
     }
-    let scenarios = Vec::from_iter(summary.scenarios.iter().map(|row| row.load));
+    let scenarios: Vec<_> = summary.scenarios.iter().map(|row| row.load).collect();
     let mut events = find_events(
         &summary.merged.live_metrics,
         &scenarios,
@@ -56,7 +56,7 @@ pub(crate) fn doubts(summary: &Summary) -> Vec<Finding> {
 
 fn missing_load(summary: &Summary) -> Vec<Finding> {
     let parts = incomplete_parts(&summary.scenarios, summary.completed_iterations);
-    let mut findings = Vec::from_iter(parts.into_iter().map(Finding::LoadIncomplete));
+    let mut findings: Vec<_> = parts.into_iter().map(Finding::LoadIncomplete).collect();
     if !findings.is_empty() {
         findings.extend(unjudged_interruptions(summary));
     }

@@ -206,8 +206,11 @@ impl Assessment {
         if let Some(ahead) = runner.clock_ahead {
             correct_times(&mut result, ahead);
         }
-        let mut findings =
-            Vec::from_iter(result.shortages().into_iter().map(RunnerFinding::Shortage));
+        let mut findings: Vec<_> = result
+            .shortages()
+            .into_iter()
+            .map(RunnerFinding::Shortage)
+            .collect();
         for remark in result.live.iter().flat_map(|live| &live.remarks) {
             findings.push(RunnerFinding::Remark(remark.clone()));
         }
@@ -260,8 +263,11 @@ impl Assessment {
 
     /// The results of the runners with this script. It is None if all have the same one.
     pub fn results_of_script(&self, script: Option<&str>) -> Vec<&RunnerResult> {
-        let mut runners = Vec::from_iter(&self.runners);
-        runners.retain(|runner| script.is_none() || runner.script.as_deref() == script);
+        let runners: Vec<_> = self
+            .runners
+            .iter()
+            .filter(|runner| script.is_none() || runner.script.as_deref() == script)
+            .collect();
         results_of(&runners, &self.results)
     }
 }

@@ -73,7 +73,7 @@ mod tests {
             let parsed: RunnerResult =
                 serde_json::from_value(result.clone()).expect("it is a result");
             let findings = findings_about_types(&parsed);
-            let severities = Vec::from_iter(findings.iter().map(RunnerFinding::severity));
+            let severities: Vec<_> = findings.iter().map(RunnerFinding::severity).collect();
             assert_eq!(severities, expected, "{result}");
         }
     }

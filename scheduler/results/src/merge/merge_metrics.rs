@@ -80,7 +80,8 @@ fn share(passes: f64, count: f64) -> Estimate {
 fn vus_value(runners: &[&RunnerResult], statistic: &str) -> f64 {
     let of_all = sum(&metrics_with_samples(runners, "vus"), statistic);
     let live_metrics = runners.iter().filter_map(|runner| runner.live.as_ref());
-    let timeline = Timeline::of_all(&Vec::from_iter(live_metrics.map(|live| &live.timeline)));
+    let timelines: Vec<_> = live_metrics.map(|live| &live.timeline).collect();
+    let timeline = Timeline::of_all(&timelines);
     let vus_over_time = timeline.intervals.iter().map(|interval| interval.vus);
     // Agents of version 0.2 report no VUs over time.
     let peak = vus_over_time.filter(|vus| *vus > 0).max();
@@ -376,10 +377,10 @@ mod tests {
 
     /// A runner with the given VU count for each second.
     fn runner_with_vus(vus: &[u64]) -> RunnerResult {
-        let intervals = Vec::from_iter(
-            vus.iter()
-                .map(|vus| Interval { vus: *vus, ..Interval::default() }),
-        );
+        let intervals: Vec<_> = vus
+            .iter()
+            .map(|vus| Interval { vus: *vus, ..Interval::default() })
+            .collect();
         let timeline = Timeline { intervals, ..Timeline::default() };
         let gauge = json!({"value": vus.last(), "min": vus.iter().min(), "max": vus.iter().max()});
         RunnerResult {

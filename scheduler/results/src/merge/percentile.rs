@@ -387,7 +387,8 @@ mod tests {
 
     fn estimate(runners: &[RunnerResult], percent: f64) -> Estimate {
         let statistic = format!("p({percent})");
-        merged_value(&Vec::from_iter(runners), "latency", &statistic).expect("it is there")
+        let results: Vec<_> = runners.iter().collect();
+        merged_value(&results, "latency", &statistic).expect("it is there")
     }
 
     #[test]
@@ -506,18 +507,19 @@ mod tests {
                     requests -= requests % steps;
                 }
                 let time = |number| if number % steps == 0 { slow } else { 100.0 };
-                let samples = Vec::from_iter(
-                    (1..=requests).map(|number| time(number) * random.random_range(1.0..1.1)),
-                );
+                let samples: Vec<_> = (1..=requests)
+                    .map(|number| time(number) * random.random_range(1.0..1.1))
+                    .collect();
                 all.extend_from_slice(&samples);
                 runners.push(runner_with(samples));
             }
             all.sort_by(f64::total_cmp);
             let exact = exact_percentile(&all, percent);
-            let estimate = percentile(
-                &Vec::from_iter(runners.iter().map(|runner| &runner.metrics["latency"])),
-                percent,
-            );
+            let latencies: Vec<_> = runners
+                .iter()
+                .map(|runner| &runner.metrics["latency"])
+                .collect();
+            let estimate = percentile(&latencies, percent);
             assert!(
                 (estimate.low..=estimate.high).contains(&exact),
                 "{seed}: {exact} {estimate:?}"

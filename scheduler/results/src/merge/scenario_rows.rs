@@ -264,12 +264,11 @@ mod tests {
     #[test]
     fn a_small_part_does_not_hide_in_the_sum() {
         let row = |script: &str, name: &str, planned: u64, completed: u64| json!({"script": script, "name": name, "planned": planned, "completed": completed, "dropped": planned - completed});
-        let names = |parts: Vec<PartOfLoad>| {
-            Vec::from_iter(
-                parts
-                    .into_iter()
-                    .map(|part| part.name.unwrap_or("all".to_owned())),
-            )
+        let names = |parts: Vec<PartOfLoad>| -> Vec<_> {
+            parts
+                .into_iter()
+                .map(|part| part.name.unwrap_or("all".to_owned()))
+                .collect()
         };
         for (small, incomplete, too_small) in [
             (row("pay", "b", 5, 5), vec![], vec![]),
@@ -319,7 +318,8 @@ mod tests {
             (vec![killed], 1, None),
             (vec![old_mix(15), old_mix(0)], 2, Some((40.0, 25.0))),
         ] {
-            let rows = scenario_rows(None, &Vec::from_iter(&runners), wanted);
+            let results: Vec<_> = runners.iter().collect();
+            let rows = scenario_rows(None, &results, wanted);
             let load = CompletedIterations::of(&rows, None);
             assert_eq!(load.map(|load| (load.planned, load.made)), expected, "{rows:?}");
         }
@@ -369,7 +369,8 @@ mod tests {
         };
         for (completed, stuck) in [([17, 0], 20), ([17, 1], 0), ([2, 0], 0)] {
             let runners = completed.map(runner);
-            let rows = scenario_rows(None, &Vec::from_iter(&runners), 2);
+            let results: Vec<_> = runners.iter().collect();
+            let rows = scenario_rows(None, &results, 2);
             assert_eq!(rows[0].load.stuck_iterations(), stuck, "{completed:?}");
         }
     }

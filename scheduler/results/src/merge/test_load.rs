@@ -90,7 +90,7 @@ fn participants<'a>(
 
 /// Lost runners and old agents report no shape, but plan the same as the others.
 fn shape_of_script(participants: &[Participant], wanted: usize) -> Option<LoadShape> {
-    let known = Vec::from_iter(participants.iter().filter_map(Participant::shape));
+    let known: Vec<_> = participants.iter().filter_map(Participant::shape).collect();
     if known.is_empty() {
         return None;
     }

@@ -99,8 +99,10 @@ impl UsageSeries {
 
     /// The times that readings at the limit cover, in any pod.
     pub fn times_at_limit(&self) -> Vec<Range<i64>> {
-        let mut readings = Vec::from_iter(self.readings());
-        readings.retain(|reading| reading.is_at_limit() && !reading.is_mostly_before_test());
+        let mut readings: Vec<_> = self
+            .readings()
+            .filter(|reading| reading.is_at_limit() && !reading.is_mostly_before_test())
+            .collect();
         readings.sort_by_key(|reading| reading.from);
         let mut times: Vec<Range<i64>> = Vec::new();
         for reading in readings {

@@ -37,13 +37,16 @@ impl PodHistory {
         let mut counts = Vec::new();
         let mut revisions_over_time = Vec::new();
         for &time in &times {
-            let running = Vec::from_iter(pods.iter().filter(|pod| pod.lifetime().contains(&time)));
+            let running: Vec<_> = pods
+                .iter()
+                .filter(|pod| pod.lifetime().contains(&time))
+                .collect();
             let second = time - test.start;
             let changes_again = times.range(time + 1..=time + SAME_MOMENT_SECONDS).count() > 0;
             if second == 0 || !changes_again {
                 counts.push(PodCount { second, pods: running.len() });
             }
-            let revisions = BTreeSet::from_iter(running.iter().map(|pod| &pod.revision));
+            let revisions: BTreeSet<_> = running.iter().map(|pod| &pod.revision).collect();
             if !revisions.is_empty() {
                 revisions_over_time.push((second, revisions));
             }

@@ -51,7 +51,8 @@ pub struct WorkloadEvent {
 
 impl Workload {
     pub fn new(name: String, pods: &BTreeMap<&PodId, &PodRecord>, test: &Range<i64>) -> Self {
-        let history = PodHistory::new(&Vec::from_iter(pods.values().copied()), test);
+        let records: Vec<_> = pods.values().copied().collect();
+        let history = PodHistory::new(&records, test);
         let mut workload = Self { name, pods: history, ..Self::default() };
         for ((pod_name, _created_at), pod) in pods {
             workload.add_usage(pod_name, &pod.total, test);
@@ -77,7 +78,11 @@ impl Workload {
     /// The events during the test, without those that only show scaling or redeploying.
     pub fn unexplained_events(&self) -> Vec<&WorkloadEvent> {
         let explains_removals = self.pods.redeployed.is_some() || self.pods.counts.len() > 1;
-        let mut events = Vec::from_iter(self.events.iter().filter(|event| event.second >= 0));
+        let mut events: Vec<_> = self
+            .events
+            .iter()
+            .filter(|event| event.second >= 0)
+            .collect();
         events.retain(|event| match event.kind {
             EventKind::Added => false,
             EventKind::Removed => !explains_removals,
@@ -157,11 +162,11 @@ fn restarts_of_earlier_crash_loop(
     container: &str,
     test: &Range<i64>,
 ) -> Option<usize> {
-    let stops = Vec::from_iter(
-        pod.events
-            .iter()
-            .filter(|event| event.container == container),
-    );
+    let stops: Vec<_> = pod
+        .events
+        .iter()
+        .filter(|event| event.container == container)
+        .collect();
     let last_before_test = stops.iter().rposition(|stop| stop.at < test.start)?;
     let mut restarts = *pod.restarts.get(container)?;
     for (index, stop) in stops.iter().enumerate().skip(last_before_test) {

@@ -250,10 +250,11 @@ mod tests {
                 ));
             }
             judge_all(&mut judged);
-            let holds = judged
+            let holds: Vec<_> = judged
                 .iter()
-                .map(|trial| trial.verdict == TrialVerdict::Holds);
-            assert_eq!(Vec::from_iter(holds), expected, "{trials:?}");
+                .map(|trial| trial.verdict == TrialVerdict::Holds)
+                .collect();
+            assert_eq!(holds, expected, "{trials:?}");
         }
     }
 

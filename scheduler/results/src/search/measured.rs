@@ -103,7 +103,7 @@ pub enum MissingRunner {
 impl Measurements {
     pub fn of(summary: &Summary) -> Self {
         let value = |metric: &str, statistic: &str| summary.merged.value(metric, statistic);
-        let scenarios = Vec::from_iter(summary.scenarios.iter().map(|row| row.load));
+        let scenarios: Vec<_> = summary.scenarios.iter().map(|row| row.load).collect();
         let sum =
             |count: fn(&Scenario) -> u64| scenarios.iter().map(|it| count(it) as f64).sum::<f64>();
         let highest =

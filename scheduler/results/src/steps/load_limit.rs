@@ -54,7 +54,7 @@ impl<'a> LoadLimit<'a> {
 
     fn new(steps: &'a [Step], has_held: fn(&Step) -> bool) -> Option<Self> {
         let measure = LoadMeasure::of(steps);
-        let loads = Vec::from_iter(steps.iter().filter(|step| !step.is_falling()));
+        let loads: Vec<_> = steps.iter().filter(|step| !step.is_falling()).collect();
         let peak = first_highest(loads.iter().copied(), measure)?;
         Some(Self { measure, peak, range: LimitRange::new(&loads, measure, has_held) })
     }

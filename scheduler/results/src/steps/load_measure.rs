@@ -39,7 +39,11 @@ impl LoadMeasure {
     }
 
     fn varies_in(self, steps: &[Step]) -> bool {
-        let loads = Vec::from_iter(steps.iter().filter_map(|step| self.ends(step)).flatten());
+        let loads: Vec<_> = steps
+            .iter()
+            .filter_map(|step| self.ends(step))
+            .flatten()
+            .collect();
         loads.iter().any(|load| *load != loads[0])
     }
 

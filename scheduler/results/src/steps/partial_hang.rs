@@ -34,8 +34,10 @@ pub fn hung_from(summary: &Summary) -> Option<usize> {
         .flat_map(|threshold| &threshold.course)
     {
         let intervals = &course.tallies.intervals;
-        let with_samples = (0..intervals.len()).filter(|index| intervals[*index].samples > 0);
-        seconds.extend(silent_from(&Vec::from_iter(with_samples), course.tallies.step));
+        let with_samples: Vec<_> = (0..intervals.len())
+            .filter(|index| intervals[*index].samples > 0)
+            .collect();
+        seconds.extend(silent_from(&with_samples, course.tallies.step));
     }
     seconds.into_iter().min()
 }

@@ -32,12 +32,14 @@ pub struct CoursePoint {
 
 /// Those that changed come first: by the step in which they did, and then by the time that it added.
 pub fn request_courses(steps: &[Step]) -> Vec<RequestCourse<'_>> {
-    let names = BTreeSet::from_iter(steps.iter().flat_map(|step| step.by_request.keys()));
-    let mut courses = Vec::from_iter(
-        names
-            .into_iter()
-            .map(|name| RequestCourse::new(name, steps)),
-    );
+    let names: BTreeSet<_> = steps
+        .iter()
+        .flat_map(|step| step.by_request.keys())
+        .collect();
+    let mut courses: Vec<_> = names
+        .into_iter()
+        .map(|name| RequestCourse::new(name, steps))
+        .collect();
     courses.sort_by(|one, other| other.first_added_time().total_cmp(&one.first_added_time()));
     courses.sort_by_key(|course| course.first_change().unwrap_or(usize::MAX));
     courses

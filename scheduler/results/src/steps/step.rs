@@ -123,12 +123,12 @@ impl Step {
     /// Such a step mixes the requests of a higher load with those of a lower one, so it speaks for neither.
     pub fn is_falling(&self) -> bool {
         // A file has only the loads.
-        let changes = Vec::from_iter(
-            self.vus
-                .iter()
-                .chain(&self.rate)
-                .map(|[first, last]| last - first),
-        );
+        let changes: Vec<_> = self
+            .vus
+            .iter()
+            .chain(&self.rate)
+            .map(|[first, last]| last - first)
+            .collect();
         let rises = changes.iter().any(|change| *change > 0.0);
         let falls = changes.iter().any(|change| *change < 0.0);
         self.is_ramp_down || (falls && !rises)

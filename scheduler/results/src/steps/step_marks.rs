@@ -69,7 +69,7 @@ impl<'a> StepJudge<'a> {
     /// A threshold such as `rate==0` can fail the test by a single sample. If it is missed in none of these parts, one
     /// miss is enough from now on.
     pub fn adapt_to(&mut self, parts: &[LoadPhase]) {
-        let periods = Vec::from_iter(parts.iter().map(|part| self.judged_seconds(part)));
+        let periods: Vec<_> = parts.iter().map(|part| self.judged_seconds(part)).collect();
         for watched in &mut self.thresholds {
             watched.fewest_misses = FEWEST_MISSES;
             let is_missed_anywhere = periods.iter().any(|seconds| watched.is_missed_in(seconds));

@@ -29,7 +29,7 @@ impl Summary {
     pub fn scenarios_with_requests(&self) -> Vec<ScenarioWithRequests<'_>> {
         let mut all = Vec::new();
         for (script, merged) in self.merged_by_script() {
-            let mut other_requests = Vec::from_iter(&merged.scenarios);
+            let mut other_requests: Vec<_> = merged.scenarios.iter().collect();
             for row in self
                 .scenarios
                 .iter()

@@ -135,7 +135,7 @@ mod tests {
             ),
             (vec![("HOME", "/root")], None, None),
         ] {
-            let variables = std::collections::BTreeMap::from_iter(variables);
+            let variables: std::collections::BTreeMap<_, _> = variables.into_iter().collect();
             let found =
                 Pipeline::of_variables(|name| variables.get(name).map(|value| (*value).to_owned()));
             assert_eq!((found.commit.as_deref(), found.address.as_deref()), (commit, address));

@@ -114,8 +114,10 @@ pub(crate) fn script_files(runners: &[RunnerResult]) -> BTreeSet<String> {
     let environments = runners
         .iter()
         .filter_map(|runner| runner.made_with.as_ref());
-    let names = environments.map(|environment| environment.script.clone());
-    Option::from_iter(names).unwrap_or_default()
+    let names: Option<BTreeSet<_>> = environments
+        .map(|environment| environment.script.clone())
+        .collect();
+    names.unwrap_or_default()
 }
 
 /// The hosts in the names of the requests. If the script does not name a request, its name is its URL, as in `GET

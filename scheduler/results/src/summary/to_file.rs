@@ -18,9 +18,10 @@ use crate::{
 
 impl Summary {
     pub fn file_without_words(&self) -> SummaryFile {
+        let thresholds: Vec<_> = self.thresholds.iter().collect();
         SummaryFile {
             root_group: self.merged.root_group.clone(),
-            metrics: metrics(&self.merged, &Vec::from_iter(&self.thresholds)),
+            metrics: metrics(&self.merged, &thresholds),
             tminus: TminusFields {
                 subject: Some(self.test_name.clone()),
                 stage: Some(self.stage.to_string()),

@@ -79,7 +79,8 @@ fn open_enum(schema: &mut Schema) {
 }
 
 fn for_readers_of_json(doc_comment: &str) -> String {
-    let mut text = Vec::from_iter(doc_comment.split_whitespace()).join(" ");
+    let words: Vec<_> = doc_comment.split_whitespace().collect();
+    let mut text = words.join(" ");
     while let Some((before, link)) = text.split_once('[')
         && let Some((label, target)) = link.split_once("](")
         && let Some((_path, after)) = target.split_once(')')

@@ -26,7 +26,7 @@ pub fn differences_table(
     all: &[Difference],
     with_unit: impl Fn(&Difference, f64) -> String,
 ) -> Table {
-    let mut differences = Vec::from_iter(all);
+    let mut differences: Vec<_> = all.iter().collect();
     differences.sort_by_key(|row| {
         let groups = [
             row.fails,

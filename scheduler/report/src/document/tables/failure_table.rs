@@ -72,11 +72,10 @@ fn total(failures: &[Failure]) -> u64 {
 }
 
 fn row(reason: &str, failures: &[Failure]) -> Row {
-    let names = Vec::from_iter(
-        failures
-            .iter()
-            .filter_map(|failure| failure.name.as_deref()),
-    );
+    let names: Vec<_> = failures
+        .iter()
+        .filter_map(|failure| failure.name.as_deref())
+        .collect();
     let text = match &names[..] {
         [] => reason.to_owned(),
         [only] => format!("{only}: {reason}"),
@@ -113,7 +112,10 @@ mod tests {
             live.requests.entry("step: 1".to_owned()).or_default();
             live.failures
                 .extend(failures.split(", ").map(str::to_owned).zip(1..));
-            let texts = Vec::from_iter(rows(&live).iter().map(|row| row.cells[..2].join(" ")));
+            let texts: Vec<_> = rows(&live)
+                .iter()
+                .map(|row| row.cells[..2].join(" "))
+                .collect();
             assert_eq!(texts.join(", "), expected);
         }
     }

@@ -94,8 +94,11 @@ fn iteration_cells(load: &Scenario) -> [String; 5] {
 pub fn groups(summary: &Summary) -> Table {
     let mut rows = Vec::new();
     for (script, merged) in summary.merged_by_script() {
-        let mut scenarios =
-            BTreeSet::from_iter(merged.groups.iter().map(|group| group.scenario.as_str()));
+        let mut scenarios: BTreeSet<_> = merged
+            .groups
+            .iter()
+            .map(|group| group.scenario.as_str())
+            .collect();
         scenarios.remove(ALL_SCENARIOS);
         for group in &merged.groups {
             let needs_scenario = scenarios.len() > 1 && group.scenario != ALL_SCENARIOS;

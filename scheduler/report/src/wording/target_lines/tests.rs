@@ -257,7 +257,8 @@ fn what_was_not_observed_gets_a_note() {
         (recording(Vec::new()), TEST, "--observe found no pods in shop", false),
     ] {
         let target = TargetActivity::new(&recording, &test);
-        let notes = Vec::from_iter(target.notes.iter().map(target_note_text)).join("; ");
+        let texts: Vec<_> = target.notes.iter().map(target_note_text).collect();
+        let notes = texts.join("; ");
         assert!(notes.starts_with(note) && notes.is_empty() == note.is_empty(), "{notes}");
         assert_eq!(target.are_all_events_known, are_all_events_known, "{notes}");
     }

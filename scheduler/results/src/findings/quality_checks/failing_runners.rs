@@ -81,9 +81,8 @@ mod tests {
             measured
                 .push(MeasuredByRunner { attempts: Attempts { requests, failed }, ..of_result });
         }
-        outliers(&Vec::from_iter(&measured))
-            .unwrap_or_default()
-            .positions
+        let borrowed: Vec<_> = measured.iter().collect();
+        outliers(&borrowed).unwrap_or_default().positions
     }
 
     #[test]

@@ -13,7 +13,7 @@ pub fn add_stalls_of_parts(summary: &Summary, events: &mut Vec<TestEvent>) {
             .scenarios
             .iter()
             .filter(|row| row.script.as_deref() == script);
-        let scenarios = Vec::from_iter(rows.map(|row| row.load));
+        let scenarios: Vec<_> = rows.map(|row| row.load).collect();
         let mut found = Vec::new();
         if script.is_some() {
             found = stalls(&merged.live_metrics, &scenarios, merged.runners);

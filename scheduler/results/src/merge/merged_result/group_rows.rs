@@ -26,7 +26,7 @@ pub struct GroupRow {
 pub fn group_rows(runners: &[&RunnerResult]) -> Vec<GroupRow> {
     let breakdowns = runners.iter().flat_map(|runner| &runner.breakdown);
     let groups = parts_by_name(breakdowns.flat_map(|breakdown| &breakdown.groups), any_trend);
-    let mut keys = Vec::from_iter(groups.keys());
+    let mut keys: Vec<_> = groups.keys().collect();
     keys.sort_by_cached_key(|key| {
         let path = GroupPath::of_key(key);
         (*key == OTHERS, path.scenario, place_in_script(path, &groups))
@@ -38,8 +38,8 @@ pub fn group_rows(runners: &[&RunnerResult]) -> Vec<GroupRow> {
 
 fn group_row(key: &str, parts: &[&GroupSums], runners: &[&RunnerResult]) -> GroupRow {
     let path = GroupPath::of_key(key);
-    let durations = Vec::from_iter(parts.iter().flat_map(|group| &group.durations));
-    let requests = Vec::from_iter(parts.iter().flat_map(|group| &group.requests));
+    let durations: Vec<_> = parts.iter().flat_map(|group| &group.durations).collect();
+    let requests: Vec<_> = parts.iter().flat_map(|group| &group.requests).collect();
     let is_partial = runners.iter().any(|runner| {
         runner
             .breakdown
@@ -107,8 +107,9 @@ mod tests {
         let other = [("a::shop", 0.1), ("a::shop::search", 1.0), ("a::shop::complain", 9.0)];
         let runners = [&one[..], &other]
             .map(|groups| runner(groups.iter().map(|(key, at)| ((*key).to_owned(), *at))));
-        let rows = group_rows(&Vec::from_iter(&runners));
-        let names = Vec::from_iter(rows.iter().map(|row| row.names.as_str()));
+        let results: Vec<_> = runners.iter().collect();
+        let rows = group_rows(&results);
+        let names: Vec<_> = rows.iter().map(|row| row.names.as_str()).collect();
         assert_eq!(
             names,
             ["shop", "shop::search", "shop::pay", "shop::complain", "logout", "admin", OTHERS]
@@ -116,18 +117,17 @@ mod tests {
         assert_eq!(rows[0].count, 2);
         // The first runner may have counted these as `others`.
         let partial = rows.iter().filter(|row| row.requests.is_partial);
-        assert_eq!(
-            Vec::from_iter(partial.map(|row| &row.names)),
-            ["shop::search", "shop::complain"]
-        );
+        let partial_names: Vec<_> = partial.map(|row| &row.names).collect();
+        assert_eq!(partial_names, ["shop::search", "shop::complain"]);
     }
 
     #[test]
     fn runners_with_groups_of_their_own_have_few_groups_together() {
         let own_groups =
             |index| (0..100).map(move |number| (format!("a::order {index}-{number}"), 0.0));
-        let runners = Vec::from_iter((0..20).map(|index| runner(own_groups(index))));
-        let rows = group_rows(&Vec::from_iter(&runners));
+        let runners: Vec<_> = (0..20).map(|index| runner(own_groups(index))).collect();
+        let results: Vec<_> = runners.iter().collect();
+        let rows = group_rows(&results);
         assert_eq!(rows.len(), 501);
         assert_eq!(rows.iter().map(|row| row.count).sum::<u64>(), 2000);
     }

@@ -63,12 +63,11 @@ impl Latency {
             });
         }
         // Sort only once, because a thousand runners have 200,000 samples for each row.
-        let mut samples = Vec::from_iter(
-            with_samples
-                .iter()
-                .flat_map(|trend| &trend.samples)
-                .copied(),
-        );
+        let mut samples: Vec<_> = with_samples
+            .iter()
+            .flat_map(|trend| &trend.samples)
+            .copied()
+            .collect();
         samples.sort_by(f64::total_cmp);
         Self::new(|percent| Some(exact_percentile(samples.clone(), percent)))
     }
@@ -80,7 +79,7 @@ impl RequestRow {
         for sums in parts {
             attempts.add(sums.attempts());
         }
-        let durations = Vec::from_iter(parts.iter().map(|sums| &sums.durations));
+        let durations: Vec<_> = parts.iter().map(|sums| &sums.durations).collect();
         Self::new(name, attempts, Latency::of_trends(&durations))
     }
 
@@ -151,11 +150,10 @@ pub fn rows_by_name(
 }
 
 fn named_row(name: &str, totals: &Interval, runners: &[&RunnerResult]) -> RequestRow {
-    let durations = Vec::from_iter(
-        runners
-            .iter()
-            .filter_map(|runner| runner.request_durations.get(name)),
-    );
+    let durations: Vec<_> = runners
+        .iter()
+        .filter_map(|runner| runner.request_durations.get(name))
+        .collect();
     // Old agents and very large results only have the coarser histogram.
     let latency = if count_samples(&durations) == totals.requests {
         Latency::of_trends(&durations)
@@ -192,7 +190,8 @@ pub(super) fn parts_by_name<'a, T>(
     for (name, part) in named_parts {
         by_name.entry(name.clone()).or_default().push(part);
     }
-    let trends = |parts: &Vec<&'a T>| Vec::from_iter(parts.iter().copied().filter_map(trend_of));
+    let trends =
+        |parts: &Vec<&'a T>| -> Vec<_> { parts.iter().copied().filter_map(trend_of).collect() };
     let count = |parts: &Vec<&'a T>| count_samples(&trends(parts));
     let slowness = |parts: &Vec<&'a T>| {
         trend_value(&trends(parts), "avg").map_or(0.0, |average| average.value)
@@ -224,9 +223,10 @@ mod tests {
                 totals.count_request(milliseconds, LatencyHistogram::bucket_of(milliseconds));
             }
         }
-        let names = rows_by_name(&totals_by_name, &[])
+        let names: Vec<_> = rows_by_name(&totals_by_name, &[])
             .into_iter()
-            .map(|row| row.name);
-        assert_eq!(Vec::from_iter(names), ["slow", "quick", "twice", "once"]);
+            .map(|row| row.name)
+            .collect();
+        assert_eq!(names, ["slow", "quick", "twice", "once"]);
     }
 }
