@@ -205,7 +205,7 @@ impl SummaryFile {
     /// Whether a runner did not start, or ended without its result.
     pub(crate) fn lacks_runners(&self) -> bool {
         let run = &self.tminus.run;
-        Some(run.started) < run.wanted || run.unfinished.get(0).is_some()
+        run.wanted.is_some_and(|wanted| run.started < wanted) || run.unfinished.get(0).is_some()
     }
 
     pub(crate) fn was_short_of_cpu(&self) -> bool {

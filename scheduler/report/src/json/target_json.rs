@@ -39,7 +39,7 @@ fn workload_fields(workload: &Workload) -> WorkloadFields {
         .into_iter()
         .map(|time| {
             // If the readings stop there, it may have stayed at its limit.
-            let is_end_known = Some(time.end) < last_reading;
+            let is_end_known = last_reading.is_some_and(|last| time.end < last);
             TimeAtLimit { from: time.start, to: is_end_known.then_some(time.end) }
         })
         .collect();

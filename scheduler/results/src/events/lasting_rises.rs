@@ -79,7 +79,10 @@ fn have_medians_risen(names: &[Name], intervals: &Range<usize>) -> bool {
     let mut risen = 0.0;
     for name in names {
         let latency = name.latency_in(intervals);
-        if latency.percentile(50.0) >= Some(far_above(name.lowest_median)) {
+        if latency
+            .percentile(50.0)
+            .is_some_and(|median| median >= far_above(name.lowest_median))
+        {
             risen += latency.count() as f64;
         }
     }

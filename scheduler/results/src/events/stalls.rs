@@ -131,7 +131,10 @@ fn count_held(watched: &[Watched], gap: &Gap, intervals: impl Iterator<Item = us
 fn count_always_slow(requests: &Requests, gap: &Gap) -> f64 {
     let mut count = 0.0;
     for totals in requests.totals_of_frequent_names() {
-        if totals.percentile(25.0) > Some(gap.held_from() / 2.0) {
+        if totals
+            .percentile(25.0)
+            .is_some_and(|latency| latency > gap.held_from() / 2.0)
+        {
             count += totals.latency.count_above(gap.held_from()) as f64;
         }
     }

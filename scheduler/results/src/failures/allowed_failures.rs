@@ -43,7 +43,9 @@ impl Threshold {
 }
 
 pub fn are_many_failed(attempts: Attempts) -> bool {
-    attempts.failed_share() >= Some(MANY_FAILED_REQUESTS)
+    attempts
+        .failed_share()
+        .is_some_and(|share| share >= MANY_FAILED_REQUESTS)
 }
 
 /// The thresholds that allow any of a script's failures in this metric, whatever their tags.

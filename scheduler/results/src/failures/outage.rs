@@ -24,7 +24,8 @@ impl SummaryFile {
 
     /// Whether the outage was the script's own. Its numbers are then not those of the test.
     pub(crate) fn threw_throughout(&self) -> bool {
-        self.exception_share() >= Some(NEARLY_ALL)
+        self.exception_share()
+            .is_some_and(|share| share >= NEARLY_ALL)
     }
 
     /// The share of requests that failed, or of answers that the script found wrong, whichever is higher.

@@ -46,7 +46,8 @@ impl TestLoad {
                 let early_end = participant.stopped_at().filter(|end| *end < planned_end);
                 early_ends.extend(early_end);
                 last_end = last_end.max(early_end.unwrap_or(planned_end));
-                let is_late = lateness(participant.runner, plan) >= Some(OUT_OF_STEP);
+                let is_late =
+                    lateness(participant.runner, plan).is_some_and(|delay| delay >= OUT_OF_STEP);
                 // The intervals of a runner with a wrong clock are in no timeline.
                 if is_late || participant.runner.clock_ahead.is_some() {
                     incomplete_from = 0.0;
