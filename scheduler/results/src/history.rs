@@ -128,7 +128,7 @@ impl History {
             Baselines::chosen(
                 options.baselines.to_vec(),
                 &TestId::new(test_name, &load.tested),
-                options.is_in_suite,
+                options.is_in_suite(),
                 has_gate,
             )
         } else if options.history.is_some() {

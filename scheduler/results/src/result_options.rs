@@ -12,7 +12,7 @@ use crate::compare::runs::chosen_runs::{ChosenRuns, EARLIER_RUNS};
 use crate::history::OtherNames;
 use crate::summary::run_metadata::EarlierTest;
 use crate::thresholds::parse_threshold;
-use crate::{OutputDirectory, is_about_target};
+use crate::{Baseline, OutputDirectory, is_about_target};
 
 /// What a stage must achieve, and what becomes of its result.
 #[derive(Debug, Clone, Args)]
@@ -56,12 +56,22 @@ pub struct ResultOptions {
     /// The tests that the same container or command has run before this one.
     #[arg(skip)]
     pub earlier_tests: Vec<EarlierTest>,
-    /// Whether the test is known to be one of several. It may then be new, and missing from `--baseline`.
+    /// `--tests` of the container or command.
     #[arg(skip)]
-    pub is_in_suite: bool,
+    pub wanted_tests: Option<usize>,
 }
 
 impl ResultOptions {
+    /// Whether the test counts as one of several, so that `--baseline` may lack it.
+    pub fn is_in_suite(&self) -> bool {
+        // If such a command now has only new tests, it fails at its end.
+        let was_command_a_suite =
+            self.is_output_of_k6 && self.baselines.iter().any(Baseline::is_further_test);
+        !self.earlier_tests.is_empty()
+            || self.wanted_tests.is_some_and(|tests| tests > 1)
+            || was_command_a_suite
+    }
+
     pub fn has_threshold_on_target(&self) -> bool {
         self.thresholds
             .iter()

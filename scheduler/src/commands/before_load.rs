@@ -125,7 +125,7 @@ pub fn scripts_of_baselines(options: &ResultOptions) -> Vec<BTreeSet<String>> {
     let usable = options.baselines.iter().filter(|run| run.flaw.is_none());
     let mut scripts = Vec::from_iter(usable.map(|run| run.file.scripts()));
     if options.baseline_fail.is_none()
-        || options.is_in_suite
+        || options.is_in_suite()
         || scripts.iter().any(BTreeSet::is_empty)
     {
         scripts.clear();

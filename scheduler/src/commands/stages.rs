@@ -122,8 +122,8 @@ pub async fn start_stages(
     wait: bool,
     target: &Observation,
 ) -> Result<UnshownRun, Error> {
-    let is_in_suite = options.is_in_suite || run.options.tests > Some(1);
-    let options = &ResultOptions { is_in_suite, ..options.clone() };
+    let wanted_tests = options.wanted_tests.or(run.options.tests);
+    let options = &ResultOptions { wanted_tests, ..options.clone() };
     check_gates(run, options, stages, target)?;
     run.skip_first = options.skip_first;
     run.needs_planned_iterations = options.min_load.is_some() && wait;

@@ -23,7 +23,6 @@ impl Suite {
     pub fn options_of_next_test(&self, options: &ResultOptions) -> ResultOptions {
         ResultOptions {
             earlier_tests: self.tests.iter().map(TestOfCommand::earlier_test).collect(),
-            is_in_suite: true,
             ..options.clone()
         }
     }

@@ -20,7 +20,7 @@ use program::{Output, Signals};
 use protocol::exit;
 use report::command_result::directory_of_test;
 use report::test_of_command::{TestEnd, TestOfCommand};
-use results::{Baseline, ExitReason, OutputDirectory};
+use results::{ExitReason, OutputDirectory};
 use tokio::time::sleep;
 
 use super::command_directory::{CommandDirectory, Invocation, LOG_OUTPUT, TestRecord};
@@ -141,16 +141,8 @@ impl K6Call {
         if number > 1 {
             options.test.stage.at = None;
         }
-        let was_suite = options
-            .test
-            .result
-            .baselines
-            .iter()
-            .any(Baseline::is_further_test);
-        options.test.result.is_in_suite =
-            number > 1 || was_suite || options.test.stage.tests > Some(1);
         // `tminus local` counts the tests.
-        options.test.stage.tests = None;
+        options.test.result.wanted_tests = options.test.stage.tests.take();
         let has_gates = false;
         let tests = results_of_tests(self.shared.tests(), has_gates);
         options.test.result.earlier_tests = tests
