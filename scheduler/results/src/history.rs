@@ -97,7 +97,7 @@ impl History {
         Ok(Self { directory: Some(directory), ..history })
     }
 
-    fn sort_in(&mut self, FoundRun { path, file }: FoundRun) {
+    fn sort_in(&mut self, FoundRun { path, file, .. }: FoundRun) {
         let flaw = match file {
             Ok(file) if file.is_of_k6() && file.metrics.has_any_samples() => {
                 return self.runs_of_k6.push(PastRun::of_k6(file));
@@ -109,7 +109,7 @@ impl History {
             Err(flaw) => flaw,
         };
         self.skipped
-            .push(Baseline::found(FoundRun { path, file: Err(flaw) }));
+            .push(Baseline::found(FoundRun::new(path, Err(flaw))));
     }
 
     /// The runs to compare a new run with: those from `--baseline`, or else the latest runs of the same test that

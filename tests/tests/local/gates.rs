@@ -57,6 +57,32 @@ fn what_cannot_work_makes_no_load() {
 }
 
 #[test]
+fn a_test_is_new_only_if_every_baseline_is_a_passed_run_of_tminus() {
+    let local = project(&json!({}));
+    let run = |options: &str, line: &str| {
+        Process::start(local.command(&[], options).args(["--", "sh", "-c", line]))
+    };
+    let one = "k6 run orders.js";
+    let two = format!("{one}; {one}");
+    run("--results passed", &two).ends_with(0);
+    run("--results failed-after-one", &format!("{one}; exit 1")).ends_with(1);
+    run("--results failed-after-two", &format!("{two}; exit 1")).ends_with(1);
+    let of_k6 = json!({"metrics": {"http_req_duration": {"p(95)": 1}}});
+    write(&local, "of-k6.json", of_k6.to_string());
+    for (baselines, code, says) in [
+        ("passed", 0, "this test is new"),
+        ("failed-after-one", 99, "no baseline can be used"),
+        ("failed-after-two", 99, "no baseline can be used"),
+        ("passed of-k6.json", 99, "no baseline can be used"),
+    ] {
+        // The tests take milliseconds, so their times vary a lot.
+        let options = format!("--baseline {baselines} --baseline-fail 100000000%");
+        let output = run(&options, &format!("{two}; {one}")).ends_with(code);
+        assert!(output.contains(says), "{baselines}: {output}");
+    }
+}
+
+#[test]
 fn a_baseline_from_powershell_is_compared_even_in_the_directory_of_the_results() {
     let local = project(&json!({}));
     let earlier = json!({"metrics": {"http_req_duration": {"p(95)": 0}}, "tminus": {}});

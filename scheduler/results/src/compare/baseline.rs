@@ -22,8 +22,10 @@ pub struct Baseline {
     pub path: Option<String>,
     /// Why no run at all can be compared with it.
     pub flaw: Option<String>,
-    /// Whether it is known to be the result of another script.
+    /// Whether it counts as the result of another test.
     is_of_other_test: bool,
+    /// A suite can fail between its tests, all of which have then passed.
+    is_of_failed_suite: bool,
 }
 
 /// The earlier runs to compare a new run with.
@@ -97,7 +99,7 @@ impl Baselines {
     /// The runs that the user chose for a `test`. Those of other scripts are compared only if there is nothing else, and no
     /// gate.
     ///
-    /// `is_in_suite`: whether a test without a counterpart is a new one.
+    /// `is_in_suite`: whether a test without a counterpart may be a new one.
     pub fn chosen(
         mut runs: Vec<Baseline>,
         test: &TestId,
@@ -109,10 +111,16 @@ impl Baselines {
             if !found.is_empty() {
                 return found.into();
             }
-            // An unreadable file may be its counterpart.
-            if is_in_suite && !runs.iter().any(Baseline::is_no_result) {
+        }
+        if is_in_suite {
+            // A failed run may have ended before this test, and a file that tminus has not written may be of any test.
+            if runs.iter().all(Baseline::is_passed_run_of_tminus) {
                 return Self { runs: Vec::new(), ruled_out: vec![Mismatch::NewTest] };
             }
+            for run in &mut runs {
+                run.is_of_other_test = true;
+            }
+            return runs.into();
         }
         let is_of_others = |run: &Baseline| TestId::of_file(&run.file).has_other_scripts(test);
         if has_gate
@@ -154,7 +162,13 @@ pub fn runs_needed(baselines: &[Baseline]) -> usize {
 
 impl Baseline {
     pub fn from_history(file: SummaryFile) -> Self {
-        Self { file: Arc::new(file), path: None, flaw: None, is_of_other_test: false }
+        Self {
+            file: Arc::new(file),
+            path: None,
+            flaw: None,
+            is_of_other_test: false,
+            is_of_failed_suite: false,
+        }
     }
 
     pub fn chosen(path: &str, file: SummaryFile) -> Self {
@@ -167,12 +181,16 @@ impl Baseline {
         Ok(read_path(path)?.into_iter().map(Self::found).collect())
     }
 
-    pub(crate) fn found(FoundRun { path, file }: FoundRun) -> Self {
+    pub(crate) fn found(FoundRun { path, file, is_of_failed_suite }: FoundRun) -> Self {
         let path = path.to_string_lossy();
         match file {
-            Ok(file) => Self::chosen(&path, file),
+            Ok(file) => Self { is_of_failed_suite, ..Self::chosen(&path, file) },
             Err(flaw) => Self { flaw: Some(flaw), ..Self::chosen(&path, SummaryFile::default()) },
         }
+    }
+
+    fn is_passed_run_of_tminus(&self) -> bool {
+        !self.file.is_of_k6() && self.file.tminus.exit_code == Some(0) && !self.is_of_failed_suite
     }
 
     fn is_no_result(&self) -> bool {
@@ -253,7 +271,7 @@ mod tests {
         ] {
             let path = Path::new("old/summary.json");
             let file = SummaryFile::parse(summary.to_string().into(), path);
-            let baseline = Baseline::found(FoundRun { path: path.to_owned(), file });
+            let baseline = Baseline::found(FoundRun::new(path.to_owned(), file));
             let why = baseline.why_unusable(Some("main"), Some(Duration::ZERO));
             assert_eq!(why.is_none(), expected.is_empty(), "{summary}");
             assert!(why.unwrap_or_default().contains(expected), "{summary}");

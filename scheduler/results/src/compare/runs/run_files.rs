@@ -23,6 +23,13 @@ pub struct FoundRun {
     pub path: PathBuf,
     /// An error says why it is no result.
     pub file: Result<SummaryFile, String>,
+    pub is_of_failed_suite: bool,
+}
+
+impl FoundRun {
+    pub fn new(path: PathBuf, file: Result<SummaryFile, String>) -> Self {
+        Self { path, file, is_of_failed_suite: false }
+    }
 }
 
 /// Reads what a path names, and returns at least one entry. Only a wrong path is an error: what one bad run has left
@@ -34,7 +41,7 @@ pub fn read_path(path: &Path) -> io::Result<Vec<FoundRun>> {
     }
     let runs = Vec::from_iter(read_collection(path)?);
     if runs.is_empty() {
-        return Ok(vec![FoundRun { path: path.to_owned(), file: Err(NO_SUMMARY.to_owned()) }]);
+        return Ok(vec![FoundRun::new(path.to_owned(), Err(NO_SUMMARY.to_owned()))]);
     }
     Ok(runs)
 }
@@ -93,10 +100,13 @@ pub fn is_failed_run(path: &Path) -> bool {
 fn with_tests_of_suite(run: FoundRun) -> Vec<FoundRun> {
     let tests = if run.file.is_ok() { Vec::new() } else { tests_of_suite(&run.path) };
     if tests.is_empty() {
-        vec![run]
-    } else {
-        tests.into_iter().map(read_run).collect()
+        return vec![run];
     }
+    let is_of_failed_suite = is_failed_run(&run.path);
+    tests
+        .into_iter()
+        .map(|test| FoundRun { is_of_failed_suite, ..read_run(test) })
+        .collect()
 }
 
 /// The `summary.json` of the run whose `--results` directory this is. In a cluster, each stage has a directory in it.
@@ -137,7 +147,7 @@ fn read_entry(path: PathBuf) -> FoundRun {
     if path.is_dir() || has_extension(&path, "json") {
         read_run(path)
     } else {
-        FoundRun { path, file: Err("its name does not end in .json".to_owned()) }
+        FoundRun::new(path, Err("its name does not end in .json".to_owned()))
     }
 }
 
@@ -146,7 +156,7 @@ fn read_run(path: PathBuf) -> FoundRun {
         Some(summary) => SummaryFile::read(&summary),
         None => Err(NO_SUMMARY.to_owned()),
     };
-    FoundRun { path, file }
+    FoundRun::new(path, file)
 }
 
 #[cfg(test)]
