@@ -44,7 +44,11 @@ pub fn progress_hook(
     target: &Observation,
     is_in_command: bool,
 ) -> ProgressHook {
-    let trial = run.supervisor.as_ref().map(|supervisor| supervisor.title());
+    let trial = run
+        .settings()
+        .supervisor
+        .as_ref()
+        .map(|supervisor| supervisor.title());
     let screens = Screens {
         page: directory.map(|directory| LivePage::new(directory, target.clone())),
         progress: Progress::after_a_line(),

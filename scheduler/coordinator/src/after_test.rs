@@ -27,12 +27,13 @@ impl<P: Backend> Run<P> {
     ///
     /// `code_for_scripts`: the verdict.
     pub async fn end_test(&mut self, code_for_scripts: u8) -> bool {
+        let longest_pause = self.settings.longest_pause;
         if self.has_only_k6_failed_to_start() {
             // Abort this test now, and the run only if the scripts come to no other.
             self.publish_patiently(Message::Abort("k6 failed in another runner".to_owned()))
                 .await;
             self.announce_verdict(code_for_scripts).await;
-            if self.wait_for_further_test().await {
+            if self.wait_for_further_test(longest_pause).await {
                 return true;
             }
             self.abort_after_error().await;
@@ -40,7 +41,7 @@ impl<P: Backend> Run<P> {
             self.abort_after_error().await;
             self.announce_verdict(code_for_scripts).await;
             // Any other error alone decides the verdict, and a pipeline that was cancelled has no time to wait.
-            if self.outcome.error.is_none() && self.wait_for_further_test().await {
+            if self.outcome.error.is_none() && self.wait_for_further_test(longest_pause).await {
                 return true;
             }
         }
@@ -66,14 +67,14 @@ impl<P: Backend> Run<P> {
     }
 
     /// What this program tells the containers of the current stage.
-    pub(super) fn rule_for_further_tests(&self, wait_for: WaitFor) -> FurtherTests {
+    pub(super) fn rule_for_further_tests(&self) -> FurtherTests {
         FurtherTests::Refused(if !self.outcome.is_main_test() {
             Refusal::BeforeMainTest
         } else if self.is_trial() {
             Refusal::InSearch
         } else if !self.backend.is_single_job() {
             Refusal::SeveralJobs
-        } else if wait_for == WaitFor::AllStarted {
+        } else if self.start.wait_for == WaitFor::AllStarted {
             Refusal::WithoutWait
         } else {
             return FurtherTests::Accepted;
@@ -111,14 +112,14 @@ impl<P: Backend> Run<P> {
     }
 
     /// False once the containers have ended, or have had their time.
-    pub(super) async fn wait_for_further_test(&mut self) -> bool {
+    pub(super) async fn wait_for_further_test(&mut self, longest_pause: Duration) -> bool {
         if P::IS_ONE_MACHINE {
             return false;
         }
         let limit = if self.outcome.expects_further_test {
-            self.options.max_wait
+            self.settings.options.max_wait
         } else if self.accepts_further_tests() {
-            self.longest_pause
+            longest_pause
         } else {
             CONTAINERS_END_WITHIN
         };

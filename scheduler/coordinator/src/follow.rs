@@ -46,7 +46,7 @@ impl<P: Backend> Run<P> {
         let mut heartbeat_sent_at = None;
         let mut report_times_before = Vec::new();
         let mut seconds = SummedSeconds::default();
-        let mut brake = Brake::new(&self.options.stop_if_missed);
+        let mut brake = Brake::new(&self.settings.options.stop_if_missed);
         self.warn_of_unguarded_runners();
         loop {
             self.update_runners_and_messages().await?;
@@ -148,7 +148,7 @@ impl<P: Backend> Run<P> {
             || self.published.tear_down
             || self.outcome.aborted_for.is_some();
         if !is_ending
-            && !self.options.stop_if_missed.is_empty()
+            && !self.settings.options.stop_if_missed.is_empty()
             && let Some(elapsed) = self.since_start().and_then(|time| time.to_std().ok())
             && !self.outcome.is_load_over(elapsed)
         {
@@ -173,7 +173,7 @@ impl<P: Backend> Run<P> {
     }
 
     fn warn_of_unguarded_runners(&self) {
-        let conditions = &self.options.stop_if_missed;
+        let conditions = &self.settings.options.stop_if_missed;
         if conditions.is_empty() {
             return;
         }
@@ -194,7 +194,7 @@ impl<P: Backend> Run<P> {
 
     /// Aborts this run if its `supervisor` asks for that. The supervisor is the `--find-limit` search that started it.
     fn abort_if_search_has_seen_enough(&self) {
-        if let Some(supervisor) = &self.supervisor
+        if let Some(supervisor) = &self.settings.supervisor
             && let Some(reason) = supervisor.reason_to_stop(&self.outcome.runners)
         {
             self.notify_in_background(RunMessage::Abort(reason));
@@ -302,21 +302,21 @@ impl<P: Backend> Run<P> {
     /// Whether the others must stop because of what happened to this runner.
     fn must_end_the_others(&self, runner: &Runner) -> bool {
         if runner.status.is_lost() {
-            return self.options.on_lost == Others::Abort;
+            return self.settings.options.on_lost == Others::Abort;
         }
         // One big k6 would end in these cases. The runner itself may still be alive, waiting to run teardown().
         if runner.ended_by_threshold()
             || runner.ended_by_overload()
             || runner.ended_by_script_abort()
         {
-            return self.options.on_failure != Some(Others::Continue);
+            return self.on_failure() != Some(Others::Continue);
         }
         let is_about_to_fail = runner
             .report
             .as_ref()
             .is_some_and(|report| report.end.failed_before_teardown);
         let has_failed = runner.has_failed() || is_about_to_fail;
-        has_failed && self.options.on_failure == Some(Others::Abort)
+        has_failed && self.on_failure() == Some(Others::Abort)
     }
 
     /// Fails if a person or a pipeline aborted the run. An abort because of one of the run's own runners is part of its

@@ -20,21 +20,21 @@ mod handle_summary;
 mod onlooker;
 mod poll_runners;
 pub mod progress;
+mod run_settings;
 mod setup_turns;
 #[cfg(test)]
 mod simulation;
 mod stage_options;
 mod start;
 
-use std::collections::BTreeSet;
-use std::rc::Rc;
+use std::mem;
 use std::time::Duration;
 
 use chrono::TimeDelta;
-use model::{AfterK6, Error, Outcome, ReportedMetrics, Runner, Stage, Status};
+use model::{AfterK6, Error, Outcome, ReportedMetrics, Results, Runner, Stage, Status};
 use program::terminal::erase_block;
 use program::{Signals, warn_once};
-use protocol::{Message, Published, RunMessage, RunnerName, StageSettings};
+use protocol::{Message, Published, RunMessage, RunnerName};
 #[cfg(not(test))]
 use screen::Progress;
 use tokio::time::{Instant, timeout};
@@ -50,6 +50,7 @@ pub use backend::{Backend, Messages, Publishing, Snapshot};
 pub use clocks::machine_time::machine_now;
 pub use early_warnings::unheard_settings::RunnerSettings;
 pub use onlooker::{Onlooker, WatchEnd};
+pub use run_settings::{Requirements, RunSettings, StageStart, Supervisor, WaitFor};
 pub use stage_options::{Others, StageOptions};
 pub use start::quorum::Quorum;
 
@@ -77,61 +78,20 @@ pub enum Activity<'a> {
     },
 }
 
-/// The hooks with which `--find-limit` controls a *trial*: one of its runs, with part of the script's load.
-pub trait Supervisor {
-    /// Such as `trial 3`.
-    fn title(&self) -> String;
-
-    /// Called when the runners are ready. An error prevents the start.
-    fn check_runners(&self, outcome: &Outcome) -> Result<(), Error>;
-
-    /// Why the runners should stop early. `None` if they should go on. Call this after each poll of them.
-    fn reason_to_stop(&self, runners: &[Runner]) -> Option<String>;
-}
-
-/// What the scheduler waits for after publishing a stage's start time.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum WaitFor {
-    /// All runners have started their test. The scheduler then gets no results.
-    AllStarted,
-    /// All runners have ended. The scheduler then merges their results, and evaluates the thresholds over all runners.
-    AllEnded,
-}
-
 /// A run whose stages are started one after another.
 pub struct Run<P> {
-    /// Where the runners are: in Kubernetes Jobs, or on this machine.
-    pub backend: P,
-    pub options: StageOptions,
-    /// `None` unless the run is a trial of `--find-limit`.
-    pub supervisor: Option<Rc<dyn Supervisor>>,
-    /// What a later scheduler needs in order to give the same verdict. It is stored with each stage.
-    pub rules: Option<String>,
-    /// The main test's settings, to hand over to the runners. None if this program starts their agents itself.
-    pub settings: Option<StageSettings>,
-    /// The cut that the main test's runners must make (`--skip-first`).
-    pub skip_first: Option<Duration>,
-    /// Whether the main test must plan a number of iterations (`--min-load`).
-    pub needs_planned_iterations: bool,
-    /// The scripts of each earlier run that may judge the main test (`--baseline-fail`). Empty if any script will do.
-    pub scripts_of_baselines: Vec<BTreeSet<String>>,
-    /// The checksums of these scripts. A script with one of them will do under any name.
-    pub contents_of_baselines: Vec<String>,
-    /// The reason that the runners and any other scheduler get when a signal stops this program.
-    pub reason_after_signal: String,
-    /// How long the main test's containers may take to end, or to come to a further test.
-    pub longest_pause: Duration,
-    quorum: Quorum,
+    backend: P,
+    settings: RunSettings,
+    /// The current stage, or the last one.
+    start: StageStart,
     signals: Signals,
     /// When this program received the first signal to stop, or since then last saw a runner in teardown().
     stopped_at: Option<Instant>,
     /// Whether a signal has arrived after the load, so that nothing may delay the result any longer.
     is_cancelled: bool,
     progress: Progress,
-    /// How the current stage is going, or how the last one went.
-    pub outcome: Outcome,
-    /// The runners of the last stage whose commands did not end as their k6 did.
-    pub after_k6: Vec<(RunnerName, AfterK6)>,
+    outcome: Outcome,
+    after_k6: Vec<(RunnerName, AfterK6)>,
     progress_hook: ProgressHook,
     /// The messages for the current stage's runners. Some may come from `tminus abort`, or from an earlier scheduler of
     /// the same run.
@@ -150,22 +110,14 @@ pub struct Run<P> {
 }
 
 impl<P: Backend> Run<P> {
-    pub fn new(backend: P, quorum: Quorum, options: StageOptions, signals: Signals) -> Self {
-        // `start_and_follow` replaces this with a real stage's outcome.
-        let outcome = outcome_before_start(&backend, &Stage::main(), quorum.wanted, &options);
+    pub fn new(backend: P, settings: RunSettings, signals: Signals) -> Self {
+        // `start_and_follow` replaces these two with those of a real stage.
+        let start = StageStart::new(Stage::main());
+        let outcome = outcome_before_start(&backend, &start.stage, &settings);
         Self {
             backend,
-            options,
-            supervisor: None,
-            rules: None,
-            settings: None,
-            skip_first: None,
-            needs_planned_iterations: false,
-            scripts_of_baselines: Vec::new(),
-            contents_of_baselines: Vec::new(),
-            reason_after_signal: STOPPED_BY_SIGNAL.to_owned(),
-            longest_pause: CONTAINERS_END_WITHIN,
-            quorum,
+            settings,
+            start,
             signals,
             stopped_at: None,
             is_cancelled: false,
@@ -183,19 +135,61 @@ impl<P: Backend> Run<P> {
         }
     }
 
+    /// Where the runners are: in Kubernetes Jobs, or on this machine.
+    pub fn backend(&self) -> &P {
+        &self.backend
+    }
+
+    pub fn backend_mut(&mut self) -> &mut P {
+        &mut self.backend
+    }
+
+    pub fn settings(&self) -> &RunSettings {
+        &self.settings
+    }
+
+    /// How the current stage is going, or how the last one went.
+    pub fn outcome(&self) -> &Outcome {
+        &self.outcome
+    }
+
+    /// The runners of the last stage whose commands did not end as their k6 did.
+    pub fn after_k6(&self) -> &[(RunnerName, AfterK6)] {
+        &self.after_k6
+    }
+
+    /// Moves the last stage's results out, because those of many runners may need a gigabyte.
+    pub fn take_results(&mut self) -> Results {
+        mem::take(&mut self.outcome.reported.results)
+    }
+
+    /// Records that the last stage is part of this run, even if it had ended before this command began.
+    pub fn mark_as_current(&mut self) {
+        self.outcome.is_old = false;
+    }
+
     /// Whether this run is one of the trials of `--find-limit`.
     pub fn is_trial(&self) -> bool {
-        self.supervisor.is_some()
+        self.settings.supervisor.is_some()
     }
 
     /// Whether this program evaluates the thresholds over all runners. Only measured runners that have ended have a result.
-    fn merges_results(&self, wait_for: WaitFor) -> bool {
-        wait_for == WaitFor::AllEnded && !self.options.start_only
+    fn merges_results(&self) -> bool {
+        self.start.wait_for == WaitFor::AllEnded && !self.settings.options.start_only
+    }
+
+    /// `--on-failure`, as it applies to the current stage.
+    fn on_failure(&self) -> Option<Others> {
+        if self.start.stage.may_miss_thresholds {
+            // Otherwise, a threshold with abortOnFail would abort the whole run.
+            return Some(Others::Continue);
+        }
+        self.settings.options.on_failure
     }
 
     /// Whether the runners of the last stage share the script's load.
     pub fn is_split(&self) -> bool {
-        let handed = self.settings.clone().unwrap_or_default();
+        let handed = self.settings.for_runners.clone().unwrap_or_default();
         let mut runners = self.outcome.runners.iter();
         let started = runners.find(|runner| runner.reported_start().is_some());
         started.is_some_and(|runner| {
@@ -212,14 +206,9 @@ impl<P: Backend> Run<P> {
     }
 
     /// Starts a stage and follows its runners. `outcome` then contains the result.
-    pub async fn start_and_follow(
-        &mut self,
-        stage: &Stage,
-        wait_for: WaitFor,
-        progress_hook: ProgressHook,
-    ) {
-        self.begin_stage(stage, progress_hook);
-        for condition in &self.options.stop_if_missed {
+    pub async fn start_and_follow(&mut self, start: &StageStart, progress_hook: ProgressHook) {
+        self.begin_stage(start.clone(), progress_hook);
+        for condition in &self.settings.options.stop_if_missed {
             condition
                 .warning_if_reversed()
                 .into_iter()
@@ -227,17 +216,15 @@ impl<P: Backend> Run<P> {
         }
 
         // Wait until enough runners are ready and publish the start plan. Then send it to all other clusters.
-        let plan_or_error = match self.wait_for_plan(wait_for).await {
+        let plan_or_error = match self.wait_for_plan().await {
             Ok(plan) => self.share_plan(plan).await,
             Err(error) => Err(error),
         };
-        // `--at` applies to the first stage only.
-        self.options.at = None;
         let stage_result = match plan_or_error {
             Ok(plan) => {
                 self.outcome.plan = Some(plan);
                 self.time.keep_reference(&self.outcome.runners);
-                self.follow(wait_for).await
+                self.follow(start.wait_for).await
             }
             Err(Error::Aborted(reason)) => {
                 // Wait for the runners to stop. If some of them do not, report that instead of the abort.
@@ -258,11 +245,13 @@ impl<P: Backend> Run<P> {
     }
 
     /// Forgets the stage before.
-    fn begin_stage(&mut self, stage: &Stage, progress_hook: ProgressHook) {
-        self.outcome =
-            outcome_before_start(&self.backend, stage, self.quorum.wanted, &self.options);
+    fn begin_stage(&mut self, start: StageStart, progress_hook: ProgressHook) {
+        self.outcome = outcome_before_start(&self.backend, &start.stage, &self.settings);
+        let number = start.stage.name.test_number();
+        let wanted_tests = self.settings.options.tests;
         self.outcome.expects_further_test =
-            self.outcome.is_main_test() && Some(stage.name.test_number()) < self.options.tests;
+            self.outcome.is_main_test() && wanted_tests.is_some_and(|tests| number < tests);
+        self.start = start;
         self.after_k6.clear();
         self.progress_hook = progress_hook;
         self.published = Published::default();
@@ -283,7 +272,7 @@ impl<P: Backend> Run<P> {
                 failed += 1;
             }
         }
-        failed > self.quorum.wanted - self.quorum.minimum
+        failed > self.settings.quorum.wanted - self.settings.quorum.minimum
     }
 
     /// The runners of the last stage that were taken away, and that Kubernetes may replace.
@@ -333,7 +322,7 @@ impl<P: Backend> Run<P> {
         if !self.outcome.is_main_test() {
             // The next stage must not start.
             self.stopped_at.get_or_insert_with(Instant::now);
-            let abort = RunMessage::Abort(self.reason_after_signal.clone());
+            let abort = RunMessage::Abort(self.settings.reason_after_signal.clone());
             self.notify_in_background(abort);
         }
         None
@@ -411,8 +400,7 @@ pub fn hides_progress(outcome: &Outcome, is_trial: bool) -> bool {
 pub fn outcome_before_start<P: Backend>(
     backend: &P,
     stage: &Stage,
-    wanted: usize,
-    options: &StageOptions,
+    settings: &RunSettings,
 ) -> Outcome {
     Outcome {
         test_name: backend.test_name(),
@@ -422,9 +410,9 @@ pub fn outcome_before_start<P: Backend>(
         expects_further_test: false,
         was_under_way: false,
         shows_stage: backend.names(stage),
-        wanted,
+        wanted: settings.quorum.wanted,
         scripts: backend.scripts(),
-        wants_start_only: options.start_only,
+        wants_start_only: settings.options.start_only,
         plan: None,
         error: None,
         aborted_for: None,

@@ -11,8 +11,8 @@ use protocol::Published;
 use crate::follow::LAST_REPORT_WITHIN;
 use crate::poll_runners::sleep_until_next_poll;
 use crate::{
-    Backend, CONTAINERS_END_WITHIN, ConditionTimer, ProgressHook, Quorum, Run, StageOptions,
-    progress,
+    Backend, CONTAINERS_END_WITHIN, ConditionTimer, ProgressHook, Quorum, Run, RunSettings,
+    StageOptions, StageStart, progress,
 };
 
 pub struct Onlooker<P> {
@@ -35,11 +35,14 @@ impl<P: Backend> Onlooker<P> {
     pub fn new(backend: P, wanted: Option<usize>, signals: Signals) -> Self {
         let options = default_options();
         let any_number = Quorum::new(&options, usize::MAX).expect("there is no --min-runners");
-        Self { run: Run::new(backend, any_number, options, signals), wanted }
+        Self {
+            run: Run::new(backend, RunSettings::new(options, any_number), signals),
+            wanted,
+        }
     }
 
     pub async fn watch(&mut self, stage: &Stage, hook: ProgressHook) -> Result<WatchEnd, Error> {
-        self.run.begin_stage(stage, hook);
+        self.run.begin_stage(StageStart::new(stage.clone()), hook);
         let end = self.follow().await;
         erase_block();
         end
@@ -50,8 +53,8 @@ impl<P: Backend> Onlooker<P> {
         let run = &mut self.run;
         run.outcome.plan.clone_from(&run.published.plan);
         let has_ended = run.published.is_closed || run.published.is_run_aborted;
-        run.longest_pause = if has_ended { Duration::ZERO } else { CONTAINERS_END_WITHIN };
-        run.accepts_further_tests() && run.wait_for_further_test().await
+        let longest_pause = if has_ended { Duration::ZERO } else { CONTAINERS_END_WITHIN };
+        run.accepts_further_tests() && run.wait_for_further_test(longest_pause).await
     }
 
     async fn follow(&mut self) -> Result<WatchEnd, Error> {

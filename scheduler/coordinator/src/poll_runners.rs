@@ -67,7 +67,7 @@ impl<P: Backend> Run<P> {
         self.absences.update(&mut runners);
         if P::IS_ONE_MACHINE {
             // Mark any runners beyond the wanted number as `Unexpected`. A forged report file could pose as one.
-            self.slots.assign(&mut runners, self.quorum.wanted);
+            self.slots.assign(&mut runners, self.settings.quorum.wanted);
         }
         if let [only_runner] = &runners[..]
             && let Some(plan) = &mut self.outcome.plan
@@ -167,7 +167,7 @@ impl<P: Backend> Run<P> {
                 "stopping {runners}, then teardown(); press Ctrl-C again to stop immediately"
             ));
         }
-        self.notify_in_background(RunMessage::Abort(self.reason_after_signal.clone()));
+        self.notify_in_background(RunMessage::Abort(self.settings.reason_after_signal.clone()));
     }
 
     /// Makes each runner kill k6, after another signal.

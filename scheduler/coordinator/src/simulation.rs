@@ -23,7 +23,7 @@ use results::{Finding, Verdict};
 use tokio::runtime;
 use tokio::time::{sleep, sleep_until, timeout};
 
-use crate::{Quorum, Run, StageOptions, WaitFor, machine_now};
+use crate::{Quorum, Run, RunSettings, StageOptions, StageStart, machine_now};
 use history::{History, Scheduler};
 use modelled_cluster::{Cluster, Connection, Test};
 
@@ -125,7 +125,7 @@ async fn run_scheduler(
     connection.wait_for_store().await;
     let options = history.stage_options();
     let quorum = Quorum::new(&options, history.wanted).expect("it is valid");
-    let mut run = Run::new(connection, quorum, options, Signals::listen());
+    let mut run = Run::new(connection, RunSettings::new(options, quorum), Signals::listen());
     let killing = async {
         match scheduler.killed_at {
             Some(killed_at) => sleep_until(began + killed_at).await,
@@ -148,9 +148,10 @@ async fn run_scheduler(
 /// What `tminus start --wait` does, without its output.
 async fn run_tests(run: &mut Run<Connection>, mut stage: Stage) -> (Vec<SeenTest>, Verdict) {
     let mut tests = Vec::new();
+    let mut fixed_start = run.settings.options.at;
     let mut last = loop {
-        run.start_and_follow(&stage, WaitFor::AllEnded, Box::new(|_, _| {}))
-            .await;
+        let start = StageStart { at: fixed_start.take(), ..StageStart::new(stage.clone()) };
+        run.start_and_follow(&start, Box::new(|_, _| {})).await;
         let summary = results::samples::summary(&run.outcome);
         tests.push(SeenTest {
             plan: run.outcome.plan.clone(),
@@ -177,7 +178,7 @@ async fn run_tests(run: &mut Run<Connection>, mut stage: Stage) -> (Vec<SeenTest
         started: last.started,
         after_k6: run.after_k6.clone(),
         was_stopped: run.was_stopped_after_test(),
-        wanted_tests: run.options.tests,
+        wanted_tests: run.settings.options.tests,
     };
     let judged = Vec::from_iter(tests.iter().map(|test| JudgedTest {
         verdict: test.verdict,

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use coordinator::{Backend, Run};
+use coordinator::{Backend, Requirements, Run};
 use kubernetes::observe::Observation;
 use model::{Error, Stage, StageKind, check};
 use program::units::counted;
@@ -47,26 +47,26 @@ pub fn check_gates(
     target: &Observation,
 ) -> Result<(), Error> {
     check_target_thresholds(options, target.is_wanted())?;
-    let most_tests = if run.backend.is_single_job() && !run.is_trial() {
+    let most_tests = if run.backend().is_single_job() && !run.is_trial() {
         MOST_TESTS
     } else {
         1
     };
     check(
-        run.options.tests <= Some(most_tests),
+        run.settings().options.tests <= Some(most_tests),
         format!(
             "this run can have at most {}: --tests is for a command of `tminus local`, or a single Job without --find-limit, that calls `k6 run` several times",
             counted(most_tests, "test")
         ),
     )?;
     // Agents that others have started may have a cut of their own.
-    let cut_of_agents = run.backend.starts_agents().then_some(Duration::ZERO);
+    let cut_of_agents = run.backend().starts_agents().then_some(Duration::ZERO);
     match stages.iter().find(|stage| stage.kind == StageKind::Main) {
         Some(main) => {
             check_baselines(options, Some(&main.name), options.skip_first.or(cut_of_agents))
         }
         None => {
-            if run.options.tests.is_some() {
+            if run.settings().options.tests.is_some() {
                 warn!(
                     "--tests has no effect here: give it to the command that starts the main test"
                 );
@@ -120,8 +120,24 @@ pub fn check_baselines_of_search(options: &ResultOptions, stage: &str) -> Result
     check_baselines(options, Some(stage), Some(options.skip_first.unwrap_or_default()))
 }
 
+/// What the coordinator checks once the runners have read their script.
+///
+/// `wait`: whether the main test is followed to its end.
+pub fn requirements(options: &ResultOptions, wait: bool) -> Requirements {
+    Requirements {
+        skip_first: options.skip_first,
+        needs_planned_iterations: options.min_load.is_some() && wait,
+        scripts_of_baselines: scripts_of_baselines(options),
+        contents_of_baselines: options
+            .baselines
+            .iter()
+            .filter_map(|run| run.file.tminus.tested.as_ref()?.content.clone())
+            .collect(),
+    }
+}
+
 /// The scripts of each run of `--baseline`, if `--baseline-fail` needs one of them. Empty if any script will do.
-pub fn scripts_of_baselines(options: &ResultOptions) -> Vec<BTreeSet<String>> {
+fn scripts_of_baselines(options: &ResultOptions) -> Vec<BTreeSet<String>> {
     let usable = options.baselines.iter().filter(|run| run.flaw.is_none());
     let mut scripts = Vec::from_iter(usable.map(|run| run.file.scripts()));
     if options.baseline_fail.is_none()

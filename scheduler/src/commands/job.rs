@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
-use coordinator::{Quorum, Run, StageOptions, Supervisor};
+use coordinator::{CONTAINERS_END_WITHIN, Quorum, Run, RunSettings, StageOptions, Supervisor};
 use futures_util::future::join_all;
 use kubernetes::jobs::{Jobs, Member};
 use kubernetes::observe::{Observation, ObservedCluster};
@@ -92,23 +92,29 @@ pub async fn start_jobs(mut start: JobStart, mut signals: Signals) -> Result<Run
     let target = Observation::start(&start.target, &clusters).await;
     let rules = Rules::of_jobs(&jobs, start.runners, &start.options, start.sharing);
     jobs.keep_finished_jobs();
-    let mut run = Run::new(jobs, quorum, start.options.stage, signals);
-    run.rules = Some(rules.to_json());
-    run.settings = Some(settings);
-    run.supervisor = start.supervisor;
-    if start.options.given.has("max-wait") {
-        run.longest_pause = run.longest_pause.max(run.options.max_wait);
-    }
-    run.reason_after_signal = start.reason_after_signal;
+    let longest_pause = if start.options.given.has("max-wait") {
+        CONTAINERS_END_WITHIN.max(start.options.stage.max_wait)
+    } else {
+        CONTAINERS_END_WITHIN
+    };
+    let run_settings = RunSettings {
+        options: start.options.stage,
+        quorum,
+        supervisor: start.supervisor,
+        rules: Some(rules.to_json()),
+        for_runners: Some(settings),
+        reason_after_signal: start.reason_after_signal,
+        longest_pause,
+    };
+    let mut run = Run::new(jobs, run_settings, signals);
     let options = &start.options.result;
     let mut ended =
         start_stages(&mut run, options, &started_by_others, &stages, start.wait, &target).await?;
 
-    if let Some(Error::Silent(_) | Error::LoginExpired | Error::NotStopped) = &run.outcome.error {
+    if let Some(Error::Silent(_) | Error::LoginExpired | Error::NotStopped) = &run.outcome().error {
         // The runners stopped reporting (`Silent`), or did not confirm an abort (`NotStopped`). They may still be
         // generating load, so leave the Job running.
-        // `run.backend` contains the Jobs, and this returns the command-line options that select them.
-        let to_find = run.backend.options_to_find();
+        let to_find = run.backend().options_to_find();
         print_error_line(format_args!(
             "to watch the run: tminus status{to_find} --watch\n\
              to get its result: tminus start{to_find} --wait\n\
@@ -121,17 +127,17 @@ pub async fn start_jobs(mut start: JobStart, mut signals: Signals) -> Result<Run
     if !has_followed_main_test && !ended.was_cut_short {
         return Ok(ended.show(options));
     }
-    if run.outcome.error.is_some() {
+    if run.outcome().error.is_some() {
         // The error alone decides the verdict, and a pipeline that was cancelled has no time to wait for the pods.
         let end = ended.show(options);
-        run.backend.let_jobs_expire().await;
+        run.backend_mut().let_jobs_expire().await;
         end_jobs(&mut run).await;
         return Ok(end);
     }
     end_jobs(&mut run).await;
     ended.add_ends_of_commands(findings_of_pods(&run));
     let end = ended.show(options);
-    run.backend.let_jobs_expire().await;
+    run.backend_mut().let_jobs_expire().await;
     Ok(end)
 }
 

@@ -28,10 +28,10 @@ pub const ENDED_WITHIN: Duration = Duration::from_secs(25);
 /// Waits for the pods of all Jobs together, and ends each Job that does not end by itself. A signal ends the wait.
 pub async fn end_jobs(run: &mut Run<Jobs>) {
     if run
-        .backend
+        .backend()
         .members()
         .iter()
-        .any(|member| was_ended_by_deadline(&run.outcome, &member.watched))
+        .any(|member| was_ended_by_deadline(run.outcome(), &member.watched))
     {
         print_error_line("the Job's `activeDeadlineSeconds` ended its pods: raise it");
     }
@@ -47,8 +47,8 @@ pub async fn end_jobs(run: &mut Run<Jobs>) {
     if run.unless_cancelled(end_all).await.is_some() {
         return;
     }
-    for member in run.backend.members() {
-        if !ends_by_itself(&run.outcome, member) {
+    for member in run.backend().members() {
+        if !ends_by_itself(run.outcome(), member) {
             print_error_line(format_args!(
                 "not waiting for the pods. To stop them: {}",
                 command_to_delete(member)
@@ -137,11 +137,11 @@ pub fn command_to_delete(member: &Member) -> String {
 
 /// What only the pods show after the test. Skips runners that are already in `after_k6`.
 pub fn findings_of_pods(run: &Run<Jobs>) -> Vec<(RunnerName, AfterK6)> {
-    let known = BTreeSet::from_iter(run.after_k6.iter().map(|(name, _)| name));
-    let mut runners = Vec::from_iter(&run.outcome.runners);
-    runners.retain(|runner| run.outcome.has_taken_part(runner) && !known.contains(&runner.name));
+    let known = BTreeSet::from_iter(run.after_k6().iter().map(|(name, _)| name));
+    let mut runners = Vec::from_iter(run.outcome().runners.iter());
+    runners.retain(|runner| run.outcome().has_taken_part(runner) && !known.contains(&runner.name));
     let mut findings = Vec::new();
-    for member in run.backend.members() {
+    for member in run.backend().members() {
         let Ok((job, pods)) = member.watched.job_and_pods() else { continue };
         for pod in pods {
             let finding = if containers_with_second_load(&pod).is_empty() {

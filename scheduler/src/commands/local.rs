@@ -17,7 +17,7 @@ use std::rc::Rc;
 use std::{env, fs};
 
 use chrono::Local;
-use coordinator::{Quorum, Run, Supervisor};
+use coordinator::{Quorum, Run, RunSettings, Supervisor};
 use kubernetes::observe::Observation;
 use model::{Error, check};
 use program::find_k6::{find_k6, warning_of_repeated_script};
@@ -125,8 +125,8 @@ async fn run_stages(
     let quorum = Quorum::new(&options.test.stage, runner_count(&options)?)?;
     let signals = Signals::listen();
     let machine = Machine::for_local(&options, directory)?;
-    let mut run = Run::new(machine, quorum, options.test.stage, signals);
-    run.supervisor = supervisor;
+    let settings = RunSettings { supervisor, ..RunSettings::new(options.test.stage, quorum) };
+    let mut run = Run::new(machine, settings, signals);
     let wait_for_end = true;
     // `--observe` needs a cluster.
     let no_target = Observation::default();

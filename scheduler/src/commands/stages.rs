@@ -1,9 +1,8 @@
 //! Starts a run's stages one after another.
 
-use std::mem;
 use std::rc::Rc;
 
-use coordinator::{Backend, Others, ProgressHook, Run, WaitFor, outcome_before_start};
+use coordinator::{Backend, Others, Run, StageStart, WaitFor, outcome_before_start};
 use kubernetes::observe::Observation;
 use model::{AfterK6, Error, Outcome, Stage, StageKind, Status, on_file};
 use program::terminal::print_error_line;
@@ -15,7 +14,7 @@ use results::{
     assess_runners, judge, metrics_for_script, summarize_not_started,
 };
 
-use super::before_load::{check_gates, scripts_of_baselines};
+use super::before_load::{check_gates, requirements};
 use super::stage_result::{Course, Extras, StageResult, results_directory, write_files};
 use super::suite::Suite;
 use crate::live_view;
@@ -122,44 +121,43 @@ pub async fn start_stages(
     wait: bool,
     target: &Observation,
 ) -> Result<UnshownRun, Error> {
-    let wanted_tests = options.wanted_tests.or(run.options.tests);
+    let wanted_tests = options.wanted_tests.or(run.settings().options.tests);
     let options = &ResultOptions { wanted_tests, ..options.clone() };
     check_gates(run, options, stages, target)?;
-    run.skip_first = options.skip_first;
-    run.needs_planned_iterations = options.min_load.is_some() && wait;
-    run.contents_of_baselines = options
-        .baselines
-        .iter()
-        .filter_map(|run| run.file.tminus.tested.as_ref()?.content.clone())
-        .collect();
     // Remove an earlier run's results. `prepare_results` does that only for stages that are known in advance.
     for stage in stages {
-        if let Some(directory) = results_directory(options, &stage.name, run.backend.names(stage)) {
+        if let Some(directory) = results_directory(options, &stage.name, run.backend().names(stage))
+        {
             // If this fails, writing the new result fails too, and reports why.
             let _ = report::remove_old(&directory);
         }
     }
 
+    let start_of = |stage: &Stage| StageStart {
+        requirements: requirements(options, wait),
+        ..StageStart::new(stage.clone())
+    };
     let mut earlier = Vec::new();
     let mut goes_on = true;
-    // `--at` is for the first stage that this command starts.
-    let fixed_start = run.options.at.take();
     for StartedStage { stage, was_judged, has_ended_run } in started_by_others {
+        let start = start_of(stage);
         if *was_judged {
-            let summary = judge_again(run, options, stage).await;
+            let summary = judge_again(run, options, &start).await;
             // The other command has decided whether the run goes on after a failure.
             goes_on = !(summary.verdict().has_failed() && *has_ended_run);
             earlier.push(Rc::new(summary));
         } else {
-            goes_on = run_earlier_stage(run, options, stage, target, &mut earlier).await?;
+            goes_on = run_earlier_stage(run, options, &start, target, &mut earlier).await?;
         }
     }
-    run.options.at = fixed_start;
 
+    // `--at` is for the first stage that this command starts.
+    let mut fixed_start = run.settings().options.at;
     let (last_stage, earlier_stages) = stages.split_last().expect("a run has a stage");
     for stage in earlier_stages {
         if goes_on {
-            goes_on = run_earlier_stage(run, options, stage, target, &mut earlier).await?;
+            let start = StageStart { at: fixed_start.take(), ..start_of(stage) };
+            goes_on = run_earlier_stage(run, options, &start, target, &mut earlier).await?;
         } else if !run.is_trial() {
             write_files(&not_started(run, stage, &earlier).summary, options).print();
         }
@@ -181,15 +179,16 @@ pub async fn start_stages(
     } else {
         WaitFor::AllStarted
     };
-    let start = StageStart { stage: last_stage, wait_for, earlier: &earlier };
-    let first_test = run_stage(run, options, &start, target).await?;
+    let start = StageStart { at: fixed_start, wait_for, ..start_of(last_stage) };
+    let first_test = run_stage(run, options, &start, &earlier, target).await?;
     let (last, suite) = run_further_tests(run, options, last_stage, first_test, target).await?;
     let was_cut_short = if is_main_test {
-        were_runners_stopped(&run.outcome)
+        were_runners_stopped(run.outcome())
     } else {
         !can_go_on(run, &last.summary).await
     };
-    let is_failure_accepted = !is_main_test && run.options.on_failure == Some(Others::Continue);
+    let is_failure_accepted =
+        !is_main_test && run.settings().options.on_failure == Some(Others::Continue);
     Ok(UnshownRun { earlier, last, suite, was_cut_short, is_failure_accepted })
 }
 
@@ -201,16 +200,21 @@ async fn run_further_tests(
     mut test: StageResult,
     target: &Observation,
 ) -> Result<(StageResult, Option<Suite>), Error> {
-    if !test.has_further_test && !run.outcome.is_in_suite() {
+    if !test.has_further_test && !run.outcome().is_in_suite() {
         return Ok((test, None));
     }
-    let mut suite = Suite::new(run.backend.test_name());
+    let mut suite = Suite::new(run.backend().test_name());
     let mut stage = first_stage.clone();
     while test.has_further_test {
         suite.show_test(test, run, options);
         stage = stage.next_test();
-        let start = StageStart { stage: &stage, wait_for: WaitFor::AllEnded, earlier: &[] };
-        test = run_stage(run, &suite.options_of_next_test(options), &start, target).await?;
+        let options_of_test = suite.options_of_next_test(options);
+        let wait = true;
+        let start = StageStart {
+            requirements: requirements(&options_of_test, wait),
+            ..StageStart::new(stage.clone())
+        };
+        test = run_stage(run, &options_of_test, &start, &[], target).await?;
     }
     let summary = suite.show_test(test, run, options);
     Ok((
@@ -223,14 +227,13 @@ async fn run_further_tests(
 async fn run_earlier_stage(
     run: &mut Run<impl Backend>,
     options: &ResultOptions,
-    stage: &Stage,
+    start: &StageStart,
     target: &Observation,
     earlier: &mut Vec<Rc<Summary>>,
 ) -> Result<bool, Error> {
-    let start = StageStart { stage, wait_for: WaitFor::AllEnded, earlier: &[] };
     let is_last = false;
     let summary = Rc::new(
-        run_stage(run, options, &start, target)
+        run_stage(run, options, start, &[], target)
             .await?
             .show(options, is_last),
     );
@@ -242,30 +245,18 @@ async fn run_earlier_stage(
 async fn judge_again(
     run: &mut Run<impl Backend>,
     options: &ResultOptions,
-    stage: &Stage,
+    start: &StageStart,
 ) -> Summary {
-    let start = StageStart { stage, wait_for: WaitFor::AllEnded, earlier: &[] };
-    start_and_follow(run, &start, Box::new(|_outcome, _activity| {})).await;
-    // It is part of the current run, and not left over from an earlier one.
-    run.outcome.is_old = false;
+    run.start_and_follow(start, Box::new(|_outcome, _activity| {}))
+        .await;
+    run.mark_as_current();
     let mut summary =
-        judge_stage(run, options, &start, &Observation::default(), &History::default()).await;
+        judge_stage(run, options, start, &[], &Observation::default(), &History::default()).await;
     // The other command has already waited for the containers.
     let has_waited = true;
     run.read_ends_of_commands(has_waited).await;
-    summary.add_ends_of_commands(&run.after_k6);
+    summary.add_ends_of_commands(run.after_k6());
     summary
-}
-
-async fn start_and_follow(run: &mut Run<impl Backend>, start: &StageStart<'_>, hook: ProgressHook) {
-    let on_failure = run.options.on_failure;
-    if start.stage.may_miss_thresholds {
-        // Otherwise, a threshold with abortOnFail would abort the whole run.
-        run.options.on_failure = Some(Others::Continue);
-    }
-    run.start_and_follow(start.stage, start.wait_for, hook)
-        .await;
-    run.options.on_failure = on_failure;
 }
 
 fn were_runners_stopped(outcome: &Outcome) -> bool {
@@ -276,14 +267,14 @@ fn were_runners_stopped(outcome: &Outcome) -> bool {
 async fn can_go_on(run: &Run<impl Backend>, summary: &Summary) -> bool {
     let has_failed = summary.verdict() == Verdict::Failed(ExitReason::ThresholdFailed)
         || run.have_too_many_failed()
-        || !run.outcome.refusals().is_empty();
-    let is_failure_accepted = run.options.on_failure == Some(Others::Continue);
-    if were_runners_stopped(&run.outcome) {
+        || !run.outcome().refusals().is_empty();
+    let is_failure_accepted = run.settings().options.on_failure == Some(Others::Continue);
+    if were_runners_stopped(run.outcome()) {
         return false;
     }
     if run.is_cancelled() {
         // This command may exit now, and no pod must be left waiting for the next stage.
-        run.abort(run.reason_after_signal.clone()).await;
+        run.abort(run.settings().reason_after_signal.clone()).await;
     }
     if !has_failed || is_failure_accepted {
         return true;
@@ -291,11 +282,11 @@ async fn can_go_on(run: &Run<impl Backend>, summary: &Summary) -> bool {
     let why = format!("stage {} failed, so no other stage starts", summary.stage);
     // No option lets a pod go on after a failed init container.
     let has_command_failed = run
-        .after_k6
+        .after_k6()
         .iter()
         .any(|(_runner, after)| matches!(after, AfterK6::Failed(_) | AfterK6::Refused(_)));
     let have_pods_failed =
-        run.outcome.is_in_cluster && (has_command_failed || run.outcome.is_start_only());
+        run.outcome().is_in_cluster && (has_command_failed || run.outcome().is_start_only());
     let advice = if have_pods_failed {
         ""
     } else {
@@ -306,31 +297,26 @@ async fn can_go_on(run: &Run<impl Backend>, summary: &Summary) -> bool {
     false
 }
 
-/// Which stage to start, and how.
-struct StageStart<'a> {
-    stage: &'a Stage,
-    wait_for: WaitFor,
-    /// The results that this stage's verdict includes.
-    earlier: &'a [Rc<Summary>],
-}
-
 /// Runs one stage, from the start of its agents to their end.
+///
+/// `earlier`: the results that this stage's verdict includes.
 async fn run_stage(
     run: &mut Run<impl Backend>,
     options: &ResultOptions,
-    start: &StageStart<'_>,
+    start: &StageStart,
+    earlier: &[Rc<Summary>],
     target: &Observation,
 ) -> Result<StageResult, Error> {
-    run.scripts_of_baselines = scripts_of_baselines(options);
-    run.backend.start_agents(start.stage)?;
-    let directory = results_directory(options, &start.stage.name, run.backend.names(start.stage));
+    run.backend_mut().start_agents(&start.stage)?;
+    let directory =
+        results_directory(options, &start.stage.name, run.backend().names(&start.stage));
     let hook = live_view::progress_hook(run, directory, target, options.is_output_of_k6);
-    start_and_follow(run, start, hook).await;
+    run.start_and_follow(start, hook).await;
 
     let mut history = History::of_options(options);
     // An earlier command may have saved this very result, which must not be compared with itself, or count twice.
-    let is_in_history = remove_from_history(&mut history, &run.outcome);
-    let mut summary = judge_stage(run, options, start, target, &history).await;
+    let is_in_history = remove_from_history(&mut history, run.outcome());
+    let mut summary = judge_stage(run, options, start, earlier, target, &history).await;
     let script_summaries = call_handle_summaries(run, &summary).await;
     let mut has_further_test = false;
     match start.wait_for {
@@ -342,8 +328,8 @@ async fn run_stage(
         WaitFor::AllStarted => run.abort_after_error().await,
     }
     // How a suite's script ends says nothing about its last test.
-    if !run.outcome.is_in_suite() {
-        summary.add_ends_of_commands(&run.after_k6);
+    if !run.outcome().is_in_suite() {
+        summary.add_ends_of_commands(run.after_k6());
     }
     if run.is_trial() {
         return Ok(StageResult { summary, course: Course::Trial, has_further_test });
@@ -351,7 +337,7 @@ async fn run_stage(
     let extras = Extras {
         history: (summary.has_results() && !is_in_history).then_some(history),
         script_summaries,
-        logs: run.backend.finish_output(),
+        logs: run.backend_mut().finish_output(),
     };
     Ok(StageResult { summary, course: Course::Followed(Box::new(extras)), has_further_test })
 }
@@ -360,7 +346,8 @@ async fn run_stage(
 async fn judge_stage(
     run: &mut Run<impl Backend>,
     options: &ResultOptions,
-    start: &StageStart<'_>,
+    start: &StageStart,
+    earlier: &[Rc<Summary>],
     target: &Observation,
     history: &History,
 ) -> Summary {
@@ -368,10 +355,14 @@ async fn judge_stage(
     if target.is_wanted() && start.wait_for == WaitFor::AllEnded {
         assessment.target = target_activity(run, &assessment, target).await;
     }
-    let mut context = context(&run.outcome, &assessment, options, history, start.earlier);
+    let mut context = context(run.outcome(), &assessment, options, history, earlier);
     context.is_split = run.is_split();
-    let mut summary = judge(&run.outcome, assessment, &context);
-    summary.excuse_allowed_failures(start.stage, &run.outcome, run.options.min_runners);
+    let mut summary = judge(run.outcome(), assessment, &context);
+    summary.excuse_allowed_failures(
+        &start.stage,
+        run.outcome(),
+        run.settings().options.min_runners,
+    );
     summary.excuse_replaced_runners(&run.replaced_runners());
     if let Some(start_only) = &mut summary.start_only {
         start_only.command_for_log = command_for_log(run);
@@ -381,17 +372,17 @@ async fn judge_stage(
 
 /// Shows the log of a runner that has failed, or else of any other.
 fn command_for_log(run: &Run<impl Backend>) -> Option<String> {
-    let mut runners = Vec::from_iter(&run.outcome.runners);
+    let mut runners = Vec::from_iter(run.outcome().runners.iter());
     // Without a report, its container may never have started.
     runners.retain(|runner| runner.report.is_some() && !runner.was_removed);
     runners.sort_by_key(|runner| {
         let has_failed =
             matches!(&runner.status, Status::Ended(end) if ![0, exit::ABORTED].contains(&end.code));
-        (!run.outcome.has_taken_part(runner), !has_failed)
+        (!run.outcome().has_taken_part(runner), !has_failed)
     });
     runners.iter().find_map(|runner| {
-        run.backend
-            .command_for_log(&runner.name, &run.outcome.stage)
+        run.backend()
+            .command_for_log(&runner.name, &run.outcome().stage)
     })
 }
 
@@ -414,11 +405,11 @@ async fn target_activity(
     assessment: &Assessment,
     target: &Observation,
 ) -> Option<TargetActivity> {
-    let test_period = assessment.time_of_test(&run.outcome)?;
+    let test_period = assessment.time_of_test(run.outcome())?;
     // Metrics lag behind. Waiting for them after a warm-up would delay the main test.
-    if run.outcome.is_main_test() {
+    if run.outcome().is_main_test() {
         // After an abort, the user wants the result at once.
-        let ran_to_end = run.outcome.error.is_none();
+        let ran_to_end = run.outcome().error.is_none();
         let fetch_last_metrics = async {
             if ran_to_end {
                 target.wait_for_last_metrics(&test_period).await;
@@ -428,7 +419,7 @@ async fn target_activity(
         run.wait_unless_stopped("waiting for the target's last metrics", fetch_last_metrics)
             .await;
     }
-    target.recording().has_missed_start = run.outcome.was_under_way;
+    target.recording().has_missed_start = run.outcome().was_under_way;
     let activity = TargetActivity::new(&target.recording(), &test_period);
     if run.is_trial() {
         // The log does not show a trial's result, so its notes would go unseen.
@@ -458,14 +449,13 @@ async fn call_handle_summaries(
 
 /// Evaluates the runners of a finished stage.
 fn assess(run: &mut Run<impl Backend>, wait_for: WaitFor) -> Assessment {
-    // Move the results out of the run instead of copying them, because many runners' results may need a gigabyte.
-    let mut results = mem::take(&mut run.outcome.reported.results);
+    let mut results = run.take_results();
     let were_followed_to_end = wait_for == WaitFor::AllEnded;
     if !were_followed_to_end {
         // A short test's results may have arrived already. Ignore them, so that the outcome does not depend on timing.
         results.clear();
     }
-    assess_runners(&run.outcome, results, were_followed_to_end)
+    assess_runners(run.outcome(), results, were_followed_to_end)
 }
 
 /// What the options demand of a stage, and the earlier runs to compare it with.
@@ -508,7 +498,7 @@ fn context<'a>(
 
 /// The result of a stage that did not start because the last of the `earlier` ones failed.
 fn not_started(run: &Run<impl Backend>, stage: &Stage, earlier: &[Rc<Summary>]) -> StageResult {
-    let outcome = outcome_before_start(&run.backend, stage, run.outcome.wanted, &run.options);
+    let outcome = outcome_before_start(run.backend(), stage, run.settings());
     let course = if run.is_trial() { Course::Trial } else { Course::NotStarted };
     StageResult {
         summary: summarize_not_started(&outcome, earlier),

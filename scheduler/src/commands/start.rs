@@ -1,6 +1,6 @@
 //! `start`: waits for runners that this program did not create, and starts them.
 
-use coordinator::{Quorum, Run};
+use coordinator::{Quorum, Run, RunSettings};
 use kubernetes::observe::Observation;
 use model::{Error, Stage, check};
 use nix::unistd::gethostname;
@@ -56,12 +56,14 @@ pub async fn start(options: StartOptions) -> Result<ExitReason, Error> {
             rules.pass_on_start_only(&mut test)?;
         }
         let rules = Rules::without_jobs(&test, sharing);
-        let settings = test.settings_to_hand_over(sharing, runners);
         let quorum = Quorum::new(&test.stage, runners)?;
-        let mut run = Run::new(machine, quorum, test.stage, signals);
-        run.rules = Some(rules.to_json());
-        run.settings = Some(settings);
-        run.reason_after_signal = reason_after_signal();
+        let settings = RunSettings {
+            rules: Some(rules.to_json()),
+            for_runners: Some(test.settings_to_hand_over(sharing, runners)),
+            reason_after_signal: reason_after_signal(),
+            ..RunSettings::new(test.stage, quorum)
+        };
+        let mut run = Run::new(machine, settings, signals);
         let no_target = Observation::default();
         // There is no Job that lists the runners' stages, so assume that they have none besides these.
         let stages = Stage::named(&stages);

@@ -35,7 +35,7 @@ impl Suite {
         options: &ResultOptions,
     ) -> Summary {
         let number = self.tests.len() + 1;
-        let script = run.outcome.name_of_script();
+        let script = run.outcome().name_of_script();
         test.summary.stage_label = test_label(number, &script);
         if !run.is_closed() {
             test.summary.mark_as_current();
@@ -50,9 +50,9 @@ impl Suite {
             .push(TestOfCommand::new(number, script, has_gates, TestEnd::Run(&summary)));
         self.end = SuiteEnd {
             started: summary.started,
-            after_k6: run.after_k6.clone(),
+            after_k6: run.after_k6().to_vec(),
             was_stopped: run.was_stopped_after_test(),
-            wanted_tests: run.options.tests,
+            wanted_tests: run.settings().options.tests,
         };
         summary
     }

@@ -25,9 +25,9 @@ const SHARE_PLAN_TIMEOUT: Duration = Duration::from_secs(30);
 impl<P: Backend> Run<P> {
     /// Publishes the plan. Returns the plan that applies, which may be another scheduler's. `None` if the caller must
     /// try again, because the runners' time is not known yet or the API server does not answer in time.
-    pub async fn publish_plan(&self, wait_for: WaitFor) -> Result<Option<Plan>, Error> {
+    pub async fn publish_plan(&self) -> Result<Option<Plan>, Error> {
         // Do this before reading the time, so that it does not shorten the lead.
-        let offsets = if self.options.no_interleave {
+        let offsets = if self.settings.options.no_interleave {
             Offsets::default()
         } else {
             interleave::choose_offsets(&self.outcome.runners)
@@ -36,9 +36,9 @@ impl<P: Backend> Run<P> {
             return Ok(None);
         };
         // The lead is the time from now until the start.
-        let lead = self.options.lead.max(LEAST_LEAD);
+        let lead = self.settings.options.lead.max(LEAST_LEAD);
         let start_at = self.choose_start_time(now, lead)?;
-        let plan = self.make_plan(start_at, offsets, wait_for);
+        let plan = self.make_plan(start_at, offsets);
         let stage = &self.outcome.stage;
         info!(%stage, start_at = %plan.start_at, runners = plan.runners, "plan");
 
@@ -52,7 +52,7 @@ impl<P: Backend> Run<P> {
         }
     }
 
-    fn make_plan(&self, start_at: DateTime<Utc>, offsets: Offsets, wait_for: WaitFor) -> Plan {
+    fn make_plan(&self, start_at: DateTime<Utc>, offsets: Offsets) -> Plan {
         let runners = &self.outcome.runners;
         // These runners must not start, because their clocks disagree with the others.
         let mut wrong_clocks = Vec::new();
@@ -61,7 +61,7 @@ impl<P: Backend> Run<P> {
                 wrong_clocks.push(runner.name.clone());
             }
         }
-        let scheduler_judges_thresholds = self.merges_results(wait_for);
+        let scheduler_judges_thresholds = self.merges_results();
         let mut runner_for_summary = None;
         let mut runners_for_script_summaries = Vec::new();
         if self.wants_merged_summary(scheduler_judges_thresholds) {
@@ -79,13 +79,13 @@ impl<P: Backend> Run<P> {
             start_at,
             runners: count_ready(runners),
             late: self.late_policy(),
-            late_tolerance: self.options.late_tolerance,
+            late_tolerance: self.settings.options.late_tolerance,
             scheduler_judges_thresholds,
             wrong_clocks,
             runner_for_teardown: setup_turns::choose_runner_for_teardown(runners),
-            announces_teardown: wait_for == WaitFor::AllEnded,
+            announces_teardown: self.start.wait_for == WaitFor::AllEnded,
             announces_verdict: scheduler_judges_thresholds && self.outcome.is_main_test(),
-            is_start_only: self.options.start_only,
+            is_start_only: self.settings.options.start_only,
             // Only the backend knows this.
             precedes_container: false,
             left_out: left_out(runners),
@@ -95,7 +95,7 @@ impl<P: Backend> Run<P> {
             // Runners can compress the metrics in their reports. Schedulers before 0.5 could not read that.
             reads_packed_metrics: true,
             live_reports: Some(LiveReports {
-                each_second: self.quorum.wanted <= MOST_RUNNERS_FOR_EACH_SECOND,
+                each_second: self.settings.quorum.wanted <= MOST_RUNNERS_FOR_EACH_SECOND,
             }),
             offsets,
         }
@@ -136,7 +136,7 @@ impl<P: Backend> Run<P> {
 
     /// What a runner does if it is not ready at the start time.
     fn late_policy(&self) -> LatePolicy {
-        match self.options.late {
+        match self.settings.options.late {
             Some(late) => late,
             // A runner that is too late for a warm-up can still take part in the next stage.
             None if !self.outcome.is_main_test() => LatePolicy::Skip,

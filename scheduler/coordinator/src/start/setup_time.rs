@@ -15,10 +15,10 @@ const EXTRA_TIME: Duration = Duration::from_secs(5);
 impl<P: Backend> Run<P> {
     /// Whether it is too early for setup(). If so, shows how long it waits. Call this when enough runners are ready.
     pub fn holds_setup_back(&mut self) -> bool {
-        let Some(at) = self.options.at.filter(|_| !self.published.set_up_now) else {
+        let Some(at) = self.start.at.filter(|_| !self.published.set_up_now) else {
             return false;
         };
-        let lead = self.options.lead.max(LEAST_LEAD);
+        let lead = self.settings.options.lead.max(LEAST_LEAD);
         let Some(setup_at) = time_for_setup(&self.outcome.runners, at, lead) else {
             warn_once(
                 "setup() runs now, and not shortly before --at: that needs tminus-agent 0.8 or later",

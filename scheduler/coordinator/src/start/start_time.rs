@@ -15,7 +15,7 @@ impl<P: Backend> Run<P> {
     /// The current time on the runners' clocks. `None` if it is not known yet.
     pub fn now_for_runners(&self) -> Option<DateTime<Utc>> {
         let by_reports = self.time.runners_now(machine_now());
-        if by_reports.is_none() && P::IS_ONE_MACHINE && self.quorum.wanted == 1 {
+        if by_reports.is_none() && P::IS_ONE_MACHINE && self.settings.quorum.wanted == 1 {
             // A runner that is alone on this machine waits for its start time without having measured its clock.
             return Some(machine_now());
         }
@@ -28,7 +28,7 @@ impl<P: Backend> Run<P> {
         now: DateTime<Utc>,
         lead: Duration,
     ) -> Result<DateTime<Utc>, Error> {
-        if let Some(at) = self.options.at {
+        if let Some(at) = self.start.at {
             if at < now + LEAST_LEAD {
                 return Err(Error::TooSoon(at, LEAST_LEAD));
             }

@@ -17,9 +17,7 @@ use crate::early_warnings::{
 };
 use crate::start::interleave;
 use crate::start::quorum::{QuorumDecision, count_awaiting_setup, count_ready};
-use crate::{
-    Backend, ConditionTimer, Others, Publishing, Run, WaitFor, machine_now, progress, setup_turns,
-};
+use crate::{Backend, ConditionTimer, Others, Publishing, Run, machine_now, progress, setup_turns};
 
 /// The progress line appears only after this time, because it is not needed if all runners are ready at once.
 const SHOW_PROGRESS_AFTER: Duration = Duration::from_secs(1);
@@ -70,7 +68,7 @@ struct Gathering {
 impl<P: Backend> Run<P> {
     /// Waits until enough runners are ready, and publishes the plan. Returns the plan that applies, which may be
     /// another scheduler's.
-    pub async fn wait_for_plan(&mut self, wait_for: WaitFor) -> Result<Plan, Error> {
+    pub async fn wait_for_plan(&mut self) -> Result<Plan, Error> {
         // The start time depends on the runners' clocks, and only a fresh report shows what time it is there. Poll once
         // now, so that later polls can tell fresh reports from old ones.
         self.update_runners_and_messages().await?;
@@ -83,7 +81,7 @@ impl<P: Backend> Run<P> {
         self.outcome.is_old = self.outcome.was_under_way && !runners.iter().any(is_active);
         // The message `MaxWait` tells the runners how long this scheduler waits, and each answers with a fresh report.
         // The `select!` below sends it, and keeps resending it in case the ConfigMap that contains it is deleted.
-        let mut sending_max_wait = self.send_max_wait_after(Duration::ZERO, wait_for);
+        let mut sending_max_wait = self.send_max_wait_after(Duration::ZERO);
         let mut gathering = Gathering::default();
         loop {
             self.update_runners_and_messages().await?;
@@ -115,7 +113,7 @@ impl<P: Backend> Run<P> {
             let warnings_of_settings = self.check_settings()?;
             if has_enough_runners {
                 warnings_of_settings.into_iter().for_each(warn_once);
-                if self.needs_planned_iterations {
+                if self.start.requirements.needs_planned_iterations {
                     settings_check::check_planned_iterations(
                         &self.outcome.runners,
                         self.outcome.kind,
@@ -123,17 +121,22 @@ impl<P: Backend> Run<P> {
                 }
                 let content = self.outcome.script_content();
                 if !self
+                    .start
+                    .requirements
                     .contents_of_baselines
                     .iter()
                     .any(|known| Some(&**known) == content)
                 {
-                    settings_check::check_scripts(&self.outcome, &self.scripts_of_baselines)?;
+                    settings_check::check_scripts(
+                        &self.outcome,
+                        &self.start.requirements.scripts_of_baselines,
+                    )?;
                 }
                 repeated_numbers::warnings(&self.outcome)
                     .into_iter()
                     .chain(split_warnings::warnings(&self.outcome))
                     .chain(same_test::warning(&self.outcome))
-                    .chain(repeated_scripts::check(&self.outcome, self.merges_results(wait_for))?)
+                    .chain(repeated_scripts::check(&self.outcome, self.merges_results())?)
                     .for_each(warn_once);
             }
             let needs_setup = !self.have_run_setup(&gathering);
@@ -142,27 +145,27 @@ impl<P: Backend> Run<P> {
             if has_enough_runners && !needs_setup {
                 // `--find-limit` supervises the runs that it starts, and rejects runners that would generate another
                 // load than it asked for.
-                if let Some(supervisor) = &self.supervisor {
+                if let Some(supervisor) = &self.settings.supervisor {
                     supervisor.check_runners(&self.outcome)?;
                 }
                 if gathering.has_read_messages
-                    && let Some(plan) = self.publish_plan(wait_for).await?
+                    && let Some(plan) = self.publish_plan().await?
                 {
                     self.warn_of_runners();
-                    self.warn_of_memory(wait_for);
+                    self.warn_of_memory();
                     return Ok(plan);
                 }
             } else if has_enough_runners && !gathering.is_setup_held_back {
                 self.start_setup().await?;
             }
             // Check this last, so that the stage still starts if `--min-runners` are ready when the time is up.
-            if gathering.waited > self.options.max_wait && !gathering.is_setup_held_back {
-                return Err(Error::TimedOut(self.options.max_wait));
+            if gathering.waited > self.settings.options.max_wait && !gathering.is_setup_held_back {
+                return Err(Error::TimedOut(self.settings.options.max_wait));
             }
             tokio::select! {
                 sent = &mut sending_max_wait => {
                     sent?;
-                    sending_max_wait = self.send_max_wait_after(RENEW_EVERY, wait_for);
+                    sending_max_wait = self.send_max_wait_after(RENEW_EVERY);
                 }
                 result = self.wait_for_next_poll() => result?,
             }
@@ -173,7 +176,7 @@ impl<P: Backend> Run<P> {
     fn check_settings(&self) -> Result<Vec<String>, Error> {
         let outcome = &self.outcome;
         let mut warnings = Vec::new();
-        if let Some(settings) = &self.settings {
+        if let Some(settings) = &self.settings.for_runners {
             if let Some(handed) = self.published.settings.clone() {
                 unheard_settings::check_earlier_settings(outcome.kind.settings(settings), handed)?;
             }
@@ -181,7 +184,7 @@ impl<P: Backend> Run<P> {
                 |runner: &Runner| self.backend.settings_of(&runner.name, outcome, settings);
             warnings = unheard_settings::check_old_agents(&outcome.runners, settings_of)?;
         }
-        if let Some(skipped) = self.skip_first {
+        if let Some(skipped) = self.start.requirements.skip_first {
             settings_check::check_cut(&outcome.runners, outcome.kind, skipped)?;
         }
         Ok(warnings)
@@ -196,10 +199,10 @@ impl<P: Backend> Run<P> {
         } else {
             &gathering.shown_obstacles
         };
-        let mut line = progress::line_before_plan(runners, self.quorum.wanted, said);
+        let mut line = progress::line_before_plan(runners, self.settings.quorum.wanted, said);
         // Ask as if the wait for the last runners had just begun, so that `Wait` means that more may become ready.
         let minimum_ready_for = Duration::ZERO;
-        let verdict = self.quorum.verdict(runners, minimum_ready_for);
+        let verdict = self.settings.quorum.verdict(runners, minimum_ready_for);
         // The result then says why.
         let gives_up_soon = verdict == QuorumDecision::Impossible
             && self.give_up_ended_after() <= GIVE_UP_ENDED_AFTER;
@@ -210,7 +213,11 @@ impl<P: Backend> Run<P> {
         // A log gets a new line only if the text has changed, so add a time that changes every minute. Some build
         // servers end a job that prints nothing for ten minutes.
         if gathering.waited > SHOW_TIME_LEFT_AFTER && may_become_ready {
-            let left = self.options.max_wait.saturating_sub(gathering.waited);
+            let left = self
+                .settings
+                .options
+                .max_wait
+                .saturating_sub(gathering.waited);
             line += &format!("; waiting {}", progress::time_left(left));
         }
         if self.is_queued {
@@ -245,7 +252,7 @@ impl<P: Backend> Run<P> {
                 warn_once(note);
             }
         }
-        if !self.options.no_interleave {
+        if !self.settings.options.no_interleave {
             let runners = &self.outcome.runners;
             let mut notes = interleave::notes_on_old_agents(runners);
             notes.extend(interleave::note_on_bursts(runners));
@@ -256,8 +263,8 @@ impl<P: Backend> Run<P> {
         }
     }
 
-    fn warn_of_memory(&mut self, wait_for: WaitFor) {
-        if self.options.start_only {
+    fn warn_of_memory(&mut self) {
+        if self.settings.options.start_only {
             memory_notes::warnings_of_measuring(&self.outcome.runners)
                 .into_iter()
                 .for_each(warn_once);
@@ -266,7 +273,8 @@ impl<P: Backend> Run<P> {
         for warning in memory_notes::warnings_of_kept_samples(&self.outcome.runners) {
             warn_once(warning);
         }
-        if let Some(note) = memory_notes::note_on_missing_summaries(&self.outcome.runners, wait_for)
+        if let Some(note) =
+            memory_notes::note_on_missing_summaries(&self.outcome.runners, self.start.wait_for)
             && !self.is_trial()
             && self.outcome.is_main_test()
         {
@@ -276,15 +284,16 @@ impl<P: Backend> Run<P> {
 
     /// Returns a future that first waits for `delay`. Then it tells the runners how long this scheduler waits for them,
     /// and that it will announce when to run setup(). Before that, it stores the run's rules and the runners' settings.
-    fn send_max_wait_after(&self, delay: Duration, wait_for: WaitFor) -> Publishing<Published> {
+    fn send_max_wait_after(&self, delay: Duration) -> Publishing<Published> {
         let stage = &self.outcome.stage;
         let send_further_tests = self
             .backend
-            .publish(stage, Message::FurtherTests(self.rule_for_further_tests(wait_for)));
-        let rules = self.rules.clone();
+            .publish(stage, Message::FurtherTests(self.rule_for_further_tests()));
+        let rules = self.settings.rules.clone();
         let send_rules = rules.map(|rules| self.backend.publish(stage, Message::Rules(rules)));
         let settings = self
             .settings
+            .for_runners
             .as_ref()
             .map(|settings| self.outcome.kind.settings(settings));
         let send_settings =
@@ -292,10 +301,11 @@ impl<P: Backend> Run<P> {
         let send_setup_follows = self.backend.publish(stage, Message::SetupFollows);
         // The runners may also have to wait until it is time for setup().
         let until_fixed_start = self
-            .options
+            .start
             .at
             .and_then(|at| (at - machine_now()).to_std().ok());
         let max_wait = self
+            .settings
             .options
             .max_wait
             .saturating_add(until_fixed_start.unwrap_or_default());
@@ -319,8 +329,8 @@ impl<P: Backend> Run<P> {
     /// Whether the runners have finished setup(). Once `--max-wait` is over, `--min-runners` of them are enough.
     fn have_run_setup(&self, gathering: &Gathering) -> bool {
         let runners = &self.outcome.runners;
-        let is_time_up = gathering.waited > self.options.max_wait;
-        let is_minimum_ready = count_ready(runners) >= self.quorum.minimum;
+        let is_time_up = gathering.waited > self.settings.options.max_wait;
+        let is_minimum_ready = count_ready(runners) >= self.settings.quorum.minimum;
         count_awaiting_setup(runners) == 0 || (is_time_up && is_minimum_ready)
     }
 
@@ -346,22 +356,22 @@ impl<P: Backend> Run<P> {
         let ready = count_ready(runners) + count_awaiting_setup(runners);
         let mut minimum_ready_for = gathering
             .minimum_ready_timer
-            .update(ready >= self.quorum.minimum);
-        let is_time_up = gathering.waited > self.options.max_wait;
+            .update(ready >= self.settings.quorum.minimum);
+        let is_time_up = gathering.waited > self.settings.options.max_wait;
         if is_time_up || self.have_all_others_ended(ready) {
             // Start with the runners that are ready, as if the wait for the others were over.
             minimum_ready_for = Duration::MAX;
         }
         // exec.test.abort() in setup() stops the test even if the other runners would be enough.
         let is_aborted = runners.iter().any(Runner::ended_by_script_abort)
-            && self.options.on_failure != Some(Others::Continue);
+            && self.on_failure() != Some(Others::Continue);
         let verdict = if is_aborted {
             QuorumDecision::Impossible
         } else {
-            self.quorum.verdict(runners, minimum_ready_for)
+            self.settings.quorum.verdict(runners, minimum_ready_for)
         };
         if verdict != gathering.last_verdict {
-            info!(?verdict, ready, wanted = self.quorum.wanted, "quorum");
+            info!(?verdict, ready, wanted = self.settings.quorum.wanted, "quorum");
             gathering.last_verdict = verdict;
         }
 
@@ -478,7 +488,7 @@ mod tests {
 
     use super::*;
     use crate::start::quorum::Quorum;
-    use crate::{Messages, Snapshot};
+    use crate::{Messages, RunSettings, Snapshot};
 
     #[derive(Parser)]
     struct Options {
@@ -539,12 +549,9 @@ mod tests {
         let job = QueuedJob::new(directory.path(), in_queue);
         let options = Options::parse_from(["tminus", "--max-wait", "5m"]);
         let quorum = Quorum::new(&options.stage, 1).expect("it is valid");
-        let mut run = Run::new(job, quorum, options.stage, Signals::listen());
+        let mut run = Run::new(job, RunSettings::new(options.stage, quorum), Signals::listen());
         let began = Instant::now();
-        let error = run
-            .wait_for_plan(WaitFor::AllEnded)
-            .await
-            .expect_err("no runner comes");
+        let error = run.wait_for_plan().await.expect_err("no runner comes");
         assert!(matches!(error, Error::Impossible), "{error}");
         assert!(began.elapsed() > in_queue);
     }

@@ -1,0 +1,97 @@
+//! What a command tells the coordinator: once for the whole run, and then for each stage.
+
+use std::collections::BTreeSet;
+use std::rc::Rc;
+use std::time::Duration;
+
+use chrono::{DateTime, Utc};
+use model::{Error, Outcome, Runner, Stage};
+use protocol::StageSettings;
+
+use crate::{CONTAINERS_END_WITHIN, Quorum, STOPPED_BY_SIGNAL, StageOptions};
+
+/// What applies to all stages of a run. It never changes.
+pub struct RunSettings {
+    pub options: StageOptions,
+    pub quorum: Quorum,
+    /// `None` unless the run is a trial of `--find-limit`.
+    pub supervisor: Option<Rc<dyn Supervisor>>,
+    /// What a later scheduler needs in order to give the same verdict. It is stored with each stage.
+    pub rules: Option<String>,
+    /// The main test's settings, to hand over to the runners. None if this program starts their agents itself.
+    pub for_runners: Option<StageSettings>,
+    /// The reason that the runners and any other scheduler get when a signal stops this program.
+    pub reason_after_signal: String,
+    /// How long the main test's containers may take to end, or to come to a further test.
+    pub longest_pause: Duration,
+}
+
+impl RunSettings {
+    pub fn new(options: StageOptions, quorum: Quorum) -> Self {
+        Self {
+            options,
+            quorum,
+            supervisor: None,
+            rules: None,
+            for_runners: None,
+            reason_after_signal: STOPPED_BY_SIGNAL.to_owned(),
+            longest_pause: CONTAINERS_END_WITHIN,
+        }
+    }
+}
+
+/// The hooks with which `--find-limit` controls a *trial*: one of its runs, with part of the script's load.
+pub trait Supervisor {
+    /// Such as `trial 3`.
+    fn title(&self) -> String;
+
+    /// Called when the runners are ready. An error prevents the start.
+    fn check_runners(&self, outcome: &Outcome) -> Result<(), Error>;
+
+    /// Why the runners should stop early. `None` if they should go on. Call this after each poll of them.
+    fn reason_to_stop(&self, runners: &[Runner]) -> Option<String>;
+}
+
+/// Which stage to start, and how.
+#[derive(Debug, Clone)]
+pub struct StageStart {
+    pub stage: Stage,
+    /// The time of `--at`, if that is meant for this stage.
+    pub at: Option<DateTime<Utc>>,
+    pub wait_for: WaitFor,
+    pub requirements: Requirements,
+}
+
+impl StageStart {
+    /// Starts as soon as the runners are ready, and follows them to their end.
+    pub fn new(stage: Stage) -> Self {
+        Self {
+            stage,
+            at: None,
+            wait_for: WaitFor::AllEnded,
+            requirements: Requirements::default(),
+        }
+    }
+}
+
+/// What the scheduler waits for after publishing a stage's start time.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum WaitFor {
+    /// All runners have started their test. The scheduler then gets no results.
+    AllStarted,
+    /// All runners have ended. The scheduler then merges their results, and evaluates the thresholds over all runners.
+    AllEnded,
+}
+
+/// What the main test needs in order to be judged. A stage is refused if its runners show that something is lacking.
+#[derive(Debug, Clone, Default)]
+pub struct Requirements {
+    /// The cut that the main test's runners must make (`--skip-first`).
+    pub skip_first: Option<Duration>,
+    /// Whether the main test must plan a number of iterations (`--min-load`).
+    pub needs_planned_iterations: bool,
+    /// The scripts of each earlier run that may judge the main test (`--baseline-fail`). Empty if any script will do.
+    pub scripts_of_baselines: Vec<BTreeSet<String>>,
+    /// The checksums of these scripts. A script with one of them will do under any name.
+    pub contents_of_baselines: Vec<String>,
+}
