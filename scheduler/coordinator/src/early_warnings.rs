@@ -3,10 +3,143 @@
 //! In: what the ready runners report about their script and settings. Out: warnings, or a refusal to start.
 
 pub mod memory_notes;
-pub mod repeated_numbers;
-pub mod repeated_scripts;
-pub mod same_test;
-pub mod service_links;
-pub mod settings_check;
-pub mod split_warnings;
+mod repeated_numbers;
+mod repeated_scripts;
+mod same_test;
+mod service_links;
+mod settings_check;
+mod split_warnings;
 pub mod unheard_settings;
+
+use std::sync::Once;
+
+use model::{Error, Runner, StageKind};
+use program::warn_once;
+
+use crate::start::interleave;
+use crate::start::start_decision::Decision;
+use crate::{Backend, Run, setup_turns};
+use service_links::note_on_service_links;
+
+impl<P: Backend> Run<P> {
+    /// Fails if the stage must not start, and warns of what may surprise the user. The closer `decision` is to the start,
+    /// the more can be checked.
+    pub(crate) fn check_before_start(
+        &self,
+        decision: Decision,
+        has_read_messages: bool,
+    ) -> Result<(), Error> {
+        if has_read_messages {
+            same_test::check(&self.outcome)?;
+        }
+        match decision {
+            Decision::GiveUp(_) => Ok(()),
+            // Warnings wait for the quorum, so that each names all of its runners.
+            Decision::WaitForRunners => self.check_settings().map(|_warnings| ()),
+            Decision::WaitForSetupTime | Decision::RunSetup => self.check_test(),
+            Decision::WaitForMessages | Decision::Publish => {
+                self.check_test()?;
+                self.check_load_of_trial()
+            }
+        }
+    }
+
+    /// Checks the settings and the script, once enough runners have read them.
+    fn check_test(&self) -> Result<(), Error> {
+        let outcome = &self.outcome;
+        self.check_settings()?.into_iter().for_each(warn_once);
+        settings_check::check_requirements(outcome, &self.start.requirements)?;
+        repeated_numbers::warnings(outcome)
+            .into_iter()
+            .chain(split_warnings::warnings(outcome))
+            .chain(same_test::warning(outcome))
+            .chain(repeated_scripts::check(outcome, self.merges_results())?)
+            .for_each(warn_once);
+        Ok(())
+    }
+
+    /// Fails if a runner would not apply the settings. Returns warnings if one may not.
+    fn check_settings(&self) -> Result<Vec<String>, Error> {
+        let outcome = &self.outcome;
+        let mut warnings = Vec::new();
+        if let Some(settings) = &self.settings.for_runners {
+            if let Some(handed) = self.published.settings.clone() {
+                unheard_settings::check_earlier_settings(outcome.kind.settings(settings), handed)?;
+            }
+            let settings_of =
+                |runner: &Runner| self.backend.settings_of(&runner.name, outcome, settings);
+            warnings = unheard_settings::check_old_agents(&outcome.runners, settings_of)?;
+        }
+        if let Some(skipped) = self.start.requirements.skip_first {
+            settings_check::check_cut(&outcome.runners, outcome.kind, skipped)?;
+        }
+        Ok(warnings)
+    }
+
+    /// Fails if the runners would generate another load than `--find-limit` has asked for.
+    fn check_load_of_trial(&self) -> Result<(), Error> {
+        match &self.settings.supervisor {
+            Some(supervisor) => supervisor.check_runners(&self.outcome),
+            None => Ok(()),
+        }
+    }
+
+    /// Says what the user must know about the runners, once it is certain which of them start.
+    pub(crate) fn warn_after_publishing(&mut self) {
+        self.warn_of_runners();
+        self.warn_of_memory();
+    }
+
+    fn warn_of_runners(&mut self) {
+        if let Some(note) = note_on_service_links(&self.outcome.runners) {
+            // All stages have the same pods.
+            static SAID: Once = Once::new();
+            SAID.call_once(|| self.say(note));
+        }
+        for note in setup_turns::notes_on_old_agents(&self.outcome.runners, &self.published) {
+            self.say(&note);
+        }
+        if let Some(run) = self.outcome.kind.added_run(self.is_trial())
+            && self
+                .outcome
+                .runners
+                .iter()
+                .any(|runner| self.backend.has_hidden_script(runner))
+        {
+            warn_once(run.warning_of_later_steps());
+        }
+        if self.outcome.kind == StageKind::AddedWarmUp {
+            for note in settings_check::warnings_of_warm_up(&self.outcome.runners) {
+                warn_once(note);
+            }
+        }
+        if !self.settings.options.no_interleave {
+            let runners = &self.outcome.runners;
+            let mut notes = interleave::notes_on_old_agents(runners);
+            notes.extend(interleave::note_on_bursts(runners));
+            for note in notes {
+                // Only once, because this is the same in each trial of `--find-limit`.
+                warn_once(note);
+            }
+        }
+    }
+
+    fn warn_of_memory(&mut self) {
+        if self.settings.options.start_only {
+            memory_notes::warnings_of_measuring(&self.outcome.runners)
+                .into_iter()
+                .for_each(warn_once);
+            return;
+        }
+        for warning in memory_notes::warnings_of_kept_samples(&self.outcome.runners) {
+            warn_once(warning);
+        }
+        if let Some(note) =
+            memory_notes::note_on_missing_summaries(&self.outcome.runners, self.start.wait_for)
+            && !self.is_trial()
+            && self.outcome.is_main_test()
+        {
+            self.say(&note);
+        }
+    }
+}

@@ -9,6 +9,8 @@ use protocol::RampFoot;
 use protocol::clean::clean_text;
 use protocol::{Feature, Report, SKIP_VARIABLE};
 
+use crate::Requirements;
+
 /// For the stage of `--warm-up`.
 pub fn warnings_of_warm_up(runners: &[Runner]) -> Vec<String> {
     let mut warnings = GroupedRunners::default();
@@ -58,8 +60,24 @@ pub fn check_cut(runners: &[Runner], kind: StageKind, skipped: Duration) -> Resu
     Ok(())
 }
 
+/// Fails if `--min-load` or `--baseline-fail` could not judge the script of this stage's runners.
+pub fn check_requirements(outcome: &Outcome, requirements: &Requirements) -> Result<(), Error> {
+    if requirements.needs_planned_iterations {
+        check_planned_iterations(&outcome.runners, outcome.kind)?;
+    }
+    let content = outcome.script_content();
+    let is_content_known = requirements
+        .contents_of_baselines
+        .iter()
+        .any(|known| Some(known.as_str()) == content);
+    if !is_content_known {
+        check_scripts(outcome, &requirements.scripts_of_baselines)?;
+    }
+    Ok(())
+}
+
 /// Fails if the runners of this stage show that `--min-load` would have nothing to count.
-pub fn check_planned_iterations(runners: &[Runner], kind: StageKind) -> Result<(), Error> {
+fn check_planned_iterations(runners: &[Runner], kind: StageKind) -> Result<(), Error> {
     let may_plan_iterations =
         prepared(runners).any(|(_, report)| report.script.plans_iterations != Some(false));
     check(
@@ -70,7 +88,7 @@ pub fn check_planned_iterations(runners: &[Runner], kind: StageKind) -> Result<(
 }
 
 /// Fails if no baseline ran the same scripts as this stage's runners.
-pub fn check_scripts(outcome: &Outcome, of_baselines: &[BTreeSet<String>]) -> Result<(), Error> {
+fn check_scripts(outcome: &Outcome, of_baselines: &[BTreeSet<String>]) -> Result<(), Error> {
     let Some(of_first_baseline) = of_baselines.first() else {
         return Ok(());
     };

@@ -25,7 +25,7 @@ const SHARE_PLAN_TIMEOUT: Duration = Duration::from_secs(30);
 impl<P: Backend> Run<P> {
     /// Publishes the plan. Returns the plan that applies, which may be another scheduler's. `None` if the caller must
     /// try again, because the runners' time is not known yet or the API server does not answer in time.
-    pub async fn publish_plan(&self) -> Result<Option<Plan>, Error> {
+    pub async fn publish_plan(&mut self) -> Result<Option<Plan>, Error> {
         // Do this before reading the time, so that it does not shorten the lead.
         let offsets = if self.settings.options.no_interleave {
             Offsets::default()
@@ -46,10 +46,14 @@ impl<P: Backend> Run<P> {
         // then tries again with a later one.
         let longest_wait = lead / 2;
         let publishing = self.backend.publish(stage, Message::Plan(plan));
-        match timeout(longest_wait, publishing).await {
-            Ok(published) => Ok(published?.plan),
-            Err(_too_late) => Ok(None),
+        let Ok(published) = timeout(longest_wait, publishing).await else {
+            return Ok(None);
+        };
+        let plan_in_effect = published?.plan;
+        if plan_in_effect.is_some() {
+            self.warn_after_publishing();
         }
+        Ok(plan_in_effect)
     }
 
     fn make_plan(&self, start_at: DateTime<Utc>, offsets: Offsets) -> Plan {

@@ -1,37 +1,52 @@
-//! With `--at`, setup() waits until shortly before the start, because its data, such as a token, may expire.
+//! Has the runners run setup(). Its data, such as a token, may expire, so it waits for the quorum, and with `--at` until
+//! shortly before the start.
 
 use std::time::Duration;
 
 use chrono::{DateTime, SecondsFormat, SubsecRound, TimeDelta, Utc};
-use model::{Runner, Status, Waiting};
+use model::{Error, Runner, Status, Waiting};
 use program::warn_once;
+use protocol::Message;
+use tracing::info;
 
 use crate::start::start_time::LEAST_LEAD;
-use crate::{Backend, Run};
+use crate::{Backend, Run, setup_turns};
 
 /// For the messages before and after setup(), and for the init code that k6 runs first.
 const EXTRA_TIME: Duration = Duration::from_secs(5);
 
 impl<P: Backend> Run<P> {
-    /// Whether it is too early for setup(). If so, shows how long it waits. Call this when enough runners are ready.
-    pub fn holds_setup_back(&mut self) -> bool {
-        let Some(at) = self.start.at.filter(|_| !self.published.set_up_now) else {
-            return false;
-        };
-        let lead = self.settings.options.lead.max(LEAST_LEAD);
-        let Some(setup_at) = time_for_setup(&self.outcome.runners, at, lead) else {
-            warn_once(
-                "setup() runs now, and not shortly before --at: that needs tminus-agent 0.8 or later",
-            );
-            return false;
-        };
-        let Some(now) = self.now_for_runners() else {
-            // The next reports show what time it is.
-            return true;
-        };
-        if now >= setup_at {
-            return false;
+    /// Sends the next messages that the runners need for setup(). Call this after each poll until they have run it.
+    pub(super) async fn run_setup(&mut self) -> Result<(), Error> {
+        if !self.published.set_up_now {
+            if self.start.at.is_some() && self.setup_at().is_none() {
+                warn_once(
+                    "setup() runs now, and not shortly before --at: that needs tminus-agent 0.8 or later",
+                );
+            }
+            self.publish(Message::SetUpNow).await?;
         }
+        let runners = &self.outcome.runners;
+        // With `--setup once`, announce which runner runs setup(), and later where the others find its data.
+        if let Some(message) = setup_turns::next_message_for_setup_once(runners, &self.published) {
+            info!(?message);
+            self.publish(message).await?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn is_too_early_for_setup(&self) -> bool {
+        let Some(setup_at) = self.setup_at() else {
+            return false;
+        };
+        // If the runners' time is not known yet, their next reports show it.
+        !self.published.set_up_now && self.now_for_runners().is_none_or(|now| now < setup_at)
+    }
+
+    pub(super) fn show_setup_time(&mut self) {
+        let (Some(setup_at), Some(now)) = (self.setup_at(), self.now_for_runners()) else {
+            return;
+        };
         let time = setup_at.to_rfc3339_opts(SecondsFormat::Secs, true);
         let minutes = (setup_at - now).num_minutes() + 1;
         let line = format!(
@@ -40,7 +55,12 @@ impl<P: Backend> Run<P> {
         // The line changes only once a minute.
         let log_every = Duration::ZERO;
         self.show_progress(&line, log_every);
-        true
+    }
+
+    /// None if setup() runs as soon as enough runners are ready.
+    fn setup_at(&self) -> Option<DateTime<Utc>> {
+        let lead = self.settings.options.lead.max(LEAST_LEAD);
+        time_for_setup(&self.outcome.runners, self.start.at?, lead)
     }
 }
 

@@ -1,0 +1,263 @@
+//! When a stage starts, and when tminus gives up. Nothing here does I/O, or reads a clock.
+
+use std::time::Duration;
+
+use model::{Runner, Status, Stuck};
+
+use crate::start::quorum::{Quorum, QuorumDecision, count_awaiting_setup, count_ready};
+
+// If too few runners can become ready, the scheduler gives up after one of these times.
+
+/// Too many runners have ended, and nothing replaces them. They may have finished a test that an earlier scheduler
+/// started, so this leaves time to read its plan.
+const GIVE_UP_ENDED_AFTER: Duration = Duration::from_secs(2);
+/// Too many runners have ended, but the Job may replace their pods. This covers the 30 s that an evicted pod has to
+/// end, plus the Job's back-off of 20 s after a second failure.
+const GIVE_UP_REPLACEABLE_AFTER: Duration = Duration::from_secs(55);
+/// Too many runners are stuck, but Kubernetes retries. In this time, it tries three times to pull an image.
+const GIVE_UP_STUCK_AFTER: Duration = Duration::from_secs(45);
+/// A runner is stuck because something is missing, such as a ConfigMap that is created right after the Job.
+const GIVE_UP_MISSING_OBJECT_AFTER: Duration = Duration::from_secs(10);
+
+/// What is known after a poll of the runners.
+#[derive(Debug)]
+pub struct Situation<'a> {
+    pub runners: &'a [Runner],
+    pub quorum: &'a Quorum,
+    /// How long `--min-runners` have been ready, except for setup().
+    pub minimum_ready_for: Duration,
+    /// How long too many runners have been ended or stuck for `--min-runners`. Zero while the Job is in a queue.
+    pub hopeless_for: Duration,
+    /// Whether `--max-wait` is over. Time in a queue does not count, nor the wait for `--at`.
+    pub is_time_up: bool,
+    /// Whether this is a further test of a suite, and all runners that are not ready for it have ended for good.
+    pub have_all_others_ended: bool,
+    /// Whether the Job may replace a runner that has ended, unless its k6 failed.
+    pub may_get_replacement: bool,
+    /// Whether setup() has called exec.test.abort(), without `--on-failure continue`.
+    pub is_aborted_by_script: bool,
+    /// Whether `--at` is so far ahead that the data of setup() might expire.
+    pub is_too_early_for_setup: bool,
+    /// Whether the stage's stored messages have arrived.
+    pub has_read_messages: bool,
+}
+
+/// What to do next. A stage that starts goes through these from the top, and skips those that it does not need.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Decision {
+    /// There is no quorum yet.
+    WaitForRunners,
+    /// There is one, but setup() runs only shortly before `--at`.
+    WaitForSetupTime,
+    /// Have the runners run setup(), or let them finish it.
+    RunSetup,
+    /// The stored messages may hold an abort, or an earlier scheduler's settings.
+    WaitForMessages,
+    /// Publish the start time: that of `--at`, or else `--lead` from now.
+    Publish,
+    /// There will be no quorum.
+    GiveUp(Shortfall),
+}
+
+/// What has become of the runners that the quorum lacks.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Shortfall {
+    Ended,
+    Stuck,
+}
+
+pub fn decide(situation: &Situation) -> Decision {
+    match situation.quorum_verdict() {
+        QuorumDecision::Wait => Decision::WaitForRunners,
+        QuorumDecision::Start => next_step_to_start(situation),
+        QuorumDecision::Impossible => wait_or_give_up(situation, Shortfall::Ended),
+        QuorumDecision::Stuck => wait_or_give_up(situation, Shortfall::Stuck),
+    }
+}
+
+/// Whether tminus gives up unless this decision starts the stage. It is still carried out when `--max-wait` is over,
+/// because `--min-runners` may be ready.
+pub fn is_last_try(decision: Decision, situation: &Situation) -> bool {
+    situation.is_time_up && decision != Decision::WaitForSetupTime
+}
+
+fn next_step_to_start(situation: &Situation) -> Decision {
+    if situation.needs_setup() {
+        if situation.is_too_early_for_setup {
+            Decision::WaitForSetupTime
+        } else {
+            Decision::RunSetup
+        }
+    } else if situation.has_read_messages {
+        Decision::Publish
+    } else {
+        Decision::WaitForMessages
+    }
+}
+
+fn wait_or_give_up(situation: &Situation, shortfall: Shortfall) -> Decision {
+    let runners = situation.runners;
+    let patience = match shortfall {
+        Shortfall::Ended => patience_with_ended(runners, situation.may_get_replacement),
+        Shortfall::Stuck => patience_with_stuck(runners),
+    };
+    if situation.hopeless_for > patience {
+        Decision::GiveUp(shortfall)
+    } else {
+        Decision::WaitForRunners
+    }
+}
+
+impl Situation<'_> {
+    /// There is a quorum once all runners are ready, or `--min-runners` have been for `--wait-for-others`. A runner that
+    /// lacks only setup() counts as ready.
+    pub fn quorum_verdict(&self) -> QuorumDecision {
+        if self.is_aborted_by_script {
+            // One big k6 would end, so it does not matter whether the other runners are enough.
+            QuorumDecision::Impossible
+        } else if self.is_time_up || self.have_all_others_ended {
+            // Nobody else will come, so the wait for the others is over.
+            self.quorum.verdict(self.runners, Duration::MAX)
+        } else {
+            self.quorum.verdict(self.runners, self.minimum_ready_for)
+        }
+    }
+
+    /// All runners of the quorum must finish setup(). Once `--max-wait` is over, `--min-runners` of them are enough.
+    fn needs_setup(&self) -> bool {
+        let is_minimum_enough = self.is_time_up && count_ready(self.runners) >= self.quorum.minimum;
+        count_awaiting_setup(self.runners) > 0 && !is_minimum_enough
+    }
+}
+
+fn patience_with_ended(runners: &[Runner], may_get_replacement: bool) -> Duration {
+    if may_get_replacement {
+        GIVE_UP_REPLACEABLE_AFTER
+    } else if runners.iter().all(has_ended_without_report) {
+        // No earlier scheduler can have started these runners, so there is no plan to wait for.
+        Duration::ZERO
+    } else {
+        GIVE_UP_ENDED_AFTER
+    }
+}
+
+fn patience_with_stuck(runners: &[Runner]) -> Duration {
+    let is_object_missing = runners
+        .iter()
+        .any(|runner| matches!(runner.status, Status::Stuck(Stuck::NeedsChange(_))));
+    if is_object_missing {
+        GIVE_UP_MISSING_OBJECT_AFTER
+    } else {
+        GIVE_UP_STUCK_AFTER
+    }
+}
+
+/// Whether a runner ended before its first report, for example because of an error in the script.
+fn has_ended_without_report(runner: &Runner) -> bool {
+    matches!(runner.status, Status::Ended(_)) && runner.report.is_none()
+}
+
+#[cfg(test)]
+mod tests {
+    use model::{RunnerEnd, Waiting, samples};
+
+    use super::Decision::{
+        GiveUp, Publish, RunSetup, WaitForMessages, WaitForRunners, WaitForSetupTime,
+    };
+    use super::*;
+
+    const TWO_OF_THREE: Quorum =
+        Quorum { wanted: 3, minimum: 2, wait_for_others: Duration::from_secs(30) };
+
+    #[derive(Debug, PartialEq)]
+    enum Fact {
+        TimeUp,
+        OthersEnded,
+        Replaceable,
+        ScriptAbort,
+        TooEarly,
+        NoMessages,
+    }
+
+    fn runner(state: &str) -> Runner {
+        let status = match state {
+            "ready" => Status::Ready,
+            "setup" => Status::Waiting(Waiting::Setup),
+            "slow" => Status::Waiting(Waiting::Starting),
+            "ended" => Status::Ended(RunnerEnd::killed(None)),
+            "stuck" => Status::Stuck(Stuck::MayRecover(String::new())),
+            "no-secret" => Status::Stuck(Stuck::NeedsChange(String::new())),
+            _ => panic!("{state} is no state"),
+        };
+        samples::with_status("a", status)
+    }
+
+    /// `seconds`: how long the runners have been as they are.
+    fn situation<'a>(runners: &'a [Runner], seconds: u64, facts: &[Fact]) -> Situation<'a> {
+        Situation {
+            runners,
+            quorum: &TWO_OF_THREE,
+            minimum_ready_for: Duration::from_secs(seconds),
+            hopeless_for: Duration::from_secs(seconds),
+            is_time_up: facts.contains(&Fact::TimeUp),
+            have_all_others_ended: facts.contains(&Fact::OthersEnded),
+            may_get_replacement: facts.contains(&Fact::Replaceable),
+            is_aborted_by_script: facts.contains(&Fact::ScriptAbort),
+            is_too_early_for_setup: facts.contains(&Fact::TooEarly),
+            has_read_messages: !facts.contains(&Fact::NoMessages),
+        }
+    }
+
+    #[test]
+    fn a_stage_starts_with_a_quorum_and_is_given_up_without_hope_of_one() {
+        for (states, seconds, facts, expected) in [
+            ("ready ready ready", 0, &[][..], Publish),
+            ("ready ready ready", 0, &[Fact::NoMessages], WaitForMessages),
+            // The minimum waits for the others, as long as they can come.
+            ("ready ready slow", 29, &[], WaitForRunners),
+            ("ready ready slow", 30, &[], Publish),
+            ("ready ready slow", 0, &[Fact::TimeUp], Publish),
+            ("ready ready ended", 0, &[Fact::OthersEnded], Publish),
+            ("ready slow slow", 99, &[Fact::TimeUp], WaitForRunners),
+            // setup() comes between the quorum and the plan.
+            ("setup setup slow", 0, &[], WaitForRunners),
+            ("setup setup setup", 0, &[], RunSetup),
+            ("setup setup setup", 0, &[Fact::TooEarly], WaitForSetupTime),
+            ("ready ready ready", 0, &[Fact::TooEarly], Publish),
+            ("ready ready setup", 99, &[], RunSetup),
+            ("ready ready setup", 0, &[Fact::TimeUp], Publish),
+            ("ready setup setup", 0, &[Fact::TimeUp], RunSetup),
+            ("ready ready ended", 30, &[Fact::ScriptAbort], GiveUp(Shortfall::Ended)),
+            // Each obstacle gets the time in which it may go away.
+            ("ended ended ended", 0, &[], WaitForRunners),
+            ("ended ended ended", 1, &[], GiveUp(Shortfall::Ended)),
+            ("ready ended ended", 2, &[], WaitForRunners),
+            ("ready ended ended", 3, &[], GiveUp(Shortfall::Ended)),
+            ("ready ended ended", 55, &[Fact::Replaceable], WaitForRunners),
+            ("ready ended ended", 56, &[Fact::Replaceable], GiveUp(Shortfall::Ended)),
+            ("ready stuck stuck", 45, &[], WaitForRunners),
+            ("ready stuck stuck", 46, &[], GiveUp(Shortfall::Stuck)),
+            ("ready stuck no-secret", 10, &[], WaitForRunners),
+            ("ready stuck no-secret", 11, &[], GiveUp(Shortfall::Stuck)),
+        ] {
+            let runners: Vec<_> = states.split(' ').map(runner).collect();
+            let decision = decide(&situation(&runners, seconds, facts));
+            assert_eq!(decision, expected, "{states} for {seconds} s, {facts:?}");
+        }
+    }
+
+    #[test]
+    fn max_wait_ends_every_wait_but_that_for_a_fixed_start() {
+        for (decision, is_last) in [
+            (WaitForRunners, true),
+            (WaitForSetupTime, false),
+            (RunSetup, true),
+            (WaitForMessages, true),
+            (Publish, true),
+        ] {
+            let when_time_is_up = situation(&[], 0, &[Fact::TimeUp]);
+            assert_eq!(is_last_try(decision, &when_time_is_up), is_last, "{decision:?}");
+            assert!(!is_last_try(decision, &situation(&[], 0, &[])), "{decision:?}");
+        }
+    }
+}
