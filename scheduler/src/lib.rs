@@ -101,7 +101,7 @@ fn remove_earlier_results(arguments: &[OsString]) {
     if let Some(path) = options.results_of_new_run() {
         let baselines = options.baselines();
         let files = baselines.iter().flat_map(|path| summary_paths(path));
-        let needed = Vec::from_iter(files.flat_map(fs::canonicalize));
+        let needed: Vec<_> = files.flat_map(fs::canonicalize).collect();
         report::remove_earlier_results(&OutputDirectory::named_by_user(path), &needed);
     }
     if let Some(path) = options.results_of_comparison() {

@@ -323,7 +323,7 @@ impl Backend for Machine {
             self.runner_files.retain(|file| !file.is_standard_output());
         }
         let with_samples = self.agents.iter().filter(|agent| agent.has_samples);
-        let runners = Vec::from_iter(with_samples.map(|agent| &*agent.runner));
+        let runners: Vec<_> = with_samples.map(|agent| &*agent.runner).collect();
         for file in &self.runner_files {
             file.join_or_name(&runners);
         }

@@ -83,7 +83,7 @@ mod tests {
                 runners = vec![runner("a", first, now), runner("b", second, now)];
                 absences.update(&mut runners);
             }
-            assert_eq!(runners[0].absences, Vec::from_iter(expected), "{polls:?}");
+            assert_eq!(runners[0].absences, expected.into_iter().collect::<Vec<_>>(), "{polls:?}");
             assert!(runners[1].absences.is_empty(), "{polls:?}");
         }
     }

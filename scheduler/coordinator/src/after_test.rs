@@ -178,9 +178,11 @@ impl<P: Backend> Run<P> {
     /// The test is over, so its runners and their exit codes stay as they are.
     async fn read_what_follows_k6(&mut self) -> Result<(), Error> {
         let snapshot = self.backend.poll(&self.outcome.stage).await?;
-        let by_name = HashMap::<_, _>::from_iter(
-            snapshot.runners.iter().map(|runner| (&runner.name, runner)),
-        );
+        let by_name: HashMap<_, _> = snapshot
+            .runners
+            .iter()
+            .map(|runner| (&runner.name, runner))
+            .collect();
         for runner in &mut self.outcome.runners {
             if let Some(now) = by_name.get(&runner.name) {
                 runner.next_k6 = now.next_k6;

@@ -70,7 +70,7 @@ impl Brake {
         let window = seconds
             .by_second
             .range(end.saturating_sub(WINDOW_SECONDS)..end);
-        let known = Vec::from_iter(window.map(|(_second, interval)| interval));
+        let known: Vec<_> = window.map(|(_second, interval)| interval).collect();
         if known.is_empty() {
             self.forget_misses();
             return;

@@ -83,7 +83,7 @@ impl<P: Backend> Run<P> {
 
             // Give up if no runner writes a new report. Compare all timestamps, not only the latest: that one may come
             // from a clock that is ahead, and would stay the same while other runners report.
-            let report_times = Vec::from_iter(runners.iter().filter_map(Runner::reported_at));
+            let report_times: Vec<_> = runners.iter().filter_map(Runner::reported_at).collect();
             let is_silent = report_times == report_times_before;
             report_times_before = report_times;
             let silent_for = silence_timer.update(is_silent);

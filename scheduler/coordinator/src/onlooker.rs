@@ -131,7 +131,7 @@ mod tests {
             let runners = statuses
                 .iter()
                 .map(|status| samples::with_status("a", status.clone()));
-            let is_over = is_stage_over(published, &Vec::from_iter(runners));
+            let is_over = is_stage_over(published, &runners.collect::<Vec<_>>());
             assert_eq!(is_over, expected, "{published:?}, {statuses:?}");
         }
     }

@@ -180,12 +180,15 @@ async fn run_tests(run: &mut Run<Connection>, mut stage: Stage) -> (Vec<SeenTest
         was_stopped: run.was_stopped_after_test(),
         wanted_tests: run.settings.options.tests,
     };
-    let judged = Vec::from_iter(tests.iter().map(|test| JudgedTest {
-        verdict: test.verdict,
-        has_run: test.plan.is_some(),
-        has_passed_gates: true,
-        has_excuse_at_limit: false,
-        lacks_baseline: false,
-    }));
+    let judged: Vec<_> = tests
+        .iter()
+        .map(|test| JudgedTest {
+            verdict: test.verdict,
+            has_run: test.plan.is_some(),
+            has_passed_gates: true,
+            has_excuse_at_limit: false,
+            lacks_baseline: false,
+        })
+        .collect();
     (tests, Verdict::of_command(&judge_suite(&end, &judged)))
 }

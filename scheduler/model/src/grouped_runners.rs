@@ -92,7 +92,7 @@ fn nodes_text(runners: &[PlacedRunner]) -> String {
         };
         nodes.insert(node.as_str());
     }
-    let listed = Vec::from_iter(nodes.iter().copied().take(MAX_LISTED_NODES));
+    let listed: Vec<_> = nodes.iter().copied().take(MAX_LISTED_NODES).collect();
     match nodes.len() - listed.len() {
         0 => format!(" on {}", listed.join(", ")),
         others => format!(" on {} and {others} more", listed.join(", ")),

@@ -54,7 +54,7 @@ fn valid_name(text: &str) -> String {
 }
 
 fn has_duplicates(names: &[String]) -> bool {
-    let different_names = BTreeSet::from_iter(names);
+    let different_names: BTreeSet<_> = names.iter().collect();
     different_names.len() < names.len()
 }
 

@@ -39,7 +39,7 @@ impl Outcome {
 
     /// `search.js`, or `a mix of browse.js and search.js`
     pub fn name_of_script(&self) -> String {
-        let mut files = Vec::from_iter(self.script_files());
+        let mut files: Vec<_> = self.script_files().into_iter().collect();
         if !self.has_different_scripts() {
             return files.first().copied().unwrap_or("k6 run").to_owned();
         }

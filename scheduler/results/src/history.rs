@@ -153,7 +153,8 @@ impl History {
         let newest_first = self.runs_of_k6.iter().chain(&self.runs).rev();
         for run in newest_first.filter(|run| run.stage == stage) {
             if run.test.has_same_owner(&test) && run.test.has_other_scripts(&test) {
-                other_test.get_or_insert(Vec::from_iter(run.file.scripts()).join(", "));
+                let scripts: Vec<_> = run.file.scripts().into_iter().collect();
+                other_test.get_or_insert(scripts.join(", "));
             } else if !run.test.is_same(&test) && !run.file.is_of_k6() {
                 other_test.get_or_insert(run.test_name.clone());
             } else if let Some(mismatch) = run.mismatch(load) {
@@ -167,9 +168,11 @@ impl History {
                 let other_name = other_test.as_deref().map(clean_text);
                 mismatches.insert(other_name.map_or(Mismatch::NoRuns, Mismatch::OtherTest));
             }
-            return Baselines { runs: Vec::new(), ruled_out: Vec::from_iter(mismatches) };
+            return Baselines { runs: Vec::new(), ruled_out: mismatches.into_iter().collect() };
         }
-        let of_k6 = Vec::from_iter(comparable.extract_if(.., |run| run.file.is_of_k6()));
+        let of_k6: Vec<_> = comparable
+            .extract_if(.., |run| run.file.is_of_k6())
+            .collect();
         // 0.13 gave commands such as `npm run k6:dev` and `npm run k6:staging` one name.
         keep_only_if_enough(&mut comparable, |run| {
             !run.is_before_0_14() || run.is_of(test_name, stage)
@@ -184,7 +187,10 @@ impl History {
         // So would one whose runners added their own delays.
         keep_only_if_enough(&mut comparable, |run| !run.file.was_short_of_cpu());
         let latest = comparable.iter().take(RUNS_IN_BASELINE);
-        Vec::from_iter(latest.map(|run| Baseline::from_history(run.file.clone()))).into()
+        let runs: Vec<_> = latest
+            .map(|run| Baseline::from_history(run.file.clone()))
+            .collect();
+        runs.into()
     }
 
     /// Saves a `summary.json`, unless the test never started and so measured nothing.
@@ -261,8 +267,12 @@ mod tests {
         let directory = OutputDirectory::named_by_user(folder.path().to_owned());
         let history = History::read(directory, None).expect("it is there");
         let found = history.comparable_runs("Job shop in new", "main", &LoadToCompare::default());
-        let days = BTreeSet::from_iter(found.runs.iter().map(|run| run.file.tminus.run.started));
-        assert_eq!(days, BTreeSet::from_iter(15..25));
+        let days: BTreeSet<_> = found
+            .runs
+            .iter()
+            .map(|run| run.file.tminus.run.started)
+            .collect();
+        assert_eq!(days, (15..25).collect::<BTreeSet<_>>());
     }
 
     #[test]

@@ -100,7 +100,7 @@ fn check_baselines(
         return Ok(());
     }
     let left_out = LeftOut::among(&options.baselines, why_unusable);
-    let reasons = Vec::from_iter(left_out.iter().map(report::left_out_text));
+    let reasons: Vec<_> = left_out.iter().map(report::left_out_text).collect();
     check(
         !has_gate_with_baselines(options),
         format!("--baseline-fail has nothing to compare with: {}", reasons.join("; ")),
@@ -139,7 +139,7 @@ pub fn requirements(options: &ResultOptions, wait: bool) -> Requirements {
 /// The scripts of each run of `--baseline`, if `--baseline-fail` needs one of them. Empty if any script will do.
 fn scripts_of_baselines(options: &ResultOptions) -> Vec<BTreeSet<String>> {
     let usable = options.baselines.iter().filter(|run| run.flaw.is_none());
-    let mut scripts = Vec::from_iter(usable.map(|run| run.file.scripts()));
+    let mut scripts: Vec<_> = usable.map(|run| run.file.scripts()).collect();
     if options.baseline_fail.is_none()
         || options.is_in_suite()
         || scripts.iter().any(BTreeSet::is_empty)

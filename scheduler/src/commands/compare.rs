@@ -104,9 +104,13 @@ fn write_results<E: Display>(
 /// `tminus compare runs/* runs/new` names the new run twice, which needs no remark unless there is no other.
 fn earlier_paths(options: &CompareOptions) -> Vec<&PathBuf> {
     let after = resolved(&options.after);
-    let others = Vec::from_iter(options.before.iter().filter(|path| resolved(path) != after));
+    let others: Vec<_> = options
+        .before
+        .iter()
+        .filter(|path| resolved(path) != after)
+        .collect();
     if others.is_empty() {
-        Vec::from_iter(&options.before)
+        options.before.iter().collect()
     } else {
         others
     }

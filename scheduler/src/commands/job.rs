@@ -291,7 +291,7 @@ pub fn choose_stages(names: &[StageName], stages_of_job: Vec<Stage>) -> Result<V
     let mut chosen = Vec::new();
     for name in names {
         let Some(stage) = stages_of_job.iter().find(|stage| stage.name == *name) else {
-            let known = Vec::from_iter(stages_of_job.iter().map(|stage| &*stage.name));
+            let known: Vec<_> = stages_of_job.iter().map(|stage| &*stage.name).collect();
             return Err(Error::Usage(format!("this Job has these stages: {}", known.join(", "))));
         };
         chosen.push(stage.clone());

@@ -100,7 +100,7 @@ async fn end_job(member: &Member, outcome: &Outcome, has_announced_wait: &Cell<b
             Remainder::MustBeEnded => end_job_at_once(member).await,
             // These containers are still running. Keep the Job, because ending it would delete their pods and logs.
             Remainder::Runs(containers) => {
-                let containers = Vec::from_iter(containers).join(", ");
+                let containers = containers.into_iter().collect::<Vec<_>>().join(", ");
                 print_error_line(format_args!(
                     "the run is over, but its pods are still running {containers}. To stop them: {}",
                     command_to_delete(member)
@@ -137,8 +137,8 @@ pub fn command_to_delete(member: &Member) -> String {
 
 /// What only the pods show after the test. Skips runners that are already in `after_k6`.
 pub fn findings_of_pods(run: &Run<Jobs>) -> Vec<(RunnerName, AfterK6)> {
-    let known = BTreeSet::from_iter(run.after_k6().iter().map(|(name, _)| name));
-    let mut runners = Vec::from_iter(run.outcome().runners.iter());
+    let known: BTreeSet<_> = run.after_k6().iter().map(|(name, _)| name).collect();
+    let mut runners: Vec<_> = run.outcome().runners.iter().collect();
     runners.retain(|runner| run.outcome().has_taken_part(runner) && !known.contains(&runner.name));
     let mut findings = Vec::new();
     for member in run.backend().members() {

@@ -114,7 +114,10 @@ impl Rules {
     /// The run's Jobs besides those that the user `named`, in the same clusters.
     pub fn other_jobs(&self, named: &[JobAddress]) -> Result<Vec<JobAddress>, Error> {
         // The user's first Job is there once for each cluster.
-        let clusters = Vec::from_iter(named.iter().filter(|job| job.name == named[0].name));
+        let clusters: Vec<_> = named
+            .iter()
+            .filter(|job| job.name == named[0].name)
+            .collect();
         let mut others = Vec::new();
         for name in self.job_names.iter().take(MOST_JOBS) {
             check(is_job_name(name), "the run's rules are damaged: start a new run")?;
@@ -141,7 +144,8 @@ impl Rules {
 }
 
 fn count_clusters<'a>(jobs: impl Iterator<Item = &'a JobAddress>) -> usize {
-    BTreeSet::from_iter(jobs.map(|job| &job.cluster.context)).len()
+    let contexts: BTreeSet<_> = jobs.map(|job| &job.cluster.context).collect();
+    contexts.len()
 }
 
 /// A name becomes part of a URL, and of messages.

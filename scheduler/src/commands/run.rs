@@ -23,13 +23,12 @@ use crate::cli::{RunOptions, SharingOptions, TestOptions};
 use crate::machine::agent_program;
 
 pub async fn run(options: RunOptions) -> Result<ExitReason, Error> {
-    let scripts = Vec::from_iter(
-        options
-            .job
-            .scripts
-            .iter()
-            .map(|script| script.display().to_string()),
-    );
+    let scripts: Vec<_> = options
+        .job
+        .scripts
+        .iter()
+        .map(|script| script.display().to_string())
+        .collect();
     match run_in_cluster(options).await {
         Err(Error::NoCluster(why)) if !scripts.is_empty() => Err(Error::NoCluster(format!(
             "{why}\nTo run it on this machine: tminus local {}",

@@ -85,7 +85,8 @@ impl RunSoFar {
             None if is_job_ended => String::new(),
             None => return Ok(()),
         };
-        let commands = Vec::from_iter(jobs.members().iter().map(command_to_delete)).join("\n  ");
+        let lines: Vec<_> = jobs.members().iter().map(command_to_delete).collect();
+        let commands = lines.join("\n  ");
         let advice =
             format!("A Job runs only once, so delete it, and create it again:\n  {commands}");
         if first_stage.plan.is_none() {

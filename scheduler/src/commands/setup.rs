@@ -342,7 +342,7 @@ mod tests {
         let options = Options::parse_from(words.split(' ')).setup;
         let mut objects = namespace_with_rbac("a", AGENT_ACCOUNT);
         objects.extend(observe_rbac(&options));
-        let lines = Vec::from_iter(objects.iter().flat_map(permission_lines));
+        let lines: Vec<_> = objects.iter().flat_map(permission_lines).collect();
         insta::assert_snapshot!(lines.join("\n").replace('"', ""));
     }
 }

@@ -372,7 +372,7 @@ async fn judge_stage(
 
 /// Shows the log of a runner that has failed, or else of any other.
 fn command_for_log(run: &Run<impl Backend>) -> Option<String> {
-    let mut runners = Vec::from_iter(run.outcome().runners.iter());
+    let mut runners: Vec<_> = run.outcome().runners.iter().collect();
     // Without a report, its container may never have started.
     runners.retain(|runner| runner.report.is_some() && !runner.was_removed);
     runners.sort_by_key(|runner| {

@@ -64,11 +64,10 @@ async fn show_each_job(backend: &BackendOptions, stages: &[StageName]) -> Result
     let lines_of_job = async |(name, addresses)| {
         let jobs = open_jobs(addresses).await?;
         let chosen_stages = choose_stages(stages, jobs.stages()?)?;
-        let names = Vec::from_iter(
-            chosen_stages
-                .iter()
-                .map(|stage| jobs.current_test(&stage.name)),
-        );
+        let names: Vec<_> = chosen_stages
+            .iter()
+            .map(|stage| jobs.current_test(&stage.name))
+            .collect();
         let suffix = if are_several { format!(" of {name}") } else { String::new() };
         status_lines(jobs, &names, &suffix).await
     };

@@ -28,7 +28,9 @@ pub fn check_without_wait(test: &TestOptions, target: &ObserveOptions) -> Result
     } else {
         return Ok(());
     };
-    let words = Vec::from_iter(env::args_os().map(|word| shell_quoted(&word.to_string_lossy())));
+    let words: Vec<_> = env::args_os()
+        .map(|word| shell_quoted(&word.to_string_lossy()))
+        .collect();
     print_error_line(format_args!(
         "warning: without --wait, {consequence}. To get the result, now or later:\n  {} --wait",
         words.join(" ")

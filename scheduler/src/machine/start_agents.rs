@@ -76,12 +76,11 @@ impl Machine {
             shared_directory: create_shared_directory(&absolute_logs.path())?,
         };
         let mut machine = Self::open(local.shared_directory.path(), RUN_ID)?;
-        let names = Vec::from_iter(
-            local
-                .scripts
-                .iter()
-                .map(|script| name_of_test(&script.command)),
-        );
+        let names: Vec<_> = local
+            .scripts
+            .iter()
+            .map(|script| name_of_test(&script.command))
+            .collect();
         machine.test_name = match &options.in_command {
             Some(in_command) => in_command.test_name.clone(),
             None => names.join(", "),
@@ -335,7 +334,7 @@ impl Launcher<'_> {
             .env
             .iter()
             .map(|(name, _value)| name.as_str());
-        command.env(NAMES_OF_ENV_FLAGS, Vec::from_iter(names_of_env_flags).join(","));
+        command.env(NAMES_OF_ENV_FLAGS, names_of_env_flags.collect::<Vec<_>>().join(","));
         // An agent busy-waits for the last millisecond before the start, to be on time. Turn that off if agents must
         // share cores, because they would delay each other.
         let cores = thread::available_parallelism().map_or(1, usize::from);

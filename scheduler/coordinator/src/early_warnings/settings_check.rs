@@ -111,7 +111,7 @@ fn check_scripts(outcome: &Outcome, of_baselines: &[BTreeSet<String>]) -> Result
 }
 
 fn file_list(files: &BTreeSet<String>) -> String {
-    let names = Vec::from_iter(files.iter().map(String::as_str));
+    let names: Vec<_> = files.iter().map(String::as_str).collect();
     clean_text(&names.join(", "))
 }
 
@@ -191,7 +191,7 @@ mod tests {
                 .iter()
                 .map(|name| BTreeSet::from([(*name).to_owned()]));
             let checked =
-                check_scripts(&model::samples::outcome(vec![runner]), &Vec::from_iter(sets));
+                check_scripts(&model::samples::outcome(vec![runner]), &sets.collect::<Vec<_>>());
             assert_eq!(checked.is_err(), is_refused, "{script:?} {of_baselines:?}");
         }
     }

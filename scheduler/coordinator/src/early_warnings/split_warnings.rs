@@ -27,7 +27,8 @@ pub fn warnings(outcome: &Outcome) -> Vec<String> {
 fn warning_of_shares(script: &str, split: &UnevenSplit) -> Option<String> {
     let ScenarioVus { name, vus } = split.undivided.as_ref()?;
     let runners = split.runners;
-    let shares = Vec::from_iter(split.shares.iter().map(share_text)).join(", ");
+    let texts: Vec<_> = split.shares.iter().map(share_text).collect();
+    let shares = texts.join(", ");
     let gaps = split.number_with_gaps.map(gaps_text).unwrap_or_default();
     let dividing_vus = vus.next_multiple_of(runners);
     Some(format!(

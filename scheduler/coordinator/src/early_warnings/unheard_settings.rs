@@ -147,7 +147,10 @@ fn selects_script(threshold: &AddedThreshold) -> bool {
 /// `TMINUS_SPLIT="true", TMINUS_RUNNERS="6"`
 fn variable_list(settings: &StageSettings) -> String {
     let variables = settings.variables().into_iter();
-    Vec::from_iter(variables.map(|(name, value)| format!("{name}={value:?}"))).join(", ")
+    let assignments: Vec<_> = variables
+        .map(|(name, value)| format!("{name}={value:?}"))
+        .collect();
+    assignments.join(", ")
 }
 
 #[cfg(test)]

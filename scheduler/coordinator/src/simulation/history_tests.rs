@@ -74,7 +74,12 @@ fn returned_codes(simulation: &Simulation) -> String {
     let mut tests = Vec::new();
     for test in &simulation.cluster.tests {
         let returned = test.agents.iter().filter_map(|agent| agent.returned);
-        tests.push(Vec::from_iter(returned.map(|returned| returned.code.to_string())).join(" "));
+        tests.push(
+            returned
+                .map(|returned| returned.code.to_string())
+                .collect::<Vec<_>>()
+                .join(" "),
+        );
     }
     tests.join(", ")
 }

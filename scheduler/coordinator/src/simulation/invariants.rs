@@ -67,7 +67,7 @@ fn has_quorum(history: &History, proposal: &Proposal) -> bool {
 
 fn has_waited_for_others(history: &History, proposal: &Proposal) -> bool {
     let options = history.stage_options();
-    let mut ready_times = Vec::from_iter(history.agents.iter().map(|life| life.ready_at));
+    let mut ready_times: Vec<_> = history.agents.iter().map(|life| life.ready_at).collect();
     ready_times.sort();
     let minimum_ready_at = ready_times[options.min_runners.unwrap_or(history.wanted) - 1];
     let wait_ends_at = options

@@ -102,7 +102,7 @@ fn keeps_its_word(history: &History, simulation: &Simulation, ending: &Ending) -
             .iter()
             .any(|agent| agent.name == pod.name && agent.load_began_at.is_some())
     };
-    let pods = Vec::from_iter(cluster.pods.iter().filter(has_made_load));
+    let pods: Vec<_> = cluster.pods.iter().filter(has_made_load).collect();
     // Nothing shows whether such a suite had further tests.
     let is_suite_cut_off =
         tests.len() > 1 && (history.aborted_at.is_some() || pods.iter().all(|pod| pod.is_removed));

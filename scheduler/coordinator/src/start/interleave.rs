@@ -234,7 +234,7 @@ fn interleave(intervals: &[Duration], runners: usize) -> Vec<Duration> {
 /// The gap between the closest two arrivals, as a share of the gap in one k6 with the whole rate: 1 if the arrivals are
 /// evenly spread, and 0 if two coincide.
 fn evenness(offsets: &[u64], period: u64) -> f64 {
-    let mut arrivals = Vec::from_iter(offsets.iter().map(|offset| offset % period));
+    let mut arrivals: Vec<_> = offsets.iter().map(|offset| offset % period).collect();
     arrivals.sort_unstable();
     // The first arrival of the next period follows the last one of this period.
     arrivals.push(arrivals[0] + period);
@@ -252,7 +252,10 @@ mod tests {
     use super::*;
 
     fn intervals_of(rates: &[f64]) -> Vec<Duration> {
-        Vec::from_iter(rates.iter().map(|rate| Duration::from_secs_f64(1.0 / rate)))
+        rates
+            .iter()
+            .map(|rate| Duration::from_secs_f64(1.0 / rate))
+            .collect()
     }
 
     #[test]
@@ -263,7 +266,7 @@ mod tests {
             (0.1, 4, vec![0, 250, 500, 750]),
             (2.0, 1, vec![0]),
         ] {
-            let expected = Vec::from_iter(expected.into_iter().map(Duration::from_millis));
+            let expected: Vec<_> = expected.into_iter().map(Duration::from_millis).collect();
             assert_eq!(interleave(&intervals_of(&[rate]), runners), expected, "{rate}/s");
         }
     }
@@ -294,7 +297,10 @@ mod tests {
         let longest = MAX_OFFSET.min(intervals[intervals.len() - 1]);
         assert_eq!(offsets.len(), runners);
         assert!(offsets.iter().all(|offset| *offset < longest), "{offsets:?}");
-        let nanoseconds = Vec::from_iter(offsets.iter().map(|offset| offset.as_nanos() as u64));
+        let nanoseconds: Vec<_> = offsets
+            .iter()
+            .map(|offset| offset.as_nanos() as u64)
+            .collect();
         for interval in intervals {
             let evenness = evenness(&nanoseconds, MAX_OFFSET.min(interval).as_nanos() as u64);
             assert!(evenness >= 0.5, "{runners} runners at {rates:?}: {evenness} at {interval:?}");
@@ -388,7 +394,7 @@ mod tests {
         for (runners, expected, has_note) in cases {
             let offsets = choose_offsets(&runners);
             let milliseconds = |runner: &Runner| Some(offsets.of(&runner.name)?.as_millis());
-            assert_eq!(Vec::from_iter(runners.iter().map(milliseconds)), expected);
+            assert_eq!(runners.iter().map(milliseconds).collect::<Vec<_>>(), expected);
             assert_eq!(notes_on_old_agents(&runners).len(), usize::from(has_note), "{expected:?}");
         }
     }

@@ -147,7 +147,10 @@ pub fn counterparts(runs: &[Baseline], test: &TestId) -> Vec<Baseline> {
 
 /// Oldest first.
 pub fn with_identities(runs: &[Baseline]) -> Vec<(&Baseline, TestId)> {
-    let mut all = Vec::from_iter(runs.iter().map(|run| (run, TestId::of_file(&run.file))));
+    let mut all: Vec<_> = runs
+        .iter()
+        .map(|run| (run, TestId::of_file(&run.file)))
+        .collect();
     all.sort_by_key(|(run, _test)| run.file.tminus.start_at);
     add_missing_orders(all.iter_mut().map(|(_run, test)| test).collect());
     all

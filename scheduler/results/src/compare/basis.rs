@@ -23,7 +23,10 @@ pub fn basis<'a>(now: &'a SummaryFile, before: &[&'a SummaryFile]) -> Basis<'a> 
     let Some(new) = StressTest::of(now) else {
         return Basis::Totals;
     };
-    let mut tests = Vec::from_iter(before.iter().filter_map(|run| StressTest::of(run)));
+    let mut tests: Vec<_> = before
+        .iter()
+        .filter_map(|run| StressTest::of(run))
+        .collect();
     tests.retain(|old| may_have_same_load(old.run, now));
     tests.retain(|old| old.is_comparable_by_limit(&new) || new.is_comparable_by_limit(old));
     if 2 * tests.len() <= before.len() {

@@ -55,12 +55,15 @@ pub fn compare(
     if runs.is_empty() {
         return Comparison { findings, ..Comparison::default() };
     }
-    let before = Vec::from_iter(runs.iter().map(|run| &*run.file));
+    let before: Vec<_> = runs.iter().map(|run| &*run.file).collect();
     let compared = ComparedRuns { now, before: &before, allowed_change };
     let gate = Gate::new(allowed_change, &runs);
     let basis = basis(now, &before);
     let values = values(&compared, &basis);
-    let differences = Vec::from_iter(values.into_iter().map(|value| classify(value, gate)));
+    let differences: Vec<_> = values
+        .into_iter()
+        .map(|value| classify(value, gate))
+        .collect();
 
     findings.extend(circumstances(&compared));
     findings.extend(regressions(&differences));
@@ -103,7 +106,7 @@ fn has_other_interleaving(before: &SummaryFile, now: &SummaryFile) -> bool {
 
 /// Each regression, or else the number that is closest to being one.
 pub(super) fn regressions(rows: &[Difference]) -> Vec<ComparisonFinding> {
-    let failed = Vec::from_iter(rows.iter().filter(|row| row.fails).cloned());
+    let failed: Vec<_> = rows.iter().filter(|row| row.fails).cloned().collect();
     let excused = rows
         .iter()
         .filter(|row| row.is_excused() && failed.is_empty());
@@ -113,7 +116,10 @@ pub(super) fn regressions(rows: &[Difference]) -> Vec<ComparisonFinding> {
     {
         Some(worst) if worst.lacks_runs => vec![ComparisonFinding::PossibleRegression(worst)],
         Some(worst) => vec![ComparisonFinding::WithinNoise(worst)],
-        None => Vec::from_iter(failed.into_iter().map(ComparisonFinding::Regression)),
+        None => failed
+            .into_iter()
+            .map(ComparisonFinding::Regression)
+            .collect(),
     }
 }
 

@@ -44,11 +44,10 @@ pub fn compare_steps(now: &SummaryFile, before: &[&SummaryFile]) -> Option<Compa
     // The run with the median last good load gives the earlier rows and their marks.
     runs.sort_by(|one, other| held_load(one).total_cmp(&held_load(other)));
     let typical = runs[runs.len() / 2];
-    let mut unpaired = Vec::from_iter(
-        on_shared_grid(typical, now)
-            .into_iter()
-            .map(|step| with_medians(step, &runs)),
-    );
+    let mut unpaired: Vec<_> = on_shared_grid(typical, now)
+        .into_iter()
+        .map(|step| with_medians(step, &runs))
+        .collect();
 
     let mut steps = Vec::new();
     for step in on_shared_grid(now, typical) {
@@ -79,7 +78,7 @@ fn steps_of(run: &SummaryFile) -> &[Step] {
 
 /// A run's steps. Where the `other` run got further on a ramp, and has longer steps, these replace the finer ones.
 fn on_shared_grid<'a>(run: &'a SummaryFile, other: &SummaryFile) -> Vec<&'a Step> {
-    let mut steps = Vec::from_iter(steps_of(run));
+    let mut steps: Vec<_> = steps_of(run).iter().collect();
     for coarse in &run.tminus.run.coarser_steps {
         let is_step_of_other = steps_of(other)
             .iter()
@@ -127,7 +126,7 @@ fn with_medians(step: &Step, runs: &[&SummaryFile]) -> Step {
         same.extend(all.find(|other| is_same_step(step, other)));
     }
     let median_of = |number: fn(&Step) -> Option<f64>| {
-        let values = Vec::from_iter(same.iter().copied().filter_map(number));
+        let values: Vec<_> = same.iter().copied().filter_map(number).collect();
         (!values.is_empty()).then(|| median(&values))
     };
     let count_of = |number| median_of(number).unwrap_or(0.0).round() as u64;
@@ -179,19 +178,19 @@ mod tests {
             (vec![aborted()], stairs(200), "700>100 >200 >3000", Greater),
             (vec![backlog], spike, "100>90 3000>900 2000> 110>95", Equal),
         ] {
-            let compared = compare_steps(&now, &Vec::from_iter(&before)).expect("both have steps");
+            let compared =
+                compare_steps(&now, &before.iter().collect::<Vec<_>>()).expect("both have steps");
             let p95 = |step: &Option<Step>| {
-                String::from_iter(
-                    step.iter()
-                        .flat_map(|step| step.p95)
-                        .map(|p95| p95.to_string()),
-                )
+                step.iter()
+                    .flat_map(|step| step.p95)
+                    .map(|p95| p95.to_string())
+                    .collect::<String>()
             };
             let pairs = compared
                 .steps
                 .iter()
                 .map(|pair| format!("{}>{}", p95(&pair.before), p95(&pair.now)));
-            assert_eq!(Vec::from_iter(pairs).join(" "), expected);
+            assert_eq!(pairs.collect::<Vec<_>>().join(" "), expected);
             let held = compared.last_held.expect("both are judged");
             let [now, before] = [held.now, held.before].map(|step| step.and_then(|step| step.rate));
             assert_eq!(now.partial_cmp(&before), Some(order), "{expected}");
@@ -213,7 +212,9 @@ mod tests {
                 let steps = pairs
                     .iter_mut()
                     .filter_map(|pair| pair.now.take().or(pair.before.take()));
-                let times = Vec::from_iter(steps.map(|step| format!("{}-{}", step.from, step.to)));
+                let times: Vec<_> = steps
+                    .map(|step| format!("{}-{}", step.from, step.to))
+                    .collect();
                 assert_eq!(times.join(" "), expected);
             }
         }

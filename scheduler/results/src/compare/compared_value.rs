@@ -216,7 +216,7 @@ impl ComparedValue {
     /// For a share: whether its failures differ only by chance, if each run had this many attempts.
     pub fn is_chance_among(&self, attempts: f64) -> bool {
         let failures = |share| self.quantity.judged_part(share) * attempts;
-        let earlier = Vec::from_iter(self.before.all.iter().copied().map(failures));
+        let earlier: Vec<_> = self.before.all.iter().copied().map(failures).collect();
         is_chance(failures(self.now), &earlier, attempts)
     }
 }

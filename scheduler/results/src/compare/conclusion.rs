@@ -20,7 +20,10 @@ pub struct Conclusion {
 
 /// `rows`: in the order in which they decide. None without any.
 pub fn conclude(rows: &[Difference]) -> Option<Conclusion> {
-    let changed = Vec::from_iter(rows.iter().filter(|row| row.meaning.is_gain_or_loss()));
+    let changed: Vec<_> = rows
+        .iter()
+        .filter(|row| row.meaning.is_gain_or_loss())
+        .collect();
     // A run that fails the gate is worse, whatever it has gained.
     let has_failed = rows.iter().any(|row| row.fails);
     let deciding = changed

@@ -114,7 +114,7 @@ fn size_of_change(quantity: Quantity, now: f64, before: f64) -> f64 {
 
 /// The latency that people look for first: the main percentile of the requests, or else of any judged time.
 pub fn main_latency(differences: &[Difference]) -> Option<&Difference> {
-    let mut times = Vec::from_iter(differences);
+    let mut times: Vec<_> = differences.iter().collect();
     times.retain(|row| row.value.quantity == Quantity::Time);
     times.retain(|row| row.value.is_judged || row.statistic == "p(95)");
     let of = |protocol: &Protocol| {

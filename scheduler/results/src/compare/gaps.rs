@@ -16,16 +16,25 @@ pub fn gaps(runs: &ComparedRuns, has_values: bool) -> Vec<ComparisonFinding> {
     let lacks_statistic =
         |metric: &str| !is_new(metric) && whole.common_statistic(metric).is_none();
 
-    let mut obstacles = Vec::from_iter(if_any(lost_metrics(runs)).map(GateObstacle::LostMetrics));
+    let mut obstacles: Vec<_> = if_any(lost_metrics(runs))
+        .map(GateObstacle::LostMetrics)
+        .into_iter()
+        .collect();
     obstacles
         .extend(trends_if(Some(Unit::Time), &lacks_statistic).map(GateObstacle::NoCommonStatistic));
     if obstacles.is_empty() && !has_values {
         obstacles.push(GateObstacle::NoCommonMetric);
     }
     if runs.allowed_change.is_none() {
-        return Vec::from_iter(obstacles.into_iter().map(ComparisonFinding::Incomplete));
+        return obstacles
+            .into_iter()
+            .map(ComparisonFinding::Incomplete)
+            .collect();
     }
-    let mut findings = Vec::from_iter(obstacles.into_iter().map(ComparisonFinding::NotEvaluated));
+    let mut findings: Vec<_> = obstacles
+        .into_iter()
+        .map(ComparisonFinding::NotEvaluated)
+        .collect();
     findings.extend(trends_if(Some(Unit::Time), &is_new).map(ComparisonFinding::NewTimes));
     findings.extend(trends_if(None, &|_| true).map(ComparisonFinding::UnknownUnits));
     findings

@@ -39,7 +39,7 @@ impl EarlierValues {
     /// None without values.
     pub(super) fn of(all: Vec<f64>) -> Option<Self> {
         let middle = median(&all);
-        let deviations = Vec::from_iter(all.iter().map(|value| (value - middle).abs()));
+        let deviations: Vec<_> = all.iter().map(|value| (value - middle).abs()).collect();
         Some(Self {
             lowest: all.iter().copied().reduce(f64::min)?,
             median: middle,

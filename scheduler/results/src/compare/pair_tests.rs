@@ -24,7 +24,7 @@ fn score(set: &str) -> String {
     let mut gates_by_truth: BTreeMap<&str, Vec<bool>> = BTreeMap::new();
     let pairs = read(&format!("{set}.txt"));
     for pair in pairs.lines() {
-        let [before, now, truth] = Vec::from_iter(pair.split(' '))[..] else {
+        let [before, now, truth] = pair.split(' ').collect::<Vec<_>>()[..] else {
             panic!("expected two runs and the truth: {pair}");
         };
         let compare = |gate| FinishedRuns::compare(vec![run(before)], run(now), gate);

@@ -102,7 +102,7 @@ fn is_similar(before: Option<f64>, now: Option<f64>) -> bool {
 
 /// The order of the scripts on the command line does not matter.
 fn sorted(rows: &[ScenarioRow]) -> Vec<Scenario> {
-    let mut sorted = Vec::from_iter(rows);
+    let mut sorted: Vec<_> = rows.iter().collect();
     sorted.sort_by_key(|row| (&row.script, &row.name));
     sorted.iter().map(|row| row.load).collect()
 }

@@ -25,7 +25,7 @@ pub fn values(runs: &ComparedRuns, basis: &Basis) -> Vec<ComparedValue> {
 }
 
 fn of_totals(runs: &ComparedRuns) -> Vec<ComparedValue> {
-    let mut values = Vec::from_iter(answers(runs));
+    let mut values: Vec<_> = answers(runs).into_iter().collect();
     values.extend(hangs(runs));
     values.extend(failed_requests(runs));
     values.extend(checks(runs));

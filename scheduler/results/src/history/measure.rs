@@ -76,8 +76,9 @@ impl Reading {
 /// The numbers of each of these runs, which have one plan. A bad night does not make a load test a stress test.
 pub(super) fn readings(runs: &[&PastRun]) -> Vec<Vec<(Measure, Reading)>> {
     let with_limit = runs.iter().filter(|run| run.file.has_limit());
-    let limits =
-        Vec::from_iter(with_limit.map(|run| Some(StressTest::even_of_outage(&run.file)?.low)));
+    let limits: Vec<_> = with_limit
+        .map(|run| Some(StressTest::even_of_outage(&run.file)?.low))
+        .collect();
     let is_stress_test = 3 * limits.len() >= runs.len();
     let lowest_limit = fewest(limits);
     let mut all = Vec::new();
@@ -87,9 +88,12 @@ pub(super) fn readings(runs: &[&PastRun]) -> Vec<Vec<(Measure, Reading)>> {
                 .file
                 .load_to_compare()
                 .map(|value| Reading { value, up_to: limit.fails });
-            all.push(Vec::from_iter(
-                reading.map(|load| (Measure::Limit(limit.unit.clone()), load)),
-            ));
+            all.push(
+                reading
+                    .map(|load| (Measure::Limit(limit.unit.clone()), load))
+                    .into_iter()
+                    .collect(),
+            );
         } else if is_stress_test {
             all.push(of_stress_test(run, lowest_limit));
         } else {

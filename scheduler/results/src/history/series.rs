@@ -83,8 +83,8 @@ impl Series {
     }
 
     fn add_levels(&mut self, runs: &[usize]) {
-        let readings = Vec::from_iter(runs.iter().map(|run| self.readings[run]));
-        let values = Vec::from_iter(readings.iter().map(|reading| reading.value));
+        let readings: Vec<_> = runs.iter().map(|run| self.readings[run]).collect();
+        let values: Vec<_> = readings.iter().map(|reading| reading.value).collect();
         let shift = |index: usize, before: Reading, after: Reading, is_clear| Shift {
             measure: self.measure.clone(),
             before: before.value,
@@ -119,6 +119,9 @@ impl Series {
 }
 
 fn usual_upper_end(readings: &[Reading]) -> Option<f64> {
-    let ends = Vec::from_iter(readings.iter().filter_map(|reading| reading.up_to));
+    let ends: Vec<_> = readings
+        .iter()
+        .filter_map(|reading| reading.up_to)
+        .collect();
     (!ends.is_empty()).then(|| median(&ends))
 }

@@ -62,7 +62,7 @@ impl<'a> TestHistory<'a> {
         let plans = plans(&runs);
         let mut by_measure: BTreeMap<Measure, BTreeMap<usize, Reading>> = BTreeMap::new();
         for plan in &plans {
-            let runs_of_plan = Vec::from_iter(plan.iter().map(|run| runs[*run]));
+            let runs_of_plan: Vec<_> = plan.iter().map(|run| runs[*run]).collect();
             for (run, numbers) in plan.iter().zip(readings(&runs_of_plan)) {
                 for (measure, reading) in numbers {
                     by_measure.entry(measure).or_default().insert(*run, reading);
@@ -101,7 +101,7 @@ impl<'a> TestHistory<'a> {
 
     /// Newest first.
     pub fn events(&self) -> Vec<HistoryEvent> {
-        let mut events = Vec::from_iter(self.recent_change());
+        let mut events: Vec<_> = self.recent_change().into_iter().collect();
         for run in 0..self.runs.len() {
             let shifts = self
                 .series
@@ -132,7 +132,7 @@ impl<'a> TestHistory<'a> {
 
     /// A plan that was only tried in between is no news.
     fn new_plans(&self) -> Vec<HistoryEvent> {
-        let all = Vec::from_iter(0..self.runs.len());
+        let all: Vec<_> = (0..self.runs.len()).collect();
         let mut events = Vec::new();
         let mut previous_run = 0;
         for period in all.chunk_by(|one, next| self.share_plan(*one, *next)) {
@@ -167,7 +167,7 @@ fn change<'a>(
     run: usize,
     shifts: impl Iterator<Item = &'a Shift>,
 ) -> Option<HistoryEvent> {
-    let mut shifts = Vec::from_iter(shifts.cloned());
+    let mut shifts: Vec<_> = shifts.cloned().collect();
     let previous_run = shifts.iter().find(|shift| shift.is_clear)?.previous_run;
     shifts.retain(|shift| shift.is_clear || matches!(shift.measure, Measure::HeldLoad(_)));
     Some(HistoryEvent { kind, run, previous_run, shifts })
@@ -268,7 +268,7 @@ mod tests {
             ("20t", "NewPlan 4-5"),
         ] {
             let nights = format!("40 40 40 40 40 {after_five_nights}");
-            let runs = Vec::from_iter(nights.split(' ').map(night));
+            let runs: Vec<_> = nights.split(' ').map(night).collect();
             let history = &TestHistory::of_each_test(&runs)[0];
             let mut events = Vec::new();
             for HistoryEvent { kind, run, previous_run, .. } in history.events() {

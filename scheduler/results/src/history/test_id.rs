@@ -256,7 +256,11 @@ mod tests {
                     .map(|it| it.number)
                     .sum::<usize>()
             };
-            assert_eq!(Vec::from_iter(suite(today).iter().map(number_before)), expected, "{today}");
+            assert_eq!(
+                suite(today).iter().map(number_before).collect::<Vec<_>>(),
+                expected,
+                "{today}"
+            );
         }
     }
 }

@@ -82,7 +82,9 @@ pub async fn run_command_once(
 
 fn invocation(options: &LocalOptions) -> io::Result<Invocation> {
     let sets_option = |name: &OsString| name.as_encoded_bytes().starts_with(b"TMINUS_");
-    let mut variables = Vec::from_iter(env::vars_os().filter(|(name, _value)| sets_option(name)));
+    let mut variables: Vec<_> = env::vars_os()
+        .filter(|(name, _value)| sets_option(name))
+        .collect();
     for (name, value) in &options.env {
         variables.push((name.into(), value.into()));
     }

@@ -51,7 +51,7 @@ impl K6Call {
     /// # Safety
     /// No other thread may be running, because this changes the environment.
     pub unsafe fn intercept() -> Result<Option<Self>, Error> {
-        let mut words = Vec::from_iter(env::args_os());
+        let mut words: Vec<_> = env::args_os().collect();
         let link = posing::path_of_link().unwrap_or_default();
         let (Some(name), Some(shared)) =
             (program_posed_as(&words), CommandDirectory::of_link(&link))
@@ -178,7 +178,7 @@ impl K6Call {
 /// No other thread may be running.
 unsafe fn uncover_real_program(name: &str, shared: &CommandDirectory, invocation: &Invocation) {
     let path = env::var_os("PATH").unwrap_or_default();
-    let mut directories = Vec::from_iter(env::split_paths(&path));
+    let mut directories: Vec<_> = env::split_paths(&path).collect();
     directories
         .retain(|directory| *directory != shared.links() && !directory.as_os_str().is_empty());
     if find_real_program(name).is_none() {

@@ -46,8 +46,8 @@ fn mentioned_runner_variable(command: &[OsString]) -> Option<&'static str> {
     let words = command
         .iter()
         .map(|word| without_comments(&word.to_string_lossy(), Comments::Hash));
-    let line = Vec::from_iter(words).join(" ");
-    let mut files = Vec::from_iter(command.iter().map(PathBuf::from));
+    let line = words.collect::<Vec<_>>().join(" ");
+    let mut files: Vec<_> = command.iter().map(PathBuf::from).collect();
     files.extend(find_real_program(&command[0].to_string_lossy()));
     // One word can be a whole line for a shell.
     for word in line.split([' ', ';']) {

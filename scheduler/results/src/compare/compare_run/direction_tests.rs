@@ -34,7 +34,7 @@ fn regressions(metric: &str, before: Value, now: Value) -> Vec<String> {
     ]);
     let summary = samples::summary_in(&context, &outcome);
     let failed = summary.differences.iter().filter(|it| it.fails);
-    let mut names = Vec::from_iter(failed.map(|it| it.metric.clone()));
+    let mut names: Vec<_> = failed.map(|it| it.metric.clone()).collect();
     names.sort();
     assert_eq!(summary.verdict().has_failed(), !names.is_empty(), "{:?}", summary.findings);
     names

@@ -45,7 +45,10 @@ fn a_history_says_how_much_it_can_tell() {
         (150, &[100, 105, 110], None, GREEN, ""),
         (100, &[100, 60, 120], None, GREEN, "Noisy"),
     ] {
-        let runs = Vec::from_iter(before.iter().map(|p95| samples::baseline(latency(*p95))));
+        let runs: Vec<_> = before
+            .iter()
+            .map(|p95| samples::baseline(latency(*p95)))
+            .collect();
         check(latency(now), runs.into(), limit, verdict, finding);
     }
     for (limit, verdict) in [(gate, AMBER), (None, GREEN)] {
@@ -208,7 +211,7 @@ fn quick_failures_set_no_bar() {
         // All requests of this test are meant to be refused.
         (vec![outage()], run(100, 500, 900), RED, "Regression"),
     ] {
-        let runs = Vec::from_iter(before.into_iter().map(chosen));
+        let runs: Vec<_> = before.into_iter().map(chosen).collect();
         check(now, runs.into(), Some(0.1), verdict, finding);
     }
 }
@@ -225,7 +228,7 @@ fn a_run_is_never_its_own_baseline() {
         (vec![export()], export(), AMBER, "OnlyItself"),
         (vec![night(10, 50), night(11, 500)], night(11, 500), RED, "LeftOut"),
     ] {
-        let runs = Vec::from_iter(before.into_iter().map(chosen));
+        let runs: Vec<_> = before.into_iter().map(chosen).collect();
         check(now, runs.into(), Some(0.25), verdict, finding);
     }
 }

@@ -360,7 +360,12 @@ fn a_ramp_that_gets_further_passes_the_gate_whatever_its_totals() {
     ] {
         let comparison = compared(before, now, Some(0.1));
         let failing = comparison.differences.iter().filter(|value| value.fails);
-        assert_eq!(String::from_iter(failing.map(|value| value.metric.as_str())), failed);
+        assert_eq!(
+            failing
+                .map(|value| value.metric.as_str())
+                .collect::<String>(),
+            failed
+        );
         assert_eq!(comparison.conclusion().map(|it| it.change), Some(change));
     }
 }

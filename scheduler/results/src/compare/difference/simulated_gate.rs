@@ -31,7 +31,7 @@ fn simulate(
     let share_if = |is_so: bool| f64::from(is_so) / (HISTORIES * NIGHTS) as f64;
     let mut shares = Shares::default();
     for _ in 0..HISTORIES {
-        let mut passed = Vec::from_iter((0..ENOUGH_RUNS).map(|_| measure(random, 1.0)));
+        let mut passed: Vec<_> = (0..ENOUGH_RUNS).map(|_| measure(random, 1.0)).collect();
         for _ in 0..NIGHTS {
             let last_ten = &passed[passed.len().saturating_sub(10)..];
             let unchanged = difference(quantity, measure(random, 1.0), last_ten, 0.1);

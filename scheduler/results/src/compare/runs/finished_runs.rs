@@ -79,7 +79,7 @@ fn compare_searches(
     let difference = now
         .load_to_compare()
         .and_then(|load| compare_limit(load, unit, &runs, allowed_change));
-    let differences = Vec::from_iter(difference);
+    let differences: Vec<_> = difference.into_iter().collect();
     findings.extend(regressions(&differences));
     Comparison { runs, differences, steps: None, findings }
 }

@@ -43,7 +43,7 @@ impl FinishedSuites {
     }
 
     pub fn verdict(&self) -> Verdict {
-        let mut severities = Vec::from_iter(self.missing.iter().map(|_| Severity::Warning));
+        let mut severities: Vec<_> = self.missing.iter().map(|_| Severity::Warning).collect();
         severities.extend(
             self.has_ended_early
                 .then_some(Severity::Failure(ExitReason::ThresholdFailed)),

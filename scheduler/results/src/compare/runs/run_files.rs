@@ -39,7 +39,7 @@ pub fn read_path(path: &Path) -> io::Result<Vec<FoundRun>> {
     if !is_collection(path) {
         return Ok(with_tests_of_suite(read_run(path.to_owned())));
     }
-    let runs = Vec::from_iter(read_collection(path)?);
+    let runs: Vec<_> = read_collection(path)?.collect();
     if runs.is_empty() {
         return Ok(vec![FoundRun::new(path.to_owned(), Err(NO_SUMMARY.to_owned()))]);
     }
@@ -68,7 +68,7 @@ pub fn summary_paths(path: &Path) -> Vec<PathBuf> {
     } else {
         vec![path.to_owned()]
     };
-    let tests = Vec::from_iter(runs.iter().flat_map(|run| tests_of_suite(run)));
+    let tests: Vec<_> = runs.iter().flat_map(|run| tests_of_suite(run)).collect();
     runs.iter()
         .chain(&tests)
         .filter_map(|run| summary_of(run))

@@ -78,7 +78,7 @@ pub fn outage(runs: &ComparedRuns) -> Option<ComparedValue> {
 
 /// `runs`: the new one first.
 pub fn failed_share(metric: &str, runs: impl Iterator<Item = Attempts>) -> Option<ComparedValue> {
-    let runs = Vec::from_iter(runs);
+    let runs: Vec<_> = runs.collect();
     let quantity = Quantity::FailedShare { attempts: runs[0].requests as f64 };
     let shares = runs.iter().map(|run| run.failed_share());
     let counts = runs

@@ -37,14 +37,19 @@ pub fn has_checks_in_steps(tests: &[StressTest]) -> bool {
 
 fn at_light_load(tests: &[StressTest]) -> Vec<ComparedValue> {
     let lower_limit = tests[0].low.min(tests[1].low);
-    let runs = Vec::from_iter(tests.iter().map(|test| light_steps(test, lower_limit)));
+    let runs: Vec<_> = tests
+        .iter()
+        .map(|test| light_steps(test, lower_limit))
+        .collect();
     let sums = |read: &dyn Fn(&Step) -> Option<StepRequests>| {
-        Vec::from_iter(
-            runs.iter()
-                .map(|steps| sum(steps.iter().copied().filter_map(read))),
-        )
+        runs.iter()
+            .map(|steps| sum(steps.iter().copied().filter_map(read)))
+            .collect::<Vec<_>>()
     };
-    let requests = Vec::from_iter(tests.iter().map(|test| light_requests(test, lower_limit)));
+    let requests: Vec<_> = tests
+        .iter()
+        .map(|test| light_requests(test, lower_limit))
+        .collect();
     let checks = sums(&|step| {
         Some(StepRequests { requests: step.checks?, failed: step.failed_checks?, median: 0.0 })
     });
@@ -66,11 +71,14 @@ fn at_light_load(tests: &[StressTest]) -> Vec<ComparedValue> {
         let margin = Some(Margin::of_time(ROUGH_MEDIAN_FACTOR));
         values.push(ComparedValue { margin, rank: Rank::Time, ..median });
     }
-    let names = BTreeSet::from_iter(runs[0].iter().flat_map(|step| step.by_request.keys()));
+    let names: BTreeSet<_> = runs[0]
+        .iter()
+        .flat_map(|step| step.by_request.keys())
+        .collect();
     for name in names.iter().filter(|_| names.len() > 1) {
         let named = sums(&|step| step.by_request.get(*name).copied());
-        let known = named.iter().filter(|run| run.requests > 0);
-        values.extend(request_times(metric, name, &Vec::from_iter(known)));
+        let known: Vec<_> = named.iter().filter(|run| run.requests > 0).collect();
+        values.extend(request_times(metric, name, &known));
     }
     values
 }
@@ -101,7 +109,7 @@ fn light_steps<'a>(test: &StressTest<'a>, lower_limit: f64) -> Vec<&'a Step> {
 
 /// A step keeps no samples, so each of its requests counts with the step's median.
 fn sum(steps: impl Iterator<Item = StepRequests>) -> RequestFields {
-    let mut steps = Vec::from_iter(steps);
+    let mut steps: Vec<_> = steps.collect();
     steps.sort_by(|one, other| one.median.total_cmp(&other.median));
     let all: f64 = steps.iter().map(|step| step.requests as f64).sum();
     let mut sum = RequestFields::default();
@@ -119,7 +127,7 @@ fn sum(steps: impl Iterator<Item = StepRequests>) -> RequestFields {
 
 /// None unless one side's target stayed down, while the other's went on serving.
 fn downtime(tests: &[StressTest]) -> Option<ComparedValue> {
-    let endings = Vec::from_iter(tests.iter().map(|test| Ending::of(test.run)));
+    let endings: Vec<_> = tests.iter().map(|test| Ending::of(test.run)).collect();
     let (now, before) = endings.split_first()?;
     let differs = before
         .iter()
@@ -195,8 +203,12 @@ fn requests_at_highest_load(tests: &[StressTest]) -> Vec<ComparedValue> {
         let peaks = tests
             .iter()
             .filter_map(|test| test.limit.peak.by_request.get(name));
-        let runs = Vec::from_iter(peaks.map(|requests| sum(iter::once(*requests))));
-        medians.extend(request_times("duration at the highest load", name, &Vec::from_iter(&runs)));
+        let runs: Vec<_> = peaks.map(|requests| sum(iter::once(*requests))).collect();
+        medians.extend(request_times(
+            "duration at the highest load",
+            name,
+            &runs.iter().collect::<Vec<_>>(),
+        ));
     }
     medians
 }

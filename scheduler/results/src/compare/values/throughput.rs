@@ -133,7 +133,10 @@ mod tests {
             (journeys(), run(&[], 0.0), 0.0),
         ] {
             let runs = ComparedRuns { now: &now, before: &[&before], allowed_change: None };
-            let rates = Vec::from_iter(rates_of("iterations", &runs).into_iter().flatten());
+            let rates: Vec<_> = rates_of("iterations", &runs)
+                .into_iter()
+                .flatten()
+                .collect();
             let change = 100.0 * (rates[0] / rates[1] - 1.0);
             assert_eq!(change.round(), percent, "{:?}", now.scenarios());
         }

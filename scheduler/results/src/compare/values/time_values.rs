@@ -62,7 +62,7 @@ fn main_metrics<'a>(runs: &ComparedRuns<'a>) -> Vec<&'a str> {
         let protocol = Protocol::of_duration_metric(metric).filter(|it| *it != Protocol::WebSocket);
         (protocol.is_some(), !has_pauses(metric))
     };
-    let mut times = Vec::from_iter(main_trends(&runs.now.metrics));
+    let mut times: Vec<_> = main_trends(&runs.now.metrics).collect();
     times.retain(|metric| runs.unit(metric) == Some(Unit::Time));
     times.retain(|metric| runs.whole().common_statistic(metric).is_some());
     let best = times.iter().map(preference).max();
@@ -150,10 +150,10 @@ fn named_requests(runs: &ComparedRuns) -> Vec<ComparedValue> {
     let mut values = Vec::new();
     // A single name would only repeat the comparison of all requests.
     for name in now.by_request.keys().filter(|_| now.by_request.len() > 1) {
-        let requests = Vec::from_iter(
-            runs.all()
-                .filter_map(|run| run.tminus.run.by_request.get(name)),
-        );
+        let requests: Vec<_> = runs
+            .all()
+            .filter_map(|run| run.tminus.run.by_request.get(name))
+            .collect();
         values.extend(request_times(duration_metric(name, &now.protocols()), name, &requests));
     }
     values
