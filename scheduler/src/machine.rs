@@ -144,12 +144,12 @@ impl Machine {
 
     /// Forwards terminal events such as Ctrl-Z to the agents, until `ends_of_commands`.
     fn follow_terminal(&mut self) {
-        let mut processes = Vec::new();
-        for agent in &self.agents {
-            if let Some(id) = agent.process.id() {
-                processes.push(Pid::from_raw(id.cast_signed()));
-            }
-        }
+        let processes = self
+            .agents
+            .iter()
+            .filter_map(|agent| agent.process.id())
+            .map(|id| Pid::from_raw(id.cast_signed()))
+            .collect();
         self.terminal_task
             .spawn(job_control::follow_terminal(processes));
     }
@@ -327,12 +327,12 @@ impl Backend for Machine {
         for file in &self.runner_files {
             file.join_or_name(&runners);
         }
-        let mut unshown_logs = Vec::new();
-        for agent in &self.agents {
-            if agent.log_has_unshown_text {
-                unshown_logs.push(format!("{}.log", agent.runner));
-            }
-        }
+        let unshown_logs: Vec<_> = self
+            .agents
+            .iter()
+            .filter(|agent| agent.log_has_unshown_text)
+            .map(|agent| format!("{}.log", agent.runner))
+            .collect();
         if unshown_logs.is_empty() {
             return None;
         }
@@ -363,13 +363,12 @@ impl Backend for Machine {
             self.show_unfinished_line();
         }
 
-        let mut runners = Vec::new();
-        for agent in &self.agents {
-            let has_report = reports.iter().any(|report| report.runner == agent.runner);
-            if !has_report {
-                runners.push(Runner::new(&agent.runner, None, agent.status_without_report()));
-            }
-        }
+        let mut runners: Vec<_> = self
+            .agents
+            .iter()
+            .filter(|agent| !reports.iter().any(|report| report.runner == agent.runner))
+            .map(|agent| Runner::new(&agent.runner, None, agent.status_without_report()))
+            .collect();
         for report in reports {
             if let Some(local) = &self.local {
                 for path in &report.end.renamed_files {

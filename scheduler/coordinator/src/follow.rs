@@ -59,13 +59,13 @@ impl<P: Backend> Run<P> {
             let since_start = self.since_start();
             let is_past_start = since_start > Some(TimeDelta::zero());
             let past_start_for = past_start_timer.update(is_past_start && self.are_reports_current);
-            let mut awaited = Vec::new();
-            for runner in runners {
-                let is_overdue = runner.status == Status::Armed && past_start_for > STARTS_WITHIN;
-                if !is_overdue && self.is_awaited(runner, since_start, wait_for) {
-                    awaited.push(runner);
-                }
-            }
+            let is_overdue =
+                |runner: &Runner| runner.status == Status::Armed && past_start_for > STARTS_WITHIN;
+            let awaited: Vec<_> = runners
+                .iter()
+                .filter(|runner| !is_overdue(runner))
+                .filter(|runner| self.is_awaited(runner, since_start, wait_for))
+                .collect();
             let is_over = awaited.is_empty();
             let over_for = over_timer.update(is_over);
             if is_over {
@@ -230,15 +230,15 @@ impl<P: Backend> Run<P> {
 
     /// The runners that take part from the start. Only their failures can abort the others.
     fn runners_at_start(&self) -> HashSet<RunnerName> {
-        let mut runners_at_start = HashSet::new();
-        for runner in &self.outcome.runners {
-            // If this scheduler continues a run that an earlier one started, a runner may have ended since its start.
-            let has_started = runner.reported_start().is_some();
-            if runner.status.is_ready_or_running() || has_started {
-                runners_at_start.insert(runner.name.clone());
-            }
-        }
-        runners_at_start
+        // If this scheduler continues a run that an earlier one started, a runner may have ended since its start.
+        self.outcome
+            .runners
+            .iter()
+            .filter(|runner| {
+                runner.status.is_ready_or_running() || runner.reported_start().is_some()
+            })
+            .map(|runner| runner.name.clone())
+            .collect()
     }
 
     /// Whether the scheduler is waiting for something that this runner still has to do.

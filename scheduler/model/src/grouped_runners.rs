@@ -44,23 +44,23 @@ impl GroupedRunners {
 
     /// One line per group: `load-3 on node2: image k6:typo cannot be pulled`, `12 runners: k6 builds its VUs`
     pub fn lines(self) -> Vec<String> {
-        let mut lines = Vec::new();
-        for (status_text, runners) in self.groups {
-            lines.push(format!("{}: {status_text}", group_text(&runners, ", ")));
-        }
-        lines
+        self.groups
+            .into_iter()
+            .map(|(status_text, runners)| format!("{}: {status_text}", group_text(&runners, ", ")))
+            .collect()
     }
 
     /// One sentence per group, for texts that begin with a verb: `12 runners were short of memory`
     ///
     /// `in_plural`: rewrites a text for several runners.
     pub fn sentences(self, in_plural: fn(&str) -> String) -> Vec<String> {
-        let mut sentences = Vec::new();
-        for (text, runners) in self.groups {
-            let predicate = if runners.len() > 1 { in_plural(&text) } else { text };
-            sentences.push(format!("{} {predicate}", group_text(&runners, " and ")));
-        }
-        sentences
+        self.groups
+            .into_iter()
+            .map(|(text, runners)| {
+                let predicate = if runners.len() > 1 { in_plural(&text) } else { text };
+                format!("{} {predicate}", group_text(&runners, " and "))
+            })
+            .collect()
     }
 }
 
@@ -76,10 +76,10 @@ fn group_text(runners: &[PlacedRunner], separator: &str) -> String {
     if runners.len() > MAX_LISTED_NAMES {
         return format!("{} runners{}", runners.len(), nodes_text(runners));
     }
-    let mut texts = Vec::new();
-    for runner in runners {
-        texts.push(name_with_node(&runner.name, runner.node.as_deref()));
-    }
+    let texts: Vec<_> = runners
+        .iter()
+        .map(|runner| name_with_node(&runner.name, runner.node.as_deref()))
+        .collect();
     texts.join(separator)
 }
 

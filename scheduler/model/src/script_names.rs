@@ -45,10 +45,12 @@ fn name_with_directory(script: &Path) -> String {
 
 /// Changes a text into a name that Kubernetes accepts. Falls back to `k6` if there are no letters or digits to keep.
 fn valid_name(text: &str) -> String {
-    let mut name = String::new();
-    for char in text.to_lowercase().chars().take(LONGEST_NAME) {
-        name.push(if char.is_ascii_alphanumeric() { char } else { '-' });
-    }
+    let name: String = text
+        .to_lowercase()
+        .chars()
+        .take(LONGEST_NAME)
+        .map(|char| if char.is_ascii_alphanumeric() { char } else { '-' })
+        .collect();
     let trimmed = name.trim_matches('-');
     if trimmed.is_empty() { "k6".to_owned() } else { trimmed.to_owned() }
 }

@@ -68,18 +68,19 @@ impl Stage {
 
     /// The stages of runners that run these, in this order. Only its name tells a warm-up from another test.
     pub fn named(names: &[StageName]) -> Vec<Self> {
-        let mut stages = Vec::new();
-        for name in names {
-            let kind = if Some(name) == names.last() {
-                StageKind::Main
-            } else if is_named_as_warm_up(name) {
-                StageKind::OwnWarmUp
-            } else {
-                StageKind::EarlierTest
-            };
-            stages.push(Self::new(name.clone(), kind));
-        }
-        stages
+        names
+            .iter()
+            .map(|name| {
+                let kind = if Some(name) == names.last() {
+                    StageKind::Main
+                } else if is_named_as_warm_up(name) {
+                    StageKind::OwnWarmUp
+                } else {
+                    StageKind::EarlierTest
+                };
+                Self::new(name.clone(), kind)
+            })
+            .collect()
     }
 }
 

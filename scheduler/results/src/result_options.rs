@@ -80,17 +80,15 @@ impl ResultOptions {
 
     /// The names of the given options that can fail a test.
     pub fn gates(&self) -> Vec<&'static str> {
-        let mut names = Vec::new();
-        for (name, is_given) in [
+        let gates = [
             ("--threshold", !self.thresholds.is_empty()),
             ("--min-load", self.min_load.is_some()),
             ("--baseline-fail", self.baseline_fail.is_some()),
-        ] {
-            if is_given {
-                names.push(name);
-            }
-        }
-        names
+        ];
+        gates
+            .into_iter()
+            .filter_map(|(name, is_given)| is_given.then_some(name))
+            .collect()
     }
 
     /// Creates the `OutputDirectory` for another output directory, such as `--history`. Symbolic links inside `--results`

@@ -228,10 +228,9 @@ async fn connect(jobs: &[JobAddress], start: &JobStart) -> Result<Vec<Member>, E
     // A Job has the same name in each cluster.
     names.dedup();
     let line_while_waiting = || format!("still waiting for the Job {}", names.join(", "));
-    let mut connections = Vec::new();
-    for job in jobs {
-        connections.push(WatchedJob::connect(job, wait_for_job));
-    }
+    let connections = jobs
+        .iter()
+        .map(|job| WatchedJob::connect(job, wait_for_job));
     // A long wait prints this line every minute.
     let connecting = with_signs_of_life(join_all(connections), line_while_waiting);
     let Ok(results) = timeout(max_wait, connecting).await else {

@@ -138,8 +138,12 @@ pub fn command_to_delete(member: &Member) -> String {
 /// What only the pods show after the test. Skips runners that are already in `after_k6`.
 pub fn findings_of_pods(run: &Run<Jobs>) -> Vec<(RunnerName, AfterK6)> {
     let known: BTreeSet<_> = run.after_k6().iter().map(|(name, _)| name).collect();
-    let mut runners: Vec<_> = run.outcome().runners.iter().collect();
-    runners.retain(|runner| run.outcome().has_taken_part(runner) && !known.contains(&runner.name));
+    let outcome = run.outcome();
+    let runners: Vec<_> = outcome
+        .runners
+        .iter()
+        .filter(|runner| outcome.has_taken_part(runner) && !known.contains(&runner.name))
+        .collect();
     let mut findings = Vec::new();
     for member in run.backend().members() {
         let Ok((job, pods)) = member.watched.job_and_pods() else { continue };
@@ -164,15 +168,13 @@ pub fn findings_of_pods(run: &Run<Jobs>) -> Vec<(RunnerName, AfterK6)> {
 
 /// The names of the pods in this Job's cluster whose agent has reported.
 fn reporting_pods(outcome: &Outcome, member: &Member) -> BTreeSet<String> {
-    let mut pods = BTreeSet::new();
-    for runner in &outcome.runners {
-        if runner.report.is_some()
-            && let Some(pod) = member.pod_of(&runner.name)
-        {
-            pods.insert(pod.to_string());
-        }
-    }
-    pods
+    outcome
+        .runners
+        .iter()
+        .filter(|runner| runner.report.is_some())
+        .filter_map(|runner| member.pod_of(&runner.name))
+        .map(|pod| pod.to_string())
+        .collect()
 }
 
 /// Whether the test took longer than the `activeDeadlineSeconds` of the Job or its pods allow.

@@ -329,11 +329,14 @@ impl LoadTest {
         supervisor: Option<Rc<dyn Supervisor>>,
     ) -> Result<RunEnd, Error> {
         let is_run_of_search = supervisor.is_some();
-        let mut addresses = Vec::new();
-        for job in &self.jobs {
-            let name = job.manifest.name().to_owned();
-            addresses.push(JobAddress { name, cluster: job.cluster_options.clone() });
-        }
+        let addresses: Vec<_> = self
+            .jobs
+            .iter()
+            .map(|job| JobAddress {
+                name: job.manifest.name().to_owned(),
+                cluster: job.cluster_options.clone(),
+            })
+            .collect();
         let start = JobStart {
             jobs: addresses.clone(),
             // An empty list means all stages of the Jobs.

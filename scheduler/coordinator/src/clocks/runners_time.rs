@@ -190,12 +190,14 @@ impl RunnersTime {
 
     /// Finds the median clock, and how much the others may differ from it.
     fn compare_clocks(&mut self) {
-        let mut clocks = Vec::new();
-        for (runner, clock) in &self.clocks {
-            if self.reference.is_empty() || self.reference.contains(runner) {
-                clocks.push(clock.offset());
-            }
-        }
+        let mut clocks: Vec<_> = self
+            .clocks
+            .iter()
+            .filter(|(runner, _clock)| {
+                self.reference.is_empty() || self.reference.contains(*runner)
+            })
+            .map(|(_runner, clock)| clock.offset())
+            .collect();
         if clocks.is_empty() {
             return;
         }
@@ -204,10 +206,10 @@ impl RunnersTime {
         // too late is better than one that is too early.
         let median = clocks[clocks.len() / 2];
 
-        let mut differences = Vec::new();
-        for clock in &clocks {
-            differences.push((clock.at_most - median.at_most).abs());
-        }
+        let mut differences: Vec<_> = clocks
+            .iter()
+            .map(|clock| (clock.at_most - median.at_most).abs())
+            .collect();
         differences.sort();
         // If there are two differences in the middle, take the smaller one. Otherwise, with only two runners, the
         // tolerance would grow with the error of the wrong clock.
@@ -307,10 +309,10 @@ impl RunnersTime {
         if latest - earliest <= self.tolerance {
             return None;
         }
-        let mut texts = Vec::new();
-        for (cluster, time) in times {
-            texts.push(format!("{} in {cluster}", time.format("%H:%M:%S")));
-        }
+        let texts: Vec<_> = times
+            .iter()
+            .map(|(cluster, time)| format!("{} in {cluster}", time.format("%H:%M:%S")))
+            .collect();
         Some(texts.join(", "))
     }
 }

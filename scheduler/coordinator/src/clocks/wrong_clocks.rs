@@ -40,15 +40,16 @@ impl<P: Backend> Run<P> {
 
     /// Tells the latecomers with wrong clocks not to start. That is stored, so a later scheduler knows it too.
     pub async fn announce_wrong_clocks(&mut self) -> Result<(), Error> {
-        let mut unannounced = Vec::new();
-        for runner in &self.outcome.runners {
-            if let Some(ahead) = runner.clock_ahead
-                && self.published.wrong_clock_of(&runner.name).is_none()
-            {
-                let milliseconds_ahead = ahead.num_milliseconds();
-                unannounced.push(WrongClock { runner: runner.name.clone(), milliseconds_ahead });
-            }
-        }
+        let unannounced: Vec<_> = self
+            .outcome
+            .runners
+            .iter()
+            .filter(|runner| self.published.wrong_clock_of(&runner.name).is_none())
+            .filter_map(|runner| {
+                let milliseconds_ahead = runner.clock_ahead?.num_milliseconds();
+                Some(WrongClock { runner: runner.name.clone(), milliseconds_ahead })
+            })
+            .collect();
         for clock in unannounced {
             let number = self.published.wrong_clocks.len();
             self.publish(Message::WrongClock { number, clock }).await?;

@@ -5,21 +5,23 @@ use protocol::RepeatedNumber;
 
 /// One line for each script that has several runners, and picks data by a number such as `__VU`.
 pub fn warnings(outcome: &Outcome) -> Vec<String> {
-    let mut warnings = Vec::new();
-    for script in outcome.script_names() {
-        let of_script = outcome
-            .runners
-            .iter()
-            .filter(|runner| runner.script.as_deref() == script);
-        let mut numbers =
-            of_script.filter_map(|runner| runner.report.as_ref()?.script.repeated_number);
-        if outcome.wanted_for(script) > 1
-            && let Some(number) = numbers.next()
-        {
-            warnings.push(warning(script.unwrap_or("the script"), number));
-        }
-    }
-    warnings
+    outcome
+        .script_names()
+        .into_iter()
+        .filter(|script| outcome.wanted_for(*script) > 1)
+        .filter_map(|script| {
+            let number = repeated_number(outcome, script)?;
+            Some(warning(script.unwrap_or("the script"), number))
+        })
+        .collect()
+}
+
+fn repeated_number(outcome: &Outcome, script: Option<&str>) -> Option<RepeatedNumber> {
+    outcome
+        .runners
+        .iter()
+        .filter(|runner| runner.script.as_deref() == script)
+        .find_map(|runner| runner.report.as_ref()?.script.repeated_number)
 }
 
 fn warning(script: &str, number: RepeatedNumber) -> String {

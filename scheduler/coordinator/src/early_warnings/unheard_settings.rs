@@ -112,18 +112,19 @@ impl RunnerSettings {
     fn maybe_unmeasured(&self) -> BTreeSet<String> {
         let own = self.own.clone().unwrap_or_default();
         let lacks_script_tag = self.lacking().script.is_some();
-        let mut metrics = BTreeSet::new();
-        for threshold in &self.wanted.thresholds {
+        let is_measured = |threshold: &AddedThreshold| {
             let is_in_variable = own
                 .thresholds
                 .iter()
                 .any(|known| known.metric == threshold.metric);
-            let is_measured = is_in_variable && !(lacks_script_tag && selects_script(threshold));
-            if needs_own_measurement(threshold) && !is_measured {
-                metrics.insert(threshold.metric.clone());
-            }
-        }
-        metrics
+            is_in_variable && !(lacks_script_tag && selects_script(threshold))
+        };
+        self.wanted
+            .thresholds
+            .iter()
+            .filter(|threshold| needs_own_measurement(threshold) && !is_measured(threshold))
+            .map(|threshold| threshold.metric.clone())
+            .collect()
     }
 
     fn unknown_count(&self) -> Option<u32> {

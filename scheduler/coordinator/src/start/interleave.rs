@@ -115,11 +115,13 @@ fn is_like_one_k6(offsets: &Offsets, runners: &[Runner]) -> bool {
     let mut scripts = BTreeSet::new();
     for (beat, with_this_beat) in group_by_beat(with_offset) {
         let is_only_beat_of_script = scripts.insert(beat.script);
-        let mut first_arrivals = Vec::new();
-        for (name, start_time) in with_this_beat {
-            let first_arrival = start_time.saturating_add(offsets.of(name).unwrap_or_default());
-            first_arrivals.push(first_arrival.as_nanos() as u64);
-        }
+        let first_arrivals: Vec<_> = with_this_beat
+            .into_iter()
+            .map(|(name, start_time)| {
+                start_time.saturating_add(offsets.of(name).unwrap_or_default())
+            })
+            .map(|first_arrival| first_arrival.as_nanos() as u64)
+            .collect();
         let is_even = |interval: &Duration| {
             evenness(&first_arrivals, interval.as_nanos() as u64) >= NEARLY_EVEN
         };
@@ -201,10 +203,10 @@ fn arrivals_of(runner: &Runner) -> Option<&Arrivals> {
 /// gets `i × step` modulo the longest interval, with the step that spreads the worst of the intervals most evenly.
 fn interleave(intervals: &[Duration], runners: usize) -> Vec<Duration> {
     // In nanoseconds. Offsets cannot fill an interval that is longer than `MAX_OFFSET`, so they fill that much of it.
-    let mut periods = Vec::new();
-    for interval in intervals {
-        periods.push(MAX_OFFSET.min(*interval).as_nanos() as u64);
-    }
+    let periods: Vec<_> = intervals
+        .iter()
+        .map(|interval| MAX_OFFSET.min(*interval).as_nanos() as u64)
+        .collect();
     let longest = periods.iter().copied().max().unwrap_or(1);
     let runners = runners as u64;
     let all_steps = STEPS_PER_RUNNER * runners;
@@ -214,10 +216,9 @@ fn interleave(intervals: &[Duration], runners: usize) -> Vec<Duration> {
     let mut best_offsets = Vec::new();
     let mut best_evenness = -1.0;
     for step in 1..=all_steps.min(affordable_steps) {
-        let mut offsets = Vec::new();
-        for runner in 0..runners {
-            offsets.push(runner * step % all_steps * longest / all_steps);
-        }
+        let offsets: Vec<_> = (0..runners)
+            .map(|runner| runner * step % all_steps * longest / all_steps)
+            .collect();
         let evenness_by_period = periods.iter().map(|period| evenness(&offsets, *period));
         let worst_evenness = evenness_by_period.fold(1.0, f64::min);
         if worst_evenness > best_evenness {

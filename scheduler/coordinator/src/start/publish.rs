@@ -59,12 +59,11 @@ impl<P: Backend> Run<P> {
     fn make_plan(&self, start_at: DateTime<Utc>, offsets: Offsets) -> Plan {
         let runners = &self.outcome.runners;
         // These runners must not start, because their clocks disagree with the others.
-        let mut wrong_clocks = Vec::new();
-        for runner in runners {
-            if self.time.contradiction(&runner.name).is_some() {
-                wrong_clocks.push(runner.name.clone());
-            }
-        }
+        let wrong_clocks = runners
+            .iter()
+            .filter(|runner| self.time.contradiction(&runner.name).is_some())
+            .map(|runner| runner.name.clone())
+            .collect();
         let scheduler_judges_thresholds = self.merges_results();
         let mut runner_for_summary = None;
         let mut runners_for_script_summaries = Vec::new();
@@ -73,10 +72,12 @@ impl<P: Backend> Run<P> {
             // `outcome.scripts` is empty. With several scripts, each has a name.
             let unnamed_script = None;
             runner_for_summary = choose_runner_for_summary(runners, unnamed_script);
-            for script in &self.outcome.scripts {
-                let chosen = choose_runner_for_summary(runners, Some(&script.name));
-                runners_for_script_summaries.extend(chosen);
-            }
+            runners_for_script_summaries = self
+                .outcome
+                .scripts
+                .iter()
+                .filter_map(|script| choose_runner_for_summary(runners, Some(&script.name)))
+                .collect();
         }
         Plan {
             version: VERSION.to_owned(),

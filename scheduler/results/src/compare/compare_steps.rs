@@ -120,11 +120,13 @@ fn is_same_step(one: &Step, other: &Step) -> bool {
 
 /// This step, with the median of each number over the runs that have the step.
 fn with_medians(step: &Step, runs: &[&SummaryFile]) -> Step {
-    let mut same = Vec::new();
-    for run in runs {
-        let mut all = steps_of(run).iter().chain(&run.tminus.run.coarser_steps);
-        same.extend(all.find(|other| is_same_step(step, other)));
-    }
+    let same: Vec<_> = runs
+        .iter()
+        .filter_map(|run| {
+            let mut all = steps_of(run).iter().chain(&run.tminus.run.coarser_steps);
+            all.find(|other| is_same_step(step, other))
+        })
+        .collect();
     let median_of = |number: fn(&Step) -> Option<f64>| {
         let values: Vec<_> = same.iter().copied().filter_map(number).collect();
         (!values.is_empty()).then(|| median(&values))

@@ -66,14 +66,16 @@ impl<'a> ComparedRuns<'a> {
 
     /// A small script hides in the sum.
     pub fn scripts(&self) -> Vec<Part<'a>> {
-        let mut parts = Vec::new();
-        for now in &self.now.tminus.run.scripts {
-            let earlier = self.before.iter().flat_map(|run| &run.tminus.run.scripts);
-            let same = earlier.filter(|before| before.script == now.script);
-            let before = same.map(|script| &script.metrics).collect();
-            parts.push(Part { script: Some(&now.script), now: &now.metrics, before });
-        }
-        parts
+        let scripts = &self.now.tminus.run.scripts;
+        scripts
+            .iter()
+            .map(|now| {
+                let earlier = self.before.iter().flat_map(|run| &run.tminus.run.scripts);
+                let same = earlier.filter(|before| before.script == now.script);
+                let before = same.map(|script| &script.metrics).collect();
+                Part { script: Some(&now.script), now: &now.metrics, before }
+            })
+            .collect()
     }
 
     /// The metrics such as `http_req_duration{name:pay}` that have a threshold on either side.

@@ -63,12 +63,11 @@ fn lost_in(part: &Part, runs: &ComparedRuns) -> Vec<String> {
     };
     let may_be_time = |metric: &&str| runs.unit(metric).is_none_or(|unit| unit == Unit::Time);
     let times = main_trends(first).filter(may_be_time);
-    let mut lost = Vec::new();
-    for metric in times.chain(SHARES).chain(THROUGHPUTS) {
-        let was_measured = part.before.iter().all(|run| run.has_samples(metric));
-        if was_measured && !part.now.has_samples(metric) {
-            lost.push(clean_text(metric));
-        }
-    }
-    lost
+    let was_measured = |metric: &str| part.before.iter().all(|run| run.has_samples(metric));
+    times
+        .chain(SHARES)
+        .chain(THROUGHPUTS)
+        .filter(|metric| was_measured(metric) && !part.now.has_samples(metric))
+        .map(clean_text)
+        .collect()
 }

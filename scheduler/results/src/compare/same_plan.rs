@@ -121,11 +121,10 @@ fn has_same_load(before: &Scenario, now: &Scenario) -> bool {
 
 /// When each scenario begins and is to end, in seconds after the first one begins.
 fn times(scenarios: &[Scenario], skipped: Duration) -> Vec<f64> {
-    let mut times = Vec::new();
-    for scenario in scenarios {
-        times.push(scenario.start);
-        times.push(scenario.planned_end().unwrap_or(scenario.start));
-    }
+    let times: Vec<_> = scenarios
+        .iter()
+        .flat_map(|scenario| [scenario.start, scenario.planned_end().unwrap_or(scenario.start)])
+        .collect();
     let cut = skipped.as_secs_f64();
     let first = times.iter().copied().fold(f64::INFINITY, f64::min).max(cut);
     times.iter().map(|time| (time - first).max(0.0)).collect()

@@ -117,10 +117,10 @@ struct Division {
 }
 
 fn penalty_per_level(values: &[f64]) -> f64 {
-    let mut differences = Vec::new();
-    for pair in values.windows(2) {
-        differences.push((pair[1] - pair[0]).abs());
-    }
+    let differences: Vec<_> = values
+        .windows(2)
+        .map(|pair| (pair[1] - pair[0]).abs())
+        .collect();
     let noise = median(&differences);
     // With hardly any noise, even a tiny change would get its own level. To prevent that, the penalty is at least what
     // the smallest change in the fewest runs would cost without a level of its own.

@@ -81,26 +81,24 @@ pub(super) fn readings(runs: &[&PastRun]) -> Vec<Vec<(Measure, Reading)>> {
         .collect();
     let is_stress_test = 3 * limits.len() >= runs.len();
     let lowest_limit = fewest(limits);
-    let mut all = Vec::new();
-    for run in runs {
-        if let Some(limit) = &run.file.tminus.limit {
-            let reading = run
-                .file
-                .load_to_compare()
-                .map(|value| Reading { value, up_to: limit.fails });
-            all.push(
+    runs.iter()
+        .map(|run| {
+            if let Some(limit) = &run.file.tminus.limit {
+                let reading = run
+                    .file
+                    .load_to_compare()
+                    .map(|value| Reading { value, up_to: limit.fails });
                 reading
                     .map(|load| (Measure::Limit(limit.unit.clone()), load))
                     .into_iter()
-                    .collect(),
-            );
-        } else if is_stress_test {
-            all.push(of_stress_test(run, lowest_limit));
-        } else {
-            all.push(totals(run));
-        }
-    }
-    all
+                    .collect()
+            } else if is_stress_test {
+                of_stress_test(run, lowest_limit)
+            } else {
+                totals(run)
+            }
+        })
+        .collect()
 }
 
 fn of_stress_test(run: &PastRun, lowest_limit: f64) -> Vec<(Measure, Reading)> {
@@ -124,8 +122,7 @@ fn of_stress_test(run: &PastRun, lowest_limit: f64) -> Vec<(Measure, Reading)> {
 fn totals(run: &PastRun) -> Vec<(Measure, Reading)> {
     let metrics = &run.file.metrics;
     let of_iterations = metrics.value("iteration_duration", "p(95)");
-    let mut all = Vec::new();
-    for (measure, value) in [
+    let values = [
         (Measure::FailedShare, run.failed_share()),
         (Measure::Median, metrics.value("http_req_duration", "med")),
         (Measure::P95, metrics.value("http_req_duration", "p(95)")),
@@ -135,8 +132,9 @@ fn totals(run: &PastRun) -> Vec<(Measure, Reading)> {
         ),
         (Measure::RequestRate, metrics.value("http_reqs", "rate")),
         (Measure::CompletedShare, run.made_share()),
-    ] {
-        all.extend(value.map(|value| (measure, Reading::of(value))));
-    }
-    all
+    ];
+    values
+        .into_iter()
+        .filter_map(|(measure, value)| Some((measure, Reading::of(value?))))
+        .collect()
 }

@@ -73,15 +73,15 @@ impl<'a> TestHistory<'a> {
         for plan in &mut finished {
             plan.retain(|run| runs[*run].has_finished());
         }
-        let mut series = Vec::new();
-        for (measure, readings) in by_measure {
-            if readings
-                .values()
-                .any(|reading| reading.value > f64::MIN_POSITIVE)
-            {
-                series.push(Series::new(measure, readings, &finished));
-            }
-        }
+        let series = by_measure
+            .into_iter()
+            .filter(|(_measure, readings)| {
+                readings
+                    .values()
+                    .any(|reading| reading.value > f64::MIN_POSITIVE)
+            })
+            .map(|(measure, readings)| Series::new(measure, readings, &finished))
+            .collect();
         Self { runs, series, plans }
     }
 

@@ -136,10 +136,11 @@ async fn wait_for_command_and_tests(process: &mut Child, shared: &CommandDirecto
 }
 
 pub(super) fn results_of_tests(records: Vec<TestRecord>, has_gates: bool) -> Vec<TestOfCommand> {
-    let mut tests = Vec::new();
-    for (index, TestRecord { script, end, .. }) in records.into_iter().enumerate() {
-        let killed = || TestOfCommand::new(index + 1, script, has_gates, TestEnd::Killed);
-        tests.push(end.unwrap_or_else(killed));
-    }
-    tests
+    records
+        .into_iter()
+        .zip(1..)
+        .map(|(TestRecord { script, end, .. }, number)| {
+            end.unwrap_or_else(|| TestOfCommand::new(number, script, has_gates, TestEnd::Killed))
+        })
+        .collect()
 }

@@ -92,13 +92,13 @@ fn comments_in(file: &Path, text: &str) -> Comments {
 /// The shell lines in a `package.json`.
 fn scripts_of_package(json: &str) -> Option<String> {
     let package: Value = serde_json::from_str(json).ok()?;
-    let mut lines = Vec::new();
-    for (name, line) in package["scripts"].as_object()? {
+    let lines: Vec<_> = package["scripts"]
+        .as_object()?
+        .iter()
         // JSON has no comments, so people use such names for them.
-        if !name.starts_with("//") {
-            lines.push(without_comments(line.as_str().unwrap_or_default(), Comments::Hash));
-        }
-    }
+        .filter(|(name, _line)| !name.starts_with("//"))
+        .map(|(_name, line)| without_comments(line.as_str().unwrap_or_default(), Comments::Hash))
+        .collect();
     Some(lines.join("\n"))
 }
 

@@ -25,10 +25,8 @@ pub fn egress_rules(destinations: &[Destination], api_server_rule: Value) -> Val
         }
     }
     // DNS servers use port 53, or 5353 if they are OpenShift's pods. NTP servers use port 123.
-    let mut ports = Vec::new();
-    for (protocol, port) in [("UDP", 53), ("TCP", 53), ("UDP", 5353), ("TCP", 5353), ("UDP", 123)] {
-        ports.push(json!({"protocol": protocol, "port": port}));
-    }
+    let ports = [("UDP", 53), ("TCP", 53), ("UDP", 5353), ("TCP", 5353), ("UDP", 123)]
+        .map(|(protocol, port)| json!({"protocol": protocol, "port": port}));
     // A rule without `to` allows its ports at any address.
     let dns_and_ntp_rule = json!({"ports": ports});
     let destinations_rule = json!({"to": peers});
@@ -50,19 +48,20 @@ pub async fn find_api_server_rule(client: &Client) -> kube::Result<Value> {
     for endpoint in slice.endpoints {
         addresses.extend(endpoint.addresses);
     }
-    let mut ports = Vec::new();
-    for port in service.ports.unwrap_or_default() {
-        ports.push(json!({"protocol": "TCP", "port": port.port}));
-    }
-    for port in slice.ports.unwrap_or_default() {
-        ports.push(json!({"protocol": "TCP", "port": port.port}));
-    }
-    let mut peers = Vec::new();
-    for address in addresses {
-        let is_ipv6 = address.contains(':');
-        let prefix_length = if is_ipv6 { 128 } else { 32 };
-        peers.push(ip_block(&format!("{address}/{prefix_length}")));
-    }
+    let of_service = service.ports.iter().flatten().map(|port| Some(port.port));
+    let of_endpoints = slice.ports.iter().flatten().map(|port| port.port);
+    let ports: Vec<_> = of_service
+        .chain(of_endpoints)
+        .map(|port| json!({"protocol": "TCP", "port": port}))
+        .collect();
+    let peers: Vec<_> = addresses
+        .iter()
+        .map(|address| {
+            let is_ipv6 = address.contains(':');
+            let prefix_length = if is_ipv6 { 128 } else { 32 };
+            ip_block(&format!("{address}/{prefix_length}"))
+        })
+        .collect();
     Ok(json!({"to": peers, "ports": ports}))
 }
 

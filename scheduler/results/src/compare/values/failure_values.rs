@@ -33,11 +33,13 @@ pub fn checks(runs: &ComparedRuns) -> Option<ComparedValue> {
 
 /// Those of each script, and those with tags, which are only shown.
 pub fn shares_of_parts(runs: &ComparedRuns) -> Vec<ComparedValue> {
-    let mut shares = Vec::new();
-    for script in runs.scripts() {
-        shares.extend(share(&script, "http_req_failed").map(deciding));
-        shares.extend(share(&script, CHECKS).map(deciding));
-    }
+    let mut shares: Vec<_> = runs
+        .scripts()
+        .iter()
+        .flat_map(|script| [share(script, "http_req_failed"), share(script, CHECKS)])
+        .flatten()
+        .map(deciding)
+        .collect();
     for metric in runs.tagged_metrics() {
         if SHARES.contains(&without_tags(metric)) {
             shares.extend(share(&runs.whole(), metric));

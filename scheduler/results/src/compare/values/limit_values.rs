@@ -19,10 +19,10 @@ use crate::{LoadMeasure, Step, StepRequests};
 
 /// `tests`: the new run first, here and below.
 pub fn limit_values(tests: &[StressTest]) -> Vec<ComparedValue> {
-    let mut values = Vec::new();
-    for value in at_light_load(tests) {
-        values.push(ComparedValue { topic: Topic::LightLoad, ..value });
-    }
+    let mut values: Vec<_> = at_light_load(tests)
+        .into_iter()
+        .map(|value| ComparedValue { topic: Topic::LightLoad, ..value })
+        .collect();
     values.extend(downtime(tests));
     values.extend(held_load(tests));
     values.extend(good_rate(tests));

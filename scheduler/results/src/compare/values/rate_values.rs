@@ -20,11 +20,12 @@ pub fn rates(runs: &ComparedRuns) -> Vec<ComparedValue> {
     // One slow iteration among ten lowers the rate of a VU too.
     let iterations = percentile(runs, &runs.whole(), "iteration_duration");
     let has_one_slow_iteration = iterations.is_some_and(|time| time.rests_on_one_sample);
-    let mut rates = Vec::new();
-    for metric in THROUGHPUTS {
-        let numbers = rates_of(metric, runs);
-        if let Some(rate) = ComparedValue::new(metric, "rate", Quantity::Throughput, numbers) {
-            rates.push(ComparedValue {
+    THROUGHPUTS
+        .into_iter()
+        .filter_map(|metric| {
+            let numbers = rates_of(metric, runs);
+            let rate = ComparedValue::new(metric, "rate", Quantity::Throughput, numbers)?;
+            Some(ComparedValue {
                 margin: Some(Margin::of(THROUGHPUT_FACTOR)),
                 rank: rank(&rate, runs),
                 is_judged: runs.have_same_plan() && !were_inflated,
@@ -32,10 +33,9 @@ pub fn rates(runs: &ComparedRuns) -> Vec<ComparedValue> {
                 rests_on_one_sample: has_one_slow_iteration
                     && matches!(metric, "http_reqs" | "iterations"),
                 ..rate
-            });
-        }
-    }
-    rates
+            })
+        })
+        .collect()
 }
 
 /// A rate of answers decides if iterations hung on its lower side, or else if it halved or doubled.

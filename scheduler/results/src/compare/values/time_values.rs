@@ -147,16 +147,17 @@ fn with_jump(value: ComparedValue, samples_needed: f64) -> ComparedValue {
 
 fn named_requests(runs: &ComparedRuns) -> Vec<ComparedValue> {
     let now = &runs.now.tminus.run;
-    let mut values = Vec::new();
     // A single name would only repeat the comparison of all requests.
-    for name in now.by_request.keys().filter(|_| now.by_request.len() > 1) {
-        let requests: Vec<_> = runs
-            .all()
-            .filter_map(|run| run.tminus.run.by_request.get(name))
-            .collect();
-        values.extend(request_times(duration_metric(name, &now.protocols()), name, &requests));
-    }
-    values
+    let names = now.by_request.keys().filter(|_| now.by_request.len() > 1);
+    names
+        .flat_map(|name| {
+            let requests: Vec<_> = runs
+                .all()
+                .filter_map(|run| run.tminus.run.by_request.get(name))
+                .collect();
+            request_times(duration_metric(name, &now.protocols()), name, &requests)
+        })
+        .collect()
 }
 
 /// The median and the p(95) of the requests with this name. `runs`: the new one first.
