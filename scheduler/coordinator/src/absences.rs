@@ -34,7 +34,7 @@ impl Absences {
             }
             // If all runners fell silent together, the fault was the API server's.
             if let Status::Lost(since) = runner.status
-                && newest_report > Some(since + LOST_AFTER / 2)
+                && newest_report.is_some_and(|newest| newest > since + LOST_AFTER / 2)
             {
                 self.absent_since.insert(runner.name.clone(), since);
             }

@@ -157,7 +157,11 @@ impl<P: Backend> Run<P> {
     /// Waits until it is known who has stopped a runner. A node says so only when the whole pod has ended.
     pub(super) async fn wait_for_reasons_of_nodes(&mut self) {
         let began = Instant::now();
-        let is_awaited = |runner: &Runner| runner.reason_comes_within > Some(began.elapsed());
+        let is_awaited = |runner: &Runner| {
+            runner
+                .reason_comes_within
+                .is_some_and(|limit| limit > began.elapsed())
+        };
         while self.outcome.runners.iter().any(is_awaited)
             && !self.is_cancelled
             && !self.published.is_cancelled()

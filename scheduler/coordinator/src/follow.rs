@@ -57,7 +57,7 @@ impl<P: Backend> Run<P> {
             // The stage is over when there is no runner left to wait for.
             let runners = &self.outcome.runners;
             let since_start = self.since_start();
-            let is_past_start = since_start > Some(TimeDelta::zero());
+            let is_past_start = since_start.is_some_and(|time| time > TimeDelta::zero());
             let past_start_for = past_start_timer.update(is_past_start && self.are_reports_current);
             let is_overdue =
                 |runner: &Runner| runner.status == Status::Armed && past_start_for > STARTS_WITHIN;

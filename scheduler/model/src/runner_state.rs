@@ -240,7 +240,7 @@ impl Runner {
     /// Whether k6's samples reach the runner's agent too late at the moment.
     pub fn is_overloaded(&self) -> bool {
         let lag = self.report.as_ref().map(|report| report.lag);
-        self.status == Status::Running && lag >= Some(OVERLOADED_FROM_LAG)
+        self.status == Status::Running && lag.is_some_and(|lag| lag >= OVERLOADED_FROM_LAG)
     }
 
     /// Whether the runner ended its load early, because it was overloaded.

@@ -47,13 +47,14 @@ pub fn check_gates(
     target: &Observation,
 ) -> Result<(), Error> {
     check_target_thresholds(options, target.is_wanted())?;
+    let wanted_tests = run.settings().options.tests;
     let most_tests = if run.backend().is_single_job() && !run.is_trial() {
         MOST_TESTS
     } else {
         1
     };
     check(
-        run.settings().options.tests <= Some(most_tests),
+        wanted_tests.is_none_or(|tests| tests <= most_tests),
         format!(
             "this run can have at most {}: --tests is for a command of `tminus local`, or a single Job without --find-limit, that calls `k6 run` several times",
             counted(most_tests, "test")
@@ -66,7 +67,7 @@ pub fn check_gates(
             check_baselines(options, Some(&main.name), options.skip_first.or(cut_of_agents))
         }
         None => {
-            if run.settings().options.tests.is_some() {
+            if wanted_tests.is_some() {
                 warn!(
                     "--tests has no effect here: give it to the command that starts the main test"
                 );

@@ -19,7 +19,9 @@ impl<P: Backend> Run<P> {
             return;
         }
 
-        let is_past_start = self.since_start() > Some(TimeDelta::zero());
+        let is_past_start = self
+            .since_start()
+            .is_some_and(|time| time > TimeDelta::zero());
         let should_not_wait = match runner.status {
             Status::Ready => true,
             // An agent up to 0.7.0 follows a step of its clock even after it has got the start time.

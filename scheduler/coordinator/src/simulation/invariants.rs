@@ -155,7 +155,7 @@ fn is_harmless(history: &History) -> bool {
     };
     let is_script_healthy = history.script.is_none_or(|script| {
         script.failing_test.is_none()
-            && options.tests <= Some(script.tests)
+            && options.tests.is_none_or(|wanted| wanted <= script.tests)
             && !script.fails_at_end
             && script.pause < longest_pause
     });

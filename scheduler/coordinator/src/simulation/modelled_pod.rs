@@ -50,7 +50,7 @@ impl Pod {
     }
 
     pub fn has_failed_by_itself(&self) -> bool {
-        !self.is_removed && self.exit_code > Some(0)
+        !self.is_removed && self.exit_code.is_some_and(|code| code > 0)
     }
 
     pub fn step(&mut self, now: Duration, tests: &mut [Test], can_reach_store: bool) {

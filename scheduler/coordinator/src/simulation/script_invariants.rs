@@ -109,6 +109,9 @@ fn keeps_its_word(history: &History, simulation: &Simulation, ending: &Ending) -
     ending.exit_code == 0
         || !ending.were_told_passed
         || is_suite_cut_off
-        || Some(tests.len()) < history.stage_options().tests
+        || history
+            .stage_options()
+            .tests
+            .is_some_and(|wanted| tests.len() < wanted)
         || pods.iter().any(|pod| pod.has_failed_by_itself())
 }

@@ -80,8 +80,10 @@ impl SummaryFile {
     pub(crate) fn has_failed_at_limit(&self) -> bool {
         // A file of 0.12 or older shows its other failures only in its numbers.
         let load = self.tminus.run.load;
-        let has_missed_min_load =
-            load.is_some_and(|load| Some(load.made_share()) < load.required_share);
+        let has_missed_min_load = load.is_some_and(|load| {
+            load.required_share
+                .is_some_and(|required| load.made_share() < required)
+        });
         let has_other_failure = self.tminus.failed_at_limit == Some(false)
             || self.has_regression()
             || self.lacks_runners()

@@ -93,7 +93,9 @@ pub fn is_failed_run(path: &Path) -> bool {
     };
     let is_first_test = summary.ends_with(Path::new("test-1").join(SUMMARY));
     let file = SummaryFile::read_any(&summary);
-    !is_first_test && TestId::of_file(&file).number == 1 && file.tminus.exit_code > Some(0)
+    !is_first_test
+        && TestId::of_file(&file).number == 1
+        && file.tminus.exit_code.is_some_and(|code| code > 0)
 }
 
 /// A suite stands for its tests.

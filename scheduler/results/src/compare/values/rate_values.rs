@@ -40,14 +40,17 @@ pub fn rates(runs: &ComparedRuns) -> Vec<ComparedValue> {
 
 /// A rate of answers decides if iterations hung on its lower side, or else if it halved or doubled.
 fn rank(rate: &ComparedValue, runs: &ComparedRuns) -> Rank {
-    let has_hung = |run: &SummaryFile| hung_iterations(run) > Some(0.0);
+    let has_hung = |run: &SummaryFile| hung_iterations(run).is_some_and(|hung| hung > 0.0);
     let has_lower_side_hung = if rate.is_loss() {
         has_hung(runs.now)
     } else {
         runs.all_before(has_hung)
     };
-    let has_many =
-        |run: &SummaryFile| run.metrics.samples(&rate.metric) >= Some(SAMPLES_FOR_MEDIAN);
+    let has_many = |run: &SummaryFile| {
+        run.metrics
+            .samples(&rate.metric)
+            .is_some_and(|samples| samples >= SAMPLES_FOR_MEDIAN)
+    };
     if !RATES_OF_ANSWERS.contains(&rate.metric.as_str()) || !runs.have_same_plan() {
         Rank::OnlyShown
     } else if has_lower_side_hung {
