@@ -29,29 +29,40 @@ fn what_cannot_work_makes_no_load() {
     let timed = json!({"duration": "2s"});
     let own_mistake = json!({"thresholds": {"http_req_duration": ["p(999)<500"]}});
     let cases = [
-        (&timed, "--threshold http_req_duration:p(999)<500", 64),
-        (&timed, "--threshold http_req_failed:p(95)<1", 64),
-        (&timed, "--threshold orders:avg<1 --warm-up 50%", 104),
-        (&timed, "--threshold target_restarts:count<1", 64),
-        (&own_mistake, "--runners 2", 104),
-        (&timed, "--min-load 90%", 64),
-        (&timed, "--min-load 90% --warm-up 50%", 64),
-        (&timed, "--skip-first 2s", 64),
-        (&timed, "--history orders.js", 64),
-        (&timed, "--baseline of-script.json --baseline-fail 10%", 64),
-        (&timed, "--baseline of-warm-up.json --baseline-fail 10%", 64),
-        (&timed, "--baseline of-warm-up.json --baseline-fail 10% --find-limit", 64),
+        (&timed, "--threshold http_req_duration:p(999)<500", 64, "is not a percentile"),
+        (&timed, "--threshold http_req_failed:p(95)<1", 64, "which has no `p(95)`"),
+        (&timed, "--threshold orders:avg<1 --warm-up 50%", 104, "which has no `avg`"),
+        (&timed, "--threshold target_restarts:count<1", 64, "needs --observe"),
+        (&own_mistake, "--runners 2", 104, "is not a percentile"),
+        (&timed, "--min-load 90%", 64, "no scenario plans its iterations"),
+        (&timed, "--min-load 90% --warm-up 50%", 64, "no scenario plans its iterations"),
+        (&timed, "--skip-first 2s", 64, "its script ends after 2s"),
+        (&timed, "--history orders.js", 64, "choose another directory"),
+        (&timed, "--baseline of-script.json --baseline-fail 10%", 64, "not the result"),
+        (
+            &timed,
+            "--baseline of-warm-up.json --baseline-fail 10%",
+            64,
+            "from the stage warm-up",
+        ),
+        (
+            &timed,
+            "--baseline of-warm-up.json --baseline-fail 10% --find-limit",
+            64,
+            "has no maximum load",
+        ),
     ];
     let of_script = json!({"requests": 6});
     let of_warm_up = json!({"metrics": {"http_reqs": {"rate": 3}}, "tminus": {"stage": "warm-up"}});
-    let started = cases.map(|(options_of_k6, options, _)| {
+    let started = cases.map(|(options_of_k6, options, ..)| {
         let local = project(options_of_k6);
         write(&local, "of-script.json", of_script.to_string());
         write(&local, "of-warm-up.json", of_warm_up.to_string());
         (local.start(&[], &format!("orders.js {options}")), local)
     });
-    for ((mut tminus, local), (_, options, code)) in started.into_iter().zip(cases) {
+    for ((mut tminus, local), (_, options, code, reason)) in started.into_iter().zip(cases) {
         let output = tminus.ends_with(code);
+        assert!(output.contains(reason), "{options}: {output}");
         assert!(local.target.is_idle(), "{options}: {output}");
     }
 }

@@ -373,6 +373,8 @@ fn a_failed_test_says_in_each_format_what_went_wrong_and_when() {
     assert!(errors[2].is_null(), "a failed threshold is no error: {errors}");
     let (logged, thrown) = (&errors[0], &errors[1]);
     assert_eq!([&logged["count"], &thrown["count"]], [8, 4], "{errors}");
-    assert!(thrown["firstAt"].as_f64() >= Some(0.9), "{errors}");
-    assert!(logged["firstAt"].as_f64() <= thrown["firstAt"].as_f64(), "{errors}");
+    let logged_at = logged["firstAt"].as_f64().unwrap();
+    let thrown_at = thrown["firstAt"].as_f64().unwrap();
+    assert!(thrown_at >= 0.9, "{errors}");
+    assert!(logged_at <= thrown_at, "{errors}");
 }
