@@ -427,9 +427,10 @@ fn a_test_counts_only_if_it_got_past_its_setup(mode: Mode) {
     for (function, code) in [
         ("function setup() { throw new Error('down'); }", 78),
         ("async function setup() { throw new Error('down'); }", 78),
+        ("const setup = function logIn() { throw new Error('down'); };", 78),
         ("function setup() { exec.test.abort('down'); }", 78),
         (
-            "function setup() {}; export function teardown() { throw new Error('down'); }",
+            "function setup() {}; export function teardown() { sleep(3); throw new Error('down'); }",
             0,
         ),
         ("async function setup() { throw 'without a stack trace'; }", 78),

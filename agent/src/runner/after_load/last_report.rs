@@ -128,15 +128,13 @@ impl Runner<'_> {
 
     /// `has_iterations`: None without measurements.
     fn has_setup_failed(&self, end: &EndReason, has_iterations: Option<bool>) -> bool {
-        let EndReason::K6Exited(K6Exit { code, errors, .. }) = end else {
+        let EndReason::K6Exited(K6Exit { code, .. }) = end else {
             return matches!(end, EndReason::Setup(_));
         };
         // k6 has the same codes for a failure after setup().
         let has_function_failed =
             matches!(*code, exit::SCRIPT_THREW | exit::SCRIPT_ABORTED | exit::K6_FAILED);
-        let has_other_stack_trace = errors.contains("file://") && !errors.contains("at setup (");
-        let was_past_setup =
-            has_iterations.unwrap_or(self.k6.was_seen_past_setup.get() || has_other_stack_trace);
+        let was_past_setup = has_iterations.unwrap_or(self.k6.was_seen_past_setup.get());
         self.test.k6_runs_setup()
             && (*code == exit::SETUP_TIMED_OUT || (has_function_failed && !was_past_setup))
     }
