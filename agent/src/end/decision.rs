@@ -198,6 +198,13 @@ mod tests {
             (not_resumed(), 137, "died", 137, "k6's error"),
             (EndReason::Threshold("checks".to_owned()), 103, "threshold", 99, by_threshold),
             (EndReason::Hung(Duration::ZERO), 137, "", 70, "k6 hung"),
+            (
+                EndReason::HungAfterTest(Duration::ZERO),
+                137,
+                "",
+                70,
+                "k6 hung: it was stopped 0ns after its test. A slow output",
+            ),
             (EndReason::Overloaded, 103, "threshold", exit::OVERLOADED, "overloaded"),
         ] {
             let case = format!("{trigger}, {k6_code}, {also}");

@@ -83,7 +83,7 @@ impl Runner<'_> {
             tokio::select! {
                 () = self.wait_out(grace) => return,
                 // A hung k6 has had the time for teardown() already.
-                () = poll_until(|| self.reporter.is_in_teardown()), if !matches!(end, EndReason::Hung(_)) => {}
+                () = poll_until(|| self.reporter.is_in_teardown()), if !end.is_hang() => {}
             }
             let _ =
                 timeout(self.longest_teardown(), poll_until(|| !self.reporter.is_in_teardown()))
@@ -106,8 +106,7 @@ impl Runner<'_> {
         };
         // After a signal, the pod is about to be killed. Without the store, no announcement can arrive. And a hung k6
         // is unlikely to run teardown() at all.
-        let is_urgent =
-            matches!(end, EndReason::Signal(_) | EndReason::Store(_) | EndReason::Hung(_));
+        let is_urgent = matches!(end, EndReason::Signal(_) | EndReason::Store(_)) || end.is_hang();
         tokio::select! {
             () = stopping => {}
             () = self.wait_for_others() => {}

@@ -46,7 +46,7 @@ impl Runner<'_> {
         }
         let limit = self.longest_summary() + TOLERANCE;
         self.wait_out(limit).await;
-        EndReason::Hung(limit)
+        EndReason::HungAfterTest(limit)
     }
 
     /// Sleeps for `limit`, plus any time that k6 needs only because it is measured.
