@@ -2,6 +2,7 @@
 
 pub mod api;
 pub mod arguments;
+mod execution_status;
 pub mod flags;
 pub mod known_metrics;
 mod log;
@@ -30,6 +31,7 @@ use tokio::time::timeout;
 
 use crate::clock::ResumedAt;
 pub use api::Api;
+pub use execution_status::ExecutionStatus;
 use log::StdoutReader;
 use log::errors_in_log::ErrorsInLog;
 use log::k6_terminal;

@@ -31,8 +31,8 @@ use tracing::info;
 use crate::agent_options::RunOptions;
 use crate::clock::Clock;
 use crate::end::{EndReason, end_without_k6};
-use crate::k6::api::{FunctionError, has_failed, has_load_begun, is_load_over};
-use crate::k6::{Api, Process, ProcessGroup};
+use crate::k6::api::FunctionError;
+use crate::k6::{Api, ExecutionStatus, Process, ProcessGroup};
 use crate::reporter::{LiveNumbers, Reporter};
 use after_load::run_teardown::Teardown;
 use after_load::wait_for_verdict::wait_for_return;
@@ -349,8 +349,8 @@ impl Runner<'_> {
 
     /// Does what a lingering k6 waits for after its load, and then lets it exit.
     async fn complete_test(&self) {
-        let status = self.k6.wait_for_status(is_load_over).await;
-        self.has_k6_failed.set(has_failed(status));
+        let status = self.k6.wait_for_status(ExecutionStatus::has_ended).await;
+        self.has_k6_failed.set(status.has_failed());
         if self.test.keeps_data_of_late_setup() {
             self.fetch_setup_data().await;
         }
@@ -402,7 +402,10 @@ impl Runner<'_> {
 
 impl K6 {
     /// Waits until k6 has a status that `is_wanted` accepts, and returns it.
-    async fn wait_for_status(&self, is_wanted: impl Fn(u64) -> bool) -> u64 {
+    async fn wait_for_status(
+        &self,
+        is_wanted: impl Fn(ExecutionStatus) -> bool,
+    ) -> ExecutionStatus {
         loop {
             let status = self.api.status().await;
             if let Some(status) = status
@@ -411,7 +414,7 @@ impl K6 {
                 return status;
             }
             let pause = match status {
-                Some(status) if has_load_begun(status) => POLL_INTERVAL_DURING_TEST,
+                Some(status) if status.has_started() => POLL_INTERVAL_DURING_TEST,
                 _ => POLL_INTERVAL_BEFORE_TEST,
             };
             sleep(pause).await;

@@ -13,36 +13,12 @@ use serde_json::{Value, json};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-/// The status of a k6 process that has created its VUs and waits to be resumed. k6 numbers its statuses in
-/// `lib.ExecutionStatus`; later ones have higher numbers.
-pub const PAUSED_BEFORE_RUN: u64 = 4;
-pub const IN_SETUP: u64 = 6;
-/// The status while k6 runs teardown() by itself, also after the test was stopped.
-pub const IN_TEARDOWN: u64 = 8;
-/// The status after the whole test and teardown(). k6 reports a higher one if something stopped the test early.
-const COMPLETED: u64 = 9;
-/// The status after a threshold, `exec.test.abort()` or the agent stopped the test.
-pub const INTERRUPTED: u64 = 10;
+use super::ExecutionStatus;
 
 /// How long to wait for a response, except while setup() or teardown() runs.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
 const HIDDEN_MESSAGE: &str = "the error is hidden, because it may contain a secret (--secret-source): `tminus local` with one runner shows it";
 const NO_BODY: Vec<u8> = Vec::new();
-
-/// Whether this k6 status means that the test has begun.
-pub fn has_load_begun(status: u64) -> bool {
-    status > PAUSED_BEFORE_RUN
-}
-
-/// Whether this k6 status means that the test and teardown() are over.
-pub fn is_load_over(status: u64) -> bool {
-    status >= COMPLETED
-}
-
-/// Whether this k6 status means that the test was stopped early, or that the script marked it as failed.
-pub fn has_failed(status: u64) -> bool {
-    status > COMPLETED
-}
 
 #[derive(Clone)]
 pub struct Api {
@@ -115,10 +91,12 @@ impl Api {
         Self { address, http, has_secrets }
     }
 
-    /// k6's `lib.ExecutionStatus`. None while k6 does not respond, for example before it has read its script.
-    pub async fn status(&self) -> Option<u64> {
+    /// None while k6 does not respond, for example before it has read its script.
+    pub async fn status(&self) -> Option<ExecutionStatus> {
         let status = self.get("status").await?;
-        status["attributes"]["status"].as_u64()
+        status["attributes"]["status"]
+            .as_u64()
+            .map(ExecutionStatus::from)
     }
 
     /// Whether k6 refuses connections. A busy or frozen one does not.

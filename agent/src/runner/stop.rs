@@ -14,8 +14,7 @@ use protocol::{ExitMeaning, Setup};
 use super::after_load::run_teardown::OTHERS_STOP_WITHIN;
 use super::{POLL_INTERVAL_DURING_TEST, Runner};
 use crate::end::EndReason;
-use crate::k6::api::{IN_TEARDOWN, is_load_over};
-use crate::k6::{K6Exit, Process};
+use crate::k6::{ExecutionStatus, K6Exit, Process};
 
 impl Runner<'_> {
     /// Stops k6 gracefully. Kills it if that takes longer than `--grace`, or if the scheduler tells the runners to
@@ -63,8 +62,9 @@ impl Runner<'_> {
     async fn follow_teardown_in_k6(&self) -> Infallible {
         loop {
             if let Some(status) = self.k6.api.status().await {
-                self.reporter.set_in_teardown(status == IN_TEARDOWN);
-                if status >= IN_TEARDOWN {
+                self.reporter
+                    .set_in_teardown(status == ExecutionStatus::Teardown);
+                if status.is_past_load() {
                     self.note_end_of_load();
                 }
             }
@@ -175,7 +175,7 @@ impl Runner<'_> {
 
     async fn stop_load(&self) {
         if self.has_started() && self.k6.api.stop().await {
-            self.k6.wait_for_status(is_load_over).await;
+            self.k6.wait_for_status(ExecutionStatus::has_ended).await;
             self.note_end_of_load();
         }
     }
@@ -189,7 +189,7 @@ impl Runner<'_> {
             return;
         }
         tokio::select! {
-            _ = self.k6.wait_for_status(is_load_over) => self.finish_k6(),
+            _ = self.k6.wait_for_status(ExecutionStatus::has_ended) => self.finish_k6(),
             // Without the flag `--linger`, k6 exits by itself after the test.
             _ = process.wait_for_end() => {}
         }

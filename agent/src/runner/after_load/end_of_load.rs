@@ -6,24 +6,24 @@ use std::future::pending;
 use protocol::{ExitMeaning, Published, Report, exit};
 
 use crate::end::EndReason;
-use crate::k6::api::{INTERRUPTED, has_failed, has_load_begun};
+use crate::k6::ExecutionStatus;
 use crate::runner::Runner;
 use crate::runner::stop::poll_until;
 
 impl Runner<'_> {
     /// Reports that k6 has ended the load by itself with this `status`.
-    pub async fn report_ended_load(&self, status: u64) {
+    pub async fn report_ended_load(&self, status: ExecutionStatus) {
         if let Some(end) = self.threshold_that_ended_load(status).await {
             self.report_stopped_load(&end, self.tears_down_after_load());
             return;
         }
         self.report_load(self.tears_down_after_load(), |report| {
-            if has_failed(status) {
+            if status.has_failed() {
                 report.end.failed_before_teardown = true;
                 report.reason = Some("the script failed the test".to_owned());
             }
             // Neither a threshold nor the agent has interrupted k6, so the script has.
-            if status == INTERRUPTED {
+            if status == ExecutionStatus::Interrupted {
                 report.end.exit_code = Some(exit::SCRIPT_ABORTED);
                 report.reason = Some("the script aborted the test".to_owned());
             }
@@ -65,7 +65,7 @@ impl Runner<'_> {
         if self.options.settings.start_only
             && thresholds.any(|threshold| threshold.may_fail_before_load())
         {
-            let status = self.k6.wait_for_status(has_load_begun).await;
+            let status = self.k6.wait_for_status(ExecutionStatus::has_started).await;
             // A setup() that is under way still needs its teardown().
             poll_until(|| !self.is_in_setup.get()).await;
             if !self.has_started()
@@ -81,8 +81,8 @@ impl Runner<'_> {
     /// when it exits.
     ///
     /// `status`: k6's status after the load.
-    async fn threshold_that_ended_load(&self, status: u64) -> Option<EndReason> {
-        if status != INTERRUPTED || !self.k6.api.has_failed_threshold().await {
+    async fn threshold_that_ended_load(&self, status: ExecutionStatus) -> Option<EndReason> {
+        if status != ExecutionStatus::Interrupted || !self.k6.api.has_failed_threshold().await {
             return None;
         }
         let mut aborting = Vec::new();

@@ -4,7 +4,7 @@ use protocol::{Phase, Plan};
 use tokio::time::timeout;
 
 use crate::end::EndReason;
-use crate::k6::api::PAUSED_BEFORE_RUN;
+use crate::k6::ExecutionStatus;
 use crate::runner::Runner;
 
 impl Runner<'_> {
@@ -31,7 +31,7 @@ impl Runner<'_> {
         let limit = self.options.ready_timeout;
         let until_paused = self
             .k6
-            .wait_for_status(|status| status == PAUSED_BEFORE_RUN);
+            .wait_for_status(|status| status == ExecutionStatus::PausedBeforeRun);
         if timeout(limit, until_paused).await.is_err() {
             return Err(EndReason::NotReady(limit));
         }

@@ -7,7 +7,7 @@ use protocol::K6_IS_SILENT_AFTER;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::end::EndReason;
-use crate::k6::api::{IN_SETUP, IN_TEARDOWN, PAUSED_BEFORE_RUN, has_load_begun, is_load_over};
+use crate::k6::ExecutionStatus;
 use crate::runner::{POLL_INTERVAL_DURING_TEST, Runner};
 
 /// How long k6 may take to resume. It usually takes a few milliseconds.
@@ -16,10 +16,10 @@ const RESUME_TIMEOUT: Duration = Duration::from_secs(10);
 impl Runner<'_> {
     /// Waits until k6 has resumed. Only its status shows that, because k6 confirms the request before it acts on it.
     pub async fn wait_until_k6_runs(&self) -> Result<(), EndReason> {
-        let until_running = self.k6.wait_for_status(has_load_begun);
+        let until_running = self.k6.wait_for_status(ExecutionStatus::has_started);
         let has_timed_out = timeout(RESUME_TIMEOUT, until_running).await.is_err();
         // A timeout alone is not a failure, because k6 may be too busy with the test to respond.
-        if has_timed_out && self.k6.api.status().await == Some(PAUSED_BEFORE_RUN) {
+        if has_timed_out && self.k6.api.status().await == Some(ExecutionStatus::PausedBeforeRun) {
             return Err(EndReason::NotResumed("it is still paused".to_owned()));
         }
         Ok(())
@@ -53,11 +53,11 @@ impl Runner<'_> {
         let mut answered_at = Instant::now();
         loop {
             match self.k6.api.status().await {
-                Some(status) if is_load_over(status) => return,
+                Some(status) if status.has_ended() => return,
                 Some(status) => {
                     answered_at = Instant::now();
-                    self.k6.was_seen_past_setup.set(status > IN_SETUP);
-                    if status >= IN_TEARDOWN {
+                    self.k6.was_seen_past_setup.set(status.is_past_setup());
+                    if status.is_past_load() {
                         self.note_end_of_load();
                     }
                 }
