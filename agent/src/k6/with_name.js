@@ -6,7 +6,8 @@ const runner = 'RUNNER';
 // Returns `reports/shop.runner-1.txt` for `reports/shop.txt`.
 function withName(path) {
   const isNoFile = path === 'stdout' || path === 'stderr' || path.startsWith('/dev/');
-  if (runner === null || isNoFile || path.includes(runner)) {
+  const [fileName, directory] = path.split('/').reverse();
+  if (runner === null || isNoFile || fileName.includes(runner) || directory === runner) {
     return path;
   }
   const [, beginning, extension] = path.match(/^(.*?[^/])(\.[^./]*)?$/);

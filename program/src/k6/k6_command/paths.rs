@@ -136,13 +136,14 @@ fn strip_path_prefix(text: &str) -> Option<&str> {
         .find_map(|prefix| text.strip_prefix(prefix))
 }
 
-/// `results/rows.runner-1.csv` for `results/rows.csv`. None if the path already contains the runner's name, or if it
-/// leads to standard output or a device.
+/// `results/rows.runner-1.csv` for `results/rows.csv`. None if the user has already named the file after the runner, or
+/// gave it a directory such as `runner-1/`, or if the path leads to standard output or a device.
 pub fn path_of_runner(path: &Path, runner: &str) -> Option<PathBuf> {
     let is_not_a_file =
         path == Path::new("-") || path.as_os_str().is_empty() || path.starts_with("/dev");
-    let has_name_already = path.to_string_lossy().contains(runner);
-    if is_not_a_file || has_name_already {
+    let file_name = path.file_name().unwrap_or_default().to_string_lossy();
+    let is_in_own_directory = path.parent().is_some_and(|parent| parent.ends_with(runner));
+    if is_not_a_file || file_name.contains(runner) || is_in_own_directory {
         return None;
     }
     // Replace the extension with the runner's name, then append the original extension again.
@@ -166,6 +167,9 @@ mod tests {
             ("../results/rows.csv", Some("../results/rows.runner-1.csv")),
             ("/tmp/rows", Some("/tmp/rows.runner-1")),
             ("rows.runner-1.csv", None),
+            ("results/runner-1/rows.csv", None),
+            ("/actions-runner-1/rows.csv", Some("/actions-runner-1/rows.runner-1.csv")),
+            ("/home/runner-1/shop/rows.csv", Some("/home/runner-1/shop/rows.runner-1.csv")),
             ("/dev/stderr", None),
             ("-", None),
         ] {
