@@ -9,6 +9,7 @@ mod log;
 pub mod named_files;
 mod process_group;
 pub mod script;
+pub mod summary_export;
 pub mod whole_test;
 
 use std::collections::BTreeMap;

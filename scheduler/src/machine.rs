@@ -31,7 +31,7 @@ use tokio::time::sleep;
 
 use local_agent::Agent;
 pub use local_agent::{agent_program, child_processes};
-use runner_files::{RunnerFile, add_reported_file};
+use runner_files::{RunnerFile, name_summary_writers};
 use runner_logs::NewLines;
 use script_lines::ScriptLines;
 use start_agents::LocalRun;
@@ -61,6 +61,8 @@ pub struct Machine {
     result_format: Output,
     /// The files that the user asked k6 for, and that each runner writes under a name of its own.
     runner_files: Vec<RunnerFile>,
+    /// The runners that have written their own summaries under the names that the user chose.
+    summary_writers: Vec<String>,
     /// Runs `job_control::follow_terminal`. It is in a `JoinSet`, because that stops it when this is dropped.
     terminal_task: JoinSet<()>,
     /// None for commands with `--store`.
@@ -84,6 +86,7 @@ impl Machine {
             shows_each_summary: false,
             result_format: Output::Text,
             runner_files: Vec::new(),
+            summary_writers: Vec::new(),
             terminal_task: JoinSet::new(),
             local: None,
         })
@@ -322,6 +325,10 @@ impl Backend for Machine {
             self.show_each_summary();
             self.runner_files.retain(|file| !file.is_standard_output());
         }
+        if !self.summary_writers.is_empty() {
+            name_summary_writers(&self.summary_writers);
+            self.runner_files.retain(|file| !file.is_summary());
+        }
         let with_samples = self.agents.iter().filter(|agent| agent.has_samples);
         let runners: Vec<_> = with_samples.map(|agent| &*agent.runner).collect();
         for file in &self.runner_files {
@@ -362,6 +369,11 @@ impl Backend for Machine {
             // Keep k6's output in one piece: lines about the result come next.
             self.show_unfinished_line();
         }
+        self.summary_writers = reports
+            .iter()
+            .filter(|report| report.end.has_written_users_names)
+            .map(|report| report.runner.to_string())
+            .collect();
 
         let mut runners: Vec<_> = self
             .agents
@@ -370,11 +382,6 @@ impl Backend for Machine {
             .map(|agent| Runner::new(&agent.runner, None, agent.status_without_report()))
             .collect();
         for report in reports {
-            if let Some(local) = &self.local {
-                for path in &report.end.renamed_files {
-                    add_reported_file(&mut self.runner_files, local.directory_of_k6().join(path));
-                }
-            }
             let name = report.runner.clone();
             let agent = self.agents.iter().find(|agent| agent.runner == name);
             // This is only the status of the process. The caller refines it with what the report says.

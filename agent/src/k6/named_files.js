@@ -1,5 +1,5 @@
 // If several runners on one machine would write the same files, k6 runs this module in place of the script. The agent
-// first replaces the strings SCRIPT, LOG_MARKER and LIST_OF_PATHS with their values.
+// first replaces the strings SCRIPT and LOG_MARKER with their values.
 
 import * as script from 'SCRIPT';
 export * from 'SCRIPT';
@@ -7,8 +7,6 @@ export default script.default;
 
 // Shows in the log that the next lines are not about the whole test.
 const logMarker = 'LOG_MARKER';
-// The file that tells the agent which paths the script has named.
-const listOfPaths = 'LIST_OF_PATHS';
 
 export function handleSummary(data) {
   if (script.handleSummary === undefined) {
@@ -28,10 +26,7 @@ function withNames(files) {
   }
   const named = {};
   for (const [path, content] of Object.entries(files)) {
-    named[withName(path)] = content;
-  }
-  if (listOfPaths !== null) {
-    named[listOfPaths] = JSON.stringify(Object.keys(files));
+    addFile(named, path, content);
   }
   return named;
 }

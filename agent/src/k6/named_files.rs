@@ -2,12 +2,10 @@
 //! runner's name: `rows.runner-1.csv` for `rows.csv`.
 
 use std::env;
-use std::path::PathBuf;
 
-use program::K6Command;
 use program::k6_command::{
-    Piece, WRITING_FLAGS, WRITING_SETTINGS_WITHOUT_FLAG, path_of_runner, pieces,
-    rewrite_path_in_value, variable_for_flag, with_default_path,
+    WRITING_FLAGS, WRITING_SETTINGS_WITHOUT_FLAG, path_of_runner, rewrite_path_in_value,
+    variable_for_flag, with_default_path,
 };
 
 /// `tminus local` sets this environment variable to the runner's name if it starts several runners.
@@ -61,28 +59,6 @@ pub fn variables_with_name(runner: &str) -> Vec<(String, String)> {
         }
     }
     variables
-}
-
-/// The summaries and dashboards that k6's flags and variables name. k6 appends to its logs, and `tminus` joins its samples.
-pub fn replaced_files(k6: &K6Command) -> Vec<PathBuf> {
-    let settings = ["summary-export"]
-        .into_iter()
-        .chain(WRITING_SETTINGS_WITHOUT_FLAG);
-    let mut paths = Vec::from_iter(
-        settings
-            .filter_map(|name| k6.setting(name))
-            .map(PathBuf::from),
-    );
-    let dashboards = k6
-        .values("out")
-        .into_iter()
-        .filter(|output| output.starts_with("web-dashboard"));
-    for piece in dashboards.flat_map(|output| pieces("out", output)) {
-        if let Piece::Path(path) = piece {
-            paths.push(path.into());
-        }
-    }
-    paths
 }
 
 #[cfg(test)]

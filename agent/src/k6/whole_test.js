@@ -151,7 +151,7 @@ function answerWithFiles(files) {
   const contents = {};
   for (const [path, content] of Object.entries(files || {})) {
     if (writesFiles && isFile(path) && path !== summaryExport) {
-      filesToWrite[withName(path)] = content;
+      addFile(filesToWrite, path, content);
     }
     if (content instanceof ArrayBuffer) {
       contents[path] = { base64: encoding.b64encode(content) };

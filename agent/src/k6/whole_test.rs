@@ -82,6 +82,8 @@ pub struct WholeTest<'a> {
     pub shows_log: bool,
     /// Whether k6 also writes the files, at the paths that the user named.
     pub writes_files: bool,
+    /// Whether files that get the runner's name are also written without it.
+    pub writes_users_names: bool,
     /// The path of `--summary-export`, if k6 should write that file.
     pub summary_export: Option<String>,
 }
@@ -111,6 +113,7 @@ pub async fn summarize(
         ("'WRITES_FILES'", test.writes_files.to_string()),
         ("'LOG_MARKER'", literal(&format!("{BEFORE_HANDLE_SUMMARY} {runners}"))),
         ("'RUNNER'", json!(name_in_files).to_string()),
+        ("'WRITES_USERS_NAMES'", test.writes_users_names.to_string()),
         ("'NO_LOAD'", literal(NO_LOAD)),
         ("'SUMMARY_EXPORT'", json!(test.summary_export).to_string()),
         ("'PATHS_IN_ORDER'", json!(test.paths_in_order).to_string()),

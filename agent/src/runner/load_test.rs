@@ -11,7 +11,6 @@ use std::path::{Path, PathBuf};
 
 use program::{K6Command, StandardInput};
 use protocol::Setup;
-use tempfile::NamedTempFile;
 
 use crate::agent_options::{RunOptions, Variables};
 use crate::end::EndReason;
@@ -24,6 +23,7 @@ use crate::k6::script::script_facts::with_variables;
 use crate::k6::script::script_thresholds::{
     ScriptThreshold, keep_only_aborting_thresholds, thresholds,
 };
+use crate::k6::summary_export::SummaryExport;
 use setup_and_teardown::when_setup_runs;
 pub use start_k6::K6Changes;
 use users_variables::with_users_variables;
@@ -51,8 +51,8 @@ pub struct LoadTest {
     /// The runner's name, to add to the names of output files so that runners on one machine do not overwrite each
     /// other's. None if there is no need to.
     name_in_files: Option<String>,
-    /// Where k6 lists the paths that handleSummary() has named. None if any summary will be written to those paths.
-    summary_paths: Option<NamedTempFile>,
+    /// None if k6 exports no summary.
+    export: Option<SummaryExport>,
 }
 
 impl LoadTest {
@@ -93,7 +93,7 @@ impl LoadTest {
             thresholds: thresholds(&script.options),
             is_measured: !options.settings.start_only,
             name_in_files: name_in_files(),
-            summary_paths: None,
+            export: None,
             command,
             script,
             standard_input,
@@ -109,6 +109,7 @@ impl LoadTest {
             keep_only_aborting_thresholds(&mut self.script.options);
             self.thresholds = thresholds(&self.script.options);
         }
+        self.export = self.path_of_export().map(SummaryExport::new);
         self.add_runner_name_to_summary_files(options)
             .map_err(|error| self.cannot_run(error))?;
         if !self.is_measured && self.name_in_files.is_none() {

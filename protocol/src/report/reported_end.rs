@@ -1,7 +1,5 @@
 //! The part of a report that says how the runner ends, from its last request to the verdict.
 
-use std::path::PathBuf;
-
 use serde::{Deserialize, Serialize};
 
 use super::is_false;
@@ -50,7 +48,7 @@ pub struct ReportedEnd {
     /// Whether this runner has finished, and a script around its k6 waits for the verdict.
     #[serde(default, skip_serializing_if = "is_false")]
     pub awaits_verdict: bool,
-    /// The summaries that exist only with a runner's name added, by the paths that the user gave. Empty in a cluster.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub renamed_files: Vec<PathBuf>,
+    /// Whether any summary files with the names that the user chose hold only this runner's numbers. False in a cluster.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub has_written_users_names: bool,
 }

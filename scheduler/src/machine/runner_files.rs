@@ -29,8 +29,16 @@ enum Format {
     Csv,
     /// Samples on standard output, which end up in each runner's log.
     InLog,
+    /// That of `--summary-export`.
+    Summary,
     /// Cannot be joined.
     Other,
+}
+
+impl Format {
+    fn has_samples(self) -> bool {
+        matches!(self, Self::JsonLines | Self::Csv | Self::InLog)
+    }
 }
 
 /// The files that a k6 command names in its flags, in variables such as `K6_OUT`, or in its config file.
@@ -52,7 +60,11 @@ pub fn runner_files(command: &[OsString], directory: &Path) -> Vec<RunnerFile> {
         }
         for value in values {
             let value = with_default_path(setting, &value);
-            let mut format = Format::Other;
+            let mut format = if setting == "summary-export" {
+                Format::Summary
+            } else {
+                Format::Other
+            };
             for piece in pieces(setting, &value) {
                 match piece {
                     Piece::Other(text) if text.starts_with("json=") => format = Format::JsonLines,
@@ -61,7 +73,7 @@ pub fn runner_files(command: &[OsString], directory: &Path) -> Vec<RunnerFile> {
                         format = Format::Other
                     }
                     Piece::Other(_) => {}
-                    Piece::Path(path @ ("-" | "/dev/stdout")) if format != Format::Other => {
+                    Piece::Path(path @ ("-" | "/dev/stdout")) if format.has_samples() => {
                         files.push(RunnerFile { path: path.into(), format: Format::InLog });
                     }
                     // `-` is standard output.
@@ -78,16 +90,22 @@ pub fn runner_files(command: &[OsString], directory: &Path) -> Vec<RunnerFile> {
     files
 }
 
-/// Adds a file that only an agent knows of, such as one of handleSummary().
-pub fn add_reported_file(files: &mut Vec<RunnerFile>, path: PathBuf) {
-    if files.iter().all(|file| file.path != path) {
-        files.push(RunnerFile { path, format: Format::Other });
-    }
+/// `writers`: the first runner of each script.
+pub fn name_summary_writers(writers: &[String]) {
+    print_error_line(format_args!(
+        "any summary file has only the numbers of {}. Each runner also writes its own, as in NAME.{}.json",
+        writers.join(" or "),
+        writers[0]
+    ));
 }
 
 impl RunnerFile {
     pub fn is_standard_output(&self) -> bool {
         self.format == Format::InLog
+    }
+
+    pub fn is_summary(&self) -> bool {
+        self.format == Format::Summary
     }
 
     /// Joins the files of these runners if that is possible, and says where they are.
@@ -109,9 +127,9 @@ impl RunnerFile {
         // One of the runners writes `--summary-export` for the whole test, after the others have written their own.
         let has_whole_test = modified(&self.path) >= modified(first);
         let (path, first) = (self.path.display(), first.display());
-        if self.format == Format::Other && has_whole_test {
+        if self.is_summary() && has_whole_test {
             print_error_line(format_args!("the test's summary: {path}"));
-        } else if self.format == Format::Other {
+        } else if !self.format.has_samples() {
             print_error_line(format_args!("each runner has written its own file, such as {first}"));
         } else if let Err(error) = self.join(&parts) {
             warn!("the runners' files, such as {first}, cannot be joined in {path}: {error}");

@@ -202,33 +202,21 @@ fn k6_can_run_as_another_user_than_tminus() {
 }
 
 #[test]
-fn root_removes_only_the_old_summaries_that_the_user_of_k6_could_remove() {
+fn root_replaces_only_the_summaries_that_the_user_of_k6_could_replace() {
     if !is_root() {
         let _ = writeln!(io::stderr(), "not tested, because it needs root: k6 as another user");
         return;
     }
     let home = Home::new();
-    home.write(
-        "files.js",
-        "export default () => {};
-        export const handleSummary = () => ({'old.txt': '', 'link.txt': '', 'tmp/own.txt': '', 'tmp/roots.txt': ''});",
-    );
-    let files = [
-        ("old.txt", false),
-        ("link.txt", false),
-        ("etc/target.txt", true),
-        ("tmp/own.txt", false),
-        ("tmp/roots.txt", true),
-    ];
-    for (file, _stays) in files {
-        home.write(file, "yesterday");
-    }
-    let line = format!(
-        "ln -sf etc/target.txt link.txt; chmod 1777 tmp; chown {NOBODY} tmp/own.txt; umask 022
-        tminus local --runners 2 --start-only -- setpriv --reuid {NOBODY} k6 run files.js"
-    );
-    let output = home.run_as_root(&line).ends_with(0);
-    for (file, stays) in files {
-        assert_eq!(home.directory.path().join(file).exists(), stays, "{file}: {output}");
+    home.write("empty.js", "export default () => {};");
+    for (owner, stays) in [(0, true), (NOBODY, false)] {
+        home.write("target.json", "yesterday");
+        let line = format!(
+            "ln -sf target.json link.json; chown {owner} target.json; chmod 644 target.json; umask 022
+            tminus local --runners 2 --start-only -- setpriv --reuid {NOBODY} k6 run --summary-export link.json empty.js"
+        );
+        let output = home.run_as_root(&line).ends_with(0);
+        assert_eq!(home.orders("target.json") == "yesterday", stays, "{output}");
+        assert!(home.directory.path().join("link.json").is_symlink(), "{output}");
     }
 }

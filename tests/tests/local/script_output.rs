@@ -167,8 +167,7 @@ fn a_warning_about_the_shape_of_the_test_is_shown_once(mode: Mode) {
 }
 
 fn files_are_where_the_script_wants_them(mode: Mode) {
-    let of_two = mode.choose(&[".runner-1", ".runner-2", ""][..], &[".runner-1", ".runner-2"]);
-    for (runners, names) in [(1, &[""][..]), (2, of_two)] {
+    for (runners, names) in [(1, &[""][..]), (2, &[".runner-1", ".runner-2", ""])] {
         let directory = Directory::new(mode);
         // Leaves the files of an earlier run.
         directory.run(0, &[], &["-e", "REPORT=none"], "prints.js");
@@ -179,8 +178,8 @@ fn files_are_where_the_script_wants_them(mode: Mode) {
                 .map(|name| format!("{file}{name}.txt"))
                 .collect();
             assert_eq!(directory.files(place), expected, "{}", ours.stderr);
-            let is_named = ours.stderr.contains(&format!("{file}.runner-1.txt"));
-            assert_eq!(is_named, !names.contains(&""), "{}", ours.stderr);
         }
+        let names_writer = ours.stderr.contains("has only the numbers of runner-1.");
+        assert_eq!(names_writer, mode == Mode::StartOnly && runners > 1, "{}", ours.stderr);
     }
 }

@@ -201,3 +201,36 @@ fn a_summary_that_is_turned_off_is_not_made_for_all_runners_either() {
         assert_eq!(local.target.requests("/main/summary/6").len(), summaries, "{options}");
     }
 }
+
+#[test]
+fn without_a_merged_summary_the_users_files_get_that_of_a_first_runner() {
+    let code = "export default () => {};
+        export const handleSummary = () => ({'ci-runner-1/own.txt': __ENV.TMINUS_RUNNER});";
+    for (options, first, second) in [
+        ("shop.js --start-only", "runner-1", "runner-2"),
+        ("shop.js --start-only --warm-up 100%", "runner-1", "runner-2"),
+        ("shop.js pay.js", "shop-1", "shop-2"),
+    ] {
+        let local = Local::default();
+        let directory = local.directory.path();
+        let workspace = directory.join("ci-runner-1");
+        fs::create_dir(&workspace).unwrap();
+        fs::write(directory.join("shop.js"), code).unwrap();
+        fs::write(directory.join("pay.js"), "export default () => {};").unwrap();
+        for name in ["own.txt", "export.json"] {
+            fs::write(workspace.join(name), "yesterday").unwrap();
+        }
+        let options = format!("{options} --runners 2 -- --summary-export ci-runner-1/export.json");
+        let output = local.start(&[], &options).ends_with(0);
+
+        let read = |name: &str| fs::read_to_string(workspace.join(name)).unwrap();
+        assert_eq!(read("own.txt"), first, "{output}");
+        assert!(read("export.json").contains("iterations"), "{output}");
+        for runner in [first, second] {
+            assert_eq!(read(&format!("own.{runner}.txt")), runner, "{output}");
+            assert!(read(&format!("export.{runner}.json")).contains("iterations"), "{output}");
+        }
+        assert_eq!(output.matches("has only the numbers of").count(), 1, "{output}");
+        assert!(!output.contains("the test's summary"), "{output}");
+    }
+}

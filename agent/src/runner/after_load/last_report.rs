@@ -44,7 +44,11 @@ impl Runner<'_> {
         has_k6_died: bool,
         signals: &mut Signals,
     ) -> EndedK6 {
-        let renamed_files = self.test.remove_outdated_files(self.options);
+        let mut has_written_users_names = false;
+        if self.test.writes_users_names(self.options) {
+            let has_export = self.test.copy_export_to_users_name();
+            has_written_users_names = has_export || self.test.script.has_handle_summary;
+        }
         let measured = match self.measuring {
             Some(measuring) => measuring.finish(self, &k6_exit, signals).await,
             None => MeasuredEnd::default(),
@@ -106,7 +110,7 @@ impl Runner<'_> {
             report.end.has_setup_failed = self.has_setup_failed(&end, measured.has_iterations);
             report.end.awaits_metrics = awaits_merged_metrics;
             report.end.awaits_verdict = awaits_verdict;
-            report.end.renamed_files = renamed_files;
+            report.end.has_written_users_names = has_written_users_names;
             report.result = packed_result;
         };
         // If nothing stopped the runner from outside, there is time to wait for the API server.

@@ -1,23 +1,22 @@
 //! Runners on one machine each write files of their own, such as `report.runner-1.html` for `report.html`.
 
-use std::fs::{self, File, Permissions};
-use std::io::{self, ErrorKind};
-use std::os::unix::fs::PermissionsExt;
+use std::io;
+use std::os::unix::fs::MetadataExt;
+use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
-use nix::fcntl::AtFlags;
-use nix::sys::stat::{Mode, fstat, fstatat};
-use nix::unistd::{UnlinkatFlags, unlinkat};
+use anyhow::ensure;
+use nix::unistd::geteuid;
 use program::k6_command::path_of_runner;
 use program::k6_log::BEFORE_HANDLE_SUMMARY;
 use serde_json::json;
-use tempfile::NamedTempFile;
 use tracing::warn;
 
 use super::LoadTest;
 use crate::agent_options::RunOptions;
-use crate::k6::named_files::replaced_files;
 use crate::k6::script::archive::literal;
+use crate::k6::summary_export::{SummaryExport, users_export};
 
 /// A JavaScript module that wraps the user's script, and adds the runner's name to the files of its handleSummary().
 const RENAME_FILES_MODULE: &str =
@@ -33,17 +32,6 @@ impl LoadTest {
             && let Some(archive) = &self.script.archive
             && self.script.has_handle_summary
         {
-            if has_only_own_summary(options) {
-                let list = NamedTempFile::new_in(self.directory())?;
-                // The command may start k6 as another user.
-                list.as_file()
-                    .set_permissions(Permissions::from_mode(0o622))?;
-                self.summary_paths = Some(list);
-            }
-            let list = self
-                .summary_paths
-                .as_ref()
-                .map(|list| list.path().to_string_lossy());
             // A file with the script's lines may be data, and must get no other line.
             let console_output = self.command.setting("console-output").unwrap_or_default();
             let needs_marker =
@@ -52,7 +40,7 @@ impl LoadTest {
             let placeholders = [
                 ("'RUNNER'", literal(name)),
                 ("'LOG_MARKER'", json!(marker).to_string()),
-                ("'LIST_OF_PATHS'", json!(list).to_string()),
+                ("'WRITES_USERS_NAMES'", self.writes_users_names(options).to_string()),
             ];
             self.standard_input = archive.with_module(RENAME_FILES_MODULE, &placeholders)?;
             self.command.set_archive(archive.input_path().into());
@@ -60,56 +48,47 @@ impl LoadTest {
         Ok(())
     }
 
-    /// Removes the files that plain k6 would have replaced, because a later command would take them for this test's.
-    /// Returns the names that the user gave them. Call this after k6 exits.
-    pub fn remove_outdated_files(&self, options: &RunOptions) -> Vec<PathBuf> {
-        let Some(runner) = self
-            .name_in_files
-            .as_ref()
-            .filter(|_| has_only_own_summary(options))
-        else {
-            return Vec::new();
+    /// Whether this runner also writes its summary under the names that the user chose. If no summary of all runners
+    /// takes them, the first runner of a script does, so that a later command finds no earlier run's file there.
+    pub fn writes_users_names(&self, options: &RunOptions) -> bool {
+        let settings = &options.settings;
+        let has_merged_summary = self.is_measured && settings.script.is_none();
+        let is_first_of_several = self.name_in_files.is_some() && options.index() == Some(0);
+        is_first_of_several && !has_merged_summary && !settings.is_warm_up
+    }
+
+    /// Where this runner's k6 writes the user's `--summary-export`.
+    pub(super) fn path_of_export(&self) -> Option<PathBuf> {
+        let users_path = PathBuf::from(users_export(&self.command)?);
+        let runner = self.name_in_files.as_deref();
+        let own_path = runner.and_then(|runner| path_of_runner(&users_path, runner));
+        Some(own_path.unwrap_or(users_path))
+    }
+
+    /// k6 takes only one path for `--summary-export`, so the user's is a copy. Returns whether there is one now.
+    pub fn copy_export_to_users_name(&self) -> bool {
+        let written = self.export.as_ref().and_then(SummaryExport::written_file);
+        let (Some(own_path), Some(users_path)) = (written, users_export(&self.command)) else {
+            return false;
         };
-        let mut paths = replaced_files(&self.command);
-        paths.extend(self.paths_of_handle_summary().unwrap_or_default());
-        paths.retain(|path| path_of_runner(path, runner).is_some_and(|own| own.is_file()));
-        for path in paths.iter().filter(|path| path.is_file()) {
-            // Another runner may be quicker.
-            if let Err(error) = remove_beside_own_file(path, runner)
-                && error.kind() != ErrorKind::NotFound
-            {
-                warn!("{} is from an earlier run, and cannot be removed: {error}", path.display());
-            }
+        let is_stream = matches!(users_path.as_str(), "stdout" | "stderr");
+        if is_stream || own_path == Path::new(&users_path) {
+            return false;
         }
-        paths
-    }
-
-    fn paths_of_handle_summary(&self) -> Option<Vec<PathBuf>> {
-        let json = fs::read(self.summary_paths.as_ref()?).ok()?;
-        serde_json::from_slice(&json).ok()
+        copy_as_owner(own_path, Path::new(&users_path))
+            .inspect_err(|error| warn!("cannot write {users_path}: {error}"))
+            .is_ok()
     }
 }
 
-/// Removes only what k6's user could remove too, because the script names the path, and the agent may be root. The
-/// runner's own file shows that this user may write to the directory. A link is removed, and its target stays.
-fn remove_beside_own_file(path: &Path, runner: &str) -> io::Result<()> {
-    // Use one directory handle for all steps, so that swapping the directory cannot bypass the checks.
-    let directory = File::open(path.with_file_name("."))?;
-    let name = Path::new(path.file_name().unwrap_or_default());
-    let own_name = path_of_runner(name, runner).unwrap_or_default();
-    // This fails unless the runner's own file is in this directory.
-    let own = fstatat(&directory, &own_name, AtFlags::AT_SYMLINK_NOFOLLOW)?;
-    let old = fstatat(&directory, name, AtFlags::AT_SYMLINK_NOFOLLOW)?;
-    // In a directory with the sticky bit, users may remove only their own files.
-    let is_shared_like_tmp = fstat(&directory)?.st_mode & Mode::S_ISVTX.bits() != 0;
-    if is_shared_like_tmp && old.st_uid != own.st_uid {
-        return Err(ErrorKind::PermissionDenied.into());
+/// Root may have started k6 as another user, and must then replace only what that k6 could.
+fn copy_as_owner(from: &Path, to: &Path) -> anyhow::Result<()> {
+    let mut cp = Command::new("cp");
+    if geteuid().is_root() {
+        let file = from.symlink_metadata()?;
+        cp.uid(file.uid()).gid(file.gid());
     }
-    Ok(unlinkat(&directory, name, UnlinkatFlags::NoRemoveDir)?)
-}
-
-/// Whether no summary of all runners is going to take the names that the user chose.
-fn has_only_own_summary(options: &RunOptions) -> bool {
-    let settings = &options.settings;
-    (settings.start_only || settings.script.is_some()) && !settings.is_warm_up
+    let status = cp.arg("--").args([from, to]).status()?;
+    ensure!(status.success(), "cp has failed");
+    Ok(())
 }

@@ -22,6 +22,7 @@ use crate::end::EndReason;
 use crate::k6::arguments::is_summary_off;
 use crate::k6::named_files::name_in_files;
 use crate::k6::script::script_facts::with_variables;
+use crate::k6::summary_export::users_export;
 use crate::k6::whole_test::{self, SummaryOf, WholeTest};
 use crate::runner::Runner;
 use crate::runner::after_load::wait_for_verdict::wait_for_return;
@@ -81,7 +82,8 @@ impl Measuring<'_> {
             Some(plan) => plan.is_chosen_for_summary(&self.options.runner),
             None => false,
         };
-        let writes_export = self.writes_files_of_whole_test() && self.summary_export().is_some();
+        let writes_export =
+            self.writes_files_of_whole_test() && users_export(&self.test.command).is_some();
         is_chosen && (self.test.script.has_handle_summary || writes_export)
     }
 
@@ -106,12 +108,6 @@ impl Measuring<'_> {
             let metrics = metrics_for_script(result, load_seconds + result.setup_seconds);
             self.own_metrics.set(Some(metrics.to_string()));
         }
-    }
-
-    /// The path of the user's `--summary-export`.
-    fn summary_export(&self) -> Option<String> {
-        let path = self.test.command.setting("summary-export")?;
-        (!path.is_empty()).then_some(path)
     }
 
     /// Writes this runner's own summary before its last report, as k6 does in a short test, because a pipeline may fetch
@@ -241,7 +237,8 @@ impl Measuring<'_> {
             is_on_terminal: self.options.is_on_terminal(),
             shows_log: self.test.reads_log(),
             writes_files,
-            summary_export: self.summary_export().filter(|_| writes_files),
+            writes_users_names: self.test.writes_users_names(self.options),
+            summary_export: users_export(&self.test.command).filter(|_| writes_files),
         };
         let mut variables = self.options.variables();
         for (name, value) in &mut variables {
