@@ -24,6 +24,7 @@ pub use command_line::{TERMINATION_LOG, USAGE_EXIT_CODE, options, variable_of_op
 pub use encoding::decode_text;
 pub use k6::k6_command::{Action, K6Command};
 pub use k6::standard_input::{StandardInput, unnamed_file};
+pub use k6::wrapper_script::wrapper_mentions;
 pub use k6::{find_k6, guessed_k6, k6_command, k6_log, posing};
 pub use locking::lock;
 pub use log_commands::without_commands;

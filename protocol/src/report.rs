@@ -3,6 +3,7 @@
 
 pub mod clean;
 pub mod clock_steps;
+pub mod k6_totals;
 pub mod old_agents;
 pub mod repeated_number;
 pub mod reported_end;
@@ -20,8 +21,8 @@ use crate::measurements::{deflate, inflate};
 use crate::report::clean::{clean_count, clean_texts, first_clean_line};
 use crate::store::{MOST_PARTS, decode};
 use crate::{
-    ClockSteps, Highlights, Interval, MAX_OFFSET, Plan, ReportedEnd, RunnerName, ScriptPlan,
-    StageName, StoreError, VERSION, exit, is_plausible,
+    ClockSteps, Highlights, Interval, MAX_OFFSET, Plan, ReportedEnd, RunnerName, RunnerTotals,
+    ScriptPlan, StageName, StoreError, VERSION, exit, is_plausible,
 };
 
 /// How many seconds of live metrics are kept when a report is read. A real agent sends at most the last 12.
@@ -148,6 +149,9 @@ pub struct Report {
     /// The [`RunnerResult`](crate::RunnerResult), packed into a text. Only a runner's last report contains it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub result: Option<String>,
+    /// In place of `result`, with `--start-only`. None before 0.16, or if k6 has exported no summary.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub totals: Option<RunnerTotals>,
 }
 
 /// For `skip_serializing_if`, which needs a function.
@@ -299,6 +303,9 @@ impl Report {
         self.iterations = self.iterations.map(clean_count);
         if let Some(highlights) = &mut self.highlights {
             highlights.clean();
+        }
+        if let Some(totals) = &mut self.totals {
+            totals.clean();
         }
         self.recent.retain(|second, _| *second < IMPOSSIBLE_SECOND);
         // Drop the oldest seconds.

@@ -88,6 +88,8 @@ pub struct AddedArguments<'a> {
     pub has_no_thresholds: bool,
     /// Whether to turn off k6's end-of-test summary.
     pub has_no_summary: bool,
+    /// Where k6 exports its summary for the agent.
+    pub private_export: Option<&'a Path>,
     /// Such as `2.2.0`. Empty if it is unknown.
     pub k6_version: &'a str,
     /// The runner's name, if it must be added to the names of k6's output files so that runners do not overwrite each
@@ -128,6 +130,10 @@ impl AddedArguments<'_> {
             let is_before_v2 = is_older_than(self.k6_version, 2, 0);
             let flag = if is_before_v2 { "--no-summary" } else { "--summary-mode=disabled" };
             arguments.push(flag.into());
+        }
+        if let Some(path) = self.private_export {
+            // Not as a variable, because scripts take `__ENV.K6_SUMMARY_EXPORT` for the path of their own report.
+            arguments.extend(["--summary-export".into(), path.into()]);
         }
         let k6_runs_setup = self.setup == Setup::K6;
         if !k6_runs_setup {
@@ -333,6 +339,7 @@ mod tests {
                 runs_teardown: false,
                 has_no_thresholds: false,
                 has_no_summary: false,
+                private_export: None,
                 k6_version: "2.2.0",
                 name_in_files: None,
             };

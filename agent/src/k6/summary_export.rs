@@ -1,22 +1,56 @@
-//! The file of k6's `--summary-export`.
+//! The file of k6's `--summary-export`, and the totals in it.
 
-use std::fs;
+use std::collections::BTreeMap;
+use std::fs::{self, File, Permissions};
+use std::io::{self, BufReader, Read};
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use program::K6Command;
+use protocol::{RunnerTotals, TotalCounts};
+use serde::Deserialize;
+use serde_json::Value;
+use tempfile::TempDir;
+
+pub const EXPORT_VARIABLE: &str = "K6_SUMMARY_EXPORT";
+/// Reading a larger export would delay the runner's last report.
+const LARGEST_EXPORT: u64 = 64 << 20;
 
 /// A file that k6 is going to write when it exits.
 pub struct SummaryExport {
     path: PathBuf,
     /// None if the file did not exist before k6 started.
     modified_before: Option<SystemTime>,
+    /// Removes the file when it is dropped. None if the file is the user's.
+    private_directory: Option<TempDir>,
 }
 
 impl SummaryExport {
     /// Call this before k6 starts.
     pub fn new(path: PathBuf) -> Self {
-        Self { modified_before: modified(&path), path }
+        Self { modified_before: modified(&path), path, private_directory: None }
+    }
+
+    /// A file that only the agent's user can read, because an export contains what setup() returned.
+    pub fn private(parent: &Path) -> io::Result<Self> {
+        // k6 may run as another user, whom Linux lets write to no foreign file directly in /dev/shm.
+        let directory = TempDir::with_prefix_in("tminus-", parent)?;
+        let (file, path) = tempfile::NamedTempFile::new_in(&directory)?.keep()?;
+        fs::set_permissions(&directory, Permissions::from_mode(0o711))?;
+        file.set_permissions(Permissions::from_mode(0o622))?;
+        Ok(Self { path, modified_before: None, private_directory: Some(directory) })
+    }
+
+    /// The path that the agent has to give to k6. None if the user does that.
+    pub fn private_path(&self) -> Option<&Path> {
+        self.private_directory.is_some().then_some(&self.path)
+    }
+
+    /// Call this after k6 exits.
+    pub fn read_totals(&self) -> Option<RunnerTotals> {
+        let file = File::open(self.written_file()?).ok()?;
+        parse_totals(BufReader::new(file.take(LARGEST_EXPORT)))
     }
 
     /// None unless k6 has written the file: an earlier run may have left one.
@@ -33,4 +67,117 @@ pub fn users_export(k6: &K6Command) -> Option<String> {
 
 fn modified(path: &Path) -> Option<SystemTime> {
     fs::metadata(path).ok()?.modified().ok()
+}
+
+/// Everything else in the file is skipped, and takes up no memory.
+#[derive(Deserialize)]
+struct ExportedSummary {
+    metrics: ExportedMetrics,
+}
+
+#[derive(Deserialize)]
+struct ExportedMetrics {
+    http_reqs: Option<ExportedCounter>,
+    http_req_failed: Option<ExportedRate>,
+    #[serde(default)]
+    http_req_duration: BTreeMap<String, Value>,
+    iterations: Option<ExportedCounter>,
+    dropped_iterations: Option<ExportedCounter>,
+    checks: Option<ExportedRate>,
+}
+
+#[derive(Clone, Copy, Deserialize)]
+struct ExportedCounter {
+    count: u64,
+    rate: f64,
+}
+
+/// How many samples were true, and how many false.
+#[derive(Clone, Copy, Deserialize)]
+struct ExportedRate {
+    passes: u64,
+    fails: u64,
+}
+
+/// None if the export is incomplete, or has the format of `--new-machine-readable-summary`.
+fn parse_totals(export: impl Read) -> Option<RunnerTotals> {
+    let ExportedSummary { metrics } = serde_json::from_reader(export).ok()?;
+    let counts = TotalCounts {
+        requests: metrics.http_reqs.map(|counter| counter.count),
+        requests_per_second: metrics.http_reqs.map(|counter| counter.rate),
+        failed_requests: metrics.http_req_failed.map(|rate| rate.passes),
+        iterations: metrics.iterations.map(|counter| counter.count),
+        iterations_per_second: metrics.iterations.map(|counter| counter.rate),
+        dropped_iterations: metrics
+            .dropped_iterations
+            .map_or(0, |counter| counter.count),
+        checks: metrics
+            .checks
+            .map(|rate| rate.passes.saturating_add(rate.fails)),
+        failed_checks: metrics.checks.map(|rate| rate.fails),
+    };
+    // k6 lists a Trend without samples as zeros, if it has a threshold.
+    let has_requests = counts.requests.is_some_and(|requests| requests > 0);
+    let request_duration = metrics
+        .http_req_duration
+        .into_iter()
+        .filter(|(statistic, _)| has_requests && statistic != "count")
+        .filter_map(|(statistic, value)| Some((statistic, value.as_f64()?)))
+        .collect();
+    Some(RunnerTotals { counts, request_duration })
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    const EXPORT: &str = r#"{"setup_data": {"token": "secret"}, "metrics": {
+        "http_reqs": {"count": 10, "rate": 2.5},
+        "http_req_failed": {"passes": 3, "fails": 7, "value": 0.3},
+        "http_req_duration": {"p(99)": 41.5, "count": 10, "thresholds": {"p(99)<9": true}},
+        "iterations": {"count": 4, "rate": 1},
+        "checks": {"passes": 5, "fails": 1, "value": 0.83}
+    }}"#;
+
+    #[test]
+    fn only_the_totals_are_taken_from_an_export() {
+        let expected = json!({
+            "requests": 10, "requestsPerSecond": 2.5, "failedRequests": 3, "requestDuration": {"p(99)": 41.5},
+            "iterations": 4, "iterationsPerSecond": 1.0, "droppedIterations": 0, "checks": 6, "failedChecks": 1,
+        });
+        assert_eq!(json!(parse_totals(EXPORT.as_bytes())), expected);
+    }
+
+    #[test]
+    fn a_test_without_requests_has_no_request_duration() {
+        let export = br#"{"metrics": {"http_req_duration": {"p(95)": 0}}}"#;
+        assert_eq!(parse_totals(&export[..]), Some(RunnerTotals::default()));
+    }
+
+    #[test]
+    fn a_cut_export_and_the_new_format_have_no_totals() {
+        for length in 0..EXPORT.len() {
+            assert_eq!(parse_totals(&EXPORT.as_bytes()[..length]), None, "{length}");
+        }
+        assert_eq!(parse_totals(&br#"{"results": {"metrics": []}}"#[..]), None);
+    }
+
+    #[test]
+    fn a_private_export_is_unreadable_for_others_and_does_not_stay() {
+        let parent = TempDir::new().unwrap();
+        let export = SummaryExport::private(parent.path()).unwrap();
+        let path = export.private_path().unwrap();
+        fs::write(path, EXPORT).unwrap();
+        assert_eq!(path.metadata().unwrap().permissions().mode() & 0o044, 0);
+        assert!(export.read_totals().is_some());
+        assert_eq!(
+            SummaryExport::new(path.to_owned()).read_totals(),
+            None,
+            "it is from an earlier run"
+        );
+        drop(export);
+        assert_eq!(fs::read_dir(&parent).unwrap().count(), 0);
+    }
 }

@@ -1,5 +1,6 @@
 //! The test that k6 should run, as the agent reads it from the user's command and script.
 
+mod choose_export;
 mod own_files;
 mod own_load;
 mod setup_and_teardown;
@@ -75,18 +76,14 @@ impl LoadTest {
         if is_script_on_stdin {
             standard_input = StandardInput::read(directory).map_err(cannot_run)?;
         }
-        let mut script = script_facts::read(
+        let script = script_facts::read(
             &with_variables(&command, &variables),
             &variables,
             &standard_input,
             &options.settings.thresholds,
             directory,
         );
-        // The script's report is meant for the main test.
-        let wants_summary =
-            !options.settings.is_warm_up && !is_summary_off(&command, &script.k6_version);
-        script.has_handle_summary &= wants_summary;
-        Ok(Self {
+        let mut test = Self {
             setup: when_setup_runs(options, &script),
             is_only_runner: options.is_only_runner(),
             is_left_to_k6: options.settings.start_only && options.settings.setup == Some(Setup::K6),
@@ -99,7 +96,13 @@ impl LoadTest {
             standard_input,
             variables,
             marker,
-        })
+        };
+        test.export = test.choose_export(options);
+        // The script's report is meant for the main test.
+        let wants_summary =
+            !options.settings.is_warm_up && !is_summary_off(&test.command, &test.script.k6_version);
+        test.script.has_handle_summary &= wants_summary;
+        Ok(test)
     }
 
     /// Changes the user's test into the one that this runner's k6 gets.
@@ -109,7 +112,6 @@ impl LoadTest {
             keep_only_aborting_thresholds(&mut self.script.options);
             self.thresholds = thresholds(&self.script.options);
         }
-        self.export = self.path_of_export().map(SummaryExport::new);
         self.add_runner_name_to_summary_files(options)
             .map_err(|error| self.cannot_run(error))?;
         if !self.is_measured && self.name_in_files.is_none() {

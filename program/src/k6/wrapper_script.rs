@@ -12,6 +12,7 @@ use std::path::{Path, PathBuf};
 use super::guessed_k6::is_named_like_k6;
 use super::guessed_k6::shell_line::{line_of_shell, only_prints, program_of};
 use super::guessed_k6::shell_words::{ShellCommand, split_commands};
+use super::k6_command::{K6Command, to_strings};
 use super::posing::{find_real_program, is_this_program};
 use crate::comments::has_name;
 
@@ -254,6 +255,14 @@ fn interpreted_file(command: &ShellCommand) -> Option<&String> {
         .iter()
         .skip_while(|word| !is_interpreter(word))
         .nth(1)
+}
+
+/// Whether this text is in the words up to k6's program, or in a script that one of them names.
+pub fn wrapper_mentions(k6: &K6Command, text: &str) -> bool {
+    to_strings(&k6.words[..=k6.program]).iter().any(|word| {
+        let code = locate(word).and_then(|file| read_code(&file));
+        word.contains(text) || code.is_some_and(|code| code.contains(text))
+    })
 }
 
 /// The file that a word names, by its path or on the `PATH`.

@@ -28,6 +28,7 @@ use super::archive::{Archive, MAIN_MODULE, METADATA, from_first_entry};
 use super::number_uses::picks_by;
 use crate::agent_options::Variables;
 use crate::k6::log::log_entry::logged_message;
+use crate::k6::summary_export::EXPORT_VARIABLE;
 
 /// The variable that decides whether a script can read k6's environment variables. By default, it can in `k6 run`, and
 /// cannot in `k6 archive`.
@@ -65,6 +66,10 @@ pub struct Script {
     pub uses_test_fail: bool,
     /// Whether the code mentions `abort`, as in `exec.test.abort()`.
     pub uses_abort: bool,
+    /// Whether the code has the likes of `delete data.root_group`. With an export, k6 then writes no summary at all.
+    pub deletes_root_group: bool,
+    /// Whether `K6_SUMMARY_EXPORT` is in the script's `__ENV`.
+    pub sees_export_variable: bool,
     /// The size of the code, and of the opened files unless the script shares them between its VUs.
     pub bytes_in_each_vu: u64,
     /// The name of the script's file, without its directory. None if it is unknown, as with `k6 run -`.
@@ -285,6 +290,7 @@ fn read_archive(archive: impl Read, directory: &Path) -> io::Result<Script> {
             let mut metadata: Value = serde_json::from_reader(entry)?;
             script.k6_version = text(&metadata["k6version"]);
             script.options = metadata["options"].take();
+            script.sees_export_variable = metadata["env"][EXPORT_VARIABLE].is_string();
             script_url = text(&metadata["filename"]);
             script.file_name = file_name_in(&script_url);
         } else if is_code(&name) {
@@ -317,6 +323,9 @@ fn read_archive(archive: impl Read, directory: &Path) -> io::Result<Script> {
         script.bytes_in_each_vu += bytes_of_files;
     }
     script.find_numbers(&own_code);
+    script.deletes_root_group = own_code
+        .split([';', '\n'])
+        .any(|statement| statement.contains("root_group") && statement.contains("delete "));
     // Copies of one script may differ in the data that they open.
     script.checksum = script.checksum.map(|sum| sum.wrapping_add(bytes_of_files));
     // Read to the very end, so that the copy also gets the empty blocks that end a tar file.

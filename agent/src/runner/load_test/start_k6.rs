@@ -11,6 +11,7 @@ use crate::end::EndReason;
 use crate::k6::arguments::{AddedArguments, OwnSegment};
 use crate::k6::named_files::variables_with_name;
 use crate::k6::script::script_facts::with_variables;
+use crate::k6::summary_export::SummaryExport;
 use crate::k6::{self, Api, Process, Start};
 
 /// What k6 gets besides what the start needs. By default, nothing.
@@ -36,6 +37,8 @@ impl LoadTest {
         resumed_at: &ResumedAt,
     ) -> Result<(Process, Api), EndReason> {
         let name_in_files = self.name_in_files.as_deref();
+        let private_export = self.export.as_ref().and_then(SummaryExport::private_path);
+        let is_warm_up_without_totals = options.settings.is_warm_up && private_export.is_none();
         let added = AddedArguments {
             k6: &self.command,
             options: &self.script.options,
@@ -50,7 +53,8 @@ impl LoadTest {
             setup: self.setup,
             runs_teardown: self.agent_runs_teardown(),
             has_no_thresholds: changes.has_no_thresholds,
-            has_no_summary: changes.has_no_summary || options.settings.is_warm_up,
+            has_no_summary: changes.has_no_summary || is_warm_up_without_totals,
+            private_export,
             k6_version: &self.script.k6_version,
             name_in_files,
         };

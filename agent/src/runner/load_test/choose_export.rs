@@ -1,0 +1,56 @@
+//! Decides where k6 exports its summary. With `--start-only`, the runner's totals come from that file. They are
+//! optional, so the agent asks for no export that could change what the user gets from k6.
+
+use std::env;
+
+use program::wrapper_mentions;
+use protocol::RunnerTotals;
+
+use super::LoadTest;
+use crate::agent_options::RunOptions;
+use crate::k6::arguments::is_summary_off;
+use crate::k6::summary_export::{EXPORT_VARIABLE, SummaryExport};
+use crate::runner::after_load::wait_for_verdict::is_behind_script;
+
+impl LoadTest {
+    pub(super) fn choose_export(&self, options: &RunOptions) -> Option<SummaryExport> {
+        if options.settings.is_warm_up {
+            // `--warm-up` has a summary only if nothing can take it for that of the main test.
+            let is_output_read = self.is_only_runner || is_behind_script(options);
+            let may_write_report =
+                self.script.has_handle_summary || self.script.unknown_because.is_some();
+            if is_output_read || may_write_report {
+                return None;
+            }
+        } else if let Some(path) = self.path_of_export() {
+            return Some(SummaryExport::new(path));
+        }
+        let wants_totals =
+            !self.is_measured && !is_summary_off(&self.command, &self.script.k6_version);
+        if !wants_totals || self.script.deletes_root_group || self.wrapper_may_name_export() {
+            return None;
+        }
+        SummaryExport::private(self.directory()).ok()
+    }
+
+    /// k6 takes only one path, so the agent's would replace that of a program between the two.
+    fn wrapper_may_name_export(&self) -> bool {
+        let is_variable_known = env::var_os(EXPORT_VARIABLE).is_some()
+            || self
+                .command
+                .values("env")
+                .iter()
+                .any(|flag| flag.starts_with(EXPORT_VARIABLE));
+        (self.script.sees_export_variable && !is_variable_known)
+            || wrapper_mentions(&self.command, "summary-export")
+            || wrapper_mentions(&self.command, EXPORT_VARIABLE)
+    }
+
+    /// None if the test is measured. Call this after k6 exits.
+    pub fn read_totals(&self) -> Option<RunnerTotals> {
+        if self.is_measured {
+            return None;
+        }
+        self.export.as_ref()?.read_totals()
+    }
+}
