@@ -280,6 +280,10 @@ fn report() -> Value {
         "problems": [{"source": "request", "text": HARMFUL_TEXT, "firstAt": 7.5}],
     });
     report["result"] = result();
+    report["totals"] = json!({
+        "requests": 9, "requestsPerSecond": 3.0, "failedRequests": 1, "iterations": 9, "iterationsPerSecond": 3.0,
+        "droppedIterations": 2, "checks": 9, "failedChecks": 1, "requestDuration": {"p(95)": 2.0, HARMFUL_TEXT: 1.0},
+    });
     report
 }
 
@@ -306,5 +310,7 @@ fn show(report: Report) {
     runner.update_status(Some(samples::start_at()));
     let honest = samples::finished("b", 0, json!({"http_reqs": {"count": 9, "rate": 3}}));
     let killed = samples::with_status("c", Status::Ended(RunnerEnd::killed(Some(why))));
-    outputs::show(vec![runner, honest, killed], plan());
+    let runners = vec![runner, honest, killed];
+    outputs::show(runners.clone(), Plan { is_start_only: true, ..plan() });
+    outputs::show(runners, plan());
 }

@@ -13,7 +13,7 @@ use crate::brake::stop_condition::StopCondition;
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "Starting and stopping")]
 pub struct StageOptions {
-    /// Only start the runners together, and measure nothing. Each k6 judges its own thresholds, and prints its own summary
+    /// Only start the runners together, and add up their totals afterwards. Each k6 judges its own thresholds, and prints its own summary
     #[arg(long)]
     pub start_only: bool,
     /// Start with this many runners if the rest are not ready in time [default: all]

@@ -259,13 +259,18 @@ impl Table {
     }
 
     /// Leaves out the columns with nothing but zeros and empty cells.
-    pub fn without_idle_columns(mut self) -> Self {
+    pub fn without_idle_columns(self) -> Self {
+        self.without_columns_of(&["", "0"])
+    }
+
+    /// Leaves out the columns with nothing but these cells.
+    pub fn without_columns_of(mut self, idle_cells: &[&str]) -> Self {
         for column in (0..self.columns.len()).rev() {
             let cell = column + 1;
-            let is_idle = |row: &Row| matches!(row.cells[cell].as_str(), "" | "0");
+            let is_idle = |row: &Row| idle_cells.contains(&row.cells[cell].as_str());
             if self.rows.iter().all(is_idle) {
                 self.columns.remove(column);
-                for row in &mut self.rows {
+                for row in self.rows.iter_mut().chain(self.total.as_deref_mut()) {
                     row.cells.remove(cell);
                 }
             }

@@ -161,6 +161,8 @@ fn covers_finding(finding: &Finding) -> Vec<Excuse> {
         | Finding::IdleScenarios(_)
         | Finding::SkippedScenarios(_)
         | Finding::MixedTypes(_)
+        | Finding::ManyDropped { .. }
+        | Finding::NoTotals(_)
         | Finding::TargetDisrupted
         | Finding::TargetNotObserved(_) => unreachable!("it is no failure"),
     }

@@ -48,6 +48,7 @@ pub use files::script_files::show_script_summary;
 pub use html::PAGE_RENEWED_EVERY;
 pub use wording::comparison_lines::left_out_text;
 pub use wording::obstacle_text::{target_note_text, unused_history_text};
+pub use wording::totals_text::ADVICE_ON_DROPS;
 pub use wording::verdict::verdict;
 pub use wording::{finding_lists, request_names};
 

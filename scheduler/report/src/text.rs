@@ -105,7 +105,12 @@ fn all_sections(summary: &Summary, form: MetricForm, window: Window) -> Vec<Vec<
 
 fn start_only_sections(summary: &Summary, window: Window) -> Vec<Vec<Line>> {
     if summary.kind.is_warm_up() && !summary.verdict().has_failed() {
-        return vec![heading(summary, window)];
+        let table = runners_table(summary);
+        let totals = table
+            .total
+            .is_some()
+            .then(|| table_lines(&table, window.columns));
+        return vec![heading(summary, window), totals.unwrap_or_default()];
     }
     let mut runners = table_section(&runners_table(summary), window);
     // A command is copied, so it must not be wrapped.

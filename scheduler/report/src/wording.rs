@@ -17,6 +17,7 @@ pub mod step_text;
 pub mod stretches;
 pub mod target_lines;
 pub mod threshold_limits;
+pub mod totals_text;
 pub mod values;
 pub mod verdict;
 pub mod warnings;

@@ -44,6 +44,7 @@ pub use merge::merged_result::{MergedResult, RequestRow, TREND_STATISTICS};
 pub use merge::runner_row::{MeasuredByRunner, RunnerRow};
 pub use merge::scenario_rows::{CompletedIterations, PartOfLoad, ScenarioRow};
 pub use merge::script_data::metrics_for_script;
+pub use merge::stage_totals::{RangeOfRunners, StageTotals};
 pub use merge::test_load::TestLoad;
 pub use merge::unit::Unit;
 pub use observed::recording::{

@@ -10,6 +10,7 @@ pub mod percentile;
 pub mod runner_row;
 pub mod scenario_rows;
 pub mod script_data;
+pub mod stage_totals;
 pub mod start_spread;
 pub mod test_load;
 pub mod unit;

@@ -26,7 +26,8 @@ use crate::thresholds::judge_own_thresholds;
 use crate::{
     Assessment, Baselines, ComparedSteps, CompletedIterations, Difference, ExitReason, Finding,
     MeasuredByRunner, MergedResult, Pipeline, RunMetadata, RunnerFinding, RunnerGroup, RunnerRow,
-    ScenarioRow, StageProblem, Step, TargetActivity, TestEvent, TestLoad, Threshold, Verdict,
+    ScenarioRow, StageProblem, StageTotals, Step, TargetActivity, TestEvent, TestLoad, Threshold,
+    Verdict,
 };
 use run_metadata::EarlierTest;
 
@@ -98,6 +99,18 @@ pub struct StartOnly {
     pub finished: usize,
     /// Shows a runner's own summary.
     pub command_for_log: Option<String>,
+    /// Whether that command reads the logs of pods.
+    pub is_log_in_cluster: bool,
+    /// The sum over the runners that have totals. None if none has.
+    pub totals: Option<StageTotals>,
+    /// How many others may have sent load.
+    pub runners_without_totals: usize,
+}
+
+impl StartOnly {
+    pub(crate) fn new(outcome: &Outcome) -> Self {
+        Self { is_log_in_cluster: outcome.is_in_cluster, ..Self::default() }
+    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -210,6 +223,15 @@ impl Summary {
             Some(start_only) => start_only.finished,
             None => self.complete_results(),
         }
+    }
+
+    /// The totals of `--start-only`. None if those of any runner are missing.
+    pub fn whole_totals(&self) -> Option<&StageTotals> {
+        let start_only = self.start_only.as_ref()?;
+        start_only
+            .totals
+            .as_ref()
+            .filter(|_| start_only.runners_without_totals == 0)
     }
 
     /// The metrics that a threshold applies to: those of its own script if it has one, otherwise those of all runners.
@@ -417,7 +439,7 @@ fn summary_without_results(outcome: &Outcome, state: State, runners: Vec<RunnerR
         shows_stage: outcome.shows_stage,
         is_old: outcome.is_old,
         state,
-        start_only: outcome.is_start_only().then(StartOnly::default),
+        start_only: outcome.is_start_only().then(|| StartOnly::new(outcome)),
         made_at: Utc::now(),
         start_at: outcome.plan.as_ref().map(|plan| plan.start_at),
         wanted: outcome.wanted,

@@ -4,6 +4,7 @@ use clap::Args;
 use coordinator::StageOptions;
 use model::{Error, check};
 use protocol::{LoadPart, StageSettings};
+use report::ADVICE_ON_DROPS;
 use results::{ResultOptions, is_about_target};
 
 use super::SharingOptions;
@@ -45,12 +46,13 @@ impl TestOptions {
         let Some(name) = given.or(is_search.then_some("find-limit")) else {
             return Ok(());
         };
-        check(
-            !self.stage.start_only,
-            format!(
-                "--{name} needs measurements, and this run has --start-only: leave out one of them"
-            ),
-        )
+        let mut refusal = format!(
+            "--{name} needs measurements, and this run has --start-only: leave out one of them"
+        );
+        if name == "min-load" {
+            refusal += &format!(". Or, {ADVICE_ON_DROPS}");
+        }
+        check(!self.stage.start_only, refusal)
     }
 
     /// What the agents of the main test have to know.

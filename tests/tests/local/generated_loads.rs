@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 use std::{env, panic, thread};
 
 use serde_json::Value;
-use tminus_tests::{number, percentile, random};
+use tminus_tests::{Mode, number, percentile, random};
 
 use choices::{Choices, seeds_for_all_values};
 use execution::Execution;
@@ -333,6 +333,24 @@ fn check_load(seed: u64) {
     });
 }
 
+/// Runs the same test with `--start-only`, and without the options that this rules out.
+fn check_totals(seed: u64) {
+    let measured = LoadPlan::new(&mut Choices::new(seed));
+    let plan = LoadPlan {
+        mode: Mode::StartOnly,
+        skips_first: false,
+        has_min_load: false,
+        ..measured
+    };
+    let run = Execution::of(&plan, latency);
+    run.check_agreement();
+    let finished = Finished::new(plan, &run);
+    let total = |key: &str| number(&run.summary["tminus"]["totals"][key]);
+    assert_eq!(total("requests"), finished.count(Request::is_answered));
+    assert_eq!(total("failedRequests"), finished.count(|request| request.is("refused")));
+    assert_eq!(total("iterations"), finished.points().len() as f64);
+}
+
 /// Those that the user has asked for, or else a few with which `choose` reaches every value of every choice.
 fn seeds(choose: impl Fn(&mut Choices)) -> Vec<u64> {
     if env::var_os("TMINUS_SEED").is_some() || env::var_os("TMINUS_ROUNDS").is_some() {
@@ -366,4 +384,10 @@ fn check_seeds(seeds: Vec<u64>, at_once: usize, check: fn(u64)) {
 fn every_number_is_what_the_target_saw() {
     let at_once = 4;
     check_seeds(seeds(|choices| drop(LoadPlan::new(choices))), at_once, check_load);
+}
+
+#[test]
+fn the_totals_of_start_only_are_what_the_target_saw() {
+    let at_once = 2;
+    check_seeds(seeds(|choices| drop(LoadPlan::new(choices))), at_once, check_totals);
 }

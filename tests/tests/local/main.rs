@@ -64,6 +64,7 @@ mod stop_if_missed;
 mod summary_schema;
 mod teardown;
 mod test_data;
+mod totals;
 mod unlike_scripts;
 mod verdict;
 mod warm_up;

@@ -19,7 +19,7 @@ fn run(options: &str, code: i32) -> (Local, String) {
 }
 
 #[test]
-fn each_k6_has_its_own_summary_and_the_result_has_no_numbers() {
+fn each_k6_has_its_own_summary_and_the_result_has_only_totals() {
     let (local, output) = run("--start-only", 0);
     assert!(output.contains("✓ passed: k6 succeeded in 2 of 2 runners"), "{output}");
     for (what, count) in
@@ -34,7 +34,7 @@ fn each_k6_has_its_own_summary_and_the_result_has_no_numbers() {
     let read = |name: &str| fs::read_to_string(out.join(name)).expect("it is written");
     for name in ["summary.md", "report.html", "junit.xml"] {
         assert!(read(name).contains("each resumed within"), "{name}");
-        assert!(!read(name).contains("requests"), "{name}");
+        assert_eq!(read(name).contains("requests"), name != "junit.xml", "{name}");
     }
     let result: Value = serde_json::from_str(&read("summary.json")).expect("it is JSON");
     assert_eq!(result["tminus"]["startOnly"], true);
@@ -50,7 +50,7 @@ fn each_k6_has_its_own_summary_and_the_result_has_no_numbers() {
 }
 
 #[test]
-fn a_test_that_never_started_has_no_numbers_either_and_names_a_log() {
+fn a_test_that_never_started_has_no_numbers_and_names_a_log() {
     let local = Local::default();
     let mut command = Command::new(program("tminus"));
     command.args(["local", "--runners", "2", "--start-only", "--dir", "Monday's logs", "--"]);

@@ -14,12 +14,14 @@ use results::{
 };
 use serde::{Deserialize, Serialize};
 
+use crate::document::start_only::p95_range_text;
 use crate::document::{Document, VerdictKind, run_document, search_document};
 use crate::junit::junit_file::Suite;
 use crate::limit::{answer_text, search_json, search_junit};
 use crate::verdict;
 use crate::wording::obstacle_text::ruled_out_text;
 use crate::wording::step_text::held_load_text;
+use crate::wording::totals_text::count_text;
 use crate::wording::verdict::explanation;
 use crate::wording::warnings::warnings_text;
 use crate::{json, junit, markdown};
@@ -163,6 +165,10 @@ impl TestOfCommand {
 }
 
 fn numbers(summary: &Summary) -> [String; 3] {
+    if let Some(totals) = summary.whole_totals() {
+        let requests = totals.counts.requests.map(count_text);
+        return [String::new(), requests.unwrap_or_default(), p95_range_text(totals)];
+    }
     if !summary.has_results() {
         return Default::default();
     }

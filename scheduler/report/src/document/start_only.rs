@@ -1,45 +1,235 @@
-//! What a result shows in place of measurements, with `--start-only`: how each runner started and ended.
+//! What a result shows in place of measurements, with `--start-only`: how each runner started and ended, and what its
+//! k6 has counted.
 
-use program::units::duration_text;
-use results::{RunnerRow, Summary};
+use program::units::{percent_text, short_duration_text};
+use protocol::TotalCounts;
+use results::{RunnerRow, StageTotals, Summary};
 
 use super::{Row, Table};
 use crate::wording::marks::FAILED;
+use crate::wording::totals_text::{count_text, duration_range_text, per_second_text};
 
 /// The HTML report shows all.
 const RUNNERS_IN_LOG: usize = 10;
 
-const NOTHING_MEASURED: &str = "Nothing is measured (--start-only). Each k6 has its own summary.";
-
 pub fn runners_table(summary: &Summary) -> Table {
+    let sum = summary
+        .start_only
+        .as_ref()
+        .and_then(|start_only| start_only.totals.as_ref());
+    let all = sum.map(|sum| sum.counts).unwrap_or_default();
     let mut runners: Vec<_> = summary.runners.iter().collect();
+    if runners.len() > RUNNERS_IN_LOG {
+        runners.sort_by(|a, b| a.compare_load(b));
+    }
     runners.sort_by_key(|runner| !runner.has_problem);
-    let rows = runners.into_iter().map(row).collect();
-    let table = Table::new("Runners", &["resumed after", "clock error", "status"], rows);
+    let rows = runners
+        .into_iter()
+        .map(|runner| runner_row(runner, &all))
+        .collect();
+    let counted = if all.requests.is_some() { "requests" } else { "iterations" };
+    let columns = [
+        "resumed",
+        "clock error",
+        counted,
+        "per s",
+        "failed",
+        "dropped",
+        "p(95)",
+        "status",
+    ];
     Table {
-        essential_columns: &["status"],
-        conclusion: (summary.started > 0).then(|| NOTHING_MEASURED.to_owned()),
-        ..table
+        total: sum_row(summary).map(Box::new),
+        spare_columns: &["clock error"],
+        essential_columns: &[
+            "requests",
+            "iterations",
+            "per s",
+            "failed",
+            "dropped",
+            "p(95)",
+            "status",
+        ],
+        conclusion: (summary.started > 0).then(|| conclusion(summary, sum)),
+        ..Table::new("Runners", &columns, rows)
     }
     .with_rows_in_log(RUNNERS_IN_LOG)
-    .without_idle_columns()
+    .without_columns_of(&[""])
 }
 
-fn row(runner: &RunnerRow) -> Row {
-    let end = match runner.exit_code {
-        Some(code) => format!("exit code {code}"),
+fn runner_row(runner: &RunnerRow, all: &TotalCounts) -> Row {
+    let totals = runner.totals.as_ref();
+    let p95 = totals.and_then(|totals| totals.request_duration.get("p(95)"));
+    let status = match runner.exit_code {
+        Some(code) => code.to_string(),
         None if runner.has_started => runner.status.clone(),
         None => "did not start".to_owned(),
     };
-    let cells = vec![
+    let mut cells = vec![
         runner.runner.to_string(),
-        runner.resumed.map(duration_text).unwrap_or_default(),
-        runner.clock_error.map(duration_text).unwrap_or_default(),
-        end,
+        runner.resumed.map(short_duration_text).unwrap_or_default(),
+        runner
+            .clock_error
+            .map(short_duration_text)
+            .unwrap_or_default(),
     ];
+    cells.extend(
+        totals
+            .map(|totals| count_cells(&totals.counts, all))
+            .unwrap_or_default(),
+    );
+    cells.extend([p95.copied().map(short_duration_text).unwrap_or_default(), status]);
     Row::new(if runner.has_problem { FAILED } else { "" }, cells)
+}
+
+fn sum_row(summary: &Summary) -> Option<Row> {
+    let start_only = summary.start_only.as_ref()?;
+    let sum = start_only.totals.as_ref()?;
+    let name = match start_only.runners_without_totals {
+        0 => "all".to_owned(),
+        lacking => format!("only {} of {}", sum.runners, sum.runners + lacking),
+    };
+    let mut cells = vec![name, String::new(), String::new()];
+    cells.extend(count_cells(&sum.counts, &sum.counts));
+    cells.extend([p95_range_text(sum), String::new()]);
+    Some(Row::new("", cells))
+}
+
+/// The count, its rate, the failed share and the dropped iterations. `all` decides which of them the table has.
+fn count_cells(counts: &TotalCounts, all: &TotalCounts) -> [String; 4] {
+    let (count, rate) = if all.requests.is_some() {
+        (counts.requests, counts.requests_per_second)
+    } else {
+        (counts.iterations, counts.iterations_per_second)
+    };
+    let failed_share = match (counts.failed_requests, counts.requests) {
+        (Some(failed), Some(requests @ 1..)) => Some(failed as f64 / requests as f64),
+        _ => None,
+    };
+    let dropped = (all.dropped_iterations > 0).then_some(counts.dropped_iterations);
+    [
+        count.map(count_text),
+        rate.map(per_second_text),
+        failed_share.map(percent_text),
+        dropped.map(count_text),
+    ]
+    .map(Option::unwrap_or_default)
+}
+
+/// Empty if k6's summary lacks that percentile.
+pub fn p95_range_text(sum: &StageTotals) -> String {
+    sum.request_duration
+        .get("p(95)")
+        .map(duration_range_text)
+        .unwrap_or_default()
+}
+
+fn conclusion(summary: &Summary, sum: Option<&StageTotals>) -> String {
+    let source = match sum {
+        None => "Nothing is measured (--start-only).",
+        Some(sum) if p95_range_text(sum).is_empty() => "Counted by each k6 (--start-only).",
+        Some(_) => "Counted by each k6 (--start-only), so p(95) is the range of the runners.",
+    };
+    let is_in_cluster = summary
+        .start_only
+        .as_ref()
+        .is_some_and(|start_only| start_only.is_log_in_cluster);
+    let logs = match command_for_log(summary) {
+        None => "",
+        Some(_) if is_in_cluster => {
+            " Each k6's output is in its log, which needs the permission pods/log."
+        }
+        Some(_) => " Each k6's output is in its log.",
+    };
+    format!("{source}{logs}")
 }
 
 pub fn command_for_log(summary: &Summary) -> Option<&str> {
     summary.start_only.as_ref()?.command_for_log.as_deref()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use model::Runner;
+    use results::{Verdict, samples};
+    use screen::{Window, plain_text};
+    use serde_json::{Value, json};
+
+    use super::*;
+    use crate::text::{self, MetricForm};
+    use crate::{json, junit};
+
+    fn runner(index: usize, totals: Value) -> Runner {
+        let mut runner = samples::finished(&format!("load-{index}"), 0, json!({}));
+        Arc::make_mut(runner.report.as_mut().unwrap()).totals =
+            serde_json::from_value(totals).unwrap();
+        runner
+    }
+
+    fn summary(totals: Vec<Value>) -> Summary {
+        let runners = totals
+            .into_iter()
+            .enumerate()
+            .map(|(index, totals)| runner(index, totals));
+        let mut outcome = samples::outcome(runners.collect());
+        outcome.plan.as_mut().unwrap().is_start_only = true;
+        samples::summary(&outcome)
+    }
+
+    fn http(requests: u64, dropped: u64, p95: f64) -> Value {
+        json!({
+            "requests": requests, "requestsPerSecond": requests as f64 / 47.0, "failedRequests": dropped / 5000,
+            "iterations": requests, "droppedIterations": dropped, "requestDuration": {"p(95)": p95},
+        })
+    }
+
+    #[test]
+    fn the_table_has_the_totals() {
+        let many = (0..30)
+            .map(|index| http(9000 - index, u64::from(index == 4), 900.0 + 10.0 * index as f64));
+        let tests = [
+            ("starved", vec![http(846_012, 0, 41.2), http(571_340, 274_660, 212.0)]),
+            ("partial", vec![http(10, 5, 1.0), Value::Null]),
+            ("one shared file", vec![http(10, 0, 1.0), http(10, 0, 1.0)]),
+            ("no HTTP", vec![json!({"iterations": 6, "iterationsPerSecond": 1.5}), json!({})]),
+            ("many", many.collect()),
+        ];
+        let texts = tests.map(|(name, totals)| {
+            let window = Window { columns: 80, ..Window::LOG };
+            let result = text::render(&summary(totals), MetricForm::Table, window);
+            format!("=== {name}{}", plain_text(&result.lines()))
+        });
+        insta::assert_snapshot!(texts.join("\n"));
+    }
+
+    #[test]
+    fn dropping_one_percent_is_amber_and_fails_nothing() {
+        for (dropped, verdict) in [
+            (0, Verdict::Passed),
+            (9, Verdict::Passed),
+            (10, Verdict::Doubtful),
+            (500, Verdict::Doubtful),
+        ] {
+            let summary = summary(vec![http(500, 0, 1.0), http(500 - dropped, dropped, 2.0)]);
+            assert_eq!(summary.verdict(), verdict, "{dropped}");
+            assert!(!junit::render(&summary).unwrap().contains("<failure"));
+        }
+    }
+
+    #[test]
+    fn json_has_only_a_whole_sum_and_no_metrics() {
+        let whole = json::render(&summary(vec![http(3, 0, 1.0), http(4, 0, 2.0)]));
+        assert_eq!(whole["tminus"]["totals"]["requests"], 7);
+        assert_eq!(
+            whole["tminus"]["totals"]["requestDuration"],
+            json!({"p(95)": {"lowest": 1.0, "highest": 2.0}})
+        );
+        assert_eq!(whole["metrics"], json!({}));
+
+        let partial = json::render(&summary(vec![http(3, 0, 1.0), Value::Null]));
+        assert_eq!(partial["tminus"]["totals"], Value::Null);
+        assert_eq!(partial["tminus"]["runners"][0]["totals"]["requests"], 3);
+    }
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
+use std::sync::Arc;
 
 use model::Status;
 use results::summary_file::to_json;
@@ -110,9 +111,24 @@ fn comparison_of_steps() -> Value {
     to_json(&comparison::summary_file(&FinishedRuns::compare(vec![run(1)], run(2), None)))
 }
 
+fn start_only() -> Value {
+    let mut runner = samples::finished("a", 0, json!({}));
+    let totals = serde_json::from_value(json!({"requestDuration": {"p(95)": 1}}));
+    Arc::make_mut(runner.report.as_mut().unwrap()).totals = totals.unwrap();
+    let mut outcome = samples::outcome(vec![runner]);
+    outcome.plan.as_mut().unwrap().is_start_only = true;
+    render(&samples::summary(&outcome))
+}
+
 fn todays_keys() -> BTreeSet<String> {
     let mut keys = BTreeSet::new();
-    for file in [run(), other_kinds_of_metrics(), optional_parts(), comparison_of_steps()] {
+    for file in [
+        run(),
+        start_only(),
+        other_kinds_of_metrics(),
+        optional_parts(),
+        comparison_of_steps(),
+    ] {
         add_keys(&file, "", &mut keys);
     }
     keys

@@ -9,6 +9,7 @@ use crate::wording::obstacle_text::{not_evaluated_text, target_note_text};
 use crate::wording::phrases::{options_not_applied_text, with_name};
 use crate::wording::request_names::public_metric;
 use crate::wording::runner_text::line_of_finding;
+use crate::wording::totals_text::{ADVICE_ON_DROPS, no_totals_text};
 
 /// The line of one finding, with all runners of which the same can be said. None if it has no line.
 ///
@@ -127,6 +128,8 @@ pub(super) fn line(summary: &Summary, finding: &Finding, names_stage: bool) -> O
         Finding::MixedTypes(metric) => {
             format!("{metric} is not added up, because its type differs between the scripts")
         }
+        Finding::ManyDropped { .. } if !summary.verdict().has_failed() => ADVICE_ON_DROPS.to_owned(),
+        Finding::NoTotals(runners) => no_totals_text(runners),
         // `runner_lines` groups these.
         Finding::Runner(..) => return None,
         // The verdict and the tables show these.
@@ -136,6 +139,7 @@ pub(super) fn line(summary: &Summary, finding: &Finding, names_stage: bool) -> O
         | Finding::ThresholdFailed(_)
         | Finding::NoSamples(_)
         | Finding::LoadTooSmall(_)
+        | Finding::ManyDropped { .. }
         | Finding::Exceptions { .. }
         | Finding::FailedChecks { .. }
         | Finding::FailedRequests { .. }

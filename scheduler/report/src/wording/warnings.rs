@@ -10,6 +10,7 @@ use crate::wording::event_lines::event_warning;
 use crate::wording::phrases::{first_and_count, load_text, options_not_applied_text, with_name};
 use crate::wording::request_names::{public_metric, public_name};
 use crate::wording::target_lines::target_warning;
+use crate::wording::totals_text::many_dropped_text;
 use crate::wording::values::date_text;
 
 const SHORT_OF_CPU: &str = "a runner was short of CPU";
@@ -128,6 +129,7 @@ pub fn warning_text(summary: &Summary, finding: &Finding) -> Option<String> {
         Finding::SkippedScenarios(names) => {
             format!("--skip-first left out all of {}", names.join(", "))
         }
+        Finding::ManyDropped { counts, weakest } => many_dropped_text(summary, counts, weakest),
         Finding::TargetDisrupted => target_warning(summary)?,
         // The sentence already has what the conditions above leave out.
         Finding::LoadIncomplete(_) | Finding::Stuck(_) | Finding::UnreadableLogs { .. } => {
@@ -157,6 +159,7 @@ pub fn warning_text(summary: &Summary, finding: &Finding) -> Option<String> {
         | Finding::UnreachableLocalhost(_)
         | Finding::IdleScenarios(_)
         | Finding::MixedTypes(_)
+        | Finding::NoTotals(_)
         | Finding::TargetNotObserved(_) => return None,
     })
 }

@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use chrono::{DateTime, Utc};
 use model::StageKind;
-use protocol::{Protocol, RunnerName, StageName, Stop};
+use protocol::{Protocol, RunnerName, StageName, Stop, TotalCounts};
 
 use crate::{
     ComparisonFinding, ExitReason, Mismatch, PartOfLoad, RunnerFinding, Severity, Summary,
@@ -125,6 +125,15 @@ pub enum Finding {
     /// The scripts have metrics of different types with this name.
     MixedTypes(String),
 
+    // The totals of `--start-only`.
+    /// `counts`: of all runners that have totals. `weakest` has dropped the largest share of its iterations.
+    ManyDropped {
+        counts: TotalCounts,
+        weakest: RunnerName,
+    },
+    /// These runners may have sent load, but have not reported how much.
+    NoTotals(Vec<RunnerName>),
+
     // The target.
     /// The target was restarted or redeployed, or lost a pod.
     TargetDisrupted,
@@ -236,6 +245,7 @@ impl Finding {
             | Self::FailedCheck { .. }
             | Self::FailedRequests { .. }
             | Self::SkippedScenarios(_)
+            | Self::ManyDropped { .. }
             | Self::TargetDisrupted => Severity::Warning,
 
             Self::Progress(_)
@@ -253,6 +263,7 @@ impl Finding {
             | Self::UnreachableLocalhost(_)
             | Self::IdleScenarios(_)
             | Self::MixedTypes(_)
+            | Self::NoTotals(_)
             | Self::TargetNotObserved(_) => Severity::Note,
         }
     }

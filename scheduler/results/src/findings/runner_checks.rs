@@ -52,7 +52,7 @@ pub fn assess_runners(
     mut results: Results,
     followed_to_end: bool,
 ) -> Assessment {
-    let start_only = outcome.is_start_only().then(StartOnly::default);
+    let start_only = outcome.is_start_only().then(|| StartOnly::new(outcome));
     let mut assessment = Assessment { start_only, ..Assessment::default() };
     let mut runners_without_result = Vec::new();
     let have_enough_started = outcome.count_started() >= outcome.wanted;
@@ -110,6 +110,9 @@ pub fn assess_runners(
     assessment.findings.extend(setup_failed_in_some(outcome));
     assessment.findings.extend(setup_after_start(outcome));
     assessment.findings.extend(aborted_before_load(outcome));
+    if followed_to_end {
+        assessment.add_totals(outcome);
+    }
     assessment.add_unfinished(&runners_without_result, outcome);
     // The remaining steps must come after `add_unfinished`, because it adds partial results.
     assessment.align_times(outcome);
@@ -322,7 +325,7 @@ fn has_stage_failed(outcome: &Outcome) -> bool {
 }
 
 /// Whether a runner last reported that it has the start time. It then starts even if it can no longer report that.
-fn is_armed(runner: &Runner) -> bool {
+pub(super) fn is_armed(runner: &Runner) -> bool {
     let last_phase = runner.report.as_ref().map(|report| report.phase);
     matches!(runner.status, Status::Armed | Status::Lost(_)) && last_phase == Some(Phase::Armed)
 }

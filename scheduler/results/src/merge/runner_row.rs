@@ -1,9 +1,12 @@
 //! What the tables and files of a result show about each runner.
 
+use std::cmp::Ordering;
+
 use chrono::{DateTime, TimeDelta, Utc};
 use model::{Outcome, Runner, Status};
 use protocol::{
-    Attempts, ExitMeaning, FailureCause, Feature, Plan, RunnerName, RunnerResult, Shortage,
+    Attempts, ExitMeaning, FailureCause, Feature, Plan, RunnerName, RunnerResult, RunnerTotals,
+    Shortage, TotalCounts,
 };
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -60,6 +63,9 @@ pub struct RunnerRow {
     /// None if the runner has no result.
     #[serde(skip)]
     pub measured: Option<MeasuredByRunner>,
+    /// Only with `--start-only`, and if the runner could read k6's summary.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub totals: Option<RunnerTotals>,
 }
 
 /// The measurements that are shown separately for each runner.
@@ -170,6 +176,21 @@ impl RunnerRow {
             row.exit_code = Some(end.code);
         }
         row
+    }
+
+    /// Puts the weaker runner first, by its totals: it has dropped a larger share, or else has done less.
+    pub fn compare_load(&self, other: &Self) -> Ordering {
+        let (own, other) = (self.counts(), other.counts());
+        let work = |counts: TotalCounts| counts.requests.or(counts.iterations).unwrap_or(0);
+        let by_dropped_share = other.dropped_share().total_cmp(&own.dropped_share());
+        by_dropped_share.then(work(own).cmp(&work(other)))
+    }
+
+    fn counts(&self) -> TotalCounts {
+        self.totals
+            .as_ref()
+            .map(|totals| totals.counts)
+            .unwrap_or_default()
     }
 }
 

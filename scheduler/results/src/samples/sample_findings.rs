@@ -64,6 +64,11 @@ fn of_stage() -> Vec<(Finding, Severity)> {
         (Finding::Comparison(ComparisonFinding::WithinNoise(difference())), Warning),
         (Finding::LoadIncomplete(half_of_load(None)), Warning),
         (Finding::Stuck(1), Warning),
+        (
+            Finding::ManyDropped { counts: Default::default(), weakest: "a".into() },
+            Warning,
+        ),
+        (Finding::NoTotals(vec!["a".into()]), Note),
         (Finding::Exceptions { count: 1, are_all_counted: true }, Warning),
         (Finding::UnreadableLogs { runners: 1 }, Warning),
         (Finding::TooManyRunners(3), Warning),

@@ -88,6 +88,7 @@ fn run_fields(summary: &Summary) -> RunFields {
     let is_measured = summary.start_only.is_none();
     RunFields {
         start_only: !is_measured,
+        totals: summary.whole_totals().map(to_json),
         wanted: Some(summary.wanted),
         started: summary.started,
         runners: to_json(&summary.runners),

@@ -33,6 +33,10 @@ pub struct RunFields {
     /// Whether nothing was measured (`--start-only`). Keys that need measurements are then null or empty.
     #[serde(skip_serializing_if = "Not::not")]
     pub start_only: bool,
+    /// Only with `--start-only`, and if each runner that sent load has its own.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<crate::StageTotals>")]
+    pub totals: Option<Value>,
     /// Whether any runner was short of CPU. None before 0.11.
     pub short_of_cpu: Option<bool>,
     /// The key metrics as the reports show them, by name.

@@ -42,6 +42,9 @@ fn the_pods_start_together_and_run_as_without_tminus() {
     let output = reader.start("--stage main --wait").ends_with(0);
     assert!(output.contains("✓ passed: k6 succeeded in 3 of 3 runners"), "{output}");
     assert!(reader.result()["tminus"]["spread"]["atMost"].is_number());
+    assert_eq!(reader.json("../warmup/summary.json")["tminus"]["totals"]["requests"], 66);
+    assert_eq!(reader.result()["tminus"]["totals"]["requests"], 15);
+    assert!(output.contains("pods/log"), "{output}");
 
     let mut paths = reader.target.all_requests();
     paths.sort_by_key(|(_path, at)| *at);

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
-use tminus_tests::script;
+use tminus_tests::{Mode, script};
 
 use super::choices::Choices;
 use super::pairs::{Variation, Way};
@@ -35,6 +35,7 @@ pub struct LoadPlan {
     pub most_points: f64,
     pub has_min_load: bool,
     pub has_warm_up: bool,
+    pub mode: Mode,
     /// Whether each script begins with a scenario against a cold target, which `--skip-first` leaves out.
     pub skips_first: bool,
     /// The tag `name` of all requests.
@@ -128,6 +129,7 @@ impl LoadPlan {
             has_min_load: plans_iterations && choices.one_in("--min-load", 3),
             tag: "shop",
             way: Way::Local,
+            mode: Mode::Measuring,
             variation,
         }
     }
@@ -156,7 +158,9 @@ impl LoadPlan {
     /// The options that only `tminus` has.
     pub fn options_of_test(&self) -> Vec<String> {
         // A busy machine is no reason to fail.
-        let mut line = format!("--late-tolerance 1m --threshold points:p(90)<{}", self.most_points);
+        let mut line = "--late-tolerance 1m ".to_owned();
+        let threshold = format!("--threshold points:p(90)<{}", self.most_points);
+        line += self.mode.choose(threshold.as_str(), "--start-only");
         if self.has_min_load {
             line += " --min-load 90%";
         }

@@ -1,0 +1,67 @@
+//! The words and numbers for the totals of `--start-only`.
+
+use program::units::{counted, number_text, short_duration_text};
+use protocol::{RunnerName, TotalCounts};
+use results::{RangeOfRunners, Summary};
+
+use crate::wording::phrases::shown_count;
+
+/// What takes the place of `--min-load`.
+pub const ADVICE_ON_DROPS: &str = "to fail a test that drops iterations, give the script the threshold dropped_iterations: ['count==0']";
+const MOST_NAMES: usize = 3;
+
+/// `k6 dropped 251 of 272 iterations, and load-1 was the weakest`
+pub fn many_dropped_text(summary: &Summary, counts: &TotalCounts, weakest: &RunnerName) -> String {
+    let dropped = count_text(counts.dropped_iterations);
+    let mut text = if summary.whole_totals().is_some() && counts.iterations.is_some() {
+        format!("k6 dropped {dropped} of {} iterations", count_text(counts.due_iterations()))
+    } else {
+        format!("k6 dropped at least {dropped} of its iterations")
+    };
+    if summary.started > 1 {
+        text += &format!(", and {weakest} was the weakest");
+    }
+    text
+}
+
+pub fn no_totals_text(runners: &[RunnerName]) -> String {
+    let (named, others) = runners.split_at(shown_count(runners.len(), MOST_NAMES));
+    let mut names: Vec<_> = named.iter().map(RunnerName::to_string).collect();
+    if !others.is_empty() {
+        names.push(format!("and {}", counted(others.len(), "other")));
+    }
+    format!(
+        "no totals from {}: they need tminus-agent 0.16 or later, and a k6 that can export its usual summary",
+        names.join(", ")
+    )
+}
+
+/// `1,417,352`
+pub fn count_text(count: u64) -> String {
+    if count < 1000 {
+        return count.to_string();
+    }
+    format!("{},{:03}", count_text(count / 1000), count % 1000)
+}
+
+/// `8.41` or `18,000`
+pub fn per_second_text(rate: f64) -> String {
+    if rate < 1000.0 {
+        number_text(rate)
+    } else {
+        count_text(rate.round() as u64)
+    }
+}
+
+/// `41.2–212ms`, or `950ms–1.2s`
+pub fn duration_range_text(range: &RangeOfRunners) -> String {
+    let lowest = short_duration_text(range.lowest);
+    let highest = short_duration_text(range.highest);
+    if lowest == highest {
+        return lowest;
+    }
+    match lowest.strip_suffix("ms") {
+        Some(number) if highest.ends_with("ms") => format!("{number}–{highest}"),
+        _ => format!("{lowest}–{highest}"),
+    }
+}

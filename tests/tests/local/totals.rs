@@ -1,0 +1,149 @@
+//! With `--start-only`, the result adds up what each k6 has counted, and k6 works as without that.
+
+use std::fs;
+
+use serde_json::{Value, json};
+use tminus_tests::{Local, Mode, k6, k6_has, script, test_in_both_modes, write_program};
+
+test_in_both_modes!(the_counts_are_what_the_target_saw);
+
+fn run(local: &Local, options: &str, code: i32) -> String {
+    local
+        .start(&[&script("totals.js")], options)
+        .ends_with(code)
+}
+
+fn read(local: &Local, path: &str) -> String {
+    fs::read_to_string(local.directory.path().join(path)).unwrap()
+}
+
+fn read_json(local: &Local, path: &str) -> Value {
+    serde_json::from_str(&read(local, path)).unwrap()
+}
+
+fn totals(local: &Local, directory: &str) -> Value {
+    read_json(local, &format!("{directory}/summary.json"))["tminus"]["totals"].take()
+}
+
+fn count_requests(local: &Local, prefix: &str) -> usize {
+    let requests = local.target.all_requests();
+    requests
+        .iter()
+        .filter(|(path, _at)| path.starts_with(prefix))
+        .count()
+}
+
+fn the_counts_are_what_the_target_saw(mode: Mode) {
+    for (options, code) in [
+        ("--runners 1", 0),
+        ("--runners 3 --setup once", 0),
+        ("--runners 2 STRICT=iterations", 99),
+        ("--runners 2 K6_SUMMARY_EXPORT=own.json", 0),
+        ("--runners 2 -- --summary-export own.json", 0),
+    ] {
+        let local = Local::default();
+        let output = run(&local, &mode.with(options), code);
+        let result = read_json(&local, "out/summary.json");
+        for (metric, total, prefix) in [
+            ("http_reqs/count", "requests", "/main/"),
+            ("http_req_failed/passes", "failedRequests", "/main/bad"),
+            ("iterations/count", "iterations", "/main/good"),
+            ("checks/fails", "failedChecks", "/main/good"),
+        ] {
+            let key = mode.choose(format!("/metrics/{metric}"), format!("/tminus/totals/{total}"));
+            assert_eq!(
+                result.pointer(&key),
+                Some(&json!(count_requests(&local, prefix))),
+                "{key}: {output}"
+            );
+        }
+        assert_eq!(result["metrics"] == json!({}), mode == Mode::StartOnly);
+        assert_eq!(local.directory.path().join("own.json").exists(), options.contains("own.json"));
+        assert!(!format!("{output}{result}").contains("not-for-results"), "{output}");
+    }
+}
+
+#[test]
+fn a_warm_up_and_each_test_of_a_suite_have_their_own() {
+    let local = Local::default();
+    let output = run(&local, "--runners 2 --start-only --warm-up 100%", 0);
+    assert_eq!(totals(&local, "out/warm-up")["requests"], count_requests(&local, "/warm-up/"));
+    assert_eq!(output.matches("\n  all ").count(), 2, "{output}");
+
+    let local = Local::default();
+    let k6_run = format!("k6 run '{}'", script("totals.js").display());
+    write_program(
+        &local.directory.path().join("suite.sh"),
+        format!("#!/bin/sh\n{k6_run}\n{k6_run} -i 1\n"),
+    );
+    local
+        .start(&[], "--runners 2 --start-only -- ./suite.sh")
+        .ends_with(0);
+    assert_eq!(totals(&local, "out/test-1")["requests"], 14);
+    assert_eq!(totals(&local, "out/test-2")["requests"], 6);
+}
+
+#[test]
+fn a_starved_runner_is_amber_and_the_advised_threshold_fails_it() {
+    let advice = "dropped_iterations: ['count==0']";
+    let options = "--runners 2 --start-only STARVED=runner-2";
+    let output = run(&Local::default(), options, 0);
+    let verdict = output.trim_end().lines().last().unwrap();
+    assert!(
+        verdict.starts_with("! passed") && verdict.contains("runner-2 was the weakest"),
+        "{output}"
+    );
+    assert!(output.contains(advice), "{output}");
+
+    let output = run(&Local::default(), &format!("{options} STRICT=dropped_iterations"), 99);
+    assert!(!output.contains(advice), "{output}");
+    assert!(run(&Local::default(), "--start-only --min-load 90%", 64).contains(advice));
+}
+
+#[test]
+fn without_a_summary_an_old_export_is_not_read() {
+    let is_v2 = k6_has("--summary-mode=disabled in place of --no-summary", [2, 0]);
+    let summary_off = if is_v2 { "--summary-mode disabled" } else { "--no-summary" };
+    let options = "--runners 2 --start-only -- --summary-export own.json";
+    let local = Local::default();
+    run(&local, options, 0);
+    let export = read(&local, "own.json");
+
+    let output = run(&local, &format!("{options} {summary_off}"), 0);
+    assert!(output.contains("no totals from runner-1, runner-2"), "{output}");
+    assert_eq!(totals(&local, "out"), Value::Null);
+    assert_eq!(read(&local, "own.json"), export);
+}
+
+#[test]
+fn no_file_of_the_user_is_lost_for_the_totals() {
+    for (wrapper, summary, has_totals) in [
+        (
+            "exec REAL \"$@\"",
+            "return {[__ENV.K6_SUMMARY_EXPORT || 'own.json']: '{}'};",
+            true,
+        ),
+        ("exec REAL \"$@\"", "delete data.root_group; return {'own.json': '{}'};", false),
+        (". ./settings; exec REAL \"$@\"", "", false),
+        (
+            "action=$1; shift; exec REAL $action --summary-export own.json \"$@\"",
+            "",
+            false,
+        ),
+    ] {
+        let local = Local::default();
+        let directory = local.directory.path();
+        let line = wrapper.replace("REAL", &format!("'{}'", k6().display()));
+        fs::remove_file(directory.join("bin/k6")).unwrap();
+        write_program(&directory.join("bin/k6"), format!("#!/bin/sh\n{line}\n"));
+        fs::write(directory.join("settings"), "export K6_SUMMARY_EXPORT=own.json").unwrap();
+        let code = format!(
+            "export default () => {{}}; export function handleSummary(data) {{ {summary} }}"
+        );
+        fs::write(directory.join("a.js"), code).unwrap();
+
+        let output = local.start(&[], "a.js --start-only").ends_with(0);
+        assert!(directory.join("own.json").exists(), "{wrapper} {summary}: {output}");
+        assert_eq!(totals(&local, "out").is_object(), has_totals, "{wrapper} {summary}: {output}");
+    }
+}
