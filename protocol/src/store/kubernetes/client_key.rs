@@ -14,6 +14,10 @@ use rustls::{Error, SignatureAlgorithm, SignatureScheme};
 
 /// Changes how this process loads private keys, because kube has no such setting for a single client.
 pub fn accept_any_certificate_version() {
+    #[allow(
+        deprecated,
+        reason = "ring lacks post-quantum key exchange, but is the back end that kube uses here"
+    )]
     let provider = CryptoProvider { key_provider: &KeyLoader, ..ring::default_provider() };
     // This fails only if an earlier call has installed it.
     let _ = provider.install_default();
