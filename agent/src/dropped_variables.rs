@@ -14,12 +14,10 @@ const PACKED: &str = "TMINUS_DROPPED_VARIABLES";
 /// The variables that this process's parent was started with, but has not passed on.
 pub fn pack() -> String {
     let of_parent = fs::read(format!("/proc/{}/environ", parent_id())).unwrap_or_default();
-    let mut dropped = Vec::new();
-    for (name, value) in variables_in(&of_parent) {
-        if env::var_os(name).is_none() {
-            dropped.extend([name.as_bytes(), b"=", value.as_bytes(), b"\0"].concat());
-        }
-    }
+    let dropped: Vec<_> = variables_in(&of_parent)
+        .filter(|(name, _value)| env::var_os(name).is_none())
+        .flat_map(|(name, value)| [name.as_bytes(), b"=", value.as_bytes(), b"\0"].concat())
+        .collect();
     BASE64_STANDARD.encode(dropped)
 }
 

@@ -78,10 +78,11 @@ pub fn agent_arguments() -> Vec<OsString> {
 pub fn start_with_agent_as_k6(run_options: &RunOptions, directory: &Path) -> io::Error {
     let command = &run_options.k6;
     // The agent's own options are the arguments before `--`.
-    let mut options = Vec::new();
-    for word in env::args_os().skip(1).take_while(|word| word != "--") {
-        options.push(word.to_string_lossy().into_owned());
-    }
+    let options: Vec<_> = env::args_os()
+        .skip(1)
+        .take_while(|word| word != "--")
+        .map(|word| word.to_string_lossy().into_owned())
+        .collect();
     let mut users_command = Command::new(&command[0]);
     users_command
         .args(&command[1..])

@@ -51,12 +51,11 @@ fn warn_of_old_options(matches: &ArgMatches, names: &[&'static str]) {
         Some((_name, subcommand_matches)) => subcommand_matches,
         None => matches,
     };
-    let mut given = Vec::new();
-    for name in names {
-        if options.contains_id(name) {
-            given.push(format!("--{name}"));
-        }
-    }
+    let given: Vec<_> = names
+        .iter()
+        .filter(|name| options.contains_id(name))
+        .map(|name| format!("--{name}"))
+        .collect();
     if !given.is_empty() {
         // Write directly to standard error, because the log is set up only after the options are read.
         let _ = writeln!(io::stderr(), "warning: ignored since 0.2: {}", given.join(", "));

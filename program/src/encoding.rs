@@ -10,10 +10,10 @@ pub fn decode_text(content: Vec<u8>) -> Option<String> {
         _ => return String::from_utf8(content).ok(),
     };
     let after_byte_order_mark = &content[2..];
-    let mut code_units = Vec::new();
-    for bytes in after_byte_order_mark.chunks_exact(2) {
-        code_units.push(code_unit_from_bytes([bytes[0], bytes[1]]));
-    }
+    let code_units: Vec<_> = after_byte_order_mark
+        .chunks_exact(2)
+        .map(|bytes| code_unit_from_bytes([bytes[0], bytes[1]]))
+        .collect();
     String::from_utf16(&code_units).ok()
 }
 

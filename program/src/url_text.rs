@@ -229,10 +229,10 @@ fn without_secrets(text: &str, is_kept: IsKept) -> String {
     let mut words = Vec::new();
     for word in text.split_whitespace() {
         // A quote ends a URL too, as in `Get "https://shop/?key=abc": EOF`.
-        let mut parts = Vec::new();
-        for part in word.split('"') {
-            parts.push(without_login(&without_query_values(part, is_kept)));
-        }
+        let parts: Vec<_> = word
+            .split('"')
+            .map(|part| without_login(&without_query_values(part, is_kept)))
+            .collect();
         words.push(parts.join("\""));
     }
     words.join(" ")

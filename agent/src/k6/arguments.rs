@@ -185,12 +185,9 @@ impl AddedArguments<'_> {
             }
         }
         tags.extend(new_tags);
-        let mut flags = Vec::new();
-        for (name, value) in tags {
-            flags.push("--tag".into());
-            flags.push(format!("{name}={value}").into());
-        }
-        flags
+        tags.into_iter()
+            .flat_map(|(name, value)| ["--tag".into(), format!("{name}={value}").into()])
+            .collect()
     }
 
     /// Gives this runner its share of the option `rps`, the maximum number of requests per second. k6 divides VUs and
@@ -229,11 +226,10 @@ fn default_config(k6_version: &str) -> DefaultConfig {
 /// `0/3,1/3,2/3,3/3`.
 fn segment_flags(part: OwnSegment) -> Vec<OsString> {
     // There is one more boundary than runners: the last one is where the last runner's segment ends.
-    let mut boundaries = Vec::new();
-    for index in 0..=part.runners {
-        let (numerator, denominator) = part.segment_start(index);
-        boundaries.push(format!("{numerator}/{denominator}"));
-    }
+    let mut boundaries: Vec<_> = (0..=part.runners)
+        .map(|index| part.segment_start(index))
+        .map(|(numerator, denominator)| format!("{numerator}/{denominator}"))
+        .collect();
     let index = part.index as usize;
     let segment = format!("{}:{}", boundaries[index], boundaries[index + 1]);
     if part.load != LoadPart::WHOLE {

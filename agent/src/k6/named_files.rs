@@ -47,18 +47,15 @@ fn with_named_files(flag: &str, value: &str, runner: &str) -> Option<String> {
 /// Returns the names and new values of the environment variables that name files to write, such as K6_SUMMARY_EXPORT.
 /// Each value has the runner's name in its file names. Omits variables that need no change.
 pub fn variables_with_name(runner: &str) -> Vec<(String, String)> {
-    let mut variables = Vec::new();
-    for setting in WRITING_FLAGS
+    WRITING_FLAGS
         .into_iter()
         .chain(WRITING_SETTINGS_WITHOUT_FLAG)
-    {
-        let variable = variable_for_flag(setting);
-        let value = env::var(&variable).unwrap_or_default();
-        if let Some(new_value) = with_named_files(setting, &value, runner) {
-            variables.push((variable, new_value));
-        }
-    }
-    variables
+        .filter_map(|setting| {
+            let variable = variable_for_flag(setting);
+            let value = env::var(&variable).unwrap_or_default();
+            Some((variable, with_named_files(setting, &value, runner)?))
+        })
+        .collect()
 }
 
 #[cfg(test)]

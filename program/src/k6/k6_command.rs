@@ -101,13 +101,10 @@ impl K6Command {
 
     /// A flag's values. It may be repeated. `values("env")` finds `--env A=1` and `-e A=1`.
     pub fn values(&self, flag: &str) -> Vec<&str> {
-        let mut values = Vec::new();
-        for (name, value) in self.flags() {
-            if name == flag {
-                values.push(value);
-            }
-        }
-        values
+        self.flags()
+            .filter(|(name, _value)| *name == flag)
+            .map(|(_name, value)| value)
+            .collect()
     }
 
     /// The names and values of all flags that have a value, such as `env` and `A=1`.

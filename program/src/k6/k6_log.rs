@@ -32,13 +32,11 @@ pub fn without_errors_of_k6(log: &[u8]) -> Vec<u8> {
 }
 
 fn without_lines(log: &[u8], is_unwanted: impl Fn(&str) -> bool) -> Vec<u8> {
-    let mut kept = Vec::new();
-    for line in log.split_inclusive(|byte| *byte == b'\n') {
-        if !is_unwanted(&String::from_utf8_lossy(line)) {
-            kept.extend(line);
-        }
-    }
-    kept
+    log.split_inclusive(|byte| *byte == b'\n')
+        .filter(|line| !is_unwanted(&String::from_utf8_lossy(line)))
+        .flatten()
+        .copied()
+        .collect()
 }
 
 fn has_source(line: &str, source: &str) -> bool {

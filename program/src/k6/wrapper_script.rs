@@ -40,15 +40,14 @@ impl WrapperScript {
     /// The script files and the shell line among these words.
     pub fn all_in(words: &[String]) -> Vec<Self> {
         let shell_line = line_of_shell(words);
-        let mut scripts = Vec::new();
-        for (position, word) in words.iter().enumerate() {
+        let scripts = words.iter().enumerate().filter_map(|(position, word)| {
             if Some(position) == shell_line {
-                scripts.push(Self::of_code("the shell line", word, Path::new(".")));
+                Some(Self::of_code("the shell line", word, Path::new(".")))
             } else {
-                scripts.extend(Self::of_file(word));
+                Self::of_file(word)
             }
-        }
-        scripts
+        });
+        scripts.collect()
     }
 
     /// A command as a script of one line, because it can bypass the `PATH` in the same ways: `sudo ./run.sh`.

@@ -98,10 +98,11 @@ impl LiveMetrics {
 
     /// The reasons why requests failed, each with the number of these requests, the most frequent one first.
     pub fn failures(&self) -> Vec<(&String, u64)> {
-        let mut failures = Vec::new();
-        for (reason, count) in &self.failures {
-            failures.push((reason, *count));
-        }
+        let mut failures: Vec<_> = self
+            .failures
+            .iter()
+            .map(|(reason, count)| (reason, *count))
+            .collect();
         failures.sort_by_key(|(_, count)| Reverse(*count));
         failures
     }

@@ -148,10 +148,11 @@ impl RunnerResult {
 impl Breakdown {
     /// The Trends of all scenarios and groups.
     pub(super) fn detailed_trends(&mut self) -> Vec<&mut Metric> {
-        let mut trends = Vec::new();
-        for sums in self.scenarios.values_mut() {
-            trends.push(&mut sums.durations);
-        }
+        let mut trends: Vec<_> = self
+            .scenarios
+            .values_mut()
+            .map(|sums| &mut sums.durations)
+            .collect();
         for group in self.groups.values_mut() {
             trends.extend(&mut group.durations);
             trends.extend(group.requests.as_mut().map(|sums| &mut sums.durations));

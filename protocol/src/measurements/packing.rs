@@ -221,20 +221,22 @@ impl Metric {
 
 impl From<&Timeline> for RequestCounts {
     fn from(timeline: &Timeline) -> Self {
-        let mut counts = Vec::new();
-        for interval in &timeline.intervals {
-            counts.push(interval.requests);
-        }
+        let counts = timeline
+            .intervals
+            .iter()
+            .map(|interval| interval.requests)
+            .collect();
         Self { step: timeline.step, counts }
     }
 }
 
 impl From<RequestCounts> for Timeline {
     fn from(requests: RequestCounts) -> Self {
-        let mut intervals = Vec::new();
-        for count in requests.counts {
-            intervals.push(Interval { requests: count, ..Interval::default() });
-        }
+        let intervals = requests
+            .counts
+            .into_iter()
+            .map(|count| Interval { requests: count, ..Interval::default() })
+            .collect();
         Self { step: requests.step, intervals, ..Self::default() }
     }
 }

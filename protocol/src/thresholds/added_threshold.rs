@@ -75,13 +75,13 @@ pub fn tag_list(metric: &str) -> &str {
 
 /// The names and values of the tags that a metric such as `http_reqs{status:200}` selects.
 pub fn tags_of_metric(metric: &str) -> Vec<(String, String)> {
-    let mut tags = Vec::new();
-    for tag in tag_list(metric).split(',').filter(|tag| !tag.is_empty()) {
+    tag_list(metric)
+        .split(',')
+        .filter(|tag| !tag.is_empty())
         // In k6, a tag without a value selects the samples that do not have this tag.
-        let (name, value) = tag.split_once(':').unwrap_or((tag, ""));
-        tags.push((without_quotes(name), without_quotes(value)));
-    }
-    tags
+        .map(|tag| tag.split_once(':').unwrap_or((tag, "")))
+        .map(|(name, value)| (without_quotes(name), without_quotes(value)))
+        .collect()
 }
 
 /// k6 allows spaces and quotes around a tag's name and its value.

@@ -124,13 +124,11 @@ pub fn start_of_fields(text: &str) -> Option<usize> {
 /// Reads `{"error":"no such file","level":"error","msg":"could not write"}`.
 fn read_json(line: &str) -> Option<BTreeMap<String, String>> {
     let values: BTreeMap<String, Value> = serde_json::from_str(line).ok()?;
-    let mut fields = BTreeMap::new();
-    for (name, value) in values {
-        if let Value::String(text) = value {
-            fields.insert(name, text);
-        }
-    }
-    Some(fields)
+    let fields = values.into_iter().filter_map(|(name, value)| match value {
+        Value::String(text) => Some((name, text)),
+        _ => None,
+    });
+    Some(fields.collect())
 }
 
 /// Reads `time="2026-01-01T00:00:00Z" level=error msg="could not write" error="no such file"`.

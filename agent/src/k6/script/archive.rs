@@ -110,12 +110,10 @@ pub fn command_for_module(
     kept_flags: &[&str],
     added_flags: &[&str],
 ) -> Vec<OsString> {
-    let mut left_out_flags = Vec::new();
-    for flag in k6.flag_names() {
-        if !kept_flags.contains(&flag) {
-            left_out_flags.push(flag);
-        }
-    }
+    let left_out_flags: Vec<_> = k6
+        .flag_names()
+        .filter(|flag| !kept_flags.contains(flag))
+        .collect();
     let mut command = k6.clone();
     command.set_archive(archive.input_path().into());
     // `with_action` rebuilds the command. Its callback can replace the values of flags, which is not needed here.

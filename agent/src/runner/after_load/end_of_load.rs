@@ -85,12 +85,13 @@ impl Runner<'_> {
         if status != ExecutionStatus::Interrupted || !self.k6.api.has_failed_threshold().await {
             return None;
         }
-        let mut aborting = Vec::new();
-        for threshold in &self.test.thresholds {
-            if threshold.aborts_after.is_some() {
-                aborting.push(format!("{} {}", threshold.selection.name, threshold.expression));
-            }
-        }
+        let aborting: Vec<_> = self
+            .test
+            .thresholds
+            .iter()
+            .filter(|threshold| threshold.aborts_after.is_some())
+            .map(|threshold| format!("{} {}", threshold.selection.name, threshold.expression))
+            .collect();
         if aborting.is_empty() {
             return None;
         }

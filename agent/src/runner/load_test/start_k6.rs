@@ -80,10 +80,8 @@ impl LoadTest {
     }
 
     fn k6_environment(&self, added: Variables) -> Vec<(String, String)> {
-        let mut variables = Vec::new();
-        for (name, value) in self.variables.iter().cloned().chain(added) {
-            variables.push((name.to_owned(), value));
-        }
+        let all = self.variables.iter().cloned().chain(added);
+        let mut variables: Vec<_> = all.map(|(name, value)| (name.to_owned(), value)).collect();
         if let Some(name) = &self.name_in_files {
             variables.extend(variables_with_name(name));
             // Several dashboards cannot share a port. With 0, each uses a free one.

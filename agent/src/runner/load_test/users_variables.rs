@@ -16,18 +16,15 @@ pub fn with_users_variables(k6: K6Command) -> K6Command {
     }
     let names = env::var(NAMES_OF_ENV_FLAGS).unwrap_or_default();
     let own_flags = k6.values("env");
-    let mut variables = Vec::new();
-    for name in names.split(',') {
-        let has_own_flag = own_flags
-            .iter()
-            .any(|flag| flag.split('=').next() == Some(name));
-        if is_accepted_by_k6(name)
-            && !has_own_flag
-            && let Ok(value) = env::var(name)
-        {
-            variables.push((name, value));
-        }
-    }
+    let own_names: Vec<_> = own_flags
+        .iter()
+        .filter_map(|flag| flag.split('=').next())
+        .collect();
+    let variables: Vec<_> = names
+        .split(',')
+        .filter(|name| is_accepted_by_k6(name) && !own_names.contains(name))
+        .filter_map(|name| Some((name, env::var(name).ok()?)))
+        .collect();
     k6.with_env_flags(&variables)
 }
 

@@ -192,12 +192,12 @@ impl Measuring<'_> {
 
     /// The k6 version, the variables and the CPU and memory limits that this runner uses. The result shows them.
     fn made_with(&self) -> MadeWith {
-        let mut variables = Vec::new();
+        let env_flags = self.test.command.values("env");
         // Keep only the name of each `--env NAME=VALUE`, because the value may be a secret.
-        for variable in self.test.command.values("env") {
-            let name = variable.split('=').next().unwrap_or_default();
-            variables.push(name.to_owned());
-        }
+        let variables: Vec<_> = env_flags
+            .iter()
+            .map(|variable| variable.split('=').next().unwrap_or_default().to_owned())
+            .collect();
         let container = Cgroup::of_this_container();
         MadeWith {
             k6_version: self.test.script.k6_version.clone(),

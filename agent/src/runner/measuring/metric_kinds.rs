@@ -69,10 +69,13 @@ impl Measuring<'_> {
 
     /// The names of the metrics that belong into the result, but have no known type.
     fn unknown_metrics(&self) -> Vec<String> {
-        let mut names = Vec::new();
-        for measured in self.samples.metrics().totals() {
-            names.push(measured.selection.metric.clone());
-        }
+        let mut names: Vec<_> = self
+            .samples
+            .metrics()
+            .totals()
+            .iter()
+            .map(|measured| measured.selection.metric.clone())
+            .collect();
         // The result lists these even if they have no samples.
         for selection in selections(&self.test.script.options) {
             names.push(selection.metric);

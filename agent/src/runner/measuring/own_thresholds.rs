@@ -29,15 +29,13 @@ impl MeasuringPlan {
         let Some(archive) = &test.script.archive else {
             return Ok(());
         };
-        let mut unknown = Vec::new();
-        for threshold in &test.thresholds {
-            let metric = &threshold.selection.metric;
-            let is_left_to_agent =
-                self.agent_evaluates_thresholds || is_from_command_line(threshold, options);
-            if is_left_to_agent && !self.known_metrics.contains(metric) {
-                unknown.push(metric.clone());
-            }
-        }
+        let left_to_agent = test.thresholds.iter().filter(|threshold| {
+            self.agent_evaluates_thresholds || is_from_command_line(threshold, options)
+        });
+        let unknown: Vec<_> = left_to_agent
+            .map(|threshold| threshold.selection.metric.clone())
+            .filter(|metric| !self.known_metrics.contains(metric))
+            .collect();
         if unknown.is_empty() {
             return Ok(());
         }
@@ -119,22 +117,16 @@ impl MeasuringPlan {
 impl LoadTest {
     /// The thresholds from `--threshold` that the script has too.
     pub(super) fn repeated_thresholds(&self, options: &RunOptions) -> Vec<String> {
-        let mut repeated = Vec::new();
-        for added in &options.settings.thresholds {
+        let all_added = &options.settings.thresholds;
+        let repeated = all_added.iter().filter(|added| {
             let in_test = self
                 .thresholds
                 .iter()
                 .filter(|threshold| threshold.is(added));
-            let on_command_line = options
-                .settings
-                .thresholds
-                .iter()
-                .filter(|other| *other == added);
-            if in_test.count() > on_command_line.count() {
-                repeated.push(added.to_string());
-            }
-        }
-        repeated
+            let on_command_line = all_added.iter().filter(|other| other == added);
+            in_test.count() > on_command_line.count()
+        });
+        repeated.map(ToString::to_string).collect()
     }
 
     /// Whether a threshold could stop k6 while it generates no load: before the start time, or while it waits for the
