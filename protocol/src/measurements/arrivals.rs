@@ -42,7 +42,10 @@ impl Arrivals {
 
     /// Whether these are from an agent that asks for long offsets whatever other scenarios its script has.
     pub fn may_spread_the_start(&self) -> bool {
-        self.has_bursts.is_none() && self.offset_range() > Some(MAX_OFFSET_BESIDE_OTHER_SCENARIOS)
+        self.has_bursts.is_none()
+            && self
+                .offset_range()
+                .is_some_and(|range| range > MAX_OFFSET_BESIDE_OTHER_SCENARIOS)
     }
 
     /// Whether offsets can spread these arrivals for the whole test. They suit only a ramp's peak, and cannot fill an

@@ -44,7 +44,8 @@ pub async fn read_test(
         ask_for_further_test(claim, own_options, store).await?;
     }
     let handed = wait_for_settings(own_options, store).await?;
-    let has_others_in_job = !own_options.is_local() && handed.runners > Some(1);
+    let has_others_in_job =
+        !own_options.is_local() && handed.runners.is_some_and(|runners| runners > 1);
     let options = own_options
         .with_handed(handed)
         .map_err(|error| EndReason::Usage(error.to_string()))?;
