@@ -97,7 +97,8 @@ pub fn start_with_agent_as_k6(run_options: &RunOptions, directory: &Path) -> io:
 
 /// Whether this program was started under the name `k6`.
 pub fn is_posing() -> bool {
-    program_posed_as(&Vec::from_iter(env::args_os())).is_some()
+    let words: Vec<_> = env::args_os().collect();
+    program_posed_as(&words).is_some()
 }
 
 /// Whether [`start_with_agent_as_k6`] started the command around this agent, which may have cleared all other variables.

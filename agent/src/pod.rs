@@ -97,7 +97,7 @@ mod tests {
             ("PAY_SERVICE_SERVICE_HOST PAY_SERVICE_PORT PAY_TOKEN", 2),
             ("KUBERNETES_SERVICE_HOST KUBERNETES_PORT DB_PORT PATH", 0),
         ] {
-            let names = Vec::from_iter(names.split(' ').map(str::to_owned));
+            let names: Vec<_> = names.split(' ').map(str::to_owned).collect();
             assert_eq!(count_service_variables(&names), count, "{names:?}");
         }
     }

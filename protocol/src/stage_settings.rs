@@ -170,7 +170,7 @@ impl StageSettings {
             variables.push((SKIP_VARIABLE, format_duration(time).to_string()));
         }
         if !self.thresholds.is_empty() {
-            let lines = Vec::from_iter(self.thresholds.iter().map(ToString::to_string));
+            let lines: Vec<_> = self.thresholds.iter().map(ToString::to_string).collect();
             variables.push(("TMINUS_THRESHOLD", lines.join("\n")));
         }
         variables
@@ -314,7 +314,8 @@ mod tests {
                     .map(|text| text.parse().expect("it is valid")),
             ),
         };
-        let variables = std::collections::BTreeMap::from_iter(settings.variables());
+        let variables: std::collections::BTreeMap<_, _> =
+            settings.variables().into_iter().collect();
         assert_eq!(
             StageSettings::from_variables(|name| variables.get(name).map(String::as_str)),
             Ok(settings)

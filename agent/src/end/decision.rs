@@ -147,9 +147,10 @@ mod tests {
             has_k6_failed: has("failed"),
             teardown,
             reads_log: !has("no-log"),
-            failed_aborting_thresholds: Vec::from_iter(
-                has("aborting").then(|| "checks".to_owned()),
-            ),
+            failed_aborting_thresholds: has("aborting")
+                .then(|| "checks".to_owned())
+                .into_iter()
+                .collect(),
             agent_finds_failed_threshold: has("threshold"),
         }
     }

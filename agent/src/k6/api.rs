@@ -51,7 +51,8 @@ impl FunctionError {
         let reason = if has_secrets && is_from_script {
             HIDDEN_MESSAGE.to_owned()
         } else {
-            Vec::from_iter(reason.lines().map(without_url_secrets)).join("\n")
+            let lines: Vec<_> = reason.lines().map(without_url_secrets).collect();
+            lines.join("\n")
         };
         Self { reason, exit_code, needs_running_test }
     }

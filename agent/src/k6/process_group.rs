@@ -59,7 +59,7 @@ fn listening_socket(port: u16) -> Option<String> {
     let end_of_address = format!(":{port:04X}");
     // Listening sockets come before the test's connections, which may be very many.
     for line in table.lines().map_while(Result::ok) {
-        let columns = Vec::from_iter(line.split_whitespace());
+        let columns: Vec<_> = line.split_whitespace().collect();
         if let [_, address, _, LISTENING, _, _, _, _, _, inode, ..] = columns[..]
             && address.ends_with(&end_of_address)
         {

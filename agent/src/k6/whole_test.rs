@@ -153,7 +153,7 @@ pub async fn summarize(
     let Output { status, stdout, stderr } = output?;
     let whole_log = String::from_utf8_lossy(&stderr);
     let lines = whole_log.split_inclusive('\n');
-    let log = String::from_iter(lines.filter(|line| !line.contains(NO_LOAD)));
+    let log: String = lines.filter(|line| !line.contains(NO_LOAD)).collect();
     // The script's log output belongs in this runner's log.
     eprint!("{log}");
     let sends_log = test.shows_log && test.summary_of == SummaryOf::AllRunners;
@@ -179,7 +179,7 @@ fn with_log(summary: ScriptSummary, log: &str) -> ScriptSummary {
     let from_marker = log
         .split_inclusive('\n')
         .skip_while(|line| !line.contains(BEFORE_HANDLE_SUMMARY));
-    let mut text = String::from_iter(from_marker.skip(1));
+    let mut text: String = from_marker.skip(1).collect();
     if !text.is_empty() {
         if let Some(returned) = files.get("stderr") {
             text += &String::from_utf8_lossy(&returned.bytes().unwrap_or_default());

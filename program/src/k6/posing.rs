@@ -146,13 +146,16 @@ pub fn find_real_program(name: &str) -> Option<PathBuf> {
 
 /// The same, with these directories at the end of the `PATH`, which a script may have replaced.
 pub fn find_real_program_or_in(name: &str, fallbacks: &[&str]) -> Option<PathBuf> {
-    let mut directories = Vec::from_iter(env::var_os("PATH").iter().flat_map(env::split_paths));
+    let mut directories: Vec<_> = env::var_os("PATH")
+        .iter()
+        .flat_map(env::split_paths)
+        .collect();
     directories.extend(fallbacks.iter().map(PathBuf::from));
     find_among(name, directories.into_iter())
 }
 
 fn find_among(name: &str, directories: impl Iterator<Item = PathBuf>) -> Option<PathBuf> {
-    let mut paths = Vec::from_iter(directories.map(|directory| directory.join(name)));
+    let mut paths: Vec<_> = directories.map(|directory| directory.join(name)).collect();
     let own_position = paths.iter().position(|path| is_this_program(path));
     paths.rotate_left(own_position.unwrap_or(0));
     paths

@@ -232,7 +232,7 @@ fn drops_path(command: &ShellCommand) -> bool {
 /// The program of a command, and what that may start in turn: `$BIN` in `timeout 600 $BIN --quiet "$@"`.
 fn started_words(command: &ShellCommand) -> Vec<&str> {
     let words = command.words.iter().map(String::as_str);
-    let mut started = Vec::from_iter(words.filter(|word| !word.contains('=')));
+    let mut started: Vec<_> = words.filter(|word| !word.contains('=')).collect();
     let arguments = started
         .iter()
         .position(|word| *word == "run" || has_all_arguments(word));

@@ -109,7 +109,7 @@ impl LiveMetrics {
 
     /// Keeps the most frequent failure reasons, and adds up the rest under [`OTHERS`].
     pub fn keep_frequent_failures(&mut self, most_kept: usize) {
-        let mut by_frequency = Vec::from_iter(mem::take(&mut self.failures));
+        let mut by_frequency: Vec<_> = mem::take(&mut self.failures).into_iter().collect();
         by_frequency.sort_by_key(|(_reason, count)| Reverse(*count));
         for (rank, (reason, count)) in by_frequency.into_iter().enumerate() {
             let kept_reason = if rank < most_kept { reason } else { OTHERS.to_owned() };
@@ -135,7 +135,7 @@ pub fn take_unimportant_names<V>(
         return Vec::new();
     }
     let others = entries.remove_entry(OTHERS);
-    let mut ranked = Vec::from_iter(mem::take(entries));
+    let mut ranked: Vec<_> = mem::take(entries).into_iter().collect();
     ranked.sort_by_key(|(_name, entry)| Reverse(count(entry)));
     ranked[most_kept / 2..].sort_by_cached_key(|(_name, entry)| {
         // Use whole µs, because `f64` cannot be a sort key.

@@ -133,7 +133,12 @@ impl Corners {
 }
 
 fn times_of_both(one: &Corners, other: &Corners) -> Vec<f64> {
-    let mut times = Vec::from_iter(one.0.iter().chain(&other.0).map(|(second, _)| *second));
+    let mut times: Vec<_> = one
+        .0
+        .iter()
+        .chain(&other.0)
+        .map(|(second, _)| *second)
+        .collect();
     times.sort_by(f64::total_cmp);
     times.dedup();
     times

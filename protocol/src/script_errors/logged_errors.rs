@@ -139,7 +139,7 @@ impl ErrorCounter {
         &mut self,
         most_kept: usize,
     ) -> impl Iterator<Item = (ErrorKey, LoggedError)> + use<> {
-        let mut errors = Vec::from_iter(mem::take(&mut self.errors));
+        let mut errors: Vec<_> = mem::take(&mut self.errors).into_iter().collect();
         // Among equally frequent errors, exceptions come first, and then the earlier ones.
         errors.sort_by(|(_, one), (_, other)| one.first_at.total_cmp(&other.first_at));
         errors.sort_by_key(|(_, error)| (Reverse(error.count), error.source));

@@ -51,8 +51,13 @@ pub fn show(runners: Vec<Runner>, plan: protocol::Plan) {
     assert!(!has_escaped_control && !json.contains(is_forbidden), "{json}");
     assert!(json.len() < LONGEST_OUTPUT);
 
-    let results = outcome.reported.results.values().flatten().cloned();
-    let results = Vec::from_iter(results);
+    let results: Vec<_> = outcome
+        .reported
+        .results
+        .values()
+        .flatten()
+        .cloned()
+        .collect();
     let unfinished = summarize_so_far(&outcome, &results);
     check_page(&report::html::render(&run_document::document(&unfinished)));
 }

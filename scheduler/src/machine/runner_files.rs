@@ -51,7 +51,7 @@ pub fn runner_files(command: &[OsString], directory: &Path) -> Vec<RunnerFile> {
         .into_iter()
         .chain(WRITING_SETTINGS_WITHOUT_FLAG)
     {
-        let mut values = Vec::from_iter(k6.values(setting).into_iter().map(str::to_owned));
+        let mut values: Vec<_> = k6.values(setting).into_iter().map(str::to_owned).collect();
         if setting == "out" {
             // k6's version is unknown here. If k6 ignores the file, the runners write nothing that could be joined.
             values.extend(outputs_without_flag(&k6, directory, DefaultConfig::NewOrElseOld));
@@ -120,7 +120,7 @@ impl RunnerFile {
         let own_paths = runners
             .iter()
             .filter_map(|runner| path_of_runner(&self.path, runner));
-        let parts = Vec::from_iter(own_paths.filter(|path| path.is_file()));
+        let parts: Vec<_> = own_paths.filter(|path| path.is_file()).collect();
         let Some(first) = parts.first() else {
             return;
         };

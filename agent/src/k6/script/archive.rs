@@ -141,10 +141,11 @@ fn fill_in(template: &str, placeholders: &[(&str, String)]) -> String {
     let Some(((placeholder, value), others)) = placeholders.split_first() else {
         return template.to_owned();
     };
-    let parts = template
+    let parts: Vec<_> = template
         .split(placeholder)
-        .map(|part| fill_in(part, others));
-    Vec::from_iter(parts).join(value)
+        .map(|part| fill_in(part, others))
+        .collect();
+    parts.join(value)
 }
 
 /// Quotes a text as a JavaScript string literal.

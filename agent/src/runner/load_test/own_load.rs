@@ -49,8 +49,9 @@ impl LoadTest {
         if self.command.switch("include-system-env-vars") == Some(false) {
             return None;
         }
-        let names =
-            Vec::from_iter(env::vars_os().filter_map(|(name, _value)| name.into_string().ok()));
+        let names: Vec<_> = env::vars_os()
+            .filter_map(|(name, _value)| name.into_string().ok())
+            .collect();
         let share = OwnSegment::of_runner(options).map_or(1.0, OwnSegment::share);
         let vus = share * self.script.load.most_vus_activated_at_once() as f64;
         NonZeroU64::new((vus * count_service_variables(&names) as f64) as u64)
@@ -71,7 +72,8 @@ impl LoadTest {
         if plans.is_empty() || options.settings.load.is_some() {
             return None;
         }
-        let shape = LoadShape::sum(&Vec::from_iter(plans.iter().map(PlannedScenario::shape)))?;
+        let shapes: Vec<_> = plans.iter().map(PlannedScenario::shape).collect();
+        let shape = LoadShape::sum(&shapes)?;
         if !self.k6_runs_setup() {
             return Some(shape);
         }

@@ -54,8 +54,10 @@ pub fn remove_thresholds_that_cannot_abort(
     thresholds: &[ScriptThreshold],
 ) {
     let load_took = Duration::from_secs_f64(result.load_seconds());
-    let mut aborting = Vec::from_iter(thresholds);
-    aborting.retain(|threshold| can_abort(threshold, load_took));
+    let aborting: Vec<_> = thresholds
+        .iter()
+        .filter(|threshold| can_abort(threshold, load_took))
+        .collect();
     for (name, metric) in &mut result.metrics {
         let has_samples = metric.has_samples();
         metric.thresholds.retain(|expression, _has_failed| {

@@ -94,8 +94,9 @@ impl AddedRun {
 
 fn ending_of_line(line: &str, variable: &str) -> Ending {
     let commands = split_commands(line);
-    let k6_positions =
-        Vec::from_iter((0..commands.len()).filter(|index| is_k6_run(&commands[*index])));
+    let k6_positions: Vec<_> = (0..commands.len())
+        .filter(|index| is_k6_run(&commands[*index]))
+        .collect();
     if let Some(first) = k6_positions.first() {
         let has_trap = commands.iter().any(|command| program_of(command) == "trap");
         if !has_trap && ends_line(&commands[*first..]) {
@@ -261,7 +262,7 @@ mod tests {
             (&["fish", "-c", line], Err(REFUSAL)),
             (&["fish", "-c", "k6 run a.js"], Ok(None)),
         ] {
-            let command = Vec::from_iter(words.iter().map(OsString::from));
+            let command: Vec<_> = words.iter().map(OsString::from).collect();
             let position_in = |run: AddedRun| {
                 Ok(run
                     .change_command(&command)?

@@ -23,7 +23,7 @@ pub fn ignores_failure_of_k6(command: &[OsString]) -> bool {
         return false;
     }
 
-    let mut options = Vec::from_iter(&words[..position]);
+    let mut options: Vec<_> = words[..position].iter().collect();
     for set in commands[..k6]
         .iter()
         .filter(|command| program_of(command) == "set")

@@ -103,7 +103,11 @@ impl Reader<'_> {
             return;
         };
         while self.rest.peek().is_some() {
-            let line = String::from_iter(self.rest.by_ref().take_while(|next| *next != '\n'));
+            let line: String = self
+                .rest
+                .by_ref()
+                .take_while(|next| *next != '\n')
+                .collect();
             if line.trim_start() == delimiter {
                 return;
             }

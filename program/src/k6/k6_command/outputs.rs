@@ -39,7 +39,10 @@ fn read_config(k6: &K6Command, directory: &Path, default: DefaultConfig) -> Vec<
 pub fn outputs_in_config(content: &[u8]) -> Vec<String> {
     let config: Value = serde_json::from_slice(content).unwrap_or_default();
     let outputs = config["out"].as_array().into_iter().flatten();
-    Vec::from_iter(outputs.filter_map(Value::as_str).map(str::to_owned))
+    outputs
+        .filter_map(Value::as_str)
+        .map(str::to_owned)
+        .collect()
 }
 
 /// Where k6 looks for its config file: usually in `~/.config`.

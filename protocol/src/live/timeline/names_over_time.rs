@@ -29,7 +29,7 @@ pub(crate) fn most_frequent_names(timelines: &[&Timeline]) -> BTreeSet<String> {
             *count = count.saturating_add(latency.count());
         }
     }
-    let mut ranked = Vec::from_iter(counts);
+    let mut ranked: Vec<_> = counts.into_iter().collect();
     ranked.sort_by_key(|(_name, count)| Reverse(*count));
     ranked.truncate(FEW_NAMES);
     ranked
@@ -69,7 +69,12 @@ mod tests {
         live.timeline.add(0, &interval);
         live.keep_frequent_names();
         live.forget_incomplete_names();
-        let kept = Vec::from_iter(live.timeline.total().by_name.into_keys());
-        assert_eq!(kept, Vec::from_iter((80..100).map(|number| number.to_string())));
+        let kept: Vec<_> = live.timeline.total().by_name.into_keys().collect();
+        assert_eq!(
+            kept,
+            (80..100)
+                .map(|number| number.to_string())
+                .collect::<Vec<_>>()
+        );
     }
 }
