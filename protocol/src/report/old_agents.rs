@@ -81,6 +81,8 @@ pub enum Feature {
     Suites,
     /// Running k6 without measuring it.
     StartOnly,
+    /// Leaving teardown() out of the tallies.
+    TalliesWithoutTeardown,
 }
 
 impl Feature {
@@ -96,6 +98,7 @@ impl Feature {
             Self::UnansweredRequests => 12,
             Self::Suites => 13,
             Self::StartOnly => 14,
+            Self::TalliesWithoutTeardown => 15,
         };
         let mut numbers = version.split('.').map(str::parse::<u32>);
         match (numbers.next(), numbers.next()) {

@@ -61,7 +61,7 @@ pub(crate) fn add_courses(summary: &mut Summary, results: &[RunnerResult]) {
         // A timeline includes teardown(), and so do the tallies of some older agents.
         let teardown_from = runners
             .iter()
-            .filter(|runner| reported.is_none() || runner.agent_version != protocol::VERSION)
+            .filter(|runner| reported.is_none() || runner.lacks(Feature::TalliesWithoutTeardown))
             .map(|runner| runner.load_seconds() as usize)
             .min();
         let tallies = reported.or_else(|| tallies_from_timeline(threshold, &rule, merged));
