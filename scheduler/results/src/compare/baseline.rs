@@ -192,7 +192,7 @@ impl Baseline {
         }
     }
 
-    fn is_passed_run_of_tminus(&self) -> bool {
+    pub(crate) fn is_passed_run_of_tminus(&self) -> bool {
         !self.file.is_of_k6() && self.file.tminus.exit_code == Some(0) && !self.is_of_failed_suite
     }
 

@@ -24,12 +24,15 @@ impl FinishedSuites {
     ) -> Self {
         let mut missing = before.to_vec();
         let mut tests = Vec::new();
+        let are_all_tests_known = before.iter().all(Baseline::is_passed_run_of_tminus);
         for (run, test) in with_identities(after) {
             let earlier = counterparts(before, &test);
             missing.retain(|old| earlier.iter().all(|used| used.path != old.path));
             // As in a history, a new test cannot have regressed. If it has failed, the gate fails too.
-            let is_new =
-                earlier.is_empty() && run.flaw.is_none() && run.file.tminus.exit_code == Some(0);
+            let is_new = are_all_tests_known
+                && earlier.is_empty()
+                && run.flaw.is_none()
+                && run.file.tminus.exit_code == Some(0);
             tests.push(FinishedRuns::with_counterparts(
                 earlier.into(),
                 run.clone(),
