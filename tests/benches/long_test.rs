@@ -262,11 +262,10 @@ fn measure(runner: Runner, load: Load) -> Figures {
 
 fn start_plain_k6(variables: &[String], load: Load) {
     let memory_limit = if load.has_memory_limit { ", memory: 2Gi" } else { "" };
-    let flags = Vec::from_iter(
-        variables
-            .iter()
-            .map(|variable| format!("'--env={variable}'")),
-    );
+    let flags: Vec<_> = variables
+        .iter()
+        .map(|variable| format!("'--env={variable}'"))
+        .collect();
     apply(&format!(
         "apiVersion: v1
 kind: Pod
@@ -377,7 +376,7 @@ impl Usage {
         let kilobytes: f64 = resident.trim().strip_suffix(" kB")?.parse().ok()?;
         let stat = fs::read_to_string(directory.join("stat")).ok()?;
         // The times in user and in kernel mode are the 12th and 13th field after the program's name.
-        let fields = Vec::from_iter(stat.rsplit_once(") ")?.1.split(' '));
+        let fields: Vec<_> = stat.rsplit_once(") ")?.1.split(' ').collect();
         let ticks = fields[11].parse::<f64>().ok()? + fields[12].parse::<f64>().ok()?;
         Some(Self {
             // The agent is named k6 too, but is in another directory.

@@ -48,7 +48,7 @@ fn latency(path: &str) -> Duration {
 fn latencies(csv: &str) -> Vec<f64> {
     let mut samples = Vec::new();
     for row in csv.lines() {
-        if let ["http_req_duration", _time, value, ..] = Vec::from_iter(row.split(','))[..] {
+        if let ["http_req_duration", _time, value, ..] = row.split(',').collect::<Vec<_>>()[..] {
             samples.push(value.parse().expect("k6 writes a number"));
         }
     }

@@ -163,11 +163,10 @@ pub fn k6_has(feature: &str, since: [u32; 2]) -> bool {
     let output = Command::new(k6()).arg("version").output();
     let text = String::from_utf8_lossy(&output.expect("it is there").stdout).into_owned();
     let (_name, version) = text.split_once(" v").expect("it is like `k6 v1.2.3`");
-    let numbers = Vec::from_iter(
-        version
-            .split('.')
-            .map_while(|number| number.parse::<u32>().ok()),
-    );
+    let numbers: Vec<_> = version
+        .split('.')
+        .map_while(|number| number.parse::<u32>().ok())
+        .collect();
     let has_feature = numbers[..2] >= since[..];
     if !has_feature {
         // The test harness would hide `eprintln!`.

@@ -65,7 +65,7 @@ impl Local {
             .env("TARGET", &self.target.url)
             .env("TMPDIR", self.directory.path())
             .current_dir(&self.directory);
-        add_options(&mut command, &Vec::from_iter(options.split_whitespace()));
+        add_options(&mut command, &options.split_whitespace().collect::<Vec<_>>());
         command
     }
 }

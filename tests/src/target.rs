@@ -81,9 +81,9 @@ impl Target {
     pub fn rows(&self, stage: &str) -> Vec<usize> {
         let prefix = format!("/{stage}/row/");
         let requests = self.all_requests().into_iter();
-        let mut rows = Vec::from_iter(
-            requests.filter_map(|(path, _at)| path.strip_prefix(&prefix)?.parse().ok()),
-        );
+        let mut rows: Vec<_> = requests
+            .filter_map(|(path, _at)| path.strip_prefix(&prefix)?.parse().ok())
+            .collect();
         rows.sort_unstable();
         rows
     }

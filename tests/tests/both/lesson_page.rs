@@ -33,7 +33,7 @@ impl Lesson {
         let mut sections = self.page.split("\n## ");
         let section = sections.find(|section| section.starts_with(&number));
         let lines = section.expect("the page has this step").lines();
-        let commands = Vec::from_iter(lines.filter_map(|line| line.strip_prefix("$ ")));
+        let commands: Vec<_> = lines.filter_map(|line| line.strip_prefix("$ ")).collect();
         commands.try_into().expect("the test runs each command")
     }
 

@@ -57,7 +57,7 @@ const ROWS: [Row; 6] = [
 /// - `main_directory`: the subdirectory of `--results` for the main test.
 /// - `start`: starts tminus for the row with this index, with these arguments.
 pub fn check_all(host: &str, main_directory: &str, start: impl Fn(usize, &[&str]) -> Process) {
-    let rows = Vec::from_iter(ROWS.iter().enumerate());
+    let rows: Vec<_> = ROWS.iter().enumerate().collect();
     for some in rows.chunks(3) {
         let mut started = Vec::new();
         for (index, row) in some {
@@ -67,7 +67,7 @@ pub fn check_all(host: &str, main_directory: &str, start: impl Fn(usize, &[&str]
             let directories = ["warm-up", main_directory].map(|name| results.path().join(name));
             leave_old_results(&directories);
             let arguments = row.arguments(&target, results.path());
-            let process = start(*index, &Vec::from_iter(arguments.iter().map(String::as_str)));
+            let process = start(*index, &arguments.iter().map(String::as_str).collect::<Vec<_>>());
             started.push((row, process, target, directories, results));
         }
         for (row, mut process, target, directories, _results) in started {

@@ -198,8 +198,8 @@ fn each_build_of_the_pages_pipeline_sends_each_row_once() {
                 &[("KUBECONFIG", &reader.kubeconfig.path().to_string_lossy())],
             );
         }
-        assert_eq!(reader.target.rows("warmup"), Vec::from_iter(0..20 * runners));
-        assert_eq!(reader.target.rows("main"), Vec::from_iter(0..12 * runners));
+        assert_eq!(reader.target.rows("warmup"), (0..20 * runners).collect::<Vec<_>>());
+        assert_eq!(reader.target.rows("main"), (0..12 * runners).collect::<Vec<_>>());
         assert_eq!(reader.result()["metrics"]["iterations"]["count"], 12 * runners);
         let mut requests = reader.target.all_requests();
         requests.sort_by_key(|(_path, at)| *at);
@@ -251,7 +251,7 @@ fn run_and_start_give_the_same_counts_and_verdict() {
             (&by_start, by_start.start(&format!("--wait {options}"))),
         ] {
             let case = format!("{} {options}: {}", reader.name, tminus.ends_with(code));
-            assert_eq!(reader.target.rows("main"), Vec::from_iter(0..rows), "{case}");
+            assert_eq!(reader.target.rows("main"), (0..rows).collect::<Vec<_>>(), "{case}");
             assert_eq!(reader.target.requests("/main/setup").len(), setups, "{case}");
             let iterations = reader.result()["metrics"]["iterations"]["count"].as_u64();
             assert_eq!(iterations.unwrap_or_default(), counted, "{case}");
@@ -285,7 +285,7 @@ fn run_and_start_give_the_same_counts_and_verdict() {
             }
         }
         if let Some(step) = step {
-            assert_eq!(rows_of_local(options, step, code), Vec::from_iter(0..rows));
+            assert_eq!(rows_of_local(options, step, code), (0..rows).collect::<Vec<_>>());
         }
     }
 }
@@ -402,9 +402,9 @@ fn two_lines_judge_as_one_does() {
         reader
             .start(&format!("--stage warmup --split {option}"))
             .ends_with(first_code);
-        assert_eq!(reader.target.rows("warmup"), Vec::from_iter(0..20));
+        assert_eq!(reader.target.rows("warmup"), (0..20).collect::<Vec<_>>());
         let output = reader.start("--stage main --wait").ends_with(code);
-        assert_eq!(reader.target.rows("main"), Vec::from_iter(0..rows), "{output}");
+        assert_eq!(reader.target.rows("main"), (0..rows).collect::<Vec<_>>(), "{output}");
         assert_eq!(reader.result()["tminus"]["exitCode"], code);
 
         let status = reader.tminus("status --job two-lines").ends_with(0);

@@ -135,9 +135,9 @@ impl Pipeline {
             environment(&format!("TMINUS_NTP={NODE} TARGET={} {variables}", target.url))
         };
         let main = json!({"name": "main", "image": image, "args": ["run", "/tests/rows.js"], "env": env(self.variables)});
-        let warm_ups = Vec::from_iter(self.warm_up.map(|line| {
+        let warm_ups: Vec<_> = self.warm_up.map(|line| {
             json!({"name": "warmup", "image": image, "command": ["sh", "-c", line], "env": env("TMINUS_STAGE=warmup ENOUGH=99")})
-        }));
+        }).collect();
         json!({
             "apiVersion": "batch/v1",
             "kind": "Job",

@@ -371,7 +371,7 @@ fn whatever_happens_the_load_is_made_once_and_on_time_or_not_at_all() {
         .map(|place| Round::at(place, 0, Random::new(0)));
     clean_rounds.into_iter().for_each(Round::run_without_faults);
 
-    let outcomes = Vec::from_iter(seeds.chunks(SIDE_BY_SIDE).flat_map(side_by_side));
+    let outcomes: Vec<_> = seeds.chunks(SIDE_BY_SIDE).flat_map(side_by_side).collect();
     let failed = outcomes.iter().filter(|outcome| outcome.is_err()).count();
     assert_eq!(failed, 0, "{failed} of {rounds} rounds failed");
     let hit = outcomes

@@ -92,7 +92,7 @@ fn run_round_without_faults() {
         .run("load.js", &["-e", "K6_ITERATIONS=20", "-e", "K6_DURATION=60s"])
         .ends_with(0);
     for cluster in ["eu", "us"] {
-        let requests = Vec::from_iter(clusters.loads(cluster).iter().map(Vec::len));
+        let requests: Vec<_> = clusters.loads(cluster).iter().map(Vec::len).collect();
         assert_eq!(requests, [20], "{cluster}: {output}");
     }
 }

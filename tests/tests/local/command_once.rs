@@ -150,7 +150,7 @@ fn a_makefile_does_the_same_as_with_plain_k6() {
         let junit = read(&ours, "out/junit.xml");
         assert!(junit.contains("test-2.main.thresholds"), "{junit}");
         assert_eq!(junit.contains("<failure"), code != 0, "{junit}");
-        let last_lines = Vec::from_iter(output.lines().rev().take(3)).join("\n");
+        let last_lines = output.lines().rev().take(3).collect::<Vec<_>>().join("\n");
         assert!(
             last_lines.contains("with-report.js") && last_lines.contains("orders.js"),
             "{output}"

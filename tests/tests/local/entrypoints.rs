@@ -45,7 +45,7 @@ fn orders_of_two(mode: Mode) -> usize {
 
 fn start_test(run: &Run, mode: Mode) -> Process {
     let options = options_for_two(mode) + " --lead 1s --wait";
-    run.start(&Vec::from_iter(options.split(' ')))
+    run.start(&options.split(' ').collect::<Vec<_>>())
 }
 
 fn files(container: &Container) -> BTreeSet<OsString> {

@@ -102,7 +102,9 @@ fn a_baseline_from_powershell_is_compared_even_in_the_directory_of_the_results()
     write(
         &local,
         "out/summary.json",
-        Vec::from_iter(text.encode_utf16().flat_map(u16::to_le_bytes)),
+        text.encode_utf16()
+            .flat_map(u16::to_le_bytes)
+            .collect::<Vec<_>>(),
     );
     local
         .start(&[], "orders.js --baseline out/summary.json --baseline-fail 1%")

@@ -73,7 +73,7 @@ struct Finished {
 impl Finished {
     fn new(plan: LoadPlan, run: &Execution) -> Self {
         let requests = run.requests.iter().cloned();
-        let requests = Vec::from_iter(requests.map(|(path, at)| Request { path, at }));
+        let requests: Vec<_> = requests.map(|(path, at)| Request { path, at }).collect();
         let is_judged_load = |it: &&Request| it.is("main") && it.is("load") && !it.is("warming");
         let first_judged = requests.iter().filter(is_judged_load).map(|it| it.at).min();
         let is_judged = |request: &Request| {
@@ -234,7 +234,7 @@ impl Finished {
     fn check_duration_and_rate(&self) {
         let skipped = number(&self.summary["tminus"]["skippedSeconds"]);
         let seconds = highest(self.scenarios().iter().map(|row| number(&row["end"]))) - skipped;
-        let load = Vec::from_iter(self.requests.iter().filter(|it| it.is("load")));
+        let load: Vec<_> = self.requests.iter().filter(|it| it.is("load")).collect();
         let first = load.iter().map(|it| it.at).min().expect("there is a load");
         let last = highest(load.iter().map(|it| (it.at - first).as_secs_f64()));
         let runners = self.summary["tminus"]["runners"]

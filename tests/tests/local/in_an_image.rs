@@ -13,8 +13,9 @@ fn start_hands_its_settings_to_agents_that_were_there_first() {
         ["0", "1"].map(|index| run.agent_with(&script("rows.js"), index, &["--index", index]));
     run.wait_for("1", "starting");
     let options = "--runners 2 --lead 1s --late-tolerance 1m --wait --split --setup once --threshold http_reqs{name:row}:count>11";
-    run.start(&Vec::from_iter(options.split(' '))).ends_with(0);
-    assert_eq!(run.target.rows("main"), Vec::from_iter(0..12));
+    run.start(&options.split(' ').collect::<Vec<_>>())
+        .ends_with(0);
+    assert_eq!(run.target.rows("main"), (0..12).collect::<Vec<_>>());
     assert_eq!(run.target.requests("/main/setup").len(), 1);
 }
 

@@ -28,7 +28,7 @@ fn k6_of(agent: &Process) -> Pid {
 fn a_k6_that_answers_the_resume_late_makes_the_verdict_amber(mode: Mode) {
     let run = Run::default();
     let options = mode.with("--runners 2 --lead 1s --late-tolerance 3s --wait --output json");
-    let mut scheduler = run.start(&Vec::from_iter(options.split(' ')));
+    let mut scheduler = run.start(&options.split(' ').collect::<Vec<_>>());
     let stalled = run.agent("a", &["K6_NO_SETUP=true"]);
     run.wait_for("a", "ready");
     kill(k6_of(&stalled), Signal::SIGSTOP).expect("it is ours");

@@ -190,7 +190,7 @@ fn commands_with_examples() -> Vec<Vec<String>> {
         let wanted = commands.filter(|command| {
             command.starts_with("tminus local ") && command.contains("examples/")
         });
-        by_page.push(Vec::from_iter(wanted.map(str::to_owned)));
+        by_page.push(wanted.map(str::to_owned).collect::<Vec<_>>());
     }
     by_page.retain(|commands| !commands.is_empty());
     by_page

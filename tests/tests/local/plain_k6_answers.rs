@@ -309,10 +309,10 @@ fn check_all(mut cases: Vec<Case>, mode: Mode) {
     let mut wrong = 0;
     for some in cases.chunks(3) {
         thread::scope(|scope| {
-            let checks = Vec::from_iter(
-                some.iter()
-                    .map(|case| scope.spawn(move || check(case, mode))),
-            );
+            let checks: Vec<_> = some
+                .iter()
+                .map(|case| scope.spawn(move || check(case, mode)))
+                .collect();
             wrong += checks
                 .into_iter()
                 .filter_map(|check| check.join().err())

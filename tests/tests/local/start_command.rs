@@ -159,7 +159,7 @@ fn the_files_of_the_last_stage_have_the_verdict_of_the_run() {
              --stage {first_stage},main --results {}",
             results.display()
         );
-        let scheduler = run.start(&Vec::from_iter(options.split(' ')));
+        let scheduler = run.start(&options.split(' ').collect::<Vec<_>>());
         let agents = [
             run.agent("a", &["--stage", first_stage, "DURATION=1s", enough]),
             run.agent("a", &["DURATION=1s"]),

@@ -138,13 +138,13 @@ fn abort_before_slow_teardown(mode: Mode, setup: &str, signal: Option<Signal>) {
     let run = tminus_tests::Run::default();
     let start_agent = |name, variables: &str| {
         let options = format!("--grace 5s --setup {setup} {variables}");
-        run.agent_with(&script("slow-teardown.js"), name, &Vec::from_iter(options.split(' ')))
+        run.agent_with(&script("slow-teardown.js"), name, &options.split(' ').collect::<Vec<_>>())
     };
     let seconds = if signal.is_some() { 50 } else { 7 };
     let _failing = start_agent("a", "SECONDS_OF_TEARDOWN=7 ABORT=1");
     let aborted = start_agent("b", &format!("SECONDS_OF_TEARDOWN={seconds}"));
     let options = mode.with("--runners 2 --lead 1s --late-tolerance 1m --wait --output json");
-    let mut scheduler = run.start(&Vec::from_iter(options.split(' ')));
+    let mut scheduler = run.start(&options.split(' ').collect::<Vec<_>>());
     if let Some(signal) = signal {
         until("its teardown()", || {
             run.report_of("b")

@@ -27,7 +27,7 @@ fn run(scripts: &[(&str, &str)], options: &[&str], code: i32) -> Value {
     for (name, script) in scripts {
         fs::write(local.directory.path().join(name), script).expect("there is room");
     }
-    let names = Vec::from_iter(scripts.iter().map(|(name, _)| Path::new(name)));
+    let names: Vec<_> = scripts.iter().map(|(name, _)| Path::new(name)).collect();
     let mut command = local.command(&names, "--output json");
     summary(&Process::start(command.args(options)).ends_with(code))
 }

@@ -49,7 +49,7 @@ fn only_a_target_that_stays_slow_fails() {
             (local.start(&[&script("cold-target.js")], &options), local)
         });
         for ((mut process, _local), (options, code, text)) in
-            Vec::from_iter(started).into_iter().zip(some)
+            started.collect::<Vec<_>>().into_iter().zip(some)
         {
             let output = process.ends_with(*code);
             assert!(output.contains(text), "{options}: {output}");

@@ -52,11 +52,10 @@ fn the_pods_start_together_and_run_as_without_tminus() {
         .iter()
         .map(|(path, _at)| path.as_str())
         .partition(|path| path.contains("summary"));
-    let phases = Vec::from_iter(
-        in_order
-            .chunk_by(PartialEq::eq)
-            .map(|same| (same[0], same.len())),
-    );
+    let phases: Vec<_> = in_order
+        .chunk_by(PartialEq::eq)
+        .map(|same| (same[0], same.len()))
+        .collect();
     assert_eq!(
         phases,
         [
@@ -86,7 +85,7 @@ fn a_threshold_that_each_pod_misses_fails_the_job_and_names_a_log() {
             .lines()
             .find_map(|line| line.trim().strip_prefix("kubectl "))
             .expect("it is printed");
-        let logs = kubectl(&Vec::from_iter(command.split(' ')));
+        let logs = kubectl(&command.split(' ').collect::<Vec<_>>());
         let failures = logs.matches(r#"level=error msg="thresholds on metrics 'iterations'"#);
         assert!(failures.count() >= fewest_logs, "{logs}");
     }
@@ -101,7 +100,7 @@ fn a_chart_can_bring_the_permissions_for_a_new_namespace() {
         "-n chart create serviceaccount installer",
         "-n chart create rolebinding installer --clusterrole admin --serviceaccount chart:installer",
     ] {
-        kubectl(&Vec::from_iter(line.split(' ')));
+        kubectl(&line.split(' ').collect::<Vec<_>>());
     }
     let page = fs::read_to_string(project().join("docs/namespace.md")).expect("it is shipped");
     apply(&block(&page, "yaml").replace("metadata: {", "metadata: {namespace: chart, "));

@@ -38,7 +38,7 @@ impl Reader {
 
     #[track_caller]
     fn assert_whole_load(&self, test: &str, number: usize) {
-        assert_eq!(self.target.rows(test), Vec::from_iter(0..6), "{test}");
+        assert_eq!(self.target.rows(test), (0..6).collect::<Vec<_>>(), "{test}");
         let result = self.json(&format!("test-{number}/summary.json"));
         assert_eq!(result["metrics"]["iterations"]["count"], 6, "{test}");
         assert_eq!(
@@ -73,7 +73,7 @@ fn each_test_after_a_warm_up_has_its_start_its_result_and_its_verdict() {
         .tminus("run -f job.yaml --history history")
         .ends_with(99);
     assert!(output.contains("2 of 4 tests failed"), "{output}");
-    assert_eq!(reader.target.rows("warmup"), Vec::from_iter(0..40));
+    assert_eq!(reader.target.rows("warmup"), (0..40).collect::<Vec<_>>());
     reader.assert_whole_load("first", 1);
     reader.assert_whole_load("last", 4);
     for path in ["/first/returned/0", "/failing/returned/99", "/last/returned/0"] {

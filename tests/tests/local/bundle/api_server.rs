@@ -197,7 +197,7 @@ fn answer(request: &Request, objects: &mut Objects) -> Answer {
             let asked_for = |architecture: &&&str| request.query.contains(**architecture);
             let metadata = json!({"metadata": {"name": "a"}});
             let nodes = architectures.iter().filter(asked_for).map(|_| &metadata);
-            let body = json!({"metadata": {}, "items": Vec::from_iter(nodes)});
+            let body = json!({"metadata": {}, "items": nodes.into_iter().collect::<Vec<_>>()});
             Answer { code: 200, body }
         }
         // The scheduler may not read RoleBindings here. As there is a service account, it assumes that an administrator

@@ -35,7 +35,7 @@ impl Choices {
 
     /// True in one of so many cases.
     pub fn one_in(&mut self, name: &str, cases: usize) -> bool {
-        self.one_of(name, &Vec::from_iter((0..cases).map(|case| case == 0)))
+        self.one_of(name, &(0..cases).map(|case| case == 0).collect::<Vec<_>>())
     }
 }
 

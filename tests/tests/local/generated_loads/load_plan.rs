@@ -262,7 +262,7 @@ impl Scenario {
         choices: &mut Choices,
     ) -> Self {
         let vus = choices.one_of("vus", &[1, 2, 3, 4]);
-        let count = choices.one_of("count", &Vec::from_iter(4..=12));
+        let count = choices.one_of("count", &(4..=12).collect::<Vec<_>>());
         let duration = format!("{DURATION}s");
         let max_duration = if hangs { &duration } else { "10m" };
         let graceful_stop = if hangs { format!("{GRACEFUL_STOP}s") } else { "1m".to_owned() };

@@ -67,7 +67,7 @@ fn statements(run: &Execution) -> Vec<String> {
     for separator in [", but ", ", and ", "; "] {
         verdict = verdict.replace(separator, "\n");
     }
-    let mut statements = Vec::from_iter(verdict.lines().map(str::to_owned));
+    let mut statements: Vec<_> = verdict.lines().map(str::to_owned).collect();
     statements.retain(|statement| !statement.starts_with("this is an old result"));
     statements.sort();
     statements
