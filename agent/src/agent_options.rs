@@ -169,8 +169,8 @@ impl RunOptions {
     }
 
     /// The options for the test with this number in its container.
-    pub fn of_test(&self, number: usize) -> Self {
-        Self { stage: self.stage.of_test(number), ..self.clone() }
+    pub fn for_test(&self, number: usize) -> Self {
+        Self { stage: self.stage.for_test(number), ..self.clone() }
     }
 
     /// Such an agent has all its settings already, and `tminus` watches its process.
@@ -261,7 +261,7 @@ impl RunOptions {
     pub fn variables(&self) -> Variables {
         vec![
             ("TMINUS_RUN", self.run.clone()),
-            ("TMINUS_STAGE", self.stage.of_container().to_string()),
+            ("TMINUS_STAGE", self.stage.for_container().to_string()),
             ("TMINUS_RUNNER", self.runner.to_string()),
             ("TMINUS_INDEX", text_or_empty(self.index())),
             ("TMINUS_RUNNERS", text_or_empty(self.settings.runners)),

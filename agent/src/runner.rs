@@ -68,7 +68,7 @@ pub async fn run(
     let Some(claim) = claim else {
         return end_without_k6(&EndReason::AlreadyStarted, options);
     };
-    let options = &options.of_test(claim.number);
+    let options = &options.for_test(claim.number);
     let marker = marker_of(options, &store);
     if marker.exists() {
         return end_without_k6(&EndReason::AlreadyStarted, options);

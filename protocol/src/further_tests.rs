@@ -68,7 +68,7 @@ impl Published {
 impl StageName {
     /// The stage of the test with this number in the same container. The first has the container's own.
     #[must_use]
-    pub fn of_test(&self, number: usize) -> Self {
+    pub fn for_test(&self, number: usize) -> Self {
         let (of_container, _own_number) = self.split_number();
         if number == 1 {
             of_container.into()
@@ -79,13 +79,13 @@ impl StageName {
 
     /// The stage as the manifest names it.
     #[must_use]
-    pub fn of_container(&self) -> Self {
-        self.of_test(1)
+    pub fn for_container(&self) -> Self {
+        self.for_test(1)
     }
 
     #[must_use]
-    pub fn of_next_test(&self) -> Self {
-        self.of_test(self.test_number() + 1)
+    pub fn for_next_test(&self) -> Self {
+        self.for_test(self.test_number() + 1)
     }
 
     /// Starts at 1.
@@ -139,9 +139,9 @@ mod tests {
     fn a_users_name_for_a_stage_is_that_of_a_first_test() {
         for name in ["main", "test-2", "load-test-2", "a.test-0", "a.test-x"] {
             let first = StageName::new(name);
-            let third = first.of_next_test().of_next_test();
+            let third = first.for_next_test().for_next_test();
             assert_eq!((first.label(), third.label()), (name.to_owned(), "test 3".to_owned()));
-            assert_eq!(third.of_container(), first);
+            assert_eq!(third.for_container(), first);
         }
     }
 }

@@ -44,7 +44,7 @@ impl EndedK6 {
         };
         let is_followed = self.is_behind_script || plan.precedes_container;
         let is_done_alone = self.is_independent && self.own_code == 0;
-        let has_failed = ExitMeaning::of(self.own_code).is_failure();
+        let has_failed = ExitMeaning::from_code(self.own_code).is_failure();
         plan.announces_verdict && is_followed && !has_failed && !is_done_alone
     }
 
@@ -68,7 +68,7 @@ impl EndedK6 {
 
     /// The container succeeds if only `tminus` can tell what its failure means.
     fn code_without_verdict(&self, messages: &Published) -> u8 {
-        let meaning = ExitMeaning::of(self.own_code);
+        let meaning = ExitMeaning::from_code(self.own_code);
         let is_judged = messages
             .plan
             .as_ref()

@@ -26,14 +26,14 @@ impl LoadPart {
     }
 
     /// The part that has this many of all VUs, and at least one.
-    pub fn of_vus(own_vus: f64, all_vus: u64) -> Self {
+    pub fn from_vus(own_vus: f64, all_vus: u64) -> Self {
         Self::near(own_vus.max(1.0) / all_vus as f64, 1e-9)
     }
 
     /// What k6 makes of this part, because it divides a load by whole VUs. Unchanged if it gets none of them.
     pub fn in_whole_vus(self, all_vus: u64) -> Self {
         let own_vus = vus_in_part(all_vus as f64, self.share());
-        if own_vus == 0.0 { self } else { Self::of_vus(own_vus, all_vus) }
+        if own_vus == 0.0 { self } else { Self::from_vus(own_vus, all_vus) }
     }
 
     /// Returns the fraction with the smallest denominator that is close enough to `share`.

@@ -201,7 +201,7 @@ impl RunnerResult {
         if let Some(live) = &self.live {
             // Runners report a shortage only as a warning for the user, such as `was short of memory: …`.
             for remark in &live.remarks {
-                if let Some(shortage) = Shortage::of_sentence(remark) {
+                if let Some(shortage) = Shortage::from_sentence(remark) {
                     shortages.push(shortage);
                 }
             }

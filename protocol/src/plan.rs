@@ -114,7 +114,7 @@ impl Offsets {
     }
 
     /// None if the runner has no arrival rate, or was not ready when the start plan was made.
-    pub fn of(&self, runner: &RunnerName) -> Option<Duration> {
+    pub fn get(&self, runner: &RunnerName) -> Option<Duration> {
         let microseconds = *self.0.get(runner)?;
         Some(Duration::from_micros(microseconds.into()).min(MAX_OFFSET))
     }
@@ -125,7 +125,7 @@ impl Offsets {
 
     /// Zero if all runners start at the start time.
     pub fn largest(&self) -> Duration {
-        let offsets = self.0.keys().filter_map(|runner| self.of(runner));
+        let offsets = self.0.keys().filter_map(|runner| self.get(runner));
         offsets.max().unwrap_or_default()
     }
 

@@ -115,7 +115,7 @@ fn exit_code(command_result: Result<ExitReason, Error>) -> ExitCode {
         Ok(reason) => reason,
         Err(error) => {
             terminal::print_error_line(format_args!("error: {error}"));
-            ExitReason::of_error(&error)
+            ExitReason::from_error(&error)
         }
     };
     reason.exit_code().into()

@@ -59,10 +59,10 @@ impl LivePage {
 /// Each runner's metrics over time, up to the last second that all have reported, and the requests that all list.
 fn results_so_far(outcome: &Outcome) -> Vec<RunnerResult> {
     let complete_seconds = seconds_reported_by_all(outcome).unwrap_or(u32::MAX);
-    let mut listed_by_all = RequestTotals::of_all_runners(outcome);
+    let mut listed_by_all = RequestTotals::for_all_runners(outcome);
     listed_by_all.retain(|row| row.is_complete);
     let mut results = Vec::new();
-    for (runner, metrics) in outcome.reported.of_all() {
+    for (runner, metrics) in outcome.reported.all_runners() {
         let mut timeline = match outcome.reported.results.get(runner) {
             // This runner has finished. Its final result includes the seconds after its last status report.
             Some(Ok(RunnerResult { live: Some(live), .. })) => live.timeline.clone(),

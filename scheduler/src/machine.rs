@@ -363,7 +363,7 @@ impl Backend for Machine {
             agent.check_for_exit();
         }
         let reports = self.store.reports(stage)?;
-        let published = self.messages.of_stage(stage);
+        let published = self.messages.for_stage(stage);
         self.show_output(&published);
         if reports.iter().any(|report| report.end.exit_code.is_some()) {
             // Keep k6's output in one piece: lines about the result come next.

@@ -311,7 +311,7 @@ fn watch_processes(mark: &str, began: Instant, load: Load, stop: impl FnOnce()) 
     loop {
         let mut megabytes = 0.0;
         for (directory, last) in &mut at_last {
-            if let Some(usage) = Usage::of(Path::new(directory)) {
+            if let Some(usage) = Usage::read(Path::new(directory)) {
                 megabytes += usage.megabytes;
                 *last = usage;
             }
@@ -350,7 +350,7 @@ fn processes_in_pod(mark: &str) -> HashMap<String, Usage> {
         let is_in_pod = fs::read_link(directory.join("ns/net")).ok() != own_network;
         if is_in_pod
             && arguments.contains(mark)
-            && let Some(usage) = Usage::of(&directory)
+            && let Some(usage) = Usage::read(&directory)
         {
             processes.insert(directory.display().to_string(), usage);
         }
@@ -367,7 +367,7 @@ struct Usage {
 
 impl Usage {
     /// None if the process is gone.
-    fn of(directory: &Path) -> Option<Self> {
+    fn read(directory: &Path) -> Option<Self> {
         let program = fs::read_link(directory.join("exe")).ok()?;
         let status = fs::read_to_string(directory.join("status")).ok()?;
         let resident = status

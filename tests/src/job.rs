@@ -28,14 +28,14 @@ pub struct Job {
 impl Job {
     /// The Job of the documentation. Each stage makes load for `seconds`.
     pub fn new(name: &str, seconds: u32) -> Self {
-        Self::of("docker/kubernetes/job.yaml", name, seconds)
+        Self::from_manifest("docker/kubernetes/job.yaml", name, seconds)
     }
 
     /// The Job of a manifest, in a namespace that is set up as the documentation says.
     ///
     /// # Panics
     /// If the cluster refuses it.
-    pub fn of(manifest: &str, name: &str, seconds: u32) -> Self {
+    pub fn from_manifest(manifest: &str, name: &str, seconds: u32) -> Self {
         let read = |file: &str| {
             let manifest =
                 fs::read_to_string(project().join(file)).expect("it is part of this project");

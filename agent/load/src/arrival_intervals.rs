@@ -79,7 +79,7 @@ mod tests {
                 .into_iter()
                 .map(Duration::from_millis)
                 .collect();
-            let load = ScriptLoad::of_options(&options);
+            let load = ScriptLoad::from_options(&options);
             assert_eq!(load.arrivals(part).intervals, expected, "{options}");
         }
     }
@@ -98,7 +98,7 @@ mod tests {
             ([100, 100], 0.5, None, true),
         ] {
             let scenarios = json!({"a": by_rate(rates[0]), "b": by_rate(rates[1]), "c": users});
-            let load = ScriptLoad::of_options(&json!({"scenarios": scenarios}));
+            let load = ScriptLoad::from_options(&json!({"scenarios": scenarios}));
             let arrivals = load.arrivals(Some(part));
             assert_eq!(arrivals.offset_range(), range.map(Duration::from_millis), "{rates:?}");
             assert_eq!(arrivals.has_bursts, Some(has_bursts), "{rates:?}");
@@ -107,7 +107,7 @@ mod tests {
 
     #[test]
     fn only_every_nth_iteration_keeps_an_even_beat() {
-        let load = ScriptLoad::of_options(&json!({"scenarios": {"a": by_rate(8)}}));
+        let load = ScriptLoad::from_options(&json!({"scenarios": {"a": by_rate(8)}}));
         for (part, is_off_beat) in [(1.0, false), (0.75, true), (0.5, false), (0.1, false)] {
             assert_eq!(load.arrivals(Some(part)).is_off_beat, is_off_beat, "{part}");
         }

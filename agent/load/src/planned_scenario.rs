@@ -26,7 +26,7 @@ impl PlannedScenario {
         let whole = if self.load.has_rate() {
             LoadShape { rate: corners, ..LoadShape::default() }
         } else {
-            let vu_ramps = VuRamps::of_scenario(&corners);
+            let vu_ramps = VuRamps::for_scenario(&corners);
             LoadShape { vus: corners, vu_ramps, ..LoadShape::default() }
         };
         whole.scaled(self.share).delayed(self.load.start_seconds)
@@ -139,7 +139,7 @@ mod tests {
                 &[(0.0, 0.0), (5.0, 1.0)],
             ),
         ] {
-            let script = ScriptLoad::of_options(&json!({"scenarios": {"a": scenario}}));
+            let script = ScriptLoad::from_options(&json!({"scenarios": {"a": scenario}}));
             let shape = script.plan(1.0, 2)[0].shape();
             assert_eq!((&shape.vus.0[..], &shape.rate.0[..]), (vus, rate), "{scenario}");
         }
@@ -179,13 +179,14 @@ mod tests {
             (json!({"scenarios": {"b": by_time}}), None, None),
             (Value::Null, None, None),
         ] {
-            let script = ScriptLoad::of_options(&options);
+            let script = ScriptLoad::from_options(&options);
             let plans = match part {
                 Some((load, runners)) => script.plan(load, runners).into_iter(),
                 None => script.plan_as_written().into_iter(),
             };
-            let load =
-                PlannedLoad::of(&plans.map(|plan| (plan.load.name, plan.scenario)).collect());
+            let load = PlannedLoad::from_scenarios(
+                &plans.map(|plan| (plan.load.name, plan.scenario)).collect(),
+            );
             let load = load.map(|load| (load.iterations, load.has_other_scenarios));
             assert_eq!(load, expected, "{options}");
         }

@@ -61,7 +61,7 @@ struct Timing {
 }
 
 impl ScriptLoad {
-    pub fn of_options(options: &Value) -> Self {
+    pub fn from_options(options: &Value) -> Self {
         let test_tags = &options["tags"];
         let written_scenarios = &options["scenarios"];
         let Ok(options) = LoadOptions::deserialize(options) else {
@@ -320,7 +320,7 @@ mod tests {
             (json!({"scenarios": {"a": {"executor": "of-an-extension"}}}), None, None),
             (Value::Null, None, None),
         ] {
-            let load = ScriptLoad::of_options(&options);
+            let load = ScriptLoad::from_options(&options);
             assert_eq!(load.planned_duration(), planned.map(Duration::from_secs), "{options}");
             assert_eq!(load.longest_duration(), longest.map(Duration::from_secs), "{options}");
         }
@@ -338,7 +338,7 @@ mod tests {
             (json!({"stages": stages}), Some(900)),
             (json!({"scenarios": {"a": rate, "b": ramp}}), Some(920)),
         ] {
-            assert_eq!(ScriptLoad::of_options(&options).most_vus(), expected, "{options}");
+            assert_eq!(ScriptLoad::from_options(&options).most_vus(), expected, "{options}");
         }
     }
 
@@ -376,7 +376,7 @@ mod tests {
             (json!({"executionSegment": "1/2:1"}), None),
             (Value::Null, None),
         ] {
-            let due = ScriptLoad::of_options(&options).first_iteration_due();
+            let due = ScriptLoad::from_options(&options).first_iteration_due();
             assert_eq!(due, seconds.map(Duration::from_secs), "{options}");
         }
     }

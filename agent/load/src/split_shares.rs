@@ -120,7 +120,7 @@ mod tests {
             .enumerate()
             .map(|(index, scenario)| (index.to_string(), scenario.clone()))
             .collect();
-        let load = ScriptLoad::of_options(&json!({"scenarios": named}));
+        let load = ScriptLoad::from_options(&json!({"scenarios": named}));
         uneven_split(&load, 3, numbers)
     }
 

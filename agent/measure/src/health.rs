@@ -50,7 +50,7 @@ impl ResourceWatch {
     /// Starts the thread, which runs until the agent exits. Call this when the test begins.
     pub fn start() -> Self {
         let watch = Self {
-            limits_reached_before: Cgroup::of_this_container().limits_reached(),
+            limits_reached_before: Cgroup::for_this_container().limits_reached(),
             waited_milliseconds: Arc::default(),
             cpu_supplies: Arc::default(),
         };
@@ -83,7 +83,7 @@ impl ResourceWatch {
     /// begin with the words of a [`Shortage`], because `tminus` parses them. The texts have no subject, because
     /// `tminus` prints them after the runner's name.
     pub fn shortages(&self, timeline: &Timeline) -> Vec<String> {
-        let container = Cgroup::of_this_container();
+        let container = Cgroup::for_this_container();
         let limits_reached = container.limits_reached();
         let supplies = lock(&self.cpu_supplies);
 

@@ -168,7 +168,7 @@ impl Metrics {
         Series {
             metric_positions,
             tally_positions: self.tallies.positions(metric, tags),
-            meaning: Meaning::of(metric, tags, &self.scenarios, &mut self.groups),
+            meaning: Meaning::new(metric, tags, &self.scenarios, &mut self.groups),
             judged: self
                 .judged
                 .as_mut()

@@ -34,7 +34,7 @@ pub struct OwnSegment {
 
 impl OwnSegment {
     /// None if this runner generates the whole load.
-    pub fn of_runner(options: &RunOptions) -> Option<Self> {
+    pub fn for_runner(options: &RunOptions) -> Option<Self> {
         let load = options.settings.load.unwrap_or(LoadPart::WHOLE);
         // With `--split`, both numbers are always known, because the agent refuses to start without them.
         if options.settings.split

@@ -165,7 +165,7 @@ impl Runner<'_> {
             never = passing_signals_on => never,
         };
         let was_cut_short =
-            signal_count.get() > 1 || ExitMeaning::of(k6_exit.code) == ExitMeaning::Killed;
+            signal_count.get() > 1 || ExitMeaning::from_code(k6_exit.code) == ExitMeaning::Killed;
         if !self.test.agent_runs_teardown() && !was_cut_short {
             // k6 may have exited too soon after its teardown() for its status to show that.
             self.reporter.set_in_teardown(false);

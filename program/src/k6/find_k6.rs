@@ -60,7 +60,7 @@ pub async fn find_k6(words: &[OsString], directory: &Path) -> FoundK6 {
         scripts.iter().any(WrapperScript::calls_k6)
     };
     let may_bypass_path = scripts.iter().any(WrapperScript::may_bypass_path)
-        || WrapperScript::of_words(to_strings(program)).may_bypass_path();
+        || WrapperScript::from_words(to_strings(program)).may_bypass_path();
     if script_calls_k6 && !may_bypass_path {
         return FoundK6::default();
     }

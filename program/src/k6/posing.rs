@@ -166,9 +166,11 @@ fn find_among(name: &str, directories: impl Iterator<Item = PathBuf>) -> Option<
 pub(crate) fn is_this_program(path: &Path) -> bool {
     // These two are usually the same file. They differ under an emulator such as QEMU, where /proc/self/exe opens the
     // emulator, and only `current_exe` leads to this program.
-    let running_file = FileId::of(Path::new("/proc/self/exe"));
-    let this_program = env::current_exe().ok().and_then(|path| FileId::of(&path));
-    let file = FileId::of(path);
+    let running_file = FileId::from_path(Path::new("/proc/self/exe"));
+    let this_program = env::current_exe()
+        .ok()
+        .and_then(|path| FileId::from_path(&path));
+    let file = FileId::from_path(path);
     file.is_some() && (file == running_file || file == this_program)
 }
 
@@ -181,7 +183,7 @@ struct FileId {
 
 impl FileId {
     /// None if there is no such file.
-    fn of(path: &Path) -> Option<Self> {
+    fn from_path(path: &Path) -> Option<Self> {
         let file = fs::metadata(path).ok()?;
         Some(Self { device: file.dev(), inode: file.ino() })
     }

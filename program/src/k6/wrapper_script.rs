@@ -42,16 +42,16 @@ impl WrapperScript {
         let shell_line = line_of_shell(words);
         let scripts = words.iter().enumerate().filter_map(|(position, word)| {
             if Some(position) == shell_line {
-                Some(Self::of_code("the shell line", word, Path::new(".")))
+                Some(Self::from_code("the shell line", word, Path::new(".")))
             } else {
-                Self::of_file(word)
+                Self::from_file(word)
             }
         });
         scripts.collect()
     }
 
     /// A command as a script of one line, because it can bypass the `PATH` in the same ways: `sudo ./run.sh`.
-    pub fn of_words(mut words: Vec<String>) -> Self {
+    pub fn from_words(mut words: Vec<String>) -> Self {
         words.push("$@".to_owned());
         Self {
             commands: vec![ShellCommand { words, ..ShellCommand::default() }],
@@ -59,17 +59,17 @@ impl WrapperScript {
         }
     }
 
-    fn of_file(word: &str) -> Option<Self> {
+    fn from_file(word: &str) -> Option<Self> {
         if Path::new(word).ends_with("k6") {
             // Version managers install k6 as such a script.
             return None;
         }
         let file = locate(word).filter(|file| is_script(file))?;
-        let script = Self::of_code(word, &read_code(&file)?, file.parent()?);
+        let script = Self::from_code(word, &read_code(&file)?, file.parent()?);
         Some(Self { is_on_path: file != Path::new(word), ..script })
     }
 
-    fn of_code(name: &str, code: &str, directory: &Path) -> Self {
+    fn from_code(name: &str, code: &str, directory: &Path) -> Self {
         let mut script = Self {
             name: name.to_owned(),
             directory: directory.to_owned(),
@@ -341,7 +341,7 @@ mod tests {
             (r#"env -i k6 "$@""#, false),
         ] {
             let code = code.replace("HERE", &here.to_string_lossy());
-            let script = WrapperScript::of_code("run.sh", &code, here);
+            let script = WrapperScript::from_code("run.sh", &code, here);
             assert_eq!(script.calls_k6() && !script.may_bypass_path(), is_trusted, "{code}");
         }
     }

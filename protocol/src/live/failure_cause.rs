@@ -18,16 +18,16 @@ pub enum FailureCause {
 
 impl FailureCause {
     /// `failure`: such as `GET /orders: status 503`.
-    fn of(failure: &str) -> Self {
+    fn parse(failure: &str) -> Self {
         let reason = failure.rsplit(": ").next().unwrap_or_default();
         if reason == OTHERS || reason == NO_STATUS_TAG {
             return Self::Unknown;
         }
-        Self::of_status(reason.strip_prefix("status ").unwrap_or_default())
+        Self::from_status(reason.strip_prefix("status ").unwrap_or_default())
     }
 
     /// `tag`: a failed request's tag `status`, which is 0 or empty without a response.
-    pub fn of_status(tag: &str) -> Self {
+    pub fn from_status(tag: &str) -> Self {
         match tag.parse() {
             Ok(status @ 1..) => Self::Status(status),
             _ => Self::NoResponse,
@@ -50,7 +50,7 @@ impl LiveMetrics {
     /// The causes with their numbers of requests, the most frequent first. A cause comes once for each request name.
     pub fn failure_causes(&self) -> impl Iterator<Item = (FailureCause, u64)> {
         let failures = self.failures().into_iter();
-        failures.map(|(failure, count)| (FailureCause::of(failure), count))
+        failures.map(|(failure, count)| (FailureCause::parse(failure), count))
     }
 
     /// How many requests failed for such a cause.
@@ -80,10 +80,10 @@ mod tests {
             ("GET /: others", Unknown),
             ("others", Unknown),
         ] {
-            assert_eq!(FailureCause::of(failure), expected, "{failure}");
+            assert_eq!(FailureCause::parse(failure), expected, "{failure}");
         }
         for cause in [Status(429), NoResponse, Unknown] {
-            assert_eq!(FailureCause::of(&format!("GET /: {cause}")), cause);
+            assert_eq!(FailureCause::parse(&format!("GET /: {cause}")), cause);
         }
     }
 }

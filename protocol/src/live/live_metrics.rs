@@ -40,7 +40,7 @@ pub struct LiveMetrics {
 
 impl LiveMetrics {
     /// Adds up the metrics of several runners.
-    pub fn of_all<'a>(runners: impl Iterator<Item = &'a Self>) -> Self {
+    pub fn from_runners<'a>(runners: impl Iterator<Item = &'a Self>) -> Self {
         // `remarks` stays empty, because each remark is about a single runner.
         let mut all = Self::default();
         let mut timelines = Vec::new();
@@ -64,7 +64,7 @@ impl LiveMetrics {
                 *earliest = earliest.min(*first_at);
             }
             for protocol in Protocol::ALL {
-                all.protocols.add(protocol, runner.protocols.of(protocol));
+                all.protocols.add(protocol, runner.protocols.get(protocol));
             }
         }
         let count = |totals: &Interval| totals.requests;
@@ -74,8 +74,8 @@ impl LiveMetrics {
             others.add_other_runner(&totals);
         }
         all.keep_frequent_failures(MOST_NAMES);
-        all.timeline = Timeline::of_all(&timelines);
-        all.errors = LoggedErrors::of_all(errors);
+        all.timeline = Timeline::from_runners(&timelines);
+        all.errors = LoggedErrors::from_runners(errors);
         all
     }
 
@@ -173,7 +173,7 @@ mod tests {
             }
             runners.push(metrics);
         }
-        let all = LiveMetrics::of_all(runners.iter());
+        let all = LiveMetrics::from_runners(runners.iter());
         assert_eq!(all.requests.len(), MOST_NAMES + 1);
         assert_eq!(all.failures.len(), MOST_NAMES + 1);
         let mut requests = 0;

@@ -14,7 +14,7 @@ const BROWSER: &str = "browser";
 ///
 /// `test`: the requests of the test that has made it.
 pub fn duration_metric(request_name: &str, test: &ProtocolCounts) -> &'static str {
-    let has_requests = |protocol| test.of(protocol).requests > 0;
+    let has_requests = |protocol| test.get(protocol).requests > 0;
     let method = request_name.split(' ').next().unwrap_or_default();
     // k6 writes HTTP's methods in capitals, and gRPC's as the service does: `Get`.
     let may_be_http =
@@ -39,7 +39,7 @@ pub enum Protocol {
 impl Protocol {
     pub const ALL: [Self; 4] = [Self::Http, Self::WebSocket, Self::Grpc, Self::Browser];
 
-    pub fn of_duration_metric(metric: &str) -> Option<Self> {
+    pub fn from_duration_metric(metric: &str) -> Option<Self> {
         Self::ALL
             .into_iter()
             .find(|protocol| protocol.duration_metric() == metric)
@@ -141,7 +141,7 @@ impl Attempts {
 }
 
 impl ProtocolCounts {
-    pub fn of(&self, protocol: Protocol) -> Attempts {
+    pub fn get(&self, protocol: Protocol) -> Attempts {
         match protocol {
             Protocol::Http => self.http,
             Protocol::Browser => self.browser,
@@ -164,7 +164,7 @@ impl ProtocolCounts {
     ///
     /// `http_share`: the rate of `http_req_failed`.
     pub fn highest_failed_share(&self, http_share: Option<f64>) -> Option<f64> {
-        let shares = Protocol::ALL.map(|protocol| self.of(protocol).failed_share());
+        let shares = Protocol::ALL.map(|protocol| self.get(protocol).failed_share());
         shares
             .into_iter()
             .chain([http_share])

@@ -270,7 +270,7 @@ impl Timeline {
     }
 
     /// Adds up the timelines of several runners.
-    pub fn of_all(runners: &[&Self]) -> Self {
+    pub fn from_runners(runners: &[&Self]) -> Self {
         // Use the longest interval length of any runner, because intervals can be merged, but not split.
         let mut all = Self::default();
         for timeline in runners {
@@ -370,7 +370,7 @@ mod tests {
             assert_eq!(interval.vus, 5);
             assert_eq!(interval.latency.count(), 16);
         }
-        let with_idle_runner = Timeline::of_all(&[&timeline, &Timeline::default()]);
+        let with_idle_runner = Timeline::from_runners(&[&timeline, &Timeline::default()]);
         assert_eq!(with_idle_runner, timeline);
     }
 
@@ -390,7 +390,7 @@ mod tests {
             (of_old_agent, Vec::new()),
             (timeline_of(9 * 3600), Vec::new()),
         ] {
-            let all = Timeline::of_all(&[&timeline_of(600), &other]);
+            let all = Timeline::from_runners(&[&timeline_of(600), &other]);
             assert_eq!(all.successes_by_second, expected);
         }
     }

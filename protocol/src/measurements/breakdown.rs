@@ -55,12 +55,12 @@ pub struct GroupPath<'a> {
 
 impl<'a> GroupPath<'a> {
     /// `tag`: a sample's tag `group`, such as `::shop::pay`. None if it names no group.
-    pub fn of_tag(scenario: &'a str, tag: &'a str) -> Option<Self> {
+    pub fn from_tag(scenario: &'a str, tag: &'a str) -> Option<Self> {
         let names = tag.strip_prefix(SEPARATOR).unwrap_or(tag);
         (!tag.is_empty()).then_some(Self { scenario, names })
     }
 
-    pub fn of_key(key: &'a str) -> Self {
+    pub fn from_key(key: &'a str) -> Self {
         let (scenario, names) = key.split_once(SEPARATOR).unwrap_or(("", key));
         Self { scenario, names }
     }
@@ -125,7 +125,7 @@ impl RunnerResult {
         let mut attempts = self
             .live
             .as_ref()
-            .map(|live| live.protocols.of(protocol))
+            .map(|live| live.protocols.get(protocol))
             .unwrap_or_default();
         if let Some(rate) = protocol
             .failure_metric()

@@ -241,7 +241,7 @@ pub struct PlannedLoad {
 
 impl PlannedLoad {
     /// None if no scenario plans a number of iterations.
-    pub fn of(scenarios: &Scenarios) -> Option<Self> {
+    pub fn from_scenarios(scenarios: &Scenarios) -> Option<Self> {
         let plans = || scenarios.values().map(|scenario| scenario.planned);
         Some(Self {
             iterations: plans().flatten().reduce(|a, b| a + b)?,

@@ -26,7 +26,7 @@ struct VuRamp {
 
 impl VuRamps {
     /// Empty if these VUs only jump from plateau to plateau.
-    pub fn of_scenario(corners: &Corners) -> Self {
+    pub fn for_scenario(corners: &Corners) -> Self {
         let mut neighbours = corners.0.windows(2);
         if !neighbours.any(|ends| ends[0].0 != ends[1].0 && ends[0].1 != ends[1].1) {
             return Self::default();
@@ -100,7 +100,7 @@ mod tests {
     /// Up to these VUs in 20 s, held for 10 s, and down in 20 s.
     fn scenario(top: f64) -> LoadShape {
         let vus = Corners(vec![(0.0, 0.0), (20.0, top), (30.0, top), (50.0, 0.0)]);
-        LoadShape { vu_ramps: VuRamps::of_scenario(&vus), vus, ..LoadShape::default() }
+        LoadShape { vu_ramps: VuRamps::for_scenario(&vus), vus, ..LoadShape::default() }
     }
 
     #[test]

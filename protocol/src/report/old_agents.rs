@@ -153,7 +153,7 @@ impl RunnerResult {
             && shape.vu_ramps.is_empty()
             && shape.vus.0.iter().all(|(_second, vus)| vus.fract() == 0.0)
         {
-            shape.vu_ramps = VuRamps::of_scenario(&shape.vus);
+            shape.vu_ramps = VuRamps::for_scenario(&shape.vus);
         }
         if self.scenarios.is_empty() {
             self.add_scenario_from_totals(report.script.scaled_load);

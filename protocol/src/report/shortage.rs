@@ -28,7 +28,7 @@ impl Shortage {
     ///
     /// The sentence begins with the shortage's [`Display`](fmt::Display) text. That text must never change, because
     /// runners of older versions use it too, and report a shortage in no other way.
-    pub fn of_sentence(sentence: &str) -> Option<Self> {
+    pub fn from_sentence(sentence: &str) -> Option<Self> {
         let mut all_shortages = Self::value_variants().iter().copied();
         all_shortages.find(|shortage| sentence.starts_with(&shortage.to_string()))
     }
@@ -71,7 +71,7 @@ mod tests {
             ),
             ("its requests are not shown by URL, as k6 needs memory for each URL", None),
         ] {
-            assert_eq!(Shortage::of_sentence(sentence), shortage, "{sentence}");
+            assert_eq!(Shortage::from_sentence(sentence), shortage, "{sentence}");
         }
     }
 }

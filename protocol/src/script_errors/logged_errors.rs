@@ -62,7 +62,7 @@ pub enum ErrorSource {
 
 impl LoggedErrors {
     /// Adds up the errors of several runners.
-    pub fn of_all<'a>(runners: impl IntoIterator<Item = &'a Self>) -> Self {
+    pub fn from_runners<'a>(runners: impl IntoIterator<Item = &'a Self>) -> Self {
         let mut counter = ErrorCounter::default();
         for runner in runners {
             counter.others = counter.others.saturating_add(runner.others);
@@ -188,7 +188,7 @@ mod tests {
             let own = logged(&format!("{} {}", word(runner), "long ".repeat(100)), 0.0);
             runners.push(LoggedErrors { most_frequent: vec![shared, own], others: 1 });
         }
-        let all = LoggedErrors::of_all(&runners);
+        let all = LoggedErrors::from_runners(&runners);
         let expected = LoggedError { count: 1000, ..logged("user … has no cart", 1001.0) };
         assert_eq!(all.most_frequent[0], expected);
         assert_eq!(all.most_frequent[1].message.chars().count(), LONGEST_MESSAGE);

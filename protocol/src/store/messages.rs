@@ -85,7 +85,7 @@ impl Message {
     /// The key and the value of the entry in which this message is stored.
     pub fn entry(&self, stage: &StageName) -> Result<(String, String), StoreError> {
         let key = |name: &str| format!("{stage}.{name}");
-        let key_of_container = |name: &str| format!("{}.{name}", stage.of_container());
+        let key_of_container = |name: &str| format!("{}.{name}", stage.for_container());
         Ok(match self {
             Self::FurtherTests(rule) => {
                 (key_of_container("further-tests"), serde_json::to_string(rule)?)
@@ -177,7 +177,8 @@ impl Published {
     /// Reads the messages for this stage and those for the whole run. Ignores the entries of other stages.
     pub fn from_entries(entries: &Entries, stage: &StageName) -> Result<Self, StoreError> {
         let stage_entry = |name: &str| entries.get(&format!("{stage}.{name}"));
-        let container_entry = |name: &str| entries.get(&format!("{}.{name}", stage.of_container()));
+        let container_entry =
+            |name: &str| entries.get(&format!("{}.{name}", stage.for_container()));
         let mut published = Self {
             rules: stage_entry("rules").cloned(),
             setup_follows: stage_entry("setup-follows").is_some(),

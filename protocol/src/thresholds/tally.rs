@@ -59,7 +59,7 @@ impl From<Tally> for (u64, f64, u64) {
 
 impl TallyRule {
     /// None for `count`, which says nothing about a part of the test, and for a percentile that must equal a number.
-    pub fn of(condition: &Condition) -> Option<Self> {
+    pub fn for_condition(condition: &Condition) -> Option<Self> {
         let statistic = match condition.statistic {
             "rate" | "value" => Statistic::Rate,
             "avg" => Statistic::Average,
@@ -150,7 +150,7 @@ mod tests {
     use crate::Tallies;
 
     fn rule(expression: &str) -> Option<TallyRule> {
-        TallyRule::of(&Condition::parse(expression).expect("it has an operator"))
+        TallyRule::for_condition(&Condition::parse(expression).expect("it has an operator"))
     }
 
     #[test]

@@ -239,7 +239,7 @@ impl<'a> ScriptCode<'a> {
             if let Some(language) = self.language_of(file) {
                 modules.push(Module::new(file, language, &read_text(file)?));
             } else if is_proto(file) {
-                modules.push(Module::of_proto(file, &read_text(file)?));
+                modules.push(Module::from_proto(file, &read_text(file)?));
             }
         }
         Ok(modules)
@@ -312,7 +312,7 @@ mod tests {
         fs::write(&script, code).expect("there is room");
         let words = "k6 run -e COUNTRY=de -e USERS=../shared/users.csv main.js".split(' ');
         let k6 = read_command(words.map(OsString::from).collect());
-        let project = Project::of_script(&script, &[]);
+        let project = Project::for_script(&script, &[]);
         let script_code = ScriptCode::new(&script, &project, &k6);
         let mut files = script_code.opened_files().expect("they can be read");
         assert!(files.remove(&script), "the script itself is missing");
@@ -391,7 +391,7 @@ mod tests {
         ] {
             fs::write(&script, code).expect("there is room");
             let k6 = read_command(vec!["k6".into()]);
-            let project = Project::of_script(&script, &[]);
+            let project = Project::for_script(&script, &[]);
             let facts = ScriptCode::new(&script, &project, &k6).facts(&[script.clone()].into());
             let variables = facts.expect("it can be read").variables;
             let names: Vec<_> = variables.into_iter().collect();
@@ -420,7 +420,7 @@ mod tests {
             let mut files = opened_files(&directory, code);
             files.insert(script.clone());
             let k6 = read_command(vec!["k6".into()]);
-            let project = Project::of_script(&script, &[]);
+            let project = Project::for_script(&script, &[]);
             let facts = ScriptCode::new(&script, &project, &k6).facts(&files);
             let facts = facts.expect("it can be read");
             assert!(facts.imports_urls, "{code}");
@@ -436,7 +436,7 @@ mod tests {
         let code = "open(`data/${country}.json`); open(`lib/${__ENV.NAME}.csv`); open('users.csv')";
         fs::write(&script, code).expect("there is room");
         let k6 = read_command(["k6", "run", "-e", "NAME=local"].map(OsString::from).into());
-        let project = Project::of_script(&script, &[]);
+        let project = Project::for_script(&script, &[]);
         let script_code = ScriptCode::new(&script, &project, &k6);
         let files = script_code
             .files_of_other_runners(&[load.join("data/de.json"), script.clone()].into())

@@ -19,7 +19,7 @@ pub struct EnvNames {
 }
 
 impl EnvNames {
-    pub fn of(program: &Program) -> Self {
+    pub fn from_program(program: &Program) -> Self {
         let mut names = Self::default();
         names.visit_program(program);
         names

@@ -63,7 +63,7 @@ impl Module {
         let names = Names { scoping: semantic.scoping(), file: &file.to_string_lossy() };
         let module = Self {
             directory: directory_of(file).to_owned(),
-            env_names: EnvNames::of(&program),
+            env_names: EnvNames::from_program(&program),
             has_syntax_error: parsed.panicked,
             ..Self::default()
         };
@@ -78,7 +78,7 @@ impl Module {
     }
 
     /// Reads a `.proto` file, which may import others.
-    pub fn of_proto(file: &Path, code: &str) -> Self {
+    pub fn from_proto(file: &Path, code: &str) -> Self {
         let mut module = Self { directory: directory_of(file).to_owned(), ..Self::default() };
         for line in code.lines() {
             // `import "shop/types.proto";` or `import public "shop/types.proto";`
@@ -158,7 +158,7 @@ impl ModuleReader<'_> {
         for parameter in &parameters.items {
             // A parameter such as `{ users, orders }` declares several variables.
             for variable in parameter.pattern.get_binding_identifiers() {
-                let variable_name = self.names.of_variable(variable);
+                let variable_name = self.names.for_variable(variable);
                 self.add_value(&variable_name, value.clone());
             }
         }
@@ -175,7 +175,7 @@ impl ModuleReader<'_> {
         }
         // In `const [users, orders] = files`, both variables can be anything in `files`.
         for variable in pattern.get_binding_identifiers() {
-            self.add_expression(&self.names.of_variable(variable), expression);
+            self.add_expression(&self.names.for_variable(variable), expression);
         }
     }
 
@@ -184,7 +184,7 @@ impl ModuleReader<'_> {
         for field in &object.properties {
             let field_name = field.key.static_name().unwrap_or_default();
             for variable in field.value.get_binding_identifiers() {
-                let variable_name = self.names.of_variable(variable);
+                let variable_name = self.names.for_variable(variable);
                 // In `const { users } = files`, the variable and the field have the same name, and so the same values.
                 if variable_name != field_name {
                     self.add_value(&variable_name, Value::Named(field_name.to_string()));
@@ -336,7 +336,7 @@ impl<'a> Visit<'a> for ModuleReader<'_> {
             self.add_used_paths(name_in_code, &arguments);
             // Record the arguments as possible values of the called function's parameters.
             // A function that is local to another one is recorded under a unique name, not under `name_in_code`.
-            let function = self.names.of_called(call, name_in_code);
+            let function = self.names.for_callee(call, name_in_code);
             self.add_value(&arguments_of(&function), Value::OneOf(arguments.clone()));
         }
         if matches!(&call.callee, Expression::Identifier(function) if self.is_open_of_k6(function))
@@ -386,7 +386,7 @@ impl<'a> Visit<'a> for ModuleReader<'_> {
     /// `path = 'users.csv'` or `config.path = 'users.csv'`
     fn visit_assignment_expression(&mut self, assignment: &AssignmentExpression<'a>) {
         if let AssignmentTarget::AssignmentTargetIdentifier(variable) = &assignment.left {
-            self.add_expression(&self.names.of_reference(variable), &assignment.right);
+            self.add_expression(&self.names.for_reference(variable), &assignment.right);
         } else if let Some(field) = assignment.left.as_member_expression()
             && let Some(name) = field.static_property_name()
         {
@@ -430,7 +430,7 @@ impl<'a> Visit<'a> for ModuleReader<'_> {
         if let Declaration::FunctionDeclaration(function) = declaration
             && let Some(name) = &function.id
         {
-            self.add_function(&self.names.of_variable(name), function);
+            self.add_function(&self.names.for_variable(name), function);
         }
         walk::walk_declaration(self, declaration);
     }

@@ -69,7 +69,7 @@ pub async fn find_files(
         files_named_by_user.insert(absolute_without_dots(path)?);
     }
     // The project is the script's repository, or else its directory. It decides which files may be sent.
-    let mut project = Project::of_script(&script, kubeconfig_files);
+    let mut project = Project::for_script(&script, kubeconfig_files);
     project.named_by_user = files_named_by_user.clone();
 
     if is_archive(&script) {

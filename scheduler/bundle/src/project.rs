@@ -54,7 +54,7 @@ pub struct Project {
 
 impl Project {
     /// `script`: its absolute path. `kubeconfig`: the files that give this machine access to a cluster.
-    pub fn of_script(script: &Path, kubeconfig: &[PathBuf]) -> Self {
+    pub fn for_script(script: &Path, kubeconfig: &[PathBuf]) -> Self {
         let script_directory = directory_of(script);
         let repository = script_directory
             .ancestors()
@@ -267,7 +267,7 @@ mod tests {
         }
 
         let mut project =
-            Project::of_script(&path("shop/load/main.js"), &[path("shop/kubeconfig")]);
+            Project::for_script(&path("shop/load/main.js"), &[path("shop/kubeconfig")]);
         assert_eq!(project.directory, path("shop"));
         project.named_by_user = ["named.env", "named-link"]
             .map(|name| path("shop/load").join(name))
@@ -315,7 +315,7 @@ mod tests {
             fs::write(volume.join(version).join(name), content).expect("there is room");
             symlink(Path::new("..data").join(name), volume.join(name)).expect("there is room");
         }
-        let mut project = Project::of_script(&volume.join("main.js"), &[]);
+        let mut project = Project::for_script(&volume.join("main.js"), &[]);
         assert_eq!(project.refusal(&volume.join("accounts.json")), None);
         let hidden = volume.join(".env");
         assert_eq!(project.refusal(&hidden), Some(Refusal::HasSecret("TOKEN".to_owned())));

@@ -30,12 +30,12 @@ pub struct Names<'n> {
 
 impl Names<'_> {
     /// The name of a variable, from the place in the code that declares it.
-    pub fn of_variable(&self, variable: &BindingIdentifier) -> String {
+    pub fn for_variable(&self, variable: &BindingIdentifier) -> String {
         self.name_of_variable(&variable.name, variable.symbol_id.get())
     }
 
     /// The name of a variable, from a place in the code that uses it.
-    pub fn of_reference(&self, reference: &IdentifierReference) -> String {
+    pub fn for_reference(&self, reference: &IdentifierReference) -> String {
         // In oxc, a symbol is a declared variable, and a reference is one use of it.
         let symbol = match reference.reference_id.get() {
             Some(reference_id) => self.scoping.get_reference(reference_id).symbol_id(),
@@ -47,9 +47,9 @@ impl Names<'_> {
     /// The name of the function or method in a call.
     ///
     /// `name_in_code`: `read` for the calls `read()` and `files.read()`.
-    pub fn of_called(&self, call: &CallExpression, name_in_code: &str) -> String {
+    pub fn for_callee(&self, call: &CallExpression, name_in_code: &str) -> String {
         match &call.callee {
-            Expression::Identifier(function) => self.of_reference(function),
+            Expression::Identifier(function) => self.for_reference(function),
             // Methods keep their name.
             _ => name_in_code.to_owned(),
         }
@@ -132,7 +132,7 @@ impl<'a> Visit<'a> for ValueCollector<'_> {
     }
 
     fn visit_identifier_reference(&mut self, variable: &IdentifierReference<'a>) {
-        let name = self.names.of_reference(variable);
+        let name = self.names.for_reference(variable);
         self.values.push(Value::Named(name));
     }
 

@@ -256,7 +256,7 @@ impl<P: Backend> Run<P> {
 
 fn line_of_wait(awaited: &[(RunnerName, String)], limit: Duration, outcome: &Outcome) -> String {
     let next_test = if outcome.expects_further_test {
-        format!("{} in ", outcome.stage.of_next_test().label())
+        format!("{} in ", outcome.stage.for_next_test().label())
     } else {
         String::new()
     };

@@ -191,7 +191,7 @@ impl Messages {
 
     /// Returns a stage's messages. The first call for a stage returns none, because it only starts reading them in the
     /// background.
-    pub fn of_stage(&mut self, stage: &StageName) -> Published {
+    pub fn for_stage(&mut self, stage: &StageName) -> Published {
         if let Some(followed) = &self.followed
             && followed.stage == *stage
         {

@@ -190,5 +190,5 @@ async fn run_tests(run: &mut Run<Connection>, mut stage: Stage) -> (Vec<SeenTest
             lacks_baseline: false,
         })
         .collect();
-    (tests, Verdict::of_command(&judge_suite(&end, &judged)))
+    (tests, Verdict::for_command(&judge_suite(&end, &judged)))
 }

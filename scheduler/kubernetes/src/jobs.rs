@@ -158,11 +158,11 @@ impl Jobs {
     pub fn current_test(&self, stage: &StageName) -> StageName {
         let mut reports = self.members[0].watched.reports.all();
         reports.retain(|report| {
-            report.stage.of_container() == *stage
+            report.stage.for_container() == *stage
                 && (report.start.is_some() || report.end.exit_code.is_none())
         });
         let numbers = reports.iter().map(|report| report.stage.test_number());
-        stage.of_test(numbers.max().unwrap_or(1))
+        stage.for_test(numbers.max().unwrap_or(1))
     }
 
     /// This runner's Job, and the name of its pod. Panics unless `poll` has returned this runner.
@@ -224,7 +224,7 @@ impl Member {
             Message::Plan(plan) => {
                 let mut containers = self.stage_containers().into_iter();
                 let precedes_container = containers.any(|container| {
-                    container.is_init && container.stage() == Some(stage.of_container())
+                    container.is_init && container.stage() == Some(stage.for_container())
                 });
                 Message::Plan(Plan { precedes_container, ..with_pod_names(cluster, plan) })
             }
@@ -376,7 +376,7 @@ impl Backend for Jobs {
     fn command_for_log(&self, runner: &RunnerName, stage: &StageName) -> Option<String> {
         let (member, pod) = self.job_and_pod_of(runner);
         let mut stages = self.stages_with_containers(member).into_iter();
-        let (_, container) = stages.find(|(own, _)| own.name == stage.of_container())?;
+        let (_, container) = stages.find(|(own, _)| own.name == stage.for_container())?;
         let place = job_objects::options_to_find(&member.watched.job, &member.address.cluster);
         let exists = member.watched.known_pods.exists(&pod);
         // The Job may delete any one pod at this moment, so the command takes those that are left.

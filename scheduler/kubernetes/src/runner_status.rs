@@ -67,10 +67,10 @@ pub fn runners(stage: &StageName, cluster: &ClusterState) -> Vec<Runner> {
         }
     }
     let events = Events::new(&cluster.events);
-    let of_next_test = reports_by_runner(&stage.of_next_test(), cluster);
+    let of_next_test = reports_by_runner(&stage.for_next_test(), cluster);
     let mut of_first_test = HashMap::new();
     if stage.is_further_test() {
-        of_first_test = reports_by_runner(&stage.of_container(), cluster);
+        of_first_test = reports_by_runner(&stage.for_container(), cluster);
     }
 
     let mut runners = Vec::new();
@@ -114,7 +114,7 @@ pub fn runners(stage: &StageName, cluster: &ClusterState) -> Vec<Runner> {
         runner.next_k6 = of_next_test
             .get(&runner.name)
             .copied()
-            .map(NextK6::of_report);
+            .map(NextK6::from_report);
         if runner
             .report
             .as_ref()

@@ -212,7 +212,7 @@ impl WatchedJob {
         let unknown_senders = self.known_pods.take_invented(&mut reports, stage);
         let events = self.events.state();
         let state = ClusterState { job, pods, events, reports, now: machine_now() };
-        let published = self.messages.of_stage(stage);
+        let published = self.messages.for_stage(stage);
         let mut runners = runner_status::runners(stage, &state);
         for runner in &mut runners {
             self.known_pods.describe(runner);

@@ -90,12 +90,12 @@ impl ReportedMetrics {
     }
 
     /// `None` if the runner never reported anything.
-    pub fn of_runner(&self, runner: &RunnerName) -> Option<&MetricsOfRunner> {
+    pub fn for_runner(&self, runner: &RunnerName) -> Option<&MetricsOfRunner> {
         self.by_runner.get(runner)
     }
 
     /// The metrics of each runner that has reported anything.
-    pub fn of_all(&self) -> impl Iterator<Item = (&RunnerName, &MetricsOfRunner)> {
+    pub fn all_runners(&self) -> impl Iterator<Item = (&RunnerName, &MetricsOfRunner)> {
         self.by_runner.iter()
     }
 }
@@ -272,7 +272,7 @@ mod tests {
             report.requests = reported_now;
             report.result = result.map(|result| result.clone().pack().expect("it is small"));
             reported.collect(&[samples::from_report(report)]);
-            let metrics = reported.of_runner(&"a".into()).expect("it has reported");
+            let metrics = reported.for_runner(&"a".into()).expect("it has reported");
             assert_eq!(metrics.requests, expected);
         }
     }

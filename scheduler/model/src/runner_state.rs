@@ -69,7 +69,7 @@ impl RunnerEnd {
     }
 
     pub fn meaning(&self) -> ExitMeaning {
-        ExitMeaning::of(self.code)
+        ExitMeaning::from_code(self.code)
     }
 }
 
@@ -94,7 +94,7 @@ pub enum NextK6 {
 }
 
 impl NextK6 {
-    pub fn of_report(report: &Report) -> Self {
+    pub fn from_report(report: &Report) -> Self {
         report.end.refusal.map_or(Self::FurtherTest, Self::Refused)
     }
 }

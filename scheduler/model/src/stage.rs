@@ -59,7 +59,7 @@ impl Stage {
     /// The test that follows this one in its container.
     #[must_use]
     pub fn next_test(&self) -> Self {
-        Self::new(self.name.of_next_test(), self.kind)
+        Self::new(self.name.for_next_test(), self.kind)
     }
 
     pub fn added_warm_up() -> Self {

@@ -51,7 +51,7 @@ pub fn reporting_runners(outcome: &Outcome) -> impl Iterator<Item = (&Runner, &M
     outcome.runners.iter().filter_map(|runner| {
         let is_active = matches!(runner.status, Status::Armed | Status::Running);
         let reports_seconds = !runner.report.as_ref()?.lacks(Feature::LiveMetrics);
-        let metrics = outcome.reported.of_runner(&runner.name)?;
+        let metrics = outcome.reported.for_runner(&runner.name)?;
         // The seconds of a runner with a wrong clock are not those of the others.
         (is_active && reports_seconds && runner.clock_ahead.is_none()).then_some((runner, metrics))
     })
@@ -70,7 +70,7 @@ fn sum_of_second(second: u32, outcome: &Outcome) -> Option<Interval> {
     }
     let mut sum = Interval::default();
     // A runner that has ended counts for the seconds before that.
-    for (_runner, metrics) in outcome.reported.of_all() {
+    for (_runner, metrics) in outcome.reported.all_runners() {
         if let Some(interval) = metrics.recent.get(&second) {
             sum.add_other_runner(interval);
         }

@@ -307,7 +307,7 @@ impl Row {
     }
 
     /// A row about these requests. It has a mark if any of them failed.
-    pub fn of_requests(requests: Option<&RequestRow>, cells: Vec<String>) -> Self {
+    pub fn for_requests(requests: Option<&RequestRow>, cells: Vec<String>) -> Self {
         let failures = requests.map_or(0, |requests| requests.failed);
         let mark = if failures > 0 { FAILED } else { "" };
         Self {

@@ -246,7 +246,7 @@ fn mistake(shown: &Shown, must_pass: bool) -> Option<&'static str> {
 #[test]
 fn each_excuse_alone_lets_the_run_pass() {
     for excuse in EXCUSES {
-        let shown = Shown::of(excuse, None);
+        let shown = Shown::new(excuse, None);
         assert_eq!(mistake(&shown, true), None, "{excuse:?}: {}", shown.json.verdict);
     }
 }
@@ -256,7 +256,7 @@ fn an_excuse_covers_only_the_failures_that_it_names() {
     let mut wrong_cells = Vec::new();
     for excuse in EXCUSES {
         for failure in failures() {
-            let shown = Shown::of(excuse, Some(&failure));
+            let shown = Shown::new(excuse, Some(&failure));
             let is_covered = covers(&failure).contains(&excuse);
             if let Some(mistake) = mistake(&shown, is_covered) {
                 wrong_cells
@@ -277,7 +277,7 @@ fn pass_at_limit_says_why_it_does_not_apply() {
         (Failure::Threshold(Missed::ByCounter), "use a Rate"),
         (Failure::Stop(Missed::InRecovery), "no step missed it above"),
     ] {
-        let notes = Shown::of(Excuse::PassAtLimit, Some(&failure)).json.notes;
+        let notes = Shown::new(Excuse::PassAtLimit, Some(&failure)).json.notes;
         assert!(
             notes
                 .iter()

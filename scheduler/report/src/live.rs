@@ -92,14 +92,14 @@ impl LiveView<'_> {
 
     fn requests_so_far(&self) -> Attempts {
         let mut sum = Attempts::default();
-        for (_runner, metrics) in self.outcome.reported.of_all() {
+        for (_runner, metrics) in self.outcome.reported.all_runners() {
             sum.add(Attempts { requests: metrics.requests, failed: metrics.failed_requests });
         }
         sum
     }
 
     fn iterations_so_far(&self) -> u64 {
-        let runners = self.outcome.reported.of_all();
+        let runners = self.outcome.reported.all_runners();
         let counts = runners.filter_map(|(_runner, metrics)| metrics.iterations);
         counts.fold(0, u64::saturating_add)
     }

@@ -136,7 +136,7 @@ fn additions_to_k6(summary: &Summary, window: Window) -> Vec<Vec<Line>> {
 }
 
 fn requests_by_load(summary: &Summary, window: Window) -> Table {
-    match RequestsByLoad::of(summary) {
+    match RequestsByLoad::new(summary) {
         Some(requests) => requests.short_table(window.columns),
         None => Table::new("", &[], Vec::new()),
     }

@@ -66,7 +66,7 @@ impl History {
     }
 
     /// Reads the results in the `--history` directory. If that fails, warns and continues without a history.
-    pub fn of_options(options: &ResultOptions) -> Self {
+    pub fn from_options(options: &ResultOptions) -> Self {
         let Some(path) = &options.history else {
             return Self::default();
         };
@@ -100,7 +100,7 @@ impl History {
     fn sort_in(&mut self, FoundRun { path, file, .. }: FoundRun) {
         let flaw = match file {
             Ok(file) if file.is_of_k6() && file.metrics.has_any_samples() => {
-                return self.runs_of_k6.push(PastRun::of_k6(file));
+                return self.runs_of_k6.push(PastRun::from_k6_file(file));
             }
             Ok(file) => match PastRun::read(file) {
                 Some(run) => return self.runs.push(run),

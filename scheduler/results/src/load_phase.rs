@@ -28,7 +28,7 @@ pub struct Load {
 pub fn load_phases(shape: &LoadShape) -> Vec<LoadPhase> {
     let mut phases: Vec<LoadPhase> = Vec::new();
     for ends in shape.times().windows(2) {
-        let phase = LoadPhase::of(shape, ends[0]..ends[1]);
+        let phase = LoadPhase::new(shape, ends[0]..ends[1]);
         match phases.last_mut() {
             Some(previous) if previous.is_plateau_at(phase.first) && phase.is_plateau() => {
                 previous.time.end = phase.time.end;
@@ -41,9 +41,9 @@ pub fn load_phases(shape: &LoadShape) -> Vec<LoadPhase> {
 }
 
 impl LoadPhase {
-    pub fn of(shape: &LoadShape, time: Range<f64>) -> Self {
-        let first = Load::of(shape, |corners| corners.after(time.start));
-        let last = Load::of(shape, |corners| corners.before(time.end));
+    pub fn new(shape: &LoadShape, time: Range<f64>) -> Self {
+        let first = Load::from_shape(shape, |corners| corners.after(time.start));
+        let last = Load::from_shape(shape, |corners| corners.before(time.end));
         Self { time, first, last }
     }
 
@@ -75,7 +75,7 @@ impl LoadPhase {
 }
 
 impl Load {
-    fn of(shape: &LoadShape, value: impl Fn(&Corners) -> f64) -> Self {
+    fn from_shape(shape: &LoadShape, value: impl Fn(&Corners) -> f64) -> Self {
         let rounded = |corners| (PRECISION * value(corners)).round() / PRECISION;
         Self { vus: rounded(&shape.vus), rate: rounded(&shape.rate) }
     }

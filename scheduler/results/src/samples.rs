@@ -55,7 +55,7 @@ pub fn with_tallies(
         for expression in metric.thresholds.keys() {
             let Some(rule) = Condition::parse(expression)
                 .as_ref()
-                .and_then(TallyRule::of)
+                .and_then(TallyRule::for_condition)
             else {
                 continue;
             };

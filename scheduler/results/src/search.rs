@@ -78,7 +78,7 @@ pub enum LoadUnit {
 
 impl LoadUnit {
     /// `has_arrival_rate`: whether any of the load is a rate. Its idle VUs are no users.
-    pub fn of(has_arrival_rate: bool, trials: &[Trial]) -> Self {
+    pub fn new(has_arrival_rate: bool, trials: &[Trial]) -> Self {
         // Look at all trials, because one in which the target never responded has no finished requests.
         let has_requests = trials.iter().any(|trial| trial.measured.has_requests);
         if !has_arrival_rate {

@@ -51,7 +51,7 @@ pub(crate) fn find_steps(summary: &Summary) -> (Vec<Step>, Vec<Step>) {
         .collect();
     judge.adapt_to(&parts);
     if let Some(plateau) = first_broken_plateau(&parts, &judge) {
-        let on_way_up = parts_at(&load.shape, times.of_ramp_up_to(plateau.time.start));
+        let on_way_up = parts_at(&load.shape, times.for_ramp_up_to(plateau.time.start));
         let samples: u64 = on_way_up.iter().map(|part| judge.samples_in(part)).sum();
         if samples >= FEWEST_SAMPLES * on_way_up.len() as u64 {
             parts.extend(on_way_up);
@@ -77,7 +77,7 @@ fn has_anything_over_time(summary: &Summary) -> bool {
 }
 
 fn parts_at(shape: &LoadShape, times: Vec<Range<f64>>) -> Vec<LoadPhase> {
-    let parts = times.into_iter().map(|time| LoadPhase::of(shape, time));
+    let parts = times.into_iter().map(|time| LoadPhase::new(shape, time));
     parts.collect()
 }
 
@@ -104,7 +104,7 @@ fn cut_at_recovery(
 /// The first plateau above the load that held at which the target gave way.
 fn first_broken_plateau<'a>(parts: &'a [LoadPhase], judge: &StepJudge) -> Option<&'a LoadPhase> {
     let steps = judge.steps(parts);
-    let limit = LoadLimit::of(&steps)?;
+    let limit = LoadLimit::from_steps(&steps)?;
     let is_broken = |step: Step| step.has_given_way() && limit.is_above(&step, limit.held());
     let mut plateaus = parts.iter().filter(|part| part.is_plateau());
     plateaus.find(|plateau| judge.step(plateau).is_some_and(is_broken))

@@ -126,7 +126,7 @@ pub enum State {
 impl Summary {
     /// For a run's last stage, this is the verdict of the whole run.
     pub fn verdict(&self) -> Verdict {
-        Verdict::of_findings(&self.findings)
+        Verdict::from_findings(&self.findings)
     }
 
     /// Adds what the runners' commands did after k6, as far as that is news.
@@ -354,7 +354,7 @@ fn completed_iterations(
             return None;
         }
     }
-    CompletedIterations::of(scenarios, min_load)
+    CompletedIterations::from_scenarios(scenarios, min_load)
 }
 
 /// Puts the findings about the runners between those about earlier stages and about this stage as a whole.
@@ -377,7 +377,7 @@ fn findings_of_run(
         let had_start_time = outcome.plan.is_some();
         findings.push(Finding::StageFailed(StageProblem {
             error: error.to_string(),
-            reason: ExitReason::of_stage(error, had_start_time, &outcome.runners),
+            reason: ExitReason::for_stage(error, had_start_time, &outcome.runners),
             had_start_time,
             is_explained_by_runners: says_only_that_runners_failed && has_failed_runner,
         }));
@@ -432,7 +432,7 @@ pub fn summarize_so_far(outcome: &Outcome, results: &[RunnerResult]) -> Summary 
 fn summary_without_results(outcome: &Outcome, state: State, runners: Vec<RunnerRow>) -> Summary {
     Summary {
         test_name: outcome.name_of_test(),
-        stage: outcome.stage.of_container(),
+        stage: outcome.stage.for_container(),
         stage_label: outcome.stage.label(),
         kind: outcome.kind,
         shows_k6: outcome.shows_k6,

@@ -83,7 +83,7 @@ fn rule(threshold: &Threshold, merged: &MergedResult) -> Option<TallyRule> {
     if !matches!(merged.kind(&threshold.metric), Some(Kind::Trend | Kind::Rate)) {
         return None;
     }
-    TallyRule::of(&Condition::parse(&threshold.expression)?)
+    TallyRule::for_condition(&Condition::parse(&threshold.expression)?)
 }
 
 /// None if a runner has samples of the metric, but no tallies: it was lost, or has an old agent or too many thresholds.
@@ -125,7 +125,7 @@ fn tallies_from_timeline(
 }
 
 fn has_only_http(merged: &MergedResult) -> bool {
-    let is_unused = |protocol| merged.live_metrics.protocols.of(protocol).requests == 0;
+    let is_unused = |protocol| merged.live_metrics.protocols.get(protocol).requests == 0;
     Protocol::ALL
         .into_iter()
         .all(|protocol| protocol == Protocol::Http || is_unused(protocol))

@@ -27,7 +27,7 @@ pub enum Verdict {
 
 impl Verdict {
     /// The worst severity decides. Of equally bad failures, it is the first.
-    pub fn of_severities(severities: impl IntoIterator<Item = Severity>) -> Self {
+    pub fn from_severities(severities: impl IntoIterator<Item = Severity>) -> Self {
         let mut reason = ExitReason::Passed;
         let mut has_warning = false;
         for severity in severities {

@@ -68,13 +68,13 @@ async fn print_running_jobs(named: &[JobAddress]) {
 }
 
 async fn other_jobs_of_run(named: &[JobAddress]) -> Result<Vec<JobAddress>, Error> {
-    let Some(rules) = Rules::of_job(&named[0]).await else {
+    let Some(rules) = Rules::from_job(&named[0]).await else {
         return Ok(Vec::new());
     };
     let mut others = Vec::new();
     for job in rules.other_jobs(named)? {
         // By now, a Job of this name may belong to another run.
-        if Rules::of_job(&job)
+        if Rules::from_job(&job)
             .await
             .is_some_and(|its_rules| its_rules.are_of_same_run(&rules))
         {

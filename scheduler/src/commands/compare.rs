@@ -50,9 +50,9 @@ fn new_suite<'a>(options: &'a CompareOptions, before: &[Baseline]) -> Option<&'a
 /// Whether a run with one test is of a Job or command that had more of them.
 fn had_further_tests(after: &Baseline, before: &[Baseline]) -> bool {
     let is_of_command = after.file.tminus.tests.is_some();
-    let test = TestId::of_file(&after.file);
+    let test = TestId::from_file(&after.file);
     let mut further_tests = before.iter().filter(|run| run.is_further_test());
-    further_tests.any(|run| is_of_command || TestId::of_file(&run.file).has_same_owner(&test))
+    further_tests.any(|run| is_of_command || TestId::from_file(&run.file).has_same_owner(&test))
 }
 
 fn is_among(run: &Baseline, tests: &[PathBuf]) -> bool {

@@ -170,7 +170,7 @@ where
         };
         self.longest_trial = self.longest_trial.max(began.elapsed());
 
-        let measured = Measurements::of(summary);
+        let measured = Measurements::from_summary(summary);
         let directory = self.directory_of_trial(&name, summary);
         self.search.most_vus = trial.most_vus.get();
         self.search.trials.push(Trial {
@@ -188,7 +188,7 @@ where
             summary: report::json::summary_file(summary),
         });
         // The unit of the load is a rate per second if the script sets an arrival rate, and otherwise VUs.
-        self.search.unit = LoadUnit::of(trial.has_arrival_rate.get(), &self.search.trials);
+        self.search.unit = LoadUnit::new(trial.has_arrival_rate.get(), &self.search.trials);
         // Evaluate the earlier trials again too, because this one may show what share of failures is normal.
         judge_all(&mut self.search.trials);
         let stream = self.stream_for_people();
@@ -230,7 +230,7 @@ where
             }
             // The runners may have sent no live metrics, so check the final result too.
             let summary = self.result_of(&end)?;
-            let measured = Measurements::of(summary);
+            let measured = Measurements::from_summary(summary);
             let failed_share = measured.failed.requests;
             if goal.is_reached(measured.median, failed_share) {
                 return Ok(());
@@ -307,12 +307,12 @@ where
         if self.was_interrupted() {
             return Ending::Interrupted;
         }
-        ending_of_failure(ExitReason::of_error(error), error.to_string())
+        ending_of_failure(ExitReason::from_error(error), error.to_string())
     }
 
     /// Compares the result with earlier searches, and shows it.
     fn finish(&mut self) {
-        let mut history = History::of_options(&self.options.test.result);
+        let mut history = History::from_options(&self.options.test.result);
         // Compare before writing the files and the history, because both contain the difference.
         if let Some(max_load) = self.search.limit() {
             self.compare(max_load, &history);

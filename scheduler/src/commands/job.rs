@@ -90,7 +90,7 @@ pub async fn start_jobs(mut start: JobStart, mut signals: Signals) -> Result<Run
     }
     let clusters = observed_clusters(&jobs).await?;
     let target = Observation::start(&start.target, &clusters).await;
-    let rules = Rules::of_jobs(&jobs, start.runners, &start.options, start.sharing);
+    let rules = Rules::from_jobs(&jobs, start.runners, &start.options, start.sharing);
     jobs.keep_finished_jobs();
     let longest_pause = if start.options.given.has("max-wait") {
         CONTAINERS_END_WITHIN.max(start.options.stage.max_wait)

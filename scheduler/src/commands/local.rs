@@ -92,7 +92,7 @@ impl TestResult {
     fn verdict(&self) -> Verdict {
         match self {
             Self::Run(summary) => summary.verdict(),
-            Self::Search(search) => Verdict::of_search(search),
+            Self::Search(search) => Verdict::for_search(search),
         }
     }
 }

@@ -45,7 +45,7 @@ impl Rules {
         }
     }
 
-    pub fn of_jobs(
+    pub fn from_jobs(
         jobs: &Jobs,
         runners: Option<usize>,
         options: &TestOptions,
@@ -77,7 +77,7 @@ impl Rules {
     }
 
     /// None if the Job has no rules, or cannot be reached.
-    pub async fn of_job(job: &JobAddress) -> Option<Self> {
+    pub async fn from_job(job: &JobAddress) -> Option<Self> {
         let json = kubernetes::stored_rules(job).await.ok()??;
         serde_json::from_str(&json).ok()
     }

@@ -148,7 +148,7 @@ pub fn directory_of_stage(
     shows_stage: bool,
 ) -> OutputDirectory {
     if shows_stage {
-        directory_of_test(&results.join(stage.of_container().to_string()), stage.test_number())
+        directory_of_test(&results.join(stage.for_container().to_string()), stage.test_number())
     } else {
         // The main test of `local` has no directory of its own.
         results.clone()

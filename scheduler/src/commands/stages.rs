@@ -313,7 +313,7 @@ async fn run_stage(
     let hook = live_view::progress_hook(run, directory, target, options.is_output_of_k6);
     run.start_and_follow(start, hook).await;
 
-    let mut history = History::of_options(options);
+    let mut history = History::from_options(options);
     // An earlier command may have saved this very result, which must not be compared with itself, or count twice.
     let is_in_history = remove_from_history(&mut history, run.outcome());
     let mut summary = judge_stage(run, options, start, earlier, target, &history).await;
@@ -393,7 +393,7 @@ fn remove_from_history(history: &mut History, outcome: &Outcome) -> bool {
     };
     let runs_before = history.runs.len();
     history.runs.retain(|run| {
-        !(run.is_of(&outcome.test_name, &outcome.stage.of_container())
+        !(run.is_of(&outcome.test_name, &outcome.stage.for_container())
             && run.start_at == plan.start_at)
     });
     history.runs.len() < runs_before
@@ -467,11 +467,11 @@ fn context<'a>(
     earlier_stages: &'a [Rc<Summary>],
 ) -> Context<'a> {
     let earlier_tests = &options.earlier_tests;
-    let load = LoadToCompare::of_stage(outcome, assessment, earlier_tests);
+    let load = LoadToCompare::for_stage(outcome, assessment, earlier_tests);
     // Find the earlier runs to compare this one with.
     let baselines =
-        history.baselines(options, &outcome.name_of_test(), &outcome.stage.of_container(), &load);
-    let pipeline = Pipeline::of_environment();
+        history.baselines(options, &outcome.name_of_test(), &outcome.stage.for_container(), &load);
+    let pipeline = Pipeline::from_environment();
     let mut context = Context {
         baselines,
         earlier_stages,

@@ -59,7 +59,7 @@ impl Suite {
 
     /// `last`: the result of its last test.
     pub fn show(self, last: &Summary, options: &ResultOptions) -> Verdict {
-        let result = CommandResult::of_suite(self.name, &self.end, self.tests);
+        let result = CommandResult::for_suite(self.name, &self.end, self.tests);
         let directory = results_directory(options, &last.stage, last.shows_stage);
         show_suite(&result, directory.as_ref(), options.output);
         result.verdict()

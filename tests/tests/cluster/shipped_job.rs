@@ -83,7 +83,7 @@ fn share_in_bursts_without_index(attempt: u32) -> f64 {
 /// With its own manifest, and the commands of its documentation.
 #[test]
 fn the_job_of_0_1_runs_again() {
-    let job = Job::of("tests/released/0.1/job.yaml", "first", 2);
+    let job = Job::from_manifest("tests/released/0.1/job.yaml", "first", 2);
     job.create();
     let run = ["--stage", "warmup", "--stage", "main", "--wait", "--grace-period", "30s"];
     let output = job.scheduler(&[&["start"], &run[..]].concat()).ends_with(0);

@@ -54,7 +54,7 @@ fn the_duration_and_the_vus_are_those_that_k6_plans() {
                 .output();
             serde_json::from_slice(&output.expect("k6 runs").stdout).expect("it is JSON")
         };
-        let load = ScriptLoad::of_options(&inspect(&[]));
+        let load = ScriptLoad::from_options(&inspect(&[]));
         let of_k6 = inspect(&["--execution-requirements"]);
         let longest = load
             .longest_duration()

@@ -306,7 +306,7 @@ fn highest(numbers: impl Iterator<Item = f64>) -> f64 {
 
 /// Runs a test, and holds its result against what the target saw.
 fn run_and_check(plan: LoadPlan) -> Execution {
-    let run = Execution::of(&plan, latency);
+    let run = Execution::run(&plan, latency);
     let finished = Finished::new(plan, &run);
     let checked = panic::catch_unwind(|| {
         run.check_agreement();
@@ -342,7 +342,7 @@ fn check_totals(seed: u64) {
         has_min_load: false,
         ..measured
     };
-    let run = Execution::of(&plan, latency);
+    let run = Execution::run(&plan, latency);
     run.check_agreement();
     let finished = Finished::new(plan, &run);
     let total = |key: &str| number(&run.summary["tminus"]["totals"][key]);

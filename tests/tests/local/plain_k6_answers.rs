@@ -190,7 +190,7 @@ struct Answer {
 
 impl Answer {
     /// `command`: ends with `k6 run`.
-    fn of(command: &mut Command, case: &Case) -> Self {
+    fn from_command(command: &mut Command, case: &Case) -> Self {
         let directory = TempDir::new().expect("there is room");
         let write = |name: &str, content: &str| fs::write(directory.path().join(name), content);
         fs::create_dir(directory.path().join("results")).expect("there is room");
@@ -216,7 +216,7 @@ impl Answer {
         Self { code: process.code(), output: process.output(), directory }
     }
 
-    fn of_tminus(case: &Case, mode: Mode) -> Self {
+    fn from_tminus(case: &Case, mode: Mode) -> Self {
         let mut command = Command::new(program("tminus"));
         command
             .args(["local", "--runners", "2", "--dir", "out"])
@@ -228,11 +228,11 @@ impl Answer {
                     .iter()
                     .filter(|flag| OPTIONS_OF_TMINUS.contains(flag)),
             );
-        Self::of(command.arg("--").arg(k6()).arg("run"), case)
+        Self::from_command(command.arg("--").arg(k6()).arg("run"), case)
     }
 
     /// A plain k6 with the load of the runner with this index.
-    fn of_plain_k6(case: &Case, index: usize) -> Self {
+    fn from_plain_k6(case: &Case, index: usize) -> Self {
         let mut command = Command::new(k6());
         command
             .args(["run", "--address="])
@@ -244,7 +244,7 @@ impl Answer {
                 ["0:1/2", "1/2:1"][index],
             ]);
         }
-        Self::of(&mut command, case)
+        Self::from_command(&mut command, case)
     }
 
     /// Empty if there is no such file.
@@ -278,7 +278,7 @@ fn iterations_in(output: &str) -> Option<&str> {
 }
 
 fn check(case: &Case, mode: Mode) {
-    let ours = Answer::of_tminus(case, mode);
+    let ours = Answer::from_tminus(case, mode);
     let seen = format!("{} {:?}\n{}", case.script, case.flags, ours.output);
     let logs = ["out/runner-1.log", "out/runner-2.log"].map(|name| ours.read(name));
     assert!(!logs.concat().contains("has run"), "{seen}");
@@ -292,7 +292,7 @@ fn check(case: &Case, mode: Mode) {
         assert_eq!(ours.code, 99, "{seen}");
         assert!(seen.contains("delayAbortEval") && !seen.contains("resumed"), "{seen}");
     } else {
-        let plain = [0, 1].map(|index| Answer::of_plain_k6(case, index));
+        let plain = [0, 1].map(|index| Answer::from_plain_k6(case, index));
         assert_eq!(ours.code, plain[0].code.max(plain[1].code), "{seen}");
         assert_eq!(ours.files(), plain[0].files(), "{seen}");
         let runs_for_a_time = case.script.starts_with("abort-");

@@ -22,7 +22,7 @@ pub struct LimitsReached {
 }
 
 impl Cgroup {
-    pub fn of_this_container() -> Self {
+    pub fn for_this_container() -> Self {
         Self { directory: "/sys/fs/cgroup".into() }
     }
 
@@ -51,7 +51,7 @@ impl Cgroup {
     }
 
     /// The directory with the files about memory.
-    fn of_memory(&self) -> Self {
+    fn memory_controller(&self) -> Self {
         let directory_v1 = self.directory.join("memory");
         if directory_v1.join("memory.limit_in_bytes").exists() {
             Self { directory: directory_v1 }
@@ -63,7 +63,7 @@ impl Cgroup {
     /// The memory limit in bytes. None if there is no limit: the file then contains `max`, or in cgroups v1 a number
     /// that is larger than any memory.
     pub fn memory_limit(&self) -> Option<u64> {
-        let memory = self.of_memory();
+        let memory = self.memory_controller();
         let limit_v2 = memory.read_number("memory.max");
         let limit_v1 = memory.read_number("memory.limit_in_bytes");
         limit_v2
@@ -74,7 +74,7 @@ impl Cgroup {
     /// The smallest memory limit of this cgroup and, in cgroups v1, of those above it, which a container cannot see.
     pub fn inherited_memory_limit(&self) -> Option<u64> {
         let limit_v1 = self
-            .of_memory()
+            .memory_controller()
             .read_field("memory.stat", "hierarchical_memory_limit");
         let limits = [limit_v1.filter(|limit| *limit < UNLIMITED_MEMORY), self.memory_limit()];
         limits.into_iter().flatten().min()
@@ -84,7 +84,7 @@ impl Cgroup {
     /// it needs the room. None if there is no limit.
     pub fn free_memory(&self) -> Option<u64> {
         let limit = self.inherited_memory_limit()?;
-        let memory = self.of_memory();
+        let memory = self.memory_controller();
         let used_v2 = memory.read_number("memory.current");
         let used = used_v2.or_else(|| memory.read_number("memory.usage_in_bytes"))?;
         let mut cached = 0;
@@ -102,7 +102,7 @@ impl Cgroup {
     ///
     /// `memberships`: the content of its file `/proc/PID/cgroup`.
     pub fn memory_cgroups_of(&self, memberships: &str) -> Vec<Self> {
-        let top = self.of_memory().directory;
+        let top = self.memory_controller().directory;
         let path = memory_path(memberships).unwrap_or_default();
         // A container may be told its path on the node, although it sees only its own directory.
         Path::new(path.trim_start_matches('/'))

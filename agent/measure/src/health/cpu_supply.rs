@@ -38,7 +38,7 @@ pub struct CpuMeter {
 
 impl CpuMeter {
     pub fn start() -> Self {
-        let container = Cgroup::of_this_container();
+        let container = Cgroup::for_this_container();
         let now = Instant::now();
         Self {
             last_read_at: now,
@@ -119,7 +119,7 @@ impl CpuTimes {
         for line in stat.lines() {
             if let Some((cpu, numbers)) = split_cpu_line(line)
                 && is_in_list(cpu, allowed_cpus)
-                && let Some(times) = Self::of_one_cpu(numbers)
+                && let Some(times) = Self::parse(numbers)
             {
                 sum.idle += times.idle;
                 sum.total += times.total;
@@ -129,7 +129,7 @@ impl CpuTimes {
     }
 
     /// `numbers`: a CPU's times, separated by spaces.
-    fn of_one_cpu(numbers: &str) -> Option<Self> {
+    fn parse(numbers: &str) -> Option<Self> {
         let times: Vec<u64> = numbers
             .split(' ')
             .map(|number| number.parse().ok())

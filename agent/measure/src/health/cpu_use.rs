@@ -25,7 +25,7 @@ pub fn cpu_use_of_k6(since_start: Duration) -> Option<f64> {
 /// The number of CPUs, or the container's CPU limit if that is lower, such as 0.5.
 pub fn available_cpus() -> f64 {
     let cpus = thread::available_parallelism().map_or(1, usize::from) as f64;
-    match Cgroup::of_this_container().cpu_limit() {
+    match Cgroup::for_this_container().cpu_limit() {
         Some(millicores) => cpus.min(millicores as f64 / 1000.0),
         None => cpus,
     }

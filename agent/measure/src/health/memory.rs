@@ -20,7 +20,7 @@ pub fn memory_limit() -> Option<MemoryLimit> {
         .iter()
         .filter_map(Cgroup::inherited_memory_limit)
         .min()?;
-    if Cgroup::of_this_container().memory_limit() == Some(smallest) {
+    if Cgroup::for_this_container().memory_limit() == Some(smallest) {
         Some(MemoryLimit::OfContainer(smallest))
     } else {
         Some(MemoryLimit::Shared(smallest))
@@ -44,7 +44,7 @@ pub fn free_memory() -> Option<u64> {
 
 fn memory_cgroups() -> Vec<Cgroup> {
     let memberships = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
-    Cgroup::of_this_container().memory_cgroups_of(&memberships)
+    Cgroup::for_this_container().memory_cgroups_of(&memberships)
 }
 
 fn free_on_machine() -> Option<u64> {

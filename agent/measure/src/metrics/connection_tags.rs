@@ -19,7 +19,7 @@ pub struct ConnectionTags(Option<Arc<[String; 2]>>);
 pub struct TagsOfIterations(HashSet<ConnectionTags>);
 
 impl ConnectionTags {
-    pub fn of(tags: &impl Tags) -> Self {
+    pub fn from_tags(tags: &impl Tags) -> Self {
         let values = [tags.get("url"), tags.get("proto")];
         let has_any = values != ["", ""];
         Self(has_any.then(|| Arc::new(values.map(str::to_owned))))

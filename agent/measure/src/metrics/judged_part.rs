@@ -41,7 +41,7 @@ enum Role {
 }
 
 impl Role {
-    fn of(metric: &str) -> Self {
+    fn for_metric(metric: &str) -> Self {
         match metric {
             "http_reqs" => Self::RequestCount,
             "http_req_duration"
@@ -93,7 +93,7 @@ impl JudgedPart {
         positions_by_part.sort_unstable();
         positions_by_part.dedup();
         let series = Arc::new(self.metrics.series(metric, tags));
-        JudgedSeries { series, role: Role::of(metric), positions_by_part }
+        JudgedSeries { series, role: Role::for_metric(metric), positions_by_part }
     }
 
     pub fn add(

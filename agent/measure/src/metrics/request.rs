@@ -71,8 +71,8 @@ impl RequestTags {
     /// None unless the sample is the duration of a request that the script made.
     ///
     /// `scenario`: the one that the sample belongs to. None in setup() and teardown().
-    pub fn of_sample(metric: &str, tags: &impl Tags, scenario: Option<&str>) -> Option<Self> {
-        let protocol = Protocol::of_duration_metric(metric)?;
+    pub fn from_sample(metric: &str, tags: &impl Tags, scenario: Option<&str>) -> Option<Self> {
+        let protocol = Protocol::from_duration_metric(metric)?;
         if protocol == Protocol::Grpc && is_call_of_k6(tags) {
             return None;
         }
@@ -90,7 +90,7 @@ impl RequestTags {
 /// The [`GroupPath::key`] of a sample. None outside any group.
 pub fn group_key(scenario: &str, tags: &impl Tags) -> Option<String> {
     let names = path_of_tag(tags.get("group"));
-    let path = GroupPath::of_tag(scenario, &names)?;
+    let path = GroupPath::from_tag(scenario, &names)?;
     Some(shortened(&path.key(), LONGEST_TEXT))
 }
 
@@ -133,7 +133,7 @@ fn failure(tags: &impl Tags) -> RequestFailure {
         shortened(&without_url_secrets(&words.join(" ")), LONGEST_TEXT)
     } else if !status.is_empty() || tags.is_enabled("status") {
         // k6 has no tag for the error of a WebSocket.
-        FailureCause::of_status(status).to_string()
+        FailureCause::from_status(status).to_string()
     } else {
         FailureCause::Unknown.to_string()
     };

@@ -45,7 +45,7 @@ pub enum Meaning {
 
 impl Meaning {
     /// Adds the sample's group and check to `groups`.
-    pub fn of(
+    pub fn new(
         metric: &str,
         tags: &impl Tags,
         scenarios: &ScenarioCounts,
@@ -58,7 +58,7 @@ impl Meaning {
         let scenario = scenarios.name_of(part, tags);
         // setup() and teardown() are not part of the load, and may take a different time in each runner.
         let is_load = scenario.is_some();
-        if let Some(request) = RequestTags::of_sample(metric, tags, scenario.as_deref()) {
+        if let Some(request) = RequestTags::from_sample(metric, tags, scenario.as_deref()) {
             let load_sample = load_sample(request.protocol, tags).filter(|_| is_load);
             return Self::Request { tags: Arc::new(request), part, load_sample };
         }
@@ -69,9 +69,9 @@ impl Meaning {
                 let key = scenario.and_then(|scenario| group_key(&scenario, tags));
                 key.map_or(Self::OnlyValue, Self::GroupDuration)
             }
-            "data_sent" => Self::DataSent(part, ConnectionTags::of(tags)),
+            "data_sent" => Self::DataSent(part, ConnectionTags::from_tags(tags)),
             "iteration_duration" => Self::IterationDuration {
-                tags: ConnectionTags::of(tags),
+                tags: ConnectionTags::from_tags(tags),
                 part,
                 load_sample: is_load.then_some(LoadSample::Iteration),
             },
@@ -102,7 +102,7 @@ impl Meaning {
             "iterations" => Some(Self::Iterations),
             "vus" => Some(Self::Vus),
             "vus_max" => Some(Self::InitializedVus),
-            _ if Protocol::of_duration_metric(metric).is_some() => None,
+            _ if Protocol::from_duration_metric(metric).is_some() => None,
             _ if is_about_failure(metric) => Some(Self::WhetherFailed),
             _ => Some(Self::OnlyValue),
         }

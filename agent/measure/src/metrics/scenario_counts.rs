@@ -68,11 +68,11 @@ impl TestTime {
 impl ScenarioCounts {
     pub fn new(planned: Vec<PlannedScenario>) -> Self {
         let loads: Vec<_> = planned.iter().map(|plan| &plan.load).collect();
-        let unnamed = Counts::of(&loads);
+        let unnamed = Counts::new(&loads);
         let named: Vec<_> = planned
             .into_iter()
             .map(|plan| {
-                let counts = Counts::of(&[&plan.load]);
+                let counts = Counts::new(&[&plan.load]);
                 (plan, counts)
             })
             .collect();
@@ -223,10 +223,10 @@ impl ScenarioCounts {
 
 impl Counts {
     /// For the samples of any of these scenarios.
-    fn of(loads: &[&ScenarioLoad]) -> Self {
+    fn new(loads: &[&ScenarioLoad]) -> Self {
         let mut tags = TagsOfIterations::default();
         for load in loads {
-            tags.add(ConnectionTags::of(&load.tags));
+            tags.add(ConnectionTags::from_tags(&load.tags));
         }
         // Several scenarios have no common grace time.
         let [load] = loads else {

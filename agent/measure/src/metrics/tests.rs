@@ -15,7 +15,7 @@ const TIME: TestTime = TestTime { resumed_at: SteadyTime::EPOCH, seen_over_after
 
 /// The metrics of a script with these scenarios.
 fn metrics_of(scenarios: Value) -> Metrics {
-    let load = ScriptLoad::of_options(&json!({"scenarios": scenarios}));
+    let load = ScriptLoad::from_options(&json!({"scenarios": scenarios}));
     let mut metrics = Metrics::new([], load.plan(1.0, 1), false);
     metrics.over_time.set_start(SteadyTime::EPOCH);
     metrics
@@ -84,7 +84,7 @@ fn each_protocol_has_its_names_and_failures() {
         let shown = live.failures.keys().chain(live.requests.keys()).next();
         assert_eq!(shown.map_or("", String::as_str), expected);
         let counts = (live.requests.len() as u64, live.failures.len() as u64);
-        let of_protocol = live.protocols.of(protocol);
+        let of_protocol = live.protocols.get(protocol);
         let over_time = live.timeline.total();
         assert_eq!((of_protocol.requests, of_protocol.failed), counts, "{expected}");
         assert_eq!((over_time.requests, over_time.failed), counts, "{expected}");
@@ -183,7 +183,7 @@ fn only_the_end_of_an_iteration_that_did_not_complete_is_an_interruption() {
 #[test]
 fn setup_is_no_iteration_even_if_the_tag_of_the_test_names_a_scenario() {
     for (tags, interrupted) in [(json!({"scenario": "a"}), 0), (json!({}), 1)] {
-        let load = ScriptLoad::of_options(&json!({"scenarios": {"a": users()}, "tags": tags}));
+        let load = ScriptLoad::from_options(&json!({"scenarios": {"a": users()}, "tags": tags}));
         let mut metrics = Metrics::new([], load.plan(1.0, 1), false);
         end_iteration(&mut metrics, "scenario=a,group=::setup");
         assert_eq!(scenarios(&metrics)["a"].interrupted, interrupted, "{tags}");

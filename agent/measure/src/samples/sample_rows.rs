@@ -377,7 +377,7 @@ iterations,1000000003000000000,1.000000,,,,,,,,,
         );
         assert_eq!(live.first_failures["GET /orders: status 503"], 1.1);
         let attempts =
-            [Protocol::WebSocket, Protocol::Grpc].map(|protocol| live.protocols.of(protocol));
+            [Protocol::WebSocket, Protocol::Grpc].map(|protocol| live.protocols.get(protocol));
         assert_eq!(attempts.map(|attempts| (attempts.failed, attempts.requests)), [(2, 3), (1, 2)]);
     }
 }

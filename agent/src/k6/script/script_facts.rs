@@ -175,7 +175,7 @@ pub fn read(
             if !is_older_than(&script.k6_version, 2, 1) {
                 let_vus_replace_scenarios(&mut script.options);
             }
-            script.load = ScriptLoad::of_options(&script.options);
+            script.load = ScriptLoad::from_options(&script.options);
             script
         }
         Err(reason) => {

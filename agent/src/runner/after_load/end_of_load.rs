@@ -33,7 +33,7 @@ impl Runner<'_> {
     /// Reports that this runner generates no more load because of `end`.
     pub fn report_stopped_load(&self, end: &EndReason, awaits_teardown: bool) {
         // The exit code of k6 is not known yet, and matters only after a signal.
-        let meaning = ExitMeaning::of(end.exit_code(0));
+        let meaning = ExitMeaning::from_code(end.exit_code(0));
         self.report_load(awaits_teardown, |report| {
             report.end.failed_before_teardown = meaning.is_failure();
             report.end.ended_by_threshold = Some(matches!(end, EndReason::Threshold(_)));

@@ -67,7 +67,7 @@ impl Runner<'_> {
                 failed_aborting_thresholds: measured.failed_aborting_thresholds,
                 agent_finds_failed_threshold: measured.agent_finds_failed_threshold,
             });
-        let meaning = ExitMeaning::of(exit_code);
+        let meaning = ExitMeaning::from_code(exit_code);
         end.log_reason(&k6_errors, &self.options.termination_log);
         info!("exit code {exit_code}");
         let signal = match (&end, self.measuring) {

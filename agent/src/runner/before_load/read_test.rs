@@ -86,7 +86,7 @@ async fn ask_for_further_test(
     options: &RunOptions,
     store: &Store,
 ) -> Result<(), EndReason> {
-    let of_first_test = wait_for_scheduler(options.stage.of_container(), options, store).await?;
+    let of_first_test = wait_for_scheduler(options.stage.for_container(), options, store).await?;
     if claim.is_beside_other {
         return Err(EndReason::Refused(Refusal::AtSameTime));
     }
@@ -100,7 +100,7 @@ async fn ask_for_further_test(
         && error.is_exceeded_quota()
         && let Store::Kubernetes(cluster) = store
     {
-        let test_before = options.stage.of_test(claim.number - 1);
+        let test_before = options.stage.for_test(claim.number - 1);
         let _ = cluster
             .report_lack_of_leases(&options.runner, &test_before)
             .await;

@@ -96,7 +96,7 @@ impl Runner<'_> {
 
     /// How long after the start time this runner resumes k6, so that its arrivals fall between those of the others.
     pub fn choose_offset(&self, plan: &Plan) -> Duration {
-        if let Some(offset) = plan.offsets.of(&self.options.runner) {
+        if let Some(offset) = plan.offsets.get(&self.options.runner) {
             return offset;
         }
         match self.test.arrivals(self.options).offset_range() {

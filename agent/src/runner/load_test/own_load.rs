@@ -52,13 +52,13 @@ impl LoadTest {
         let names: Vec<_> = env::vars_os()
             .filter_map(|(name, _value)| name.into_string().ok())
             .collect();
-        let share = OwnSegment::of_runner(options).map_or(1.0, OwnSegment::share);
+        let share = OwnSegment::for_runner(options).map_or(1.0, OwnSegment::share);
         let vus = share * self.script.load.most_vus_activated_at_once() as f64;
         NonZeroU64::new((vus * count_service_variables(&names) as f64) as u64)
     }
 
     pub fn planned_scenarios(&self, options: &RunOptions) -> Vec<PlannedScenario> {
-        match OwnSegment::of_runner(options) {
+        match OwnSegment::for_runner(options) {
             Some(part) => self.script.load.plan(part.load.share(), part.runners),
             None => self.script.load.plan_as_written(),
         }
@@ -121,7 +121,7 @@ impl LoadTest {
             (options.settings.is_warm_up, options.settings.load, most_vus)
         {
             changed.settings.load =
-                Some(LoadPart::of_vus((part.share() * vus as f64).round(), vus));
+                Some(LoadPart::from_vus((part.share() * vus as f64).round(), vus));
         }
         changed
     }
@@ -137,13 +137,13 @@ impl LoadTest {
         if self.script.load.segment.is_some() {
             return None;
         }
-        let share = OwnSegment::of_runner(options).map_or(1.0, OwnSegment::share);
+        let share = OwnSegment::for_runner(options).map_or(1.0, OwnSegment::share);
         Some((share * self.script.load.most_iterations()?).round() as u64)
     }
 
     /// What goes wrong with `--split`. None if nothing does, or if the runners generate only a part of the load.
     pub fn uneven_split(&self, options: &RunOptions) -> Option<UnevenSplit> {
-        let part = OwnSegment::of_runner(options).filter(|part| part.load == LoadPart::WHOLE)?;
+        let part = OwnSegment::for_runner(options).filter(|part| part.load == LoadPart::WHOLE)?;
         self.script.uneven_split(part.runners)
     }
 
@@ -161,7 +161,7 @@ impl LoadTest {
             // k6 interleaves its execution segments itself.
             return Arrivals::default();
         }
-        let share_of_load = OwnSegment::of_runner(options).map(OwnSegment::share);
+        let share_of_load = OwnSegment::for_runner(options).map(OwnSegment::share);
         let mut arrivals = self.script.load.arrivals(share_of_load);
         // The scenarios then start whenever setup() ends.
         arrivals.is_off_beat |= self.k6_runs_setup();
@@ -170,7 +170,7 @@ impl LoadTest {
 
     /// How long after k6 is resumed its first iteration is due. None if only k6 knows that.
     pub fn first_iteration_due(&self, options: &RunOptions) -> Option<Duration> {
-        let has_execution_segment = OwnSegment::of_runner(options).is_some();
+        let has_execution_segment = OwnSegment::for_runner(options).is_some();
         if has_execution_segment || self.k6_runs_setup() {
             return None;
         }

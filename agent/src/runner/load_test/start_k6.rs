@@ -49,7 +49,7 @@ impl LoadTest {
                 .settings
                 .precedes_main_test()
                 .then_some(&options.stage),
-            part: OwnSegment::of_runner(options),
+            part: OwnSegment::for_runner(options),
             setup: self.setup,
             runs_teardown: self.agent_runs_teardown(),
             has_no_thresholds: changes.has_no_thresholds,
@@ -65,7 +65,8 @@ impl LoadTest {
             added_arguments: added.words(),
             name_in_files,
             lingers: self.waits_after_load(),
-            has_part_of_load: OwnSegment::of_runner(options).is_some() || !options.is_only_runner(),
+            has_part_of_load: OwnSegment::for_runner(options).is_some()
+                || !options.is_only_runner(),
             // Several runners on one machine could not share the user's address, so only a single runner uses it.
             users_address: if options.is_only_runner() { self.users_address() } else { None },
             resumed_at: resumed_at.clone(),

@@ -48,7 +48,7 @@ pub struct HeapUse {
 ///
 /// `runners`: how many runners share this machine.
 pub fn variables(runners: u32, heap: HeapUse) -> Variables {
-    let container = Cgroup::of_this_container();
+    let container = Cgroup::for_this_container();
     let limit = memory_limit();
     let mut variables = vec![("GOGC", heap_growth_percent(limit, heap).to_string())];
     if let Some(MemoryLimit::OfContainer(bytes) | MemoryLimit::Shared(bytes)) = limit {

@@ -32,7 +32,7 @@ impl Measuring<'_> {
 
     fn heap_use(&self) -> HeapUse {
         let Self { test, options, .. } = self;
-        let share_of_load = OwnSegment::of_runner(options).map_or(1.0, OwnSegment::share);
+        let share_of_load = OwnSegment::for_runner(options).map_or(1.0, OwnSegment::share);
         let seconds = test
             .planned_duration(options)
             .unwrap_or_default()

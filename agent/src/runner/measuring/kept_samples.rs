@@ -70,7 +70,7 @@ mod tests {
             (scenario(endless), 131_072, 2.0, false),
         ] {
             let resources = Resources { memory: f64::from(mebibytes) * 1_048_576.0, cpus };
-            let fit = samples_fit(&ScriptLoad::of_options(&options), resources);
+            let fit = samples_fit(&ScriptLoad::from_options(&options), resources);
             assert_eq!(fit, expected, "{options}, {mebibytes}Mi, {cpus} CPUs");
         }
     }

@@ -78,7 +78,7 @@ impl Measuring<'_> {
                 .planned
                 .map(|planned| planned * runner.share_of_time());
         }
-        result.planned = PlannedLoad::of(&result.scenarios);
+        result.planned = PlannedLoad::from_scenarios(&result.scenarios);
         result.load_shape = self.test.load_shape(self.options, &result.scenarios);
         result.repeated_thresholds = self.test.repeated_thresholds(self.options);
         result.time_unit = script_options["summaryTimeUnit"]
@@ -198,7 +198,7 @@ impl Measuring<'_> {
             .iter()
             .map(|variable| variable.split('=').next().unwrap_or_default().to_owned())
             .collect();
-        let container = Cgroup::of_this_container();
+        let container = Cgroup::for_this_container();
         MadeWith {
             k6_version: self.test.script.k6_version.clone(),
             script: self.test.script.file_name.clone(),

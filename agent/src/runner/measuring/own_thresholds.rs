@@ -105,7 +105,7 @@ impl MeasuringPlan {
             let kind = self.known_metrics.kind(&selection.metric);
             if !matches!(kind, Some(Kind::Counter | Kind::Gauge))
                 && let Some(condition) = Condition::parse(expression)
-                && let Some(rule) = TallyRule::of(&condition)
+                && let Some(rule) = TallyRule::for_condition(&condition)
             {
                 tallied.push(TalliedThreshold::new(selection.clone(), expression.clone(), rule));
             }

@@ -36,12 +36,14 @@ impl FromStr for StopCondition {
             seconds = duration.as_secs_f64().ceil() as u32;
             threshold.expression = expression.trim().to_owned();
         }
-        Ok(Self { judged: Judged::of(&threshold)?, threshold, seconds })
+        Ok(Self { judged: Judged::from_threshold(&threshold)?, threshold, seconds })
     }
 }
 
 impl Judged {
-    fn of(AddedThreshold { metric, expression }: &AddedThreshold) -> Result<Self, String> {
+    fn from_threshold(
+        AddedThreshold { metric, expression }: &AddedThreshold,
+    ) -> Result<Self, String> {
         if !matches!(metric.as_str(), "http_req_failed" | "http_req_duration" | "http_reqs") {
             return Err(
                 "while a test runs, tminus knows only http_req_failed, http_req_duration and http_reqs, without \
@@ -59,7 +61,7 @@ impl Judged {
         if metric == "http_reqs" {
             return Ok(Self::RequestCount);
         }
-        let Some(rule) = TallyRule::of(&condition) else {
+        let Some(rule) = TallyRule::for_condition(&condition) else {
             return Err(format!(
                 "`{expression}` is not a limit on latencies: write it like p(95)<1000"
             ));

@@ -105,7 +105,7 @@ impl Life {
 
 impl History {
     /// Nothing goes wrong, except with these agents.
-    pub fn of(options: &str, agents: &[Life]) -> Self {
+    pub fn with_options(options: &str, agents: &[Life]) -> Self {
         Self {
             seed: None,
             options: options.to_owned(),
@@ -125,7 +125,7 @@ impl History {
         let random = &mut StdRng::seed_from_u64(seed);
         let agents = random_agents(random);
         let options = random_options(random, agents.len());
-        let mut history = Self { seed: Some(seed), ..Self::of(&options, &agents) };
+        let mut history = Self { seed: Some(seed), ..Self::with_options(&options, &agents) };
         history.latency = Duration::from_millis(one_of(random, &[7, 7, 7, 130, 410]));
         if random.random_bool(0.25) {
             let from = up_to(random, 10);
@@ -166,7 +166,7 @@ impl History {
         }
         let options =
             random_options(random, agents.len()) + one_of(random, &["", " --on-failure abort"]);
-        let mut history = Self { seed: Some(seed), ..Self::of(&options, &agents) };
+        let mut history = Self { seed: Some(seed), ..Self::with_options(&options, &agents) };
         history.replaces_pods = random.random_bool(0.6);
         history.script = Some(Script {
             tests,

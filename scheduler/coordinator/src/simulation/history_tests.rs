@@ -87,8 +87,10 @@ fn returned_codes(simulation: &Simulation) -> String {
 #[test]
 fn a_script_learns_what_became_of_its_tests() {
     let long = Life { load_takes: seconds(100), ..HEALTHY };
-    let one =
-        |agents: [Life; 2]| History { script: Some(Script::ONE_TEST), ..History::of("", &agents) };
+    let one = |agents: [Life; 2]| History {
+        script: Some(Script::ONE_TEST),
+        ..History::with_options("", &agents)
+    };
     let three = Script { tests: 3, pause: seconds(10), ..Script::ONE_TEST };
     let suite = |script, other| History { script: Some(script), ..one([HEALTHY, other]) };
     let killed = || vec![Scheduler { begins_at: Duration::ZERO, killed_at: Some(seconds(20)) }];
@@ -186,7 +188,7 @@ fn each_wait_ends_when_it_should() {
         ("", with_fault(LosesResult, 0), exit::INCOMPLETE, 2, 10..=11),
         ("", long, 0, 2, 106..=107),
     ] {
-        let simulation = simulate(&History::of(options, &[HEALTHY, other]));
+        let simulation = simulate(&History::with_options(options, &[HEALTHY, other]));
         let ending = &simulation.endings[0];
         let case = format!("{options} {other:?}");
         assert_eq!((ending.exit_code, count_loads(&simulation)), (code, loads), "{case}");
@@ -205,7 +207,8 @@ fn a_late_runner_makes_load_only_if_it_may_join() {
         ("--late join", false, LatePolicy::Join, 2),
     ] {
         let options = format!("--min-runners 1 --wait-for-others 0s {late}");
-        let history = History { is_warm_up, ..History::of(&options, &[long, ready_at(15)]) };
+        let history =
+            History { is_warm_up, ..History::with_options(&options, &[long, ready_at(15)]) };
         let simulation = simulate(&history);
         let plan = simulation.first_test().published.plan.as_ref();
         assert_eq!(plan.map(|plan| plan.late), Some(policy), "{late} {is_warm_up}");
@@ -219,14 +222,14 @@ fn a_runner_with_a_wrong_clock_is_named_in_the_plan_and_makes_no_load() {
     for seconds_ahead in [-3600, -3, 3, 3600] {
         let wrong = Life { clock_ahead: TimeDelta::seconds(seconds_ahead), ..HEALTHY };
         let options = "--min-runners 2 --wait-for-others 2s --late join";
-        let simulation = simulate(&History::of(options, &[wrong, HEALTHY, HEALTHY]));
+        let simulation = simulate(&History::with_options(options, &[wrong, HEALTHY, HEALTHY]));
         let plan = simulation.first_test().published.plan.as_ref();
         let plan = plan.expect("two runners are enough");
         assert_eq!(plan.wrong_clocks, [RunnerName::new("runner-0")], "{seconds_ahead}");
         assert_eq!((plan.runners, count_loads(&simulation)), (2, 2), "{seconds_ahead}");
         assert_eq!(simulation.endings[0].exit_code, exit::INCOMPLETE, "{seconds_ahead}");
 
-        let simulation = simulate(&History::of("", &[wrong, HEALTHY, HEALTHY]));
+        let simulation = simulate(&History::with_options("", &[wrong, HEALTHY, HEALTHY]));
         assert_eq!(simulation.first_test().published.plan, None, "{seconds_ahead}");
         assert_eq!(simulation.endings[0].exit_code, exit::NO_PLAN, "{seconds_ahead}");
     }
@@ -237,7 +240,8 @@ fn a_lost_runner_ends_the_others_only_if_the_user_wants_that() {
     let long = Life { load_takes: seconds(60), ..HEALTHY };
     for fault in [Fault::Killed, Fault::Silent] {
         for (options, goes_on) in [("", true), ("--on-lost abort", false)] {
-            let simulation = simulate(&History::of(options, &[long, with_fault(fault, 8)]));
+            let simulation =
+                simulate(&History::with_options(options, &[long, with_fault(fault, 8)]));
             let other = &simulation.first_test().agents[0];
             assert_eq!(other.has_made_whole_load, goes_on, "{fault:?} {options}");
         }
@@ -249,7 +253,8 @@ fn no_runner_is_lost_while_the_store_is_away() {
     // It goes away before the runners are ready, before the start time, or during the load.
     for (from, until, code) in [(0, 100, 0), (3, 100, 0), (8, 100, 0), (8, 5000, exit::NO_ACCESS)] {
         let store_is_away = seconds(from)..seconds(until);
-        let simulation = simulate(&History { store_is_away, ..History::of("", &[HEALTHY; 2]) });
+        let simulation =
+            simulate(&History { store_is_away, ..History::with_options("", &[HEALTHY; 2]) });
         assert_eq!(simulation.endings[0].exit_code, code, "{from} to {until}");
     }
 }
@@ -263,7 +268,8 @@ fn a_second_scheduler_can_replace_the_first_at_any_time() {
             Scheduler { begins_at: Duration::ZERO, killed_at: Some(killed_at) },
             Scheduler { begins_at: killed_at + seconds(1), killed_at: None },
         ];
-        let history = History { schedulers, ..History::of("--lead 1s", &[with_setup; 2]) };
+        let history =
+            History { schedulers, ..History::with_options("--lead 1s", &[with_setup; 2]) };
         let simulation = simulate(&history);
         assert_eq!(simulation.endings.len(), 1, "{killed_at:?}");
         assert_eq!(simulation.endings[0].exit_code, 0, "{killed_at:?}");
@@ -276,7 +282,10 @@ fn a_second_scheduler_ends_if_all_runners_are_silent_since_before() {
         Scheduler { begins_at: Duration::ZERO, killed_at: Some(seconds(8)) },
         Scheduler { begins_at: seconds(20), killed_at: None },
     ];
-    let history = History { schedulers, ..History::of("", &[with_fault(Fault::Silent, 8); 2]) };
+    let history = History {
+        schedulers,
+        ..History::with_options("", &[with_fault(Fault::Silent, 8); 2])
+    };
     let ending = &simulate(&history).endings[0];
     assert_eq!(ending.exit_code, exit::INCOMPLETE);
     for runner in &ending.tests[0].runners {
@@ -293,7 +302,10 @@ fn a_report_that_an_outage_held_up_does_not_shorten_the_lead() {
         let simulation = simulate(&History {
             latency: Duration::from_millis(410),
             store_is_away: Duration::from_millis(1336)..Duration::from_millis(until),
-            ..History::of("--min-runners 1 --wait-for-others 3s --lead 1s", &[ready_at(100), ready])
+            ..History::with_options(
+                "--min-runners 1 --wait-for-others 3s --lead 1s",
+                &[ready_at(100), ready],
+            )
         });
         assert_eq!(count_loads(&simulation), 1, "{until}");
     }
@@ -305,7 +317,8 @@ fn a_failed_runner_ends_the_others_only_if_the_user_wants_that() {
     for (options, goes_on) in
         [("", true), ("--on-failure continue", true), ("--on-failure abort", false)]
     {
-        let simulation = simulate(&History::of(options, &[long, with_fault(Fault::Fails, 8)]));
+        let simulation =
+            simulate(&History::with_options(options, &[long, with_fault(Fault::Fails, 8)]));
         assert_eq!(simulation.first_test().agents[0].has_made_whole_load, goes_on, "{options}");
     }
 }
@@ -313,7 +326,7 @@ fn a_failed_runner_ends_the_others_only_if_the_user_wants_that() {
 #[test]
 fn the_plan_has_the_longest_load_of_any_runner() {
     let long = Life { load_takes: seconds(60), ..HEALTHY };
-    let simulation = simulate(&History::of("", &[HEALTHY, long, HEALTHY]));
+    let simulation = simulate(&History::with_options("", &[HEALTHY, long, HEALTHY]));
     let plan = simulation
         .first_test()
         .published
@@ -328,7 +341,7 @@ fn an_evicted_pod_that_starts_with_its_replacement_is_extra_load() {
     let simulation = simulate(&History {
         script: Some(Script::ONE_TEST),
         replaces_pods: true,
-        ..History::of("--lead 25s", &[HEALTHY, with_fault(Fault::Evicted(30), 5)])
+        ..History::with_options("--lead 25s", &[HEALTHY, with_fault(Fault::Evicted(30), 5)])
     });
     assert_eq!(count_loads(&simulation), 3);
     assert!(simulation.endings[0].tests[0].warns_of_extra_load);
@@ -340,7 +353,7 @@ fn a_runner_that_is_cut_off_with_the_start_time_counts_towards_extra_load() {
     let simulation = simulate(&History {
         script: Some(Script::ONE_TEST),
         replaces_pods: true,
-        ..History::of("--lead 25s", &agents)
+        ..History::with_options("--lead 25s", &agents)
     });
     assert_eq!(count_loads(&simulation), 4);
     assert!(simulation.endings[0].tests[0].warns_of_extra_load);

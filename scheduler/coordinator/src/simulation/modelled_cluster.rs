@@ -145,7 +145,7 @@ impl Connection {
             pods,
             tests: numbers
                 .map(|number| Test {
-                    stage: history.stage().name.of_test(number),
+                    stage: history.stage().name.for_test(number),
                     ..Test::default()
                 })
                 .collect(),

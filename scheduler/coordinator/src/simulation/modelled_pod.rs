@@ -132,7 +132,7 @@ impl Pod {
             next_k6: tests
                 .get(1)
                 .and_then(report_in)
-                .map(|report| NextK6::of_report(&report)),
+                .map(|report| NextK6::from_report(&report)),
             ..Runner::new(&self.name, report, status)
         }
     }

@@ -111,14 +111,14 @@ fn is_like_one_k6(offsets: &Offsets, runners: &[Runner]) -> bool {
     }
     let with_offset = runners
         .iter()
-        .filter(|runner| offsets.of(&runner.name).is_some());
+        .filter(|runner| offsets.get(&runner.name).is_some());
     let mut scripts = BTreeSet::new();
     for (beat, with_this_beat) in group_by_beat(with_offset) {
         let is_only_beat_of_script = scripts.insert(beat.script);
         let first_arrivals: Vec<_> = with_this_beat
             .into_iter()
             .map(|(name, start_time)| {
-                start_time.saturating_add(offsets.of(name).unwrap_or_default())
+                start_time.saturating_add(offsets.get(name).unwrap_or_default())
             })
             .map(|first_arrival| first_arrival.as_nanos() as u64)
             .collect();
@@ -394,7 +394,7 @@ mod tests {
         ];
         for (runners, expected, has_note) in cases {
             let offsets = choose_offsets(&runners);
-            let milliseconds = |runner: &Runner| Some(offsets.of(&runner.name)?.as_millis());
+            let milliseconds = |runner: &Runner| Some(offsets.get(&runner.name)?.as_millis());
             assert_eq!(runners.iter().map(milliseconds).collect::<Vec<_>>(), expected);
             assert_eq!(notes_on_old_agents(&runners).len(), usize::from(has_note), "{expected:?}");
         }

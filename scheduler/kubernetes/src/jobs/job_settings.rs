@@ -61,7 +61,7 @@ impl Jobs {
         let mut settings = self.settings_of_job(member, of_command);
         let mut containers = member.stage_containers().into_iter();
         if let Some(container) =
-            containers.find(|container| container.stage() == Some(stage.of_container()))
+            containers.find(|container| container.stage() == Some(stage.for_container()))
             && let Ok(own) = container.settings()
             && own.miscounts_runners(&settings)
         {
@@ -111,7 +111,7 @@ impl Jobs {
     ) -> Vec<RunnerSettings> {
         let all_stages = self.stages_with_containers(member).into_iter();
         let remaining: Vec<_> = all_stages
-            .skip_while(|(stage, _)| stage.name != current.of_container())
+            .skip_while(|(stage, _)| stage.name != current.for_container())
             .collect();
         let image = remaining
             .first()

@@ -100,7 +100,7 @@ pub fn failed_probe(pod: &Pod, stage: &StageName, events: &Events) -> Option<Str
 /// The container that runs a stage.
 pub fn stage_container<'a>(pod: &'a Pod, stage: &StageName) -> Option<PodContainer<'a>> {
     let mut all = containers(pod.spec.as_ref()?).into_iter();
-    all.find(|container| container.stage() == Some(stage.of_container()))
+    all.find(|container| container.stage() == Some(stage.for_container()))
 }
 
 /// The status of a runner that has ended because the container of this name has.

@@ -24,7 +24,7 @@ pub fn exit_message(
     if let Some(mistake) = mistake_in_job(pod, container, code, message) {
         return Some(mistake);
     }
-    let meaning = ExitMeaning::of(code);
+    let meaning = ExitMeaning::from_code(code);
     let falls_back =
         container.spec.termination_message_policy.as_deref() == Some("FallbackToLogsOnError");
     let may_be_log = falls_back && meaning != ExitMeaning::Passed;

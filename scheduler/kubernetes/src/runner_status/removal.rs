@@ -115,7 +115,7 @@ pub fn has_failed_by_itself(pod: &Pod, is_being_removed: bool, had_failed: bool)
 
 fn is_end_by_signal(end: &ContainerStateTerminated) -> bool {
     let was_stopped = u8::try_from(end.exit_code).is_ok_and(|code| {
-        matches!(ExitMeaning::of(code), ExitMeaning::Interrupted | ExitMeaning::Killed)
+        matches!(ExitMeaning::from_code(code), ExitMeaning::Interrupted | ExitMeaning::Killed)
     });
     was_stopped && !is_out_of_memory(end)
 }

@@ -185,13 +185,13 @@ impl CommandResult {
         Self { name, findings, tests }
     }
 
-    pub fn of_suite(name: String, end: &SuiteEnd, tests: Vec<TestOfCommand>) -> Self {
+    pub fn for_suite(name: String, end: &SuiteEnd, tests: Vec<TestOfCommand>) -> Self {
         let judged: Vec<_> = tests.iter().map(|test| test.judged).collect();
         Self { name, findings: judge_suite(end, &judged), tests }
     }
 
     pub fn verdict(&self) -> Verdict {
-        Verdict::of_command(&self.findings)
+        Verdict::for_command(&self.findings)
     }
 
     /// Whether the files of the only test already have the command's verdict.

@@ -64,8 +64,8 @@ impl TestOfCommand {
     pub fn new(number: usize, script: String, has_gates: bool, end: TestEnd) -> Self {
         let verdict_of_end = match end {
             TestEnd::Run(summary) => summary.verdict(),
-            TestEnd::Search(search) => Verdict::of_search(search),
-            TestEnd::Error(error) => Verdict::Failed(ExitReason::of_error(error)),
+            TestEnd::Search(search) => Verdict::for_search(search),
+            TestEnd::Error(error) => Verdict::Failed(ExitReason::from_error(error)),
             TestEnd::Killed => Verdict::Failed(ExitReason::Runner(exit::SIGKILLED)),
         };
         let has_passed_gates = match end {

@@ -46,7 +46,7 @@ pub fn event_lines(summary: &Summary) -> Vec<Line> {
 
 /// The table of requests by load replaces the rises of single requests, which often name only the victims.
 pub fn shown_events(summary: &Summary) -> impl Iterator<Item = &TestEvent> {
-    let has_table = RequestsByLoad::of(summary).is_some();
+    let has_table = RequestsByLoad::new(summary).is_some();
     summary.events().filter(move |event| {
         let is_rise_of_one =
             matches!(event.trouble, Trouble::Slowing(_)) && event.request.is_some();

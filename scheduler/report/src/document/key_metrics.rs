@@ -52,7 +52,7 @@ pub fn key_metrics(summary: &Summary) -> Vec<KeyMetric> {
             .merged
             .live_metrics
             .protocols
-            .of(protocol)
+            .get(protocol)
             .failed_share()
         {
             let text = percent_text(share);

@@ -30,7 +30,7 @@ pub struct RequestsByLoad<'a> {
 
 impl<'a> RequestsByLoad<'a> {
     /// None if no request changed, or if there is only one, whose numbers the steps already have.
-    pub fn of(summary: &'a Summary) -> Option<Self> {
+    pub fn new(summary: &'a Summary) -> Option<Self> {
         let steps = &summary.steps;
         let courses = request_courses(steps);
         let first_changes: Vec<_> = courses
@@ -40,12 +40,18 @@ impl<'a> RequestsByLoad<'a> {
         if first_changes.is_empty() || courses.len() == 1 {
             return None;
         }
-        let peak_step = LoadLimit::of(steps).map(|limit| limit.peak);
+        let peak_step = LoadLimit::from_steps(steps).map(|limit| limit.peak);
         let peak = steps
             .iter()
             .position(|step| Some(step) == peak_step)
             .unwrap_or(0);
-        Some(Self { summary, courses, first_changes, peak, measure: LoadMeasure::of(steps) })
+        Some(Self {
+            summary,
+            courses,
+            first_changes,
+            peak,
+            measure: LoadMeasure::for_steps(steps),
+        })
     }
 
     pub fn changed(&self) -> &[RequestCourse<'a>] {
@@ -224,7 +230,7 @@ mod tests {
             "orders 500 500 600 1700 2500 3000 4000/20/1 5000 - 900",
         ];
         let summary = summary("✓1 ✓2 ✓3 ✓4 ✓5 ✓6 ✓7 ✗8 ✗9 ✓9→0", &rows);
-        let table = RequestsByLoad::of(&summary)
+        let table = RequestsByLoad::new(&summary)
             .expect("two changed")
             .short_table(80);
         let text = plain_text(&table_lines(&table, 80));

@@ -48,7 +48,7 @@ fn measured_parts(summary: &Summary) -> Vec<Part> {
     let charts = all_charts(summary);
     let mut parts = vec![Part::Charts(charts.first), Part::Table(steps_table(summary))];
     parts.extend(steps_sentence(&summary.steps, &summary.thresholds).map(Part::Lead));
-    if let Some(requests) = RequestsByLoad::of(summary) {
+    if let Some(requests) = RequestsByLoad::new(summary) {
         let whole = Box::new(requests.whole_table());
         let short = Box::new(requests.short_table(MARKDOWN_WIDTH));
         parts.push(Part::WideTable { whole, short });

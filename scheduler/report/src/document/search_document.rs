@@ -72,7 +72,7 @@ pub(crate) fn verdict_kind(search: &Search) -> VerdictKind {
         return VerdictKind::Unfinished;
     }
     match answer_mark(search) {
-        Mark::Good => Verdict::of_search(search).into(),
+        Mark::Good => Verdict::for_search(search).into(),
         Mark::Bad => VerdictKind::Failed,
         Mark::Unsure => VerdictKind::Unknown,
     }

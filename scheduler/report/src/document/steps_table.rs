@@ -44,7 +44,7 @@ fn conclusion(summary: &Summary) -> Option<String> {
         .into_iter()
         .collect();
     // Otherwise, the lack of that table would say that no request changed.
-    if RequestsByLoad::of(summary).is_none() {
+    if RequestsByLoad::new(summary).is_none() {
         sentences.extend(missing_names_text(summary));
     }
     (!sentences.is_empty()).then(|| sentences.join(" "))
@@ -70,7 +70,8 @@ fn row(step: &Step) -> Row {
 
 /// Of too many steps, the log keeps the first, the last, the peak, and those on both sides of a change of the mark.
 fn positions_in_log(steps: &[Step]) -> BTreeSet<usize> {
-    let Some(points) = TurningPoints::of(steps).filter(|_| steps.len() > STEPS_IN_LOG) else {
+    let Some(points) = TurningPoints::from_steps(steps).filter(|_| steps.len() > STEPS_IN_LOG)
+    else {
         return (0..steps.len()).collect();
     };
     let mut kept = BTreeSet::from([0, points.peak, steps.len() - 1]);

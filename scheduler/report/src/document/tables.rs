@@ -68,7 +68,7 @@ fn group_row(group: &RunnerGroup) -> Row {
     let mut cells = vec![name.clone(), started.to_string()];
     cells.extend(request_cells(&merged.all_requests));
     cells.push(merged.text("iterations", "count"));
-    Row::of_requests(Some(&merged.all_requests), cells)
+    Row::for_requests(Some(&merged.all_requests), cells)
 }
 
 /// The host that all requests have in common, which their names can do without.
@@ -105,7 +105,7 @@ fn request_row(name: String, row: &RequestRow) -> Row {
     let p99 = row.latency.map(|latency| latency.p99);
     let max = row.latency.map(|latency| latency.max);
     cells.extend([row.median(), row.p95(), p99, max].map(time_cell));
-    Row::of_requests(Some(row), cells)
+    Row::for_requests(Some(row), cells)
 }
 
 /// The thresholds. Failed ones come first, in the order in which they were missed.

@@ -69,7 +69,7 @@ fn cpu_cell(cpu: &UsageSeries) -> Option<String> {
 /// `2Mi → 43Mi of 64Mi`: the first and the highest reading of the pod that used the most, and its limit.
 fn memory_cell(memory: &UsageSeries) -> Option<String> {
     let peak = memory.peak()?;
-    let first = memory.of_busiest_pod()?.first()?;
+    let first = memory.for_busiest_pod()?.first()?;
     let mut text = format!("{} → {}", memory_text(first.value), memory_text(peak.value));
     if let Some(limit) = peak.allowance.limit {
         text += &format!(" of {}", memory_text(limit));

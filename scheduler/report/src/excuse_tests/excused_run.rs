@@ -47,7 +47,7 @@ pub struct Shown {
 }
 
 impl Shown {
-    pub fn of(excuse: Excuse, failure: Option<&Failure>) -> Self {
+    pub fn new(excuse: Excuse, failure: Option<&Failure>) -> Self {
         let summary = summary(excuse, failure);
         let (verdict, file, suites) = match command(excuse, &summary) {
             Some(command) => (command.verdict(), command.summary_file(), command.suites()),
@@ -87,7 +87,7 @@ fn command(excuse: Excuse, summary: &Summary) -> Option<CommandResult> {
         Excuse::CommandDropsCode => {
             Some(CommandResult::new(String::new(), CommandEnd::Exited(0), None, tests, None))
         }
-        Excuse::SuiteDropsCode => Some(CommandResult::of_suite(
+        Excuse::SuiteDropsCode => Some(CommandResult::for_suite(
             String::new(),
             &SuiteEnd { started: 1, ..SuiteEnd::default() },
             tests,

@@ -57,7 +57,7 @@ pub fn all_charts(summary: &Summary) -> PageCharts {
     others.extend(target_charts(target, timeline));
     others.extend(charts_by_script(summary, timeline));
     let mut below_table = Vec::new();
-    match RequestsByLoad::of(summary) {
+    match RequestsByLoad::new(summary) {
         Some(table) => below_table.extend(latency_by_request(summary, timeline, table.changed())),
         None => others.extend(latency_by_request(summary, timeline, &[])),
     }
@@ -134,7 +134,7 @@ fn latency_chart(summary: &Summary, timeline: &Timeline, marks: Vec<Mark>) -> Ch
     Chart {
         limits,
         marks,
-        ..Chart::of_requests(title, timeline, lines, duration_text)
+        ..Chart::for_requests(title, timeline, lines, duration_text)
     }
 }
 
@@ -165,10 +165,10 @@ fn charts_by_script(summary: &Summary, whole_test: &Timeline) -> [Chart; 2] {
     let title = "95th percentile by script";
     let latency = Chart {
         limits: limits_of_scripts,
-        ..Chart::of_requests(title, whole_test, latency_lines, duration_text)
+        ..Chart::for_requests(title, whole_test, latency_lines, duration_text)
     };
     let title = "Finished requests per second by script";
-    let requests = Chart::of_requests(title, whole_test, request_lines, number_text);
+    let requests = Chart::for_requests(title, whole_test, request_lines, number_text);
     [latency, requests]
 }
 
@@ -216,7 +216,7 @@ fn latency_by_request(
         line.name = without_origin(&line.name, origin.as_deref());
     }
     let title = "95th percentile by request";
-    Some(Chart { limits, ..Chart::of_requests(title, timeline, lines, duration_text) })
+    Some(Chart { limits, ..Chart::for_requests(title, timeline, lines, duration_text) })
 }
 
 /// The horizontal lines for the thresholds that belong in a chart.
@@ -271,7 +271,7 @@ fn messages(timeline: &Timeline) -> Option<Chart> {
             Some(interval.messages.received as f64 / seconds)
         }),
     ];
-    Some(Chart::of_requests("Messages per second", timeline, lines, number_text))
+    Some(Chart::for_requests("Messages per second", timeline, lines, number_text))
 }
 
 fn requests(timeline: &Timeline, marks: Vec<Mark>) -> Chart {
@@ -281,7 +281,7 @@ fn requests(timeline: &Timeline, marks: Vec<Mark>) -> Chart {
         line("all", BLUE, timeline, |interval| Some(interval.requests as f64 / seconds)),
     ];
     let title = "Finished requests per second";
-    Chart { marks, ..Chart::of_requests(title, timeline, lines, number_text) }
+    Chart { marks, ..Chart::for_requests(title, timeline, lines, number_text) }
 }
 
 /// The planned load in the middle of each interval. None if no such load is planned.

@@ -15,7 +15,7 @@ const COMMIT_DIGITS: usize = 8;
 /// Renders the page from the runs of all tests, which must be sorted oldest first.
 pub fn render(runs: &[PastRun]) -> String {
     let body = html! {
-        @for test in TestHistory::of_each_test(runs) { (draw_test(&test)) }
+        @for test in TestHistory::for_all_tests(runs) { (draw_test(&test)) }
     };
     let is_unfinished = false;
     page("Load tests over time", is_unfinished, &body)

@@ -121,7 +121,7 @@ impl Chart {
     }
 
     /// A chart of latencies or rates, in which the end of a stall is a spike.
-    pub fn of_requests(
+    pub fn for_requests(
         title: &str,
         timeline: &Timeline,
         lines: Vec<Line>,

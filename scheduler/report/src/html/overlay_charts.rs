@@ -75,7 +75,7 @@ fn chart(
         seconds_per_value,
         number_of_values,
         skipped_seconds: runs.after.file.skipped().as_secs_f64(),
-        ..Chart::of_requests(title, &Timeline::default(), lines, label)
+        ..Chart::for_requests(title, &Timeline::default(), lines, label)
     };
     chart.draw(None)
 }

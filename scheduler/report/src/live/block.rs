@@ -176,9 +176,9 @@ fn charts(view: &LiveView, columns: usize) -> Vec<Line> {
 
 /// The failing and the busiest requests. Empty if there is no room for any.
 fn requests(view: &LiveView, room: Window) -> Vec<Line> {
-    let all = RequestTotals::of_all_runners(view.outcome);
+    let all = RequestTotals::for_all_runners(view.outcome);
     let origin = shared_origin(all.iter().map(|row| row.name.as_str()));
-    let mut runners = view.outcome.reported.of_all();
+    let mut runners = view.outcome.reported.all_runners();
     let are_all_known = runners.all(|(_runner, metrics)| !metrics.highlights.has_other_requests);
     // The heading needs a row, and so does the remark that there are more.
     let fits_whole = are_all_known && all.len() <= MOST_REQUESTS && all.len() < room.rows;

@@ -63,7 +63,7 @@ impl NewsDesk {
         let highlights = || {
             outcome
                 .reported
-                .of_all()
+                .all_runners()
                 .map(|(_runner, metrics)| &metrics.highlights)
         };
         let mut problems: Vec<_> = highlights()

@@ -15,11 +15,11 @@ pub struct RequestTotals {
 
 impl RequestTotals {
     /// Failing requests come first, and then the busiest.
-    pub fn of_all_runners(outcome: &Outcome) -> Vec<Self> {
+    pub fn for_all_runners(outcome: &Outcome) -> Vec<Self> {
         let mut sums: BTreeMap<&String, Interval> = BTreeMap::new();
         let mut shortened_lists = Vec::new();
         let mut has_unlisted_runner = false;
-        for (_runner, metrics) in outcome.reported.of_all() {
+        for (_runner, metrics) in outcome.reported.all_runners() {
             let listed = &metrics.highlights.requests;
             for (name, totals) in listed {
                 sums.entry(name).or_default().add_other_runner(totals);

@@ -26,7 +26,7 @@ pub fn runner_lines<'a>(
     let mut short_of_cpu = Vec::new();
     for (runner, finding) in findings {
         if let RunnerFinding::Remark(remark) = finding
-            && Shortage::of_sentence(remark).is_some_and(Shortage::is_of_cpu)
+            && Shortage::from_sentence(remark).is_some_and(Shortage::is_of_cpu)
         {
             short_of_cpu.push((runner, remark.as_str()));
         } else if let Some(text) = text(finding, known_code) {
@@ -45,7 +45,7 @@ pub fn runner_lines<'a>(
 /// Whether the finding's text continues a sentence that begins with the runner's name.
 fn is_predicate(finding: &RunnerFinding) -> bool {
     match finding {
-        RunnerFinding::Remark(remark) => Shortage::of_sentence(remark).is_some(),
+        RunnerFinding::Remark(remark) => Shortage::from_sentence(remark).is_some(),
         RunnerFinding::Overloaded { .. } | RunnerFinding::HasMostFailures { .. } => true,
         _ => false,
     }

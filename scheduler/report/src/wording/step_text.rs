@@ -47,7 +47,7 @@ fn at_load_text(step: &Step) -> String {
 
 /// For the verdict. None if the first steps have too few samples to tell.
 pub fn held_load_text(steps: &[Step]) -> Option<String> {
-    let limit = LoadLimit::of(steps)?;
+    let limit = LoadLimit::from_steps(steps)?;
     if let Some(held) = limit.held() {
         return Some(format!("the load that held was {}", step_load_text(held)));
     }
@@ -89,7 +89,7 @@ fn next_load_text(step: &Step, previous: &Step) -> String {
 
 /// `checks rate>0.99 held at 30 iter./s, and was missed at 45.` None if there is nothing to say of any load.
 pub fn steps_sentence(steps: &[Step], thresholds: &[Threshold]) -> Option<String> {
-    let points = TurningPoints::of(steps)?;
+    let points = TurningPoints::from_steps(steps)?;
     let held = points.highest_held.map(|position| &steps[position]);
     let mut sentences = Vec::new();
     match points.missed {
@@ -109,7 +109,7 @@ pub fn steps_sentence(steps: &[Step], thresholds: &[Threshold]) -> Option<String
 
 /// What the highest load that held, and the miss above it, leave unsaid about the limit.
 fn range_text(steps: &[Step]) -> Option<String> {
-    match LoadLimit::of(steps)?.range {
+    match LoadLimit::from_steps(steps)?.range {
         LimitRange::Between { low, first_given_way, high, .. } if first_given_way != high => {
             let how = if first_given_way.holds == Some(false) {
                 "was missed first"

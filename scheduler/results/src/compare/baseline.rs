@@ -122,7 +122,7 @@ impl Baselines {
             }
             return runs.into();
         }
-        let is_of_others = |run: &Baseline| TestId::of_file(&run.file).has_other_scripts(test);
+        let is_of_others = |run: &Baseline| TestId::from_file(&run.file).has_other_scripts(test);
         if has_gate
             || runs
                 .iter()
@@ -149,7 +149,7 @@ pub fn counterparts(runs: &[Baseline], test: &TestId) -> Vec<Baseline> {
 pub fn with_identities(runs: &[Baseline]) -> Vec<(&Baseline, TestId)> {
     let mut all: Vec<_> = runs
         .iter()
-        .map(|run| (run, TestId::of_file(&run.file)))
+        .map(|run| (run, TestId::from_file(&run.file)))
         .collect();
     all.sort_by_key(|(run, _test)| run.file.tminus.start_at);
     add_missing_orders(all.iter_mut().map(|(_run, test)| test).collect());
@@ -202,7 +202,7 @@ impl Baseline {
 
     /// Whether another test came before it in its suite.
     pub fn is_further_test(&self) -> bool {
-        TestId::of_file(&self.file).number > 1
+        TestId::from_file(&self.file).number > 1
     }
 
     pub fn name(&self) -> &str {

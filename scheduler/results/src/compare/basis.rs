@@ -20,12 +20,12 @@ pub struct StressTest<'a> {
 }
 
 pub fn basis<'a>(now: &'a SummaryFile, before: &[&'a SummaryFile]) -> Basis<'a> {
-    let Some(new) = StressTest::of(now) else {
+    let Some(new) = StressTest::from_run(now) else {
         return Basis::Totals;
     };
     let mut tests: Vec<_> = before
         .iter()
-        .filter_map(|run| StressTest::of(run))
+        .filter_map(|run| StressTest::from_run(run))
         .collect();
     tests.retain(|old| may_have_same_load(old.run, now));
     tests.retain(|old| old.is_comparable_by_limit(&new) || new.is_comparable_by_limit(old));
@@ -39,7 +39,7 @@ pub fn basis<'a>(now: &'a SummaryFile, before: &[&'a SummaryFile]) -> Basis<'a> 
 
 impl<'a> StressTest<'a> {
     /// An outage in which no load held shows no limit, and is compared by its failures.
-    fn of(run: &'a SummaryFile) -> Option<Self> {
+    fn from_run(run: &'a SummaryFile) -> Option<Self> {
         Self::even_of_outage(run).filter(|test| test.limit.held().is_some() || !run.is_outage())
     }
 
@@ -100,7 +100,7 @@ pub fn load_limit(run: &SummaryFile) -> Option<LoadLimit<'_>> {
     let all = &run.tminus.run.steps;
     let steps = &all[..=all.iter().rposition(has_run)?];
     if is_judged(run) {
-        LoadLimit::of(steps)
+        LoadLimit::from_steps(steps)
     } else {
         LoadLimit::without_thresholds(steps)
     }

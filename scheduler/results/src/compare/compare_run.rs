@@ -129,7 +129,7 @@ fn doubts(runs: &ComparedRuns, rows: &[Difference]) -> Vec<ComparisonFinding> {
     let change = conclude(rows).map(|conclusion| conclusion.change);
     let mut findings = Vec::new();
     if change != Some(Change::Worse)
-        && let Ending::Down { from, .. } = Ending::of(runs.now)
+        && let Ending::Down { from, .. } = Ending::from_run(runs.now)
     {
         findings.push(ComparisonFinding::EndedDown { second: from, has_gate });
     }

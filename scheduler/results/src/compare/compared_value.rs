@@ -140,9 +140,9 @@ impl ComparedValue {
             topic: Topic::Total,
             quantity,
             now: numbers.next()??,
-            before: EarlierValues::of(numbers.flatten().collect())?,
+            before: EarlierValues::new(numbers.flatten().collect())?,
             samples: f64::INFINITY,
-            margin: Some(Margin::of(SMALLEST_FACTOR)),
+            margin: Some(Margin::new(SMALLEST_FACTOR)),
             rank: Rank::OnlyShown,
             false_gain: None,
             false_loss: None,
@@ -225,7 +225,7 @@ impl Margin {
     /// For one request among many, which has too few samples to show a smaller change.
     pub const JUMP: Self = Self { factor: SLOW_FACTOR, distance: NOTICEABLE_MS };
 
-    pub fn of(factor: f64) -> Self {
+    pub fn new(factor: f64) -> Self {
         Self { factor, distance: 0.0 }
     }
 
@@ -236,7 +236,7 @@ impl Margin {
     }
 
     /// Two runs against a nearby target differ by less than 1 ms, but easily by more than the factors.
-    pub fn of_time(factor: f64) -> Self {
+    pub fn for_time(factor: f64) -> Self {
         Self { factor, distance: 1.0 }
     }
 }

@@ -36,7 +36,7 @@ pub fn conclude(rows: &[Difference]) -> Option<Conclusion> {
             && row.change * fact.change > 0.0
     };
     Some(Conclusion {
-        change: Change::of(fact),
+        change: Change::from_difference(fact),
         fact: fact.clone(),
         held_load: deciding.and(rows.iter().find(supports_fact)).cloned(),
         opposite: changed
@@ -69,7 +69,7 @@ impl Conclusion {
 }
 
 impl Change {
-    pub fn of(difference: &Difference) -> Self {
+    pub fn from_difference(difference: &Difference) -> Self {
         match difference.meaning {
             Meaning::Worse => Self::Worse,
             Meaning::Better => Self::Better,

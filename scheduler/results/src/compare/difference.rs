@@ -136,7 +136,11 @@ mod tests {
         let value = ComparedValue {
             is_judged: quantity != Other,
             rank: if quantity == Other { Rank::OnlyShown } else { Rank::Time },
-            margin: Some(if quantity == Time { Margin::of_time(1.3) } else { Margin::of(1.1) }),
+            margin: Some(if quantity == Time {
+                Margin::for_time(1.3)
+            } else {
+                Margin::new(1.1)
+            }),
             ..ComparedValue::new("a", "b", quantity, numbers).expect("there are earlier runs")
         };
         classify(value, Some(Gate { allowed_change: limit, runs_needed: 1 }))

@@ -21,7 +21,7 @@ pub enum Ending {
 }
 
 impl Ending {
-    pub fn of(run: &SummaryFile) -> Self {
+    pub fn from_run(run: &SummaryFile) -> Self {
         let fields = &run.tminus.run;
         let Some(end) = fields.steps.last().map(|step| step.to) else {
             return Self::Unclear;

@@ -37,7 +37,7 @@ impl From<EarlierValues> for [f64; 3] {
 
 impl EarlierValues {
     /// None without values.
-    pub(super) fn of(all: Vec<f64>) -> Option<Self> {
+    pub(super) fn new(all: Vec<f64>) -> Option<Self> {
         let middle = median(&all);
         let deviations: Vec<_> = all.iter().map(|value| (value - middle).abs()).collect();
         Some(Self {

@@ -19,12 +19,12 @@ use time_values::{main_times, times_of_parts};
 
 pub fn values(runs: &ComparedRuns, basis: &Basis) -> Vec<ComparedValue> {
     match basis {
-        Basis::Totals => of_totals(runs),
-        Basis::Limits(tests) => of_limits(runs, tests),
+        Basis::Totals => values_for_totals(runs),
+        Basis::Limits(tests) => values_for_limits(runs, tests),
     }
 }
 
-fn of_totals(runs: &ComparedRuns) -> Vec<ComparedValue> {
+fn values_for_totals(runs: &ComparedRuns) -> Vec<ComparedValue> {
     let mut values: Vec<_> = answers(runs).into_iter().collect();
     values.extend(hangs(runs));
     values.extend(failed_requests(runs));
@@ -39,7 +39,7 @@ fn of_totals(runs: &ComparedRuns) -> Vec<ComparedValue> {
     in_order(values)
 }
 
-fn of_limits(runs: &ComparedRuns, tests: &[StressTest]) -> Vec<ComparedValue> {
+fn values_for_limits(runs: &ComparedRuns, tests: &[StressTest]) -> Vec<ComparedValue> {
     let mut values = limit_values(tests);
     // A ramp that gets further may hang at a load that the other never had, so capacity decides first.
     values.extend(hangs(runs).map(|count| ComparedValue { rank: Rank::Time, ..count }));

@@ -153,7 +153,7 @@ fn failures_by_name(requests: &Requests, burst: &Range<usize>, is_elsewhere: &[b
     for series in &requests.by_name {
         let usual_part = sum_where(&series.requests, is_elsewhere) / all_elsewhere;
         let is_reaction = series.requests_in(burst) > REACTION_FACTOR * usual_part * all_in_burst;
-        let own = Failures::of(series, burst, is_elsewhere);
+        let own = Failures::new(series, burst, is_elsewhere);
         // A failing request gets more frequent too, if the script repeats it.
         if !is_reaction || own.are_far_too_many() {
             sum.seen += own.seen;
@@ -169,7 +169,7 @@ fn failures_without_names(
     burst: &Range<usize>,
     is_elsewhere: &[bool],
 ) -> Failures {
-    let mut failures = Failures::of(&requests.all, burst, is_elsewhere);
+    let mut failures = Failures::new(&requests.all, burst, is_elsewhere);
     let burst_share = failures.seen / requests.all.requests_in(burst).max(1.0);
     for totals in requests.totals_of_frequent_names() {
         if totals.failed_share() >= 0.75 * burst_share {
@@ -180,7 +180,7 @@ fn failures_without_names(
 }
 
 impl Failures {
-    fn of(series: &RequestSeries, burst: &Range<usize>, is_elsewhere: &[bool]) -> Self {
+    fn new(series: &RequestSeries, burst: &Range<usize>, is_elsewhere: &[bool]) -> Self {
         // Begin with two failures, so that a name that is rare elsewhere counts as one that may always fail.
         let failed = 2.0 + sum_where(&series.failed, is_elsewhere);
         let requests = 2.0 + sum_where(&series.requests, is_elsewhere);

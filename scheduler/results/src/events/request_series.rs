@@ -51,9 +51,9 @@ impl<'a> Requests<'a> {
             .collect();
         let by_name: Vec<_> = names
             .into_iter()
-            .map(|name| RequestSeries::of_name(name, timeline))
+            .map(|name| RequestSeries::for_name(name, timeline))
             .collect();
-        let all = RequestSeries::of_all(timeline);
+        let all = RequestSeries::for_all(timeline);
         let named_requests: f64 = by_name.iter().flat_map(|series| &series.requests).sum();
         let named_failures: f64 = by_name.iter().flat_map(|series| &series.failed).sum();
         let are_all_named = named_requests >= NAMED_SHARE * all.requests.iter().sum::<f64>();
@@ -111,7 +111,7 @@ impl<'a> Requests<'a> {
 }
 
 impl<'a> RequestSeries<'a> {
-    fn of_all(timeline: &Timeline) -> Self {
+    fn for_all(timeline: &Timeline) -> Self {
         let intervals = || timeline.intervals.iter();
         Self {
             name: None,
@@ -125,7 +125,7 @@ impl<'a> RequestSeries<'a> {
         }
     }
 
-    fn of_name(name: &'a str, timeline: &Timeline) -> Self {
+    fn for_name(name: &'a str, timeline: &Timeline) -> Self {
         let latencies: Vec<_> = timeline
             .intervals
             .iter()

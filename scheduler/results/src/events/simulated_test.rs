@@ -78,7 +78,7 @@ impl SimulatedTest {
         for (second, interval) in &simulation.seconds {
             simulation.live.timeline.add(*second, interval);
         }
-        LiveMetrics::of_all([&simulation.live].into_iter())
+        LiveMetrics::from_runners([&simulation.live].into_iter())
     }
 
     /// The rules look only at its form, and not at its height.

@@ -49,7 +49,7 @@ struct Watched<'a> {
 
 pub fn find_stalls(requests: &Requests, scenarios: &[Scenario]) -> Vec<TestEvent> {
     let timeline = requests.timeline;
-    let mut gaps = Successes::of(timeline).gaps();
+    let mut gaps = Successes::from_timeline(timeline).gaps();
     // Responses run out at the end of any test, and the slowest come last.
     gaps.retain(|gap| {
         !gap.is_last
@@ -162,7 +162,7 @@ fn has_hung_iterations(scenarios: &[Scenario], gap: &Gap) -> bool {
 }
 
 impl Successes {
-    fn of(timeline: &Timeline) -> Self {
+    fn from_timeline(timeline: &Timeline) -> Self {
         if timeline.successes_by_second.is_empty() {
             let counts = timeline
                 .intervals

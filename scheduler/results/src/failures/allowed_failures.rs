@@ -23,7 +23,7 @@ pub enum FailureAllowance {
 }
 
 impl FailureAllowance {
-    pub fn of(metric: &str, expression: &str) -> Self {
+    pub fn from_threshold(metric: &str, expression: &str) -> Self {
         let can_fail = Condition::parse(expression)
             .is_some_and(|condition| !condition.holds(0.0) || !condition.holds(1.0));
         if can_fail {
@@ -38,7 +38,7 @@ impl FailureAllowance {
 
 impl Threshold {
     pub(crate) fn allowance(&self) -> FailureAllowance {
-        FailureAllowance::of(&self.metric, &self.expression)
+        FailureAllowance::from_threshold(&self.metric, &self.expression)
     }
 }
 
@@ -115,7 +115,11 @@ mod tests {
             ("checks", "rate>0.9", FailureAllowance::Limit),
             ("checks", "rate>=0", FailureAllowance::Waiver),
         ] {
-            assert_eq!(FailureAllowance::of(metric, expression), expected, "{metric} {expression}");
+            assert_eq!(
+                FailureAllowance::from_threshold(metric, expression),
+                expected,
+                "{metric} {expression}"
+            );
         }
     }
 }

@@ -125,7 +125,7 @@ impl Summary {
 
 /// If the test reaches its peak several times, the overload ends with the last one.
 fn overload(steps: &[Step]) -> Result<Vec<&Step>, Unexcused> {
-    let LoadLimit { measure, peak, .. } = LoadLimit::of(steps).ok_or(Unexcused::NoLimit)?;
+    let LoadLimit { measure, peak, .. } = LoadLimit::from_steps(steps).ok_or(Unexcused::NoLimit)?;
     let mut above = steps_above_held_load(steps)?;
     let last_peak = above
         .iter()
@@ -136,7 +136,7 @@ fn overload(steps: &[Step]) -> Result<Vec<&Step>, Unexcused> {
 
 fn steps_above_held_load(steps: &[Step]) -> Result<Vec<&Step>, Unexcused> {
     let Some(LoadLimit { measure, range: LimitRange::Between { low, .. }, .. }) =
-        LoadLimit::of(steps)
+        LoadLimit::from_steps(steps)
     else {
         return Err(Unexcused::NoLimit);
     };

@@ -122,8 +122,8 @@ impl CommandFinding {
 }
 
 impl Verdict {
-    pub fn of_command(findings: &[CommandFinding]) -> Self {
-        Self::of_severities(findings.iter().map(CommandFinding::severity))
+    pub fn for_command(findings: &[CommandFinding]) -> Self {
+        Self::from_severities(findings.iter().map(CommandFinding::severity))
     }
 }
 
@@ -180,7 +180,7 @@ pub fn judge_suite(end: &SuiteEnd, tests: &[JudgedTest]) -> Vec<CommandFinding> 
     if end.was_stopped {
         findings.push(CommandFinding::Stopped("an abort".to_owned()));
     }
-    let verdict = Verdict::of_command(&findings);
+    let verdict = Verdict::for_command(&findings);
     for (runner, after) in &end.after_k6 {
         let finding = RunnerFinding::after_k6(after, verdict);
         findings.extend(finding.map(|finding| CommandFinding::Runner(runner.clone(), finding)));
@@ -198,7 +198,7 @@ pub fn judge_suite(end: &SuiteEnd, tests: &[JudgedTest]) -> Vec<CommandFinding> 
 
 /// The first failure gives the exit code, because later ones may be its effects. A user's abort never is.
 fn follows_failure(reason: ExitReason, earlier: &[CommandFinding]) -> bool {
-    Verdict::of_command(earlier).has_failed() && reason != ExitReason::Aborted
+    Verdict::for_command(earlier).has_failed() && reason != ExitReason::Aborted
 }
 
 /// What no single test shows. `wanted`: `--tests`.
@@ -262,7 +262,7 @@ mod tests {
             (1, vec![], Failed(ExitReason::Runner(1))),
         ] {
             let findings = judge_command(CommandEnd::Exited(code), None, &tests);
-            assert_eq!(Verdict::of_command(&findings), expected, "{code} {tests:?}");
+            assert_eq!(Verdict::for_command(&findings), expected, "{code} {tests:?}");
         }
     }
 
@@ -272,7 +272,7 @@ mod tests {
         for (code, expected) in [(0, exit::WRONG_CONFIGURATION), (2, 2)] {
             let refusal = Some("it has a path".to_owned());
             let findings = judge_command(CommandEnd::Exited(code), refusal, &[passed]);
-            assert_eq!(Verdict::of_command(&findings).exit_code(), expected);
+            assert_eq!(Verdict::for_command(&findings).exit_code(), expected);
         }
     }
 
@@ -288,7 +288,7 @@ mod tests {
         ] {
             let tests = reasons.map(|reason| JudgedTest::new(Verdict::Failed(reason)));
             let findings = judge_suite(&SuiteEnd::default(), &tests);
-            assert_eq!(Verdict::of_command(&findings).exit_code(), code, "{reasons:?}");
+            assert_eq!(Verdict::for_command(&findings).exit_code(), code, "{reasons:?}");
         }
     }
 

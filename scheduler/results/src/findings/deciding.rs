@@ -5,13 +5,13 @@ use std::ptr;
 use crate::{ExitReason, Finding, RunnerFinding, Severity, Verdict};
 
 impl Verdict {
-    pub fn of_findings(findings: &[Finding]) -> Self {
-        Self::of_severities(findings_that_count(findings).map(Finding::severity))
+    pub fn from_findings(findings: &[Finding]) -> Self {
+        Self::from_severities(findings_that_count(findings).map(Finding::severity))
     }
 
     /// What `k6` returns to a script around it.
     pub fn for_scripts(findings: &[Finding]) -> Self {
-        Self::of_severities(findings_that_count(findings).map(|finding| match finding {
+        Self::from_severities(findings_that_count(findings).map(|finding| match finding {
             Finding::EarlierStage(earlier) if finding.is_failure() => {
                 Severity::Failure(Self::for_scripts(&earlier.findings).reason())
             }
@@ -24,7 +24,7 @@ impl Verdict {
 
 /// The first finding that is the reason for the exit code. None if that is 0.
 pub(crate) fn deciding_finding(findings: &[Finding]) -> Option<&Finding> {
-    let failure = Severity::Failure(Verdict::of_findings(findings).reason());
+    let failure = Severity::Failure(Verdict::from_findings(findings).reason());
     findings_that_count(findings).find(|finding| finding.severity() == failure)
 }
 
@@ -101,9 +101,9 @@ mod tests {
                 Failed(Runner(137)),
             ),
         ] {
-            assert_eq!(Verdict::of_findings(&findings), expected, "{findings:?}");
+            assert_eq!(Verdict::from_findings(&findings), expected, "{findings:?}");
             findings.reverse();
-            assert_eq!(Verdict::of_findings(&findings), expected, "{findings:?}");
+            assert_eq!(Verdict::from_findings(&findings), expected, "{findings:?}");
             assert_eq!(deciding_finding(&findings).is_some(), expected.has_failed());
         }
     }
@@ -115,7 +115,7 @@ mod tests {
             let killed = crate::samples::finished("a", 137, serde_json::json!({}));
             let outcome = model::Outcome { stop, ..crate::samples::outcome(vec![killed]) };
             let findings = crate::samples::summary(&outcome).findings;
-            assert_eq!(Verdict::of_findings(&findings).exit_code(), of_run);
+            assert_eq!(Verdict::from_findings(&findings).exit_code(), of_run);
             assert_eq!(Verdict::for_scripts(&findings).exit_code(), for_scripts);
         }
     }

@@ -223,7 +223,7 @@ impl Summary {
                 .scenarios
                 .iter()
                 .filter(|row| row.script.as_ref() == Some(&script.name));
-            if CompletedIterations::of(rows, None).is_none() {
+            if CompletedIterations::from_scenarios(rows, None).is_none() {
                 self.findings
                     .push(Finding::ScriptWithoutPlan(script.name.clone()));
             }

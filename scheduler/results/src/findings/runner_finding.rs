@@ -148,7 +148,7 @@ impl RunnerFinding {
             Self::DidNotStart { status, is_alone: true } | Self::Lost(Loss { status, .. }) => {
                 Severity::Failure(reason_of_missing_load(status))
             }
-            Self::Failed(end) => Severity::Failure(ExitReason::of_runner(end.code)),
+            Self::Failed(end) => Severity::Failure(ExitReason::for_runner(end.code)),
             Self::CommandFailed(end) => Severity::Failure(ExitReason::Runner(end.code)),
             Self::DidNotStart { is_alone: false, .. }
             | Self::Late { .. }
@@ -197,7 +197,7 @@ impl RunnerFinding {
 /// The runner's exit code, if it has one that says more than that its load is missing.
 fn reason_of_missing_load(status: &Status) -> ExitReason {
     match status {
-        Status::Ended(end) => ExitReason::Incomplete.or_worse(ExitReason::of_runner(end.code)),
+        Status::Ended(end) => ExitReason::Incomplete.or_worse(ExitReason::for_runner(end.code)),
         _ => ExitReason::Incomplete,
     }
 }

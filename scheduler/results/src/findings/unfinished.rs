@@ -40,7 +40,7 @@ pub fn add_partial_results(
     for name in names {
         let mut runner =
             UnfinishedRunner { name: name.clone(), has_partial_result: false, metrics: Vec::new() };
-        if let Some(so_far) = reported.of_runner(name)
+        if let Some(so_far) = reported.for_runner(name)
             && has_any_load(so_far)
         {
             let result = partial_result(name, so_far, are_requests_http);

@@ -34,7 +34,7 @@ pub struct Level {
 }
 
 impl Level {
-    fn of(values_of_all_runs: &[f64], runs: Range<usize>) -> Self {
+    fn new(values_of_all_runs: &[f64], runs: Range<usize>) -> Self {
         let values = &values_of_all_runs[runs.clone()];
         let middle = median(values);
         let distances: Vec<f64> = values.iter().map(|value| (value - middle).abs()).collect();
@@ -54,7 +54,7 @@ impl Level {
     pub fn is_unusual(&self, value: f64) -> bool {
         let distance = (value - self.median).abs();
         distance > UNUSUAL_DISTANCE_FACTOR * self.typical_distance
-            && Margin::of(SMALLEST_FACTOR).separates(value, self.median)
+            && Margin::new(SMALLEST_FACTOR).separates(value, self.median)
     }
 }
 
@@ -92,7 +92,7 @@ pub fn levels(values: &[f64]) -> Vec<Level> {
     while end > 0 {
         let runs = best[end].last_level.clone();
         end = runs.start;
-        levels.push(Level::of(values, runs));
+        levels.push(Level::new(values, runs));
     }
     levels.reverse();
     levels

@@ -44,10 +44,10 @@ impl Measure {
     pub(super) fn separates(&self, one: Reading, other: Reading) -> bool {
         let margin = match self {
             Self::HeldLoad(_) => return one.lies_above(other) || other.lies_above(one),
-            Self::Limit(_) | Self::Capacity => Margin::of(SMALLEST_FACTOR),
-            Self::MedianAtLightLoad => Margin::of_time(ROUGH_MEDIAN_FACTOR),
-            Self::Median | Self::P95 | Self::P95OfIterations => Margin::of_time(1.0 + MIN_CHANGE),
-            Self::RequestRate | Self::CompletedShare => Margin::of(1.0 + MIN_CHANGE),
+            Self::Limit(_) | Self::Capacity => Margin::new(SMALLEST_FACTOR),
+            Self::MedianAtLightLoad => Margin::for_time(ROUGH_MEDIAN_FACTOR),
+            Self::Median | Self::P95 | Self::P95OfIterations => Margin::for_time(1.0 + MIN_CHANGE),
+            Self::RequestRate | Self::CompletedShare => Margin::new(1.0 + MIN_CHANGE),
             Self::FailedShare => Margin { factor: SMALLEST_FACTOR, distance: SMALLEST_SHARE },
         };
         margin.separates(one.value, other.value)
@@ -57,12 +57,12 @@ impl Measure {
     pub(super) fn separates_one_run(&self, usual: Reading, run: Reading) -> bool {
         let is_capacity = matches!(self, Self::Limit(_) | Self::Capacity);
         let factor = if is_capacity { CAPACITY_FACTOR } else { THROUGHPUT_FACTOR };
-        self.separates(usual, run) && Margin::of(factor).separates(usual.value, run.value)
+        self.separates(usual, run) && Margin::new(factor).separates(usual.value, run.value)
     }
 }
 
 impl Reading {
-    fn of(value: f64) -> Self {
+    fn new(value: f64) -> Self {
         Self { value, up_to: None }
     }
 
@@ -93,7 +93,7 @@ pub(super) fn readings(runs: &[&PastRun]) -> Vec<Vec<(Measure, Reading)>> {
                     .into_iter()
                     .collect()
             } else if is_stress_test {
-                of_stress_test(run, lowest_limit)
+                stress_test_readings(run, lowest_limit)
             } else {
                 totals(run)
             }
@@ -101,20 +101,20 @@ pub(super) fn readings(runs: &[&PastRun]) -> Vec<Vec<(Measure, Reading)>> {
         .collect()
 }
 
-fn of_stress_test(run: &PastRun, lowest_limit: f64) -> Vec<(Measure, Reading)> {
+fn stress_test_readings(run: &PastRun, lowest_limit: f64) -> Vec<(Measure, Reading)> {
     let Some(test) = StressTest::even_of_outage(&run.file) else {
         return Vec::new();
     };
     let held = Reading { value: test.low, up_to: test.high.is_finite().then_some(test.high) };
     let mut all = vec![
-        (Measure::Capacity, Reading::of(test.limit.peak.good_per_second)),
+        (Measure::Capacity, Reading::new(test.limit.peak.good_per_second)),
         (Measure::HeldLoad(test.limit.measure), held),
     ];
     let light = light_requests(&test, lowest_limit);
     if let Some(median) = light.latency.med
         && !are_most(light.failed as f64 / light.requests as f64)
     {
-        all.push((Measure::MedianAtLightLoad, Reading::of(median)));
+        all.push((Measure::MedianAtLightLoad, Reading::new(median)));
     }
     all
 }
@@ -135,6 +135,6 @@ fn totals(run: &PastRun) -> Vec<(Measure, Reading)> {
     ];
     values
         .into_iter()
-        .filter_map(|(measure, value)| Some((measure, Reading::of(value?))))
+        .filter_map(|(measure, value)| Some((measure, Reading::new(value?))))
         .collect()
 }

@@ -38,7 +38,7 @@ pub struct LoadToCompare {
 }
 
 impl LoadToCompare {
-    pub fn of_stage(
+    pub fn for_stage(
         outcome: &Outcome,
         assessment: &Assessment,
         earlier_tests: &[EarlierTest],
@@ -115,7 +115,7 @@ impl PastRun {
         let test_name = file.tminus.subject.clone()?;
         Some(Self {
             start_at: file.tminus.start_at?,
-            test: TestId::of_file(&file),
+            test: TestId::from_file(&file),
             test_name,
             stage: file.tminus.stage.clone()?,
             exit_code: file.tminus.exit_code?,
@@ -124,12 +124,12 @@ impl PastRun {
     }
 
     /// One of k6's own summaries, which counts as an old run of the main stage.
-    pub(super) fn of_k6(mut file: SummaryFile) -> Self {
+    pub(super) fn from_k6_file(mut file: SummaryFile) -> Self {
         file.root_group = Value::Null;
         Self {
             start_at: DateTime::UNIX_EPOCH,
             test_name: String::new(),
-            test: TestId::of_file(&file),
+            test: TestId::from_file(&file),
             stage: protocol::MAIN.to_owned(),
             exit_code: file.tminus.exit_code.unwrap_or(0),
             file,
@@ -144,7 +144,7 @@ impl PastRun {
     /// Whether the Job or command with this name has run it, in this stage.
     pub fn is_of(&self, test_name: &str, stage: &str) -> bool {
         self.stage == stage
-            && TestId::of_file(&self.file)
+            && TestId::from_file(&self.file)
                 .has_same_owner(&TestId::new(test_name, &RunMetadata::default()))
     }
 
@@ -158,7 +158,7 @@ impl PastRun {
             .load
             .filter(|load| load.planned > 0.0)?;
         // Up to 0.10, the stored sum lacks the iterations that the planned end cut off.
-        let of_scenarios = CompletedIterations::of(&self.file.scenarios(), None);
+        let of_scenarios = CompletedIterations::from_scenarios(&self.file.scenarios(), None);
         let share = of_scenarios.map_or(0.0, CompletedIterations::made_share);
         Some(share.max(stored.made_share()))
     }
@@ -188,7 +188,7 @@ impl PastRun {
         {
             Some(Mismatch::MoreFailedRequests)
         } else if let Some(before) = self.made_share()
-            && let Some(now) = CompletedIterations::of(&load.scenarios, None)
+            && let Some(now) = CompletedIterations::from_scenarios(&load.scenarios, None)
             && before < now.made_share() - MAX_EXTRA_MISSING_SHARE
         {
             Some(Mismatch::FewerIterations)
@@ -210,7 +210,8 @@ impl PastRun {
             return is_same;
         }
         // k6's own files, and results up to 0.6.0, only have totals.
-        let planned = CompletedIterations::of(&load.scenarios, None).map(|load| load.planned);
+        let planned =
+            CompletedIterations::from_scenarios(&load.scenarios, None).map(|load| load.planned);
         let planned_before = self.file.tminus.run.load.map(|load| load.planned);
         let has_looping_vus = load
             .scenarios

@@ -42,7 +42,7 @@ pub enum HistoryEventKind {
 
 impl<'a> TestHistory<'a> {
     /// The test that ran last comes first. `runs`: oldest first.
-    pub fn of_each_test(runs: &'a [PastRun]) -> Vec<Self> {
+    pub fn for_all_tests(runs: &'a [PastRun]) -> Vec<Self> {
         let mut tests: Vec<Vec<&PastRun>> = Vec::new();
         for run in runs.iter().rev() {
             let fitting = tests.iter_mut().filter(|test| is_same_test(test[0], run));
@@ -216,7 +216,7 @@ fn is_capped_below(search: &LimitFields, other: &LimitFields) -> bool {
     else {
         return false;
     };
-    full_load < others && Margin::of(SMALLEST_FACTOR).separates(full_load, others)
+    full_load < others && Margin::new(SMALLEST_FACTOR).separates(full_load, others)
 }
 
 #[cfg(test)]
@@ -269,7 +269,7 @@ mod tests {
         ] {
             let nights = format!("40 40 40 40 40 {after_five_nights}");
             let runs: Vec<_> = nights.split(' ').map(night).collect();
-            let history = &TestHistory::of_each_test(&runs)[0];
+            let history = &TestHistory::for_all_tests(&runs)[0];
             let mut events = Vec::new();
             for HistoryEvent { kind, run, previous_run, .. } in history.events() {
                 events.push(format!("{kind:?} {previous_run}-{run}"));

@@ -56,7 +56,7 @@ impl TestId {
         }
     }
 
-    pub fn of_file(file: &SummaryFile) -> Self {
+    pub fn from_file(file: &SummaryFile) -> Self {
         let subject = file.tminus.subject.as_deref().unwrap_or_default();
         Self::new(subject, &file.tminus.tested.clone().unwrap_or_default())
     }

@@ -12,7 +12,7 @@ pub struct DroppedIterations {
 }
 
 impl DroppedIterations {
-    pub(crate) fn of<'a>(scenarios: impl IntoIterator<Item = &'a Scenario>) -> Self {
+    pub(crate) fn from_scenarios<'a>(scenarios: impl IntoIterator<Item = &'a Scenario>) -> Self {
         let mut sum = Self::default();
         for scenario in scenarios {
             // Scenarios that a runner cannot tell apart may be of both kinds, so their reason is unknown.
@@ -40,6 +40,6 @@ mod tests {
         let counted = Scenario { looping_vus: Some(1.0), ..unknown };
         let expected =
             DroppedIterations { without_free_vu: 7, while_adding_vus: 2, out_of_time: 9 };
-        assert_eq!(DroppedIterations::of([&unknown, &rate, &counted]), expected);
+        assert_eq!(DroppedIterations::from_scenarios([&unknown, &rate, &counted]), expected);
     }
 }

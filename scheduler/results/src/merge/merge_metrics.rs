@@ -81,7 +81,7 @@ fn vus_value(runners: &[&RunnerResult], statistic: &str) -> f64 {
     let of_all = sum(&metrics_with_samples(runners, "vus"), statistic);
     let live_metrics = runners.iter().filter_map(|runner| runner.live.as_ref());
     let timelines: Vec<_> = live_metrics.map(|live| &live.timeline).collect();
-    let timeline = Timeline::of_all(&timelines);
+    let timeline = Timeline::from_runners(&timelines);
     let vus_over_time = timeline.intervals.iter().map(|interval| interval.vus);
     // Agents of version 0.2 report no VUs over time.
     let peak = vus_over_time.filter(|vus| *vus > 0).max();
@@ -220,7 +220,7 @@ pub fn seconds_of_counters(runners: &[&RunnerResult]) -> f64 {
 pub fn merged_live_metrics(runners: &[&RunnerResult]) -> LiveMetrics {
     // `live` is None if the runner's k6 could not stream its metrics.
     let metrics = runners.iter().filter_map(|runner| runner.live.as_ref());
-    LiveMetrics::of_all(metrics)
+    LiveMetrics::from_runners(metrics)
 }
 
 /// k6's tree of groups and checks, with the counts of all runners added up.

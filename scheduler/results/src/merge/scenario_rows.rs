@@ -131,7 +131,7 @@ pub struct CompletedIterations {
 
 impl CompletedIterations {
     /// None if no scenario plans any.
-    pub fn of<'a>(
+    pub fn from_scenarios<'a>(
         scenarios: impl IntoIterator<Item = &'a ScenarioRow>,
         required_share: Option<f64>,
     ) -> Option<Self> {
@@ -176,7 +176,7 @@ impl PartOfLoad {
         iterations: CompletedIterations,
         rows: impl IntoIterator<Item = &'a ScenarioRow>,
     ) -> Self {
-        let dropped = DroppedIterations::of(rows.into_iter().map(|row| &row.load));
+        let dropped = DroppedIterations::from_scenarios(rows.into_iter().map(|row| &row.load));
         Self { name, iterations, dropped }
     }
 }
@@ -217,7 +217,7 @@ pub fn incomplete_parts(
         // A small scenario can also miss its plan by rounding.
         let has_lost_iterations =
             row.load.dropped > 0 || row.load.interrupted > row.load.cut_by_planned_end();
-        if let Some(iterations) = CompletedIterations::of([row], None)
+        if let Some(iterations) = CompletedIterations::from_scenarios([row], None)
             && !iterations.is_complete()
             && has_lost_iterations
         {
@@ -236,7 +236,7 @@ fn load_by_script(rows: &[ScenarioRow], required_share: Option<f64>) -> Vec<Part
             let own_rows = rows
                 .iter()
                 .filter(|row| row.script.as_ref() == Some(script));
-            let iterations = CompletedIterations::of(own_rows.clone(), required_share)?;
+            let iterations = CompletedIterations::from_scenarios(own_rows.clone(), required_share)?;
             Some(PartOfLoad::new(Some(script.clone()), iterations, own_rows))
         })
         .collect()
@@ -279,7 +279,7 @@ mod tests {
         ] {
             let rows = json!([row("browse", "a", 1000, 1000), small]);
             let rows: Vec<ScenarioRow> = serde_json::from_value(rows).expect("they are rows");
-            let total = CompletedIterations::of(&rows, Some(0.95));
+            let total = CompletedIterations::from_scenarios(&rows, Some(0.95));
             assert_eq!(names(incomplete_parts(&rows, total)), incomplete, "{rows:?}");
             assert_eq!(names(too_small_parts(&rows, total)), too_small, "{rows:?}");
         }
@@ -320,7 +320,7 @@ mod tests {
         ] {
             let results: Vec<_> = runners.iter().collect();
             let rows = scenario_rows(None, &results, wanted);
-            let load = CompletedIterations::of(&rows, None);
+            let load = CompletedIterations::from_scenarios(&rows, None);
             assert_eq!(load.map(|load| (load.planned, load.made)), expected, "{rows:?}");
         }
     }
@@ -356,7 +356,7 @@ mod tests {
                 load,
                 seconds_of_one_runner: None,
             };
-            let iterations = CompletedIterations::of([&row], None);
+            let iterations = CompletedIterations::from_scenarios([&row], None);
             assert_eq!(iterations.map(|iterations| iterations.made), Some(made), "{what}");
         }
     }

@@ -70,7 +70,7 @@ impl UsageSeries {
     }
 
     /// All readings of the pod that had the peak.
-    pub fn of_busiest_pod(&self) -> Option<&Vec<Reading>> {
+    pub fn for_busiest_pod(&self) -> Option<&Vec<Reading>> {
         let peak = self.peak()?;
         self.by_pod
             .values()
@@ -120,8 +120,8 @@ impl UsageSeries {
             .peak()
             .filter(|peak| peak.value >= BUSY_CORES || peak.is_at_limit())?;
         let is_busy = |reading: &&Reading| reading.value > peak.value / 2.0;
-        let busy_from = self.of_busiest_pod()?.iter().find(is_busy)?.from.max(0);
-        let busy_to = self.of_busiest_pod()?.iter().rfind(is_busy)?.to;
+        let busy_from = self.for_busiest_pod()?.iter().find(is_busy)?.from.max(0);
+        let busy_to = self.for_busiest_pod()?.iter().rfind(is_busy)?.to;
         let mut idle = 0;
         for readings in self.by_pod.values() {
             let mut seconds = 0;

@@ -16,14 +16,14 @@ use crate::{
 
 /// All but `EarlierStage`, whose severity is that stage's verdict.
 pub fn findings() -> Vec<(Finding, Severity)> {
-    let mut all = of_stage();
-    for (finding, severity) in of_runner() {
+    let mut all = stage_findings();
+    for (finding, severity) in runner_findings() {
         all.push((Finding::Runner("a".into(), finding), severity));
     }
     all
 }
 
-fn of_stage() -> Vec<(Finding, Severity)> {
+fn stage_findings() -> Vec<(Finding, Severity)> {
     let problem = StageProblem {
         error: text(),
         reason: NoQuorum,
@@ -112,7 +112,7 @@ fn of_stage() -> Vec<(Finding, Severity)> {
     ]
 }
 
-fn of_runner() -> Vec<(RunnerFinding, Severity)> {
+fn runner_findings() -> Vec<(RunnerFinding, Severity)> {
     let end = |code| RunnerEnd { code, reason: None, at: None };
     let not_started =
         |code, is_alone| RunnerFinding::DidNotStart { status: Status::Ended(end(code)), is_alone };

@@ -52,7 +52,7 @@ pub struct Bound {
 impl Search {
     /// The trial with the highest load that holds.
     pub fn best_trial(&self) -> Option<&Trial> {
-        let lower_bound = Bounds::of(&self.trials).low;
+        let lower_bound = Bounds::from_trials(&self.trials).low;
         // The lower bound may also be a trial that was too small to generate any load, which does not count.
         lower_bound.filter(|trial| trial.verdict == TrialVerdict::Holds)
     }
@@ -78,11 +78,11 @@ impl Search {
 
     /// The trial with the lowest load that does not hold.
     pub fn failed_trial(&self) -> Option<&Trial> {
-        Bounds::of(&self.trials).high
+        Bounds::from_trials(&self.trials).high
     }
 
     pub fn answer(&self) -> Answer {
-        let bounds = Bounds::of(&self.trials);
+        let bounds = Bounds::from_trials(&self.trials);
         let best_trial = self.best_trial();
         let failed_trial = bounds.high;
         let mut whole_load = None;

@@ -27,7 +27,7 @@ pub struct Bounds<'a> {
 
 impl<'a> Bounds<'a> {
     /// `trials`: in the order in which they ran. A later trial overrules earlier ones that contradict it.
-    pub fn of(trials: &'a [Trial]) -> Self {
+    pub fn from_trials(trials: &'a [Trial]) -> Self {
         let mut low_trials: Vec<&Trial> = Vec::new();
         let mut high_trials: Vec<&Trial> = Vec::new();
         for (index, trial) in trials.iter().enumerate() {

@@ -101,7 +101,7 @@ pub enum MissingRunner {
 }
 
 impl Measurements {
-    pub fn of(summary: &Summary) -> Self {
+    pub fn from_summary(summary: &Summary) -> Self {
         let value = |metric: &str, statistic: &str| summary.merged.value(metric, statistic);
         let scenarios: Vec<_> = summary.scenarios.iter().map(|row| row.load).collect();
         let sum =
@@ -118,7 +118,7 @@ impl Measurements {
         let dropped_for_new_vus = sum(|scenario| scenario.dropped_for_new_vus);
         let due = (iterations + interrupted + dropped).max(1.0);
         // The count by protocol includes the requests of setup().
-        let http = summary.merged.live_metrics.protocols.of(Protocol::Http);
+        let http = summary.merged.live_metrics.protocols.get(Protocol::Http);
         let has_requests = requests.requests > 0 && http.requests > 0;
         let served = |scenario: &Scenario| served(scenario, has_requests);
         let senders = with_tagged_requests(&scenarios, summary);
@@ -375,7 +375,7 @@ fn was_absent(row: &RunnerRow, summary: &Summary) -> bool {
 
 fn is_lost(row: &RunnerRow) -> bool {
     let was_stopped = match row.exit_code {
-        Some(code) => ExitMeaning::of(code).was_stopped(),
+        Some(code) => ExitMeaning::from_code(code).was_stopped(),
         // The runner no longer reports anything.
         None => true,
     };
@@ -394,7 +394,7 @@ mod tests {
     fn an_overloaded_runner_is_the_limit_even_if_a_threshold_failed() {
         let orders = json!({"orders": {"count": 9, "rate": 3, "thresholds": {"count<5": true}}});
         let outcome = samples::outcome(vec![samples::finished("a", exit::OVERLOADED, orders)]);
-        let measured = Measurements::of(&samples::summary(&outcome));
+        let measured = Measurements::from_summary(&samples::summary(&outcome));
         assert!(measured.failed_test.is_some());
         assert_eq!(measured.missing_runner, Some(MissingRunner::Overloaded));
     }
@@ -413,7 +413,7 @@ mod tests {
             let measured = measured.expect("it has a result");
             measured.cpu_use = Some(0.1);
             measured.shortages = shortages;
-            let measured = Measurements::of(&summary);
+            let measured = Measurements::from_summary(&summary);
             assert_eq!(measured.shortage, shortage);
             assert_eq!(measured.had_busy_neighbours, had_busy_neighbours);
         }
@@ -434,7 +434,7 @@ mod tests {
             let planned_seconds = Some(10.0);
             summary.scenarios[0].load =
                 Scenario { planned_seconds, end, requests, interrupted, ..Scenario::default() };
-            let measured = Measurements::of(&summary);
+            let measured = Measurements::from_summary(&summary);
             assert_eq!((measured.sent_rate, measured.rate), sent_and_served);
         }
     }

@@ -44,7 +44,7 @@ pub fn next_step(search: &Search, precision: f64) -> Step {
         return Step::TryAgain(last.part);
     }
 
-    let Bounds { low, high, .. } = Bounds::of(trials);
+    let Bounds { low, high, .. } = Bounds::from_trials(trials);
     let Some(low) = low else {
         return step_down(search, last, precision);
     };
@@ -100,7 +100,7 @@ fn smallest_step(search: &Search) -> f64 {
 /// because a large denominator costs k6 much time and memory.
 fn part_near(search: &Search, share: f64, precision: f64) -> LoadPart {
     match search.most_vus {
-        Some(vus) => LoadPart::of_vus((share * vus as f64).round(), vus),
+        Some(vus) => LoadPart::from_vus((share * vus as f64).round(), vus),
         None => LoadPart::near(share, precision / 10.0),
     }
 }

@@ -4,7 +4,7 @@ use super::Search;
 use crate::{Difference, Severity, Verdict};
 
 impl Verdict {
-    pub fn of_search(search: &Search) -> Self {
+    pub fn for_search(search: &Search) -> Self {
         let mut severities = vec![Severity::Failure(search.exit_reason())];
         let is_excused = search
             .difference
@@ -13,7 +13,7 @@ impl Verdict {
         if is_excused || !search.history_ruled_out.is_empty() {
             severities.push(Severity::Warning);
         }
-        Self::of_severities(severities)
+        Self::from_severities(severities)
     }
 }
 
@@ -27,8 +27,8 @@ mod tests {
     fn a_search_that_could_not_be_compared_is_amber() {
         let mut search =
             search_on(|load, _second| answers(load, if load < 100.0 { 10.0 } else { 900.0 }));
-        assert_eq!(Verdict::of_search(&search), Verdict::Passed);
+        assert_eq!(Verdict::for_search(&search), Verdict::Passed);
         search.history_ruled_out.push(Mismatch::OtherUnit);
-        assert_eq!(Verdict::of_search(&search), Verdict::Doubtful);
+        assert_eq!(Verdict::for_search(&search), Verdict::Doubtful);
     }
 }

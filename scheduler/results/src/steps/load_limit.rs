@@ -40,7 +40,7 @@ pub enum LimitRange<'a> {
 
 impl<'a> LoadLimit<'a> {
     /// None without steps, or if all of them fall.
-    pub fn of(steps: &'a [Step]) -> Option<Self> {
+    pub fn from_steps(steps: &'a [Step]) -> Option<Self> {
         Self::new(steps, |step| step.holds == Some(true))
     }
 
@@ -53,7 +53,7 @@ impl<'a> LoadLimit<'a> {
     }
 
     fn new(steps: &'a [Step], has_held: fn(&Step) -> bool) -> Option<Self> {
-        let measure = LoadMeasure::of(steps);
+        let measure = LoadMeasure::for_steps(steps);
         let loads: Vec<_> = steps.iter().filter(|step| !step.is_falling()).collect();
         let peak = first_highest(loads.iter().copied(), measure)?;
         Some(Self { measure, peak, range: LimitRange::new(&loads, measure, has_held) })
@@ -153,7 +153,7 @@ mod tests {
             ("✓2+ ✓1", "1.."),
             ("✓1 ✓50+", "50.."),
         ] {
-            assert_eq!(text(LoadLimit::of(&steps(marks))), expected, "{marks}");
+            assert_eq!(text(LoadLimit::from_steps(&steps(marks))), expected, "{marks}");
         }
     }
 

@@ -12,7 +12,7 @@ pub enum LoadMeasure {
 }
 
 impl LoadMeasure {
-    pub fn of(steps: &[Step]) -> Self {
+    pub fn for_steps(steps: &[Step]) -> Self {
         for measure in [Self::Rate, Self::Vus] {
             if measure.varies_in(steps) {
                 return measure;

@@ -19,7 +19,7 @@ pub fn add_doubts_to_old_steps(file: &mut SummaryFile) {
         .into_iter()
         .any(|(metric, expression)| {
             metric == "http_req_failed"
-                && FailureAllowance::of(metric, expression) == FailureAllowance::Limit
+                && FailureAllowance::from_threshold(metric, expression) == FailureAllowance::Limit
         });
     for step in &mut file.tminus.run.steps {
         let is_failing =

@@ -63,7 +63,7 @@ impl<'a> StepTimes<'a> {
 
     /// The parts of the ramp that leads to the plateau at this second. Empty if there is none, if it has usual steps, or
     /// if it is a jump, with less than a second for each part.
-    pub fn of_ramp_up_to(&self, second: f64) -> Vec<Range<f64>> {
+    pub fn for_ramp_up_to(&self, second: f64) -> Vec<Range<f64>> {
         let ends_there = |phase: &LoadPhase| phase.is_rising() && phase.time.end.ceil() == second;
         let Some(position) = self.phases.iter().position(ends_there) else {
             return Vec::new();

@@ -24,10 +24,10 @@ pub struct TurningPoints {
 
 impl TurningPoints {
     /// None without steps.
-    pub fn of(steps: &[Step]) -> Option<Self> {
+    pub fn from_steps(steps: &[Step]) -> Option<Self> {
         let missed_anywhere = steps.iter().position(is_missed);
         let with_errors = steps.iter().position(Step::has_unlimited_errors);
-        let Some(limit) = LoadLimit::of(steps) else {
+        let Some(limit) = LoadLimit::from_steps(steps) else {
             let only_falling =
                 Self { missed: missed_anywhere, doubted: with_errors, ..Self::default() };
             return (!steps.is_empty()).then_some(only_falling);

@@ -46,8 +46,8 @@ impl Pipeline {
     }
 
     /// Reads the pipeline from this process's environment variables. Empty outside a known build server.
-    pub fn of_environment() -> Self {
-        let mut pipeline = Self::of_variables(|name| env::var(name).ok());
+    pub fn from_environment() -> Self {
+        let mut pipeline = Self::from_variables(|name| env::var(name).ok());
         // A scripted Jenkins pipeline has no variable for its commit.
         if pipeline.address.is_some() && pipeline.commit.is_none() {
             pipeline.commit = checked_out_commit();
@@ -55,7 +55,7 @@ impl Pipeline {
         pipeline
     }
 
-    fn of_variables(read_variable: impl Fn(&str) -> Option<String>) -> Self {
+    fn from_variables(read_variable: impl Fn(&str) -> Option<String>) -> Self {
         let value_of = |name: &str| read_variable(name).filter(|value| !value.is_empty());
         // A scheduled build of Buildkite has `HEAD`.
         let commit = COMMIT_VARIABLES
@@ -136,8 +136,9 @@ mod tests {
             (vec![("HOME", "/root")], None, None),
         ] {
             let variables: std::collections::BTreeMap<_, _> = variables.into_iter().collect();
-            let found =
-                Pipeline::of_variables(|name| variables.get(name).map(|value| (*value).to_owned()));
+            let found = Pipeline::from_variables(|name| {
+                variables.get(name).map(|value| (*value).to_owned())
+            });
             assert_eq!((found.commit.as_deref(), found.address.as_deref()), (commit, address));
         }
     }

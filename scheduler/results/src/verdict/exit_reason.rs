@@ -66,7 +66,7 @@ impl ExitReason {
             | Self::NoQuorum => 3,
             Self::Aborted => 4,
             Self::Runner(code) => {
-                let was_killed = ExitMeaning::of(code) == ExitMeaning::Killed;
+                let was_killed = ExitMeaning::from_code(code) == ExitMeaning::Killed;
                 // If the runner was not killed, its k6 failed, which ranks with errors such as `WrongUsage`.
                 if was_killed { 5 } else { 3 }
             }
@@ -74,8 +74,8 @@ impl ExitReason {
     }
 
     /// What the exit code of one runner means for the run.
-    pub fn of_runner(code: u8) -> Self {
-        match ExitMeaning::of(code) {
+    pub fn for_runner(code: u8) -> Self {
+        match ExitMeaning::from_code(code) {
             ExitMeaning::Passed => Self::Passed,
             ExitMeaning::ThresholdFailed => Self::ThresholdFailed,
             ExitMeaning::Aborted => Self::Aborted,
@@ -89,10 +89,10 @@ impl ExitReason {
         }
     }
 
-    pub fn of_error(error: &Error) -> Self {
+    pub fn from_error(error: &Error) -> Self {
         match error {
             // This only wraps another error, to name the cluster in which it happened.
-            Error::InCluster { error, .. } => Self::of_error(error),
+            Error::InCluster { error, .. } => Self::from_error(error),
             Error::Usage(_) => Self::WrongUsage,
             Error::Agent { error: spawn_error, .. } => {
                 let was_found = spawn_error.kind() != ErrorKind::NotFound;
@@ -127,14 +127,14 @@ impl ExitReason {
     /// The exit reason for an error that prevented the start of a test stage, or ended it early.
     ///
     /// `had_start_time`: whether the runners already knew when to start.
-    pub fn of_stage(error: &Error, had_start_time: bool, runners: &[Runner]) -> Self {
+    pub fn for_stage(error: &Error, had_start_time: bool, runners: &[Runner]) -> Self {
         // With several clusters, an error is wrapped in one that names the cluster.
         let unwrapped_error = error.in_any_cluster();
         match unwrapped_error {
             // The runners were deleted with their Job, perhaps during the test.
             Error::JobDeleted(_) if had_start_time => Self::Incomplete,
-            Error::Impossible | Error::Stuck => Self::of_missing_quorum(runners),
-            _ => Self::of_error(unwrapped_error),
+            Error::Impossible | Error::Stuck => Self::for_missing_quorum(runners),
+            _ => Self::from_error(unwrapped_error),
         }
     }
 
@@ -142,7 +142,7 @@ impl ExitReason {
     ///
     /// If a runner failed by itself, the run ends with that runner's exit code. For instance, if k6 finds an error in
     /// the script, all runners end with the same code, which says more than [`NoQuorum`](Self::NoQuorum).
-    fn of_missing_quorum(runners: &[Runner]) -> Self {
+    fn for_missing_quorum(runners: &[Runner]) -> Self {
         for runner in runners {
             if let Status::Ended(end) = &runner.status {
                 let meaning = end.meaning();
@@ -164,7 +164,7 @@ mod tests {
     #[test]
     fn the_worst_reason_decides() {
         let from_good_to_bad =
-            [0, exit::LATE, 99, 107, exit::ABORTED, 137].map(ExitReason::of_runner);
+            [0, exit::LATE, 99, 107, exit::ABORTED, 137].map(ExitReason::for_runner);
         for pair in from_good_to_bad.windows(2) {
             let better = pair[0];
             let worse = pair[1];
@@ -195,7 +195,7 @@ mod tests {
         ] {
             let end = model::RunnerEnd { code: code_of_runner, reason: None, at: None };
             let runner = model::samples::with_status("a", Status::Ended(end));
-            let reason = ExitReason::of_stage(&error, had_start_time, &[runner]);
+            let reason = ExitReason::for_stage(&error, had_start_time, &[runner]);
             assert_eq!(reason, expected, "{error:?} {code_of_runner}");
         }
     }

@@ -187,7 +187,7 @@ fn is_result_usable(reason: ExitReason) -> bool {
         // A runner exited with this code. The result still counts if the runner was stopped from outside, or if the
         // script marked the test as failed. Any other code means that k6 itself failed.
         ExitReason::Runner(code) => {
-            let meaning = ExitMeaning::of(code);
+            let meaning = ExitMeaning::from_code(code);
             meaning.was_stopped() || meaning == ExitMeaning::FailedByScript
         }
         // Results were reported under a name that no runner has, so they may be forged.

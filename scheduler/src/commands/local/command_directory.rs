@@ -75,7 +75,7 @@ impl CommandDirectory {
     }
 
     /// The directory that contains this `bin/k6`.
-    pub fn of_link(link: &Path) -> Option<Self> {
+    pub fn from_link(link: &Path) -> Option<Self> {
         let path = link.parent()?.parent()?.to_owned();
         Some(Self { path, _temporary: None })
     }

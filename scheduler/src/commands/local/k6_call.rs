@@ -54,7 +54,7 @@ impl K6Call {
         let mut words: Vec<_> = env::args_os().collect();
         let link = posing::path_of_link().unwrap_or_default();
         let (Some(name), Some(shared)) =
-            (program_posed_as(&words), CommandDirectory::of_link(&link))
+            (program_posed_as(&words), CommandDirectory::from_link(&link))
         else {
             return Ok(None);
         };

@@ -112,7 +112,8 @@ fn an_overloaded_target_is_named_with_the_seconds(pipeline: &NamedTempFile) {
             .as_str()
             .expect("the test started"),
     );
-    let killed_at = time(&of_cart("status.containerStatuses[0].lastState.terminated.finishedAt"));
+    let killed_at =
+        time(&cart_field("status.containerStatuses[0].lastState.terminated.finishedAt"));
     assert!(
         (killed - (killed_at - start_at).num_seconds()).abs() <= 1,
         "{killed_at}: {cart}"
@@ -148,7 +149,7 @@ fn set_up(options: &[&str]) {
 
 /// `tminus run` in a pipeline.
 fn run(pipeline: &NamedTempFile, name: &str, results: &Path) -> Command {
-    let target = format!("TARGET=http://{}:8080", of_cart("status.podIP"));
+    let target = format!("TARGET=http://{}:8080", cart_field("status.podIP"));
     let mut command = Command::new(program("tminus"));
     command
         .arg("run")
@@ -166,7 +167,7 @@ fn run(pipeline: &NamedTempFile, name: &str, results: &Path) -> Command {
 }
 
 /// A field of the target's pod.
-fn of_cart(field: &str) -> String {
+fn cart_field(field: &str) -> String {
     kubectl(&[
         "-n",
         "shop",

@@ -26,7 +26,7 @@ struct Architecture {
 const AMD64: Architecture = Architecture { name: "amd64", machine: "x86_64" };
 const ARM64: Architecture = Architecture { name: "arm64", machine: "aarch64" };
 
-fn of_this_machine_and_the_other() -> [Architecture; 2] {
+fn own_and_other_architecture() -> [Architecture; 2] {
     if ARCH == AMD64.machine { [AMD64, ARM64] } else { [ARM64, AMD64] }
 }
 
@@ -40,7 +40,7 @@ impl Release {
         // Any program for this machine will do.
         copy(Path::new("/bin/true"), "tminus-agent");
         // This has the first bytes of a program for the other architecture, and cannot run.
-        let [_, other] = of_this_machine_and_the_other();
+        let [_, other] = own_and_other_architecture();
         let machine = if other.name == "arm64" { 0xb7 } else { 0x3e };
         let mut content = b"\x7fELF\x02\x01\x01".to_vec();
         content.resize(18, 0);
@@ -76,7 +76,7 @@ impl Release {
 #[test]
 fn the_agent_comes_for_each_architecture_that_the_nodes_have() {
     let release = Release::new();
-    let [this, other] = of_this_machine_and_the_other();
+    let [this, other] = own_and_other_architecture();
     let only_this: Nodes = if this.name == "amd64" { Some(&["amd64"]) } else { Some(&["arm64"]) };
     for (nodes, machines) in [
         (only_this, vec![this.machine]),
@@ -114,7 +114,7 @@ fn config_maps_arrive_through_a_slow_uplink() {
 #[test]
 fn a_pod_takes_the_agent_for_its_node_if_nobody_has_changed_it() {
     let server = Release::new().run(Trouble::None, None, &[]);
-    let [this, other] = of_this_machine_and_the_other();
+    let [this, other] = own_and_other_architecture();
     for (machine, changes_a_part, code, says) in [
         (this.machine, false, 0, ""),
         (other.machine, false, 126, "cannot be unpacked or run here"),

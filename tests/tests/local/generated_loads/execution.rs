@@ -23,7 +23,7 @@ pub struct Execution {
 
 impl Execution {
     /// `latency`: how long the target takes to answer a path.
-    pub fn of(plan: &LoadPlan, latency: fn(&str) -> Duration) -> Self {
+    pub fn run(plan: &LoadPlan, latency: fn(&str) -> Duration) -> Self {
         if plan.way == Way::StartedTwice {
             return Self::start_twice(plan, latency);
         }

@@ -43,7 +43,7 @@ impl Architecture {
     }
 
     /// The architecture that a binary was built for. `None` if it is unsupported, or if this is not a binary.
-    pub fn of_program(content: &[u8]) -> Option<Self> {
+    pub fn from_program(content: &[u8]) -> Option<Self> {
         // In an ELF header, bytes 18 and 19 identify the machine.
         if !content.starts_with(b"\x7fELF") {
             return None;
@@ -168,7 +168,7 @@ fn path_beside_this_program(architecture: Architecture) -> PathBuf {
 fn read_agent(path: PathBuf) -> Result<Agent, Error> {
     match fs::read(&path) {
         Ok(content) => {
-            let architecture = Architecture::of_program(&content);
+            let architecture = Architecture::from_program(&content);
             Ok(Agent { path, content, architecture })
         }
         Err(error) => Err(Error::Agent { program: path, error }),
@@ -189,7 +189,7 @@ mod tests {
             (b"#!/bin/sh".to_vec(), None),
             (b"\x7fELF".to_vec(), None),
         ] {
-            assert_eq!(Architecture::of_program(&content), architecture, "{content:?}");
+            assert_eq!(Architecture::from_program(&content), architecture, "{content:?}");
         }
     }
 }

@@ -66,7 +66,7 @@ fn scenario_row(scenario: &ScenarioWithRequests) -> Row {
     cells.extend(judged_load.map(iteration_cells).unwrap_or_default());
     cells.extend(scenario.requests.map(request_cells).unwrap_or_default());
     cells.push(scenario.load.and_then(skipped_text).unwrap_or_default());
-    Row::of_requests(scenario.requests, cells)
+    Row::for_requests(scenario.requests, cells)
 }
 
 /// Whether `--skip-first` has left out all of its iterations.
@@ -114,7 +114,7 @@ pub fn groups(summary: &Summary) -> Table {
                 time_cell(group.requests.p95()),
             ];
             let slowness = group.duration.map(|duration| duration.p95);
-            let row = Row::of_requests(Some(&group.requests), cells);
+            let row = Row::for_requests(Some(&group.requests), cells);
             rows.push(Row { slowness: slowness.or(row.slowness), ..row });
         }
     }

@@ -22,7 +22,7 @@ fn latency(p95: u64) -> Value {
 #[track_caller]
 fn check(now: Value, baselines: Baselines, limit: Option<f64>, verdict: Verdict, finding: &str) {
     let findings = compare(&samples::file(now.clone()), &baselines, limit).findings;
-    let found = Verdict::of_severities(findings.iter().map(|finding| finding.severity()));
+    let found = Verdict::from_severities(findings.iter().map(|finding| finding.severity()));
     let text = format!("{findings:?}");
     assert_eq!((found, findings.is_empty()), (verdict, finding.is_empty()), "{now}: {text}");
     assert!(text[1..].starts_with(finding), "{now}: {text}");

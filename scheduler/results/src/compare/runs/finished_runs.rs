@@ -22,7 +22,7 @@ impl FinishedRuns {
         let is_in_suite = false;
         let baselines = Baselines::chosen(
             before,
-            &TestId::of_file(&after.file),
+            &TestId::from_file(&after.file),
             is_in_suite,
             allowed_change.is_some(),
         );
@@ -57,7 +57,7 @@ impl FinishedRuns {
 
     /// Only `--baseline-fail` can fail a comparison.
     pub fn verdict(&self) -> Verdict {
-        Verdict::of_severities(
+        Verdict::from_severities(
             self.comparison
                 .findings
                 .iter()

@@ -58,6 +58,6 @@ impl FinishedSuites {
                 Verdict::Passed | Verdict::Doubtful => Severity::Warning,
             });
         }
-        Verdict::of_severities(severities)
+        Verdict::from_severities(severities)
     }
 }

@@ -94,7 +94,7 @@ pub fn is_failed_run(path: &Path) -> bool {
     let is_first_test = summary.ends_with(Path::new("test-1").join(SUMMARY));
     let file = SummaryFile::read_any(&summary);
     !is_first_test
-        && TestId::of_file(&file).number == 1
+        && TestId::from_file(&file).number == 1
         && file.tminus.exit_code.is_some_and(|code| code > 0)
 }
 

@@ -20,7 +20,7 @@ pub fn failed_requests(runs: &ComparedRuns) -> Vec<ComparedValue> {
         if protocol != Protocol::Http {
             let attempts = runs
                 .all()
-                .map(|run| run.tminus.run.protocols().of(protocol));
+                .map(|run| run.tminus.run.protocols().get(protocol));
             shares.extend(failed_share(&format!("failed {}", protocol.requests_noun()), attempts));
         }
     }

@@ -68,7 +68,7 @@ fn at_light_load(tests: &[StressTest]) -> Vec<ComparedValue> {
     let metric = "duration at light load";
     let medians = requests.iter().map(|run| run.latency.med);
     if let Some(median) = ComparedValue::new(metric, "med", Quantity::Time, medians) {
-        let margin = Some(Margin::of_time(ROUGH_MEDIAN_FACTOR));
+        let margin = Some(Margin::for_time(ROUGH_MEDIAN_FACTOR));
         values.push(ComparedValue { margin, rank: Rank::Time, ..median });
     }
     let names: BTreeSet<_> = runs[0]
@@ -127,7 +127,10 @@ fn sum(steps: impl Iterator<Item = StepRequests>) -> RequestFields {
 
 /// None unless one side's target stayed down, while the other's went on serving.
 fn downtime(tests: &[StressTest]) -> Option<ComparedValue> {
-    let endings: Vec<_> = tests.iter().map(|test| Ending::of(test.run)).collect();
+    let endings: Vec<_> = tests
+        .iter()
+        .map(|test| Ending::from_run(test.run))
+        .collect();
     let (now, before) = endings.split_first()?;
     let differs = before
         .iter()
@@ -167,7 +170,7 @@ fn good_rate(tests: &[StressTest]) -> Option<ComparedValue> {
         rates,
     )?;
     let has_enough = peaks.any(|peak| peak.requests.saturating_sub(peak.failed) >= FEWEST_SAMPLES);
-    let margin = has_enough.then_some(Margin::of(CAPACITY_FACTOR));
+    let margin = has_enough.then_some(Margin::new(CAPACITY_FACTOR));
     Some(ComparedValue { topic: Topic::HighestLoad, rank: Rank::Throughput, margin, ..value })
 }
 
@@ -186,7 +189,7 @@ fn p95_at_highest_load(tests: &[StressTest]) -> Option<ComparedValue> {
 /// If about half of the requests are sent above the limit, chance decides on which side their median lies. So the
 /// duration of requests over the whole run counts only if it moved the same way at the highest load.
 pub fn may_be_chance(total: &ComparedValue, tests: &[StressTest]) -> bool {
-    if Protocol::of_duration_metric(without_tags(&total.metric)).is_none() {
+    if Protocol::from_duration_metric(without_tags(&total.metric)).is_none() {
         return false;
     }
     let confirms = |at_peak: &ComparedValue| {

@@ -26,7 +26,7 @@ pub fn rates(runs: &ComparedRuns) -> Vec<ComparedValue> {
             let numbers = rates_of(metric, runs);
             let rate = ComparedValue::new(metric, "rate", Quantity::Throughput, numbers)?;
             Some(ComparedValue {
-                margin: Some(Margin::of(THROUGHPUT_FACTOR)),
+                margin: Some(Margin::new(THROUGHPUT_FACTOR)),
                 rank: rank(&rate, runs),
                 is_judged: runs.have_same_plan() && !were_inflated,
                 false_loss: were_inflated.then_some(Distortion::Failures),

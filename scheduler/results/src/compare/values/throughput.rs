@@ -83,7 +83,7 @@ fn share_of_looping_vus(load: &Scenario, run: &SummaryFile) -> Option<f64> {
 fn has_sent_planned_rate(rows: &[ScenarioRow]) -> bool {
     let has_rate =
         |row: &ScenarioRow| row.load.planned.is_some() && row.load.planned_seconds.is_some();
-    let iterations = CompletedIterations::of(rows, None);
+    let iterations = CompletedIterations::from_scenarios(rows, None);
     rows.iter().all(has_rate) && iterations.is_some_and(CompletedIterations::is_complete)
 }
 

@@ -59,7 +59,8 @@ pub fn times_of_parts(runs: &ComparedRuns) -> Vec<ComparedValue> {
 fn main_metrics<'a>(runs: &ComparedRuns<'a>) -> Vec<&'a str> {
     let preference = |metric: &&str| {
         // A WebSocket's duration is only that of its handshake.
-        let protocol = Protocol::of_duration_metric(metric).filter(|it| *it != Protocol::WebSocket);
+        let protocol =
+            Protocol::from_duration_metric(metric).filter(|it| *it != Protocol::WebSocket);
         (protocol.is_some(), !has_pauses(metric))
     };
     let mut times: Vec<_> = main_trends(&runs.now.metrics).collect();
@@ -127,9 +128,9 @@ fn with_margin(value: ComparedValue) -> ComparedValue {
         Some(ROUGH_MEDIAN_FACTOR)
     };
     let margin = if value.quantity == Quantity::Time {
-        Margin::of_time
+        Margin::for_time
     } else {
-        Margin::of
+        Margin::new
     };
     ComparedValue { margin: factor.map(margin), ..value }
 }

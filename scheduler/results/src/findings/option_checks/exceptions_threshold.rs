@@ -68,7 +68,7 @@ mod tests {
                 samples::summary_in(&Context { thresholds, ..Context::default() }, &outcome);
             assert_eq!(summary.verdict(), expected, "{condition} {counts:?}");
             if condition == "count==0" {
-                let fails_trial = Measurements::of(&summary).failed_test.is_some();
+                let fails_trial = Measurements::from_summary(&summary).failed_test.is_some();
                 assert_eq!(fails_trial, expected.has_failed(), "{counts:?}");
             }
         }

@@ -18,7 +18,7 @@ pub fn are_grpc_failures_expected(
     merged: &MergedResult,
 ) -> bool {
     let live = &merged.live_metrics;
-    let mut calls = live.protocols.of(Protocol::Grpc);
+    let mut calls = live.protocols.get(Protocol::Grpc);
     calls.failed = live.count_failures(|cause| may_be_of_grpc(cause) && !is_grpc_answer(cause));
     live.count_failures(is_grpc_answer) > 0
         && !are_many_failed(calls)

@@ -78,8 +78,8 @@ fn are_http_failures_allowed(
 fn client_errors_of_http(merged: &MergedResult) -> u64 {
     let live = &merged.live_metrics;
     live.count_failures(is_client_error)
-        .saturating_sub(live.protocols.of(Protocol::WebSocket).failed)
-        .saturating_sub(live.protocols.of(Protocol::Browser).failed)
+        .saturating_sub(live.protocols.get(Protocol::WebSocket).failed)
+        .saturating_sub(live.protocols.get(Protocol::Browser).failed)
 }
 
 fn is_client_error(cause: FailureCause) -> bool {
@@ -144,7 +144,7 @@ mod tests {
             (Grpc, &[(5, 60)], &[], 0, "amber"),
         ] {
             let findings = findings(protocol, failures, thresholds, failed_checks);
-            let is_green = Verdict::of_findings(&findings) == Verdict::Passed;
+            let is_green = Verdict::from_findings(&findings) == Verdict::Passed;
             let mut text = if is_green { "green" } else { "amber" }.to_owned();
             for finding in &findings {
                 if let Finding::UnlistedStatus(status) = finding {

@@ -48,7 +48,7 @@ pub fn failed_requests(summary: &Summary) -> Vec<Finding> {
             unlimited =
                 unlimited.saturating_add(unlimited_failures(summary, script, merged, protocol));
         }
-        let attempts = summary.merged.live_metrics.protocols.of(protocol);
+        let attempts = summary.merged.live_metrics.protocols.get(protocol);
         if are_many_failed(attempts) && unlimited == attempts.failed {
             findings.push(failed_requests_of(None, protocol, attempts));
         } else {
@@ -58,7 +58,7 @@ pub fn failed_requests(summary: &Summary) -> Vec<Finding> {
     for (script, merged) in summary.merged_by_script() {
         let mut with_few_failures = Vec::new();
         for protocol in other_protocols.iter().copied() {
-            let attempts = merged.live_metrics.protocols.of(protocol);
+            let attempts = merged.live_metrics.protocols.get(protocol);
             let unlimited = unlimited_failures(summary, script, merged, protocol);
             if unlimited == 0 {
                 continue;
@@ -86,7 +86,7 @@ pub(super) fn unlimited_failures(
     if are_expected || are_requests_limited(summary, script, protocol, None) {
         return 0;
     }
-    let mut failed = merged.live_metrics.protocols.of(protocol).failed;
+    let mut failed = merged.live_metrics.protocols.get(protocol).failed;
     if failures_limited_by_tags(summary, script, merged, protocol) >= failed {
         return 0;
     }
@@ -136,7 +136,7 @@ fn failing_scenarios(
         let mut uncovered = Attempts::default();
         for protocol in protocols.iter().copied() {
             if !are_requests_limited(summary, script, protocol, Some(&row.name)) {
-                uncovered.add(merged.live_metrics.protocols.of(protocol));
+                uncovered.add(merged.live_metrics.protocols.get(protocol));
             }
         }
         if are_many_failed(Attempts { failed: row.failed.min(uncovered.failed), ..row.attempts() })

@@ -28,7 +28,7 @@ pub fn group_rows(runners: &[&RunnerResult]) -> Vec<GroupRow> {
     let groups = parts_by_name(breakdowns.flat_map(|breakdown| &breakdown.groups), any_trend);
     let mut keys: Vec<_> = groups.keys().collect();
     keys.sort_by_cached_key(|key| {
-        let path = GroupPath::of_key(key);
+        let path = GroupPath::from_key(key);
         (*key == OTHERS, path.scenario, place_in_script(path, &groups))
     });
     keys.into_iter()
@@ -37,7 +37,7 @@ pub fn group_rows(runners: &[&RunnerResult]) -> Vec<GroupRow> {
 }
 
 fn group_row(key: &str, parts: &[&GroupSums], runners: &[&RunnerResult]) -> GroupRow {
-    let path = GroupPath::of_key(key);
+    let path = GroupPath::from_key(key);
     let durations: Vec<_> = parts.iter().flat_map(|group| &group.durations).collect();
     let requests: Vec<_> = parts.iter().flat_map(|group| &group.requests).collect();
     let is_partial = runners.iter().any(|runner| {
@@ -50,8 +50,8 @@ fn group_row(key: &str, parts: &[&GroupSums], runners: &[&RunnerResult]) -> Grou
         scenario: path.scenario.to_owned(),
         names: path.names.to_owned(),
         count: count_samples(&durations),
-        duration: Latency::of_trends(&durations),
-        requests: RequestRow { is_partial, ..RequestRow::of_sums("", &requests) },
+        duration: Latency::from_trends(&durations),
+        requests: RequestRow { is_partial, ..RequestRow::from_sums("", &requests) },
     }
 }
 

@@ -51,7 +51,7 @@ impl Latency {
     }
 
     /// Of the samples of all these Trends. None if there are none.
-    pub(super) fn of_trends(trends: &[&Metric]) -> Option<Self> {
+    pub(super) fn from_trends(trends: &[&Metric]) -> Option<Self> {
         let mut with_samples = trends.to_vec();
         with_samples.retain(|trend| trend.has_samples());
         if with_samples.is_empty() {
@@ -74,13 +74,13 @@ impl Latency {
 }
 
 impl RequestRow {
-    pub(super) fn of_sums(name: &str, parts: &[&RequestSums]) -> Self {
+    pub(super) fn from_sums(name: &str, parts: &[&RequestSums]) -> Self {
         let mut attempts = Attempts::default();
         for sums in parts {
             attempts.add(sums.attempts());
         }
         let durations: Vec<_> = parts.iter().map(|sums| &sums.durations).collect();
-        Self::new(name, attempts, Latency::of_trends(&durations))
+        Self::new(name, attempts, Latency::from_trends(&durations))
     }
 
     fn new(name: &str, Attempts { requests, failed }: Attempts, latency: Option<Latency>) -> Self {
@@ -125,7 +125,7 @@ pub fn all_requests(runners: &[&RunnerResult]) -> RequestRow {
             durations.extend(runner.durations(protocol));
         }
     }
-    RequestRow::new("", attempts, Latency::of_trends(&durations))
+    RequestRow::new("", attempts, Latency::from_trends(&durations))
 }
 
 /// The slowest come first, but names with only a few requests come after the others, and those with one come last.
@@ -156,7 +156,7 @@ fn named_row(name: &str, totals: &Interval, runners: &[&RunnerResult]) -> Reques
         .collect();
     // Old agents and very large results only have the coarser histogram.
     let latency = if count_samples(&durations) == totals.requests {
-        Latency::of_trends(&durations)
+        Latency::from_trends(&durations)
     } else {
         Latency::new(|percent| totals.percentile(percent))
     };
@@ -175,7 +175,7 @@ pub fn rows_by_scenario(runners: &[&RunnerResult]) -> Vec<RequestRow> {
     let sums = breakdowns.flat_map(|breakdown| &breakdown.scenarios);
     parts_by_name(sums, |sums| Some(&sums.durations))
         .into_iter()
-        .map(|(name, parts)| RequestRow::of_sums(&name, &parts))
+        .map(|(name, parts)| RequestRow::from_sums(&name, &parts))
         .collect()
 }
 
