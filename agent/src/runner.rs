@@ -86,10 +86,10 @@ pub async fn run(
     let options = &test.options_with_some_load(&all_options);
     loop {
         match run_k6(options, &test, plan.as_ref(), &store, &mut signals).await {
-            AfterK6::ExitWith(exit_code) => return exit_code,
+            ExitOrRestart::ExitWith(exit_code) => return exit_code,
             // With `Setup::K6`, k6 runs setup() itself after the start time. The agent then no longer runs it early, so
             // this loop repeats at most once.
-            AfterK6::RestartWithLaterSetup => test.setup = Setup::K6,
+            ExitOrRestart::RestartWithLaterSetup => test.setup = Setup::K6,
         }
     }
 }
@@ -101,7 +101,7 @@ fn marker_of(options: &RunOptions, store: &Store) -> PathBuf {
 }
 
 /// What happens after k6 exits.
-enum AfterK6 {
+enum ExitOrRestart {
     /// The agent exits with this code.
     ExitWith(u8),
     /// The script's setup() needs something that k6 has only during the test. So k6 must be started again, and runs
@@ -116,17 +116,19 @@ async fn run_k6(
     plan: Option<&MeasuringPlan>,
     store: &Store,
     signals: &mut Signals,
-) -> AfterK6 {
+) -> ExitOrRestart {
     let (messages, mut message_reader) = read_messages(store.clone(), options.stage.clone());
     let measuring = plan.map(|plan| Measuring::begin(plan, test, options));
     let measuring = match measuring.transpose() {
         Ok(measuring) => measuring,
-        Err(error) => return AfterK6::ExitWith(end_without_k6(&test.cannot_run(error), options)),
+        Err(error) => {
+            return ExitOrRestart::ExitWith(end_without_k6(&test.cannot_run(error), options));
+        }
     };
     let starting = start_paused_k6(options, test, measuring.as_ref(), store, messages, signals);
     let (runner, mut process) = match starting.await {
         Ok(started) => started,
-        Err(exit_code) => return AfterK6::ExitWith(exit_code),
+        Err(exit_code) => return ExitOrRestart::ExitWith(exit_code),
     };
 
     let trigger = runner
@@ -140,9 +142,9 @@ async fn run_k6(
         // k6 has not run the test here, so it has no summary to write.
         process.group.signal(Signal::SIGKILL);
         process.wait_for_end().await;
-        return AfterK6::RestartWithLaterSetup;
+        return ExitOrRestart::RestartWithLaterSetup;
     }
-    AfterK6::ExitWith(runner.finish(trigger, &mut process, signals).await)
+    ExitOrRestart::ExitWith(runner.finish(trigger, &mut process, signals).await)
 }
 
 /// If k6 does not start, this reports why, and returns the agent's exit code.

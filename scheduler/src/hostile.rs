@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use chrono::TimeDelta;
 use k8s_openapi::api::coordination::v1::Lease;
-use model::{Runner, RunnerEnd, Status, Waiting};
+use model::{RunnerEnd, RunnerState, Status, Waiting};
 use protocol::measurements::{deflate, percentiles};
 use protocol::store::kubernetes;
 use protocol::{Phase, Plan, Published, Report, StageName, Start};
@@ -306,7 +306,7 @@ fn read_report(report: &Value) -> Option<Report> {
 fn show(report: Report) {
     let why = HARMFUL_TEXT.to_owned();
     let without_report = Status::Waiting(Waiting::Because(why.clone()));
-    let mut runner = Runner::new(&"a".into(), Some(Arc::new(report)), without_report);
+    let mut runner = RunnerState::new(&"a".into(), Some(Arc::new(report)), without_report);
     runner.update_status(Some(samples::start_at()));
     let honest = samples::finished("b", 0, json!({"http_reqs": {"count": 9, "rate": 3}}));
     let killed = samples::with_status("c", Status::Ended(RunnerEnd::killed(Some(why))));

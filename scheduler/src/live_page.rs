@@ -86,14 +86,14 @@ fn results_so_far(outcome: &Outcome) -> Vec<RunnerResult> {
 mod tests {
     use std::ops::Range;
 
-    use model::{ReportedMetrics, Runner};
+    use model::{ReportedMetrics, RunnerState};
     use protocol::{Interval, Phase, Report, StageName, Timeline};
     use results::samples;
 
     use super::*;
 
     /// A runner whose last report covers these seconds, with one request in each.
-    fn runner(name: &str, phase: Phase, seconds: Range<u32>) -> Runner {
+    fn runner(name: &str, phase: Phase, seconds: Range<u32>) -> RunnerState {
         let mut report = Report::new(&StageName::main(), &name.into());
         report.phase = phase;
         if name == "of-0-2" {

@@ -18,7 +18,7 @@ use std::sync::Arc;
 use chrono::Utc;
 use coordinator::{Backend, Messages, Publishing, STOPPED_WITHIN, Snapshot};
 use futures_util::future::join_all;
-use model::{AfterK6, Error, Outcome, Runner, Script, Stage, Status, Waiting, check};
+use model::{AfterK6, Error, Outcome, RunnerState, ScriptRunners, Stage, Status, Waiting, check};
 use nix::unistd::Pid;
 use program::k6_log::{is_from_console, without_errors_of_k6};
 use program::signs_of_life::with_signs_of_life;
@@ -29,7 +29,7 @@ use protocol::{Message, Published, RunMessage, RunnerName, StageName, Store};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
-use local_agent::Agent;
+use local_agent::LocalAgent;
 pub use local_agent::{agent_program, child_processes};
 use runner_files::{RunnerFile, name_summary_writers};
 use runner_logs::NewLines;
@@ -46,7 +46,7 @@ pub struct Machine {
     /// Reads and publishes the messages in that directory.
     pub messages: Messages,
     /// The current stage's agents, grouped by script. Empty for commands with `--store`, where the user starts them.
-    agents: Vec<Agent>,
+    agents: Vec<LocalAgent>,
     /// The directory with the agents' logs, as the user named it.
     log_directory: PathBuf,
     /// Whether there is only one runner, whose k6 judges the whole test.
@@ -103,7 +103,7 @@ impl Machine {
     async fn wait_for_agents(&mut self, outcome: &Outcome, is_cancelled: bool) {
         for agent in &mut self.agents {
             // Do not wait for a lost runner, because its agent may hang or be suspended.
-            let is_lost = |runner: &Runner| matches!(runner.status, Status::Lost(_));
+            let is_lost = |runner: &RunnerState| matches!(runner.status, Status::Lost(_));
             if runner_of(agent, &outcome.runners).is_some_and(is_lost) {
                 agent.kill().await;
             }
@@ -131,7 +131,7 @@ impl Machine {
 
     /// Finds the runners whose commands failed after k6, such as an `npm run load` that also uploads a file. Call this
     /// after the agents have exited.
-    fn failures_after_k6(&mut self, runners: &[Runner]) -> Vec<(RunnerName, AfterK6)> {
+    fn failures_after_k6(&mut self, runners: &[RunnerState]) -> Vec<(RunnerName, AfterK6)> {
         let mut failures = Vec::new();
         for agent in &mut self.agents {
             // This records the process's exit code, which `Agent::failure_after_k6` reads.
@@ -216,7 +216,7 @@ impl Machine {
     }
 }
 
-fn runner_of<'a>(agent: &Agent, runners: &'a [Runner]) -> Option<&'a Runner> {
+fn runner_of<'a>(agent: &LocalAgent, runners: &'a [RunnerState]) -> Option<&'a RunnerState> {
     runners.iter().find(|runner| runner.name == agent.runner)
 }
 
@@ -295,8 +295,8 @@ impl Backend for Machine {
     }
 
     /// Each script with its number of runners. Empty if there is only one script.
-    fn scripts(&self) -> Vec<Script> {
-        let mut scripts: Vec<Script> = Vec::new();
+    fn scripts(&self) -> Vec<ScriptRunners> {
+        let mut scripts: Vec<ScriptRunners> = Vec::new();
         for agent in &self.agents {
             let Some(name) = &agent.script else {
                 // All runners have the same script.
@@ -305,7 +305,7 @@ impl Backend for Machine {
             // Count each script's runners. The agents of one script are next to each other.
             match scripts.last_mut() {
                 Some(script) if script.name == *name => script.wanted += 1,
-                _ => scripts.push(Script { name: name.clone(), wanted: 1 }),
+                _ => scripts.push(ScriptRunners { name: name.clone(), wanted: 1 }),
             }
         }
         scripts
@@ -379,7 +379,7 @@ impl Backend for Machine {
             .agents
             .iter()
             .filter(|agent| !reports.iter().any(|report| report.runner == agent.runner))
-            .map(|agent| Runner::new(&agent.runner, None, agent.status_without_report()))
+            .map(|agent| RunnerState::new(&agent.runner, None, agent.status_without_report()))
             .collect();
         for report in reports {
             let name = report.runner.clone();
@@ -391,7 +391,7 @@ impl Backend for Machine {
                 // for any running process.
                 None => Status::Waiting(Waiting::NoReport),
             };
-            runners.push(Runner::new(&name, Some(Arc::new(report)), process_status));
+            runners.push(RunnerState::new(&name, Some(Arc::new(report)), process_status));
         }
         for runner in &mut runners {
             if let Some(agent) = self

@@ -35,7 +35,7 @@ struct Load {
 }
 
 #[derive(Clone, Copy, PartialEq)]
-enum Runner {
+enum Contender {
     PlainK6,
     Tminus,
     StartOnly,
@@ -120,7 +120,7 @@ fn compare_pairs(title: &str, load: Load) {
         return;
     }
     let pairs =
-        [(); PAIRS].map(|()| (measure(Runner::PlainK6, load), measure(Runner::Tminus, load)));
+        [(); PAIRS].map(|()| (measure(Contender::PlainK6, load), measure(Contender::Tminus, load)));
     let median =
         |of_pair: fn(&(Figures, Figures)) -> f64| percentile(&pairs.each_ref().map(of_pair), 50.0);
     println!(
@@ -137,13 +137,13 @@ fn compare_modes(title: &str, flat_out: Load, looping_vus: u32) {
     if !is_chosen(title) {
         return;
     }
-    let rate = 0.95 * measure(Runner::PlainK6, flat_out).rate();
+    let rate = 0.95 * measure(Contender::PlainK6, flat_out).rate();
     let load = Load { rate: Some(rate), vus: looping_vus, ..flat_out };
     println!("{title}: {rate:.0} requests/s");
     let modes = [
-        ("plain k6", Runner::PlainK6),
-        ("start only", Runner::StartOnly),
-        ("measuring", Runner::Tminus),
+        ("plain k6", Contender::PlainK6),
+        ("start only", Contender::StartOnly),
+        ("measuring", Contender::Tminus),
     ];
     let rounds = [(); PAIRS].map(|()| {
         modes.map(|(name, runner)| {
@@ -176,8 +176,8 @@ fn is_chosen(title: &str) -> bool {
 
 /// What plain k6 sends if it is asked for more than it can. That is less than `flat_out`, because timers cost CPU time.
 fn highest_paced_rate(flat_out: Load) -> f64 {
-    let too_much = measure(Runner::PlainK6, flat_out).rate();
-    measure(Runner::PlainK6, Load { vus: PACED_VUS, rate: Some(too_much), ..flat_out }).rate()
+    let too_much = measure(Contender::PlainK6, flat_out).rate();
+    measure(Contender::PlainK6, Load { vus: PACED_VUS, rate: Some(too_much), ..flat_out }).rate()
 }
 
 /// Prints a row for plain k6 and one for tminus.
@@ -190,8 +190,8 @@ fn compare(title: &str, load: impl FnOnce() -> Load) {
         Some(rate) => println!("{title}: {rate:.0} requests/s"),
         None => println!("{title}"),
     }
-    measure(Runner::PlainK6, load).print("plain k6");
-    measure(Runner::Tminus, load).print("tminus");
+    measure(Contender::PlainK6, load).print("plain k6");
+    measure(Contender::Tminus, load).print("tminus");
 }
 
 impl Figures {
@@ -219,7 +219,7 @@ impl Figures {
     }
 }
 
-fn measure(runner: Runner, load: Load) -> Figures {
+fn measure(runner: Contender, load: Load) -> Figures {
     let target = Target::start(&format!("{NODE}:0"), |_| Duration::ZERO).expect("it listens");
     let mut variables = vec![
         format!("TARGET={}", target.url),
@@ -229,8 +229,8 @@ fn measure(runner: Runner, load: Load) -> Figures {
     variables.extend(load.rate.map(|rate| format!("RATE={rate:.0}")));
     let mut scheduler = None;
     match runner {
-        Runner::PlainK6 => start_plain_k6(&variables, load),
-        Runner::Tminus | Runner::StartOnly => {
+        Contender::PlainK6 => start_plain_k6(&variables, load),
+        Contender::Tminus | Contender::StartOnly => {
             scheduler = Some(start_tminus(runner, &variables, load))
         }
     }
@@ -251,7 +251,7 @@ fn measure(runner: Runner, load: Load) -> Figures {
         let output = scheduler.output();
         let overload = if output.contains("overloaded") { ", overloaded" } else { "" };
         figures.result = format!("exit code {code}{overload}");
-        if runner == Runner::Tminus {
+        if runner == Contender::Tminus {
             let counted = number(&summary(&output)["metrics"]["http_reqs"]["count"]);
             figures.result += &format!(", counted {counted} of {}", requests.len());
         }
@@ -284,11 +284,11 @@ spec:
     ));
 }
 
-fn start_tminus(runner: Runner, variables: &[String], load: Load) -> Process {
+fn start_tminus(runner: Contender, variables: &[String], load: Load) -> Process {
     let mut command = Command::new(program("tminus"));
     command.arg("run").arg(script("sale.js"));
     command.args(["-n", NAMESPACE, "--ntp", NODE, "--lead", "2s", "--output", "json"]);
-    if runner == Runner::StartOnly {
+    if runner == Contender::StartOnly {
         command.arg("--start-only");
     }
     if !load.has_memory_limit {

@@ -19,7 +19,7 @@ use crate::k6::arguments::is_summary_off;
 use crate::k6::flags;
 use crate::k6::named_files::name_in_files;
 use crate::k6::script::script_facts;
-use crate::k6::script::script_facts::Script;
+use crate::k6::script::script_facts::ScriptFacts;
 use crate::k6::script::script_facts::with_variables;
 use crate::k6::script::script_thresholds::{
     ScriptThreshold, keep_only_aborting_thresholds, thresholds,
@@ -33,7 +33,7 @@ use users_variables::with_users_variables;
 pub struct LoadTest {
     /// The user's command.
     pub command: K6Command,
-    pub script: Script,
+    pub script: ScriptFacts,
     pub thresholds: Vec<ScriptThreshold>,
     /// What k6 reads from its standard input: a script, an archive, or by default the agent's own input.
     pub standard_input: StandardInput,

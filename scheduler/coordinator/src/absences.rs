@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use std::ops::Range;
 
 use chrono::{DateTime, Utc};
-use model::{LOST_AFTER, Runner, Status};
+use model::{LOST_AFTER, RunnerState, Status};
 use protocol::RunnerName;
 
 /// All times are by the runners' clocks.
@@ -18,9 +18,9 @@ pub struct Absences {
 
 impl Absences {
     /// Call this after each poll. Sets each runner's `absences`.
-    pub fn update(&mut self, runners: &mut [Runner]) {
+    pub fn update(&mut self, runners: &mut [RunnerState]) {
         let with_right_clocks = runners.iter().filter(|runner| runner.clock_ahead.is_none());
-        let newest_report = with_right_clocks.filter_map(Runner::reported_at).max();
+        let newest_report = with_right_clocks.filter_map(RunnerState::reported_at).max();
         for runner in runners {
             // Only a new report ends an absence. The status also changes if the API server becomes unreachable.
             if let Some(&since) = self.absent_since.get(&runner.name)
@@ -56,7 +56,7 @@ mod tests {
         samples::start_at() + Duration::from_secs(second)
     }
 
-    fn runner(name: &str, reported_at: u64, now: u64) -> Runner {
+    fn runner(name: &str, reported_at: u64, now: u64) -> RunnerState {
         let mut report = Report::new(&StageName::main(), &name.into());
         report.phase = Phase::Running;
         report.written_at = Some(at(reported_at));

@@ -4,7 +4,7 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
-use model::{AfterK6, Error, GroupedRunners, NextK6, Outcome, Runner, Status};
+use model::{AfterK6, Error, GroupedRunners, NextK6, Outcome, RunnerState, Status};
 use program::terminal::erase_block;
 use protocol::{
     Feature, FurtherTests, MOST_TESTS, Message, Phase, Refusal, RunMessage, RunnerName,
@@ -97,7 +97,7 @@ impl<P: Backend> Run<P> {
 
     /// Whether the test did not start because k6 failed behind a script, which decides itself whether it goes on.
     fn has_only_k6_failed_to_start(&self) -> bool {
-        let can_go_on = |runner: &Runner| match (&runner.status, &runner.report) {
+        let can_go_on = |runner: &RunnerState| match (&runner.status, &runner.report) {
             (status, _) if status.is_lost() => false,
             (Status::Ended(_), Some(report)) => {
                 report.phase == Phase::Finished && !report.is_main_process
@@ -157,7 +157,7 @@ impl<P: Backend> Run<P> {
     /// Waits until it is known who has stopped a runner. A node says so only when the whole pod has ended.
     pub(super) async fn wait_for_reasons_of_nodes(&mut self) {
         let began = Instant::now();
-        let is_awaited = |runner: &Runner| {
+        let is_awaited = |runner: &RunnerState| {
             runner
                 .reason_comes_within
                 .is_some_and(|limit| limit > began.elapsed())
@@ -203,7 +203,7 @@ impl<P: Backend> Run<P> {
 
     fn has_further_test(&self) -> bool {
         let outcome = &self.outcome;
-        let asks = |runner: &Runner| {
+        let asks = |runner: &RunnerState| {
             runner.next_k6 == Some(NextK6::FurtherTest) && outcome.has_taken_part(runner)
         };
         // `--stop-if-missed` ends the whole run. If that test passes at its limit, the next must show that it could not run.

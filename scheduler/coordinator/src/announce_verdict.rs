@@ -1,6 +1,6 @@
 //! Tells the runners the verdict, if a script around their k6 waits for it.
 
-use model::Runner;
+use model::RunnerState;
 use program::warn_once;
 use protocol::Message;
 use tokio::time::{Instant, timeout};
@@ -62,7 +62,7 @@ impl<P: Backend> Run<P> {
     }
 
     pub(super) fn is_verdict_awaited(&self) -> bool {
-        let awaits_verdict = |runner: &Runner| {
+        let awaits_verdict = |runner: &RunnerState| {
             runner
                 .report
                 .as_ref()

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use model::{AfterK6, Error, Outcome, Runner, Script, Stage, StageKind};
+use model::{AfterK6, Error, Outcome, RunnerState, ScriptRunners, Stage, StageKind};
 use protocol::{Message, Plan, Published, RunMessage, RunnerName, StageName, StageSettings, Store};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -13,7 +13,7 @@ use crate::RunnerSettings;
 /// The state of a stage at one moment.
 pub struct Snapshot {
     /// Sorted by name.
-    pub runners: Vec<Runner>,
+    pub runners: Vec<RunnerState>,
     /// The messages for the stage's runners.
     pub published: Published,
     /// Whether the status reports are up to date. False while the API server is unreachable: an old report then does
@@ -34,7 +34,7 @@ pub trait Backend {
     fn test_name(&self) -> String;
 
     /// The scripts of the load test. Empty if all runners have the same one.
-    fn scripts(&self) -> Vec<Script> {
+    fn scripts(&self) -> Vec<ScriptRunners> {
         Vec::new()
     }
 
@@ -96,7 +96,7 @@ pub trait Backend {
     }
 
     /// Whether a runner reports a script around its k6 that its command does not show, such as an image's entrypoint.
-    fn has_hidden_script(&self, _runner: &Runner) -> bool {
+    fn has_hidden_script(&self, _runner: &RunnerState) -> bool {
         false
     }
 

@@ -13,7 +13,7 @@ pub mod unheard_settings;
 
 use std::sync::Once;
 
-use model::{Error, Runner, StageKind};
+use model::{Error, RunnerState, StageKind};
 use program::warn_once;
 
 use crate::start::interleave;
@@ -67,7 +67,7 @@ impl<P: Backend> Run<P> {
                 unheard_settings::check_earlier_settings(outcome.kind.settings(settings), handed)?;
             }
             let settings_of =
-                |runner: &Runner| self.backend.settings_of(&runner.name, outcome, settings);
+                |runner: &RunnerState| self.backend.settings_of(&runner.name, outcome, settings);
             warnings = unheard_settings::check_old_agents(&outcome.runners, settings_of)?;
         }
         if let Some(skipped) = self.start.requirements.skip_first {

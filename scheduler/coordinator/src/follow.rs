@@ -6,7 +6,7 @@ use std::collections::HashSet;
 use std::time::Duration;
 
 use chrono::{SecondsFormat, TimeDelta};
-use model::{Error, Runner, Status, SummedSeconds, name_with_node};
+use model::{Error, RunnerState, Status, SummedSeconds, name_with_node};
 use program::units::counted;
 use program::warn_once;
 use protocol::{Feature, Message, Phase, RunMessage, RunnerName, exit};
@@ -59,8 +59,9 @@ impl<P: Backend> Run<P> {
             let since_start = self.since_start();
             let is_past_start = since_start.is_some_and(|time| time > TimeDelta::zero());
             let past_start_for = past_start_timer.update(is_past_start && self.are_reports_current);
-            let is_overdue =
-                |runner: &Runner| runner.status == Status::Armed && past_start_for > STARTS_WITHIN;
+            let is_overdue = |runner: &RunnerState| {
+                runner.status == Status::Armed && past_start_for > STARTS_WITHIN
+            };
             let awaited: Vec<_> = runners
                 .iter()
                 .filter(|runner| !is_overdue(runner))
@@ -83,7 +84,10 @@ impl<P: Backend> Run<P> {
 
             // Give up if no runner writes a new report. Compare all timestamps, not only the latest: that one may come
             // from a clock that is ahead, and would stay the same while other runners report.
-            let report_times: Vec<_> = runners.iter().filter_map(Runner::reported_at).collect();
+            let report_times: Vec<_> = runners
+                .iter()
+                .filter_map(RunnerState::reported_at)
+                .collect();
             let is_silent = report_times == report_times_before;
             report_times_before = report_times;
             let silent_for = silence_timer.update(is_silent);
@@ -94,7 +98,7 @@ impl<P: Backend> Run<P> {
             // Runners hold teardown() back until a message says that the load of all is over.
             let only_teardown_is_left = setup_turns::only_teardown_is_left(&awaited);
 
-            if runners.iter().any(Runner::is_overloaded) && !self.is_trial() {
+            if runners.iter().any(RunnerState::is_overloaded) && !self.is_trial() {
                 warn_once(progress::OVERLOAD_WARNING);
             }
             if let Some(warning) = memory_notes::warning_of_many_series(runners) {
@@ -244,7 +248,7 @@ impl<P: Backend> Run<P> {
     /// Whether the scheduler is waiting for something that this runner still has to do.
     fn is_awaited(
         &self,
-        runner: &Runner,
+        runner: &RunnerState,
         since_start: Option<TimeDelta>,
         wait_for: WaitFor,
     ) -> bool {
@@ -300,7 +304,7 @@ impl<P: Backend> Run<P> {
     }
 
     /// Whether the others must stop because of what happened to this runner.
-    fn must_end_the_others(&self, runner: &Runner) -> bool {
+    fn must_end_the_others(&self, runner: &RunnerState) -> bool {
         if runner.status.is_lost() {
             return self.settings.options.on_lost == Others::Abort;
         }
@@ -331,7 +335,7 @@ impl<P: Backend> Run<P> {
             return Ok(());
         }
         let runners = &self.outcome.runners;
-        let is_cause = |runner: &Runner| {
+        let is_cause = |runner: &RunnerState| {
             runners_at_start.contains(&runner.name) && self.must_end_the_others(runner)
         };
         if runners.iter().any(is_cause) {
@@ -342,7 +346,8 @@ impl<P: Backend> Run<P> {
         let has_changed_nothing = match self.published.verdict {
             Some(code) => code != exit::ABORTED,
             None => {
-                runners.iter().all(Runner::has_ended_without_abort) && !self.is_verdict_awaited()
+                runners.iter().all(RunnerState::has_ended_without_abort)
+                    && !self.is_verdict_awaited()
             }
         };
         if has_changed_nothing {
@@ -353,7 +358,7 @@ impl<P: Backend> Run<P> {
 }
 
 /// Whether a runner that has ended has also sent its last report.
-fn has_sent_last_report(runner: &Runner) -> bool {
+fn has_sent_last_report(runner: &RunnerState) -> bool {
     match &runner.report {
         Some(report) => report.phase == Phase::Finished,
         // This runner never reported at all, so no last report is expected either.
@@ -362,7 +367,7 @@ fn has_sent_last_report(runner: &Runner) -> bool {
 }
 
 /// One line about why a runner ended: in its own words, unless it was lost and could not report its end.
-fn why_it_ended(runner: &Runner) -> String {
+fn why_it_ended(runner: &RunnerState) -> String {
     let reason = if !runner.status.is_lost()
         && let Some(report) = &runner.report
         && let Some(reported_reason) = &report.reason

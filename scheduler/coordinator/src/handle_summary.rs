@@ -6,7 +6,7 @@
 use std::fmt::Display;
 use std::time::Duration;
 
-use model::{Error, NextK6, Outcome, Runner, Status};
+use model::{Error, NextK6, Outcome, RunnerState, Status};
 use protocol::measurements::deflate;
 use protocol::store::{DataKey, DataOf};
 use protocol::{Message, RunnerName, ScriptSummary, StageName};
@@ -25,7 +25,10 @@ const MAX_METRICS_BYTES: usize = 400_000;
 /// Chooses the runner that will call handleSummary() for the whole test, from those that are ready for the start.
 ///
 /// `script`: the runner's script. `None` if all runners have the same one.
-pub fn choose_runner_for_summary(runners: &[Runner], script: Option<&str>) -> Option<RunnerName> {
+pub fn choose_runner_for_summary(
+    runners: &[RunnerState],
+    script: Option<&str>,
+) -> Option<RunnerName> {
     for runner in runners {
         if runner.status == Status::Ready && runner.script.as_deref() == script {
             return Some(runner.name.clone());
@@ -162,7 +165,7 @@ mod tests {
     #[test]
     fn one_ready_runner_calls_handle_summary_for_each_script() {
         let runner = |name: &str, script: Option<&str>, status| {
-            let mut runner = Runner::new(&name.into(), None, status);
+            let mut runner = RunnerState::new(&name.into(), None, status);
             runner.script = script.map(str::to_owned);
             runner
         };

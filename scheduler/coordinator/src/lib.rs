@@ -31,7 +31,7 @@ use std::mem;
 use std::time::Duration;
 
 use chrono::TimeDelta;
-use model::{AfterK6, Error, Outcome, ReportedMetrics, Results, Runner, Stage, Status};
+use model::{AfterK6, Error, Outcome, ReportedMetrics, Results, RunnerState, Stage, Status};
 use program::terminal::erase_block;
 use program::{Signals, warn_once};
 use protocol::{Message, Published, RunMessage, RunnerName};
@@ -285,14 +285,14 @@ impl<P: Backend> Run<P> {
         replaced.map(|runner| runner.name.clone()).collect()
     }
 
-    fn was_taken_away(&self, runner: &Runner) -> bool {
+    fn was_taken_away(&self, runner: &RunnerState) -> bool {
         // The pod of a node that is gone seems to run for some minutes more.
         let has_lost_node =
             matches!(runner.status, Status::Lost(_)) && self.backend.may_replace(&runner.name);
         has_lost_node || (runner.was_removed && runner.status.is_lost())
     }
 
-    fn has_failed_after_k6(&self, runner: &Runner) -> bool {
+    fn has_failed_after_k6(&self, runner: &RunnerState) -> bool {
         self.after_k6
             .iter()
             .any(|(name, after)| *name == runner.name && matches!(after, AfterK6::Failed(_)))

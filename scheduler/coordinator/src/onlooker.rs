@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use clap::{Args, Command, FromArgMatches};
-use model::{Error, Runner, Stage, Status};
+use model::{Error, RunnerState, Stage, Status};
 use program::Signals;
 use program::terminal::erase_block;
 use protocol::Published;
@@ -94,7 +94,7 @@ fn default_options() -> StageOptions {
 
 /// Whether nothing more will happen in a stage. Its scheduler may have exited, so this does not rely on its messages
 /// alone.
-fn is_stage_over(published: &Published, runners: &[Runner]) -> bool {
+fn is_stage_over(published: &Published, runners: &[RunnerState]) -> bool {
     if published.is_over {
         return true;
     }

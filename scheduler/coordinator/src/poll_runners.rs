@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use model::{Error, LOST_AFTER, RENEWALS_UNTIL_LOST, ReportedMetrics, Runner, Status, Waiting};
+use model::{
+    Error, LOST_AFTER, RENEWALS_UNTIL_LOST, ReportedMetrics, RunnerState, Status, Waiting,
+};
 use program::units::counted;
 use protocol::RunMessage;
 use tokio::time::{Instant, sleep};
@@ -100,7 +102,7 @@ impl<P: Backend> Run<P> {
     }
 
     /// Corrects a runner's status by comparing it with the previous poll.
-    fn correct_status(&self, runner: &mut Runner) {
+    fn correct_status(&self, runner: &mut RunnerState) {
         // `outcome` still contains the runners of the previous poll.
         let mut runners_before = self.outcome.runners.iter();
         let same_runner = runners_before.find(|before| before.name == runner.name);
@@ -147,7 +149,7 @@ impl<P: Backend> Run<P> {
 
     fn is_teardown_under_way(&self) -> bool {
         let is_busy =
-            |runner: &Runner| runner.status.is_ready_or_running() && runner.is_in_teardown();
+            |runner: &RunnerState| runner.status.is_ready_or_running() && runner.is_in_teardown();
         self.are_reports_current && !self.published.kill && self.outcome.runners.iter().any(is_busy)
     }
 

@@ -4,7 +4,7 @@ use std::collections::HashSet;
 use std::time::Duration;
 
 use chrono::TimeDelta;
-use model::{GroupedRunners, Runner, Status, Waiting};
+use model::{GroupedRunners, RunnerState, Status, Waiting};
 use program::units::counted;
 use protocol::{Plan, Published, exit};
 
@@ -16,7 +16,7 @@ pub const OVERLOAD_WARNING: &str = "a runner is overloaded: k6 cannot write its 
 /// `5 of 6 runners ready; load-test-3: image k6:typo cannot be pulled`
 ///
 /// `said`: the statuses that the user has already read, and that are left out.
-pub fn line_before_plan(runners: &[Runner], wanted: usize, said: &HashSet<String>) -> String {
+pub fn line_before_plan(runners: &[RunnerState], wanted: usize, said: &HashSet<String>) -> String {
     let mut ready = 0;
     let mut others = GroupedRunners::default();
     for runner in runners {
@@ -45,7 +45,7 @@ pub fn time_left(left: Duration) -> String {
 }
 
 /// The status of all runners: `5 runners: running; load-test-3: exit code 137: OOMKilled`
-pub fn status_of_all(runners: &[Runner]) -> String {
+pub fn status_of_all(runners: &[RunnerState]) -> String {
     let mut all = GroupedRunners::default();
     for runner in runners {
         all.add(runner, runner.status.to_string());
@@ -54,13 +54,13 @@ pub fn status_of_all(runners: &[Runner]) -> String {
 }
 
 /// `main: start time 2030-01-31 12:00:00 UTC; 6 runners on node1, node2: running`
-pub fn status_of_stage(stage: &str, published: &Published, runners: &[Runner]) -> String {
+pub fn status_of_stage(stage: &str, published: &Published, runners: &[RunnerState]) -> String {
     // An abort is for the whole run, in which this stage or this Job may have been over already.
     let mut started = runners
         .iter()
         .filter(|runner| runner.reported_start().is_some())
         .peekable();
-    let ran_to_end = started.peek().is_some() && started.all(Runner::has_ended_without_abort);
+    let ran_to_end = started.peek().is_some() && started.all(RunnerState::has_ended_without_abort);
     let abort = published.abort.as_ref().filter(|_| !ran_to_end);
     let course = match (&published.plan, abort) {
         (Some(plan), Some(reason)) => format!("aborted: {reason}; start time {}", plan.start_at),
@@ -75,7 +75,7 @@ pub fn status_of_stage(stage: &str, published: &Published, runners: &[Runner]) -
     format!("{stage}: {course}; {}", all.lines().join("; "))
 }
 
-fn status_in_stage(runner: &Runner, plan: Option<&Plan>) -> String {
+fn status_in_stage(runner: &RunnerState, plan: Option<&Plan>) -> String {
     let Status::Ended(end) = &runner.status else {
         return runner.status.to_string();
     };

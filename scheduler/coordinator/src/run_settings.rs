@@ -5,7 +5,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
-use model::{Error, Outcome, Runner, Stage};
+use model::{Error, Outcome, RunnerState, Stage};
 use protocol::StageSettings;
 
 use crate::{CONTAINERS_END_WITHIN, Quorum, STOPPED_BY_SIGNAL, StageOptions};
@@ -49,7 +49,7 @@ pub trait Supervisor {
     fn check_runners(&self, outcome: &Outcome) -> Result<(), Error>;
 
     /// Why the runners should stop early. `None` if they should go on. Call this after each poll of them.
-    fn reason_to_stop(&self, runners: &[Runner]) -> Option<String>;
+    fn reason_to_stop(&self, runners: &[RunnerState]) -> Option<String>;
 }
 
 /// Which stage to start, and how.

@@ -1,12 +1,15 @@
 //! `--setup once`: one runner runs setup() for all, and one runs teardown(). tminus chooses these runners, and
 //! announces its choice in messages to all runners. `Published` contains the messages sent so far.
 
-use model::{GroupedRunners, Runner, Status};
+use model::{GroupedRunners, RunnerState, Status};
 use protocol::{Feature, Message, Published, RunnerName, SharedSetup};
 
 /// Returns the next message that the runners need to share one setup(): first which runner should run it, then where the
 /// others find its data. `None` if there is no new message, or no runner has `--setup once`.
-pub fn next_message_for_setup_once(runners: &[Runner], published: &Published) -> Option<Message> {
+pub fn next_message_for_setup_once(
+    runners: &[RunnerState],
+    published: &Published,
+) -> Option<Message> {
     let is_already_shared = published.setup_data.is_some();
     if is_already_shared {
         return None;
@@ -46,7 +49,7 @@ pub fn next_message_for_setup_once(runners: &[Runner], published: &Published) ->
 
 /// Returns lines for the user about the runners that run setup() themselves despite `--setup once`, because their agent
 /// is too old to share it.
-pub fn notes_on_old_agents(runners: &[Runner], published: &Published) -> Vec<String> {
+pub fn notes_on_old_agents(runners: &[RunnerState], published: &Published) -> Vec<String> {
     let mut old_agents = GroupedRunners::default();
     let is_shared = published.setup_data.is_some();
     for runner in runners {
@@ -66,7 +69,7 @@ pub fn notes_on_old_agents(runners: &[Runner], published: &Published) -> Vec<Str
 /// runner that shares its data. `None` without `--setup once`.
 ///
 /// Only the reports decide, because the runners may get a message before this scheduler does.
-pub fn choose_runner_for_teardown(runners: &[Runner]) -> Option<RunnerName> {
+pub fn choose_runner_for_teardown(runners: &[RunnerState]) -> Option<RunnerName> {
     let mut candidates = Vec::new();
     for runner in runners {
         if runner.status == Status::Ready
@@ -86,8 +89,8 @@ pub fn choose_runner_for_teardown(runners: &[Runner]) -> Option<RunnerName> {
 /// Whether the load is over everywhere, and the runners that have not ended yet are waiting to run teardown().
 ///
 /// `awaited`: the runners that tminus is still waiting for.
-pub fn only_teardown_is_left(awaited: &[&Runner]) -> bool {
-    let awaits_teardown = |runner: &&Runner| {
+pub fn only_teardown_is_left(awaited: &[&RunnerState]) -> bool {
+    let awaits_teardown = |runner: &&RunnerState| {
         runner
             .report
             .as_ref()
@@ -105,10 +108,10 @@ mod tests {
 
     use super::*;
 
-    fn runner(name: &str, setup_parts: usize) -> Runner {
+    fn runner(name: &str, setup_parts: usize) -> RunnerState {
         let mut report = Report::new(&StageName::main(), &name.into());
         report.setup_parts = Some(setup_parts);
-        Runner::new(&name.into(), Some(Arc::new(report)), Status::Waiting(Waiting::NoReport))
+        RunnerState::new(&name.into(), Some(Arc::new(report)), Status::Waiting(Waiting::NoReport))
     }
 
     #[test]
@@ -143,7 +146,7 @@ mod tests {
         for (name, version) in [("a", "0.3.0"), ("b", "0.2.0"), ("c", "0.20.1")] {
             let mut report = Report::new(&StageName::main(), &name.into());
             report.version = version.to_owned();
-            runners.push(Runner::new(&name.into(), Some(Arc::new(report)), Status::Ready));
+            runners.push(RunnerState::new(&name.into(), Some(Arc::new(report)), Status::Ready));
         }
         let mut published = Published::default();
         let no_notes: [&str; 0] = [];
@@ -158,9 +161,9 @@ mod tests {
 
     #[test]
     fn the_runner_that_has_run_setup_runs_teardown_unless_it_is_lost() {
-        let ready = |name, parts| Runner { status: Status::Ready, ..runner(name, parts) };
-        let lost = Runner { status: Status::Ended(RunnerEnd::killed(None)), ..runner("b", 2) };
-        let with_own_setup = Runner { report: None, ..ready("a", 0) };
+        let ready = |name, parts| RunnerState { status: Status::Ready, ..runner(name, parts) };
+        let lost = RunnerState { status: Status::Ended(RunnerEnd::killed(None)), ..runner("b", 2) };
+        let with_own_setup = RunnerState { report: None, ..ready("a", 0) };
         for (runners, expected) in [
             (vec![ready("a", 0), ready("b", 2)], Some("b")),
             (vec![ready("a", 0), lost.clone(), ready("c", 0)], Some("a")),

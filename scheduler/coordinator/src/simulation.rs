@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use clap::Parser;
 use futures_util::future::join_all;
-use model::{Runner, Stage};
+use model::{RunnerState, Stage};
 use program::Signals;
 use protocol::Plan;
 use results::command::{JudgedTest, SuiteEnd, judge_suite};
@@ -51,7 +51,7 @@ struct Options {
 struct Simulation {
     cluster: Cluster,
     /// Of the schedulers that were not killed before their end.
-    endings: Vec<Ending>,
+    endings: Vec<SchedulerEnd>,
 }
 
 impl Simulation {
@@ -63,13 +63,13 @@ impl Simulation {
 /// A test as a scheduler has seen it.
 struct SeenTest {
     plan: Option<Plan>,
-    runners: Vec<Runner>,
+    runners: Vec<RunnerState>,
     verdict: Verdict,
     warns_of_extra_load: bool,
 }
 
 /// How a scheduler ended.
-struct Ending {
+struct SchedulerEnd {
     tests: Vec<SeenTest>,
     /// Since the history's beginning.
     at: Duration,
@@ -118,7 +118,7 @@ async fn run_scheduler(
     history: &History,
     scheduler: &Scheduler,
     connection: Connection,
-) -> Option<Ending> {
+) -> Option<SchedulerEnd> {
     let began = connection.began;
     sleep_until(began + scheduler.begins_at).await;
     // A real backend begins by reading all reports.
@@ -140,7 +140,7 @@ async fn run_scheduler(
             let has_passed = |test: &Test| test.published.verdict == Some(0);
             let were_told_passed = cluster.tests[..tests.len()].iter().all(has_passed);
             let exit_code = verdict.exit_code();
-            Some(Ending { tests, at: began.elapsed(), exit_code, has_warning: verdict == Verdict::Doubtful, were_told_passed })
+            Some(SchedulerEnd { tests, at: began.elapsed(), exit_code, has_warning: verdict == Verdict::Doubtful, were_told_passed })
         }
     }
 }

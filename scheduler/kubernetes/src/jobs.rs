@@ -17,7 +17,7 @@ use std::time::Duration;
 use coordinator::{Backend, Messages, Publishing, RunnerSettings, Snapshot};
 use futures_util::future::join_all;
 use kube::ResourceExt;
-use model::{AfterK6, Error, Outcome, Runner, Script, Stage, StageKind, check};
+use model::{AfterK6, Error, Outcome, RunnerState, ScriptRunners, Stage, StageKind, check};
 use program::guessed_k6::{ignores_failure_of_k6, starts_k6_in_shell};
 use protocol::{Message, Plan, Published, RunMessage, RunnerName, StageName, StageSettings};
 use tokio::time::timeout;
@@ -341,7 +341,7 @@ impl Backend for Jobs {
     }
 
     /// Each script with its number of runners in all clusters. Empty if there is only one script.
-    fn scripts(&self) -> Vec<Script> {
+    fn scripts(&self) -> Vec<ScriptRunners> {
         if !self.has_several_scripts {
             return Vec::new();
         }
@@ -352,7 +352,7 @@ impl Backend for Jobs {
         }
         runners_by_script
             .into_iter()
-            .map(|(name, wanted)| Script { name, wanted })
+            .map(|(name, wanted)| ScriptRunners { name, wanted })
             .collect()
     }
 
@@ -402,7 +402,7 @@ impl Backend for Jobs {
             .collect()
     }
 
-    fn has_hidden_script(&self, runner: &Runner) -> bool {
+    fn has_hidden_script(&self, runner: &RunnerState) -> bool {
         let (member, _pod) = self.job_and_pod_of(&runner.name);
         let main_test = member.stage_containers().pop();
         let shows_line =

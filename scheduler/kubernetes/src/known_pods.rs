@@ -11,7 +11,7 @@ use std::sync::Arc;
 use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::Pod;
 use kube::ResourceExt;
-use model::{Runner, Status};
+use model::{RunnerState, Status};
 use protocol::{Report, RunnerName, StageName};
 
 use crate::job_objects::{has_finished, node_of};
@@ -93,7 +93,7 @@ impl KnownPods {
     }
 
     /// Adds what is known about its pod to a runner.
-    pub fn describe(&self, runner: &mut Runner) {
+    pub fn describe(&self, runner: &mut RunnerState) {
         if let Some(pod) = self.pods.get(&runner.name) {
             runner.node.clone_from(&pod.node);
             runner.was_removed =
@@ -121,13 +121,17 @@ impl KnownPods {
 
     /// Removes all invented reports from `reports`. For those that belong to `stage` (a warm-up, or the main test),
     /// returns placeholder runners with the status `Unexpected`, so that the user sees them.
-    pub fn take_invented(&self, reports: &mut Vec<Arc<Report>>, stage: &StageName) -> Vec<Runner> {
+    pub fn take_invented(
+        &self,
+        reports: &mut Vec<Arc<Report>>,
+        stage: &StageName,
+    ) -> Vec<RunnerState> {
         let mut invented = Vec::new();
         reports.retain(|report| {
             let is_invented = self.claims_start_without_known_pod(report);
             if is_invented && report.stage == *stage {
                 let no_report = None;
-                invented.push(Runner::new(&report.runner, no_report, Status::Unexpected));
+                invented.push(RunnerState::new(&report.runner, no_report, Status::Unexpected));
             }
             !is_invented
         });

@@ -19,7 +19,7 @@ use chrono::{DateTime, Utc};
 use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::{Event, Pod};
 use kube::{Resource, ResourceExt};
-use model::{NextK6, Runner, RunnerEnd, Status, Stuck, Waiting};
+use model::{NextK6, RunnerEnd, RunnerState, Status, Stuck, Waiting};
 use protocol::{Phase, Refusal, Report, RunnerName, StageName};
 
 use crate::job_objects::{failure_reason, is_suspended, pods_at_once, queue};
@@ -43,7 +43,7 @@ pub struct ClusterState {
 }
 
 /// All runners of a stage, sorted by name. Each pod has a separate container for the stage.
-pub fn runners(stage: &StageName, cluster: &ClusterState) -> Vec<Runner> {
+pub fn runners(stage: &StageName, cluster: &ClusterState) -> Vec<RunnerState> {
     let mut reports_of_stage = HashMap::new();
     // For runners that are still busy with another stage: a text that says what they are waiting for.
     let mut waits_in_other_stages = HashMap::new();
@@ -94,7 +94,7 @@ pub fn runners(stage: &StageName, cluster: &ClusterState) -> Vec<Runner> {
             let wait_in_other_stage = waits_in_other_stages.remove(&name);
             with_reason_to_wait(status_of_container, pod, wait_in_other_stage, &events)
         };
-        let mut runner = Runner::new(&name, report, status);
+        let mut runner = RunnerState::new(&name, report, status);
         runner.removal_reason = failed_probe(pod, stage, &events);
         runners.push(runner);
     }
@@ -102,13 +102,13 @@ pub fn runners(stage: &StageName, cluster: &ClusterState) -> Vec<Runner> {
     // `Runner::update_status` replaces this status.
     for (name, report) in reports_of_stage {
         of_first_test.remove(&name);
-        runners.push(Runner::new(&name, Some(report), ended_without_code("pod gone")));
+        runners.push(RunnerState::new(&name, Some(report), ended_without_code("pod gone")));
     }
     // A pod that is gone since an earlier test keeps its place until another one takes it.
     let free_places = pods_at_once(&cluster.job).saturating_sub(runners.len());
     let gone: BTreeSet<_> = of_first_test.into_keys().collect();
     for name in gone.into_iter().take(free_places) {
-        runners.push(Runner::new(name, None, ended_without_code("pod gone")));
+        runners.push(RunnerState::new(name, None, ended_without_code("pod gone")));
     }
     for runner in &mut runners {
         runner.next_k6 = of_next_test
@@ -131,7 +131,7 @@ pub fn runners(stage: &StageName, cluster: &ClusterState) -> Vec<Runner> {
     for number in first_missing..=pods_at_once(&cluster.job) {
         let name = RunnerName::new(format!("pod {number}"));
         let status = missing_pod_status(&cluster.job, number, &events);
-        runners.push(Runner::new(&name, None, status));
+        runners.push(RunnerState::new(&name, None, status));
     }
     runners
 }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use protocol::RunnerName;
 
-use crate::Runner;
+use crate::RunnerState;
 
 /// A line shows the number of runners instead of their names if a group is larger than this.
 const MAX_LISTED_NAMES: usize = 2;
@@ -25,7 +25,7 @@ struct PlacedRunner {
 
 impl GroupedRunners {
     /// Adds a runner to the group with this status text.
-    pub fn add(&mut self, runner: &Runner, status_text: impl Into<String>) {
+    pub fn add(&mut self, runner: &RunnerState, status_text: impl Into<String>) {
         self.add_by_name(&runner.name, runner.node.as_deref(), status_text);
     }
 

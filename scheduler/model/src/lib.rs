@@ -1,4 +1,4 @@
-//! The types that all crates of the scheduler share: a [`Runner`] and its [`Status`], the [`Outcome`] of a test stage,
+//! The types that all crates of the scheduler share: a [`RunnerState`] and its [`Status`], the [`Outcome`] of a test stage,
 //! and [`Error`].
 
 mod error;
@@ -16,10 +16,10 @@ mod test_name;
 
 pub use error::{Error, check, on_file};
 pub use grouped_runners::{GroupedRunners, name_with_node};
-pub use outcome::{Outcome, Script};
+pub use outcome::{Outcome, ScriptRunners};
 pub use reported_metrics::{MetricsOfRunner, ReportedMetrics, Results};
 pub use runner_state::{
-    AfterK6, AgentSource, LOST_AFTER, NextK6, RENEWALS_UNTIL_LOST, Runner, RunnerEnd, Status,
+    AfterK6, AgentSource, LOST_AFTER, NextK6, RENEWALS_UNTIL_LOST, RunnerEnd, RunnerState, Status,
     Stuck, Waiting,
 };
 pub use script_names::script_names;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use protocol::{Plan, Refusal, RunnerName, StageName, Stop};
 
-use crate::{Error, ReportedMetrics, Runner, StageKind};
+use crate::{Error, ReportedMetrics, RunnerState, StageKind};
 
 pub struct Outcome {
     /// The display name of the load test: `Job checkout in load-test`, or a script's name.
@@ -23,7 +23,7 @@ pub struct Outcome {
     /// How many runners the user asked for.
     pub wanted: usize,
     /// The scripts of the load test. Empty if all runners have the same one.
-    pub scripts: Vec<Script>,
+    pub scripts: Vec<ScriptRunners>,
     /// Whether this command has `--start-only`. See [`Outcome::is_start_only`].
     pub wants_start_only: bool,
     /// The start plan, which tells the runners when to start. `None` until tminus has published it.
@@ -35,7 +35,7 @@ pub struct Outcome {
     /// None unless `--stop-if-missed` has aborted the runners.
     pub stop: Option<Stop>,
     /// The runners, each with its latest known status.
-    pub runners: Vec<Runner>,
+    pub runners: Vec<RunnerState>,
     /// The metrics that the runners sent in their status reports during the test.
     pub reported: ReportedMetrics,
     pub is_in_cluster: bool,
@@ -49,7 +49,7 @@ pub struct Outcome {
 
 /// One of several scripts that a load test runs at the same time.
 #[derive(Debug, Clone)]
-pub struct Script {
+pub struct ScriptRunners {
     pub name: String,
     /// How many runners should run this script.
     pub wanted: usize,
@@ -79,7 +79,7 @@ impl Outcome {
 
     /// False for a runner that came too late. Its `k6` has failed for that alone, so what its script does next says
     /// nothing about the run.
-    pub fn has_taken_part(&self, runner: &Runner) -> bool {
+    pub fn has_taken_part(&self, runner: &RunnerState) -> bool {
         self.plan.is_none() || runner.has_started(self.plan.as_ref())
     }
 

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, HashSet};
 
 use protocol::{Highlights, Interval, Phase, Report, RunnerName, RunnerResult, Timeline};
 
-use crate::Runner;
+use crate::RunnerState;
 
 /// The maximum memory for the results of all runners, in bytes: 1 MB each for a thousand runners.
 const MEMORY_FOR_RESULTS: usize = 1 << 30;
@@ -58,7 +58,7 @@ pub struct MetricsOfRunner {
 
 impl ReportedMetrics {
     /// Adds whatever is new in the runners' reports.
-    pub fn collect(&mut self, runners: &[Runner]) {
+    pub fn collect(&mut self, runners: &[RunnerState]) {
         for runner in runners {
             let Some(report) = &runner.report else {
                 continue;

@@ -26,7 +26,7 @@ const WITHOUT_AGENT: &str = "ran without tminus-agent, or without `run` in its `
     the image's entrypoint, or create the Job with `tminus run -f` and start k6 by its plain name, `command: [k6]`";
 
 #[derive(Debug, Clone, PartialEq)]
-pub struct Runner {
+pub struct RunnerState {
     pub name: RunnerName,
     /// The kubeconfig context of the runner's cluster. `None` if all runners are in the same cluster.
     pub cluster: Option<String>,
@@ -154,7 +154,7 @@ pub enum Stuck {
     NeedsChange(String),
 }
 
-impl Runner {
+impl RunnerState {
     pub fn new(name: &RunnerName, report: Option<Arc<Report>>, mut status: Status) -> Self {
         status.clean();
         Self {
@@ -528,7 +528,7 @@ mod tests {
         let mut report = Report::new(&StageName::main(), &"a".into());
         report.phase = phase;
         report.written_at = Some(DateTime::UNIX_EPOCH);
-        let mut runner = Runner::new(&"a".into(), Some(Arc::new(report)), container);
+        let mut runner = RunnerState::new(&"a".into(), Some(Arc::new(report)), container);
         let report_cutoff =
             age.map(|age| DateTime::UNIX_EPOCH + Duration::from_secs(age) - LOST_AFTER);
         runner.update_status(report_cutoff);
@@ -540,7 +540,7 @@ mod tests {
         for (reason, expected) in [(Some("no such user"), "no such user"), (None, WITHOUT_AGENT)] {
             let reason = reason.map(str::to_owned);
             let ended = Status::Ended(RunnerEnd { code: 0, reason, at: None });
-            let mut runner = Runner::new(&"a".into(), None, ended);
+            let mut runner = RunnerState::new(&"a".into(), None, ended);
             runner.update_status(None);
             assert_eq!(runner.status.to_string(), expected);
             assert!(matches!(runner.status, Status::Stuck(_)));
@@ -559,7 +559,7 @@ mod tests {
             report.end.exit_code = Some(code);
             report.reason = Some("its own reason".to_owned());
             let gone = Status::Ended(RunnerEnd::killed(None));
-            let mut runner = Runner::new(&"a".into(), Some(Arc::new(report)), gone);
+            let mut runner = RunnerState::new(&"a".into(), Some(Arc::new(report)), gone);
             runner.removal_reason = Some("evicted".to_owned());
             runner.update_status(None);
             assert_eq!(runner.status.to_string(), expected);

@@ -7,7 +7,7 @@ use chrono::{DateTime, TimeDelta, Utc};
 use protocol::{LatePolicy, Offsets, Phase, Plan, Report, RunnerResult, StageName, Start, VERSION};
 use serde_json::Value;
 
-use crate::{Outcome, ReportedMetrics, Runner, StageKind, Status, Waiting};
+use crate::{Outcome, ReportedMetrics, RunnerState, StageKind, Status, Waiting};
 
 pub fn start_at() -> DateTime<Utc> {
     DateTime::from_timestamp_secs(1_800_000_000).expect("it is a time")
@@ -39,7 +39,7 @@ pub fn plan() -> Plan {
 }
 
 /// A stage that started with all of these runners, and was followed to its end.
-pub fn outcome(runners: Vec<Runner>) -> Outcome {
+pub fn outcome(runners: Vec<RunnerState>) -> Outcome {
     let mut reported = ReportedMetrics::default();
     reported.collect(&runners);
     Outcome {
@@ -67,20 +67,20 @@ pub fn outcome(runners: Vec<Runner>) -> Outcome {
 }
 
 /// A runner with this status, and without a report.
-pub fn with_status(name: &str, status: Status) -> Runner {
+pub fn with_status(name: &str, status: Status) -> RunnerState {
     let report = None;
-    Runner::new(&name.into(), report, status)
+    RunnerState::new(&name.into(), report, status)
 }
 
 /// A runner whose last report contains this exit code, but no start.
-pub fn not_started(name: &str, exit_code: u8, reason: &str) -> Runner {
+pub fn not_started(name: &str, exit_code: u8, reason: &str) -> RunnerState {
     let mut report = last_report(name, exit_code);
     report.reason = Some(reason.to_owned());
     from_report(report)
 }
 
 /// A runner that started on time, and ended with this code. `metrics`: in the form of k6's summary.
-pub fn finished(name: &str, exit_code: u8, metrics: Value) -> Runner {
+pub fn finished(name: &str, exit_code: u8, metrics: Value) -> RunnerState {
     let result = RunnerResult {
         metrics: serde_json::from_value(metrics).expect("they are metrics"),
         exceptions: Some(0),
@@ -102,10 +102,10 @@ fn last_report(runner: &str, exit_code: u8) -> Report {
 }
 
 /// A runner of which only this report is known.
-pub fn from_report(report: Report) -> Runner {
+pub fn from_report(report: Report) -> RunnerState {
     let name = report.runner.clone();
     let status_of_process = Status::Waiting(Waiting::NoReport);
-    let mut runner = Runner::new(&name, Some(Arc::new(report)), status_of_process);
+    let mut runner = RunnerState::new(&name, Some(Arc::new(report)), status_of_process);
     // However old the report is, the runner is not lost.
     let earliest_renewal = None;
     runner.update_status(earliest_renewal);

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use protocol::{Feature, Interval};
 
-use crate::{MetricsOfRunner, Outcome, Runner, Status};
+use crate::{MetricsOfRunner, Outcome, RunnerState, Status};
 
 /// How many of the last seconds are kept. No chart is wider.
 const KEPT_SECONDS: u32 = 200;
@@ -47,7 +47,9 @@ impl SummedSeconds {
 }
 
 /// The runners that generate load, or are about to, and report what they measure in each second.
-pub fn reporting_runners(outcome: &Outcome) -> impl Iterator<Item = (&Runner, &MetricsOfRunner)> {
+pub fn reporting_runners(
+    outcome: &Outcome,
+) -> impl Iterator<Item = (&RunnerState, &MetricsOfRunner)> {
     outcome.runners.iter().filter_map(|runner| {
         let is_active = matches!(runner.status, Status::Armed | Status::Running);
         let reports_seconds = !runner.report.as_ref()?.lacks(Feature::LiveMetrics);

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::{Outcome, Runner};
+use crate::{Outcome, RunnerState};
 
 /// If the pods run different scripts as one test, its name lists this many.
 const MOST_SCRIPTS_IN_NAME: usize = 3;
@@ -70,7 +70,7 @@ impl Outcome {
     pub fn script_files(&self) -> BTreeSet<&str> {
         self.runners
             .iter()
-            .filter_map(Runner::script_file)
+            .filter_map(RunnerState::script_file)
             .collect()
     }
 }

@@ -23,7 +23,7 @@ use screen::{LongNames, Stream, Window};
 use crate::Pages;
 use crate::document::compared_steps_table::compared_steps_table;
 use crate::document::tables::differences_table;
-use crate::document::{Document, Line, Part, Row, Table, VerdictKind};
+use crate::document::{Document, MarkedLine, Part, Row, Table, VerdictKind};
 use crate::files::file_names::{HTML_REPORT_FILE, JSON, JUNIT, MARKDOWN};
 use crate::files::part_marker::is_marked;
 use crate::files::result_files::{old_files, remove_old, write_files};
@@ -121,7 +121,7 @@ fn document(runs: &FinishedRuns) -> Document {
         events: Vec::new(),
         lines: notes(runs)
             .into_iter()
-            .map(|text| Line { mark: NOTE, text })
+            .map(|text| MarkedLine { mark: NOTE, text })
             .collect(),
         target: None,
         facts: Vec::new(),

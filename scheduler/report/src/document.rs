@@ -34,9 +34,9 @@ pub struct Document {
     pub verdict_kind: VerdictKind,
     /// What happened during the test: at most five sentences, in the order of time. Those that make the verdict amber
     /// have a mark.
-    pub events: Vec<Line>,
+    pub events: Vec<MarkedLine>,
     /// Remarks on the result. Problems come first, then notes, and then lines without a symbol such as ✗.
-    pub lines: Vec<Line>,
+    pub lines: Vec<MarkedLine>,
     /// `None` without `--observe` and `--query`, or if they found nothing.
     pub target: Option<Target>,
     /// Details such as the tested hosts and the k6 version.
@@ -68,7 +68,7 @@ pub enum VerdictKind {
     Unfinished,
 }
 
-pub struct Line {
+pub struct MarkedLine {
     /// Such as ✗ for a problem. Can be empty.
     pub mark: &'static str,
     pub text: String,

@@ -17,7 +17,9 @@ pub use frame::{PAGE_RENEWED_EVERY, STYLES, STYLES_FILE, page};
 
 use crate::document::facts::Fact;
 use crate::document::key_metrics::KeyMetric;
-use crate::document::{Document, EVENTS_TITLE, Line, Part, Row, TARGET_TITLE, Table, VerdictKind};
+use crate::document::{
+    Document, EVENTS_TITLE, MarkedLine, Part, Row, TARGET_TITLE, Table, VerdictKind,
+};
 use crate::wording::marks::FAILED;
 
 /// A longer cell is a text, which may take several lines.
@@ -31,7 +33,7 @@ pub fn render(document: &Document) -> String {
         .partition(|part| matches!(part, Part::Metrics(metrics) if !metrics.is_empty()));
     let begins_with_chart = matches!(later_parts.first(), Some(Part::Charts(_)));
     let (first_chart, other_parts) = later_parts.split_at(usize::from(begins_with_chart));
-    let (problems, other_lines): (Vec<&Line>, Vec<&Line>) =
+    let (problems, other_lines): (Vec<&MarkedLine>, Vec<&MarkedLine>) =
         lines.iter().partition(|line| line.mark == FAILED);
     let remarks = html! { (draw_lines(other_lines)) (draw_facts(facts)) };
     let has_findings_first = !key_numbers.is_empty() || !events.is_empty();
@@ -63,7 +65,7 @@ pub fn render(document: &Document) -> String {
     page(&format!("{name}: {verdict}"), reloads_itself, &body)
 }
 
-fn draw_lines<'a>(lines: impl IntoIterator<Item = &'a Line>) -> Markup {
+fn draw_lines<'a>(lines: impl IntoIterator<Item = &'a MarkedLine>) -> Markup {
     // report.css chooses the colour by `data-mark`.
     html! { @for line in lines { p data-mark=(line.mark) { (line.text) } } }
 }

@@ -4,7 +4,7 @@ use protocol::error_message::without_body;
 
 use crate::document::facts::Fact;
 use crate::document::key_metrics::KeyMetric;
-use crate::document::{Document, EVENTS_TITLE, Line, Part, Row, TARGET_TITLE, Table};
+use crate::document::{Document, EVENTS_TITLE, MarkedLine, Part, Row, TARGET_TITLE, Table};
 use crate::wording::phrases::shown_count;
 
 /// The maximum number of table rows.
@@ -17,7 +17,7 @@ pub fn render(document: &Document) -> String {
     // The verdict and the problems may quote an exception, and with it a response that contains a token.
     let verdict = escape(&without_body(verdict));
     let mut text = format!("### {} {}: {verdict}\n", verdict_kind.symbol(), escape(name));
-    let marked = |line: &Line| {
+    let marked = |line: &MarkedLine| {
         format!("{} {}", line.mark, line.text)
             .trim_start()
             .to_owned()
@@ -126,12 +126,12 @@ fn starts_numbered_list(line: &str) -> bool {
 }
 
 /// The first few problems and notes. Lines of the same kind are adjacent, and have the same mark, such as ✗.
-fn short_lines(lines: &[Line]) -> String {
+fn short_lines(lines: &[MarkedLine]) -> String {
     let mut text = String::new();
     for same_mark in lines.chunk_by(|one, other| one.mark == other.mark) {
         text += "\n";
         let shown = shown_count(same_mark.len(), MOST_LINES);
-        for Line { mark, text: line } in &same_mark[..shown] {
+        for MarkedLine { mark, text: line } in &same_mark[..shown] {
             // A line without a mark is a paragraph instead of a list item.
             let bullet = if mark.is_empty() { String::new() } else { format!("- {mark} ") };
             text += &format!("{bullet}{}\n", escape(&without_body(line)));

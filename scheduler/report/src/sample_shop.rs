@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use chrono::TimeDelta;
-use model::{Outcome, Runner};
+use model::{Outcome, RunnerState};
 use protocol::measurements::Metric;
 use protocol::{
     Attempts, Highlights, Interval, LatencyHistogram, LiveMetrics, Phase, Problem, ProblemSource,
@@ -196,7 +196,7 @@ fn running_report(runner: &str) -> Report {
     report
 }
 
-fn outcome(runners: [Runner; 3]) -> Outcome {
+fn outcome(runners: [RunnerState; 3]) -> Outcome {
     Outcome {
         test_name: "shop.js".to_owned(),
         shows_stage: false,

@@ -4,7 +4,7 @@ mod sample_findings;
 mod sample_steps;
 
 pub use model::samples::*;
-use model::{Outcome, Runner, Script};
+use model::{Outcome, RunnerState, ScriptRunners};
 use protocol::{Condition, Report, RunnerResult, TallyRule};
 pub use sample_findings::findings;
 pub use sample_steps::{steps, steps_with_requests};
@@ -24,11 +24,11 @@ pub fn summary_in(context: &Context, outcome: &Outcome) -> Summary {
 }
 
 /// A stage in which each runner has a script of its own, with the runner's name.
-pub fn outcome_of_scripts(mut runners: Vec<Runner>) -> Outcome {
+pub fn outcome_of_scripts(mut runners: Vec<RunnerState>) -> Outcome {
     let mut scripts = Vec::new();
     for runner in &mut runners {
         runner.script = Some(runner.name.to_string());
-        scripts.push(Script { name: runner.name.to_string(), wanted: 1 });
+        scripts.push(ScriptRunners { name: runner.name.to_string(), wanted: 1 });
     }
     Outcome { scripts, ..outcome(runners) }
 }
@@ -44,10 +44,10 @@ pub fn baseline(json: serde_json::Value) -> Baseline {
 
 /// Gives a finished runner the tallies of its thresholds. `values`: a metric's samples in one of the `seconds`.
 pub fn with_tallies(
-    runner: Runner,
+    runner: RunnerState,
     seconds: usize,
     values: impl Fn(&str, usize) -> Vec<f64>,
-) -> Runner {
+) -> RunnerState {
     let mut report = Report::clone(&runner.report.expect("it has ended"));
     let packed = report.result.as_ref().expect("it has a result");
     let mut result = RunnerResult::unpack(packed).expect("it was packed");

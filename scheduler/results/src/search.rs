@@ -26,12 +26,12 @@ use chrono::{DateTime, Utc};
 use protocol::LoadPart;
 use serde::Serialize;
 
-pub use answer::{Answer, Bound, Ending};
+pub use answer::{Answer, Bound, SearchEnding};
 pub use bounds::lightest_that_holds;
 pub use failures::{FailedShares, Failing, TrialFailure};
 pub use judge::judge_all;
 pub use measured::{Measurements, MissingRunner, TargetShortage};
-pub use next::{Step, next_step};
+pub use next::{SearchStep, next_step};
 pub use recovery::RecoveryGoal;
 pub use trial_verdict::{TrialVerdict, Weakness};
 
@@ -53,7 +53,7 @@ pub struct Search {
     pub most_vus: Option<u64>,
     pub trials: Vec<Trial>,
     /// None while the search goes on.
-    pub ending: Option<Ending>,
+    pub ending: Option<SearchEnding>,
     /// The comparison with the limits that earlier searches found (`--baseline`).
     pub difference: Option<Difference>,
     /// Whether `--baseline-fail` could not be evaluated, because no `--baseline` has a load in this unit.

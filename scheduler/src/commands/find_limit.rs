@@ -18,8 +18,8 @@ use protocol::LoadPart;
 use report::{Pages, limit};
 use results::history::History;
 use results::search::{
-    Ending, LoadUnit, Measurements, RecoveryGoal, Search, Step, Trial, TrialVerdict, judge_all,
-    lightest_that_holds, next_step,
+    LoadUnit, Measurements, RecoveryGoal, Search, SearchEnding, SearchStep, Trial, TrialVerdict,
+    judge_all, lightest_that_holds, next_step,
 };
 use results::{
     Baselines, ExitReason, Mismatch, OutputDirectory, Summary, compare_limit, runs_needed,
@@ -115,27 +115,27 @@ where
     RunTest: AsyncFn(TestOptions, Rc<dyn Supervisor>, &str) -> Result<RunEnd, Error>,
 {
     /// Runs trials until the search is over. Fails if not even the first one could run.
-    async fn run_all(&mut self) -> Result<Ending, Error> {
+    async fn run_all(&mut self) -> Result<SearchEnding, Error> {
         loop {
             let step = next_step(&self.search, self.options.precision);
             let part = match step {
-                Step::Try(part) | Step::TryAgain(part) => part,
-                Step::Stop => return Ok(Ending::Complete),
+                SearchStep::Try(part) | SearchStep::TryAgain(part) => part,
+                SearchStep::Stop => return Ok(SearchEnding::Complete),
             };
             let max_trials = self.options.limit.trials;
             if self.search.trials.len() >= max_trials as usize {
-                return Ok(Ending::NoTrialsLeft(max_trials));
+                return Ok(SearchEnding::NoTrialsLeft(max_trials));
             }
             // A load that failed is tried again, in case the failure was a fluke. First let the target recover from the
             // overload, which could otherwise fail the second trial too.
-            if let Step::TryAgain(_) = step {
+            if let SearchStep::TryAgain(_) = step {
                 let recovered = self.wait_for_recovery().await;
                 if let Err(ending) = recovered {
                     return Ok(ending);
                 }
             }
             if !self.has_time_for_trial() {
-                return Ok(Ending::NoTimeLeft);
+                return Ok(SearchEnding::NoTimeLeft);
             }
             if let Some(ending) = self.run_and_record_trial(part).await? {
                 return Ok(ending);
@@ -150,7 +150,10 @@ where
 
     /// Runs a trial with this part of the load, and adds it to the search. Returns `None` if the search can continue,
     /// or the reason to end it if the trial has no result.
-    async fn run_and_record_trial(&mut self, part: LoadPart) -> Result<Option<Ending>, Error> {
+    async fn run_and_record_trial(
+        &mut self,
+        part: LoadPart,
+    ) -> Result<Option<SearchEnding>, Error> {
         let number = self.search.trials.len() + 1;
         let began = Instant::now();
         // The run gets this as its supervisor, and records in it what the runners report about the script.
@@ -199,7 +202,7 @@ where
 
     /// Runs the test with a light load until the target responds as well as it did before the overload.
     /// `Err` means that the search must end.
-    async fn wait_for_recovery(&mut self) -> Result<(), Ending> {
+    async fn wait_for_recovery(&mut self) -> Result<(), SearchEnding> {
         let Some(light) = lightest_that_holds(&self.search.trials) else {
             // No trial has passed yet, so it is unknown how the target responds when it is healthy.
             return Ok(());
@@ -213,7 +216,7 @@ where
         let failed_trial = self.search.trials.len();
         for attempt in 1..=MOST_RECOVERY_RUNS {
             if !self.has_time_for_trial() {
-                return Err(Ending::NoTimeLeft);
+                return Err(SearchEnding::NoTimeLeft);
             }
             let trial = Rc::new(TrialRun::until_recovered(failed_trial, part, goal));
             let name = format!("trial-{failed_trial:02}-recovery-{attempt}");
@@ -222,7 +225,7 @@ where
                 Err(error) => return Err(self.ending_of_error(&error)),
             };
             if self.was_interrupted() {
-                return Err(Ending::Interrupted);
+                return Err(SearchEnding::Interrupted);
             }
             if trial.has_recovered.get() {
                 // The runners' live metrics showed the recovery, and the run was stopped early.
@@ -236,7 +239,7 @@ where
                 return Ok(());
             }
         }
-        Err(Ending::NotRecovered)
+        Err(SearchEnding::NotRecovered)
     }
 
     /// Runs the test for a trial or a recovery check, and writes an HTML report for each warm-up and the main test.
@@ -292,9 +295,9 @@ where
 
     /// The result of a trial's main test. `Err` means that the search must end, because the trial was interrupted or
     /// failed for a reason other than its load, such as an error in the script.
-    fn result_of<'end>(&mut self, end: &'end RunEnd) -> Result<&'end Summary, Ending> {
+    fn result_of<'end>(&mut self, end: &'end RunEnd) -> Result<&'end Summary, SearchEnding> {
         if self.was_interrupted() {
-            return Err(Ending::Interrupted);
+            return Err(SearchEnding::Interrupted);
         }
         match failure_of_run(&end.last) {
             Some(why) => Err(ending_of_failure(end.verdict().reason(), why)),
@@ -303,9 +306,9 @@ where
     }
 
     /// Why the search ends if this error prevented a trial.
-    fn ending_of_error(&mut self, error: &Error) -> Ending {
+    fn ending_of_error(&mut self, error: &Error) -> SearchEnding {
         if self.was_interrupted() {
-            return Ending::Interrupted;
+            return SearchEnding::Interrupted;
         }
         ending_of_failure(ExitReason::from_error(error), error.to_string())
     }
@@ -389,10 +392,10 @@ where
 }
 
 /// Why the search ends if a trial's run failed. `text`: the reason in words.
-fn ending_of_failure(reason: ExitReason, text: String) -> Ending {
+fn ending_of_failure(reason: ExitReason, text: String) -> SearchEnding {
     // A user ran `tminus abort`, or pressed Ctrl-C.
     if reason == ExitReason::Aborted {
-        return Ending::Interrupted;
+        return SearchEnding::Interrupted;
     }
-    Ending::TrialFailed(reason, text)
+    SearchEnding::TrialFailed(reason, text)
 }

@@ -73,7 +73,7 @@ async fn run_in_cluster(options: RunOptions) -> Result<ExitReason, Error> {
             let agents = manifest.read_agents(&options.job, program).await?;
             package = Some(Package::new(&agents, &manifest)?);
         }
-        scripts.push(Script { manifest, package });
+        scripts.push(ScriptToRun { manifest, package });
     }
     if let Some(precision) = options.limit.find_limit {
         return search(options, scripts, precision).await;
@@ -94,7 +94,7 @@ async fn run_in_cluster(options: RunOptions) -> Result<ExitReason, Error> {
 /// `--find-limit`: runs the test repeatedly, each time with a new Job.
 async fn search(
     options: RunOptions,
-    scripts: Vec<Script>,
+    scripts: Vec<ScriptToRun>,
     precision: f64,
 ) -> Result<ExitReason, Error> {
     let search_options =
@@ -110,7 +110,7 @@ async fn search(
         if !is_first_run.get() {
             options_of_run.before.warm_up = None;
         }
-        let scripts = scripts.iter().map(Script::for_next_run).collect();
+        let scripts = scripts.iter().map(ScriptToRun::for_next_run).collect();
         let mut test = LoadTest::prepare(options_of_run, scripts).await?;
         if test.create_jobs(&mut signals).await? == Creation::Interrupted {
             return Err(Error::Aborted(STOPPED_BY_SIGNAL.to_owned()));
@@ -127,14 +127,14 @@ async fn search(
 
 /// One of a load test's scripts. Most load tests have only one.
 #[derive(Clone)]
-struct Script {
+struct ScriptToRun {
     /// The manifest for all of the script's runners. It is later split into one manifest per cluster.
     manifest: Manifest,
     /// The agent and the script's files, which reach the pods in ConfigMaps. `None` if the images contain the agent.
     package: Option<Package>,
 }
 
-impl Script {
+impl ScriptToRun {
     /// A copy whose ConfigMaps have new names, because Kubernetes may still be deleting those of the previous run.
     fn for_next_run(&self) -> Self {
         let job_name = self.manifest.name();
@@ -173,14 +173,14 @@ enum Creation {
 
 impl LoadTest {
     /// Determines which Jobs to create, and checks the options. Nothing changes in the clusters.
-    async fn prepare(mut options: RunOptions, scripts: Vec<Script>) -> Result<Self, Error> {
+    async fn prepare(mut options: RunOptions, scripts: Vec<ScriptToRun>) -> Result<Self, Error> {
         let clusters = options.job.clusters.each()?;
         // Without `-n`, the Jobs get the namespace from the manifest.
         let namespace_option = options.job.clusters.namespace.take();
         let has_several_scripts = scripts.len() > 1;
         let mut runners = 0;
         let mut jobs = Vec::new();
-        for Script { mut manifest, package } in scripts {
+        for ScriptToRun { mut manifest, package } in scripts {
             add_warm_up(&mut manifest, &options)?;
             if let Some(load) = options.test.part_of_load {
                 manifest.end_trial_after_k6(&options.job, load)?;

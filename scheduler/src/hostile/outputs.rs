@@ -2,7 +2,7 @@
 
 use chrono::TimeDelta;
 use coordinator::progress;
-use model::{Outcome, Runner};
+use model::{Outcome, RunnerState};
 use program::terminal::harmless;
 use report::live::{self, LiveTest, NewsDesk};
 use report::run_document;
@@ -14,7 +14,7 @@ use screen::{Window, plain_text};
 const LONGEST_OUTPUT: usize = 1_000_000;
 
 /// Shows a stage with these runners in each format, also while it goes on. None may panic or contain what would do harm.
-pub fn show(runners: Vec<Runner>, plan: protocol::Plan) {
+pub fn show(runners: Vec<RunnerState>, plan: protocol::Plan) {
     let wanted = 3;
     check_lines(&progress::line_before_plan(&runners, wanted, &Default::default()), 1);
     check_lines(&progress::status_of_all(&runners), 1);

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::{env, fs};
 
 use chrono::Utc;
-use model::{Runner, RunnerEnd, Status, Waiting};
+use model::{RunnerEnd, RunnerState, Status, Waiting};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use program::posing::{K6_IS_OUT_OF_REACH, NEEDS_PLAIN_NAME};
@@ -19,7 +19,7 @@ use super::runner_logs::RunnerOutput;
 
 const PROGRAM: &str = "tminus-agent";
 
-pub struct Agent {
+pub struct LocalAgent {
     pub runner: RunnerName,
     /// The name of the runner's script. `None` if all runners have the same one.
     pub script: Option<String>,
@@ -38,7 +38,7 @@ pub struct Agent {
     pub end: Option<RunnerEnd>,
 }
 
-impl Agent {
+impl LocalAgent {
     /// Records the end of the process if it has exited since the last call.
     pub fn check_for_exit(&mut self) {
         if self.end.is_none()
@@ -73,7 +73,7 @@ impl Agent {
     }
 
     /// Why the user's command failed after k6. It may do more then, such as sending a file. `None` if it did not fail.
-    pub fn failure_after_k6(&self, runner: &Runner) -> Option<RunnerEnd> {
+    pub fn failure_after_k6(&self, runner: &RunnerState) -> Option<RunnerEnd> {
         let mut end = self.end.clone()?;
         let termination_log = fs::read_to_string(&self.termination_log).unwrap_or_default();
         // An agent runs only one test. If the command starts k6 again, the agent refuses with this message.

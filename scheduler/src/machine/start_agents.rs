@@ -22,7 +22,7 @@ use tempfile::TempDir;
 use tokio::process::Command;
 
 use super::Machine;
-use super::local_agent::{Agent, agent_program};
+use super::local_agent::{LocalAgent, agent_program};
 use super::runner_files::runner_files;
 use super::runner_logs::RunnerOutput;
 use super::script_lines::ScriptLines;
@@ -227,7 +227,7 @@ struct Launcher<'a> {
 }
 
 impl Launcher<'_> {
-    fn start_agent(&self, index: usize) -> Result<Agent, Error> {
+    fn start_agent(&self, index: usize) -> Result<LocalAgent, Error> {
         // With several scripts, a runner is named after its script: `checkout-1`. With only one, it is `runner-1`.
         let prefix = self.script.name.as_deref().unwrap_or("runner");
         let runner = RunnerName::new(format!("{prefix}-{}", index + 1));
@@ -270,7 +270,7 @@ impl Launcher<'_> {
         let process = command
             .spawn()
             .map_err(agent_error(&self.local.agent_program))?;
-        Ok(Agent {
+        Ok(LocalAgent {
             runner,
             script: self.script.name.clone(),
             process,

@@ -42,12 +42,12 @@ struct NameTotals {
     counts: Interval,
     durations: Distribution,
     /// By reasons such as `status 503`.
-    failures: BTreeMap<String, Failures>,
+    failures: BTreeMap<String, FailuresWithReason>,
 }
 
 /// The requests that failed for one reason.
 #[derive(Clone, Copy)]
-struct Failures {
+struct FailuresWithReason {
     count: u64,
     first_at: SteadyTime,
 }
@@ -239,11 +239,14 @@ impl NameTotals {
         self.durations.add(request.milliseconds);
         if let Some(failure) = request.failure() {
             self.counts.failed += 1;
-            self.add_failures(&failure.reason, Failures { count: 1, first_at: request.at });
+            self.add_failures(
+                &failure.reason,
+                FailuresWithReason { count: 1, first_at: request.at },
+            );
         }
     }
 
-    fn add_failures(&mut self, reason: &str, failures: Failures) {
+    fn add_failures(&mut self, reason: &str, failures: FailuresWithReason) {
         let has_room = self.failures.len() < MOST_REASONS || self.failures.contains_key(reason);
         let kept_reason = if has_room { reason } else { OTHERS };
         if let Some(sum) = self.failures.get_mut(kept_reason) {

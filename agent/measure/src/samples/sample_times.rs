@@ -36,7 +36,7 @@ pub struct SampleTimes {
     start: SteadyTime,
     longest_lag: Nanoseconds,
     steps: u64,
-    largest_step: Step,
+    largest_step: ClockStep,
     unplaced_samples: u64,
 }
 
@@ -56,7 +56,7 @@ impl Period {
 }
 
 #[derive(Debug, Clone, Copy, Default)]
-struct Step {
+struct ClockStep {
     /// Negative if the clock was set back.
     size: Nanoseconds,
     noticed_at: SteadyTime,
@@ -76,7 +76,7 @@ impl SampleTimes {
             start: SteadyTime::MAX,
             longest_lag: 0,
             steps: 0,
-            largest_step: Step::default(),
+            largest_step: ClockStep::default(),
             unplaced_samples: 0,
         }
     }
@@ -93,7 +93,7 @@ impl SampleTimes {
         if size.unsigned_abs() >= SMALLEST_STEP_IN_NANOSECONDS {
             self.periods
                 .push(Period { ahead, from: self.now, until: now });
-            self.count_step(Step { size, noticed_at: now });
+            self.count_step(ClockStep { size, noticed_at: now });
         }
         if self.periods.len() > MOST_PERIODS {
             self.periods.remove(0);
@@ -105,10 +105,10 @@ impl SampleTimes {
         self.latest_before_batch = self.latest;
     }
 
-    fn count_step(&mut self, step: Step) {
+    fn count_step(&mut self, step: ClockStep) {
         self.steps += 1;
         // Any step during the test matters more than those before it.
-        let weight = |step: Step| (step.noticed_at > self.start, step.size.abs());
+        let weight = |step: ClockStep| (step.noticed_at > self.start, step.size.abs());
         if weight(step) > weight(self.largest_step) {
             self.largest_step = step;
         }
@@ -206,7 +206,7 @@ impl SampleTimes {
 
     /// None if the clock was never set.
     pub fn clock_steps(&self) -> Option<ClockSteps> {
-        let Step { size, noticed_at } = self.largest_step;
+        let ClockStep { size, noticed_at } = self.largest_step;
         let since_start = noticed_at.nanoseconds_since(self.start);
         let steps = ClockSteps {
             count: self.steps,

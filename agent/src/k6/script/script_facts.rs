@@ -47,7 +47,7 @@ const WORDS_OF_INSTANCE: [&str; 6] = [
 
 /// What is known about a test.
 #[derive(Debug, Default)]
-pub struct Script {
+pub struct ScriptFacts {
     /// The options that k6 uses, and the thresholds that the user added. Null if k6 cannot provide them.
     pub options: Value,
     /// The load that `options` ask for.
@@ -91,7 +91,7 @@ pub struct Script {
     pub unknown_because: Option<String>,
 }
 
-impl Script {
+impl ScriptFacts {
     /// Whether setup() should run.
     pub fn wants_setup(&self) -> bool {
         self.has_setup && self.options["noSetup"] != true
@@ -153,7 +153,7 @@ pub fn read(
     standard_input: &StandardInput,
     added: &[AddedThreshold],
     directory: &Path,
-) -> Script {
+) -> ScriptFacts {
     match pack_and_read(k6, variables, standard_input, directory) {
         Ok(mut script) => {
             if let Some(archive) = &mut script.archive
@@ -181,7 +181,11 @@ pub fn read(
         Err(reason) => {
             warn!("the script's options are unknown: {reason}");
             // Assume that the script has a setup(), because that cannot be ruled out.
-            Script { has_setup: true, unknown_because: Some(reason), ..Script::default() }
+            ScriptFacts {
+                has_setup: true,
+                unknown_because: Some(reason),
+                ..ScriptFacts::default()
+            }
         }
     }
 }
@@ -192,7 +196,7 @@ fn pack_and_read(
     variables: &Variables,
     standard_input: &StandardInput,
     directory: &Path,
-) -> Result<Script, String> {
+) -> Result<ScriptFacts, String> {
     // The names of the flags that `k6 archive` does not get, separated by spaces.
     let mut left_out_flags = FLAGS_NOT_FOR_ARCHIVE.to_owned();
     // Use `/dev/stdout` instead of the usual `-`, because k6 before 0.52 would treat `-` as a file name.
@@ -231,7 +235,7 @@ fn run_archive_command(
     variables: &Variables,
     standard_input: &StandardInput,
     directory: &Path,
-) -> anyhow::Result<Script> {
+) -> anyhow::Result<ScriptFacts> {
     let mut log = unnamed_file(directory)?;
     let (mut pipe, stdout) = pipe_for_any_user()?;
     let mut command = Command::new(&words[0]);
@@ -277,8 +281,8 @@ fn pipe_for_any_user() -> io::Result<(PipeReader, PipeWriter)> {
 }
 
 /// Reads an archive while k6 writes it, and keeps a copy.
-fn read_archive(archive: impl Read, directory: &Path) -> io::Result<Script> {
-    let mut script = Script::default();
+fn read_archive(archive: impl Read, directory: &Path) -> io::Result<ScriptFacts> {
+    let mut script = ScriptFacts::default();
     let mut script_url = String::new();
     let mut bytes_of_files = 0;
     let mut own_code = String::new();
@@ -437,7 +441,7 @@ mod tests {
             ("console.log(__ENV.TMINUS_INDEX);", false),
             ("const rate = 600 / __ENV.TMINUS_RUNNERS;", false),
         ] {
-            let mut script = Script::default();
+            let mut script = ScriptFacts::default();
             script.find_numbers(code);
             assert_eq!(script.needs_runner_index, expected, "{code}");
         }
@@ -474,7 +478,7 @@ mod tests {
             ("__ENV.MAX__VUS", false, None),
             ("if (__VU === 0) prepare()", false, None),
         ] {
-            let mut script = Script::default();
+            let mut script = ScriptFacts::default();
             script.find_numbers(&without_comments(code, Comments::Slashes));
             assert_eq!(script.repeated_number(is_split, true), expected, "{code}");
         }

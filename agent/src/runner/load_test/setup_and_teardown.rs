@@ -4,7 +4,7 @@ use protocol::Setup;
 
 use super::LoadTest;
 use crate::agent_options::RunOptions;
-use crate::k6::script::script_facts::Script;
+use crate::k6::script::script_facts::ScriptFacts;
 
 impl LoadTest {
     /// Whether k6 keeps running after the test until it gets a signal, because the agent still needs its API.
@@ -74,7 +74,7 @@ impl LoadTest {
 }
 
 /// When setup() runs: as `--setup` says, except in two cases that leave it to k6 (`Setup::K6`).
-pub(super) fn when_setup_runs(options: &RunOptions, script: &Script) -> Setup {
+pub(super) fn when_setup_runs(options: &RunOptions, script: &ScriptFacts) -> Setup {
     if options.is_only_runner() {
         // There are no other runners to share setup() with, or to start with.
         return Setup::K6;

@@ -20,7 +20,7 @@ const REFUSAL: &str = "--warm-up cannot end this command after k6, so what follo
     start k6 with a plain `k6 run`, outside any pipe or subshell, or put the rest under `if [ $TMINUS_STAGE = main ]`";
 
 #[derive(Debug, Clone, Copy, PartialEq)]
-enum Ending {
+enum AddedRunEnd {
     /// Nothing follows k6, or the line tells the stages apart itself.
     Safe,
     /// `END_WITH_K6` ends it.
@@ -54,17 +54,17 @@ impl AddedRun {
         let of_any_program = words.iter().position(|word| !k6_in_shell(word).is_empty());
         let ending = match of_shell.or(of_any_program) {
             Some(position) => ending_of_line(&words[position], self.variable()),
-            None => Ending::Hidden,
+            None => AddedRunEnd::Hidden,
         };
         match (ending, of_shell) {
-            (Ending::Safe, _) => {}
-            (Ending::ByFunction, Some(position)) => {
+            (AddedRunEnd::Safe, _) => {}
+            (AddedRunEnd::ByFunction, Some(position)) => {
                 if self == Self::Trial {
                     warn_once("--find-limit runs the shell line only up to its first `k6 run`");
                 }
                 return Ok(Some((position, format!("{END_WITH_K6}{}", words[position]))));
             }
-            (Ending::ByFunction | Ending::Unsafe, _) if self == Self::WarmUp => {
+            (AddedRunEnd::ByFunction | AddedRunEnd::Unsafe, _) if self == Self::WarmUp => {
                 return Err(REFUSAL);
             }
             _ => warn_once(self.warning_of_later_steps()),
@@ -92,7 +92,7 @@ impl AddedRun {
     }
 }
 
-fn ending_of_line(line: &str, variable: &str) -> Ending {
+fn ending_of_line(line: &str, variable: &str) -> AddedRunEnd {
     let commands = split_commands(line);
     let k6_positions: Vec<_> = (0..commands.len())
         .filter(|index| is_k6_run(&commands[*index]))
@@ -100,24 +100,24 @@ fn ending_of_line(line: &str, variable: &str) -> Ending {
     if let Some(first) = k6_positions.first() {
         let has_trap = commands.iter().any(|command| program_of(command) == "trap");
         if !has_trap && ends_line(&commands[*first..]) {
-            return Ending::Safe;
+            return AddedRunEnd::Safe;
         }
         if k6_positions
             .iter()
             .all(|position| can_replace_shell(&commands, *position))
         {
-            return Ending::ByFunction;
+            return AddedRunEnd::ByFunction;
         }
     }
     if commands
         .iter()
         .any(|command| tests_variable(command, variable))
     {
-        Ending::Safe
+        AddedRunEnd::Safe
     } else if k6_in_shell(line).is_empty() && has_one_step(&commands) {
-        Ending::Hidden
+        AddedRunEnd::Hidden
     } else {
-        Ending::Unsafe
+        AddedRunEnd::Unsafe
     }
 }
 
@@ -241,10 +241,10 @@ mod tests {
             "$K6 run a.js && ./release",
         ];
         for (lines, expected) in [
-            (&by_function[..], Ending::ByFunction),
-            (&safe, Ending::Safe),
-            (&hidden, Ending::Hidden),
-            (&not_safe, Ending::Unsafe),
+            (&by_function[..], AddedRunEnd::ByFunction),
+            (&safe, AddedRunEnd::Safe),
+            (&hidden, AddedRunEnd::Hidden),
+            (&not_safe, AddedRunEnd::Unsafe),
         ] {
             for line in lines {
                 assert_eq!(ending_of_line(line, "TMINUS_STAGE"), expected, "{line}");

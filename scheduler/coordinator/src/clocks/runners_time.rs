@@ -15,7 +15,7 @@
 use std::collections::{BTreeMap, HashMap, HashSet};
 
 use chrono::{DateTime, TimeDelta, Utc};
-use model::{Runner, Status};
+use model::{RunnerState, Status};
 use protocol::{Phase, RunnerName};
 
 /// A runner does not start if its clock differs from the median by more than this. `compare_clocks` adds an allowance
@@ -99,7 +99,7 @@ impl RunnerClock {
 
 impl RunnersTime {
     /// Like [`observe`](Self::observe), for a poll that may have missed reports, because the store is away or just was.
-    pub fn observe_during_outage(&mut self, runners: &[Runner], now: DateTime<Utc>) {
+    pub fn observe_during_outage(&mut self, runners: &[RunnerState], now: DateTime<Utc>) {
         let last_delivery_at = self.last_delivery_at.or(self.last_poll_at);
         self.observe(runners, now);
         let has_new_report = self
@@ -112,7 +112,7 @@ impl RunnersTime {
     }
 
     /// Learns from reports that are new since the last poll. `now`: the time of this poll, by this machine's clock.
-    pub fn observe(&mut self, runners: &[Runner], now: DateTime<Utc>) {
+    pub fn observe(&mut self, runners: &[RunnerState], now: DateTime<Utc>) {
         let last_poll_at = self.last_poll_at;
         self.last_poll_at = Some(now);
         let last_delivery_at = self.last_delivery_at.take().or(last_poll_at);
@@ -162,7 +162,7 @@ impl RunnersTime {
 
     /// Call this when the start time is set. From then on, the clocks of the runners that take part define the time,
     /// however many others come.
-    pub fn keep_reference(&mut self, runners: &[Runner]) {
+    pub fn keep_reference(&mut self, runners: &[RunnerState]) {
         for runner in runners {
             // An earlier scheduler may have started it.
             if runner.reported_start().is_some() {
@@ -173,7 +173,7 @@ impl RunnersTime {
     }
 
     /// Call this after each poll once the start time is set.
-    pub fn admit_agreeing_clocks(&mut self, runners: &[Runner]) {
+    pub fn admit_agreeing_clocks(&mut self, runners: &[RunnerState]) {
         for runner in runners {
             let is_clock_known = self.clocks.contains_key(&runner.name);
             if has_been_ready(runner)
@@ -269,7 +269,7 @@ impl RunnersTime {
 
     /// The [`contradiction`](Self::contradiction) of a runner that became ready after the start time was set, once it
     /// is certain.
-    pub fn contradiction_of_latecomer(&self, runner: &Runner) -> Option<TimeDelta> {
+    pub fn contradiction_of_latecomer(&self, runner: &RunnerState) -> Option<TimeDelta> {
         let is_latecomer = !self.agreed.is_empty() && !self.agreed.contains(&runner.name);
         if !is_latecomer || !has_been_ready(runner) {
             return None;
@@ -290,7 +290,7 @@ impl RunnersTime {
     /// `now`: the time on this machine's clock.
     pub fn contradiction_of_clusters(
         &self,
-        runners: &[Runner],
+        runners: &[RunnerState],
         now: DateTime<Utc>,
     ) -> Option<String> {
         let mut times: BTreeMap<&str, DateTime<Utc>> = BTreeMap::new();
@@ -317,7 +317,7 @@ impl RunnersTime {
     }
 }
 
-fn has_been_ready(runner: &Runner) -> bool {
+fn has_been_ready(runner: &RunnerState) -> bool {
     let report = runner.report.as_ref();
     report.is_some_and(|report| report.phase >= Phase::Ready)
 }
@@ -336,11 +336,11 @@ mod tests {
     }
 
     /// A runner whose last report was written at this time on its own clock.
-    fn runner(name: &str, written_at: i64) -> Runner {
+    fn runner(name: &str, written_at: i64) -> RunnerState {
         let mut report = Report::new(&StageName::main(), &name.into());
         report.phase = Phase::Ready;
         report.written_at = Some(at(written_at));
-        Runner::new(&name.into(), Some(Arc::new(report)), Status::Waiting(Waiting::NoReport))
+        RunnerState::new(&name.into(), Some(Arc::new(report)), Status::Waiting(Waiting::NoReport))
     }
 
     #[test]

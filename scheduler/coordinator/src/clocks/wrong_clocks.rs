@@ -1,7 +1,7 @@
 //! What happens to a runner whose clock disagrees with those of the others, whenever it arrives.
 
 use chrono::TimeDelta;
-use model::{Error, Runner, Status, Stuck};
+use model::{Error, RunnerState, Status, Stuck};
 use program::units::ahead_or_behind;
 use protocol::{Message, Published, WrongClock};
 
@@ -10,7 +10,7 @@ use crate::{Backend, Run};
 impl<P: Backend> Run<P> {
     /// Records in a runner that its clock is wrong, if it is. One that has not started then does not count as ready,
     /// and is not waited for.
-    pub fn mark_wrong_clock(&self, runner: &mut Runner, published: &Published) {
+    pub fn mark_wrong_clock(&self, runner: &mut RunnerState, published: &Published) {
         let announced = published.wrong_clock_of(&runner.name);
         runner.clock_ahead = announced
             .map(WrongClock::ahead)

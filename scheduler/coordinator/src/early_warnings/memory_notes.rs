@@ -1,12 +1,12 @@
 //! What users must know about what k6 keeps in memory: samples for a summary of its own, and time series.
 
-use model::{GroupedRunners, Runner};
+use model::{GroupedRunners, RunnerState};
 use protocol::Feature;
 
 use crate::WaitFor;
 
 /// Names the runners that keep samples although these may not fit, because the user wants k6's summary.
-pub fn warnings_of_kept_samples(runners: &[Runner]) -> Vec<String> {
+pub fn warnings_of_kept_samples(runners: &[RunnerState]) -> Vec<String> {
     let mut grouped = GroupedRunners::default();
     for runner in runners {
         if let Some(report) = &runner.report
@@ -22,7 +22,7 @@ pub fn warnings_of_kept_samples(runners: &[Runner]) -> Vec<String> {
 }
 
 /// Says so if runners write no summary of their own.
-pub fn note_on_missing_summaries(runners: &[Runner], wait_for: WaitFor) -> Option<String> {
+pub fn note_on_missing_summaries(runners: &[RunnerState], wait_for: WaitFor) -> Option<String> {
     let mut reports = runners.iter().filter_map(|runner| runner.report.as_ref());
     let is_any_missing = reports.any(|report| report.samples_may_not_fit && report.has_no_summary);
     let numbers = match wait_for {
@@ -36,7 +36,7 @@ pub fn note_on_missing_summaries(runners: &[Runner], wait_for: WaitFor) -> Optio
 }
 
 /// Says so during the test, because a runner whose memory runs out may take the result with it.
-pub fn warning_of_many_series(runners: &[Runner]) -> Option<&'static str> {
+pub fn warning_of_many_series(runners: &[RunnerState]) -> Option<&'static str> {
     let mut reports = runners.iter().filter_map(|runner| runner.report.as_ref());
     reports.any(|report| report.has_many_series).then_some(
         "a runner's memory grows with each new URL or tag value, and k6 already keeps 100,000 time series: give \
@@ -45,7 +45,7 @@ pub fn warning_of_many_series(runners: &[Runner]) -> Option<&'static str> {
 }
 
 /// Names the runners that are too old for `--start-only`.
-pub fn warnings_of_measuring(runners: &[Runner]) -> Vec<String> {
+pub fn warnings_of_measuring(runners: &[RunnerState]) -> Vec<String> {
     let mut grouped = GroupedRunners::default();
     for runner in runners {
         if let Some(report) = &runner.report

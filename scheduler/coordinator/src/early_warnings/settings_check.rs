@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use model::{Error, GroupedRunners, Outcome, Runner, StageKind, Status, Waiting, check};
+use model::{Error, GroupedRunners, Outcome, RunnerState, StageKind, Status, Waiting, check};
 use protocol::RampFoot;
 use protocol::clean::clean_text;
 use protocol::{Feature, Report, SKIP_VARIABLE};
@@ -12,7 +12,7 @@ use protocol::{Feature, Report, SKIP_VARIABLE};
 use crate::Requirements;
 
 /// For the stage of `--warm-up`.
-pub fn warnings_of_warm_up(runners: &[Runner]) -> Vec<String> {
+pub fn warnings_of_warm_up(runners: &[RunnerState]) -> Vec<String> {
     let mut warnings = GroupedRunners::default();
     for (runner, report) in prepared(runners) {
         if report.lacks(Feature::WarmUp) {
@@ -35,7 +35,7 @@ pub fn warnings_of_warm_up(runners: &[Runner]) -> Vec<String> {
 
 /// Fails if a runner of this stage shows that the main test would not leave out the time `skipped`, or have nothing
 /// left.
-pub fn check_cut(runners: &[Runner], kind: StageKind, skipped: Duration) -> Result<(), Error> {
+pub fn check_cut(runners: &[RunnerState], kind: StageKind, skipped: Duration) -> Result<(), Error> {
     if !has_script_of_main_test(kind) {
         return Ok(());
     }
@@ -77,7 +77,7 @@ pub fn check_requirements(outcome: &Outcome, requirements: &Requirements) -> Res
 }
 
 /// Fails if the runners of this stage show that `--min-load` would have nothing to count.
-fn check_planned_iterations(runners: &[Runner], kind: StageKind) -> Result<(), Error> {
+fn check_planned_iterations(runners: &[RunnerState], kind: StageKind) -> Result<(), Error> {
     let may_plan_iterations =
         prepared(runners).any(|(_, report)| report.script.plans_iterations != Some(false));
     check(
@@ -121,7 +121,7 @@ fn has_script_of_main_test(kind: StageKind) -> bool {
 }
 
 /// The runners that have read their test, with their reports.
-fn prepared(runners: &[Runner]) -> impl Iterator<Item = (&Runner, &Report)> {
+fn prepared(runners: &[RunnerState]) -> impl Iterator<Item = (&RunnerState, &Report)> {
     runners
         .iter()
         .filter(|runner| matches!(runner.status, Status::Ready | Status::Waiting(Waiting::Setup)))
@@ -151,7 +151,7 @@ mod tests {
             let mut report = Report::new(&StageName::main(), &"a".into());
             report.version = version.to_owned();
             report.script.skipped = Duration::from_secs(seconds);
-            let runner = Runner::new(&"a".into(), Some(Arc::new(report)), Status::Ready);
+            let runner = RunnerState::new(&"a".into(), Some(Arc::new(report)), Status::Ready);
             let checked = check_cut(&[runner], kind, Duration::from_secs(30));
             let mistake = checked
                 .err()
@@ -162,10 +162,10 @@ mod tests {
         }
     }
 
-    fn ready(change: impl FnOnce(&mut Report)) -> Runner {
+    fn ready(change: impl FnOnce(&mut Report)) -> RunnerState {
         let mut report = Report::new(&StageName::main(), &"a".into());
         change(&mut report);
-        Runner::new(&"a".into(), Some(Arc::new(report)), Status::Ready)
+        RunnerState::new(&"a".into(), Some(Arc::new(report)), Status::Ready)
     }
 
     #[test]

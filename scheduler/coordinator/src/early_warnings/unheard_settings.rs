@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use model::{Error, GroupedRunners, Runner, Status, check};
+use model::{Error, GroupedRunners, RunnerState, Status, check};
 use protocol::{AddedThreshold, Feature, StageSettings, tags_of_metric};
 
 /// The only metric with a tag that k6 measures without being asked.
@@ -20,8 +20,8 @@ pub struct RunnerSettings {
 ///
 /// `settings_of`: returns one item for each stage that the runner's agent is known to run.
 pub fn check_old_agents(
-    runners: &[Runner],
-    settings_of: impl Fn(&Runner) -> Vec<RunnerSettings>,
+    runners: &[RunnerState],
+    settings_of: impl Fn(&RunnerState) -> Vec<RunnerSettings>,
 ) -> Result<Vec<String>, Error> {
     let mut warnings = GroupedRunners::default();
     for runner in runners
@@ -196,7 +196,7 @@ mod tests {
     fn an_old_agent_gets_a_warning_for_a_threshold_that_its_script_may_measure() {
         let mut report = protocol::Report::new(&protocol::StageName::main(), &"a".into());
         report.version = "0.9.0".to_owned();
-        let runners = [Runner::new(&"a".into(), Some(report.into()), Status::Ready)];
+        let runners = [RunnerState::new(&"a".into(), Some(report.into()), Status::Ready)];
         for (wanted, own, warnings) in [
             ("THRESHOLD=b:max<1", "", Some(0)),
             ("THRESHOLD=b{c:d}:max<1", "", Some(1)),
@@ -204,8 +204,9 @@ mod tests {
             ("SCRIPT=a THRESHOLD=b{script:a}:max<1", "THRESHOLD=b{script:a}:max<1", Some(1)),
             ("SETUP=once THRESHOLD=b{c:d}:max<1", "", None),
         ] {
-            let settings =
-                |_: &Runner| vec![RunnerSettings { wanted: read(wanted), own: Some(read(own)) }];
+            let settings = |_: &RunnerState| {
+                vec![RunnerSettings { wanted: read(wanted), own: Some(read(own)) }]
+            };
             let checked = check_old_agents(&runners, settings);
             assert_eq!(checked.ok().map(|lines| lines.len()), warnings, "{wanted}, {own}");
         }

@@ -29,13 +29,13 @@ pub struct History {
     /// When somebody runs `tminus abort`.
     pub aborted_at: Option<Duration>,
     /// None if each agent is its container's main process.
-    pub script: Option<Script>,
+    pub script: Option<EntrypointScript>,
     pub replaces_pods: bool,
 }
 
 /// The entrypoint script of all pods.
 #[derive(Debug, Clone, Copy)]
-pub struct Script {
+pub struct EntrypointScript {
     pub tests: usize,
     /// The number of the test in which the first runner's samples fail a threshold.
     pub failing_test: Option<usize>,
@@ -46,7 +46,7 @@ pub struct Script {
     pub fails_at_end: bool,
 }
 
-impl Script {
+impl EntrypointScript {
     pub const ONE_TEST: Self = Self {
         tests: 1,
         failing_test: None,
@@ -168,7 +168,7 @@ impl History {
             random_options(random, agents.len()) + one_of(random, &["", " --on-failure abort"]);
         let mut history = Self { seed: Some(seed), ..Self::with_options(&options, &agents) };
         history.replaces_pods = random.random_bool(0.6);
-        history.script = Some(Script {
+        history.script = Some(EntrypointScript {
             tests,
             failing_test: random
                 .random_bool(0.3)

@@ -9,7 +9,7 @@ use chrono::TimeDelta;
 use model::Status;
 use protocol::{LatePolicy, RunnerName, exit};
 
-use super::history::{Fault, History, Life, Scheduler, Script};
+use super::history::{EntrypointScript, Fault, History, Life, Scheduler};
 use super::{Simulation, simulate};
 
 const HEALTHY: Life = Life::HEALTHY;
@@ -88,14 +88,14 @@ fn returned_codes(simulation: &Simulation) -> String {
 fn a_script_learns_what_became_of_its_tests() {
     let long = Life { load_takes: seconds(100), ..HEALTHY };
     let one = |agents: [Life; 2]| History {
-        script: Some(Script::ONE_TEST),
+        script: Some(EntrypointScript::ONE_TEST),
         ..History::with_options("", &agents)
     };
-    let three = Script { tests: 3, pause: seconds(10), ..Script::ONE_TEST };
+    let three = EntrypointScript { tests: 3, pause: seconds(10), ..EntrypointScript::ONE_TEST };
     let suite = |script, other| History { script: Some(script), ..one([HEALTHY, other]) };
     let killed = || vec![Scheduler { begins_at: Duration::ZERO, killed_at: Some(seconds(20)) }];
     let evicted = with_fault(Fault::Evicted(6), 12);
-    let cool_down = || suite(Script { pause: seconds(130), ..three }, HEALTHY);
+    let cool_down = || suite(EntrypointScript { pause: seconds(130), ..three }, HEALTHY);
     let with = |options: &str, history| History { options: options.to_owned(), ..history };
     for (history, returned, exit_code) in [
         (one([HEALTHY, long]), "0 0", Some(0)),
@@ -112,7 +112,7 @@ fn a_script_learns_what_became_of_its_tests() {
             None,
         ),
         (
-            suite(Script { failing_test: Some(2), ..three }, HEALTHY),
+            suite(EntrypointScript { failing_test: Some(2), ..three }, HEALTHY),
             "0 0, 99 99, 0 0",
             Some(99),
         ),
@@ -339,7 +339,7 @@ fn the_plan_has_the_longest_load_of_any_runner() {
 #[test]
 fn an_evicted_pod_that_starts_with_its_replacement_is_extra_load() {
     let simulation = simulate(&History {
-        script: Some(Script::ONE_TEST),
+        script: Some(EntrypointScript::ONE_TEST),
         replaces_pods: true,
         ..History::with_options("--lead 25s", &[HEALTHY, with_fault(Fault::Evicted(30), 5)])
     });
@@ -351,7 +351,7 @@ fn an_evicted_pod_that_starts_with_its_replacement_is_extra_load() {
 fn a_runner_that_is_cut_off_with_the_start_time_counts_towards_extra_load() {
     let agents = [HEALTHY, with_fault(Fault::Evicted(30), 5), with_fault(Fault::CutOff, 12)];
     let simulation = simulate(&History {
-        script: Some(Script::ONE_TEST),
+        script: Some(EntrypointScript::ONE_TEST),
         replaces_pods: true,
         ..History::with_options("--lead 25s", &agents)
     });

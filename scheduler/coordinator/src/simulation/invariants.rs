@@ -6,7 +6,7 @@ use protocol::{LatePolicy, Phase};
 
 use super::Simulation;
 use super::history::History;
-use super::modelled_agent::{Agent, true_time};
+use super::modelled_agent::{ModelledAgent, true_time};
 use super::modelled_cluster::{Proposal, STEP, Test};
 
 /// Returns the first rule that is broken.
@@ -58,8 +58,9 @@ pub fn require(is_true: bool, otherwise: &'static str) -> Result<(), &'static st
 
 fn has_quorum(history: &History, proposal: &Proposal) -> bool {
     let minimum = history.stage_options().min_runners;
-    let may_start =
-        |agent: &&Agent| agent.was_ready && !proposal.plan.wrong_clocks.contains(&agent.name);
+    let may_start = |agent: &&ModelledAgent| {
+        agent.was_ready && !proposal.plan.wrong_clocks.contains(&agent.name)
+    };
     let ready = proposal.agents.iter().filter(may_start).count();
     let enough = minimum.unwrap_or(history.wanted)..=ready;
     enough.contains(&proposal.plan.runners)
@@ -91,7 +92,7 @@ fn is_late_load_wanted(history: &History, test: &Test) -> bool {
         || !agents.any(|agent| agent.life.has_right_clock() && is_late(history, test, agent))
 }
 
-fn is_late(history: &History, test: &Test, agent: &Agent) -> bool {
+fn is_late(history: &History, test: &Test, agent: &ModelledAgent) -> bool {
     let (Some(plan), Some(began_at)) = (&test.published.plan, agent.load_began_at) else {
         return false;
     };
@@ -132,7 +133,7 @@ pub fn is_complete(history: &History, test: &Test, by: Duration) -> bool {
 /// Whether more runners made load at once than the test should have.
 fn has_extra_load(history: &History, test: &Test) -> bool {
     let count_at = |time: Duration| {
-        let is_active = |agent: &&Agent| {
+        let is_active = |agent: &&ModelledAgent| {
             agent.load_began_at.is_some_and(|at| at <= time)
                 && agent.load_ended_at.is_none_or(|at| at > time)
         };

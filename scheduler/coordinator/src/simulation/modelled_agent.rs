@@ -11,7 +11,7 @@ use protocol::{
     StageName, Start, exit, report_interval_during_load,
 };
 
-use super::history::{Fault, Life, Script};
+use super::history::{EntrypointScript, Fault, Life};
 
 const SETUP_TAKES: Duration = Duration::from_millis(500);
 const RESTART_TAKES: Duration = Duration::from_secs(2);
@@ -45,7 +45,7 @@ pub struct Returned {
 }
 
 #[derive(Clone)]
-pub struct Agent {
+pub struct ModelledAgent {
     pub index: usize,
     pub returned: Option<Returned>,
     misses_threshold: bool,
@@ -77,13 +77,13 @@ pub fn true_time(now: Duration) -> DateTime<Utc> {
     samples::start_at() + now
 }
 
-impl Agent {
+impl ModelledAgent {
     pub fn new(
         stage: &StageName,
         name: RunnerName,
         index: usize,
         life: Life,
-        script: Option<Script>,
+        script: Option<EntrypointScript>,
     ) -> Self {
         let failing_test = script.and_then(|script| script.failing_test);
         Self {

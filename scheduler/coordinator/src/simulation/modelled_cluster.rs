@@ -3,13 +3,13 @@
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use model::{AfterK6, Error, Outcome, Runner};
+use model::{AfterK6, Error, Outcome, RunnerState};
 use protocol::store::Entries;
 use protocol::{Message, Plan, Published, RunMessage, RunnerName, StageName};
 use tokio::time::{Instant, sleep};
 
 use super::history::{History, Life};
-use super::modelled_agent::Agent;
+use super::modelled_agent::ModelledAgent;
 use super::modelled_pod::Pod;
 use crate::{Backend, Messages, Publishing, Snapshot};
 
@@ -31,7 +31,7 @@ pub struct Cluster {
 #[derive(Clone, Default)]
 pub struct Test {
     pub stage: StageName,
-    pub agents: Vec<Agent>,
+    pub agents: Vec<ModelledAgent>,
     pub published: Published,
     /// Each plan that a scheduler has sent, even if it never arrived.
     pub proposals: Vec<Proposal>,
@@ -46,7 +46,7 @@ pub struct Proposal {
     pub plan: Plan,
     pub at: Duration,
     /// The agents at that time.
-    pub agents: Vec<Agent>,
+    pub agents: Vec<ModelledAgent>,
 }
 
 impl Cluster {
@@ -131,7 +131,7 @@ pub struct Connection {
     cluster: Arc<Mutex<Cluster>>,
     /// The pods, and the runners of each test, at the last poll that reached the store.
     pods: Vec<Pod>,
-    runners: Vec<Vec<Runner>>,
+    runners: Vec<Vec<RunnerState>>,
 }
 
 impl Connection {

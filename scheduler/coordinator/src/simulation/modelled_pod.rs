@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use model::{AfterK6, NextK6, Runner, RunnerEnd, Status, Waiting};
+use model::{AfterK6, NextK6, RunnerEnd, RunnerState, Status, Waiting};
 use protocol::{RunnerName, exit};
 
-use super::history::{Fault, Life, Script};
-use super::modelled_agent::Agent;
+use super::history::{EntrypointScript, Fault, Life};
+use super::modelled_agent::ModelledAgent;
 use super::modelled_cluster::Test;
 
 const K6_STARTS_WITHIN: Duration = Duration::from_millis(500);
@@ -22,14 +22,14 @@ pub struct Pod {
     pub exit_code: Option<u8>,
     pub is_replaced: bool,
     /// None if the agent is the container's main process.
-    script: Option<Script>,
+    script: Option<EntrypointScript>,
     begun_tests: usize,
     /// Whether a fault has hit the pod, and not only one of its agents.
     is_dead: bool,
 }
 
 impl Pod {
-    pub fn new(name: String, index: usize, life: Life, script: Option<Script>) -> Self {
+    pub fn new(name: String, index: usize, life: Life, script: Option<EntrypointScript>) -> Self {
         let name = RunnerName::new(name);
         Self {
             name,
@@ -91,8 +91,13 @@ impl Pod {
 
     fn begin_test(&mut self, life: Life, tests: &mut [Test]) {
         let test = &mut tests[self.begun_tests];
-        test.agents
-            .push(Agent::new(&test.stage, self.name.clone(), self.index, life, self.script));
+        test.agents.push(ModelledAgent::new(
+            &test.stage,
+            self.name.clone(),
+            self.index,
+            life,
+            self.script,
+        ));
         self.begun_tests += 1;
     }
 
@@ -110,7 +115,7 @@ impl Pod {
     }
 
     /// `tests`: the one that is asked for, and those after it.
-    pub fn as_runner(&self, tests: &[Test]) -> Runner {
+    pub fn as_runner(&self, tests: &[Test]) -> RunnerState {
         let report_in = |test: &Test| {
             test.agents
                 .iter()
@@ -127,17 +132,17 @@ impl Pod {
         } else {
             Status::Waiting(Waiting::NoReport)
         };
-        Runner {
+        RunnerState {
             was_removed: self.is_removed,
             next_k6: tests
                 .get(1)
                 .and_then(report_in)
                 .map(|report| NextK6::from_report(&report)),
-            ..Runner::new(&self.name, report, status)
+            ..RunnerState::new(&self.name, report, status)
         }
     }
 
-    pub fn after_k6(&self, runner: &Runner) -> Option<AfterK6> {
+    pub fn after_k6(&self, runner: &RunnerState) -> Option<AfterK6> {
         self.script?;
         runner.report.as_ref()?.end.exit_code?;
         match self.exit_code {

@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use protocol::LatePolicy;
 
-use super::history::{History, Script};
+use super::history::{EntrypointScript, History};
 use super::invariants::{is_complete, require};
-use super::modelled_agent::{Agent, Returned};
+use super::modelled_agent::{ModelledAgent, Returned};
 use super::modelled_cluster::Test;
 use super::modelled_pod::Pod;
-use super::{Ending, Simulation};
+use super::{SchedulerEnd, Simulation};
 
 /// No `k6` may take `tminus` for gone after a shorter absence.
 const SHORTEST_ABSENCE: Duration = Duration::from_secs(45);
@@ -64,13 +64,13 @@ pub fn check(history: &History, simulation: &Simulation) -> Result<(), &'static 
     Ok(())
 }
 
-fn has_passed(history: &History, script: Script, test: &Test) -> bool {
+fn has_passed(history: &History, script: EntrypointScript, test: &Test) -> bool {
     script.failing_test != Some(test.stage.test_number())
         && is_complete(history, test, Duration::MAX)
 }
 
 /// The exception that the manual lists: `tminus` was gone, or out of reach.
-fn was_without_scheduler(history: &History, agent: &Agent, returned: Returned) -> bool {
+fn was_without_scheduler(history: &History, agent: &ModelledAgent, returned: Returned) -> bool {
     let is_gone = history
         .schedulers
         .iter()
@@ -84,7 +84,7 @@ fn was_without_scheduler(history: &History, agent: &Agent, returned: Returned) -
 fn is_load_sent_once(history: &History, test: &Test) -> bool {
     let options = history.stage_options();
     let mut first_beginnings = HashMap::new();
-    let is_with_first = |agent: &Agent| {
+    let is_with_first = |agent: &ModelledAgent| {
         agent.load_began_at.is_none_or(|began_at| {
             let first = *first_beginnings.entry(agent.index).or_insert(began_at);
             began_at.abs_diff(first) <= options.late_tolerance
@@ -93,7 +93,7 @@ fn is_load_sent_once(history: &History, test: &Test) -> bool {
     options.late == Some(LatePolicy::Join) || test.agents.iter().all(is_with_first)
 }
 
-fn keeps_its_word(history: &History, simulation: &Simulation, ending: &Ending) -> bool {
+fn keeps_its_word(history: &History, simulation: &Simulation, ending: &SchedulerEnd) -> bool {
     let cluster = &simulation.cluster;
     let tests = &cluster.tests[..ending.tests.len()];
     let last_agents = &tests[tests.len() - 1].agents;

@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 use std::time::Duration;
 
-use model::{Runner, Status, Waiting};
+use model::{RunnerState, Status, Waiting};
 use tracing::info;
 
 use crate::start::quorum::{QuorumDecision, count_awaiting_setup, count_ready};
@@ -60,7 +60,7 @@ impl<P: Backend> Run<P> {
             is_time_up: gathering.waited > self.settings.options.max_wait,
             have_all_others_ended: self.have_all_others_ended(ready),
             may_get_replacement: self.may_get_replacement(),
-            is_aborted_by_script: runners.iter().any(Runner::ended_by_script_abort)
+            is_aborted_by_script: runners.iter().any(RunnerState::ended_by_script_abort)
                 && self.on_failure() != Some(Others::Continue),
             is_too_early_for_setup: self.is_too_early_for_setup(),
             has_read_messages: gathering.has_read_messages,
@@ -79,7 +79,7 @@ impl<P: Backend> Run<P> {
 
     fn have_all_others_ended(&self, ready: usize) -> bool {
         let runners = &self.outcome.runners;
-        let is_gone = |runner: &&Runner| {
+        let is_gone = |runner: &&RunnerState| {
             matches!(runner.status, Status::Ended(_)) && !self.backend.may_replace(&runner.name)
         };
         self.outcome.stage.is_further_test()
@@ -98,12 +98,12 @@ impl<P: Backend> Run<P> {
 }
 
 /// Whether a runner has ended without reporting that itself. If it did, k6 failed, and would fail again in another pod.
-fn has_vanished(runner: &Runner) -> bool {
+fn has_vanished(runner: &RunnerState) -> bool {
     let has_ended = matches!(runner.status, Status::Ended(_) | Status::Lost(_));
     has_ended && (runner.report.is_none() || runner.status.is_lost())
 }
 
-fn excuse_missing_reports(runners: &mut [Runner]) {
+fn excuse_missing_reports(runners: &mut [RunnerState]) {
     for runner in runners {
         if let Status::Waiting(Waiting::RunningWithoutReport(_)) = runner.status {
             runner.status = Status::Waiting(Waiting::Starting);

@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use model::{GroupedRunners, Runner, Status};
+use model::{GroupedRunners, RunnerState, Status};
 use program::units::duration_text;
 use protocol::measurements::Arrivals;
 use protocol::{MAX_OFFSET, Offsets, RunnerName};
@@ -25,12 +25,12 @@ const EVEN: f64 = 0.999;
 const NEARLY_EVEN: f64 = 0.9;
 
 /// Chooses the offsets of the ready runners that have an arrival rate.
-pub fn choose_offsets(runners: &[Runner]) -> Offsets {
+pub fn choose_offsets(runners: &[RunnerState]) -> Offsets {
     let mut offsets = Offsets::default();
     for (beat, with_this_beat) in group_by_beat(ready(runners)) {
         // Old agents start without an offset, so leave the first turn, which is at 0, to them.
         let is_old_agent =
-            |runner: &Runner| runner.script == *beat.script && arrivals_of(runner).is_none();
+            |runner: &RunnerState| runner.script == *beat.script && arrivals_of(runner).is_none();
         let taken = usize::from(ready(runners).any(is_old_agent));
         let turns = interleave(beat.intervals, taken + with_this_beat.len());
         let start_times = with_this_beat.iter().map(|(_name, start_time)| *start_time);
@@ -45,7 +45,7 @@ pub fn choose_offsets(runners: &[Runner]) -> Offsets {
 
 /// The runners that have an arrival rate, each with the `startTime` of that rate.
 fn group_by_beat<'a>(
-    runners: impl Iterator<Item = &'a Runner>,
+    runners: impl Iterator<Item = &'a RunnerState>,
 ) -> BTreeMap<Beat<'a>, Vec<(&'a RunnerName, Duration)>> {
     let mut runners_by_beat: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for runner in runners {
@@ -84,7 +84,7 @@ fn wait_for_turn(turn: Duration, own_delay: Duration, range: Duration) -> Durati
 }
 
 /// Tells the user what the offsets achieve. None if all runners start at the start time.
-pub fn line_about_offsets(offsets: &Offsets, runners: &[Runner]) -> Option<String> {
+pub fn line_about_offsets(offsets: &Offsets, runners: &[RunnerState]) -> Option<String> {
     if offsets.largest().is_zero() {
         return None;
     }
@@ -103,7 +103,7 @@ pub fn line_about_offsets(offsets: &Offsets, runners: &[Runner]) -> Option<Strin
 }
 
 /// Whether these offsets give the arrivals of each rate equal gaps.
-fn is_like_one_k6(offsets: &Offsets, runners: &[Runner]) -> bool {
+fn is_like_one_k6(offsets: &Offsets, runners: &[RunnerState]) -> bool {
     let is_irregular =
         |arrivals: &Arrivals| arrivals.is_off_beat || arrivals.has_bursts == Some(true);
     if runners.iter().filter_map(arrivals_of).any(is_irregular) {
@@ -133,7 +133,7 @@ fn is_like_one_k6(offsets: &Offsets, runners: &[Runner]) -> bool {
 }
 
 /// Tells the user if runners start the iterations of a rate all at once, because their script has other scenarios too.
-pub fn note_on_bursts(runners: &[Runner]) -> Option<String> {
+pub fn note_on_bursts(runners: &[RunnerState]) -> Option<String> {
     let mut burst_sizes = BTreeMap::new();
     for runner in ready(runners) {
         if let Some(arrivals) = arrivals_of(runner)
@@ -154,7 +154,7 @@ pub fn note_on_bursts(runners: &[Runner]) -> Option<String> {
 }
 
 /// Returns lines for the user about the runners whose agent is too old to start at the right offset.
-pub fn notes_on_old_agents(runners: &[Runner]) -> Vec<String> {
+pub fn notes_on_old_agents(runners: &[RunnerState]) -> Vec<String> {
     let mut old_agents = GroupedRunners::default();
     for runner in ready(runners) {
         let Some(report) = &runner.report else {
@@ -175,7 +175,7 @@ pub fn notes_on_old_agents(runners: &[Runner]) -> Vec<String> {
 }
 
 /// Whether another runner has the same script, and that script may have an arrival rate. Old agents do not say so.
-fn may_share_a_beat(runner: &Runner, runners: &[Runner]) -> bool {
+fn may_share_a_beat(runner: &RunnerState, runners: &[RunnerState]) -> bool {
     let mut with_same_script = 0;
     for other in ready(runners).filter(|other| other.script == runner.script) {
         if arrivals_of(other).is_some_and(|arrivals| arrivals.intervals.is_empty()) {
@@ -186,14 +186,14 @@ fn may_share_a_beat(runner: &Runner, runners: &[Runner]) -> bool {
     with_same_script > 1
 }
 
-fn ready(runners: &[Runner]) -> impl Iterator<Item = &Runner> {
+fn ready(runners: &[RunnerState]) -> impl Iterator<Item = &RunnerState> {
     runners
         .iter()
         .filter(|runner| runner.status == Status::Ready)
 }
 
 /// None if the runner's agent is older than 0.7.
-fn arrivals_of(runner: &Runner) -> Option<&Arrivals> {
+fn arrivals_of(runner: &RunnerState) -> Option<&Arrivals> {
     runner.report.as_ref()?.script.arrivals.as_ref()
 }
 
@@ -318,7 +318,7 @@ mod tests {
     }
 
     /// A ready runner whose name begins with its script's. `rates` is None for an old agent.
-    fn runner(name: &str, rates: Option<&[f64]>, segment: Option<&str>) -> Runner {
+    fn runner(name: &str, rates: Option<&[f64]>, segment: Option<&str>) -> RunnerState {
         let mut report = Report::new(&StageName::main(), &name.into());
         report.phase = Phase::Ready;
         report.script.arrivals = rates.map(|rates| Arrivals {
@@ -327,7 +327,7 @@ mod tests {
             has_bursts: Some(false),
             ..Arrivals::default()
         });
-        Runner { script: Some(name[..1].to_owned()), ..samples::from_report(report) }
+        RunnerState { script: Some(name[..1].to_owned()), ..samples::from_report(report) }
     }
 
     #[test]
@@ -363,7 +363,7 @@ mod tests {
         let by_users = |name| runner(name, Some(&[]), None);
         let in_segment = |name, segment| runner(name, Some(&[1.0]), Some(segment));
         let old = |name| runner(name, None, None);
-        let not_ready = Runner { status: Status::Running, ..by_rate("a9") };
+        let not_ready = RunnerState { status: Status::Running, ..by_rate("a9") };
         let has_note = true;
         let cases = [
             (
@@ -394,7 +394,7 @@ mod tests {
         ];
         for (runners, expected, has_note) in cases {
             let offsets = choose_offsets(&runners);
-            let milliseconds = |runner: &Runner| Some(offsets.get(&runner.name)?.as_millis());
+            let milliseconds = |runner: &RunnerState| Some(offsets.get(&runner.name)?.as_millis());
             assert_eq!(runners.iter().map(milliseconds).collect::<Vec<_>>(), expected);
             assert_eq!(notes_on_old_agents(&runners).len(), usize::from(has_note), "{expected:?}");
         }

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
-use model::{Error, Runner, Status};
+use model::{Error, RunnerState, Status};
 use program::warn_once;
 use protocol::{
     LatePolicy, LiveReports, MOST_RUNNERS_FOR_EACH_SECOND, Message, Offsets, Plan, RunnerName,
@@ -152,9 +152,9 @@ impl<P: Backend> Run<P> {
 
 /// How soon all clusters must confirm the plan, or the test is aborted. `None` if the start does not depend on that,
 /// because an earlier scheduler has started the test, or has given all runners the plan.
-fn time_to_share(plan: &Plan, runners: &[Runner], until_start: Duration) -> Option<Duration> {
+fn time_to_share(plan: &Plan, runners: &[RunnerState], until_start: Duration) -> Option<Duration> {
     let has_plan =
-        |runner: &&Runner| runner.status == Status::Armed || runner.reported_start().is_some();
+        |runner: &&RunnerState| runner.status == Status::Armed || runner.reported_start().is_some();
     let have_all_the_plan = runners.iter().filter(has_plan).count() >= plan.runners;
     if until_start.is_zero() || have_all_the_plan {
         return None;
@@ -163,8 +163,8 @@ fn time_to_share(plan: &Plan, runners: &[Runner], until_start: Duration) -> Opti
     Some(SHARE_PLAN_TIMEOUT.min(until_start / 2))
 }
 
-fn left_out(runners: &[Runner]) -> Vec<RunnerName> {
-    let is_leaving = |runner: &&Runner| runner.was_removed && runner.status.is_lost();
+fn left_out(runners: &[RunnerState]) -> Vec<RunnerName> {
+    let is_leaving = |runner: &&RunnerState| runner.was_removed && runner.status.is_lost();
     runners
         .iter()
         .filter(is_leaving)
@@ -173,7 +173,7 @@ fn left_out(runners: &[Runner]) -> Vec<RunnerName> {
 }
 
 /// How long the load of any of these runners can last, as far as they have reported that.
-fn longest_load(runners: &[Runner]) -> Option<Duration> {
+fn longest_load(runners: &[RunnerState]) -> Option<Duration> {
     let reports = runners.iter().filter_map(|runner| runner.report.as_ref());
     let texts = reports.filter_map(|report| report.script.max_duration.as_ref());
     texts

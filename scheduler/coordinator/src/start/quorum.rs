@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use model::{Error, Runner, Status, Waiting, check};
+use model::{Error, RunnerState, Status, Waiting, check};
 
 use crate::StageOptions;
 
@@ -46,7 +46,7 @@ impl Quorum {
     /// Decides whether the stage can start with these runners. Those that only have setup() left to run count as ready.
     ///
     /// `minimum_ready_for`: how long at least `minimum` runners have been ready.
-    pub fn verdict(&self, runners: &[Runner], minimum_ready_for: Duration) -> QuorumDecision {
+    pub fn verdict(&self, runners: &[RunnerState], minimum_ready_for: Duration) -> QuorumDecision {
         let ready = count_ready(runners) + count_awaiting_setup(runners);
         if ready >= self.wanted {
             return QuorumDecision::Start;
@@ -80,16 +80,16 @@ impl Quorum {
     }
 }
 
-pub fn count_ready(runners: &[Runner]) -> usize {
+pub fn count_ready(runners: &[RunnerState]) -> usize {
     count_with_status(&Status::Ready, runners)
 }
 
 /// How many runners are ready except for setup().
-pub fn count_awaiting_setup(runners: &[Runner]) -> usize {
+pub fn count_awaiting_setup(runners: &[RunnerState]) -> usize {
     count_with_status(&Status::Waiting(Waiting::Setup), runners)
 }
 
-pub fn count_with_status(status: &Status, runners: &[Runner]) -> usize {
+pub fn count_with_status(status: &Status, runners: &[RunnerState]) -> usize {
     runners
         .iter()
         .filter(|runner| runner.status == *status)
@@ -166,7 +166,7 @@ mod tests {
         ] {
             let runners: Vec<_> = statuses
                 .into_iter()
-                .map(|it| Runner::new(&"a".into(), None, it))
+                .map(|it| RunnerState::new(&"a".into(), None, it))
                 .collect();
             let judged = quorum.verdict(&runners, Duration::from_secs(seconds));
             assert_eq!(judged, verdict, "{runners:?}");

@@ -1,7 +1,7 @@
 //! Accepts no more runners than the user asked for when the test runs on one machine. There, runners report by writing
 //! files to a shared directory, and a forged file could pose as an extra runner.
 
-use model::{Runner, Status};
+use model::{RunnerState, Status};
 use protocol::RunnerName;
 
 /// There is one slot for each wanted runner. A runner takes one when it starts its test, and frees it if it is lost.
@@ -12,7 +12,7 @@ pub struct RunnerSlots {
 
 impl RunnerSlots {
     /// Gives slots to runners that have started, and rejects those for which no slot is left.
-    pub fn assign(&mut self, runners: &mut [Runner], wanted: usize) {
+    pub fn assign(&mut self, runners: &mut [RunnerState], wanted: usize) {
         for runner in runners {
             if runner.status.is_lost() {
                 self.taken_by.retain(|name| *name != runner.name);
@@ -28,7 +28,7 @@ impl RunnerSlots {
             } else {
                 // Discard the runner's report, so that its metrics do not count.
                 let no_report = None;
-                *runner = Runner::new(&runner.name, no_report, Status::Unexpected);
+                *runner = RunnerState::new(&runner.name, no_report, Status::Unexpected);
             }
         }
     }

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use chrono::{DateTime, SecondsFormat, SubsecRound, TimeDelta, Utc};
-use model::{Error, Runner, Status, Waiting};
+use model::{Error, RunnerState, Status, Waiting};
 use program::warn_once;
 use protocol::Message;
 use tracing::info;
@@ -66,7 +66,7 @@ impl<P: Backend> Run<P> {
 
 /// The last moment from which even the slowest setup() ends in time. None if a runner's agent is too old to wait for it.
 fn time_for_setup(
-    runners: &[Runner],
+    runners: &[RunnerState],
     start_at: DateTime<Utc>,
     lead: Duration,
 ) -> Option<DateTime<Utc>> {
@@ -97,7 +97,7 @@ mod tests {
         let runner = |timeout: Option<u64>| {
             let mut report = Report::new(&StageName::main(), &"a".into());
             report.setup_timeout = timeout.map(Duration::from_secs);
-            Runner::new(&"a".into(), Some(Arc::new(report)), Status::Waiting(Waiting::Setup))
+            RunnerState::new(&"a".into(), Some(Arc::new(report)), Status::Waiting(Waiting::Setup))
         };
         let start_at = DateTime::UNIX_EPOCH + Duration::from_secs(1000);
         for (timeouts, expected) in [

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use model::{Runner, Status, Stuck};
+use model::{RunnerState, Status, Stuck};
 
 use crate::start::quorum::{Quorum, QuorumDecision, count_awaiting_setup, count_ready};
 
@@ -22,7 +22,7 @@ const GIVE_UP_MISSING_OBJECT_AFTER: Duration = Duration::from_secs(10);
 /// What is known after a poll of the runners.
 #[derive(Debug)]
 pub struct Situation<'a> {
-    pub runners: &'a [Runner],
+    pub runners: &'a [RunnerState],
     pub quorum: &'a Quorum,
     /// How long `--min-runners` have been ready, except for setup().
     pub minimum_ready_for: Duration,
@@ -130,7 +130,7 @@ impl Situation<'_> {
     }
 }
 
-fn patience_with_ended(runners: &[Runner], may_get_replacement: bool) -> Duration {
+fn patience_with_ended(runners: &[RunnerState], may_get_replacement: bool) -> Duration {
     if may_get_replacement {
         GIVE_UP_REPLACEABLE_AFTER
     } else if runners.iter().all(has_ended_without_report) {
@@ -141,7 +141,7 @@ fn patience_with_ended(runners: &[Runner], may_get_replacement: bool) -> Duratio
     }
 }
 
-fn patience_with_stuck(runners: &[Runner]) -> Duration {
+fn patience_with_stuck(runners: &[RunnerState]) -> Duration {
     let is_object_missing = runners
         .iter()
         .any(|runner| matches!(runner.status, Status::Stuck(Stuck::NeedsChange(_))));
@@ -153,7 +153,7 @@ fn patience_with_stuck(runners: &[Runner]) -> Duration {
 }
 
 /// Whether a runner ended before its first report, for example because of an error in the script.
-fn has_ended_without_report(runner: &Runner) -> bool {
+fn has_ended_without_report(runner: &RunnerState) -> bool {
     matches!(runner.status, Status::Ended(_)) && runner.report.is_none()
 }
 
@@ -179,7 +179,7 @@ mod tests {
         NoMessages,
     }
 
-    fn runner(state: &str) -> Runner {
+    fn runner(state: &str) -> RunnerState {
         let status = match state {
             "ready" => Status::Ready,
             "setup" => Status::Waiting(Waiting::Setup),
@@ -193,7 +193,7 @@ mod tests {
     }
 
     /// `seconds`: how long the runners have been as they are.
-    fn situation<'a>(runners: &'a [Runner], seconds: u64, facts: &[Fact]) -> Situation<'a> {
+    fn situation<'a>(runners: &'a [RunnerState], seconds: u64, facts: &[Fact]) -> Situation<'a> {
         Situation {
             runners,
             quorum: &TWO_OF_THREE,

@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 use std::time::Duration;
 
-use model::{Runner, Status, Waiting};
+use model::{RunnerState, Status, Waiting};
 
 use crate::start::gathering::Gathering;
 use crate::start::quorum::QuorumDecision;
@@ -61,7 +61,7 @@ impl<P: Backend> Run<P> {
 
 impl Gathering {
     /// Records why runners have ended, are stuck, or do not report. Returns whether any of these reasons is new.
-    fn note_obstacles(&mut self, runners: &[Runner]) -> bool {
+    fn note_obstacles(&mut self, runners: &[RunnerState]) -> bool {
         let mut has_new_obstacle = false;
         for runner in runners {
             if let Status::Ended(_)

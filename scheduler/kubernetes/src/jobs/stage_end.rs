@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use model::{AfterK6, Outcome, Runner};
+use model::{AfterK6, Outcome, RunnerState};
 use program::guessed_k6::shows_more_tests_than;
 use protocol::RunnerName;
 
@@ -66,7 +66,7 @@ impl Member {
             .collect()
     }
 
-    fn after_k6_of(&self, runner: &Runner, outcome: &Outcome) -> Option<AfterK6> {
+    fn after_k6_of(&self, runner: &RunnerState, outcome: &Outcome) -> Option<AfterK6> {
         let name = self.pod_of(&runner.name)?;
         let known_pods = &self.watched.known_pods;
         let job = self.watched.current_job();

@@ -3,7 +3,7 @@
 use chrono::{DateTime, Utc};
 use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::{ContainerStateTerminated, Pod};
-use model::{AfterK6, Outcome, Runner, RunnerEnd, Status};
+use model::{AfterK6, Outcome, RunnerEnd, RunnerState, Status};
 use program::guessed_k6::FinalSleep;
 use protocol::clean::first_clean_line;
 use protocol::{Phase, Report, StageName, exit};
@@ -16,7 +16,7 @@ use crate::job_objects::{
 
 /// `None` if the container has ended as its k6 did, or if its agent has not reported its end.
 pub fn after_k6(
-    runner: &Runner,
+    runner: &RunnerState,
     pod: &Pod,
     stage: &StageName,
     expects_further_test: bool,
@@ -77,7 +77,7 @@ pub fn status_before_further_test(pod: &Pod, earlier: Option<&Report>) -> Option
 /// The same for a pod that was gone before `tminus` saw it end. Its Job remembers only that it failed, which counts for
 /// its last stage.
 pub fn after_k6_without_pod(
-    runner: &Runner,
+    runner: &RunnerState,
     pod_name: &str,
     job: &Job,
     outcome: &Outcome,
@@ -93,7 +93,7 @@ pub fn after_k6_without_pod(
 }
 
 /// A container ends with an agent that is its main process, so there is no need to wait until the node says so.
-fn may_have_later_steps(runner: &Runner) -> bool {
+fn may_have_later_steps(runner: &RunnerState) -> bool {
     let report = runner.report.as_ref();
     report.is_some_and(|report| report.phase == Phase::Finished && !report.is_main_process)
 }
@@ -128,7 +128,7 @@ mod tests {
     use super::*;
 
     /// `running`, the exit code of the failure, or nothing.
-    fn judged(runner: &Runner, mut status: Value) -> String {
+    fn judged(runner: &RunnerState, mut status: Value) -> String {
         status["name"] = json!("k6");
         let k6 = json!({"name": "k6", "args": ["run", "a.js"], "env": [{"name": "TMINUS_RUN"}]});
         let sidecar = json!({"name": "proxy", "state": {"running": {}}});

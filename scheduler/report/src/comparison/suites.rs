@@ -14,7 +14,7 @@ use results::{FinishedRuns, OutputDirectory};
 use screen::Stream;
 use serde_json::Value;
 
-use crate::document::{Document, Line, Part, Table, VerdictKind};
+use crate::document::{Document, MarkedLine, Part, Table, VerdictKind};
 use crate::files::file_names::subdirectory;
 use crate::files::result_files::write_files;
 use crate::junit::junit_file::{self, Case, CaseStatus, Suite};
@@ -88,11 +88,11 @@ fn label(number: usize, test: &FinishedRuns) -> String {
 }
 
 /// The verdict of each test, with its notes.
-fn lines(suites: &FinishedSuites) -> Vec<Line> {
+fn lines(suites: &FinishedSuites) -> Vec<MarkedLine> {
     let mut lines = Vec::new();
     for (number, test) in (1..).zip(&suites.tests) {
         let mut add = |mark, text: &str| {
-            lines.push(Line { mark, text: format!("{}: {text}", label(number, test)) })
+            lines.push(MarkedLine { mark, text: format!("{}: {text}", label(number, test)) })
         };
         if super::change(test).is_some() || test.verdict().has_failed() {
             add(super::verdict_kind(test).symbol(), &super::verdict(test));
@@ -114,7 +114,7 @@ fn lines(suites: &FinishedSuites) -> Vec<Line> {
             .flaw
             .clone()
             .unwrap_or(format!("{} has no such test", suites.name));
-        lines.push(Line { mark: NOTE, text: format!("{} is left out: {why}", run.name()) });
+        lines.push(MarkedLine { mark: NOTE, text: format!("{} is left out: {why}", run.name()) });
     }
     lines
 }

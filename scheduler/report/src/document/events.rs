@@ -2,7 +2,7 @@
 
 use results::{Summary, TestEvent, Trouble};
 
-use crate::document::Line;
+use crate::document::MarkedLine;
 use crate::document::requests_by_load::RequestsByLoad;
 use crate::wording::event_lines::event_sentence;
 use crate::wording::marks::NOTE;
@@ -11,7 +11,7 @@ use crate::wording::target_lines::{Change, timed_changes};
 const MOST_SENTENCES: usize = 5;
 
 /// The events and the target's changes, in the order of time. If there are too many, warnings and events stay.
-pub fn event_lines(summary: &Summary) -> Vec<Line> {
+pub fn event_lines(summary: &Summary) -> Vec<MarkedLine> {
     let mut changes: Vec<_> = shown_events(summary)
         .map(|event| Change {
             second: event.time.start,
@@ -31,7 +31,7 @@ pub fn event_lines(summary: &Summary) -> Vec<Line> {
 
     let mut lines: Vec<_> = changes
         .into_iter()
-        .map(|Change { text, is_warning, .. }| Line {
+        .map(|Change { text, is_warning, .. }| MarkedLine {
             mark: if is_warning { NOTE } else { "" },
             text,
         })

@@ -11,7 +11,7 @@ use crate::document::requests_by_load::RequestsByLoad;
 use crate::document::start_only::{command_for_log, runners_table};
 use crate::document::steps_table::steps_table;
 use crate::document::target_table::target_table;
-use crate::document::{Document, Line, Part, Target, VerdictKind, errors, tables};
+use crate::document::{Document, MarkedLine, Part, Target, VerdictKind, errors, tables};
 use crate::html::charts::all_charts;
 use crate::wording::finding_lists::{notes, problems};
 use crate::wording::marks::{FAILED, NOTE};
@@ -68,7 +68,7 @@ fn measured_parts(summary: &Summary) -> Vec<Part> {
     parts
 }
 
-fn target(summary: &Summary, events: &[Line]) -> Option<Target> {
+fn target(summary: &Summary, events: &[MarkedLine]) -> Option<Target> {
     let workloads = target_table(summary.target.as_ref()?);
     let mut lines = target_lines(summary);
     lines.retain(|line| {
@@ -90,15 +90,15 @@ fn verdict_kind(summary: &Summary) -> VerdictKind {
 }
 
 /// The lines that go with the verdict: problems, notes, and how many runners took part.
-fn lines(summary: &Summary) -> Vec<Line> {
+fn lines(summary: &Summary) -> Vec<MarkedLine> {
     let in_verdict = problem_in_verdict(summary);
     let mut lines: Vec<_> = problems(summary)
         .into_iter()
         .filter(|text| in_verdict.as_ref() != Some(text))
-        .map(|text| Line { mark: FAILED, text })
+        .map(|text| MarkedLine { mark: FAILED, text })
         .collect();
     for text in notes(summary) {
-        lines.push(Line { mark: NOTE, text });
+        lines.push(MarkedLine { mark: NOTE, text });
     }
     let has_any_runner_started = summary.started > 0;
     if has_any_runner_started {
@@ -108,7 +108,7 @@ fn lines(summary: &Summary) -> Vec<Line> {
         } else {
             runners_line(summary)
         };
-        lines.push(Line { mark: "", text });
+        lines.push(MarkedLine { mark: "", text });
     }
     if summary.state != State::Ended {
         // If tminus is killed, this time shows that the page is out of date.
@@ -118,7 +118,7 @@ fn lines(summary: &Summary) -> Vec<Line> {
             "This page was written at {written_at}, and is refreshed every {seconds} s. If that time is more than a \
              minute ago, tminus was stopped, and this is not the final result."
         );
-        lines.push(Line { mark: "", text });
+        lines.push(MarkedLine { mark: "", text });
     }
     lines
 }

@@ -10,12 +10,12 @@ use results::search::{Search, Trial};
 use crate::HTML_REPORT_FILE;
 use crate::document::facts::facts;
 use crate::document::key_metrics::KeyMetric;
-use crate::document::{Document, Line, Part, Row, Table, VerdictKind};
+use crate::document::{Document, MarkedLine, Part, Row, Table, VerdictKind};
 use crate::limit::answer_text::{
     Mark, amount_text, answer_mark, answer_text, load_text, note, share_text, target_text,
     trial_mark, trial_text,
 };
-use crate::limit::chart::{Chart, Point, Scale};
+use crate::limit::chart::{AxisScale, Chart, Point};
 use crate::wording::marks::NOTE;
 
 /// `directory`: where the HTML report will be written. The trials' own reports are in its subdirectories.
@@ -24,7 +24,7 @@ pub fn document(search: &Search, directory: &Path) -> Document {
         search,
         directory,
         "95th percentile of latency over load",
-        Scale::Logarithmic,
+        AxisScale::Logarithmic,
         duration_text,
         |trial| trial.measured.p95,
     );
@@ -32,7 +32,7 @@ pub fn document(search: &Search, directory: &Path) -> Document {
         search,
         directory,
         "Failed requests, and dropped or interrupted iterations, in %",
-        Scale::Linear,
+        AxisScale::Linear,
         percent_text,
         percent_failed_or_dropped,
     );
@@ -79,10 +79,10 @@ pub(crate) fn verdict_kind(search: &Search) -> VerdictKind {
 }
 
 /// The lines that accompany the answer: a caveat if there is one, and the number of trials.
-fn lines(search: &Search) -> Vec<Line> {
+fn lines(search: &Search) -> Vec<MarkedLine> {
     let mut lines = Vec::new();
     if let Some(caveat) = note(search) {
-        lines.push(Line { mark: NOTE, text: caveat.to_owned() });
+        lines.push(MarkedLine { mark: NOTE, text: caveat.to_owned() });
     }
     let mut text = format!(
         "A search for the highest sustained load, with {}",
@@ -91,7 +91,7 @@ fn lines(search: &Search) -> Vec<Line> {
     if search.ending.is_none() {
         text += " so far. It is still running, and this page refreshes automatically";
     }
-    lines.push(Line { mark: "", text: text + "." });
+    lines.push(MarkedLine { mark: "", text: text + "." });
     lines
 }
 
@@ -157,7 +157,7 @@ fn chart(
     search: &Search,
     directory: &Path,
     title: &'static str,
-    scale: Scale,
+    scale: AxisScale,
     label: fn(f64) -> String,
     value: impl Fn(&Trial) -> Option<f64>,
 ) -> Chart {

@@ -152,7 +152,7 @@ pub fn command_for_log(summary: &Summary) -> Option<&str> {
 mod tests {
     use std::sync::Arc;
 
-    use model::Runner;
+    use model::RunnerState;
     use results::{Verdict, samples};
     use screen::{Window, plain_text};
     use serde_json::{Value, json};
@@ -161,7 +161,7 @@ mod tests {
     use crate::text::{self, MetricForm};
     use crate::{json, junit};
 
-    fn runner(index: usize, totals: Value) -> Runner {
+    fn runner(index: usize, totals: Value) -> RunnerState {
         let mut runner = samples::finished(&format!("load-{index}"), 0, json!({}));
         Arc::make_mut(runner.report.as_mut().unwrap()).totals =
             serde_json::from_value(totals).unwrap();

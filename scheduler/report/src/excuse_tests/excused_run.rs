@@ -3,7 +3,7 @@
 use std::ops::Range;
 use std::rc::Rc;
 
-use model::{AfterK6, Outcome, Runner, Stage};
+use model::{AfterK6, Outcome, RunnerState, Stage};
 use protocol::measurements::{Corners, LoadShape, Scenario};
 use protocol::{Interval, LiveMetrics, Report, RunnerResult, Stop, exit};
 use results::command::{CommandEnd, SuiteEnd};
@@ -193,7 +193,7 @@ fn outcome(excuse: Excuse, failure: Option<&Failure>) -> Outcome {
 }
 
 /// The threshold on `found` is the one that an excuse is for, and that on `paid` is the failure beside it.
-fn measured_runner(excuse: Excuse, failure: Option<&Failure>) -> Runner {
+fn measured_runner(excuse: Excuse, failure: Option<&Failure>) -> RunnerState {
     let gives_way = matches!(
         excuse,
         Excuse::PassAtLimit | Excuse::WarmUpMayMissThresholds | Excuse::CommandDropsCode
@@ -240,7 +240,7 @@ fn rate(passes: u32, fails: u32) -> Value {
     json!({"passes": passes, "fails": fails, "value": value, "thresholds": {"rate==1": fails > 0}})
 }
 
-fn runner_with(metrics: Value, is_aborted: bool) -> Runner {
+fn runner_with(metrics: Value, is_aborted: bool) -> RunnerState {
     let mut live = LiveMetrics::default();
     for second in LOAD {
         live.timeline

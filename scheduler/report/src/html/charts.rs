@@ -12,7 +12,7 @@ use results::{
 };
 
 use super::line_chart::{
-    BLUE, COLOURS, Chart, GREY, LimitLine, Line, Mark, RED, Shade, VIOLET, YELLOW,
+    BLUE, COLOURS, Chart, ChartLine, GREY, LimitLine, Mark, RED, Shade, VIOLET, YELLOW,
 };
 use super::target_charts::{marks, target_charts};
 use crate::complete_intervals::complete_intervals;
@@ -101,9 +101,9 @@ fn line(
     colour: usize,
     timeline: &Timeline,
     value: impl Fn(&Interval) -> Option<f64>,
-) -> Line {
+) -> ChartLine {
     let values = timeline.intervals.iter().map(value).collect();
-    Line { name: name.to_owned(), colour, values }
+    ChartLine { name: name.to_owned(), colour, values }
 }
 
 fn latency_chart(summary: &Summary, timeline: &Timeline, marks: Vec<Mark>) -> Chart {
@@ -285,17 +285,17 @@ fn requests(timeline: &Timeline, marks: Vec<Mark>) -> Chart {
 }
 
 /// The planned load in the middle of each interval. None if no such load is planned.
-fn planned_line(corners: &Corners, timeline: &Timeline) -> Option<Line> {
+fn planned_line(corners: &Corners, timeline: &Timeline) -> Option<ChartLine> {
     if corners.0.is_empty() {
         return None;
     }
     let values: Vec<_> = (0..timeline.intervals.len())
         .map(|index| Some(corners.after((index as f64 + 0.5) * timeline.step as f64)))
         .collect();
-    Some(Line { name: "planned".to_owned(), colour: YELLOW, values })
+    Some(ChartLine { name: "planned".to_owned(), colour: YELLOW, values })
 }
 
-fn vus(timeline: &Timeline, planned: Option<Line>) -> Chart {
+fn vus(timeline: &Timeline, planned: Option<ChartLine>) -> Chart {
     let mut lines = vec![line("VUs", BLUE, timeline, |interval| Some(interval.vus as f64))];
     let mut title = "Active VUs, which can rise when responses slow down";
     if let Some(mut planned) = planned {
@@ -309,7 +309,7 @@ fn vus(timeline: &Timeline, planned: Option<Line>) -> Chart {
 }
 
 /// None if no rate is known to be planned, and no iteration was dropped.
-fn iterations(timeline: &Timeline, planned: Option<Line>) -> Option<Chart> {
+fn iterations(timeline: &Timeline, planned: Option<ChartLine>) -> Option<Chart> {
     let has_dropped = timeline
         .intervals
         .iter()
@@ -337,7 +337,7 @@ fn waits_for_cpu(summary: &Summary, timeline: &Timeline) -> Chart {
         .filter(|(_runner, waits)| !waits.is_empty());
     let lines: Vec<_> = waiting
         .zip(0..COLOURS)
-        .map(|((runner, waits), colour)| Line {
+        .map(|((runner, waits), colour)| ChartLine {
             name: runner.to_string(),
             colour,
             values: waits.iter().copied().map(Some).collect(),

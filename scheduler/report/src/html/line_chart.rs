@@ -36,7 +36,7 @@ pub struct Chart {
     pub number_of_values: usize,
     /// How many seconds at the beginning are shaded, because they are not judged.
     pub skipped_seconds: f64,
-    pub lines: Vec<Line>,
+    pub lines: Vec<ChartLine>,
     /// The lines for thresholds.
     pub limits: Vec<LimitLine>,
     pub marks: Vec<Mark>,
@@ -47,7 +47,7 @@ pub struct Chart {
     pub label: fn(f64) -> String,
 }
 
-pub struct Line {
+pub struct ChartLine {
     pub name: String,
     /// The number of a class such as `.c0` in report.css.
     pub colour: usize,
@@ -90,7 +90,7 @@ pub struct Shade {
 }
 
 /// Turns times and values into positions in the drawing.
-struct Scale {
+struct TimeScale {
     /// The time at the right end.
     seconds: f64,
     /// The value at the top.
@@ -103,7 +103,7 @@ impl Chart {
     pub fn new(
         title: &str,
         timeline: &Timeline,
-        lines: Vec<Line>,
+        lines: Vec<ChartLine>,
         label: fn(f64) -> String,
     ) -> Self {
         Self {
@@ -124,7 +124,7 @@ impl Chart {
     pub fn for_requests(
         title: &str,
         timeline: &Timeline,
-        lines: Vec<Line>,
+        lines: Vec<ChartLine>,
         label: fn(f64) -> String,
     ) -> Self {
         Self { clips_spikes: true, ..Self::new(title, timeline, lines, label) }
@@ -167,7 +167,7 @@ impl Chart {
             }
         }
         let seconds = self.number_of_values * self.seconds_per_value;
-        let scale = Scale { seconds: seconds as f64, peak, start_at };
+        let scale = TimeScale { seconds: seconds as f64, peak, start_at };
         let label_rows = stack(self.labels(&highest_values, &scale));
         // The axes leave room for one row.
         let added_rows = (label_rows.len() - 1) as f64;
@@ -215,7 +215,7 @@ impl Chart {
     }
 
     /// The labels above the chart. Those that point at one moment come first, so they stay nearest to it.
-    fn labels(&self, highest_values: &[f64], scale: &Scale) -> Vec<Label> {
+    fn labels(&self, highest_values: &[f64], scale: &TimeScale) -> Vec<Label> {
         let mut labels: Vec<_> = self
             .marks
             .iter()
@@ -256,7 +256,7 @@ impl Chart {
 
     /// The path of a line in SVG syntax: `M` moves to a point without drawing, `V` draws a vertical line, and `H` a
     /// horizontal one. Each value is a flat step across its interval.
-    fn path(&self, line: &Line, scale: &Scale) -> String {
+    fn path(&self, line: &ChartLine, scale: &TimeScale) -> String {
         let values = &line.values[..line.values.len().min(self.number_of_values)];
         let mut path = String::new();
         let mut is_after_gap = true;
@@ -273,7 +273,7 @@ impl Chart {
     }
 
     /// Invisible columns. When the mouse is over one, the browser shows its title: the time and each line's value.
-    fn values_on_hover(&self, scale: &Scale) -> Markup {
+    fn values_on_hover(&self, scale: &TimeScale) -> Markup {
         let texts: Vec<_> = (0..self.number_of_values)
             .map(|index| self.values_text(index))
             .collect();
@@ -321,7 +321,7 @@ fn draw_labels(rows: &[Vec<Label>]) -> Markup {
 }
 
 /// A dashed line, which the legend names.
-fn draw_limit(limit: &LimitLine, scale: &Scale) -> Markup {
+fn draw_limit(limit: &LimitLine, scale: &TimeScale) -> Markup {
     let y = scale.y(limit.value);
     html! {
         g.limit.{ "c" (limit.colour) } {
@@ -331,7 +331,7 @@ fn draw_limit(limit: &LimitLine, scale: &Scale) -> Markup {
 }
 
 /// A column. Nothing if it is in the last, incomplete interval, which the axis leaves out.
-fn draw_shade(Shade { seconds, class, .. }: &Shade, scale: &Scale) -> Markup {
+fn draw_shade(Shade { seconds, class, .. }: &Shade, scale: &TimeScale) -> Markup {
     let start = seconds.start as f64;
     html! {
         @if start < scale.seconds {
@@ -342,7 +342,7 @@ fn draw_shade(Shade { seconds, class, .. }: &Shade, scale: &Scale) -> Markup {
     }
 }
 
-fn draw_mark(mark: &Mark, scale: &Scale) -> Markup {
+fn draw_mark(mark: &Mark, scale: &TimeScale) -> Markup {
     // The axis leaves out the last, incomplete interval of a test. An event in it is drawn at the end of the axis.
     let x = scale.x(mark.second.min(scale.seconds));
     html! {
@@ -364,7 +364,7 @@ fn legend_of_marks(marks: &[Mark]) -> Markup {
     }
 }
 
-impl Scale {
+impl TimeScale {
     /// `14:03:20`, in UTC.
     fn time_of_day(&self, second: usize) -> Option<String> {
         let time = self

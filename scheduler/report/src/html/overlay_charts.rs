@@ -7,7 +7,7 @@ use protocol::clean::clean_number;
 use results::summary_file::{IntervalFields, RunFields};
 use results::{Baseline, FinishedRuns};
 
-use super::line_chart::{BLUE, Chart, GREY, Line, VIOLET, YELLOW};
+use super::line_chart::{BLUE, Chart, ChartLine, GREY, VIOLET, YELLOW};
 use crate::wording::values::short_number_text;
 
 /// A chart has at most this many values, whatever the files say.
@@ -68,7 +68,7 @@ fn chart(
             let values = times
                 .map(|second| value_at(&run.file.tminus.run, second, value))
                 .collect();
-            Line { name, colour, values }
+            ChartLine { name, colour, values }
         })
         .collect();
     let chart = Chart {

@@ -18,7 +18,7 @@ const HEADROOM_FACTOR: f64 = 1.05;
 pub fn draw(runs: &[&PastRun], series: &Series, events: &[HistoryEvent]) -> Markup {
     let measure = &series.measure;
     let cutoff = cutoff(series);
-    let scale = Scale { run_count: runs.len(), axis_end: HEADROOM_FACTOR * cutoff };
+    let scale = RunScale { run_count: runs.len(), axis_end: HEADROOM_FACTOR * cutoff };
     let runs_per_date_label = runs.len().div_ceil(MAX_DATES);
     let content = html! {
         @for value in ticks(scale.axis_end) {
@@ -65,7 +65,7 @@ fn cutoff(series: &Series) -> f64 {
     }
 }
 
-fn draw_event(event: &HistoryEvent, scale: &Scale) -> Markup {
+fn draw_event(event: &HistoryEvent, scale: &RunScale) -> Markup {
     let x = scale.left_of_column(event.run);
     let is_plan = event.kind == HistoryEventKind::NewPlan;
     // A target that fails fast has lower latencies too, so one loss outweighs any gain.
@@ -84,7 +84,7 @@ fn draw_event(event: &HistoryEvent, scale: &Scale) -> Markup {
 }
 
 /// Draws a band for a level's usual range of values, and a line for its median.
-fn draw_level(level: &Level, scale: &Scale) -> Markup {
+fn draw_level(level: &Level, scale: &RunScale) -> Markup {
     let left = scale.left_of_column(level.runs.start);
     let right = scale.left_of_column(level.runs.end);
     let width = scale.left_of_column(level.runs.len());
@@ -98,13 +98,13 @@ fn draw_level(level: &Level, scale: &Scale) -> Markup {
 }
 
 /// Converts runs and values to positions in the drawing. Each run has a column of the same width.
-struct Scale {
+struct RunScale {
     run_count: usize,
     /// The value at the top of the vertical axis.
     axis_end: f64,
 }
 
-impl Scale {
+impl RunScale {
     fn left_of_column(&self, index: usize) -> String {
         percent(index as f64, self.run_count as f64)
     }

@@ -3,7 +3,7 @@
 use protocol::Timeline;
 use results::{EventKind, Reading, TargetActivity, UsageSeries, Workload};
 
-use super::line_chart::{COLOURS, Chart, GREY, LimitLine, Line, Mark};
+use super::line_chart::{COLOURS, Chart, ChartLine, GREY, LimitLine, Mark};
 use crate::document::target_table::most_notable_first;
 use crate::wording::target_lines::event_text;
 use crate::wording::values::{
@@ -39,7 +39,7 @@ pub fn target_charts(target: &TargetActivity, timeline: &Timeline) -> Vec<Chart>
             Some(count.pods as f64)
         };
         let values = (0..timeline.intervals.len()).map(pods_at).collect();
-        pod_lines.push(Line { name: workload.name.clone(), colour, values });
+        pod_lines.push(ChartLine { name: workload.name.clone(), colour, values });
     }
     charts.push(Chart::new("Pods", timeline, pod_lines, whole_number_text));
     for query in &target.queries {
@@ -127,7 +127,7 @@ fn lines<'a>(
     all: impl Iterator<Item = (&'a String, &'a Vec<Reading>)>,
     timeline: &Timeline,
     unit: f64,
-) -> Vec<Line> {
+) -> Vec<ChartLine> {
     let mut lines = Vec::new();
     for (number, (name, readings)) in all.take(MOST_LINES).enumerate() {
         // The highest value in each interval. An interval without a reading stays a gap.
@@ -144,7 +144,7 @@ fn lines<'a>(
         } else {
             ("others", GREY)
         };
-        lines.push(Line { name: name.to_owned(), colour, values });
+        lines.push(ChartLine { name: name.to_owned(), colour, values });
     }
     lines
 }

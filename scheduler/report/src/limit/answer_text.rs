@@ -6,7 +6,7 @@ use model::name_with_node;
 use program::units::{duration_text, number_text};
 use results::ENOUGH_RUNS;
 use results::search::{
-    Answer, Bound, Ending, Failing, LoadUnit, MissingRunner, Search, TargetShortage, Trial,
+    Answer, Bound, Failing, LoadUnit, MissingRunner, Search, SearchEnding, TargetShortage, Trial,
     TrialFailure, TrialVerdict, Weakness, lightest_that_holds,
 };
 
@@ -37,7 +37,7 @@ impl Mark {
 /// Returns a sentence such as `holds 2,390 requests/s, fails at 2,460: http_req_duration p(95)<500`.
 pub fn answer_text(search: &Search) -> String {
     if search.trials.is_empty()
-        && let Some(Ending::TrialFailed(_, why)) = &search.ending
+        && let Some(SearchEnding::TrialFailed(_, why)) = &search.ending
     {
         // The first trial could not run, so there is only its error to report.
         return why.clone();
@@ -49,7 +49,7 @@ pub fn answer_text(search: &Search) -> String {
         (Some(holds), None) => {
             let load = load_text(search.unit, holds.load);
             // A complete search without a failing load has reached the script's full load.
-            if search.ending == Some(Ending::Complete) {
+            if search.ending == Some(SearchEnding::Complete) {
                 format!("holds {load}, the script's full load: raise it to find the limit")
             } else {
                 format!("holds at least {load}")
@@ -176,15 +176,15 @@ pub(crate) fn target_text(search: &Search, trial: &Trial) -> String {
 /// Why the search ended before it found the maximum load. None if it found it, or is still running.
 fn early_ending_text(search: &Search) -> Option<String> {
     let text = match search.ending.as_ref()? {
-        Ending::Complete => return None,
-        Ending::NoTrialsLeft(trials) => format!("ended after {trials} trials (--trials)"),
-        Ending::NoTimeLeft => "ended because time ran out (--for)".to_owned(),
-        Ending::NotRecovered => {
+        SearchEnding::Complete => return None,
+        SearchEnding::NoTrialsLeft(trials) => format!("ended after {trials} trials (--trials)"),
+        SearchEnding::NoTimeLeft => "ended because time ran out (--for)".to_owned(),
+        SearchEnding::NotRecovered => {
             "ended because the target is still slow or rejects requests, even under a light load: restart it"
                 .to_owned()
         }
-        Ending::Interrupted => "ended early because it was stopped".to_owned(),
-        Ending::TrialFailed(_, why) => format!("ended because a trial failed: {why}"),
+        SearchEnding::Interrupted => "ended early because it was stopped".to_owned(),
+        SearchEnding::TrialFailed(_, why) => format!("ended because a trial failed: {why}"),
     };
     Some(text)
 }
@@ -202,7 +202,7 @@ pub fn note(search: &Search) -> Option<&'static str> {
 
 pub(crate) fn answer_mark(search: &Search) -> Mark {
     let answer = search.answer();
-    let no_load_holds = search.ending == Some(Ending::Complete) && answer.holds.is_none();
+    let no_load_holds = search.ending == Some(SearchEnding::Complete) && answer.holds.is_none();
     if search.misses_baseline() || no_load_holds {
         Mark::Bad
     } else if search.limit().is_some() {
@@ -355,7 +355,7 @@ mod tests {
     use crate::limit::{search_junit, search_table};
 
     /// A search whose whole load is 72,000 requests per second. Each trial has a percentage of that.
-    fn search(trials: &[(f64, &TrialVerdict)], ending: Option<Ending>) -> Search {
+    fn search(trials: &[(f64, &TrialVerdict)], ending: Option<SearchEnding>) -> Search {
         let mut search = Search {
             test_name: "a test".to_owned(),
             runners: 6,
@@ -390,8 +390,9 @@ mod tests {
         let no_cpu = &weakness(Weakness::Shortage(Shortage::NoCpuLeft));
         let no_vus = &weakness(Weakness::Vus);
         let drops = &TrialVerdict::Fails(TrialFailure::LeftOut(0.5));
-        let complete = || Some(Ending::Complete);
-        let ended = |why: &str| Some(Ending::TrialFailed(ExitReason::Runner(107), why.to_owned()));
+        let complete = || Some(SearchEnding::Complete);
+        let ended =
+            |why: &str| Some(SearchEnding::TrialFailed(ExitReason::Runner(107), why.to_owned()));
         for (trials, ending, mark, code, expected) in [
             (
                 &[(50.0, fails), (50.0, fails), (48.0, holds)][..],
@@ -448,7 +449,7 @@ mod tests {
             ),
             (
                 &[(25.0, holds)],
-                Some(Ending::Interrupted),
+                Some(SearchEnding::Interrupted),
                 Mark::Unsure,
                 76,
                 "holds at least 18,000 requests/s; ended early because it was stopped",
@@ -485,7 +486,7 @@ mod tests {
             ),
             (3, vec![cpu], "36,000: no"),
         ] {
-            let mut search = search(&trials, Some(Ending::Complete));
+            let mut search = search(&trials, Some(SearchEnding::Complete));
             search.trials[trial].measured.target_shortages = shortages;
             for trial in &mut search.trials {
                 let always_busy = TargetShortage::AtCpuLimit("worker".to_owned());
@@ -508,7 +509,7 @@ mod tests {
         table.extend(search_table::trial_lines(&search, Window::terminal(60, 24)));
         insta::assert_snapshot!("trials", plain_text(&table));
 
-        search.ending = Some(Ending::Complete);
+        search.ending = Some(SearchEnding::Complete);
         let junit = search_junit::render(&search).expect("it can be written");
         insta::assert_snapshot!(junit);
     }

@@ -13,7 +13,7 @@ const MARGIN_FACTOR: f64 = 1.05;
 const MIN_GAP_SHARE: f64 = 0.005;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Scale {
+pub enum AxisScale {
     Linear,
     /// For latencies, because overload makes them many times longer.
     Logarithmic,
@@ -23,7 +23,7 @@ pub struct Chart {
     pub title: &'static str,
     /// The unit of the loads, such as `requests/s`.
     pub unit: &'static str,
-    pub scale: Scale,
+    pub scale: AxisScale,
     /// Formats a measured value as a label on the vertical axis.
     pub label: fn(f64) -> String,
     pub points: Vec<Point>,
@@ -103,7 +103,7 @@ impl Chart {
 
     /// The heights that get a grid line and a label, lowest first.
     fn grid_heights(&self, max_height: f64) -> Vec<f64> {
-        if self.scale == Scale::Linear {
+        if self.scale == AxisScale::Linear {
             return ticks(max_height);
         }
         let mut min_height = max_height;
@@ -126,7 +126,7 @@ impl Chart {
     /// The position of a height in the drawing. A logarithmic axis goes from the first grid line to the last, and a
     /// linear one from 0 to `max_height`.
     fn y(&self, height: f64, grid_heights: &[f64], max_height: f64) -> f64 {
-        if self.scale == Scale::Logarithmic
+        if self.scale == AxisScale::Logarithmic
             && let [axis_start, .., axis_end] = *grid_heights
         {
             // A height of 0 is drawn at the start of the axis.

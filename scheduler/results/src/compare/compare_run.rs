@@ -13,7 +13,7 @@ use super::compared_value::{Meaning, Quantity};
 use super::comparison_finding::ComparisonFinding;
 use super::conclusion::{Conclusion, conclude};
 use super::difference::{Difference, Gate, classify, main_latency};
-use super::ending::Ending;
+use super::ending::RunEnding;
 use super::gaps::gaps;
 use super::runs::usable_runs::usable_runs;
 use super::same_plan::other_vus;
@@ -129,7 +129,7 @@ fn doubts(runs: &ComparedRuns, rows: &[Difference]) -> Vec<ComparisonFinding> {
     let change = conclude(rows).map(|conclusion| conclusion.change);
     let mut findings = Vec::new();
     if change != Some(Change::Worse)
-        && let Ending::Down { from, .. } = Ending::from_run(runs.now)
+        && let RunEnding::Down { from, .. } = RunEnding::from_run(runs.now)
     {
         findings.push(ComparisonFinding::EndedDown { second: from, has_gate });
     }

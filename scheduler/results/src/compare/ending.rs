@@ -10,7 +10,7 @@ const FAILURES_WHILE_DOWN: u64 = 10;
 
 /// Times are in seconds after the start.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Ending {
+pub enum RunEnding {
     ServingUntil(i64),
     Down {
         from: i64,
@@ -20,7 +20,7 @@ pub enum Ending {
     Unclear,
 }
 
-impl Ending {
+impl RunEnding {
     pub fn from_run(run: &SummaryFile) -> Self {
         let fields = &run.tminus.run;
         let Some(end) = fields.steps.last().map(|step| step.to) else {

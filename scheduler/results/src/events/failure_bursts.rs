@@ -26,7 +26,7 @@ const SHARE_OF_ONE_NAME: f64 = 0.9;
 
 /// The failures in some intervals, and how many there would be if the requests failed as often as elsewhere.
 #[derive(Default)]
-struct Failures {
+struct BurstFailures {
     seen: f64,
     predicted: f64,
 }
@@ -146,14 +146,18 @@ fn is_unusual(requests: &Requests, burst: &Range<usize>, is_elsewhere: &[bool]) 
 
 /// The requests with which a script reacts to an outage, such as a new login, are too rare elsewhere to predict
 /// anything. So they do not count against it.
-fn failures_by_name(requests: &Requests, burst: &Range<usize>, is_elsewhere: &[bool]) -> Failures {
+fn failures_by_name(
+    requests: &Requests,
+    burst: &Range<usize>,
+    is_elsewhere: &[bool],
+) -> BurstFailures {
     let all_in_burst = requests.all.requests_in(burst);
     let all_elsewhere = sum_where(&requests.all.requests, is_elsewhere).max(1.0);
-    let mut sum = Failures::default();
+    let mut sum = BurstFailures::default();
     for series in &requests.by_name {
         let usual_part = sum_where(&series.requests, is_elsewhere) / all_elsewhere;
         let is_reaction = series.requests_in(burst) > REACTION_FACTOR * usual_part * all_in_burst;
-        let own = Failures::new(series, burst, is_elsewhere);
+        let own = BurstFailures::new(series, burst, is_elsewhere);
         // A failing request gets more frequent too, if the script repeats it.
         if !is_reaction || own.are_far_too_many() {
             sum.seen += own.seen;
@@ -168,8 +172,8 @@ fn failures_without_names(
     requests: &Requests,
     burst: &Range<usize>,
     is_elsewhere: &[bool],
-) -> Failures {
-    let mut failures = Failures::new(&requests.all, burst, is_elsewhere);
+) -> BurstFailures {
+    let mut failures = BurstFailures::new(&requests.all, burst, is_elsewhere);
     let burst_share = failures.seen / requests.all.requests_in(burst).max(1.0);
     for totals in requests.totals_of_frequent_names() {
         if totals.failed_share() >= 0.75 * burst_share {
@@ -179,7 +183,7 @@ fn failures_without_names(
     failures
 }
 
-impl Failures {
+impl BurstFailures {
     fn new(series: &RequestSeries, burst: &Range<usize>, is_elsewhere: &[bool]) -> Self {
         // Begin with two failures, so that a name that is rare elsewhere counts as one that may always fail.
         let failed = 2.0 + sum_where(&series.failed, is_elsewhere);

@@ -11,13 +11,13 @@ use crate::summary_file::SummaryFile;
 /// A script's own Rate or Counter that has a limit.
 pub struct FailureMetric<'a> {
     name: &'a str,
-    failures: Failures,
+    failures: FailureStatistic,
     pub has_failed: bool,
 }
 
 /// Which of a metric's numbers counts its failures.
 #[derive(Clone, Copy, PartialEq)]
-enum Failures {
+enum FailureStatistic {
     /// As in `errors: rate<0.1`.
     TrueSamples,
     /// As in `paid: rate>0.9`.
@@ -67,16 +67,17 @@ pub fn failure_metrics(run: &SummaryFile) -> Vec<FailureMetric<'_>> {
 }
 
 /// None unless the threshold is a limit on failures.
-fn limited_failures(is_rate: bool, expression: &str) -> Option<Failures> {
+fn limited_failures(is_rate: bool, expression: &str) -> Option<FailureStatistic> {
     let condition = Condition::parse(expression)?;
     let allows_none = condition.holds(0.0);
     if !is_rate {
         let is_upper_limit = allows_none && !condition.holds(f64::INFINITY);
-        return (condition.statistic == "count" && is_upper_limit).then_some(Failures::Count);
+        return (condition.statistic == "count" && is_upper_limit)
+            .then_some(FailureStatistic::Count);
     }
     match (allows_none, condition.holds(1.0)) {
-        (true, false) => Some(Failures::TrueSamples),
-        (false, true) => Some(Failures::FalseSamples),
+        (true, false) => Some(FailureStatistic::TrueSamples),
+        (false, true) => Some(FailureStatistic::FalseSamples),
         (true, true) | (false, false) => None,
     }
 }
@@ -84,7 +85,7 @@ fn limited_failures(is_rate: bool, expression: &str) -> Option<Failures> {
 impl FailureMetric<'_> {
     pub fn row_name(&self, is_by_iteration: bool) -> String {
         let name = clean_text(self.name);
-        if self.failures == Failures::FalseSamples {
+        if self.failures == FailureStatistic::FalseSamples {
             format!("not {name}")
         } else if is_by_iteration {
             format!("{name} per iteration")
@@ -95,7 +96,7 @@ impl FailureMetric<'_> {
 
     /// True for a Counter, and for a Rate to which the script adds nothing but its errors.
     pub fn counts_only_failures(&self, run: &SummaryFile) -> bool {
-        self.failures != Failures::FalseSamples
+        self.failures != FailureStatistic::FalseSamples
             && self.field(run, "fails") == 0.0
             && self.field(run, "passes") < iterations(run)
     }
@@ -106,9 +107,9 @@ impl FailureMetric<'_> {
             return Attempts::default();
         }
         let field = match self.failures {
-            Failures::TrueSamples => "passes",
-            Failures::FalseSamples => "fails",
-            Failures::Count => "count",
+            FailureStatistic::TrueSamples => "passes",
+            FailureStatistic::FalseSamples => "fails",
+            FailureStatistic::Count => "count",
         };
         let samples = self.field(run, "passes") + self.field(run, "fails");
         failures_among(

@@ -87,7 +87,7 @@ fn is_absence(finding: &RunnerFinding) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use model::{Runner, Status, Waiting};
+    use model::{RunnerState, Status, Waiting};
     use protocol::exit;
     use serde_json::json;
 
@@ -97,7 +97,7 @@ mod tests {
 
     fn verdict(
         stage: &Stage,
-        second: Runner,
+        second: RunnerState,
         planned: usize,
         min_runners: Option<usize>,
     ) -> Verdict {

@@ -8,7 +8,7 @@ mod runner_end;
 use std::collections::HashMap;
 use std::ops::Range;
 
-use model::{Outcome, Results, Runner, Status};
+use model::{Outcome, Results, RunnerState, Status};
 use protocol::{ExitMeaning, Phase, RunnerName, RunnerResult};
 
 use crate::findings::runner_timing::{
@@ -70,7 +70,10 @@ pub fn assess_runners(
             Some(RunnerFinding::Unexpected)
         } else if was_aborted_because_of_another(runner, outcome) {
             // Only the runner that caused the abort has a problem.
-            let has_script_aborted = outcome.runners.iter().any(Runner::ended_by_script_abort);
+            let has_script_aborted = outcome
+                .runners
+                .iter()
+                .any(RunnerState::ended_by_script_abort);
             (has_started && has_script_aborted).then_some(RunnerFinding::CutShort)
         } else if !has_started && have_enough_started {
             // The test did not need this runner, for instance because Kubernetes replaced its pod with another one.
@@ -146,7 +149,12 @@ impl Assessment {
         self.findings.push(Finding::Runner(runner.clone(), finding));
     }
 
-    fn add_runner(&mut self, runner: &Runner, outcome: &Outcome, finding: Option<RunnerFinding>) {
+    fn add_runner(
+        &mut self,
+        runner: &RunnerState,
+        outcome: &Outcome,
+        finding: Option<RunnerFinding>,
+    ) {
         let mut row = RunnerRow::new(runner, outcome);
         if let Some(finding) = finding {
             let about_runner = Finding::Runner(runner.name.clone(), finding);
@@ -205,7 +213,7 @@ impl Assessment {
     }
 
     /// Adds a runner's result, and a finding for each remark in it.
-    fn add_result(&mut self, runner: &Runner, mut result: RunnerResult, outcome: &Outcome) {
+    fn add_result(&mut self, runner: &RunnerState, mut result: RunnerResult, outcome: &Outcome) {
         if let Some(ahead) = runner.clock_ahead {
             correct_times(&mut result, ahead);
         }
@@ -325,7 +333,7 @@ fn has_stage_failed(outcome: &Outcome) -> bool {
 }
 
 /// Whether a runner last reported that it has the start time. It then starts even if it can no longer report that.
-pub(super) fn is_armed(runner: &Runner) -> bool {
+pub(super) fn is_armed(runner: &RunnerState) -> bool {
     let last_phase = runner.report.as_ref().map(|report| report.phase);
     matches!(runner.status, Status::Armed | Status::Lost(_)) && last_phase == Some(Phase::Armed)
 }
@@ -346,7 +354,7 @@ fn why_thresholds_cannot_be_merged(result: &RunnerResult) -> Vec<RunnerFinding> 
 }
 
 /// Evaluates a runner that was needed but did not start.
-fn assess_missing_start(runner: &Runner, outcome: &Outcome) -> Option<RunnerFinding> {
+fn assess_missing_start(runner: &RunnerState, outcome: &Outcome) -> Option<RunnerFinding> {
     // An `Armed` runner is ready, and also knows the start time.
     let was_ready = matches!(runner.status, Status::Ready | Status::Armed);
     if has_stage_failed(outcome) && was_ready {
@@ -363,7 +371,7 @@ fn assess_missing_start(runner: &Runner, outcome: &Outcome) -> Option<RunnerFind
 }
 
 /// Why a runner reported no result.
-fn why_without_result(runner: &Runner) -> String {
+fn why_without_result(runner: &RunnerState) -> String {
     if let Some(report) = &runner.report
         && let Some(reason) = &report.reason
     {
@@ -388,7 +396,7 @@ mod tests {
     use crate::{Context, ExitReason, samples};
 
     /// A runner that started 5 s before the others.
-    fn first_runner() -> Runner {
+    fn first_runner() -> RunnerState {
         let mut first = samples::finished("first", 0, json!({}));
         let report = first.report.as_mut().expect("it has finished");
         let start = &mut Arc::make_mut(report).start;

@@ -1,13 +1,13 @@
 //! Whether a runner's samples were in time, have the right times, and fit into its memory.
 
 use chrono::TimeDelta;
-use model::Runner;
+use model::RunnerState;
 use protocol::{Plan, RunnerResult, Tallies};
 
 use crate::RunnerFinding;
 
 /// What there is to say about the clock, the lag and the time series of a runner that has started.
-pub fn findings_about_timing(runner: &Runner) -> Vec<RunnerFinding> {
+pub fn findings_about_timing(runner: &RunnerState) -> Vec<RunnerFinding> {
     let mut findings = Vec::new();
     if let Some(ahead) = runner.clock_ahead {
         findings.push(RunnerFinding::WrongClock { seconds_ahead: ahead.as_seconds_f64() });
@@ -27,7 +27,7 @@ pub fn findings_about_timing(runner: &Runner) -> Vec<RunnerFinding> {
 }
 
 /// None unless the runner was lost for a part of the test, and came back.
-pub fn finding_about_absences(runner: &Runner, plan: &Plan) -> Option<RunnerFinding> {
+pub fn finding_about_absences(runner: &RunnerState, plan: &Plan) -> Option<RunnerFinding> {
     let start_by_its_clock = plan.start_at + runner.clock_ahead.unwrap_or_default();
     let times: Vec<_> = runner
         .absences

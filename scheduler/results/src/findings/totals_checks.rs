@@ -1,6 +1,6 @@
 //! Says whether the totals of `--start-only` are whole, and whether k6 has dropped load. Neither fails a run.
 
-use model::{Outcome, Runner, StageKind};
+use model::{Outcome, RunnerState, StageKind};
 use protocol::RunnerTotals;
 
 use super::runner_checks::is_armed;
@@ -43,7 +43,7 @@ impl Assessment {
 
 /// Pods that export to one path on a shared volume can read each other's file. That shows in equal rates, because k6
 /// times its test to the nanosecond.
-fn own_totals<'a>(runner: &'a Runner, all: &[Runner]) -> Option<&'a RunnerTotals> {
+fn own_totals<'a>(runner: &'a RunnerState, all: &[RunnerState]) -> Option<&'a RunnerTotals> {
     let totals = reported_totals(runner)?;
     let rate = totals
         .counts
@@ -56,7 +56,7 @@ fn own_totals<'a>(runner: &'a Runner, all: &[Runner]) -> Option<&'a RunnerTotals
     (!is_shared).then_some(totals)
 }
 
-fn reported_totals(runner: &Runner) -> Option<&RunnerTotals> {
+fn reported_totals(runner: &RunnerState) -> Option<&RunnerTotals> {
     runner.report.as_ref()?.totals.as_ref()
 }
 

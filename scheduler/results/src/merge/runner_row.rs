@@ -3,7 +3,7 @@
 use std::cmp::Ordering;
 
 use chrono::{DateTime, TimeDelta, Utc};
-use model::{Outcome, Runner, Status};
+use model::{Outcome, RunnerState, Status};
 use protocol::{
     Attempts, ExitMeaning, FailureCause, Feature, Plan, RunnerName, RunnerResult, RunnerTotals,
     Shortage, TotalCounts,
@@ -135,7 +135,7 @@ fn may_depend_on_sender(cause: FailureCause) -> bool {
 
 impl RunnerRow {
     /// `outcome`: what is known about the runner's stage.
-    pub fn new(runner: &Runner, outcome: &Outcome) -> Self {
+    pub fn new(runner: &RunnerState, outcome: &Outcome) -> Self {
         let has_started = runner.has_started(outcome.plan.as_ref());
         let status = if has_started {
             runner.status.to_string()
@@ -200,7 +200,7 @@ fn milliseconds_after_start(time: DateTime<Utc>, plan: &Plan) -> f64 {
 }
 
 /// Whether the status of a runner shows a problem.
-fn has_problem(runner: &Runner, outcome: &Outcome) -> bool {
+fn has_problem(runner: &RunnerState, outcome: &Outcome) -> bool {
     if was_aborted_because_of_another(runner, outcome) {
         return false;
     }
@@ -218,7 +218,7 @@ fn has_problem(runner: &Runner, outcome: &Outcome) -> bool {
 }
 
 /// Whether a runner was aborted because another one was lost or failed.
-pub fn was_aborted_because_of_another(runner: &Runner, outcome: &Outcome) -> bool {
+pub fn was_aborted_because_of_another(runner: &RunnerState, outcome: &Outcome) -> bool {
     let Status::Ended(end) = &runner.status else {
         return false;
     };
@@ -228,7 +228,7 @@ pub fn was_aborted_because_of_another(runner: &Runner, outcome: &Outcome) -> boo
 }
 
 /// How much later than it was due a runner told its paused k6 to start. None if it did not report its start.
-pub fn lateness(runner: &Runner, plan: &Plan) -> Option<TimeDelta> {
+pub fn lateness(runner: &RunnerState, plan: &Plan) -> Option<TimeDelta> {
     let start = runner.reported_start()?;
     Some(start.at - runner.due_at(plan))
 }

@@ -1,7 +1,7 @@
 //! The load that all runners planned together, and for how long they kept to it.
 
 use chrono::TimeDelta;
-use model::{Outcome, Runner, Status};
+use model::{Outcome, RunnerState, Status};
 use protocol::measurements::LoadShape;
 use protocol::{ExitMeaning, RunnerResult};
 
@@ -26,7 +26,7 @@ pub struct TestLoad {
 
 /// A runner that started.
 struct Participant<'a> {
-    runner: &'a Runner,
+    runner: &'a RunnerState,
     result: Option<&'a RunnerResult>,
 }
 

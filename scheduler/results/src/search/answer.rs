@@ -11,7 +11,7 @@ use crate::ExitReason;
 
 /// Why a search ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Ending {
+pub enum SearchEnding {
     /// There is no load left that is worth trying.
     Complete,
     /// The search ran this many trials, which is all that `--trials` allows.
@@ -117,7 +117,7 @@ impl Search {
         let Answer { holds, fails, .. } = self.answer();
         let is_conclusive =
             fails.is_none_or(|fails| matches!(fails.verdict, TrialVerdict::Fails(_)));
-        let is_complete = self.ending == Some(Ending::Complete);
+        let is_complete = self.ending == Some(SearchEnding::Complete);
         Some(holds?.load).filter(|_| is_complete && is_conclusive && !self.holds_unchecked())
     }
 
@@ -129,12 +129,14 @@ impl Search {
     /// The reason for the exit code.
     pub fn exit_reason(&self) -> ExitReason {
         match &self.ending {
-            Some(Ending::Complete) => self.reason_of_complete_search(),
-            Some(Ending::Interrupted) => ExitReason::Aborted,
-            Some(Ending::TrialFailed(reason, _)) => *reason,
-            Some(Ending::NoTrialsLeft(_) | Ending::NoTimeLeft | Ending::NotRecovered) => {
-                ExitReason::Incomplete
-            }
+            Some(SearchEnding::Complete) => self.reason_of_complete_search(),
+            Some(SearchEnding::Interrupted) => ExitReason::Aborted,
+            Some(SearchEnding::TrialFailed(reason, _)) => *reason,
+            Some(
+                SearchEnding::NoTrialsLeft(_)
+                | SearchEnding::NoTimeLeft
+                | SearchEnding::NotRecovered,
+            ) => ExitReason::Incomplete,
             // The search is still running.
             None => ExitReason::Incomplete,
         }

@@ -3,8 +3,8 @@
 use protocol::LoadPart;
 
 use super::judge::judge_all;
-use super::next::{Step, next_step};
-use super::{Ending, LoadUnit, Measurements, Search, Trial, TrialFailure, TrialVerdict};
+use super::next::{SearchStep, next_step};
+use super::{LoadUnit, Measurements, Search, SearchEnding, Trial, TrialFailure, TrialVerdict};
 
 pub const PRECISION: f64 = 0.05;
 /// The script's full load, in requests per second.
@@ -35,8 +35,9 @@ pub fn search_on(target: Target) -> Search {
         history_ruled_out: Vec::new(),
     };
     while search.trials.len() < MOST_TRIALS {
-        let (Step::Try(part) | Step::TryAgain(part)) = next_step(&search, PRECISION) else {
-            search.ending = Some(Ending::Complete);
+        let (SearchStep::Try(part) | SearchStep::TryAgain(part)) = next_step(&search, PRECISION)
+        else {
+            search.ending = Some(SearchEnding::Complete);
             break;
         };
         let second = search.trials.len() as f64 * TRIAL;

@@ -20,7 +20,7 @@ const MIN_SHARE: f64 = 1.0 / 10_000.0;
 const STEP_DOWN: f64 = 4.0;
 
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub enum Step {
+pub enum SearchStep {
     Try(LoadPart),
     /// Wait until the target has recovered from the last trial, and try the same load again.
     TryAgain(LoadPart),
@@ -29,19 +29,19 @@ pub enum Step {
 }
 
 /// `precision`: the maximum gap between both bounds, as a share of the higher one.
-pub fn next_step(search: &Search, precision: f64) -> Step {
+pub fn next_step(search: &Search, precision: f64) -> SearchStep {
     let trials = &search.trials;
     let Some(last) = trials.last() else {
-        return Step::Try(part_near(search, FIRST_SHARE, precision));
+        return SearchStep::Try(part_near(search, FIRST_SHARE, precision));
     };
     if nothing_works(trials) {
         // Nearly all requests fail, and a lower load did not help.
-        return Step::Stop;
+        return SearchStep::Stop;
     }
     // A failure is certain only if the same load failed twice, or if the target answered far too few requests.
     let may_have_failed_by_chance = !is_within_limit(last) && !is_last_above_limit(trials);
     if may_have_failed_by_chance {
-        return Step::TryAgain(last.part);
+        return SearchStep::TryAgain(last.part);
     }
 
     let Bounds { low, high, .. } = Bounds::from_trials(trials);
@@ -62,33 +62,33 @@ pub fn next_step(search: &Search, precision: f64) -> Step {
     // The margin covers rounding errors.
     let are_bounds_close = gap <= precision * high.part.share() || gap < 1.5 * step;
     if is_new && !are_bounds_close {
-        Step::Try(between)
+        SearchStep::Try(between)
     } else {
         confirm_bounds(trials, low, high)
     }
 }
 
 /// The next step if no load has held yet. `last` is then the smallest load so far.
-fn step_down(search: &Search, last: &Trial, precision: f64) -> Step {
+fn step_down(search: &Search, last: &Trial, precision: f64) -> SearchStep {
     let share = last.part.share() / STEP_DOWN;
     // k6 always runs at least one iteration, so there is no smaller load than that.
     let planned = last.measured.planned_iterations;
     let was_one_iteration = planned.is_some_and(|planned| planned <= 1.0);
     let part = part_near(search, share, precision);
     if share < MIN_SHARE || was_one_iteration || part.share() >= last.part.share() {
-        Step::Stop
+        SearchStep::Stop
     } else {
-        Step::Try(part)
+        SearchStep::Try(part)
     }
 }
 
 /// The next step if no load has failed yet: doubles the load, up to the script's full load.
-fn step_up(search: &Search, low: &Trial, precision: f64) -> Step {
+fn step_up(search: &Search, low: &Trial, precision: f64) -> SearchStep {
     if low.part == LoadPart::WHOLE {
-        return Step::Stop;
+        return SearchStep::Stop;
     }
     let share = f64::min(2.0 * low.part.share(), 1.0);
-    Step::Try(part_near(search, share, precision))
+    SearchStep::Try(part_near(search, share, precision))
 }
 
 /// The share of the load that one VU stands for. 0 if that is unknown.
@@ -107,7 +107,7 @@ fn part_near(search: &Search, share: f64, precision: f64) -> LoadPart {
 
 /// Ends the search if both bounds are certain. The load that fails must have failed twice. The load that holds must be
 /// the last one tried, because the target may have become slower since an earlier trial.
-fn confirm_bounds(trials: &[Trial], low: &Trial, high: &Trial) -> Step {
+fn confirm_bounds(trials: &[Trial], low: &Trial, high: &Trial) -> SearchStep {
     let mut failures_of_high = 0;
     for trial in trials {
         if trial.part == high.part && !is_within_limit(trial) {
@@ -118,18 +118,18 @@ fn confirm_bounds(trials: &[Trial], low: &Trial, high: &Trial) -> Step {
         // `TryAgain` first waits for the target to recover, which is only needed right after a failure.
         let has_just_failed = trials.last().is_some_and(|last| !is_within_limit(last));
         return if has_just_failed {
-            Step::TryAgain(high.part)
+            SearchStep::TryAgain(high.part)
         } else {
-            Step::Try(high.part)
+            SearchStep::Try(high.part)
         };
     }
     let was_low_tried_last = trials.last().is_some_and(|last| last.part == low.part);
     // If the load was too small to give any VU something to do, there is nothing to confirm.
     let was_too_small = low.verdict == TrialVerdict::NoLoad;
     if was_low_tried_last || was_too_small {
-        Step::Stop
+        SearchStep::Stop
     } else {
-        Step::Try(low.part)
+        SearchStep::Try(low.part)
     }
 }
 
@@ -299,7 +299,9 @@ mod tests {
         let one_iteration = Measurements { planned_iterations: Some(0.5), ..too_slow.clone() };
         for (most_vus, measured) in [(Some(4), too_slow), (None, one_iteration)] {
             let mut search = Search { most_vus, trials: Vec::new(), ..search_on(takes_nothing) };
-            while let Step::Try(part) | Step::TryAgain(part) = next_step(&search, PRECISION) {
+            while let SearchStep::Try(part) | SearchStep::TryAgain(part) =
+                next_step(&search, PRECISION)
+            {
                 let verdict = TrialVerdict::Fails(TrialFailure::Hangs);
                 search.trials.push(trial(part, measured.clone(), verdict));
             }
@@ -314,7 +316,9 @@ mod tests {
             for most_that_hold in 1..12 {
                 let mut search = search_on(takes_everything);
                 search = Search { unit, most_vus: Some(12), trials: Vec::new(), ..search };
-                while let Step::Try(part) | Step::TryAgain(part) = next_step(&search, PRECISION) {
+                while let SearchStep::Try(part) | SearchStep::TryAgain(part) =
+                    next_step(&search, PRECISION)
+                {
                     let users = (12 * part.numerator / part.denominator) as f64;
                     let holds = users <= f64::from(most_that_hold);
                     let verdict = if holds {

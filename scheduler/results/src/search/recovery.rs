@@ -2,7 +2,7 @@
 //! its queues, or the target may reject all requests for a while. Both would make the next trial of `--find-limit`
 //! fail.
 
-use model::Runner;
+use model::RunnerState;
 use protocol::{Interval, Phase};
 
 use super::Measurements;
@@ -42,7 +42,7 @@ impl RecoveryGoal {
     }
 
     /// Whether the target responded well in the last seconds that all runners have reported.
-    pub fn is_reached_now(&self, runners: &[Runner]) -> bool {
+    pub fn is_reached_now(&self, runners: &[RunnerState]) -> bool {
         let mut sum = Interval::default();
         for runner in runners {
             let Some(report) = &runner.report else {

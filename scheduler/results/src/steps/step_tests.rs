@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use chrono::TimeDelta;
-use model::{Outcome, Runner, StageKind};
+use model::{Outcome, RunnerState, StageKind};
 use protocol::measurements::{Corners, LoadShape, Scenario};
 use protocol::{Interval, LatencyHistogram, LiveMetrics, Report, RunnerResult, Timeline, exit};
 use serde_json::{Value, json};
@@ -69,7 +69,7 @@ impl Sample {
         timeline
     }
 
-    fn runner(&self, name: &str) -> Runner {
+    fn runner(&self, name: &str) -> RunnerState {
         let trend = json!({
             "count": 3, "avg": 9, "min": 9, "max": 9, "distribution": [9, 9, 9, 9, 9],
             "thresholds": {"p(95)<500": false},
@@ -77,7 +77,7 @@ impl Sample {
         self.runner_with(name, json!({self.metric: trend}))
     }
 
-    fn runner_with(&self, name: &str, metrics: Value) -> Runner {
+    fn runner_with(&self, name: &str, metrics: Value) -> RunnerState {
         let corners = self
             .corners
             .iter()
@@ -191,7 +191,7 @@ fn a_plan_is_cut_into_steps_and_each_is_judged() {
 
 /// A runner on the stairs with ten samples per second for each threshold, which is given with its verdict, and with
 /// the seconds in which one of these samples is bad.
-fn runner_with_tallies(stairs: &Sample, thresholds: &[(&str, bool, Range<usize>)]) -> Runner {
+fn runner_with_tallies(stairs: &Sample, thresholds: &[(&str, bool, Range<usize>)]) -> RunnerState {
     let mut metrics = json!({});
     for (threshold, has_failed, _bad_seconds) in thresholds {
         let (name, expression) = threshold.split_once(' ').expect("it has a metric");

@@ -2,7 +2,7 @@
 
 use std::io::ErrorKind;
 
-use model::{Error, Runner, Status};
+use model::{Error, RunnerState, Status};
 use protocol::{ExitMeaning, exit};
 use serde::{Deserialize, Serialize};
 
@@ -127,7 +127,7 @@ impl ExitReason {
     /// The exit reason for an error that prevented the start of a test stage, or ended it early.
     ///
     /// `had_start_time`: whether the runners already knew when to start.
-    pub fn for_stage(error: &Error, had_start_time: bool, runners: &[Runner]) -> Self {
+    pub fn for_stage(error: &Error, had_start_time: bool, runners: &[RunnerState]) -> Self {
         // With several clusters, an error is wrapped in one that names the cluster.
         let unwrapped_error = error.in_any_cluster();
         match unwrapped_error {
@@ -142,7 +142,7 @@ impl ExitReason {
     ///
     /// If a runner failed by itself, the run ends with that runner's exit code. For instance, if k6 finds an error in
     /// the script, all runners end with the same code, which says more than [`NoQuorum`](Self::NoQuorum).
-    fn for_missing_quorum(runners: &[Runner]) -> Self {
+    fn for_missing_quorum(runners: &[RunnerState]) -> Self {
         for runner in runners {
             if let Status::Ended(end) = &runner.status {
                 let meaning = end.meaning();

@@ -4,7 +4,7 @@
 use std::cell::Cell;
 
 use coordinator::Supervisor;
-use model::{Error, Outcome, Runner, Status, check};
+use model::{Error, Outcome, RunnerState, Status, check};
 use protocol::{ExitMeaning, Feature, LoadPart, Report};
 use report::finding_lists::{listed_line, problems};
 use results::search::RecoveryGoal;
@@ -98,7 +98,7 @@ impl Supervisor for TrialRun {
     }
 
     /// Stops a run that has a recovery goal as soon as the target reaches it. Gives the reason only once.
-    fn reason_to_stop(&self, runners: &[Runner]) -> Option<String> {
+    fn reason_to_stop(&self, runners: &[RunnerState]) -> Option<String> {
         let goal = self.recovery_goal?;
         if self.has_recovered.get() {
             // The runners were already told to stop.
@@ -215,8 +215,11 @@ mod tests {
         report.version = version.to_owned();
         report.phase = Phase::Ready;
         report.script.scaled_load = scaled_load;
-        let mut runner =
-            Runner::new(&"a".into(), Some(Arc::new(report)), Status::Waiting(Waiting::NoReport));
+        let mut runner = RunnerState::new(
+            &"a".into(),
+            Some(Arc::new(report)),
+            Status::Waiting(Waiting::NoReport),
+        );
         runner.update_status(None);
         let part = LoadPart { numerator: 1, denominator: 16 };
         let trial = TrialRun::new(1, part);

@@ -26,7 +26,7 @@ pub const EXECUTORS: [&str; 6] = [
 
 #[derive(Debug, Clone)]
 pub struct LoadPlan {
-    pub scripts: Vec<Script>,
+    pub scripts: Vec<GeneratedScript>,
     /// For each script.
     pub runners: usize,
     pub is_split: bool,
@@ -46,7 +46,7 @@ pub struct LoadPlan {
 }
 
 #[derive(Debug, Clone)]
-pub struct Script {
+pub struct GeneratedScript {
     pub name: &'static str,
     pub scenarios: Vec<Scenario>,
     /// What the target does with every fourth request: `quick`, `slow`, `refused` or `hangs`.
@@ -105,7 +105,7 @@ impl LoadPlan {
         let has_warm_up = can_warm_up && choices.one_in("--warm-up", 5);
         let mut scripts = Vec::new();
         for name in names {
-            let mut script = Script::new(name, first_start, variation.is_some(), choices);
+            let mut script = GeneratedScript::new(name, first_start, variation.is_some(), choices);
             // A short warm-up might make no request at all.
             if !has_warm_up {
                 script
@@ -183,7 +183,7 @@ fn words(line: &str) -> Vec<String> {
     line.split(' ').map(str::to_owned).collect()
 }
 
-impl Script {
+impl GeneratedScript {
     fn new(
         name: &'static str,
         first_start: f64,

@@ -57,7 +57,7 @@ impl Architecture {
 }
 
 /// A tminus-agent binary on this machine.
-pub struct Agent {
+pub struct AgentBinary {
     pub path: PathBuf,
     pub content: Vec<u8>,
     /// `None` if unknown. The agent is then used for all nodes.
@@ -72,7 +72,7 @@ impl Manifest {
         &self,
         options: &JobOptions,
         program: PathBuf,
-    ) -> Result<Vec<Agent>, Error> {
+    ) -> Result<Vec<AgentBinary>, Error> {
         let main_agent = read_agent(program);
         if options.agent.is_some() {
             return Ok(vec![main_agent?]);
@@ -165,11 +165,11 @@ fn path_beside_this_program(architecture: Architecture) -> PathBuf {
     this_program.with_file_name(format!("tminus-agent-{}", architecture.name()))
 }
 
-fn read_agent(path: PathBuf) -> Result<Agent, Error> {
+fn read_agent(path: PathBuf) -> Result<AgentBinary, Error> {
     match fs::read(&path) {
         Ok(content) => {
             let architecture = Architecture::from_program(&content);
-            Ok(Agent { path, content, architecture })
+            Ok(AgentBinary { path, content, architecture })
         }
         Err(error) => Err(Error::Agent { program: path, error }),
     }

@@ -8,7 +8,7 @@ use flate2::write::GzEncoder;
 use model::{Error, on_file};
 use ring::digest::{SHA256, digest};
 
-use super::agents::{Agent, Architecture};
+use super::agents::{AgentBinary, Architecture};
 use crate::manifest::{Manifest, random_suffix};
 
 /// How many bytes of the archive go into one ConfigMap. It could hold 1 MiB, but each upload must finish before this
@@ -39,7 +39,7 @@ pub struct Package {
 
 impl Package {
     /// Packs the agent's binaries and the files of the manifest's script.
-    pub fn new(agents: &[Agent], manifest: &Manifest) -> Result<Self, Error> {
+    pub fn new(agents: &[AgentBinary], manifest: &Manifest) -> Result<Self, Error> {
         let gzip = GzEncoder::new(Vec::new(), Compression::default());
         let mut builder = tar::Builder::new(gzip);
         for agent in agents {
@@ -84,7 +84,7 @@ impl Package {
 }
 
 /// The error for an archive that is too large. It blames an agent if one is a debug build, and otherwise the script.
-fn too_large_error(agents: &[Agent], manifest: &Manifest, archive_size: usize) -> Error {
+fn too_large_error(agents: &[AgentBinary], manifest: &Manifest, archive_size: usize) -> Error {
     for agent in agents {
         if agent.content.len() > LARGEST_RELEASE_AGENT {
             return Error::Usage(format!(

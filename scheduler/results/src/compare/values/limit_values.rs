@@ -12,7 +12,7 @@ use crate::compare::compared_value::{
     CAPACITY_FACTOR, ComparedValue, Margin, Quantity, ROUGH_MEDIAN_FACTOR, Rank,
     SAMPLES_FOR_MEDIAN, Topic,
 };
-use crate::compare::ending::Ending;
+use crate::compare::ending::RunEnding;
 use crate::steps::FEWEST_SAMPLES;
 use crate::summary_file::RequestFields;
 use crate::{LoadMeasure, Step, StepRequests};
@@ -129,7 +129,7 @@ fn sum(steps: impl Iterator<Item = StepRequests>) -> RequestFields {
 fn downtime(tests: &[StressTest]) -> Option<ComparedValue> {
     let endings: Vec<_> = tests
         .iter()
-        .map(|test| Ending::from_run(test.run))
+        .map(|test| RunEnding::from_run(test.run))
         .collect();
     let (now, before) = endings.split_first()?;
     let differs = before

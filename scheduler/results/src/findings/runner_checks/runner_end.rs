@@ -1,7 +1,7 @@
 //! Evaluates how a runner that generated load has ended.
 
 use chrono::{DateTime, TimeDelta, Utc};
-use model::{Outcome, Runner, RunnerEnd, Status};
+use model::{Outcome, RunnerEnd, RunnerState, Status};
 use protocol::{ExitMeaning, Plan, RunnerResult};
 
 use crate::merge::runner_row::{lateness, was_aborted_because_of_another};
@@ -19,7 +19,7 @@ const MAX_RUNNERS_WITH_DETAILS: usize = 2;
 ///
 /// `result`: what the runner measured, or why that is unknown.
 pub fn assess_end(
-    runner: &Runner,
+    runner: &RunnerState,
     plan: &Plan,
     outcome: &Outcome,
     result: &Result<RunnerResult, String>,
@@ -110,7 +110,7 @@ fn early_end(result: &Result<RunnerResult, String>, shows_details: bool) -> Runn
 }
 
 /// How much later than it was due a runner started. None if that was not too late.
-fn too_late_by(runner: &Runner, plan: &Plan, outcome: &Outcome) -> Option<TimeDelta> {
+fn too_late_by(runner: &RunnerState, plan: &Plan, outcome: &Outcome) -> Option<TimeDelta> {
     let lateness = lateness(runner, plan)?;
     // A runner that is alone cannot fall behind any others.
     let has_other_runners = outcome.count_started() > 1;
@@ -119,7 +119,7 @@ fn too_late_by(runner: &Runner, plan: &Plan, outcome: &Outcome) -> Option<TimeDe
 }
 
 /// None unless the runner asked its k6 to resume in time, and k6 answered too late.
-pub fn late_resume(runner: &Runner, outcome: &Outcome) -> Option<RunnerFinding> {
+pub fn late_resume(runner: &RunnerState, outcome: &Outcome) -> Option<RunnerFinding> {
     let plan = outcome.plan.as_ref()?;
     let start = runner.reported_start()?;
     // A runner that is alone may ask at any time.
@@ -140,7 +140,7 @@ fn late_tolerance(plan: &Plan) -> TimeDelta {
 }
 
 /// When a lost runner was killed, or else when it last reported. None if both are unknown.
-fn time_of_loss(runner: &Runner) -> Option<DateTime<Utc>> {
+fn time_of_loss(runner: &RunnerState) -> Option<DateTime<Utc>> {
     if let Status::Lost(last_report_at) = &runner.status {
         return Some(*last_report_at);
     }
@@ -154,7 +154,7 @@ fn time_of_loss(runner: &Runner) -> Option<DateTime<Utc>> {
 }
 
 /// Evaluates a lost runner: one that was killed, or stopped reporting.
-fn assess_loss(runner: &Runner, plan: &Plan, outcome: &Outcome, has_result: bool) -> Loss {
+fn assess_loss(runner: &RunnerState, plan: &Plan, outcome: &Outcome, has_result: bool) -> Loss {
     let mut seconds = 0;
     if let Some(lost_at) = time_of_loss(runner) {
         // The last report may predate the start time.

@@ -19,7 +19,7 @@ pub struct TestRun {
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields, rename_all = "camelCase")]
 pub struct Spec {
-    pub script: Script,
+    pub script: ScriptSource,
     pub parallelism: Option<i32>,
     /// k6's arguments, one per item.
     pub args: Vec<String>,
@@ -59,7 +59,7 @@ pub enum Cleanup {
 /// then the local file.
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields, rename_all = "camelCase")]
-pub struct Script {
+pub struct ScriptSource {
     pub volume_claim: VolumeClaim,
     pub config_map: ConfigMap,
     /// A path in the image.

@@ -3,7 +3,7 @@
 use model::{Error, check};
 use serde_json::{Value, json};
 
-use super::fields::{Script, Spec};
+use super::fields::{ScriptSource, Spec};
 
 /// Where k6-operator mounts the script's directory, unless the TestRun specifies another one.
 const DEFAULT_DIRECTORY: &str = "/test";
@@ -23,8 +23,8 @@ pub struct TestRunScript {
 
 impl TestRunScript {
     /// Fails if the TestRun names no script.
-    pub fn new(script: &Script) -> Result<Self, Error> {
-        let Script { volume_claim: claim, config_map, local_file } = script;
+    pub fn new(script: &ScriptSource) -> Result<Self, Error> {
+        let ScriptSource { volume_claim: claim, config_map, local_file } = script;
         if !claim.name.is_empty() {
             let path = non_empty(&claim.file).unwrap_or(DEFAULT_FILE);
             // As in k6-operator, `/data/load.js` mounts the volume at `/data`. A relative path uses the default.
