@@ -379,7 +379,7 @@ mod tests {
         ] {
             let command = format!("tminus-agent {options} -- k6 run a.js");
             let options = Cli::parse_from(command.split_whitespace()).options;
-            let plan = serde_json::from_value(plan.clone()).expect("it is a plan");
+            let plan = serde_json::from_value(plan.clone()).unwrap();
             let own_plan = options.own_plan(plan);
             assert_eq!(own_plan.late, late, "{command}");
             assert_eq!(own_plan.late_tolerance, Duration::from_secs(tolerance), "{command}");

@@ -260,8 +260,8 @@ mod tests {
 
     #[test]
     fn a_reserved_port_is_open_to_k6_but_to_no_other_agent() {
-        let reserved = reserve_port().expect("a port is free");
-        let address = reserved.socket.local_addr().expect("it is bound");
+        let reserved = reserve_port().unwrap();
+        let address = reserved.socket.local_addr().unwrap();
         assert!(ReservedPort::new(address.port()).is_err());
         let _listener = TcpListener::bind(address).expect("it sets SO_REUSEADDR, as k6 does");
         drop(reserved);

@@ -87,7 +87,7 @@ mod tests {
         let claims =
             r#"{"kubernetes.io":{"namespace":"load","pod":{"name":"a-0-b","uid":"1"}},"sub":"x"}"#;
         let token = format!("e30.{}.sig", BASE64_URL_SAFE_NO_PAD.encode(claims));
-        assert_eq!(pod_of_token(&token).expect("it is well-formed"), "a-0-b");
+        assert_eq!(pod_of_token(&token).unwrap(), "a-0-b");
     }
 
     #[test]

@@ -51,13 +51,13 @@ mod tests {
 
     #[test]
     fn a_script_that_exists_is_not_called_missing() {
-        let script = tempfile::NamedTempFile::new().expect("there is room");
+        let script = tempfile::NamedTempFile::new().unwrap();
         for (code, expected) in [
             ("#!/bin/sh\r\nk6 run a.js\r\n", "(CRLF)"),
             ("#! /no/bash -e\nk6 run a.js\n", "names /no/bash, which"),
             ("#!/bin/sh\n", "not found"),
         ] {
-            fs::write(&script, code).expect("there is room");
+            fs::write(&script, code).unwrap();
             let said = why_it_cannot_run(script.path().as_os_str(), &ErrorKind::NotFound.into());
             assert!(said.contains(expected), "{code:?}: {said}");
         }

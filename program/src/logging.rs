@@ -130,7 +130,7 @@ mod tests {
         for number in [1, 1, 2, 3, 4] {
             warn_if_new(&logged, 3, number.to_string());
         }
-        assert_eq!(logged.into_inner().expect("no thread panics").len(), 3);
+        assert_eq!(logged.into_inner().unwrap().len(), 3);
     }
 
     #[test]

@@ -125,7 +125,7 @@ mod tests {
             let (key, value) = entry.split_once('=').unwrap_or((entry, ""));
             all.insert(key.to_owned(), value.to_owned());
         }
-        Published::from_entries(&all, &StageName::main()).expect("they are valid")
+        Published::from_entries(&all, &StageName::main()).unwrap()
     }
 
     #[test]
@@ -158,11 +158,7 @@ mod tests {
         let k6 = EndedK6 { own_code: 99, has_sent_result: true, ..EndedK6::default() };
         let mut messages = messages("main.verdict=99");
         assert_eq!(k6.k6_return(&messages), Now(0));
-        messages
-            .plan
-            .as_mut()
-            .expect("it has one")
-            .precedes_container = true;
+        messages.plan.as_mut().unwrap().precedes_container = true;
         assert_eq!(k6.k6_return(&messages), Now(99));
     }
 }

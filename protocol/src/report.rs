@@ -332,8 +332,8 @@ mod tests {
         let metrics = report.recent.clone();
         report.pack_recent();
         assert!(report.recent.is_empty());
-        let json = serde_json::to_string(&report).expect("it is JSON");
-        let read = Report::read(&json).expect("it is a report");
-        assert_eq!(read.expect("it is sound").recent, metrics);
+        let json = serde_json::to_string(&report).unwrap();
+        let read = Report::read(&json).unwrap();
+        assert_eq!(read.unwrap().recent, metrics);
     }
 }

@@ -310,8 +310,7 @@ mod tests {
             stop_after: Some(Duration::from_secs(3)),
             skip_first: Some(Duration::from_millis(90_500)),
             thresholds: Vec::from(
-                ["a{b:c=d,e:f}: count>1", "g: max<2"]
-                    .map(|text| text.parse().expect("it is valid")),
+                ["a{b:c=d,e:f}: count>1", "g: max<2"].map(|text| text.parse().unwrap()),
             ),
         };
         let variables: std::collections::BTreeMap<_, _> =

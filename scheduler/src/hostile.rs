@@ -169,7 +169,7 @@ fn any_config_map_is_read_or_refused() {
         "main.max-wait": Duration::from_secs(600),
         "abort": HARMFUL_TEXT,
     });
-    read_plan(&data).expect("it has a plan");
+    read_plan(&data).unwrap();
     bolero::check!().with_type().for_each(|changes: &Changes| {
         if let Some(plan) = read_plan(&changed(&data, changes)) {
             // An agent calculates with the start time, and must not panic.
@@ -193,7 +193,7 @@ fn read_plan(data: &Value) -> Option<Plan> {
 #[test]
 fn any_lease_is_shown_as_text_or_refused() {
     let report = report();
-    show(read_report(&report).expect("it is a report"));
+    show(read_report(&report).unwrap());
     bolero::check!().with_type().for_each(|changes: &Changes| {
         if let Some(report) = read_report(&changed(&report, changes)) {
             show(report);
@@ -212,7 +212,7 @@ fn each_field_may_have_any_value() {
     for path in paths {
         for value in harmful_values() {
             let mut changed = report.clone();
-            *changed.pointer_mut(&path).expect("it was listed") = value;
+            *changed.pointer_mut(&path).unwrap() = value;
             if let Some(report) = read_report(&changed) {
                 show(report);
             }
@@ -293,7 +293,7 @@ fn read_report(report: &Value) -> Option<Report> {
     // An agent compresses the result. It was JSON until here, so that the changes could reach its fields.
     if report["result"].is_object() {
         let packed = deflate(report["result"].to_string().as_bytes());
-        report["result"] = packed.expect("it is small").into();
+        report["result"] = packed.unwrap().into();
     }
     let mut lease = Lease::default();
     lease.metadata.name = Some("tminus-a-main".to_owned());

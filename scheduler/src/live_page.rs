@@ -116,11 +116,11 @@ mod tests {
         let result = RunnerResult { live, ..RunnerResult::default() };
         let mut report = Report::new(&StageName::main(), &"a".into());
         report.phase = Phase::Finished;
-        report.result = Some(result.pack().expect("it is small"));
+        report.result = Some(result.pack().unwrap());
         let runners = [samples::from_report(report)];
         reported.collect(&runners);
         let results = results_so_far(&Outcome { reported, ..samples::outcome(runners.into()) });
-        let live = results[0].live.as_ref().expect("it has metrics");
+        let live = results[0].live.as_ref().unwrap();
         assert_eq!(live.timeline.intervals.len(), 8);
     }
 
@@ -139,7 +139,7 @@ mod tests {
 
         let mut requests = Vec::new();
         for result in results_so_far(&Outcome { reported, ..samples::outcome(runners.into()) }) {
-            let timeline = result.live.expect("it has metrics").timeline;
+            let timeline = result.live.unwrap().timeline;
             let mut counts = Vec::new();
             for interval in &timeline.intervals {
                 counts.push(interval.requests);

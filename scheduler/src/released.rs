@@ -15,8 +15,8 @@ use serde_json::Value;
 fn the_runs_of_released_versions_have_the_same_results() {
     let released = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/released");
     let mut runs = 0;
-    for version in fs::read_dir(released).expect("it is a directory") {
-        let directory = version.expect("it can be read").path();
+    for version in fs::read_dir(released).unwrap() {
+        let directory = version.unwrap().path();
         // Version 0.1 had no such objects.
         if directory.join("leases.json").exists() {
             check_result_of_run(&directory);
@@ -30,19 +30,19 @@ fn the_runs_of_released_versions_have_the_same_results() {
 ///
 /// `directory`: contains the ConfigMap with the start time, the Leases with the runners' reports, and the result.
 fn check_result_of_run(directory: &Path) {
-    let read = |name: &str| fs::read_to_string(directory.join(name)).expect("each version has one");
+    let read = |name: &str| fs::read_to_string(directory.join(name)).unwrap();
     let version = directory.display();
-    let map: ConfigMap = serde_json::from_str(&read("config-map.json")).expect("it is a ConfigMap");
-    let data = map.data.expect("it has data");
-    let published = Published::from_entries(&data, &StageName::main()).expect("they can be read");
+    let map: ConfigMap = serde_json::from_str(&read("config-map.json")).unwrap();
+    let data = map.data.unwrap();
+    let published = Published::from_entries(&data, &StageName::main()).unwrap();
     assert!(published.is_over && published.plan.is_some(), "{version}: {published:?}");
 
-    let leases: Value = serde_json::from_str(&read("leases.json")).expect("they are JSON");
+    let leases: Value = serde_json::from_str(&read("leases.json")).unwrap();
     let mut runners = Vec::new();
-    for lease in leases["items"].as_array().expect("there are some") {
-        let lease: Lease = serde_json::from_value(lease.clone()).expect("it is a Lease");
+    for lease in leases["items"].as_array().unwrap() {
+        let lease: Lease = serde_json::from_value(lease.clone()).unwrap();
         // With `--setup once`, other Leases contain the data of setup().
-        if let Some(report) = kubernetes::report(&lease).expect("it can be read")
+        if let Some(report) = kubernetes::report(&lease).unwrap()
             && report.stage == StageName::main()
         {
             runners.push(samples::from_report(report));
@@ -53,7 +53,7 @@ fn check_result_of_run(directory: &Path) {
     let summary = samples::summary(&outcome);
     assert_eq!(summary.verdict().exit_code(), 0, "{version}: {:?}", summary.findings);
     let today = report::json::render(&summary);
-    let released: Value = serde_json::from_str(&read("summary.json")).expect("it is JSON");
+    let released: Value = serde_json::from_str(&read("summary.json")).unwrap();
     for metric in ["http_reqs", "http_req_duration", "iterations"] {
         let todays_count = &today["metrics"][metric]["count"];
         assert_eq!(todays_count, &released["metrics"][metric]["count"], "{version}: {metric}");

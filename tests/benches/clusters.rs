@@ -15,8 +15,8 @@ fn main() {
         let loads = [clusters.loads("eu"), clusters.loads("us")].concat();
         let first_requests: Vec<_> = loads.iter().filter_map(|load| load.first()).collect();
         assert_eq!(first_requests.len(), 4);
-        let first = first_requests.iter().min().expect("there are four");
-        let last = first_requests.iter().max().expect("there are four");
+        let first = first_requests.iter().min().unwrap();
+        let last = first_requests.iter().max().unwrap();
         spreads.push(last.duration_since(**first));
     }
     spreads.sort();

@@ -62,6 +62,6 @@ fn latency_in_plain_k6() -> f64 {
         .current_dir(&local.directory);
     Process::start(&mut command).ends_with(0);
     let json = std::fs::read_to_string(local.directory.path().join("summary.json"));
-    let summary = summary(&json.expect("k6 has written it").replace('\n', ""));
+    let summary = summary(&json.unwrap().replace('\n', ""));
     number(&summary["metrics"]["http_req_duration"]["p(95)"])
 }

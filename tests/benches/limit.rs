@@ -48,7 +48,7 @@ fn main() {
 
 /// Searches with two runners.
 fn search(target: Limited) -> Found {
-    let directory = tempfile::tempdir().expect("there is room");
+    let directory = tempfile::tempdir().unwrap();
     let mut command = Command::new(program("tminus"));
     command
         .args(["local", "--runners", "2", "--find-limit", "--dir", "out", "--"])
@@ -65,7 +65,7 @@ fn search(target: Limited) -> Found {
 
 /// Raises the load until k6 ends, and returns the rate at that time.
 fn ramp(target: Limited) -> Found {
-    let directory = tempfile::tempdir().expect("there is room");
+    let directory = tempfile::tempdir().unwrap();
     let mut command = Command::new(k6());
     command
         .args(["run", "--quiet", "--summary-export", "out.json"])
@@ -82,7 +82,7 @@ fn ramp(target: Limited) -> Found {
 
 /// Runs a command against the target, and returns how many seconds it took.
 fn run(command: &mut Command, target: Limited, directory: &tempfile::TempDir) -> f64 {
-    let url = target.start("127.0.0.1:0").expect("it listens");
+    let url = target.start("127.0.0.1:0").unwrap();
     let began = Instant::now();
     let status = command
         .env("TARGET", url)
@@ -90,13 +90,13 @@ fn run(command: &mut Command, target: Limited, directory: &tempfile::TempDir) ->
         .stdout(Stdio::null())
         .stderr(Stdio::null())
         .status();
-    status.expect("it can be started");
+    status.unwrap();
     began.elapsed().as_secs_f64()
 }
 
 fn read(file: &std::path::Path) -> Value {
-    let json = fs::read(file).expect("the command has written it");
-    serde_json::from_slice(&json).expect("it is JSON")
+    let json = fs::read(file).unwrap();
+    serde_json::from_slice(&json).unwrap()
 }
 
 fn print_row(name: &str, found: &[Found]) {

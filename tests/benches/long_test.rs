@@ -220,7 +220,7 @@ impl Figures {
 }
 
 fn measure(runner: Contender, load: Load) -> Figures {
-    let target = Target::start(&format!("{NODE}:0"), |_| Duration::ZERO).expect("it listens");
+    let target = Target::start(&format!("{NODE}:0"), |_| Duration::ZERO).unwrap();
     let mut variables = vec![
         format!("TARGET={}", target.url),
         format!("VUS={}", load.vus),
@@ -242,7 +242,7 @@ fn measure(runner: Contender, load: Load) -> Figures {
     let ended = Instant::now();
 
     let requests = [target.requests("/browse"), target.requests("/order")].concat();
-    let last_request = *requests.iter().max().expect("there was a first");
+    let last_request = *requests.iter().max().unwrap();
     figures.requests = requests.len();
     figures.load_seconds = (last_request - began).as_secs_f64();
     figures.seconds_to_end = (ended - last_request).as_secs_f64();
@@ -344,7 +344,7 @@ fn watch_processes(mark: &str, began: Instant, load: Load, stop: impl FnOnce()) 
 fn processes_in_pod(mark: &str) -> HashMap<String, Usage> {
     let own_network = fs::read_link("/proc/self/ns/net").ok();
     let mut processes = HashMap::new();
-    for entry in fs::read_dir("/proc").expect("Linux has it").flatten() {
+    for entry in fs::read_dir("/proc").unwrap().flatten() {
         let directory = entry.path();
         let arguments = fs::read_to_string(directory.join("cmdline")).unwrap_or_default();
         let is_in_pod = fs::read_link(directory.join("ns/net")).ok() != own_network;

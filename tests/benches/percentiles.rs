@@ -20,11 +20,11 @@ fn main() {
     let mut command = local.command(&[&script("unlike-runners.js")], "--runners 6");
     command.args(["--", "--out", "csv=samples.csv", "--summary-trend-stats", &names]);
     let output = command.env("K6_NO_USAGE_REPORT", "true").output();
-    let output = output.expect("it is built");
+    let output = output.unwrap();
     assert!(output.status.success(), "{output:?}");
 
-    let read = |file| fs::read_to_string(local.directory.path().join(file)).expect("it is written");
-    let summary: Value = serde_json::from_str(&read("out/summary.json")).expect("it is JSON");
+    let read = |file| fs::read_to_string(local.directory.path().join(file)).unwrap();
+    let summary: Value = serde_json::from_str(&read("out/summary.json")).unwrap();
     let samples = latencies(&read("samples.csv"));
     assert_eq!(summary["metrics"]["http_reqs"]["count"], samples.len());
 
@@ -41,7 +41,7 @@ fn main() {
 /// `/wait/1500` takes 1,500 µs.
 fn latency(path: &str) -> Duration {
     let microseconds = path.trim_start_matches("/wait/").parse();
-    Duration::from_micros(microseconds.expect("the script asks for a number"))
+    Duration::from_micros(microseconds.unwrap())
 }
 
 /// The samples of `http_req_duration` in k6's CSV output, whose rows begin with the metric, the time and the value.
@@ -49,7 +49,7 @@ fn latencies(csv: &str) -> Vec<f64> {
     let mut samples = Vec::new();
     for row in csv.lines() {
         if let ["http_req_duration", _time, value, ..] = row.split(',').collect::<Vec<_>>()[..] {
-            samples.push(value.parse().expect("k6 writes a number"));
+            samples.push(value.parse().unwrap());
         }
     }
     samples

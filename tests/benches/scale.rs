@@ -50,10 +50,10 @@ fn main() {
 
 /// All that a real runner reports.
 fn record() -> Vec<Report> {
-    let directory = tempfile::tempdir().expect("there is room");
-    let store = directory::Store::open(directory.path(), "one").expect("there is room");
+    let directory = tempfile::tempdir().unwrap();
+    let store = directory::Store::open(directory.path(), "one").unwrap();
     let place = ["--store", &format!("dir:{}", directory.path().display()), "--run", "one"];
-    let target = Target::start("127.0.0.1:0", |_| Duration::from_millis(3)).expect("it listens");
+    let target = Target::start("127.0.0.1:0", |_| Duration::from_millis(3)).unwrap();
     let mut agent = Command::new(program("tminus-agent"));
     agent
         .args(place)
@@ -118,19 +118,19 @@ fn measure(runners: usize, reports: &Arc<Vec<Report>>) -> [f64; 7] {
         &results,
     ]);
 
-    let runtime = Runtime::new().expect("there are threads");
+    let runtime = Runtime::new().unwrap();
     let access = kubeconfig(&name, "tminus-agent");
-    let access = Kubeconfig::read_from(access.path()).expect("it is one");
+    let access = Kubeconfig::read_from(access.path()).unwrap();
     let options = KubeConfigOptions::default();
     let mut config = runtime
         .block_on(Config::from_custom_kubeconfig(access, &options))
-        .expect("it is complete");
+        .unwrap();
     config.default_namespace.clone_from(&name);
     for (number, pod) in pods.into_iter().enumerate() {
         // Each has connections of its own.
         let client = runtime
             .block_on(async { kubernetes::client(config.clone()) })
-            .expect("it is complete");
+            .unwrap();
         let store = Store::Kubernetes(Box::new(kubernetes::Store::new(client, &run, None)));
         let pause = Duration::from_millis(number as u64 * 997 % SPREAD_OVER);
         runtime.spawn(replay(store, RunnerName::new(pod), reports.clone(), pause));
@@ -194,10 +194,7 @@ async fn replay(store: Store, runner: RunnerName, reports: Arc<Vec<Report>>, pau
             }
             _ => report.phase <= if plan.is_some() { Phase::Armed } else { Phase::Ready },
         };
-        let due = reports
-            .iter()
-            .rfind(is_due)
-            .expect("the first is always due");
+        let due = reports.iter().rfind(is_due).unwrap();
         let start = due.start.zip(plan.as_ref());
         let report = Report {
             runner: runner.clone(),
@@ -242,11 +239,11 @@ async fn replay(store: Store, runner: RunnerName, reports: Arc<Vec<Report>>, pau
 
 /// The age of the oldest report, in seconds.
 fn oldest(leases: &str, runners: usize) -> f64 {
-    let leases: Value = serde_json::from_str(leases).expect("kubectl writes JSON");
+    let leases: Value = serde_json::from_str(leases).unwrap();
     let leases = leases["items"].as_array().into_iter().flatten();
     let reports =
         leases.filter_map(|lease| lease["metadata"]["annotations"]["tminus/report"].as_str());
-    let reports = reports.map(|report| serde_json::from_str::<Report>(report).expect("it is one"));
+    let reports = reports.map(|report| serde_json::from_str::<Report>(report).unwrap());
     let ages: Vec<_> = reports
         .filter_map(|it| Some((Utc::now() - it.written_at?).as_seconds_f64()))
         .collect();
@@ -265,8 +262,8 @@ fn metric(name: &str) -> f64 {
 
 /// What a process has used so far, in seconds.
 fn processor_time(process: Pid) -> f64 {
-    let stat = fs::read_to_string(format!("/proc/{process}/stat")).expect("it runs");
-    let (_, fields) = stat.rsplit_once(')').expect("its name stands in brackets");
+    let stat = fs::read_to_string(format!("/proc/{process}/stat")).unwrap();
+    let (_, fields) = stat.rsplit_once(')').unwrap();
     let ticks = fields
         .split_whitespace()
         .skip(11)
@@ -277,10 +274,10 @@ fn processor_time(process: Pid) -> f64 {
 
 /// In MiB.
 fn memory(process: Pid) -> f64 {
-    let status = fs::read_to_string(format!("/proc/{process}/status")).expect("it runs");
+    let status = fs::read_to_string(format!("/proc/{process}/status")).unwrap();
     let resident = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
     let kilobytes: f64 = resident
         .and_then(|it| it.trim().split(' ').next()?.parse().ok())
-        .expect("Linux tells");
+        .unwrap();
     kilobytes / 1024.0
 }

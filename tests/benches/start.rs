@@ -134,8 +134,8 @@ fn large_job(name: &str, services: usize) -> Job {
 /// The start time in a result, by the clock of the target.
 fn start_time(output: &str) -> Instant {
     let start_at: DateTime<Utc> =
-        serde_json::from_value(summary(output)["tminus"]["startAt"].take()).expect("it is a time");
-    Instant::now() - (Utc::now() - start_at).to_std().expect("it has passed")
+        serde_json::from_value(summary(output)["tminus"]["startAt"].take()).unwrap();
+    Instant::now() - (Utc::now() - start_at).to_std().unwrap()
 }
 
 /// Without a cluster, so that nothing else needs the CPUs.
@@ -181,8 +181,8 @@ fn first_requests(job: &Job, pod_count: usize) -> Range<Instant> {
         let firsts: Vec<_> = firsts.collect();
         (firsts.len() == pod_count).then_some(firsts)
     });
-    let last = first_requests.iter().max().expect("there are some");
-    let first = first_requests.iter().min().expect("there are some");
+    let last = first_requests.iter().max().unwrap();
+    let first = first_requests.iter().min().unwrap();
     *first..*last
 }
 
@@ -213,7 +213,7 @@ fn create_paused_pods(job: &Job) -> Vec<String> {
 fn k6_in_pod(job: &Job, pod: &str, command: &str) -> String {
     let mut kubectl = Command::new("kubectl");
     kubectl.args(["-n", &job.name, "exec", pod, "--", "k6", command]);
-    let output = kubectl.output().expect("it is on the PATH");
+    let output = kubectl.output().unwrap();
     String::from_utf8_lossy(&output.stdout).into_owned()
 }
 

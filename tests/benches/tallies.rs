@@ -100,8 +100,8 @@ fn measure(thresholds: &[String], seconds: u64, rate: u32) -> Figures {
 }
 
 fn cpu_seconds(process: &Process) -> f64 {
-    let stat = fs::read_to_string(format!("/proc/{}/stat", process.id())).expect("it is running");
-    let (_name, fields) = stat.rsplit_once(") ").expect("it has a name");
+    let stat = fs::read_to_string(format!("/proc/{}/stat", process.id())).unwrap();
+    let (_name, fields) = stat.rsplit_once(") ").unwrap();
     // The times in user and in kernel mode are the 12th and 13th field after the program's name.
     let ticks = fields
         .split(' ')
@@ -112,9 +112,8 @@ fn cpu_seconds(process: &Process) -> f64 {
 }
 
 fn megabytes(process: &Process) -> f64 {
-    let status =
-        fs::read_to_string(format!("/proc/{}/status", process.id())).expect("it is running");
+    let status = fs::read_to_string(format!("/proc/{}/status", process.id())).unwrap();
     let resident = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
     let kilobytes = resident.and_then(|text| text.split_whitespace().next()?.parse::<f64>().ok());
-    kilobytes.expect("Linux shows it") / 1e3
+    kilobytes.unwrap() / 1e3
 }

@@ -16,8 +16,8 @@ pub const TARGET: &str = "10.89.0.1:8080";
 
 /// All tests share it, as there is only one way to it from the other cluster.
 static SHARED_TARGET: LazyLock<(Target, Relay)> = LazyLock::new(|| {
-    let target = Target::start(TARGET, |_| Duration::ZERO).expect("it listens");
-    let way_from_us = Relay::start(&other_cluster("target"), TARGET).expect("it listens");
+    let target = Target::start(TARGET, |_| Duration::ZERO).unwrap();
+    let way_from_us = Relay::start(&other_cluster("target"), TARGET).unwrap();
     (target, way_from_us)
 });
 
@@ -35,10 +35,10 @@ impl Clusters {
     /// # Panics
     /// If one of the clusters refuses the namespace.
     pub fn new(name: &str) -> Self {
-        let way_to_us = Relay::start("127.0.0.1:0", &other_cluster("api")).expect("it listens");
+        let way_to_us = Relay::start("127.0.0.1:0", &other_cluster("api")).unwrap();
         let admin = kubeconfig(&way_to_us.address, "admin", "admin");
         let setup = project().join("docker/kubernetes/setup.yaml");
-        let setup = fs::read_to_string(setup).expect("it is part of this project");
+        let setup = fs::read_to_string(setup).unwrap();
         let setup = file(&setup.replace("load-test", name));
         let [eu, us] = ["eu", "us"].map(|cluster| {
             let admin = ["--kubeconfig", path(&admin), "--context", cluster];
@@ -115,7 +115,7 @@ impl Drop for Clusters {
 }
 
 fn path(file: &NamedTempFile) -> &str {
-    file.path().to_str().expect("its name has only letters")
+    file.path().to_str().unwrap()
 }
 
 /// The path of something that both clusters share.

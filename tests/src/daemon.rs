@@ -18,8 +18,8 @@ impl Daemon {
     /// # Panics
     /// If it has never run.
     pub fn id(&self) -> Pid {
-        let id = fs::read_to_string(self.file("pid")).expect("it has written its ID");
-        Pid::from_raw(id.trim().parse().expect("it is a number"))
+        let id = fs::read_to_string(self.file("pid")).unwrap();
+        Pid::from_raw(id.trim().parse().unwrap())
     }
 
     pub fn signal(&self, signal: Signal) {
@@ -30,7 +30,7 @@ impl Daemon {
     /// If it cannot be started.
     pub fn start(&self) {
         let started = Command::new(self.file("sh")).status();
-        assert!(started.expect("it is a script").success());
+        assert!(started.unwrap().success());
     }
 
     /// After an outage, these wait for up to a minute before they ask again, in which no new pod would start.

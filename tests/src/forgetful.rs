@@ -30,20 +30,18 @@ impl Forgetful {
             .args(["proxy", "--port", "0"])
             .stdout(Stdio::piped())
             .spawn()
-            .expect("it is there");
+            .unwrap();
         let mut line = String::new();
-        let stdout = proxy.stdout.as_mut().expect("it is piped");
-        BufReader::new(stdout)
-            .read_line(&mut line)
-            .expect("it says where it listens");
+        let stdout = proxy.stdout.as_mut().unwrap();
+        BufReader::new(stdout).read_line(&mut line).unwrap();
         let server = line
             .trim()
             .rsplit(' ')
             .next()
             .unwrap_or_default()
             .to_owned();
-        let listener = TcpListener::bind("127.0.0.1:0").expect("there is a port");
-        let address = listener.local_addr().expect("it has one");
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let address = listener.local_addr().unwrap();
         let has_lost = Arc::new(AtomicBool::new(false));
         let lost = has_lost.clone();
         thread::spawn(move || {
@@ -57,14 +55,12 @@ impl Forgetful {
                 thread::spawn(move || serve(client, &server, is_meant));
             }
         });
-        let mut kubeconfig = NamedTempFile::new().expect("there is room");
+        let mut kubeconfig = NamedTempFile::new().unwrap();
         let config = format!(
             "{{kind: Config, apiVersion: v1, current-context: a, clusters: [{{name: a, cluster: {{server: 'http://{address}'}}}}], \
              users: [{{name: a, user: {{}}}}], contexts: [{{name: a, context: {{cluster: a, user: a}}}}]}}"
         );
-        kubeconfig
-            .write_all(config.as_bytes())
-            .expect("there is room");
+        kubeconfig.write_all(config.as_bytes()).unwrap();
         until("the proxy", || TcpStream::connect(address).ok());
         Self { kubeconfig, has_lost, proxy }
     }

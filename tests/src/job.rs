@@ -37,15 +37,14 @@ impl Job {
     /// If the cluster refuses it.
     pub fn from_manifest(manifest: &str, name: &str, seconds: u32) -> Self {
         let read = |file: &str| {
-            let manifest =
-                fs::read_to_string(project().join(file)).expect("it is part of this project");
+            let manifest = fs::read_to_string(project().join(file)).unwrap();
             manifest.replace("load-test", name)
         };
         apply(&read("docker/kubernetes/setup.yaml"));
         let script = project().join("tests/scripts/load.js");
         let script = format!("--from-file=script.js={}", script.display());
         kubectl(&["-n", name, "create", "configmap", &format!("{name}-script"), &script]);
-        let target = Target::start(&format!("{NODE}:0"), |_| Duration::ZERO).expect("it listens");
+        let target = Target::start(&format!("{NODE}:0"), |_| Duration::ZERO).unwrap();
         let variables = format!(
             "- {{name: DURATION, value: {seconds}s}}\n            \
              - {{name: TMINUS_NTP, value: {NODE}}}\n            - {{name: LOAD",
@@ -84,7 +83,7 @@ impl Job {
     /// If there is none.
     #[must_use]
     pub fn without_warm_up(mut self) -> Self {
-        let find = |text| self.yaml.find(text).expect("the manifest has both");
+        let find = |text| self.yaml.find(text).unwrap();
         let warm_up = find("      initContainers:")..find("      containers:");
         self.yaml.replace_range(warm_up, "");
         self
@@ -170,10 +169,7 @@ pub fn evict(namespace: &str, pod: &str) -> Result<String, String> {
 
 /// What it answers, or its error.
 pub fn try_kubectl(arguments: &[&str]) -> Result<String, String> {
-    let output = Command::new("kubectl")
-        .args(arguments)
-        .output()
-        .expect("it is on the PATH");
+    let output = Command::new("kubectl").args(arguments).output().unwrap();
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     if output.status.success() {
         Ok(text(&output.stdout))
@@ -189,8 +185,8 @@ pub fn apply(yaml: &str) {
 
 /// A file with this content.
 pub(crate) fn file(content: &str) -> NamedTempFile {
-    let mut file = NamedTempFile::new().expect("there is room");
-    file.write_all(content.as_bytes()).expect("there is room");
+    let mut file = NamedTempFile::new().unwrap();
+    file.write_all(content.as_bytes()).unwrap();
     file
 }
 
@@ -219,7 +215,7 @@ contexts: [{{name: test, context: {{cluster: test, user: test}}}}]
 /// # Panics
 /// If that fails.
 pub fn build_image(image: &str, dockerfile: &str, directory: &Path) {
-    fs::write(directory.join("Dockerfile"), dockerfile).expect("there is room");
+    fs::write(directory.join("Dockerfile"), dockerfile).unwrap();
     let mut bake = Command::new(project().join("tests/bake.sh"));
     Process::start(bake.arg(image).arg(directory)).ends_with(0);
 }

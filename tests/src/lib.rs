@@ -96,15 +96,13 @@ pub fn percentile(samples: &[f64], percent: f64) -> f64 {
 /// # Panics
 /// Without `/proc`.
 pub fn is_root() -> bool {
-    fs::metadata("/proc/self").expect("Linux has it").uid() == 0
+    fs::metadata("/proc/self").unwrap().uid() == 0
 }
 
 /// The directory of this repository.
 pub fn project() -> PathBuf {
     let tests = PathBuf::from(env!("CARGO_MANIFEST_DIR"));
-    let project = tests
-        .parent()
-        .expect("the tests are a directory of the project");
+    let project = tests.parent().unwrap();
     project.to_owned()
 }
 
@@ -121,7 +119,7 @@ pub fn program(name: &str) -> PathBuf {
         }
     }
     // A test is in target/debug/deps, and the programs are in target/debug.
-    let test = env::current_exe().expect("a running test knows its file");
+    let test = env::current_exe().unwrap();
     for directory in test.ancestors() {
         let program = directory.join(name);
         if program.is_file() {
@@ -136,8 +134,8 @@ pub fn program(name: &str) -> PathBuf {
 /// # Panics
 /// If it cannot be written.
 pub fn write_program(path: &Path, text: impl AsRef<[u8]>) {
-    fs::write(path, text).expect("there is room");
-    fs::set_permissions(path, fs::Permissions::from_mode(0o755)).expect("it is ours");
+    fs::write(path, text).unwrap();
+    fs::set_permissions(path, fs::Permissions::from_mode(0o755)).unwrap();
 }
 
 /// The real k6: the one in `K6`, or else the one that `tools/get.sh` chooses.
@@ -147,7 +145,7 @@ pub fn write_program(path: &Path, text: impl AsRef<[u8]>) {
 pub fn k6() -> PathBuf {
     static K6: LazyLock<PathBuf> = LazyLock::new(|| {
         let mut get = Command::new(project().join("tools/get.sh"));
-        let found = get.arg("k6").output().expect("it is part of this project");
+        let found = get.arg("k6").output().unwrap();
         assert!(found.status.success(), "{}", String::from_utf8_lossy(&found.stderr));
         project().join(String::from_utf8_lossy(&found.stdout).trim_end())
     });
@@ -161,7 +159,7 @@ pub fn k6() -> PathBuf {
 /// If k6 does not tell its version.
 pub fn k6_has(feature: &str, since: [u32; 2]) -> bool {
     let output = Command::new(k6()).arg("version").output();
-    let text = String::from_utf8_lossy(&output.expect("it is there").stdout).into_owned();
+    let text = String::from_utf8_lossy(&output.unwrap().stdout).into_owned();
     let (_name, version) = text.split_once(" v").expect("it is like `k6 v1.2.3`");
     let numbers: Vec<_> = version
         .split('.')

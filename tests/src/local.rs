@@ -39,14 +39,11 @@ impl Local {
     /// # Panics
     /// If this machine has no room for the directory, or no port for the target.
     pub fn with_latency(latency: fn(&str) -> Duration) -> Self {
-        let directory = TempDir::new().expect("there is room");
+        let directory = TempDir::new().unwrap();
         // For the `PATH`. The program in `K6` may have any name.
-        fs::create_dir(directory.path().join("bin")).expect("there is room");
-        symlink(k6(), directory.path().join("bin/k6")).expect("there is room");
-        Self {
-            directory,
-            target: Target::start("127.0.0.1:0", latency).expect("it listens"),
-        }
+        fs::create_dir(directory.path().join("bin")).unwrap();
+        symlink(k6(), directory.path().join("bin/k6")).unwrap();
+        Self { directory, target: Target::start("127.0.0.1:0", latency).unwrap() }
     }
 
     pub fn start(&self, scripts: &[&Path], options: &str) -> Process {
@@ -61,7 +58,7 @@ impl Local {
         command
             .args(["local", "--dir", "out"])
             .args(scripts)
-            .env("PATH", env::join_paths(path).expect("no directory has a colon"))
+            .env("PATH", env::join_paths(path).unwrap())
             .env("TARGET", &self.target.url)
             .env("TMPDIR", self.directory.path())
             .current_dir(&self.directory);

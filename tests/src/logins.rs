@@ -23,7 +23,7 @@ impl Logins {
     /// # Panics
     /// Outside of a cluster.
     pub fn new(namespace: &str, account: &str) -> Self {
-        let directory = tempfile::tempdir().expect("there is room");
+        let directory = tempfile::tempdir().unwrap();
         let logins = Self { directory, namespace: namespace.to_owned() };
         let admin = env::var("KUBECONFIG").expect("run `make test-cluster`");
         let log = logins.log().display().to_string();
@@ -41,7 +41,7 @@ echo '{{"apiVersion": "client.authentication.k8s.io/v1", "status": {{"token": "'
             "exec: {{apiVersion: client.authentication.k8s.io/v1, command: {}, interactiveMode: Never}}",
             path.display()
         );
-        fs::write(logins.kubeconfig(), kubeconfig_of_user(&user)).expect("there is room");
+        fs::write(logins.kubeconfig(), kubeconfig_of_user(&user)).unwrap();
         logins.create_secret();
         logins
     }

@@ -78,7 +78,7 @@ impl Monitoring {
     /// # Panics
     /// If they are missing: run `tools/get.sh metrics-server prometheus`.
     pub fn start() -> Self {
-        let directory = TempDir::new().expect("there is room");
+        let directory = TempDir::new().unwrap();
         let kubeconfig = env::var("KUBECONFIG").expect("run `make test-cluster`");
         let tools = project().join(".tools");
 
@@ -97,7 +97,7 @@ impl Monitoring {
         ]);
         let metrics_server = Process::start(command.current_dir(&directory));
 
-        fs::write(directory.path().join("config.yaml"), SCRAPE_KUBELET).expect("there is room");
+        fs::write(directory.path().join("config.yaml"), SCRAPE_KUBELET).unwrap();
         let mut command = Command::new(tools.join("prometheus/usr/bin/prometheus"));
         command.args([
             "--config.file=config.yaml",

@@ -23,24 +23,24 @@ impl Chronyd {
     /// # Panics
     /// If it does not start.
     pub fn start(options: &str) -> Self {
-        let directory = tempfile::tempdir().expect("there is room");
+        let directory = tempfile::tempdir().unwrap();
         let socket = UdpSocket::bind("127.0.0.1:0").and_then(|socket| socket.local_addr());
-        let port = socket.expect("a port is free").port();
+        let port = socket.unwrap().port();
         let path = directory.path().display();
         let lines = format!(
             "{options}\nport {port}\nbindaddress 127.0.0.1\nallow all\ncmdport 0\nbindcmdaddress /\npidfile {path}/pid\nuser root\n"
         );
         let configuration = directory.path().join("chrony.conf");
-        std::fs::write(&configuration, lines).expect("there is room");
+        std::fs::write(&configuration, lines).unwrap();
         let installed = project().join(".tools/chrony/usr/sbin/chronyd");
         let program = if installed.is_file() { installed } else { "chronyd".into() };
         let mut command = Command::new(program);
         let process = Process::start(command.args(["-x", "-d", "-U", "-f"]).arg(configuration));
         let address = format!("127.0.0.1:{port}");
-        let asked = UdpSocket::bind("127.0.0.1:0").expect("a port is free");
+        let asked = UdpSocket::bind("127.0.0.1:0").unwrap();
         asked
             .set_read_timeout(Some(Duration::from_millis(100)))
-            .expect("it is not zero");
+            .unwrap();
         until("chronyd", || {
             let mut packet = [0; 48];
             packet[0] = 0b00_100_011;

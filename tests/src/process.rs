@@ -22,8 +22,8 @@ impl Process {
     /// If it cannot be started.
     #[track_caller]
     pub fn start(command: &mut Command) -> Self {
-        let output = NamedTempFile::new().expect("there is room for its output");
-        let copy = || Stdio::from(output.as_file().try_clone().expect("it is open"));
+        let output = NamedTempFile::new().unwrap();
+        let copy = || Stdio::from(output.as_file().try_clone().unwrap());
         command.stdin(Stdio::null()).stdout(copy()).stderr(copy());
         // k6 reports its use to its makers over the internet.
         command

@@ -52,7 +52,7 @@ pub fn seeds(usual_rounds: u64) -> Vec<u64> {
 /// # Panics
 /// If a variable is no number.
 pub fn seeds_from(usual_first: u64, usual_rounds: u64) -> Vec<u64> {
-    let number = |name| Some(env::var(name).ok()?.parse().expect("it is a number"));
+    let number = |name| Some(env::var(name).ok()?.parse().unwrap());
     let first = number("TMINUS_SEED").unwrap_or(usual_first);
     (first..first + number("TMINUS_ROUNDS").unwrap_or(usual_rounds)).collect()
 }

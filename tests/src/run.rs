@@ -31,8 +31,8 @@ impl Default for Run {
     /// If this machine has no room for the directory, or no port for the target.
     fn default() -> Self {
         Self {
-            directory: tempfile::tempdir().expect("there is room"),
-            target: Target::start("127.0.0.1:0", |_| Duration::ZERO).expect("it listens"),
+            directory: tempfile::tempdir().unwrap(),
+            target: Target::start("127.0.0.1:0", |_| Duration::ZERO).unwrap(),
             agent: program("tminus-agent"),
             scheduler: program("tminus"),
         }
@@ -117,7 +117,7 @@ impl Run {
     /// Waits until a runner has reported a phase, such as `armed`, or a later one.
     #[track_caller]
     pub fn wait_for(&self, runner: &str, phase: &str) {
-        let awaited: Phase = serde_json::from_value(phase.into()).expect("it is a phase");
+        let awaited: Phase = serde_json::from_value(phase.into()).unwrap();
         until(&format!("{runner} to be {phase}"), || {
             (self.report_of(runner)?.phase >= awaited).then_some(())
         });
@@ -155,7 +155,7 @@ pub fn add_options(command: &mut Command, options: &[&str]) {
 pub fn summary(output: &str) -> Value {
     let json = output.lines().find(|line| line.starts_with('{'));
     let json = json.unwrap_or_else(|| panic!("no JSON in {output}"));
-    let summary = serde_json::from_str(json).expect("a line that starts with { is JSON");
+    let summary = serde_json::from_str(json).unwrap();
     crate::schema::assert_valid(&summary);
     summary
 }

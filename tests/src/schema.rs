@@ -9,23 +9,18 @@ use serde_json::Value;
 
 static SCHEMA: LazyLock<(Schemas, SchemaIndex)> = LazyLock::new(|| {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/summary.schema.json");
-    let mut schema: Value =
-        serde_json::from_slice(&fs::read(path).expect("it is there")).expect("it is JSON");
+    let mut schema: Value = serde_json::from_slice(&fs::read(path).unwrap()).unwrap();
     close_enums(&mut schema);
     let mut compiler = Compiler::new();
-    compiler
-        .add_resource(path, schema)
-        .expect("the path is valid");
+    compiler.add_resource(path, schema).unwrap();
     let mut schemas = Schemas::new();
-    let index = compiler
-        .compile(path, &mut schemas)
-        .expect("it is a schema");
+    let index = compiler.compile(path, &mut schemas).unwrap();
     (schemas, index)
 });
 
 /// The schema allows the values of later releases, but no release so far may write one that it does not list.
 fn close_enums(schema: &mut Value) {
-    let definitions = schema["$defs"].as_object_mut().expect("it has named types");
+    let definitions = schema["$defs"].as_object_mut().unwrap();
     for definition in definitions.values_mut() {
         if let Some(known_values) = definition.get("examples") {
             definition["enum"] = known_values.clone();

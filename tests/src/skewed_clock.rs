@@ -18,7 +18,7 @@ impl SkewedClock {
     /// # Panics
     /// If this machine has no room for a file.
     pub fn ahead_by(seconds: f64) -> Self {
-        let clock = Self { directory: TempDir::new().expect("there is room") };
+        let clock = Self { directory: TempDir::new().unwrap() };
         clock.set_ahead_by(seconds);
         clock
     }
@@ -29,8 +29,8 @@ impl SkewedClock {
     /// If this machine has no room for a file.
     pub fn set_ahead_by(&self, seconds: f64) {
         let draft = self.directory.path().join("draft");
-        fs::write(&draft, seconds.to_string()).expect("there is room");
-        fs::rename(draft, self.file()).expect("it was just written");
+        fs::write(&draft, seconds.to_string()).unwrap();
+        fs::rename(draft, self.file()).unwrap();
     }
 
     /// The command that runs a program with this clock.
@@ -53,7 +53,7 @@ impl SkewedClock {
 
 /// Puts the program next to the running test, and returns its path.
 fn compile_skew() -> PathBuf {
-    let test = env::current_exe().expect("a running test knows its file");
+    let test = env::current_exe().unwrap();
     let program = test.with_extension("skew");
     let mut compiler = Command::new("cc");
     compiler

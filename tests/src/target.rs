@@ -109,8 +109,8 @@ impl Target {
         for requests in self.loads().values() {
             first_requests.push(requests[0]);
         }
-        let last = first_requests.iter().max().expect("there is a load");
-        let first = first_requests.iter().min().expect("there is a load");
+        let last = first_requests.iter().max().unwrap();
+        let first = first_requests.iter().min().unwrap();
         *last - *first
     }
 

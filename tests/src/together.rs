@@ -93,7 +93,7 @@ impl StealTime {
         });
         let result = work();
         drop(is_working);
-        (result, Self(reader.join().expect("reading does not panic")))
+        (result, Self(reader.join().unwrap()))
     }
 
     fn most_during(&self, time: &Range<Instant>) -> Duration {

@@ -375,7 +375,7 @@ mod tests {
         let options = json!({
             "executor": "constant-arrival-rate", "rate": rate, "timeUnit": time_unit, "duration": duration,
         });
-        Executor::deserialize(options).expect("it is an executor")
+        Executor::deserialize(options).unwrap()
     }
 
     fn ramp(stages: &[(&str, u64)]) -> Executor {
@@ -384,7 +384,7 @@ mod tests {
         let stages: Vec<_> = stages.iter().map(as_json).collect();
         let options =
             json!({"executor": "ramping-arrival-rate", "timeUnit": null, "stages": stages});
-        Executor::deserialize(options).expect("it is an executor")
+        Executor::deserialize(options).unwrap()
     }
 
     #[test]

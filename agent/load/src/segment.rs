@@ -93,7 +93,7 @@ mod tests {
             ("2/3:1", Some("0,1/3,2/3,1"), 2, 9, 0, 0),
             ("1/3:2/3", Some("0,1/3,2/3,1"), 7, 25, 2, 7),
         ] {
-            let parsed = Segment::parse(segment, sequence).expect("it is a segment");
+            let parsed = Segment::parse(segment, sequence).unwrap();
             let own = (parsed.own_vus(all_vus), parsed.own_iterations(all_iterations, all_vus));
             assert_eq!(own, (vus, iterations), "{segment} of {all_vus} VUs");
         }

@@ -227,7 +227,7 @@ mod tests {
     fn the_bounds_drift_apart_by_half_a_millisecond_a_second() {
         let mut measurement = measurement(0, 0, 0);
         measurement.made_at = raw_now() - TimeDelta::seconds(60);
-        let error = measurement.now().error().expect("it is measured");
+        let error = measurement.now().error().unwrap();
         assert!(error >= Duration::from_millis(30), "{error:?}");
         assert!(measurement.now().within(Duration::from_millis(29)).is_err());
         assert_eq!(measurement.now().largest_error_part().cause, Cause::Drift);

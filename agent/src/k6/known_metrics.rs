@@ -160,7 +160,7 @@ mod tests {
         let answer = r#"Error: tminus: {"errors":{"type":"rate","contains":"default"}}"#;
         let log = format!("a line of the script\n{answer}\n\tat file:///-:27:7(99)\n");
         let mut known = KnownMetrics::default();
-        known.add_all(&kinds_in_log(log.as_bytes()).expect("it has an answer"));
+        known.add_all(&kinds_in_log(log.as_bytes()).unwrap());
         assert_eq!(known.kind("errors"), Some(Kind::Rate));
         assert_eq!(known.kind("orders"), None);
     }
@@ -175,7 +175,7 @@ mod tests {
             ),
             ("", "k6 gave no reason"),
         ] {
-            let error = kinds_in_log(log.as_bytes()).expect_err("it has no answer");
+            let error = kinds_in_log(log.as_bytes()).unwrap_err();
             assert_eq!(error.to_string(), reason);
         }
     }

@@ -154,7 +154,7 @@ mod tests {
         let mut read = |line: &str| {
             let mut line = line.as_bytes().to_vec();
             reader.read_line(&mut line);
-            String::from_utf8(line).expect("it was text")
+            String::from_utf8(line).unwrap()
         };
         assert_eq!(read("script\x1b[0K\n"), "script\x1b[0K\n");
         assert_eq!(read("\x1b[K\n"), "");

@@ -75,9 +75,9 @@ mod tests {
 
     #[test]
     fn a_listener_is_found_by_its_port() {
-        let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a port is free");
-        let port = listener.local_addr().expect("it is bound").port();
-        let socket = listening_socket(port).expect("it listens");
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let port = listener.local_addr().unwrap().port();
+        let socket = listening_socket(port).unwrap();
         assert!(has_open(Pid::this(), socket.as_ref()));
         assert!(!has_open(Pid::parent(), socket.as_ref()));
     }

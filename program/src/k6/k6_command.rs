@@ -253,7 +253,7 @@ mod tests {
     fn command(line: &str) -> K6Command {
         let words: Vec<_> = line.split(' ').map(OsString::from).collect();
         let is_k6 = |word: &OsString| word.to_string_lossy().ends_with("k6");
-        let program = words.iter().position(is_k6).expect("each line has one");
+        let program = words.iter().position(is_k6).unwrap();
         K6Command::with_program(words, program)
     }
 

@@ -298,7 +298,7 @@ mod tests {
 
     #[test]
     fn only_a_script_that_surely_calls_the_k6_on_the_path_is_trusted_with_it() {
-        let directory = tempfile::tempdir().expect("there is room");
+        let directory = tempfile::tempdir().unwrap();
         let here = directory.path();
         for (file, content) in [
             ("by-name.sh", "k6 \"$@\"; . ./by-name.sh"),
@@ -308,7 +308,7 @@ mod tests {
             ("my-k6", "\x7fELF"),
             ("k6", "\x7fELF"),
         ] {
-            fs::write(here.join(file), content).expect("there is room");
+            fs::write(here.join(file), content).unwrap();
         }
         for (code, is_trusted) in [
             (r#"login && exec k6 "$@""#, true),

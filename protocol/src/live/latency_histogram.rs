@@ -132,7 +132,7 @@ mod tests {
             // From 2^(-1/8) s to 1 s.
             (95.0, 917.0..=1000.0),
         ] {
-            let percentile = histogram.percentile(percent).expect("there are requests");
+            let percentile = histogram.percentile(percent).unwrap();
             assert!(expected.contains(&percentile), "{percent}%: {percentile}");
         }
         assert_eq!(LatencyHistogram::default().percentile(50.0), None);

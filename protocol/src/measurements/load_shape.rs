@@ -157,7 +157,7 @@ mod tests {
     fn a_sum_has_the_ramps_and_jumps_of_its_parts() {
         let ramp = vus(&[(0.0, 0.0), (8.0, 16.0)]);
         let later = vus(&[(0.0, 1.0), (6.0, 1.0)]).delayed(4.0).scaled(5.0);
-        let sum = LoadShape::sum([&ramp, &later]).expect("it is small").vus;
+        let sum = LoadShape::sum([&ramp, &later]).unwrap().vus;
         for (second, before, after) in
             [(2.0, 4.0, 4.0), (4.0, 8.0, 13.0), (8.0, 21.0, 5.0), (10.0, 5.0, 0.0)]
         {
@@ -175,8 +175,8 @@ mod tests {
             (&[(1.0, 1.0); MOST_CORNERS + 1], false),
         ] {
             let sent = RunnerResult { load_shape: Some(vus(corners)), ..RunnerResult::default() };
-            let packed = sent.pack().expect("it is small");
-            let received = RunnerResult::unpack(&packed).expect("it is a result");
+            let packed = sent.pack().unwrap();
+            let received = RunnerResult::unpack(&packed).unwrap();
             assert_eq!(received.load_shape.is_some(), is_kept, "{corners:?}");
         }
     }

@@ -281,10 +281,10 @@ mod tests {
         let live = Some(LiveMetrics { timeline, ..LiveMetrics::default() });
         let result = RunnerResult { live, ..RunnerResult::default() };
 
-        let packed = result.pack().expect("it can be packed");
-        let result = RunnerResult::unpack(&packed).expect("it was packed");
+        let packed = result.pack().unwrap();
+        let result = RunnerResult::unpack(&packed).unwrap();
 
-        let timeline = result.live.expect("it has live metrics").timeline;
+        let timeline = result.live.unwrap().timeline;
         assert!(result.left_out.is_none() && timeline.step > 8, "{}", timeline.step);
         let requests = timeline.intervals.iter().map(|interval| interval.requests);
         assert_eq!(requests.sum::<u64>(), 240 * 40_000);
@@ -305,10 +305,10 @@ mod tests {
             "root_group": {"groups": {}, "checks": checks_of_k6},
             "metrics": {"took": trend, "took{a:b}": trend},
         }))
-        .expect("it is a result");
+        .unwrap();
 
-        let packed = result.pack().expect("it can be packed");
-        let result = RunnerResult::unpack(&packed).expect("it was packed");
+        let packed = result.pack().unwrap();
+        let result = RunnerResult::unpack(&packed).unwrap();
 
         let all = checks(&result.root_group);
         assert_eq!(all.len(), MOST_CHECKS + 1);
@@ -316,7 +316,7 @@ mod tests {
         assert_eq!(all.iter().filter(|check| check.fails > 0).count(), MOST_CHECKS + 1);
         assert_eq!(result.metrics.len(), 1);
         assert_eq!(result.metrics["took"].distribution.len(), COARSE_PERCENTILES.len() + 2);
-        let left_out = result.left_out.expect("the result was too large");
+        let left_out = result.left_out.unwrap();
         assert!(left_out.ends_with("most percentiles and the names of 19800 checks were omitted"));
     }
 }

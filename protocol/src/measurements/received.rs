@@ -390,19 +390,19 @@ mod tests {
         }
         let root_group = json!({"checks": checks});
         let result = RunnerResult { live, root_group, ..RunnerResult::default() };
-        let packed = result.pack().expect("it can be packed");
+        let packed = result.pack().unwrap();
 
         // With less memory, first the timeline gets fewer intervals, and then checks lose their names.
         for (most_memory, intervals, checks) in
             [(10_000_000, 240, 1000), (1_100_000, 120, 1000), (400_000, 60, 201)]
         {
-            let result = RunnerResult::unpack_within(&packed, most_memory).expect("it fits");
+            let result = RunnerResult::unpack_within(&packed, most_memory).unwrap();
             assert!(result.memory() <= most_memory);
-            let live = result.live.expect("it has live metrics");
+            let live = result.live.unwrap();
             assert_eq!(live.timeline.intervals.len(), intervals, "{most_memory}");
             assert_eq!(crate::checks(&result.root_group).len(), checks, "{most_memory}");
         }
-        let error = RunnerResult::unpack_within(&packed, 10_000).expect_err("it is too large");
+        let error = RunnerResult::unpack_within(&packed, 10_000).unwrap_err();
         assert_eq!(error.to_string(), "it is too large for this many runners");
     }
 }

@@ -117,7 +117,7 @@ mod tests {
             (&split, 10.0..20.0, [3.0, 5.0]),
             (&two_scenarios, 6.0..19.0, [0.0, 3.0]),
         ] {
-            let sum = LoadShape::sum(parts).expect("it is small");
+            let sum = LoadShape::sum(parts).unwrap();
             assert_eq!(sum.running_vus(&time).map(f64::round), expected, "{time:?}");
         }
     }

@@ -114,7 +114,7 @@ mod tests {
     fn a_script_cannot_flood_the_directory_or_the_log() {
         let files = |count: usize| {
             let files = (0..count).map(|number| (number.to_string(), Content::Text(String::new())));
-            serde_json::to_vec(&ScriptSummary::Files(files.collect())).expect("it can be written")
+            serde_json::to_vec(&ScriptSummary::Files(files.collect())).unwrap()
         };
         assert!(matches!(ScriptSummary::read(&files(MOST_FILES)), ScriptSummary::Files(_)));
         let too_many = ScriptSummary::read(&files(MOST_FILES + 1));
@@ -127,12 +127,12 @@ mod tests {
         let written = ScriptSummary::Files(
             [("stdout".to_owned(), long.clone()), ("a.txt".to_owned(), long.clone())].into(),
         );
-        let json = serde_json::to_vec(&written).expect("it can be written");
+        let json = serde_json::to_vec(&written).unwrap();
         let ScriptSummary::Files(files) = ScriptSummary::read(&json) else {
             panic!("it was written");
         };
         assert_eq!(files["a.txt"], long);
-        let shown = files["stdout"].bytes().expect("it is a text").len();
+        let shown = files["stdout"].bytes().unwrap().len();
         assert!(shown < MOST_SHOWN + 100, "{shown}");
     }
 
@@ -140,7 +140,7 @@ mod tests {
     fn a_path_is_one_line_and_a_file_stays_as_it_is() {
         let content = Content::Text("a\n\u{1b}[1mb".to_owned());
         let written = ScriptSummary::Files([("a\n✓ passed".to_owned(), content.clone())].into());
-        let json = serde_json::to_vec(&written).expect("it can be written");
+        let json = serde_json::to_vec(&written).unwrap();
         let read = ScriptSummary::read(&json);
         assert_eq!(read, ScriptSummary::Files([("a ✓ passed".to_owned(), content)].into()));
     }

@@ -102,7 +102,7 @@ mod tests {
             ("script_exceptions_seen: rate==0", false),
             ("checks{scenario:a}: rate==1", false),
         ] {
-            let threshold: AddedThreshold = text.parse().expect("it is a threshold");
+            let threshold: AddedThreshold = text.parse().unwrap();
             assert_eq!(threshold.mistake_with_exceptions().is_some(), is_wrong, "{text}");
         }
     }

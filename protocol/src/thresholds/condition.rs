@@ -127,7 +127,7 @@ mod tests {
             ("count==0", Some(Kind::Rate), true),
             ("count>0", Some(Kind::Gauge), true),
         ] {
-            let condition = Condition::parse(expression).expect("it has an operator");
+            let condition = Condition::parse(expression).unwrap();
             assert_eq!(condition.mistake(kind).is_some(), is_mistake, "{expression} {kind:?}");
         }
     }
@@ -145,7 +145,7 @@ mod tests {
             ("rate>0.9", rate, false),
             ("p(95)>5", trend, true),
         ] {
-            let metric: Metric = serde_json::from_value(metric).expect("it is a metric");
+            let metric: Metric = serde_json::from_value(metric).unwrap();
             assert_eq!(has_failed(expression, &metric), fails, "{expression}");
         }
     }
@@ -163,7 +163,7 @@ mod tests {
             ("avg!=1000", [true, false, true]),
             (" avg <= 1_000 ", [true, true, false]),
         ] {
-            let condition = Condition::parse(expression).expect("it has an operator");
+            let condition = Condition::parse(expression).unwrap();
             assert_eq!(condition.statistic, "avg", "{expression}");
             let values = [1000_f64.next_down(), 1000.0, 1000_f64.next_up()];
             assert_eq!(values.map(|value| condition.holds(value)), expected, "{expression}");

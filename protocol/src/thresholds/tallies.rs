@@ -124,8 +124,8 @@ mod tests {
             let mut sent = RunnerResult::default();
             sent.tallies
                 .insert("checks".to_owned(), [("rate==1".to_owned(), tallies)].into());
-            let packed = sent.pack().expect("it is small");
-            let received = RunnerResult::unpack(&packed).expect("it is a result");
+            let packed = sent.pack().unwrap();
+            let received = RunnerResult::unpack(&packed).unwrap();
             assert_eq!(received.tallies_of("checks", "rate==1").is_some(), is_kept, "{step}");
         }
     }

@@ -150,7 +150,7 @@ mod tests {
     use crate::Tallies;
 
     fn rule(expression: &str) -> Option<TallyRule> {
-        TallyRule::for_condition(&Condition::parse(expression).expect("it has an operator"))
+        TallyRule::for_condition(&Condition::parse(expression).unwrap())
     }
 
     #[test]
@@ -171,7 +171,7 @@ mod tests {
             ("rate==1", [(1, 0.0), (99, 1.0)], Some(false)),
             ("rate>0.9", [(0, 0.0), (0, 1.0)], None),
         ] {
-            let rule = rule(expression).expect("it can be tallied");
+            let rule = rule(expression).unwrap();
             let mut tally = Tally::default();
             for (count, value) in samples {
                 tally.add(rule.tally(count, value));
@@ -190,7 +190,7 @@ mod tests {
             "min" => 0.0,
             "med" => 50.0,
             "max" => 100.0,
-            _ => crate::percent_of(statistic).expect("it is a percentile"),
+            _ => crate::percent_of(statistic).unwrap(),
         };
         let position = percent / 100.0 * (sorted.len() - 1) as f64;
         [sorted[position.floor() as usize], sorted[position.ceil() as usize]]
@@ -207,7 +207,7 @@ mod tests {
             let highest = if statistic == "rate" { 1 } else { 100 };
             let limit = f64::from(highest * random.random_range(0..=100)) / 100.0;
             let expression = format!("{statistic}{operator}{limit}");
-            let rule = rule(&expression).expect("it can be tallied");
+            let rule = rule(&expression).unwrap();
 
             // The runners' intervals have other lengths, but all fit into this period.
             let period = 64..64 * random.random_range(2..6);

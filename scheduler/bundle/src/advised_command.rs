@@ -110,7 +110,7 @@ mod tests {
 
     #[test]
     fn values_are_quoted_and_secrets_hidden() {
-        let path = format!("--env=PATH={}", env::var("PATH").expect("it is set"));
+        let path = format!("--env=PATH={}", env::var("PATH").unwrap());
         for (flag, expected) in [
             ("--env=SHOP=https://shop:80/a", "-e SHOP=https://shop:80/a"),
             ("--env=TITLE=it's $5", r"-e TITLE='it'\''s $5'"),

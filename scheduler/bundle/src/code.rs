@@ -272,7 +272,7 @@ mod tests {
 
     /// Creates the repository `shop`, whose scripts are in `shop/load`, and a file outside the repository.
     fn create_files() -> TempDir {
-        let directory = tempfile::tempdir().expect("there is room");
+        let directory = tempfile::tempdir().unwrap();
         for (name, content) in [
             ("shop/.git/config", ""),
             ("shop/load/users.csv", ""),
@@ -300,8 +300,8 @@ mod tests {
             ("other/users.csv", ""),
         ] {
             let path = directory.path().join(name);
-            fs::create_dir_all(directory_of(&path)).expect("there is room");
-            fs::write(path, content).expect("there is room");
+            fs::create_dir_all(directory_of(&path)).unwrap();
+            fs::write(path, content).unwrap();
         }
         directory
     }
@@ -309,12 +309,12 @@ mod tests {
     /// The files that a script with this code opens, without the script itself.
     fn opened_files(directory: &TempDir, code: &str) -> BTreeSet<PathBuf> {
         let script = directory.path().join("shop/load/main.js");
-        fs::write(&script, code).expect("there is room");
+        fs::write(&script, code).unwrap();
         let words = "k6 run -e COUNTRY=de -e USERS=../shared/users.csv main.js".split(' ');
         let k6 = read_command(words.map(OsString::from).collect());
         let project = Project::for_script(&script, &[]);
         let script_code = ScriptCode::new(&script, &project, &k6);
-        let mut files = script_code.opened_files().expect("they can be read");
+        let mut files = script_code.opened_files().unwrap();
         assert!(files.remove(&script), "the script itself is missing");
         files
     }
@@ -372,7 +372,7 @@ mod tests {
             let mut names = Vec::new();
             let code = code.replace("ABSOLUTE", &absolute_path);
             for file in opened_files(&directory, &code) {
-                let name = file.strip_prefix(directory.path()).expect("it is there");
+                let name = file.strip_prefix(directory.path()).unwrap();
                 names.push(name.display().to_string());
             }
             assert_eq!(names.join(" "), expected, "{code}");
@@ -389,11 +389,11 @@ mod tests {
             ("const env = __ENV; env.A; const { B } = env", "A B"),
             ("const read = (name) => __ENV[name]; read('A')", "A"),
         ] {
-            fs::write(&script, code).expect("there is room");
+            fs::write(&script, code).unwrap();
             let k6 = read_command(vec!["k6".into()]);
             let project = Project::for_script(&script, &[]);
             let facts = ScriptCode::new(&script, &project, &k6).facts(&[script.clone()].into());
-            let variables = facts.expect("it can be read").variables;
+            let variables = facts.unwrap().variables;
             let names: Vec<_> = variables.into_iter().collect();
             assert_eq!(names.join(" "), expected, "{code}");
         }
@@ -422,7 +422,7 @@ mod tests {
             let k6 = read_command(vec!["k6".into()]);
             let project = Project::for_script(&script, &[]);
             let facts = ScriptCode::new(&script, &project, &k6).facts(&files);
-            let facts = facts.expect("it can be read");
+            let facts = facts.unwrap();
             assert!(facts.imports_urls, "{code}");
             assert_eq!(facts.may_open_other_files, expected, "{code}");
         }
@@ -434,13 +434,13 @@ mod tests {
         let load = directory.path().join("shop/load");
         let script = load.join("main.js");
         let code = "open(`data/${country}.json`); open(`lib/${__ENV.NAME}.csv`); open('users.csv')";
-        fs::write(&script, code).expect("there is room");
+        fs::write(&script, code).unwrap();
         let k6 = read_command(["k6", "run", "-e", "NAME=local"].map(OsString::from).into());
         let project = Project::for_script(&script, &[]);
         let script_code = ScriptCode::new(&script, &project, &k6);
         let files = script_code
             .files_of_other_runners(&[load.join("data/de.json"), script.clone()].into())
-            .expect("they can be read");
+            .unwrap();
         assert_eq!(files, [load.join("data/de.json"), load.join("data/fr.json")].into());
     }
 }

@@ -235,7 +235,7 @@ mod tests {
 
     #[test]
     fn secrets_and_links_to_outside_do_not_get_into_the_cluster() {
-        let directory = tempfile::tempdir().expect("there is room");
+        let directory = tempfile::tempdir().unwrap();
         let path = |name: &str| directory.path().join(name);
         for (name, content) in [
             ("shop/.git/config", ""),
@@ -253,8 +253,8 @@ mod tests {
             ("shared/token", "eyJhbGciOiJSUzI1NiJ9.e30.c2lnbmF0dXJl\n"),
             (".ssh/known_hosts", ""),
         ] {
-            fs::create_dir_all(directory_of(&path(name))).expect("there is room");
-            fs::write(path(name), content).expect("there is room");
+            fs::create_dir_all(directory_of(&path(name))).unwrap();
+            fs::write(path(name), content).unwrap();
         }
         for (target, link) in [
             ("../../shared/users.csv", "shop/load/users.csv"),
@@ -263,7 +263,7 @@ mod tests {
             ("/proc/self/environ", "shared/environment"),
             ("../kubeconfig", "shop/load/named-link"),
         ] {
-            symlink(target, path(link)).expect("there is room");
+            symlink(target, path(link)).unwrap();
         }
 
         let mut project =
@@ -304,16 +304,16 @@ mod tests {
 
     #[test]
     fn files_of_a_mounted_config_map_count_as_plain_files() {
-        let directory = tempfile::tempdir().expect("there is room");
+        let directory = tempfile::tempdir().unwrap();
         let volume = directory.path();
         let version = "..2026_01_31_12_00_00.123";
-        fs::create_dir(volume.join(version)).expect("there is room");
-        symlink(version, volume.join("..data")).expect("there is room");
+        fs::create_dir(volume.join(version)).unwrap();
+        symlink(version, volume.join("..data")).unwrap();
         for (name, content) in
             [("main.js", ""), ("accounts.json", r#"{"password": "a"}"#), (".env", "TOKEN=a")]
         {
-            fs::write(volume.join(version).join(name), content).expect("there is room");
-            symlink(Path::new("..data").join(name), volume.join(name)).expect("there is room");
+            fs::write(volume.join(version).join(name), content).unwrap();
+            symlink(Path::new("..data").join(name), volume.join(name)).unwrap();
         }
         let mut project = Project::for_script(&volume.join("main.js"), &[]);
         assert_eq!(project.refusal(&volume.join("accounts.json")), None);

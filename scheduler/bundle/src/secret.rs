@@ -105,7 +105,7 @@ mod tests {
 
     #[test]
     fn secrets_are_found_in_settings_and_not_in_data_for_a_test() {
-        let directory = tempfile::tempdir().expect("there is room");
+        let directory = tempfile::tempdir().unwrap();
         for (name, content, secret) in [
             ("client.key", "-----BEGIN PRIVATE KEY-----", Some("PRIVATE KEY-----")),
             ("token", "eyJhbGciOiJSUzI1NiJ9.e30.c2lnbmF0dXJl==\n", Some("a token")),
@@ -129,7 +129,7 @@ mod tests {
             ("login.proto", "message Login {\n  string password = 2;\n}", None),
         ] {
             let file = directory.path().join(name);
-            fs::write(&file, content).expect("there is room");
+            fs::write(&file, content).unwrap();
             assert_eq!(secret_in_file(&file).as_deref(), secret, "{name}: {content}");
         }
     }

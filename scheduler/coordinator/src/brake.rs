@@ -119,12 +119,12 @@ mod tests {
 
     /// Plays a test such as `o300 f60`, and returns when it is stopped. `every`: the seconds between two reports.
     fn play(condition: &str, test: &str, every: u32) -> Option<(u32, u32)> {
-        let mut brake = Brake::new(&[condition.parse().expect("it is a condition")]);
+        let mut brake = Brake::new(&[condition.parse().unwrap()]);
         let mut seconds = SummedSeconds::default();
         let mut now = 0;
         for word in test.split(' ') {
             let (state, count) = word.split_at(1);
-            for _second in 0..count.parse().expect("it is a number") {
+            for _second in 0..count.parse().unwrap() {
                 let interval = state.chars().next().and_then(second);
                 seconds
                     .by_second

@@ -87,7 +87,7 @@ fn simulate(history: &History) -> Simulation {
         .enable_all()
         .start_paused(true)
         .build()
-        .expect("there is room");
+        .unwrap();
     let simulation = runtime.block_on(play(history));
     let checked =
         invariants::check(history, &simulation).and(script_invariants::check(history, &simulation));
@@ -124,7 +124,7 @@ async fn run_scheduler(
     // A real backend begins by reading all reports.
     connection.wait_for_store().await;
     let options = history.stage_options();
-    let quorum = Quorum::new(&options, history.wanted).expect("it is valid");
+    let quorum = Quorum::new(&options, history.wanted).unwrap();
     let mut run = Run::new(connection, RunSettings::new(options, quorum), Signals::listen());
     let killing = async {
         match scheduler.killed_at {

@@ -182,7 +182,7 @@ mod tests {
             (vec!["us"], vec![None]),
             (vec!["us", "eu"], vec![Some("eu"), Some("us")]),
         ] {
-            let clusters = options(&contexts).each().expect("they are different");
+            let clusters = options(&contexts).each().unwrap();
             let names_of_clusters: Vec<_> = clusters.iter().map(|it| it.name.as_deref()).collect();
             assert_eq!(names_of_clusters, names);
         }
@@ -191,8 +191,8 @@ mod tests {
 
     #[test]
     fn each_cluster_or_script_has_as_many_runners_as_the_user_says() {
-        let one = options(&[]).each().expect("there is one");
-        let two = options(&["eu", "us"]).each().expect("they are different");
+        let one = options(&[]).each().unwrap();
+        let two = options(&["eu", "us"]).each().unwrap();
         let (pay, both) = (vec!["pay"], vec!["pay", "search"]);
         for (text, scripts, clusters, counts) in [
             ("6", &pay, &two, Some(vec![vec![6, 6]])),
@@ -208,7 +208,7 @@ mod tests {
             ("us=2,eu=6", &both, &two, Some(vec![vec![6, 2], vec![6, 2]])),
             ("search=2", &both, &one, None),
         ] {
-            let read: RunnerCounts = text.parse().expect("it is a number, or several");
+            let read: RunnerCounts = text.parse().unwrap();
             assert_eq!(read.by_script(scripts, clusters).ok(), counts, "{text} {scripts:?}");
         }
         for wrong in ["", "0", "-1", "six", "eu=0", "eu=1,", "eu=1,2"] {

@@ -309,7 +309,7 @@ mod tests {
     use super::*;
 
     fn job(spec: Value) -> Job {
-        serde_json::from_value(json!({"spec": spec})).expect("it is a Job")
+        serde_json::from_value(json!({"spec": spec})).unwrap()
     }
 
     fn with_containers(init: Value, containers: Value) -> Job {
@@ -377,7 +377,7 @@ mod tests {
                 "begin its `command:` with the two items `tminus-agent` and `--`",
             ),
         ] {
-            let error = stages(json!([]), containers).expect_err("it is wrong");
+            let error = stages(json!([]), containers).unwrap_err();
             assert!(error.contains(says), "{error}");
         }
     }

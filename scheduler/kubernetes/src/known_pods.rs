@@ -179,7 +179,7 @@ mod tests {
                 "metadata": {"name": name, "annotations": annotations},
                 "status": {"phase": "Succeeded"},
             });
-            pods.push(Arc::new(serde_json::from_value(pod).expect("it is a pod")));
+            pods.push(Arc::new(serde_json::from_value(pod).unwrap()));
         }
         pods
     }
@@ -211,7 +211,7 @@ mod tests {
             (0, vec![], vec!["c"], vec!["a", "b"], vec!["c", "d"]),
         ] {
             let job = json!({"metadata": {}, "status": {"succeeded": ended}});
-            let job = serde_json::from_value(job).expect("it is a Job");
+            let job = serde_json::from_value(job).unwrap();
             let mut known = KnownPods::new(&job, &pods(&first_pods), &reports(&first_reports));
             known.update(&job, &pods(&later_pods));
             let mut all_reports = reports(&["a", "b", "c", "d"]);
@@ -243,10 +243,7 @@ mod tests {
                     "spec": {"containers": [{"name": "k6", "env": [{"name": "TMINUS_RUN"}]}]},
                     "status": {"containerStatuses": [{"name": "k6", "state": state}]},
                 });
-                known.update(
-                    &Job::default(),
-                    &[Arc::new(serde_json::from_value(pod).expect("it is a pod"))],
-                );
+                known.update(&Job::default(), &[Arc::new(serde_json::from_value(pod).unwrap())]);
             }
             known.update(&Job::default(), &[]);
             let mut runner = samples::with_status("a", Status::Running);
@@ -258,7 +255,7 @@ mod tests {
     #[test]
     fn the_node_of_a_pod_is_known_after_the_pod_is_gone() {
         let pod = json!({"metadata": {"name": "a"}, "spec": {"containers": [], "nodeName": "n2"}});
-        let pod = Arc::new(serde_json::from_value(pod).expect("it is a pod"));
+        let pod = Arc::new(serde_json::from_value(pod).unwrap());
         let mut known = KnownPods::new(&Job::default(), &[pod], &[]);
         known.update(&Job::default(), &[]);
         let mut runner = samples::with_status("a", Status::Running);

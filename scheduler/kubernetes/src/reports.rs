@@ -176,7 +176,7 @@ mod tests {
         for (most_bytes, seconds) in [(1_000_000, 0), (100_000_000, 60)] {
             let mut reports = LastReports::new(most_bytes);
             reports.insert(report.clone());
-            let kept = reports.by_runner.values().next().expect("it is kept");
+            let kept = reports.by_runner.values().next().unwrap();
             assert_eq!(kept.recent.len(), seconds);
         }
     }

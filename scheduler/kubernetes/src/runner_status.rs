@@ -250,8 +250,8 @@ mod tests {
         let event = json!({"metadata": {}, "involvedObject": {"name": "a", "uid": "1"}, "type": "Warning", "message": event});
         let seen = ClusterState {
             job: Arc::default(),
-            pods: vec![Arc::new(serde_json::from_value(pod).expect("it is a pod"))],
-            events: vec![Arc::new(serde_json::from_value(event).expect("it is an event"))],
+            pods: vec![Arc::new(serde_json::from_value(pod).unwrap())],
+            events: vec![Arc::new(serde_json::from_value(event).unwrap())],
             reports: reports.iter().cloned().map(Arc::new).collect(),
             now: DateTime::UNIX_EPOCH + TimeDelta::minutes(1),
         };
@@ -329,7 +329,7 @@ mod tests {
         let probe = json!({"tcpSocket": {"port": 6565}});
         let k6 = json!({"name": "k6", "env": [{"name": "TMINUS_RUN"}], "livenessProbe": probe});
         let pod = json!({"metadata": {"uid": "1"}, "spec": {"containers": [k6]}});
-        let pod = serde_json::from_value(pod).expect("it is a pod");
+        let pod = serde_json::from_value(pod).unwrap();
         for (message, expected) in [
             (
                 "Liveness probe failed: connection refused",
@@ -338,7 +338,7 @@ mod tests {
             ("Stopping container k6", None),
         ] {
             let event = json!({"metadata": {}, "involvedObject": {"uid": "1"}, "message": message});
-            let events = [Arc::new(serde_json::from_value(event).expect("it is an event"))];
+            let events = [Arc::new(serde_json::from_value(event).unwrap())];
             assert_eq!(
                 failed_probe(&pod, &StageName::main(), &Events::new(&events)).as_deref(),
                 expected
@@ -370,7 +370,7 @@ mod tests {
             let report = Report { phase, ..Report::new(&StageName::main(), &"a".into()) };
             let seen = ClusterState {
                 job: Arc::default(),
-                pods: vec![Arc::new(serde_json::from_value(pod.clone()).expect("it is a pod"))],
+                pods: vec![Arc::new(serde_json::from_value(pod.clone()).unwrap())],
                 events: Vec::new(),
                 reports: vec![Arc::new(report)],
                 now: DateTime::UNIX_EPOCH,
@@ -395,11 +395,11 @@ mod tests {
         ];
         let mut parsed = Vec::new();
         for event in events {
-            parsed.push(Arc::new(serde_json::from_value(event).expect("it is an event")));
+            parsed.push(Arc::new(serde_json::from_value(event).unwrap()));
         }
         let job = json!({"metadata": {"name": "shop", "uid": "of-job"}});
         let seen = ClusterState {
-            job: Arc::new(serde_json::from_value(job).expect("it is a Job")),
+            job: Arc::new(serde_json::from_value(job).unwrap()),
             pods: Vec::new(),
             events: parsed,
             reports: Vec::new(),
@@ -413,7 +413,7 @@ mod tests {
     fn pods_that_are_missing_are_runners_as_well() {
         let job = json!({"metadata": {"name": "load"}, "spec": {"parallelism": 2, "template": {}}});
         let mut seen = ClusterState {
-            job: Arc::new(serde_json::from_value(job).expect("it is a Job")),
+            job: Arc::new(serde_json::from_value(job).unwrap()),
             pods: Vec::new(),
             events: Vec::new(),
             reports: vec![Arc::new(Report::new(&StageName::main(), &"load-1".into()))],

@@ -270,9 +270,9 @@ mod tests {
             reported.collect(&[samples::from_report(report.clone())]);
             report.phase = phase;
             report.requests = reported_now;
-            report.result = result.map(|result| result.clone().pack().expect("it is small"));
+            report.result = result.map(|result| result.clone().pack().unwrap());
             reported.collect(&[samples::from_report(report)]);
-            let metrics = reported.for_runner(&"a".into()).expect("it has reported");
+            let metrics = reported.for_runner(&"a".into()).unwrap();
             assert_eq!(metrics.requests, expected);
         }
     }

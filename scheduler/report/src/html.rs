@@ -193,8 +193,8 @@ mod tests {
 
     /// The top of a page, with a line for each element.
     fn header(page: &str) -> String {
-        let (_, from_header) = page.split_once("<header>").expect("it has a header");
-        let (header, _) = from_header.split_once("</header>").expect("it ends");
+        let (_, from_header) = page.split_once("<header>").unwrap();
+        let (header, _) = from_header.split_once("</header>").unwrap();
         header.replace("><", ">\n<")
     }
 
@@ -231,10 +231,8 @@ mod tests {
         runners.push(samples::not_started("late", exit::LATE, "too late"));
         let page = render(&document(&samples::summary(&samples::outcome(runners))));
 
-        let (_, table_with_title) = page.split_once("<h2>Runners").expect("it is there");
-        let (title, table) = table_with_title
-            .split_once("</h2>")
-            .expect("it has a title");
+        let (_, table_with_title) = page.split_once("<h2>Runners").unwrap();
+        let (title, table) = table_with_title.split_once("</h2>").unwrap();
         assert_eq!(title, ", those with problems first, then the slowest (20 of 31)");
         // The runner with a problem, the slowest one, and the last of the 20.
         let positions = ["late", "fine-39", "fine-21"].map(|name| table.find(name));

@@ -256,7 +256,7 @@ mod tests {
         let mut summary = samples::summary(&outcome);
         let check = json!({"path": "::pay::is < \u{7}1 s", "passes": 1, "fails": 2});
         summary.merged.root_group = json!({"checks": {"it": check}});
-        insta::assert_snapshot!(render(&summary).expect("it can be written"));
+        insta::assert_snapshot!(render(&summary).unwrap());
     }
 
     #[test]
@@ -271,7 +271,7 @@ mod tests {
             (ThresholdVerdict::NoSamples, 0, 1),
         ] {
             summary.thresholds[0].verdict = verdict;
-            let file = render(&summary).expect("it can be written");
+            let file = render(&summary).unwrap();
             assert!(file.contains("orders count&gt;1"), "{verdict:?}: {file}");
             assert_eq!(file.matches("<failure").count(), failures, "{verdict:?}: {file}");
             assert_eq!(file.matches("<skipped").count(), skipped, "{verdict:?}: {file}");

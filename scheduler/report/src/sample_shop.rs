@@ -42,7 +42,7 @@ impl Shop {
             let mut report = running_report(name);
             report.phase = Phase::Finished;
             report.end.exit_code = Some(0);
-            report.result = Some(self.result().pack().expect("it is small"));
+            report.result = Some(self.result().pack().unwrap());
             samples::from_report(report)
         }))
     }

@@ -248,24 +248,24 @@ mod tests {
             "subject": "Job shop in old", "stage": "main", "startAt": "2026-12-22T19:00:00Z", "exitCode": 0,
             "scenarios": scenarios(100), "load": {"planned": 100, "made": 100},
         });
-        for (name, value) in changes.as_object().expect("they are fields") {
+        for (name, value) in changes.as_object().unwrap() {
             fields[name] = value.clone();
         }
-        PastRun::read(samples::file(json!({"tminus": fields}))).expect("it has started")
+        PastRun::read(samples::file(json!({"tminus": fields}))).unwrap()
     }
 
     #[test]
     fn the_newest_ten_runs_are_compared_whatever_their_files_are_called() {
-        let folder = tempfile::tempdir().expect("there is room");
+        let folder = tempfile::tempdir().unwrap();
         for day in 10..25 {
             let run = run(
                 json!({"startAt": format!("2026-12-{day}T19:00:00Z"), "started": day, "wanted": day}),
             );
             let path = folder.path().join(format!("{}.json", 99 - day));
-            fs::write(path, to_json(&run.file).to_string()).expect("there is room");
+            fs::write(path, to_json(&run.file).to_string()).unwrap();
         }
         let directory = OutputDirectory::named_by_user(folder.path().to_owned());
-        let history = History::read(directory, None).expect("it is there");
+        let history = History::read(directory, None).unwrap();
         let found = history.comparable_runs("Job shop in new", "main", &LoadToCompare::default());
         let days: BTreeSet<_> = found
             .runs
@@ -277,16 +277,16 @@ mod tests {
 
     #[test]
     fn k6s_summaries_are_used_and_other_files_are_named() {
-        let folder = tempfile::tempdir().expect("there is room");
+        let folder = tempfile::tempdir().unwrap();
         let export = |has_failed: bool| json!({"metrics": {"http_req_duration": {"med": 9, "thresholds": {"med<9": has_failed}}}});
         for (name, json) in
             [("good", export(false)), ("failed", export(true)), ("other", json!([]))]
         {
             let path = folder.path().join(name).with_extension("json");
-            fs::write(path, json.to_string()).expect("there is room");
+            fs::write(path, json.to_string()).unwrap();
         }
         let directory = OutputDirectory::named_by_user(folder.path().to_owned());
-        let history = History::read(directory, None).expect("it is there");
+        let history = History::read(directory, None).unwrap();
         let load = LoadToCompare { is_interleaved: true, ..LoadToCompare::default() };
         let used = |stage| history.comparable_runs("a.js", stage, &load).runs.len();
         assert_eq!([used("main"), used("warm-up")], [1, 0]);
@@ -309,7 +309,7 @@ mod tests {
             changes["exitCode"] = 99.into();
             changes["steps"] = to_json(&samples::steps(marks));
             let rows = json!([{"name": "shop", "planned": 100, "completed": 100}]);
-            let scenarios = serde_json::from_value(rows).expect("they are scenarios");
+            let scenarios = serde_json::from_value(rows).unwrap();
             let load = LoadToCompare { scenarios, ..LoadToCompare::default() };
             assert_eq!(run(changes.clone()).mismatch(&load).is_none(), is_used, "{changes}");
         }
@@ -361,7 +361,7 @@ mod tests {
             let history =
                 History { runs: runs.iter().cloned().map(run).collect(), ..History::default() };
             let rows = json!([{"name": "shop", "planned": 100, "completed": made_now}]);
-            let scenarios = serde_json::from_value(rows).expect("they are scenarios");
+            let scenarios = serde_json::from_value(rows).unwrap();
             let scripts = BTreeSet::from(["shop.js".to_owned()]);
             let load = LoadToCompare {
                 tested: crate::RunMetadata { scripts, ..Default::default() },

@@ -229,27 +229,23 @@ mod tests {
 
     #[test]
     fn no_link_below_the_directory_is_followed() {
-        let temporary = tempfile::tempdir().expect("there is room");
+        let temporary = tempfile::tempdir().unwrap();
         let path = |name: &str| temporary.path().join(name);
         for directory in ["outside", "real"] {
-            fs::create_dir(path(directory)).expect("there is room");
+            fs::create_dir(path(directory)).unwrap();
         }
-        fs::write(path("outside/keep.txt"), "mine").expect("there is room");
+        fs::write(path("outside/keep.txt"), "mine").unwrap();
         // The directory itself may be a link.
-        symlink("real", path("results")).expect("there is room");
+        symlink("real", path("results")).unwrap();
         for link in ["report.txt", "report.txt.new", "runner-1.log"] {
-            symlink(path("outside/keep.txt"), path("real").join(link)).expect("there is room");
+            symlink(path("outside/keep.txt"), path("real").join(link)).unwrap();
         }
-        symlink(path("outside"), path("real/main")).expect("there is room");
+        symlink(path("outside"), path("real/main")).unwrap();
 
         let results = OutputDirectory::named_by_user(path("results"));
-        results
-            .write("report.txt", b"a report")
-            .expect("the link is replaced");
-        let mut log = results
-            .create_file("runner-1.log")
-            .expect("the link is replaced");
-        log.write_all(b"a log").expect("there is room");
+        results.write("report.txt", b"a report").unwrap();
+        let mut log = results.create_file("runner-1.log").unwrap();
+        log.write_all(b"a log").unwrap();
         let below_link = results.join("main");
         for failed in [
             below_link.create(),
@@ -260,7 +256,7 @@ mod tests {
                 .other_directory(path("results/main"))
                 .write("keep.txt", b""),
         ] {
-            let error = failed.expect_err("it is below a link").to_string();
+            let error = failed.unwrap_err().to_string();
             assert!(error.contains("results/main is not a directory"), "{error}");
         }
         let content = |name: &str| fs::read_to_string(path(name)).unwrap_or_default();
@@ -270,10 +266,10 @@ mod tests {
 
         // Links are removed, but not their targets.
         let directory = results.join("handleSummary").join("a");
-        directory.write("b.txt", b"").expect("there is room");
-        symlink(path("outside"), path("real/handleSummary/a/c")).expect("there is room");
+        directory.write("b.txt", b"").unwrap();
+        symlink(path("outside"), path("real/handleSummary/a/c")).unwrap();
         for name in ["handleSummary", "main", "missing"] {
-            results.remove(name).expect("it is removed");
+            results.remove(name).unwrap();
             assert!(!path("real").join(name).exists());
         }
         assert_eq!(content("outside/keep.txt"), "mine");

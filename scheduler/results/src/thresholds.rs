@@ -353,7 +353,7 @@ mod tests {
             ("orders: count>9", ExitReason::ThresholdFailed, 2, 1),
             ("orders{page:a}: count>1", ExitReason::ThresholdFailed, 1, 1),
         ] {
-            let threshold = parse_threshold(added).expect("it is a threshold");
+            let threshold = parse_threshold(added).unwrap();
             let context = Context { thresholds: &[threshold], ..Context::default() };
             let summary = samples::summary_in(&context, &outcome);
             assert_eq!(summary.verdict().reason(), reason, "{added}");
@@ -395,7 +395,7 @@ mod tests {
                 "items": items,
                 "checks{page:typo}": {"passes": 0, "fails": 0, "value": 0, "thresholds": {"rate>0.9": false}},
             }});
-            serde_json::from_value(result).expect("it is a result")
+            serde_json::from_value(result).unwrap()
         };
         let thresholds = judge_thresholds(&[&runner(5), &runner(50)]);
         let mut judged = Vec::new();
@@ -430,14 +430,14 @@ mod tests {
         let runner = |count: u64| -> RunnerResult {
             let orders =
                 json!({"count": count, "rate": count, "thresholds": {"count>5": count <= 5}});
-            serde_json::from_value(json!({"metrics": {"orders": orders}})).expect("it is a result")
+            serde_json::from_value(json!({"metrics": {"orders": orders}})).unwrap()
         };
         let thresholds = judge_thresholds(&[&runner(0), &runner(3), &runner(9)]);
         assert_eq!(thresholds[0].failing_runners, 2);
     }
 
     fn result(json: serde_json::Value) -> RunnerResult {
-        serde_json::from_value(json).expect("it is a result")
+        serde_json::from_value(json).unwrap()
     }
 
     #[test]
@@ -449,7 +449,7 @@ mod tests {
         ] {
             let runner =
                 result(json!({"metrics": {metric: {"passes": 0, "fails": 0, "value": 0}}}));
-            let threshold = judge_threshold(&[&runner], metric, expression).expect("it is valid");
+            let threshold = judge_threshold(&[&runner], metric, expression).unwrap();
             assert_eq!(threshold.verdict, verdict, "{metric}");
         }
     }
@@ -475,7 +475,7 @@ mod tests {
             ("orders{page:a}: count>0", false, Some(Obstacle::TagsNotMeasured)),
             ("typo: count>0", false, Some(Obstacle::NotMeasured)),
         ] {
-            let added = parse_threshold(text).expect("it is a threshold");
+            let added = parse_threshold(text).unwrap();
             let (threshold, obstacle) =
                 judge_added_threshold(&[&one, &other], &added, selects_nothing);
             let has_passed = threshold.is_some_and(|threshold| !threshold.has_failed());
@@ -523,9 +523,8 @@ mod tests {
         let runners = ["a", "b"].map(|name| samples::finished(name, 0, metrics.clone()));
         let mut outcome = samples::outcome_of_scripts(runners.into());
         let mut results = outcome.reported.results.values_mut().flatten();
-        results.next().expect("there are two").repeated_thresholds =
-            vec!["orders: count>5".to_owned()];
-        let added = parse_threshold("orders: count>5").expect("it is a threshold");
+        results.next().unwrap().repeated_thresholds = vec!["orders: count>5".to_owned()];
+        let added = parse_threshold("orders: count>5").unwrap();
         let summary =
             samples::summary_in(&Context { thresholds: &[added], ..Context::default() }, &outcome);
         let judged: Vec<_> = summary
@@ -544,7 +543,7 @@ mod tests {
         for (expression, is_close) in
             [("p(95)<8", false), ("p(95)<9", true), ("p(95)<11", true), ("p(95)<12", false)]
         {
-            let condition = Condition::parse(expression).expect("it is a condition");
+            let condition = Condition::parse(expression).unwrap();
             let threshold =
                 Threshold::new("took", expression, &condition, measured, ThresholdVerdict::Passed);
             assert_eq!(threshold.is_close_to_limit(), is_close, "{expression}");

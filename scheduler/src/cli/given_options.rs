@@ -222,9 +222,7 @@ mod tests {
     fn a_later_command_gets_the_options_that_it_does_not_set() {
         let first = "tminus run a.js --min-load 95% --lead 2s --no-interleave --observe shop --observe db --results r";
         let later = given("tminus start --job a --lead 3s --output json");
-        let all = later
-            .with_stored(&given(first).to_store())
-            .expect("they are valid");
+        let all = later.with_stored(&given(first).to_store()).unwrap();
         assert_eq!(all.test.result.min_load, Some(0.95));
         assert_eq!(all.test.stage.lead, Duration::from_secs(3));
         assert!(all.test.stage.no_interleave);
@@ -245,9 +243,7 @@ mod tests {
             ("--min-load 50% --baseline-fail 50%", 1, 1, 0.9, 0.1),
             ("--min-load 95% --baseline-fail 5%", 1, 1, 0.95, 0.05),
         ] {
-            let all = command(later)
-                .with_stored(&first.to_store())
-                .expect("they are valid");
+            let all = command(later).with_stored(&first.to_store()).unwrap();
             let result = all.test.result;
             assert_eq!((result.thresholds.len(), all.target.observe.len()), (thresholds, observed));
             assert_eq!(
@@ -265,7 +261,7 @@ mod tests {
             GivenOptions::default().with_stored(&options.iter().map(as_stored).collect())
         };
         for (path, is_used) in [("src", true), ("..", false), ("/", false), ("missing", false)] {
-            let all = with(&[("history", path), ("results", path)]).expect("they are valid");
+            let all = with(&[("history", path), ("results", path)]).unwrap();
             assert_eq!(all.test.result.history.is_some(), is_used, "{path}");
             assert!(all.test.result.results.is_none());
         }

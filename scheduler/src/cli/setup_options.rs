@@ -77,7 +77,7 @@ mod tests {
 
     #[test]
     fn a_destination_is_a_namespace_or_addresses() {
-        let addresses = |text: &str| Ok(Destination::Addresses(text.parse().expect("it is right")));
+        let addresses = |text: &str| Ok(Destination::Addresses(text.parse().unwrap()));
         assert_eq!(parse_destination("any"), Ok(Destination::Any));
         assert_eq!(parse_destination("shop-2"), Ok(Destination::Namespace("shop-2".to_owned())));
         assert_eq!(parse_destination("10.1.0.0/16"), addresses("10.1.0.0/16"));

@@ -247,7 +247,7 @@ mod tests {
         let mut wanted = Vec::new();
         for object in namespace_with_rbac("a", "tminus-agent") {
             if !is_rbac(&object) && is_wanted(&object, &options, existing) {
-                let kind = object["kind"].as_str().expect("each object has a kind");
+                let kind = object["kind"].as_str().unwrap();
                 let owner = if is_of_namespace(&object, "a") { "" } else { " of the pipeline" };
                 wanted.push(format!("{kind}{owner}"));
             }

@@ -34,13 +34,13 @@ pub fn show(runners: Vec<RunnerState>, plan: protocol::Plan) {
     check_lines(&markdown, 100);
     assert!(!markdown.contains("<script"), "{markdown}");
 
-    let junit = report::junit::render(&summary).expect("it can be written");
+    let junit = report::junit::render(&summary).unwrap();
     assert!(!junit.contains("<script") && !junit.contains(is_forbidden), "{junit}");
     assert!(junit.len() < LONGEST_OUTPUT);
 
     let json = report::json::render(&summary);
-    for (name, metric) in json["metrics"].as_object().expect("it is an object") {
-        for (field, value) in metric.as_object().expect("it is an object") {
+    for (name, metric) in json["metrics"].as_object().unwrap() {
+        for (field, value) in metric.as_object().unwrap() {
             // JSON has no infinite numbers, and would say `null`.
             assert!(!value.is_null(), "{field} of {name}: {metric}");
         }

@@ -194,7 +194,7 @@ mod tests {
     #[test]
     fn a_line_of_the_agent_is_told_from_those_of_k6() {
         let line = br#"{"timestamp":"2026-12-21T06:53:27Z","level":"INFO","fields":{"message":"ready","a":1}}"#;
-        let line = AgentLine::read(line).expect("it is one of the agent");
+        let line = AgentLine::read(line).unwrap();
         assert_eq!(line.text(), "2026-12-21T06:53:27Z  INFO ready a=1\n");
         let line_of_k6 =
             br#"{"level":"info","msg":"a","source":"console","time":"2026-12-21T06:53:27Z"}"#;

@@ -83,7 +83,7 @@ mod tests {
     fn chosen(lines: &mut ScriptLines, runner: &str, log: &str) -> String {
         let new = NewLines { stdout: Vec::new(), logged_by_k6: log.into() };
         let chosen = lines.choose(&runner.into(), runner == "first", &new);
-        String::from_utf8(chosen.logged_by_k6).expect("it was text")
+        String::from_utf8(chosen.logged_by_k6).unwrap()
     }
 
     #[test]

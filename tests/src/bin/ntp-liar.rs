@@ -10,8 +10,8 @@ fn main() {
     let [address, seconds] = &arguments[..] else {
         panic!("usage: ntp-liar ADDRESS SECONDS");
     };
-    let seconds = seconds.parse().expect("it is a number");
-    start_liar(address, seconds).expect("it listens");
+    let seconds = seconds.parse().unwrap();
+    start_liar(address, seconds).unwrap();
     loop {
         thread::park();
     }

@@ -10,7 +10,7 @@ fn main() {
     let [from, to] = &addresses[..] else {
         panic!("usage: relay FROM TO");
     };
-    let _relay = Relay::start(from, to).expect("it listens");
+    let _relay = Relay::start(from, to).unwrap();
     loop {
         thread::park();
     }

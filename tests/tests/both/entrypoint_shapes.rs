@@ -87,25 +87,24 @@ pub struct Container(pub TempDir);
 impl Container {
     /// `usr_k6`: the program at the path `usr/k6`.
     pub fn new(code: &str, usr_k6: &Path) -> Self {
-        let directory = TempDir::new().expect("there is room");
+        let directory = TempDir::new().unwrap();
         let path = |name| directory.path().join(name);
-        symlink(script("entrypoints/step"), path("step")).expect("there is room");
-        fs::copy(script("entrypoints/test.js"), path("test.js")).expect("there is room");
+        symlink(script("entrypoints/step"), path("step")).unwrap();
+        fs::copy(script("entrypoints/test.js"), path("test.js")).unwrap();
         // A file that this process has written may still be open in another test's child, and could then not be run.
         let mut save = Command::new("sh");
         save.args(["-c", r#"printf '#!%s\n' "$0" >run.sh && chmod 755 run.sh"#, code]);
         Process::start(save.current_dir(&directory)).ends_with(0);
         for (name, program) in [("bin", &*k6()), ("usr", usr_k6)] {
-            fs::create_dir(path(name)).expect("there is room");
-            symlink(program, path(name).join("k6")).expect("there is room");
+            fs::create_dir(path(name)).unwrap();
+            symlink(program, path(name).join("k6")).unwrap();
         }
         Self(directory)
     }
 
     /// `test`: such as `long passing`.
     pub fn start(&self, command: &mut Command, test: &str, target: &Target) -> Process {
-        let path =
-            format!("{}/bin:{}", self.0.path().display(), env::var("PATH").expect("it is set"));
+        let path = format!("{}/bin:{}", self.0.path().display(), env::var("PATH").unwrap());
         command.envs([("PATH", &*path), ("TEST", test), ("TARGET", &target.url)]);
         Process::start(command.current_dir(&self.0))
     }

@@ -15,15 +15,15 @@ pub struct Lesson {
 impl Lesson {
     /// Saves the page's script in a new directory.
     pub fn begin() -> Self {
-        let page = fs::read_to_string(project().join("docs/lesson.md")).expect("it is shipped");
-        let directory = TempDir::new().expect("there is room");
-        let (_, rest) = page.split_once("```js\n").expect("it has a script");
-        let (script, _) = rest.split_once("```").expect("the script ends");
-        fs::write(directory.path().join("shop.js"), script).expect("there is room");
+        let page = fs::read_to_string(project().join("docs/lesson.md")).unwrap();
+        let directory = TempDir::new().unwrap();
+        let (_, rest) = page.split_once("```js\n").unwrap();
+        let (script, _) = rest.split_once("```").unwrap();
+        fs::write(directory.path().join("shop.js"), script).unwrap();
         let examples = directory.path().join("examples");
-        symlink(project().join("examples"), examples).expect("there is room");
+        symlink(project().join("examples"), examples).unwrap();
         // The tested k6 may have another name.
-        symlink(k6(), directory.path().join("k6")).expect("there is room");
+        symlink(k6(), directory.path().join("k6")).unwrap();
         Self { page, directory }
     }
 
@@ -40,13 +40,13 @@ impl Lesson {
     pub fn start(&self, command: &str) -> Process {
         let mut directories =
             vec![program("tminus").with_file_name(""), self.directory.path().to_owned()];
-        directories.extend(env::split_paths(&env::var_os("PATH").expect("it is set")));
+        directories.extend(env::split_paths(&env::var_os("PATH").unwrap()));
         Process::start(
             Command::new("bash")
                 .args(["-o", "pipefail", "-c", command])
                 .current_dir(self.directory.path())
                 .env("no_proxy", "127.0.0.1")
-                .env("PATH", env::join_paths(directories).expect("they are paths")),
+                .env("PATH", env::join_paths(directories).unwrap()),
         )
     }
 }

@@ -61,9 +61,8 @@ pub fn check_all(host: &str, main_directory: &str, start: impl Fn(usize, &[&str]
     for some in rows.chunks(3) {
         let mut started = Vec::new();
         for (index, row) in some {
-            let target =
-                Target::start(&format!("{host}:0"), |_| Duration::ZERO).expect("it listens");
-            let results = tempfile::tempdir().expect("there is room");
+            let target = Target::start(&format!("{host}:0"), |_| Duration::ZERO).unwrap();
+            let results = tempfile::tempdir().unwrap();
             let directories = ["warm-up", main_directory].map(|name| results.path().join(name));
             leave_old_results(&directories);
             let arguments = row.arguments(&target, results.path());
@@ -78,8 +77,8 @@ pub fn check_all(host: &str, main_directory: &str, start: impl Fn(usize, &[&str]
 
 fn leave_old_results(directories: &[PathBuf]) {
     for directory in directories {
-        fs::create_dir_all(directory).expect("there is room");
-        fs::write(directory.join("summary.json"), "old").expect("there is room");
+        fs::create_dir_all(directory).unwrap();
+        fs::write(directory.join("summary.json"), "old").unwrap();
     }
 }
 

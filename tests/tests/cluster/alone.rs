@@ -12,7 +12,7 @@ use tminus_tests::{Clusters, Job, Node, Process, assert_median_start_is_together
 fn run(job: &Job, name: &str, options: &str) -> Process {
     let script = script(name);
     let target = format!("TARGET={}", job.target.url);
-    let mut words = vec!["run", script.to_str().expect("it is text"), "-e", &target];
+    let mut words = vec!["run", script.to_str().unwrap(), "-e", &target];
     words.extend(["--ntp", "10.89.0.1", "--lead", "2s", "--output", "json"]);
     words.extend(options.split(' '));
     job.command(&words)
@@ -44,7 +44,7 @@ fn six_pods_on_three_nodes_with_wrong_clocks_reach_the_target_together() {
     job.target.forget();
     let script = script("pack.js");
     let target = format!("TARGET={}", job.target.url);
-    let mut words = vec!["run", script.to_str().expect("it is text"), "-e", &target];
+    let mut words = vec!["run", script.to_str().unwrap(), "-e", &target];
     words.extend(["--ntp", "none", "--runners", "3", "--pod", &pod]);
     let output = job.command(&words).ends_with(75);
     assert!(output.contains("clock"), "{output}");

@@ -22,11 +22,11 @@ const NODE_OF_ARM64: &str = r#"{"apiVersion": "v1", "kind": "Node",
 
 #[test]
 fn a_job_on_mixed_nodes_has_one_start_and_one_result() {
-    let target = Target::start(&format!("{NODE}:0"), |_| Duration::ZERO).expect("it listens");
-    let directory = tempfile::tempdir().expect("there is room");
+    let target = Target::start(&format!("{NODE}:0"), |_| Duration::ZERO).unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let write = |name: &str, content: &str| {
         let path = directory.path().join(name);
-        fs::write(&path, content).expect("there is room");
+        fs::write(&path, content).unwrap();
         path.to_string_lossy().into_owned()
     };
     kubectl(&["create", "-f", &write("node.json", NODE_OF_ARM64)]);

@@ -36,25 +36,22 @@ impl Reader {
     fn new(name: &str) -> Self {
         static BAKED: Once = Once::new();
         let page = fs::read_to_string(project().join("docs/baked-image.md"))
-            .expect("it is shipped")
+            .unwrap()
             .replace("load-test", name);
-        let directory = TempDir::new().expect("there is room");
-        fs::copy(script("rows.js"), directory.path().join("script.js")).expect("there is room");
+        let directory = TempDir::new().unwrap();
+        fs::copy(script("rows.js"), directory.path().join("script.js")).unwrap();
         BAKED.call_once(|| {
             // Nothing can be pulled, and the test cluster has these two images under other names.
             let dockerfile = block(&page, "Dockerfile")
                 .replace("grafana/k6:2.2.0", "k6:1")
                 .replace("registry.example.com/tminus-agent:VERSION", "tminus-k6:1");
-            fs::copy(script("entrypoint.sh"), directory.path().join("run.sh"))
-                .expect("there is room");
+            fs::copy(script("entrypoint.sh"), directory.path().join("run.sh")).unwrap();
             for name in ["a.js", "b.js"] {
                 // Scripts with the same content would be one test.
-                let code = fs::read_to_string(script("suite.js")).expect("it is there");
-                fs::write(directory.path().join(name), format!("{code}// {name}\n"))
-                    .expect("there is room");
+                let code = fs::read_to_string(script("suite.js")).unwrap();
+                fs::write(directory.path().join(name), format!("{code}// {name}\n")).unwrap();
             }
-            fs::copy(script("own-verdict.js"), directory.path().join("own.js"))
-                .expect("there is room");
+            fs::copy(script("own-verdict.js"), directory.path().join("own.js")).unwrap();
             let dockerfile = dockerfile + "COPY own.js /tests/\n";
             let with_script = dockerfile.replace(r#""k6"]"#, r#""/tests/run.sh"]"#)
                 + "COPY run.sh a.js b.js /tests/\n";
@@ -67,7 +64,7 @@ impl Reader {
             name: name.to_owned(),
             page,
             directory,
-            target: Target::start("10.89.0.1:0", |_| Duration::ZERO).expect("it listens"),
+            target: Target::start("10.89.0.1:0", |_| Duration::ZERO).unwrap(),
             kubeconfig: kubeconfig(&format!("{name}-pipeline"), "tminus-scheduler"),
         }
     }
@@ -99,7 +96,7 @@ impl Reader {
         for variable in
             format!("TMINUS_NTP=10.89.0.1 K6_NO_USAGE_REPORT=true {variables}").split_whitespace()
         {
-            let (name, value) = variable.split_once('=').expect("it has a value");
+            let (name, value) = variable.split_once('=').unwrap();
             lines += &format!("\n            - {{name: {name}, value: '{value}'}}");
         }
         job.replace(": 6\n", &format!(": {runners}\n"))
@@ -119,7 +116,7 @@ impl Reader {
     }
 
     fn save(&self, job: &str) {
-        fs::write(self.directory.path().join("job.yaml"), job).expect("there is room");
+        fs::write(self.directory.path().join("job.yaml"), job).unwrap();
     }
 
     fn deploy(&self, job: &str) {
@@ -151,9 +148,8 @@ impl Reader {
 
     /// A file of the main test's result.
     fn json(&self, path: &str) -> Value {
-        let json =
-            fs::read(self.directory.path().join("results/main").join(path)).expect("it is written");
-        serde_json::from_slice(&json).expect("it is JSON")
+        let json = fs::read(self.directory.path().join("results/main").join(path)).unwrap();
+        serde_json::from_slice(&json).unwrap()
     }
 }
 
@@ -174,14 +170,12 @@ impl Drop for Reader {
 
 /// A page's first block of code in this language.
 fn block<'a>(page: &'a str, language: &str) -> &'a str {
-    let (_before, rest) = page
-        .split_once(&format!("```{language}\n"))
-        .expect("there is one");
-    rest.split_once("```").expect("it ends").0
+    let (_before, rest) = page.split_once(&format!("```{language}\n")).unwrap();
+    rest.split_once("```").unwrap().0
 }
 
 fn without_warm_up(job: &str) -> String {
-    let find = |text| job.find(text).expect("the Job has both");
+    let find = |text| job.find(text).unwrap();
     [&job[..find("      initContainers:")], &job[find("      containers:")..]].concat()
 }
 
@@ -329,7 +323,7 @@ fn entrypoint_scripts_behave_as_with_plain_k6() {
             for index in 0..2 {
                 let pod = result["tminus"]["runners"][index]["runner"]
                     .as_str()
-                    .expect("it has run");
+                    .unwrap();
                 assert_eq!(behaviour_of_pod(&reader.name, pod), expected, "{case}");
             }
         }
@@ -338,18 +332,15 @@ fn entrypoint_scripts_behave_as_with_plain_k6() {
 
 /// The manual's image for a script that names k6 by its path, as these then do.
 fn build_image_with_agent_as_k6(image: &str) {
-    let directory = TempDir::new().expect("there is room");
+    let directory = TempDir::new().unwrap();
     for (number, (_command, code)) in SHAPES[..3].iter().enumerate() {
         let file = directory.path().join(format!("run-{number}.sh"));
-        fs::write(file, format!("#!{}\n", code.replace("k6 ", "/usr/bin/k6 ")))
-            .expect("there is room");
+        fs::write(file, format!("#!{}\n", code.replace("k6 ", "/usr/bin/k6 "))).unwrap();
     }
     for name in ["step", "test.js"] {
-        fs::copy(script("entrypoints").join(name), directory.path().join(name))
-            .expect("there is room");
+        fs::copy(script("entrypoints").join(name), directory.path().join(name)).unwrap();
     }
-    let page =
-        fs::read_to_string(project().join("docs/entrypoint-scripts.md")).expect("it is shipped");
+    let page = fs::read_to_string(project().join("docs/entrypoint-scripts.md")).unwrap();
     let lines = block(&page, "Dockerfile")
         .replace("registry.example.com/tminus-agent:VERSION", "tminus-k6:1");
     let dockerfile =
@@ -367,7 +358,7 @@ fn behaviour_of_pod(namespace: &str, pod: &str) -> Behaviour {
         .find_map(|line| line.strip_prefix("steps: "));
     Behaviour {
         steps: steps.unwrap_or(&log).to_owned(),
-        exit_code: exit_code.parse().expect("it has ended"),
+        exit_code: exit_code.parse().unwrap(),
     }
 }
 
@@ -382,7 +373,7 @@ fn rows_of_local(options: &str, step: &str, code: i32) -> Vec<usize> {
         .arg(script("rows.js"));
     command.env("STEP", format!("echo >>steps; {step}"));
     let output = Process::start(command.env_remove("TMINUS_AGENT")).ends_with(code);
-    let steps = fs::read_to_string(local.directory.path().join("steps")).expect("they have run");
+    let steps = fs::read_to_string(local.directory.path().join("steps")).unwrap();
     assert_eq!(steps.lines().count(), 2, "once in each runner: {output}");
     local.target.rows("main")
 }
@@ -420,7 +411,7 @@ fn two_lines_judge_as_one_does() {
 fn a_job_that_would_give_a_wrong_result_gets_no_load() {
     let reader = Reader::new("mistakes");
     let job = reader.job(2, "");
-    let without_last_run = job.rsplit_once("- name: TMINUS_RUN").expect("it has two").0;
+    let without_last_run = job.rsplit_once("- name: TMINUS_RUN").unwrap().0;
     let without_index = job
         .replace("completionMode: Indexed", "")
         .replace("PerIndex", "");

@@ -47,23 +47,20 @@ impl Pipeline {
             &project(),
             &[],
         );
-        let page = fs::read_to_string(project().join("docs/pipelines.md")).expect("it is shipped");
+        let page = fs::read_to_string(project().join("docs/pipelines.md")).unwrap();
         Self {
             server,
             page: page.replace("-n load-test", &format!("-n {namespace}")),
             kubeconfig: kubeconfig(&format!("{namespace}-pipeline"), "tminus-scheduler"),
-            target: Target::start("10.89.0.1:0", |_| Duration::ZERO).expect("it listens"),
+            target: Target::start("10.89.0.1:0", |_| Duration::ZERO).unwrap(),
         }
     }
 
     /// The first block of code below a heading.
     fn block(&self, heading: &str) -> &str {
-        let (_before, section) = self
-            .page
-            .split_once(&format!("## {heading}\n"))
-            .expect("the page has it");
-        let block = section.split("```").nth(1).expect("it has code");
-        block.split_once('\n').expect("it names its language").1
+        let (_before, section) = self.page.split_once(&format!("## {heading}\n")).unwrap();
+        let block = section.split("```").nth(1).unwrap();
+        block.split_once('\n').unwrap().1
     }
 
     /// `command`: replaces the recipe's `tminus run`.
@@ -75,13 +72,13 @@ impl Pipeline {
         let own = recipe
             .lines()
             .find_map(|line| Some(&line[line.find("tminus run")?..]))
-            .expect("it has one");
+            .unwrap();
         recipe.replace(own, command.unwrap_or(own).trim())
     }
 
     /// Two pods that run this shell line.
     fn manifest(&self, line: &str) -> String {
-        let read = |name| fs::read_to_string(script(name)).expect("it is part of the tests");
+        let read = |name| fs::read_to_string(script(name)).unwrap();
         let scripts = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "scripts"},
             "data": {"rows.js": read("rows.js"), "stress.js": read("limit-at-4-vus.js")}});
         let variables = [
@@ -99,7 +96,7 @@ impl Pipeline {
     }
 
     fn build(&self, line: &str, command: Option<&str>) -> Build {
-        let directory = TempDir::new().expect("there is room");
+        let directory = TempDir::new().unwrap();
         let home = directory.path();
         let checkout = home.join("checkout");
         write(&checkout.join("job.yaml"), &self.manifest(line));
@@ -129,7 +126,7 @@ impl Pipeline {
                 "LD_LIBRARY_PATH",
                 tools.join(format!("usr/lib/{}-linux-gnu", env::consts::ARCH)),
             )
-            .env("PATH", env::join_paths(path).expect("no directory has a colon"))
+            .env("PATH", env::join_paths(path).unwrap())
             .env("TMINUS_LEAD", "2s")
             .env_remove("KUBECONFIG");
         let mut process = Process::start(&mut runner);
@@ -150,7 +147,7 @@ impl Pipeline {
         write(&home.join("checkout/.github/workflows/load.yaml"), &workflow);
         write(&home.join("checkout/upload/action.yml"), STAND_IN_FOR_UPLOAD);
         let mut act = Command::new("act");
-        let secret = fs::read_to_string(self.kubeconfig.path()).expect("it is written");
+        let secret = fs::read_to_string(self.kubeconfig.path()).unwrap();
         act.args(["workflow_dispatch", "-P", "ubuntu-24.04=-self-hosted"])
             .args(["--action-offline-mode", "--no-cache-server"])
             .args(["--container-daemon-socket", "-", "--secret", "OF_PIPELINE"])
@@ -194,13 +191,13 @@ impl Pipeline {
 
 /// Removes a key of a recipe, up to the next one.
 fn without(recipe: &str, key: &str, next_key: &str) -> String {
-    let find = |key| recipe.find(key).expect("the recipe has it");
+    let find = |key| recipe.find(key).unwrap();
     [&recipe[..find(key)], &recipe[find(next_key)..]].concat()
 }
 
 fn write(path: &Path, text: &str) {
-    fs::create_dir_all(path.with_file_name("")).expect("there is room");
-    fs::write(path, text).expect("there is room");
+    fs::create_dir_all(path.with_file_name("")).unwrap();
+    fs::write(path, text).unwrap();
 }
 
 #[test]

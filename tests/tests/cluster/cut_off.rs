@@ -13,7 +13,7 @@ fn start_load(job: &Job, node: &Node) -> (Process, String) {
     let script = script("load.js");
     let target = format!("TARGET={}", job.target.url);
     let pod = spread_over(slice::from_ref(node));
-    let mut words = vec!["run", script.to_str().expect("it is text"), "--pod", &pod];
+    let mut words = vec!["run", script.to_str().unwrap(), "--pod", &pod];
     words.extend(["--runners", "2", "--ntp", "10.89.0.1", "--output", "json"]);
     words.extend(["-e", &target, "-e", "DURATION=until-enough"]);
     let scheduler = job.command(&words);
@@ -33,8 +33,8 @@ fn a_node_that_is_cut_off_for_good_fails_the_run_and_leaves_the_others_result() 
     let output = scheduler.ends_with(78);
 
     let mut loads = job.target.loads();
-    let of_lost = loads.remove(&lost).expect("it has made load").len();
-    let (other, of_other) = loads.iter().next().expect("there are two");
+    let of_lost = loads.remove(&lost).unwrap().len();
+    let (other, of_other) = loads.iter().next().unwrap();
     assert_eq!(job.target.requests(&format!("/teardown/{other}")).len(), 1, "{output}");
     assert!(job.target.requests(&format!("/teardown/{lost}")).is_empty(), "{output}");
     let result = summary(&output);

@@ -21,7 +21,7 @@ fn the_lesson_passes_in_a_cluster() {
     let manifest = "<(sed s/load-test/lesson/ examples/target.yaml) --dry-run=server";
     let create_target = create_target.replace("examples/target.yaml", manifest);
     lesson.start(&create_target).ends_with(0);
-    let target = Target::start("10.89.0.1:0", |_| Duration::ZERO).expect("it listens");
+    let target = Target::start("10.89.0.1:0", |_| Duration::ZERO).unwrap();
     let test = test.replace("http://target", &target.url);
     let output = run(&format!("{test} --ntp 10.89.0.1"));
     assert!(output.contains("2 of 2 runners"), "{output}");

@@ -28,12 +28,12 @@ fn run(options: &[&str]) -> Process {
 
 #[test]
 fn any_manifest_that_runs_k6_runs_unchanged() {
-    let target = Target::start(&format!("{NODE}:0"), |_| Duration::ZERO).expect("it listens");
-    let directory = tempfile::tempdir().expect("there is room");
+    let target = Target::start(&format!("{NODE}:0"), |_| Duration::ZERO).unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let jobs = project().join("tests/jobs");
-    let script = fs::read_to_string(jobs.join("script.yaml")).expect("it is there");
+    let script = fs::read_to_string(jobs.join("script.yaml")).unwrap();
     let file = directory.path().join("script.yaml");
-    fs::write(&file, script.replace("http://target", &target.url)).expect("there is room");
+    fs::write(&file, script.replace("http://target", &target.url)).unwrap();
     let script = file.to_string_lossy();
     // With the number of runners, and options.
     let all: [(&str, usize, &[&str]); 13] = [
@@ -83,12 +83,10 @@ fn any_manifest_that_runs_k6_runs_unchanged() {
 
 #[test]
 fn several_scripts_run_as_one_load_test() {
-    let target = Target::start(&format!("{NODE}:0"), |_| Duration::ZERO).expect("it listens");
+    let target = Target::start(&format!("{NODE}:0"), |_| Duration::ZERO).unwrap();
     kubectl(&["create", "namespace", "mix"]);
     let scripts = ["search.js", "checkout.js"].map(|name| tminus_tests::script("mix").join(name));
-    let scripts = scripts
-        .each_ref()
-        .map(|script| script.to_str().expect("it is text"));
+    let scripts = scripts.each_ref().map(|script| script.to_str().unwrap());
     let variable = format!("TARGET={}", target.url);
     let options = ["-n", "mix", "--runners", "search=1,checkout=2"];
     let run_scripts = [&scripts[..], &["-e", &variable], &options].concat();
@@ -98,7 +96,7 @@ fn several_scripts_run_as_one_load_test() {
     let status = Command::new(program("tminus"))
         .args(["status", "-n", "mix", "--job", "search", "--job", "checkout"])
         .output()
-        .expect("it runs");
+        .unwrap();
     let status = String::from_utf8_lossy(&status.stdout);
     assert!(status.contains("checkout-1-") && status.contains("search-0-"), "{status}");
 
@@ -110,15 +108,13 @@ fn several_scripts_run_as_one_load_test() {
 
     // The same as a manifest with two Jobs.
     let manifest = run(&[&run_scripts[..], &["--dry-run"]].concat()).ends_with(0);
-    let directory = tempfile::tempdir().expect("there is room");
+    let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("mix.yaml");
-    fs::write(&file, manifest).expect("there is room");
+    fs::write(&file, manifest).unwrap();
     let file = file.to_string_lossy();
     let result = summary(&run(&["-f", &file, "-n", "mix"]).ends_with(0));
     assert_eq!(result["tminus"]["subject"], "Jobs checkout, search in mix");
-    let scripts = result["tminus"]["scripts"]
-        .as_array()
-        .expect("there are two");
+    let scripts = result["tminus"]["scripts"].as_array().unwrap();
     for (script, name, started) in [(&scripts[0], "checkout", 2), (&scripts[1], "search", 1)] {
         assert_eq!(script["script"], name);
         assert_eq!(script["started"], started);
@@ -132,12 +128,12 @@ fn several_scripts_run_as_one_load_test() {
 
 #[test]
 fn an_abort_of_one_job_stops_the_others_of_its_run_without_the_scheduler() {
-    let target = Target::start(&format!("{NODE}:0"), |_| Duration::ZERO).expect("it listens");
+    let target = Target::start(&format!("{NODE}:0"), |_| Duration::ZERO).unwrap();
     kubectl(&["create", "namespace", "abort-mix"]);
-    let directory = tempfile::tempdir().expect("there is room");
+    let directory = tempfile::tempdir().unwrap();
     let [one, other] = ["one.js", "other.js"].map(|name| {
         let file = directory.path().join(name);
-        fs::copy(tminus_tests::script("load.js"), &file).expect("there is room");
+        fs::copy(tminus_tests::script("load.js"), &file).unwrap();
         file.to_string_lossy().into_owned()
     });
     let variable = format!("TARGET={}", target.url);
@@ -165,14 +161,14 @@ fn an_abort_of_one_job_stops_the_others_of_its_run_without_the_scheduler() {
 #[test]
 fn a_script_warms_up_in_its_own_pods_and_skips_its_beginning() {
     let latency = |path: &str| Duration::from_secs(if path.ends_with("/slow") { 2 } else { 0 });
-    let target = Target::start(&format!("{NODE}:0"), latency).expect("it listens");
+    let target = Target::start(&format!("{NODE}:0"), latency).unwrap();
     create_strict_namespace("warm");
     let script = project().join("tests/scripts/cold-target.js");
     let options = format!(
         "--runners 2 -n warm -e TARGET={} -e COLD_ITERATIONS=4 --warm-up 25%,3s --skip-first 2s",
         target.url
     );
-    let mut words = vec![script.to_str().expect("it has a plain name")];
+    let mut words = vec![script.to_str().unwrap()];
     words.extend(options.split(' '));
     words.extend(["--pod", "metadata: {labels: {team: shop}}"]);
     let output = run(&words).ends_with(0);
@@ -256,12 +252,11 @@ fn create_strict_namespace(name: &str) {
 
 #[test]
 fn a_script_needs_no_manifest_and_runs_where_policies_are_strict() {
-    let target = Target::start(&format!("{NODE}:0"), |_| Duration::ZERO).expect("it listens");
-    let directory = tempfile::tempdir().expect("there is room");
+    let target = Target::start(&format!("{NODE}:0"), |_| Duration::ZERO).unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let write = |name: &str, content: &str| {
-        fs::create_dir_all(directory.path().join(name).parent().expect("it has one"))
-            .expect("there is room");
-        fs::write(directory.path().join(name), content).expect("there is room");
+        fs::create_dir_all(directory.path().join(name).parent().unwrap()).unwrap();
+        fs::write(directory.path().join(name), content).unwrap();
     };
     write("lib/shop.js", "export { default } from 'k6/http';");
     write("users.json", r#"["ann", "ben"]"#);

@@ -13,8 +13,8 @@ use tminus_tests::{Job, Process, Target, program, project, script, until};
 const NODE: &str = "10.89.0.1";
 
 fn file(content: &Value) -> NamedTempFile {
-    let mut file = NamedTempFile::new().expect("there is room");
-    write!(file, "{content}").expect("there is room");
+    let mut file = NamedTempFile::new().unwrap();
+    write!(file, "{content}").unwrap();
     file
 }
 
@@ -25,8 +25,8 @@ fn set_up(namespace: &str, options: &[&str]) {
         .args(["setup", "-n", namespace])
         .args(options)
         .output();
-    let manifest = String::from_utf8(setup.expect("it runs").stdout).expect("it is JSON");
-    let manifest = serde_json::from_str(&manifest).expect("it is JSON");
+    let manifest = String::from_utf8(setup.unwrap().stdout).unwrap();
+    let manifest = serde_json::from_str(&manifest).unwrap();
     kubectl(&["apply", "-f", &file(&manifest).path().to_string_lossy()]);
 }
 
@@ -87,16 +87,16 @@ fn the_account_of_the_pipeline_is_out_of_reach_and_older_ones_go_on_working() {
     });
     let pod = file(&pod);
     let create = ["-n", "new-pipeline", "create", "-f", &pod.path().to_string_lossy()];
-    let refused = try_kubectl(&create).expect_err("it can use the account");
+    let refused = try_kubectl(&create).unwrap_err();
     assert!(refused.contains("exceeded quota"), "{refused}");
 
     let of_0_4 = project().join("tests/released/0.4.0/setup.yaml");
-    let of_0_4 = fs::read_to_string(of_0_4).expect("it is there");
-    let mut manifest = NamedTempFile::new().expect("there is room");
+    let of_0_4 = fs::read_to_string(of_0_4).unwrap();
+    let mut manifest = NamedTempFile::new().unwrap();
     let of_0_4 = of_0_4
         .replace("load-test", "old")
         .replace(": restricted", ": baseline");
-    write!(manifest, "{of_0_4}").expect("there is room");
+    write!(manifest, "{of_0_4}").unwrap();
     kubectl(&["apply", "-f", &manifest.path().to_string_lossy()]);
     let pipeline = kubeconfig("old", "tminus-scheduler");
     let pipeline = format!("--kubeconfig={}", pipeline.path().display());
@@ -133,7 +133,7 @@ fn load_tests_run_within_the_limits_of_their_namespace() {
     }
 
     let target = Target::start(&format!("{NODE}:0"), |_| std::time::Duration::ZERO);
-    let target = target.expect("it listens");
+    let target = target.unwrap();
     let variable = format!("TARGET={}", target.url);
     let run = |runners: &str| {
         let mut command = Command::new(program("tminus"));
@@ -165,7 +165,7 @@ fn only_k6_gets_a_token_and_nothing_secret_stays() {
     let script = format!("--from-file=load.js={}", script("load.js").display());
     in_namespace(&["create", "configmap", "script", &script]);
     let target = Target::start(&format!("{NODE}:0"), |_| std::time::Duration::ZERO);
-    let target = target.expect("it listens");
+    let target = target.unwrap();
     let k6 = json!({
         "name": "k6", "image": "grafana/k6:2.2.0", "args": ["run", "/scripts/load.js"],
         "env": [{"name": "TARGET", "value": target.url}],
@@ -185,10 +185,9 @@ fn only_k6_gets_a_token_and_nothing_secret_stays() {
     command.arg("-f").arg(job.path());
     Process::start(&mut command).ends_with(0);
 
-    let pods: Value =
-        serde_json::from_str(&in_namespace(&["get", "pods", "-o", "json"])).expect("it is JSON");
-    for pod in pods["items"].as_array().expect("it is a list") {
-        for container in pod["spec"]["containers"].as_array().expect("it is a list") {
+    let pods: Value = serde_json::from_str(&in_namespace(&["get", "pods", "-o", "json"])).unwrap();
+    for pod in pods["items"].as_array().unwrap() {
+        for container in pod["spec"]["containers"].as_array().unwrap() {
             let has_token = container["volumeMounts"]
                 .to_string()
                 .contains("serviceaccount");
@@ -199,7 +198,7 @@ fn only_k6_gets_a_token_and_nothing_secret_stays() {
     assert!(leases.contains("-setup-0") && !leases.contains("tminus/setup"), "{leases}");
     let role: Value =
         serde_json::from_str(&in_namespace(&["get", "role", "tminus-agent", "-o", "json"]))
-            .expect("it is JSON");
+            .unwrap();
     assert_eq!(role["rules"], rules);
     kubectl(&["delete", "namespace", namespace, "--wait=false"]);
 }

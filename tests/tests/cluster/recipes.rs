@@ -60,15 +60,15 @@ pub fn steps(page: &str) -> Vec<String> {
 /// Runs lines in a shell, as a pipeline does.
 pub fn run(lines: &str, directory: &Path, variables: &[(&str, &str)]) {
     let scheduler = program("tminus");
-    let programs = scheduler.parent().expect("it is in a directory").display();
-    let search_path = std::env::var("PATH").expect("it is set");
+    let programs = scheduler.parent().unwrap().display();
+    let search_path = std::env::var("PATH").unwrap();
     let output = Command::new("bash")
         .args(["-euc", lines])
         .current_dir(directory)
         .env("PATH", format!("{programs}:{search_path}"))
         .envs(variables.iter().copied())
         .output()
-        .expect("there is a bash");
+        .unwrap();
     let said = String::from_utf8_lossy(&output.stderr);
     assert!(
         output.status.success(),
@@ -89,11 +89,11 @@ fn assert_nightly_job_succeeds() {
 
 #[test]
 fn the_recipes_work_as_they_stand() {
-    let page = fs::read_to_string(project().join("docs/pipelines.md")).expect("it is shipped");
-    let directory = TempDir::new().expect("there is room");
+    let page = fs::read_to_string(project().join("docs/pipelines.md")).unwrap();
+    let directory = TempDir::new().unwrap();
     let directory = directory.path();
-    let target = Target::start("10.89.0.1:0", |_| Duration::ZERO).expect("it listens");
-    let job = fs::read_to_string(project().join("examples/job.yaml")).expect("it is shipped");
+    let target = Target::start("10.89.0.1:0", |_| Duration::ZERO).unwrap();
+    let job = fs::read_to_string(project().join("examples/job.yaml")).unwrap();
     // The cloud's time servers are no business of a test.
     let job = job
         .replace("http://target", &target.url)
@@ -101,13 +101,13 @@ fn the_recipes_work_as_they_stand() {
         .replace("{name: load-test}", "{name: k6-job}")
         .replace("env: [", "env: [{name: TMINUS_NTP, value: 10.89.0.1}, ")
         .replace("duration: '30s'", "duration: '2s'");
-    fs::write(directory.join("job.yaml"), job).expect("there is room");
+    fs::write(directory.join("job.yaml"), job).unwrap();
     let script = format!(
         "import http from 'k6/http'; open('users.csv'); export default () => {{ http.get('{}/nightly'); }}",
         target.url
     );
-    fs::write(directory.join("script.js"), script).expect("there is room");
-    fs::write(directory.join("users.csv"), "user,password").expect("there is room");
+    fs::write(directory.join("script.js"), script).unwrap();
+    fs::write(directory.join("users.csv"), "user,password").unwrap();
 
     let lines = console_lines(&page)
         .replace("registry.example.com/tminus-scheduler:VERSION", "tminus-scheduler:1")
@@ -122,7 +122,7 @@ fn the_recipes_work_as_they_stand() {
     assert_eq!(steps.len(), 12, "{steps:#?}");
     let path = |name: &str| directory.join(name).to_string_lossy().into_owned();
     let (kubeconfig, job_summary) = (path("pipeline.kubeconfig"), path("job-summary.md"));
-    let content = fs::read_to_string(&kubeconfig).expect("the first lines have written it");
+    let content = fs::read_to_string(&kubeconfig).unwrap();
     let webhook = format!("{}/chat", target.url);
     let teams_webhook = format!("{}/teams", target.url);
     let variables = [
@@ -143,7 +143,7 @@ fn the_recipes_work_as_they_stand() {
     for path in ["/projects/7/merge_requests/8/notes", "/chat", "/teams"] {
         assert_eq!(target.requests(path).len(), 1, "{path}");
     }
-    let summary = fs::read_to_string(&job_summary).expect("a step has written it");
+    let summary = fs::read_to_string(&job_summary).unwrap();
     assert!(as_with_enough_cpu(&summary).starts_with("### ✓ Job load-test"), "{summary}");
     assert!(directory.join("history/history.html").exists());
     let of_pipeline = format!("{NAMESPACE}-pipeline");

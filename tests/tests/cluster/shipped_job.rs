@@ -24,7 +24,7 @@ fn all_stages_start_at_once_in_each_pod_and_nothing_outlives_the_job() {
     // The first requests are those of the warm-up.
     let seen = job.target.spread().as_secs_f64() * 1e3;
     let stages = output.lines().filter(|line| line.starts_with('{'));
-    let stages = stages.map(|line| serde_json::from_str(line).expect("it is JSON"));
+    let stages = stages.map(|line| serde_json::from_str(line).unwrap());
     let stages: Vec<Value> = stages.collect();
     let names: Vec<_> = stages
         .iter()
@@ -65,7 +65,7 @@ fn share_in_bursts_without_index(attempt: u32) -> f64 {
         .with("completionMode: Indexed", "")
         .with("backoffLimitPerIndex:", "backoffLimit:");
     let script = fs::read_to_string(project().join("tests/scripts/arrivals.js"));
-    let patch = json!({"data": {"script.js": script.expect("it is there")}}).to_string();
+    let patch = json!({"data": {"script.js": script.unwrap()}}).to_string();
     kubectl(&[
         "-n",
         &job.name,
@@ -103,15 +103,15 @@ fn the_job_of_0_1_runs_again() {
 #[test]
 fn a_plain_job_is_run_by_one_command() {
     let job = Job::new("run", 1);
-    let directory = tempfile::tempdir().expect("there is room");
+    let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("job.yaml");
-    let example = fs::read_to_string(project().join("examples/job.yaml")).expect("it is shipped");
+    let example = fs::read_to_string(project().join("examples/job.yaml")).unwrap();
     let example = example
         .replace("http://target", &job.target.url)
         .replace("env: [", "env: [{name: TMINUS_NTP, value: 10.89.0.1}, ")
         .replace("vus: 10,", "vus: 3,")
         .replace("duration: '30s'", "iterations: 9");
-    fs::write(&file, example).expect("there is room");
+    fs::write(&file, example).unwrap();
     let run = |options: &[&str]| {
         let file = file.to_string_lossy();
         job.command(&[&["run", "--output", "json", "-f", &file], options].concat())
@@ -131,7 +131,7 @@ fn a_plain_job_is_run_by_one_command() {
 #[test]
 fn the_scripts_own_report_comes_back_from_the_cluster() {
     let job = Job::new("report", 1);
-    let results = tempfile::tempdir().expect("there is room");
+    let results = tempfile::tempdir().unwrap();
     let script = project().join("tests/scripts/handle_summary/report.js");
     let options = ["--runners", "3", "--ntp", "10.89.0.1", "--setup", "once"];
     let (script, directory) = (script.to_string_lossy(), results.path().to_string_lossy());
@@ -140,9 +140,9 @@ fn the_scripts_own_report_comes_back_from_the_cluster() {
     let output = job.command(&[&run[..], &options].concat()).ends_with(99);
     assert!(output.contains("18 iterations of all"), "{output}");
     let files = results.path().join("main/handleSummary");
-    assert_eq!(fs::read(files.join("bytes.bin")).expect("it is there"), [255, 255, 0]);
-    let data = fs::read(files.join("data.json")).expect("it is there");
-    let data: Value = serde_json::from_slice(&data).expect("it is JSON");
+    assert_eq!(fs::read(files.join("bytes.bin")).unwrap(), [255, 255, 0]);
+    let data = fs::read(files.join("data.json")).unwrap();
+    let data: Value = serde_json::from_slice(&data).unwrap();
     assert_eq!(data["metrics"]["orders"]["values"]["count"], 36);
     assert_eq!(data["setup_data"]["user"], "a");
 }
@@ -276,7 +276,7 @@ fn job_until_enough(name: &str) -> Job {
 
 /// The node's processes are those of this machine.
 fn kill_container(pod: &str) {
-    let processes = fs::read_dir("/proc").expect("Linux has it").flatten();
+    let processes = fs::read_dir("/proc").unwrap().flatten();
     let agent = processes.filter_map(|process| {
         let read = |file: &str| fs::read(process.path().join(file)).unwrap_or_default();
         let (line, variables) = (read("cmdline"), read("environ"));
@@ -285,8 +285,8 @@ fn kill_container(pod: &str) {
         is_ours.then(|| process.file_name().to_str()?.parse().ok())?
     });
     // It has a child of the same name, which ends k6 with it.
-    let agent = Pid::from_raw(agent.min().expect("it runs"));
-    kill(agent, Signal::SIGKILL).expect("it runs");
+    let agent = Pid::from_raw(agent.min().unwrap());
+    kill(agent, Signal::SIGKILL).unwrap();
 }
 
 #[test]
@@ -425,7 +425,7 @@ fn a_job_runs_when_its_queue_lets_it_even_if_the_login_has_ended_by_then() {
 fn a_deleted_job_leaves_the_figures_up_to_then() {
     let job = Job::new("deleted-job", 60).without_warm_up();
     job.create();
-    let directory = tempfile::tempdir().expect("there is room");
+    let directory = tempfile::tempdir().unwrap();
     let results = directory.path().to_string_lossy();
     let mut scheduler = job.scheduler(&["start", "--wait", "--results", &results]);
     let page = || fs::read_to_string(directory.path().join("main/report.html")).unwrap_or_default();

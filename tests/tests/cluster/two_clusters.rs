@@ -13,7 +13,7 @@ const BOTH: [&str; 2] = ["eu", "us"];
 #[test]
 fn two_clusters_make_one_load_with_one_result() {
     let clusters = Clusters::new("both");
-    let results = tempfile::tempdir().expect("there is room");
+    let results = tempfile::tempdir().unwrap();
     let directory = results.path().to_string_lossy();
     let history = results.path().join("history");
     let history_directory = history.to_string_lossy();
@@ -30,13 +30,13 @@ fn two_clusters_make_one_load_with_one_result() {
 
     let read = |name: &str| {
         let file = results.path().join("main").join(name);
-        fs::read_to_string(file).expect("it is there")
+        fs::read_to_string(file).unwrap()
     };
     let json = summary(&read("summary.json").replace('\n', ""));
     let mut requests = 0;
     for (row, cluster) in json["tminus"]["clusters"]
         .as_array()
-        .expect("there are two")
+        .unwrap()
         .iter()
         .zip(BOTH)
     {
@@ -44,13 +44,13 @@ fn two_clusters_make_one_load_with_one_result() {
         assert_eq!(row["cluster"], cluster);
         assert_eq!(row["started"], loads.len());
         assert!(loads.iter().all(|load| !load.is_empty()), "{loads:?}");
-        requests += row["requests"].as_u64().expect("it is a number");
+        requests += row["requests"].as_u64().unwrap();
         for text in [&output, &read("summary.md"), &read("report.html")] {
             assert!(text.contains(cluster), "{cluster}: {text}");
         }
     }
     assert_eq!(json["metrics"]["http_reqs"]["count"], requests);
-    let page = fs::read_to_string(history.join("history.html")).expect("it is there");
+    let page = fs::read_to_string(history.join("history.html")).unwrap();
     assert!(page.contains("of eu, us"), "{page}");
 
     let status = clusters.command(&["status", "--job", "load"]).ends_with(0);
@@ -82,22 +82,18 @@ fn the_parts_of_a_load_and_the_scripts_own_report_are_those_of_all_clusters() {
 fn several_scripts_run_in_several_clusters() {
     let clusters = Clusters::new("mix");
     let scripts = ["search.js", "checkout.js"].map(|name| tminus_tests::script("mix").join(name));
-    let scripts = scripts
-        .each_ref()
-        .map(|script| script.to_str().expect("it is text"));
+    let scripts = scripts.each_ref().map(|script| script.to_str().unwrap());
     let target = format!("TARGET=http://{TARGET}");
     let options = ["--runners", "eu=1,us=1", "-e", &target, "--output", "json"];
     let run = [&["run"], &scripts[..], &options[..]].concat();
     let result = summary(&clusters.command(&run).ends_with(0));
-    let subject = result["tminus"]["subject"]
-        .as_str()
-        .expect("the test has a name");
+    let subject = result["tminus"]["subject"].as_str().unwrap();
     assert!(
         subject.starts_with("Jobs checkout, search in ") && subject.ends_with(" of eu, us"),
         "{subject}"
     );
     for (kind, names) in [("scripts", ["checkout", "search"]), ("clusters", BOTH)] {
-        let groups = result["tminus"][kind].as_array().expect("there are two");
+        let groups = result["tminus"][kind].as_array().unwrap();
         for (group, name) in groups.iter().zip(names) {
             assert_eq!(group[kind.trim_end_matches('s')], name);
             assert_eq!(group["started"], 2, "{group}");
@@ -168,7 +164,7 @@ fn create_runners(clusters: &Clusters, setup: &str) -> &'static str {
         let messages = format!("tminus-{}", uid(&cluster));
         clusters.kubectl(cluster, &["delete", "configmap", &messages, "--ignore-not-found"]);
     }
-    BOTH.into_iter().min_by_key(uid).expect("there are two")
+    BOTH.into_iter().min_by_key(uid).unwrap()
 }
 
 #[test]
@@ -215,7 +211,7 @@ fn clusters_whose_clocks_contradict_each_other_do_not_start() {
     let clusters = Clusters::new("clocks");
     // The server at this address is a minute ahead in the other cluster.
     let servers = "10.89.0.1:124";
-    start_liar(servers, 0).expect("it listens");
+    start_liar(servers, 0).unwrap();
     let output = clusters.run("load.js", &["--ntp", servers]).ends_with(75);
     assert!(output.contains(" in eu, ") && output.contains(" in us): "), "{output}");
 }

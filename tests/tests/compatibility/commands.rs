@@ -224,7 +224,7 @@ fn run_command_line(
     directory: &TempDir,
     kubeconfig: &NamedTempFile,
 ) -> Output {
-    let manifest = File::open(directory.path().join("job.yaml")).expect("each directory has one");
+    let manifest = File::open(directory.path().join("job.yaml")).unwrap();
     let mut command = Command::new(program.program("tminus-scheduler"));
     command
         .args(words(line))
@@ -243,9 +243,9 @@ fn run_command_line(
 
 /// A new directory with all files that the command lines name. `job.yaml` is the example manifest of `version`.
 fn directory_with_examples(version: Version) -> TempDir {
-    let directory = tempfile::tempdir().expect("there is room");
+    let directory = tempfile::tempdir().unwrap();
     for name in ["examples", "good"] {
-        fs::create_dir(directory.path().join(name)).expect("there is room");
+        fs::create_dir(directory.path().join(name)).unwrap();
     }
     let manifest = version.files().join("job.yaml");
     let summary = version.files().join("summary.json");
@@ -261,15 +261,15 @@ fn directory_with_examples(version: Version) -> TempDir {
         ("good/1.json", &summary),
         ("good/2.json", &summary),
     ] {
-        fs::copy(content, directory.path().join(name)).expect("the project has this file");
+        fs::copy(content, directory.path().join(name)).unwrap();
     }
     directory
 }
 
 /// Starts a server that forbids everything, as long as the tests run. Returns a kubeconfig whose cluster it is.
 fn start_forbidding_server() -> NamedTempFile {
-    let listener = TcpListener::bind("127.0.0.1:0").expect("a port is free");
-    let address = listener.local_addr().expect("it listens");
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = listener.local_addr().unwrap();
     thread::spawn(move || {
         for connection in listener.incoming().flatten() {
             thread::spawn(move || forbid_requests(connection));
@@ -283,8 +283,8 @@ fn start_forbidding_server() -> NamedTempFile {
         "users": [{"name": "test", "user": {}}],
         "contexts": [{"name": "test", "context": {"cluster": "test", "user": "test"}}],
     });
-    let kubeconfig = NamedTempFile::new().expect("there is room");
-    fs::write(&kubeconfig, config.to_string()).expect("there is room");
+    let kubeconfig = NamedTempFile::new().unwrap();
+    fs::write(&kubeconfig, config.to_string()).unwrap();
     kubeconfig
 }
 

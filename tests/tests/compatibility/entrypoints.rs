@@ -12,19 +12,16 @@ use crate::{tested_releases, words};
 /// Starts a script as a pod of `run -f --agent none` does. Its test has twelve rows, and needs `enough` of them.
 fn start_container(run: &Run, agent: Version, code: &str, enough: &str) -> Process {
     let directory = run.directory.path();
-    symlink(k6(), directory.join("k6")).expect("there is room");
-    symlink(agent.program("tminus-agent"), directory.join("tminus-agent")).expect("there is room");
-    fs::copy(script("rows.js"), directory.join("rows.js")).expect("there is room");
-    fs::write(directory.join("run.sh"), code).expect("there is room");
-    fs::write(directory.join("inner.sh"), "tminus-agent -- k6 run rows.js").expect("there is room");
+    symlink(k6(), directory.join("k6")).unwrap();
+    symlink(agent.program("tminus-agent"), directory.join("tminus-agent")).unwrap();
+    fs::copy(script("rows.js"), directory.join("rows.js")).unwrap();
+    fs::write(directory.join("run.sh"), code).unwrap();
+    fs::write(directory.join("inner.sh"), "tminus-agent -- k6 run rows.js").unwrap();
     let mut shell = run.join(Command::new("sh"));
     shell
         .arg(project().join("scheduler/kubernetes/src/job_objects/start_agent.sh"))
         .args(["sh", "run.sh"])
-        .env(
-            "PATH",
-            format!("{}:{}", directory.display(), env::var("PATH").expect("it is set")),
-        )
+        .env("PATH", format!("{}:{}", directory.display(), env::var("PATH").unwrap()))
         .envs([
             ("TMINUS_RUNNER", "a"),
             ("TMINUS_NTP", "none"),

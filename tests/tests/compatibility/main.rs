@@ -129,7 +129,7 @@ fn options_of_0_1_are_accepted() {
     let output = run.agent("a", &words(&options)).ends_with(124);
     assert!(output.contains("ignored since 0.2: --name, --node"), "{output}");
     assert!(output.contains(r#""level":"INFO""#), "{output}");
-    let end = fs::read_to_string(termination_log).expect("the agent has written it");
+    let end = fs::read_to_string(termination_log).unwrap();
     assert!(end.contains("--max-run"), "{end}");
 
     let output = scheduler.ends_with(124);

@@ -24,7 +24,7 @@ fn is_left_out(version: Version, what: &str) -> bool {
     if version.is_tested() {
         return false;
     }
-    let number = version.number().expect("it is released");
+    let number = version.number().unwrap();
     // The test harness would hide `eprintln!`.
     let _ = writeln!(io::stderr(), "not tested, because RELEASES lacks {number}: {what}");
     true
@@ -39,7 +39,7 @@ fn an_agent_that_cannot_interleave_starts_at_the_start_time() {
         run.agent = version.program("tminus-agent");
         let _old = run.agent_with(&script("arrivals.js"), "b", &[]);
         let output = scheduler.ends_with(0);
-        let number = version.number().expect("it is released");
+        let number = version.number().unwrap();
         let note = format!("b: tminus-agent {number} cannot interleave arrivals");
         assert_eq!(output.matches(&note).count(), 1, "{output}");
         let runners = &summary(&output)["tminus"]["runners"];
@@ -157,7 +157,7 @@ fn an_agent_that_does_not_know_the_warm_up_is_named() {
         let options = "--runners 2 --warm-up 50%,1s --agent";
         let mut command = local.command(&[&script("three-requests.js")], options);
         let output = Process::start(command.arg(version.program("tminus-agent"))).ends_with(0);
-        let number = version.number().expect("it is released");
+        let number = version.number().unwrap();
         let note = format!("tminus-agent {number} does not know --warm-up");
         assert_eq!(output.matches(&note).count(), 1, "{output}");
     }

@@ -53,7 +53,7 @@ struct ReleasedOption {
 
 impl ReleasedOption {
     fn long_name(&self) -> &str {
-        self.names.last().expect("each option has a long name")
+        self.names.last().unwrap()
     }
 }
 

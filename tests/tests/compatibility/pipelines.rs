@@ -93,14 +93,14 @@ fn pipelines_of_0_9_work_with_either_program_upgraded_first() {
 }
 
 fn bake(image: &str, agent: Version) {
-    let directory = TempDir::new().expect("there is room");
+    let directory = TempDir::new().unwrap();
     let mut strip = Command::new("strip");
     strip
         .arg(agent.program("tminus-agent"))
         .arg("-o")
         .arg(directory.path().join("tminus-agent"));
     Process::start(&mut strip).ends_with(0);
-    fs::copy(script("rows.js"), directory.path().join("rows.js")).expect("there is room");
+    fs::copy(script("rows.js"), directory.path().join("rows.js")).unwrap();
     let dockerfile = "FROM tminus-k6:1\nCOPY tminus-agent /usr/local/bin/\nCOPY rows.js /tests/\n";
     build_image(image, dockerfile, directory.path());
 }
@@ -109,10 +109,10 @@ impl Pipeline {
     fn check(&self, namespace: &str, scheduler: Version, image: &str) {
         let mut setup = Command::new(program("tminus"));
         setup.args(["setup", "--pod-security", "baseline", "-n", namespace]);
-        apply(&String::from_utf8_lossy(&setup.output().expect("it was built").stdout));
+        apply(&String::from_utf8_lossy(&setup.output().unwrap().stdout));
         let pipeline_namespace = format!("{namespace}-pipeline");
         let kubeconfig = kubeconfig(&pipeline_namespace, "tminus-scheduler");
-        let target = Target::start(&format!("{NODE}:0"), |_| Duration::ZERO).expect("it listens");
+        let target = Target::start(&format!("{NODE}:0"), |_| Duration::ZERO).unwrap();
         for name in self.jobs {
             apply(&self.job(name, namespace, image, &target).to_string());
         }
@@ -158,7 +158,7 @@ fn environment(variables: &str) -> Vec<Value> {
     let mut env =
         vec![json!({"name": "TMINUS_RUN", "valueFrom": {"fieldRef": {"fieldPath": uid}}})];
     for variable in words(&format!("K6_NO_USAGE_REPORT=true {variables}")) {
-        let (name, value) = variable.split_once('=').expect("it has a value");
+        let (name, value) = variable.split_once('=').unwrap();
         env.push(json!({"name": name, "value": value}));
     }
     env

@@ -39,8 +39,8 @@ fn today_writes_the_same_result_for_a_released_run() {
 }
 
 fn read_summary(results: &Path) -> Value {
-    let summary = fs::read(results.join("summary.json")).expect("the scheduler has written it");
-    serde_json::from_slice(&summary).expect("it is JSON")
+    let summary = fs::read(results.join("summary.json")).unwrap();
+    serde_json::from_slice(&summary).unwrap()
 }
 
 /// Checks that today's JSON has all keys of the released one, any of which a pipeline may read.
@@ -63,8 +63,7 @@ fn assert_has_keys_of(released: &Value, today: &Value, path: &str) {
 
 /// The class and the name of each test in `junit.xml`, by which pipelines follow a test from run to run.
 fn junit_names(results: &Path) -> Vec<(String, String)> {
-    let junit =
-        fs::read_to_string(results.join("junit.xml")).expect("the scheduler has written it");
+    let junit = fs::read_to_string(results.join("junit.xml")).unwrap();
     let mut names = Vec::new();
     for test in junit.split("<testcase").skip(1) {
         names.push((xml_attribute(test, "classname"), xml_attribute(test, "name")));
@@ -74,10 +73,8 @@ fn junit_names(results: &Path) -> Vec<(String, String)> {
 
 /// The value of the first attribute with this name in a text.
 fn xml_attribute(text: &str, name: &str) -> String {
-    let (_, rest) = text
-        .split_once(&format!(" {name}=\""))
-        .expect("each test has this attribute");
-    let (value, _) = rest.split_once('"').expect("the value has an end");
+    let (_, rest) = text.split_once(&format!(" {name}=\"")).unwrap();
+    let (value, _) = rest.split_once('"').unwrap();
     value.to_owned()
 }
 
@@ -85,7 +82,7 @@ fn xml_attribute(text: &str, name: &str) -> String {
 fn today_compares_a_run_with_released_results() {
     // In the released results, requests took 15 ms at most, so this run is slower.
     let latency = |_: &str| Duration::from_millis(100);
-    let target = Target::start("127.0.0.1:0", latency).expect("it listens");
+    let target = Target::start("127.0.0.1:0", latency).unwrap();
     let run = Run { target, ..Run::default() };
     let ended = EndedRun::new(run, Today, [Today, Today], "early");
     for version in RELEASED {

@@ -73,7 +73,7 @@ fn assert_one_result(scheduler: Version, agents: [Version; 2]) {
     assert_eq!(*iterations, ended.requests("load"), "{versions}: {summary}");
 
     let page = fs::read_to_string(ended.results.join("report.html"));
-    let page = page.expect("the scheduler has written the page");
+    let page = page.unwrap();
     let mut is_any_expected = false;
     for (runner, agent) in ["a", "b"].into_iter().zip(agents) {
         let is_expected = scheduler.has_figures_over_time() && agent.has_figures_over_time();

@@ -181,9 +181,7 @@ impl Round {
         let said = self.output.lines().chain(output.lines());
         let said = said.filter_map(|line| line.strip_prefix(STARTS_AT)?.split(' ').next());
         let all = said.map(str::to_owned).chain(self.place.start_time());
-        let starts: BTreeSet<DateTime<Utc>> = all
-            .map(|start| start.parse().expect("it is a time"))
-            .collect();
+        let starts: BTreeSet<DateTime<Utc>> = all.map(|start| start.parse().unwrap()).collect();
         assert!(starts.len() <= 1, "several start times: {starts:?}");
 
         let loads = self.place.target().loads();
@@ -221,14 +219,11 @@ impl Round {
             return vec![self.scheduler.id()];
         }
         let mark = self.place.mark();
-        let ours = fs::read_dir("/proc")
-            .expect("Linux has it")
-            .flatten()
-            .filter(|process| {
-                let read = |file| fs::read(process.path().join(file)).unwrap_or_default();
-                read("comm").trim_ascii_end() == program.as_bytes()
-                    && String::from_utf8_lossy(&read("environ")).contains(&mark)
-            });
+        let ours = fs::read_dir("/proc").unwrap().flatten().filter(|process| {
+            let read = |file| fs::read(process.path().join(file)).unwrap_or_default();
+            read("comm").trim_ascii_end() == program.as_bytes()
+                && String::from_utf8_lossy(&read("environ")).contains(&mark)
+        });
         ours.filter_map(|it| Some(Pid::from_raw(it.file_name().to_str()?.parse().ok()?)))
             .collect()
     }
@@ -255,7 +250,7 @@ impl Round {
         };
         let children = fs::read_to_string(format!("/proc/{agent}/task/{agent}/children"));
         for child in children.unwrap_or_default().split_whitespace() {
-            let child = Pid::from_raw(child.parse().expect("it is a number"));
+            let child = Pid::from_raw(child.parse().unwrap());
             // A child that is not k6 yet may still have to ask for the signal that ends it with its agent.
             if fs::read(format!("/proc/{child}/comm")).is_ok_and(|name| name == b"k6\n") {
                 let _ = kill(child, Signal::SIGSTOP);

@@ -60,8 +60,8 @@ fn run_round(seed: u64) {
     let mut loads = Vec::new();
     for line in output.lines() {
         if let Some(after) = line.strip_prefix(STARTS_AT) {
-            let start = after.split(' ').next().expect("a time follows");
-            starts.insert(start.parse::<DateTime<Utc>>().expect("it is a time"));
+            let start = after.split(' ').next().unwrap();
+            starts.insert(start.parse::<DateTime<Utc>>().unwrap());
         }
     }
     for cluster in ["eu", "us"] {
@@ -69,8 +69,8 @@ fn run_round(seed: u64) {
             ["get", "configmaps", "-o", "jsonpath={range .items[*]}{.data.main}{'\\n'}{end}"];
         for plan in clusters.kubectl(cluster, &plans).lines() {
             if let Ok(plan) = serde_json::from_str::<Value>(plan) {
-                let start = plan["startAt"].as_str().expect("it has one");
-                starts.insert(start.parse().expect("it is a time"));
+                let start = plan["startAt"].as_str().unwrap();
+                starts.insert(start.parse().unwrap());
             }
         }
         loads.extend(clusters.loads(cluster));

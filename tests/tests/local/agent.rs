@@ -12,9 +12,9 @@ use tminus_tests::{Process, Run, k6, program, script, until, write_program};
 #[test]
 fn it_takes_the_place_of_k6() {
     // A k6 of another name, as K6=./my-k6 may name one, can only run tests.
-    let directory = tempfile::tempdir().expect("there is room");
+    let directory = tempfile::tempdir().unwrap();
     let link = directory.path().join("k6");
-    symlink(k6(), &link).expect("it is ours");
+    symlink(k6(), &link).unwrap();
     let load = script("load.js");
     let (k6, load) = (&*link.to_string_lossy(), &*load.to_string_lossy());
     for (words, code, says) in [
@@ -125,7 +125,7 @@ fn it_ends_though_its_result_cannot_be_written() {
     run.wait_for("a", "running");
     // All at once, as the scheduler must not see an empty directory.
     let directory = run.directory.path();
-    fs::rename(directory.join("r/reports"), directory.join("gone")).expect("it is there");
+    fs::rename(directory.join("r/reports"), directory.join("gone")).unwrap();
     // The scheduler cannot go on, and aborts the run.
     let output = agent.ends_with(76);
     assert!(output.contains("the last report could not be written"), "{output}");
@@ -192,7 +192,7 @@ fn what_k6_has_started_ends_with_a_killed_agent() {
     // It writes its samples to a pipe there.
     let directory = run.directory.path().display().to_string();
     let is_there = || {
-        let processes = fs::read_dir("/proc").expect("Linux has it").flatten();
+        let processes = fs::read_dir("/proc").unwrap().flatten();
         let lines =
             processes.map(|process| fs::read(process.path().join("cmdline")).unwrap_or_default());
         let mut lines = lines.map(|line| String::from_utf8_lossy(&line).into_owned());

@@ -46,8 +46,8 @@ fn a_script_takes_along_what_it_reads_and_nothing_that_it_mentions() {
 #[test]
 fn a_dry_run_says_what_the_runners_will_lack() {
     let with_k6 = directory_with_k6();
-    let directory = tempfile::tempdir().expect("there is room");
-    fs::write(directory.path().join("prices.js"), "").expect("there is room");
+    let directory = tempfile::tempdir().unwrap();
+    fs::write(directory.path().join("prices.js"), "").unwrap();
     let reads_orders = "import './prices.js'; __ENV.ORDERS";
     for (code, options, says, does_not_say) in [
         (reads_orders, "-v", "\n  prices.js\n", "not be able to load"),
@@ -86,9 +86,8 @@ fn a_dry_run_says_what_the_runners_will_lack() {
         ("", "-- --tag pod=$(HOSTNAME)", "name: HOSTNAME", "$$(HOSTNAME)"),
     ] {
         let script = format!("{code}; export default () => {{}}");
-        fs::write(directory.path().join("main.js"), script).expect("there is room");
-        fs::write(directory.path().join("k6.json"), r#"{"out": ["csv=a.csv"]}"#)
-            .expect("there is room");
+        fs::write(directory.path().join("main.js"), script).unwrap();
+        fs::write(directory.path().join("k6.json"), r#"{"out": ["csv=a.csv"]}"#).unwrap();
         let mut command = Command::new(program("tminus"));
         command
             .args(["run", "main.js", "--dry-run"])
@@ -106,10 +105,10 @@ fn a_dry_run_says_what_the_runners_will_lack() {
 
 #[test]
 fn a_dry_run_says_that_its_size_limit_is_its_own() {
-    let directory = tempfile::tempdir().expect("there is room");
+    let directory = tempfile::tempdir().unwrap();
     let code = "open('words.txt'); export default () => {}";
-    fs::write(directory.path().join("main.js"), code).expect("there is room");
-    fs::write(directory.path().join("words.txt"), "word ".repeat(300_000)).expect("there is room");
+    fs::write(directory.path().join("main.js"), code).unwrap();
+    fs::write(directory.path().join("words.txt"), "word ".repeat(300_000)).unwrap();
     let server = ApiServer::start(Trouble::None, None);
     let mut command = scheduler("main.js", directory.path(), None, &server);
     let output = Process::start(&mut command).ends_with(69);
@@ -122,10 +121,10 @@ fn a_dry_run_says_that_its_size_limit_is_its_own() {
 #[test]
 fn the_example_with_test_data_takes_its_file_along() {
     let with_k6 = directory_with_k6();
-    let directory = tempfile::tempdir().expect("there is room");
+    let directory = tempfile::tempdir().unwrap();
     for (example, name) in [("login.js", "main.js"), ("users.csv", "users.csv")] {
         let example = project().join("examples").join(example);
-        fs::copy(example, directory.path().join(name)).expect("there is room");
+        fs::copy(example, directory.path().join(name)).unwrap();
     }
     for directory_on_path in [Some(&with_k6), None] {
         let server = ApiServer::start(Trouble::None, None);
@@ -138,14 +137,14 @@ fn the_example_with_test_data_takes_its_file_along() {
 #[test]
 fn what_grants_access_stays_here_and_other_files_from_outside_are_named() {
     let with_k6 = directory_with_k6();
-    let directory = tempfile::tempdir().expect("there is room");
+    let directory = tempfile::tempdir().unwrap();
     let repository = directory.path().join("repository");
-    fs::create_dir_all(repository.join(".git")).expect("there is room");
-    fs::write(directory.path().join("users.csv"), "ann").expect("there is room");
-    fs::write(repository.join("credentials.json"), "{}").expect("there is room");
-    fs::write(repository.join(".env"), "PASSWORD=a").expect("there is room");
-    fs::write(directory.path().join("login.json"), r#"{"token": "a"}"#).expect("there is room");
-    symlink("../users.csv", repository.join("link.csv")).expect("there is room");
+    fs::create_dir_all(repository.join(".git")).unwrap();
+    fs::write(directory.path().join("users.csv"), "ann").unwrap();
+    fs::write(repository.join("credentials.json"), "{}").unwrap();
+    fs::write(repository.join(".env"), "PASSWORD=a").unwrap();
+    fs::write(directory.path().join("login.json"), r#"{"token": "a"}"#).unwrap();
+    symlink("../users.csv", repository.join("link.csv")).unwrap();
     let (with, without) = (Some(&with_k6), None);
     for (path, directory_on_path, code, says) in [
         ("../users.csv", with, 69, "uses files from outside"),
@@ -166,10 +165,10 @@ fn what_grants_access_stays_here_and_other_files_from_outside_are_named() {
         ("/tmp/KUBECONFIG", without, 69, "created the Job main"),
     ] {
         let server = ApiServer::start(Trouble::None, None);
-        let kubeconfig = server.kubeconfig.path().file_name().expect("it has one");
+        let kubeconfig = server.kubeconfig.path().file_name().unwrap();
         let path = path.replace("KUBECONFIG", &kubeconfig.to_string_lossy());
         let script = format!("open('{path}'); export default () => {{}}");
-        fs::write(repository.join("main.js"), script).expect("there is room");
+        fs::write(repository.join("main.js"), script).unwrap();
         let mut command = scheduler("main.js", &repository, directory_on_path, &server);
         command
             .env("GOOGLE_APPLICATION_CREDENTIALS", repository.join("credentials.json"))
@@ -183,11 +182,11 @@ fn what_grants_access_stays_here_and_other_files_from_outside_are_named() {
 #[test]
 fn a_file_with_secrets_comes_along_if_the_user_names_it() {
     let with_k6 = directory_with_k6();
-    let directory = tempfile::tempdir().expect("there is room");
+    let directory = tempfile::tempdir().unwrap();
     let code = "open('./.env'); export default () => {}";
-    fs::write(directory.path().join("main.js"), code).expect("there is room");
-    fs::write(directory.path().join(".env"), "PASSWORD=a").expect("there is room");
-    fs::write(directory.path().join("secrets.env"), "token=a").expect("there is room");
+    fs::write(directory.path().join("main.js"), code).unwrap();
+    fs::write(directory.path().join(".env"), "PASSWORD=a").unwrap();
+    fs::write(directory.path().join("secrets.env"), "token=a").unwrap();
 
     let server = ApiServer::start(Trouble::None, None);
     let mut command = scheduler("main.js", directory.path(), Some(&with_k6), &server);
@@ -199,15 +198,15 @@ fn a_file_with_secrets_comes_along_if_the_user_names_it() {
 #[test]
 fn extensions_from_the_internet_are_named_and_can_be_forbidden() {
     let with_k6 = directory_with_k6();
-    let directory = tempfile::tempdir().expect("there is room");
+    let directory = tempfile::tempdir().unwrap();
     let code = "import 'k6/x/faker'; export default () => {}";
-    fs::write(directory.path().join("main.js"), code).expect("there is room");
+    fs::write(directory.path().join("main.js"), code).unwrap();
     for (options, is_forbidden) in [(&[][..], false), (&["--no-extensions"], true)] {
         let server = ApiServer::start(Trouble::None, None);
         let mut command = scheduler("main.js", directory.path(), Some(&with_k6), &server);
         let output = Process::start(command.args(options)).ends_with(69);
         assert_eq!(output.contains("k6/x/faker"), !is_forbidden, "{output}");
-        let job = server.job().expect("it was created").to_string();
+        let job = server.job().unwrap().to_string();
         let variable = r#"{"name":"K6_AUTO_EXTENSION_RESOLUTION","value":"false"}"#;
         assert_eq!(job.contains(variable), is_forbidden, "{job}");
     }
@@ -215,7 +214,7 @@ fn extensions_from_the_internet_are_named_and_can_be_forbidden() {
 
 #[test]
 fn k6_reports_its_use_only_if_the_manifest_says_so() {
-    let directory = tempfile::tempdir().expect("there is room");
+    let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("job.yaml");
     for (variables, value) in
         [("[]", "true"), ("[{name: K6_NO_USAGE_REPORT, value: 'false'}]", "false")]
@@ -224,7 +223,7 @@ fn k6_reports_its_use_only_if_the_manifest_says_so() {
             "{{apiVersion: batch/v1, kind: Job, metadata: {{name: a}}, spec: {{template: {{spec: \
              {{containers: [{{name: k6, image: k6, args: [run, a.js], env: {variables}}}]}}}}}}}}"
         );
-        fs::write(&file, manifest).expect("there is room");
+        fs::write(&file, manifest).unwrap();
         let server = ApiServer::start(Trouble::None, None);
         let mut command = Command::new(program("tminus"));
         command
@@ -232,13 +231,13 @@ fn k6_reports_its_use_only_if_the_manifest_says_so() {
             .arg(&file)
             .env("KUBECONFIG", server.kubeconfig.path());
         let output = Process::start(&mut command).ends_with(69);
-        let job = server.job().expect("it was created");
+        let job = server.job().unwrap();
         let variables = &job["spec"]["template"]["spec"]["containers"][0]["env"];
-        let variables = variables.as_array().expect("it has some");
+        let variables = variables.as_array().unwrap();
         let mut values = variables
             .iter()
             .filter(|it| it["name"] == "K6_NO_USAGE_REPORT");
-        assert_eq!(values.next().expect("it is set")["value"], value, "{output}");
+        assert_eq!(values.next().unwrap()["value"], value, "{output}");
         assert!(values.next().is_none());
     }
 }
@@ -246,13 +245,13 @@ fn k6_reports_its_use_only_if_the_manifest_says_so() {
 /// Otherwise, a script could send away what it reads here.
 #[test]
 fn a_script_has_no_network_where_the_job_is_created() {
-    let proxy = TcpListener::bind("127.0.0.1:0").expect("there is a port");
-    proxy.set_nonblocking(true).expect("it is open");
-    let address = proxy.local_addr().expect("it has one");
-    let directory = tempfile::tempdir().expect("there is room");
+    let proxy = TcpListener::bind("127.0.0.1:0").unwrap();
+    proxy.set_nonblocking(true).unwrap();
+    let address = proxy.local_addr().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let code = "import 'https://module.invalid/a.js'; open('./users.csv'); export default () => {}";
-    fs::write(directory.path().join("main.js"), code).expect("there is room");
-    fs::write(directory.path().join("users.csv"), "ann").expect("there is room");
+    fs::write(directory.path().join("main.js"), code).unwrap();
+    fs::write(directory.path().join("users.csv"), "ann").unwrap();
 
     let server = ApiServer::start(Trouble::None, None);
     let with_k6 = directory_with_k6();
@@ -285,8 +284,8 @@ fn an_api_server_that_is_busy_or_loses_an_answer_is_asked_again() {
 
 /// A directory that has k6 under its usual name, for the PATH. The tests may run a k6 with another name.
 fn directory_with_k6() -> TempDir {
-    let directory = tempfile::tempdir().expect("there is room");
-    symlink(k6(), directory.path().join("k6")).expect("there is room");
+    let directory = tempfile::tempdir().unwrap();
+    symlink(k6(), directory.path().join("k6")).unwrap();
     directory
 }
 
@@ -350,17 +349,17 @@ fn names_in_package(server: &ApiServer) -> Vec<String> {
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .spawn()
-        .expect("every system has them");
-    let mut archive = list.stdin.take().expect("it is piped");
+        .unwrap();
+    let mut archive = list.stdin.take().unwrap();
     for map in server.config_maps() {
-        let name = map["metadata"]["name"].as_str().expect("it has one");
-        let part = map["binaryData"][name].as_str().expect("it has one");
-        archive.write_all(part.as_bytes()).expect("it is read");
+        let name = map["metadata"]["name"].as_str().unwrap();
+        let part = map["binaryData"][name].as_str().unwrap();
+        archive.write_all(part.as_bytes()).unwrap();
     }
     // Only then, `base64` sees the end of its input.
     drop(archive);
 
-    let list = list.wait_with_output().expect("it runs");
+    let list = list.wait_with_output().unwrap();
     let mut names: Vec<String> = String::from_utf8_lossy(&list.stdout)
         .lines()
         .map(str::to_owned)

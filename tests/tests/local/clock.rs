@@ -11,7 +11,7 @@ fn a_majority_of_the_servers_is_believed() {
     let good = Chronyd::start("local stratum 1");
     let also_good = Chronyd::start("local stratum 1");
     let unsure = Chronyd::start("");
-    let liar = start_liar("127.0.0.1:0", 300).expect("it listens");
+    let liar = start_liar("127.0.0.1:0", 300).unwrap();
     let nobody = "127.0.0.1:1".to_owned();
     for (servers, is_fit) in [
         (vec![&good.address], true),
@@ -25,7 +25,7 @@ fn a_majority_of_the_servers_is_believed() {
         let mut command = Command::new(program("tminus-agent"));
         command.args(["clock", "--output", "json", "--ntp", &servers.join(",")]);
         let output = Process::start(&mut command).ends_with(if is_fit { 0 } else { 71 });
-        let clock: Value = serde_json::from_str(&output).expect("it is JSON");
+        let clock: Value = serde_json::from_str(&output).unwrap();
         assert_eq!(clock["fit"], is_fit, "{output}");
         let error = clock["errorSeconds"].as_f64();
         assert_eq!(error.is_some_and(|error| error < 0.05), is_fit, "{output}");

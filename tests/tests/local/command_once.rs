@@ -75,7 +75,7 @@ fn project() -> Local {
         ("endless.js", ENDLESS),
         ("Makefile", MAKEFILE),
     ] {
-        fs::write(local.directory.path().join(name), content).expect("there is room");
+        fs::write(local.directory.path().join(name), content).unwrap();
     }
     local
 }
@@ -99,9 +99,8 @@ fn json(local: &Local, file: &str) -> Value {
 fn files(local: &Local) -> BTreeSet<String> {
     let mut names = BTreeSet::new();
     for directory in [".", "build"] {
-        for file in fs::read_dir(local.directory.path().join(directory)).expect("it is there") {
-            names
-                .insert(format!("{directory}/{}", file.expect("it is ours").file_name().display()));
+        for file in fs::read_dir(local.directory.path().join(directory)).unwrap() {
+            names.insert(format!("{directory}/{}", file.unwrap().file_name().display()));
         }
     }
     names.retain(|name| name != "./out" && !name.contains(".runner-"));
@@ -188,7 +187,7 @@ fn no_command_reads_the_summary_of_an_earlier_run(mode: Mode) {
         ": $TMINUS_INDEX; k6 run --summary-export=report.txt orders.js",
     ] {
         let local = project();
-        fs::write(local.directory.path().join("report.txt"), "yesterday").expect("there is room");
+        fs::write(local.directory.path().join("report.txt"), "yesterday").unwrap();
         let line = format!("{k6}; ! grep yesterday report.txt");
         let output = Process::start(&mut shell(&local, &mode.with("--runners 2 LIMIT=13"), &line))
             .ends_with(0);
@@ -295,7 +294,7 @@ fn a_command_hides_neither_a_warning_nor_a_failed_gate() {
     for (line, code, colour, says, local, mut run) in runs {
         let output = run.ends_with(code);
         let summary = json(&local, "out/summary.json");
-        let verdict = summary["tminus"]["verdict"].as_str().expect("it is a text");
+        let verdict = summary["tminus"]["verdict"].as_str().unwrap();
         assert!(verdict.contains(says), "{line}: {verdict}");
         assert!(output.trim_end().ends_with(verdict), "{output}");
         let page = read(&local, "out/report.html")
@@ -345,8 +344,7 @@ fn the_name_of_a_test_has_no_values_from_the_command(mode: Mode) {
         (&["sh", "load.sh"], "load.sh"),
     ] {
         let local = project();
-        fs::write(local.directory.path().join("load.sh"), "k6 run orders.js")
-            .expect("there is room");
+        fs::write(local.directory.path().join("load.sh"), "k6 run orders.js").unwrap();
         Process::start(local.command(&[], &mode.with("")).arg("--").args(command)).ends_with(0);
         assert_eq!(json(&local, "out/summary.json")["tminus"]["subject"], name, "{command:?}");
     }
@@ -363,8 +361,7 @@ fn no_command_passes_baseline_fail_without_a_comparison() {
         "k6 run no-numbers.js; k6 run no-numbers.js",
     ))
     .ends_with(0);
-    fs::write(local.directory.path().join("empty.json"), r#"{"metrics": {}}"#)
-        .expect("there is room");
+    fs::write(local.directory.path().join("empty.json"), r#"{"metrics": {}}"#).unwrap();
     for (baselines, code, says) in [
         ("old/test-1/summary.json old/test-2/summary.json", 0, "passed: 2 tests"),
         ("old/test-1/summary.json", 0, "this test is new"),
@@ -418,7 +415,7 @@ fn a_script_has_the_name_of_its_file_and_matches_an_old_result_with_that_of_its_
     assert_eq!(old["tminus"]["tested"]["scripts"][0], "größe %41.js");
     old["tminus"]["tested"]["scripts"][0] = "gr%C3%B6%C3%9Fe%20%2541.js".into();
     old["tminus"]["version"].take();
-    fs::write(local.directory.path().join("old.json"), old.to_string()).expect("there is room");
+    fs::write(local.directory.path().join("old.json"), old.to_string()).unwrap();
     run("--baseline old.json --baseline-fail 100000000%");
     assert!(json(&local, "out/summary.json")["tminus"]["change"].is_string());
 }
@@ -446,7 +443,7 @@ fn a_test_counts_only_if_it_got_past_its_setup(mode: Mode) {
             let script = format!(
                 "import exec from 'k6/execution'; import {{ sleep }} from 'k6'; export {function}; {load}"
             );
-            fs::write(local.directory.path().join("a.js"), script).expect("there is room");
+            fs::write(local.directory.path().join("a.js"), script).unwrap();
             let options = mode.with(&format!("--runners {runners} --tests 1"));
             let output =
                 Process::start(&mut shell(&local, &options, "k6 run a.js || true")).ends_with(code);
@@ -467,7 +464,7 @@ fn a_signal_stops_the_test_once_and_ends_the_command(mode: Mode) {
         let mut run = Process::start(command.process_group(0));
         until("the load", || (!local.target.is_idle()).then_some(()));
         if is_for_group {
-            killpg(run.id(), signal).expect("it is ours");
+            killpg(run.id(), signal).unwrap();
         } else {
             run.signal(signal);
         }

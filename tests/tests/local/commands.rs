@@ -93,8 +93,8 @@ struct Shop {
 
 impl Shop {
     fn new() -> Self {
-        let parent = TempDir::new().expect("there is room");
-        let target = Target::start("127.0.0.1:0", |_| Duration::ZERO).expect("it listens");
+        let parent = TempDir::new().unwrap();
+        let target = Target::start("127.0.0.1:0", |_| Duration::ZERO).unwrap();
         let shop = Self { parent, target };
         for (file, content) in [
             ("a.js", SCRIPT.replace("LIB", "./lib").as_str()),
@@ -112,8 +112,8 @@ impl Shop {
         for program in ["k6", "bin/my-k6", "tools/linux/amd64/v1/bin/k6", "../path/k6"] {
             shop.write(program, "");
             let path = shop.directory().join(program);
-            fs::remove_file(&path).expect("it is ours");
-            symlink(k6(), &path).expect("there is room");
+            fs::remove_file(&path).unwrap();
+            symlink(k6(), &path).unwrap();
         }
         shop
     }
@@ -124,15 +124,15 @@ impl Shop {
 
     fn write(&self, file: &str, content: &str) {
         let path = self.directory().join(file);
-        fs::create_dir_all(path.parent().expect("it has one")).expect("there is room");
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
         write_program(&path, content);
     }
 
     /// Runs a line in a shell. `local` is the value of `$LOCAL` in it.
     fn run(&self, line: &str, local: &str) -> Process {
         let scheduler = program("tminus");
-        let programs = [&self.parent.path().join("path"), scheduler.parent().expect("it has one")];
-        let mut path = env::join_paths(programs).expect("there is no colon in them");
+        let programs = [&self.parent.path().join("path"), scheduler.parent().unwrap()];
+        let mut path = env::join_paths(programs).unwrap();
         path.push(":");
         path.push(env::var_os("PATH").unwrap_or_default());
         let mut shell = Command::new("sh");
@@ -184,7 +184,7 @@ fn compare_all(commands: &[(&str, &str)], runners: usize) {
                 threads.push(scope.spawn(move || compare(line, file, runners)));
             }
             for thread in threads {
-                differences.extend(thread.join().expect("it does not panic"));
+                differences.extend(thread.join().unwrap());
             }
         });
     }
@@ -214,7 +214,7 @@ fn compare(line: &str, file: &str, runners: usize) -> Vec<String> {
         for runner in 1..=runners {
             let mut our_file = PathBuf::from(file);
             if runners > 1 {
-                let extension = our_file.extension().expect("it has one").to_owned();
+                let extension = our_file.extension().unwrap().to_owned();
                 our_file.set_extension(format!("runner-{runner}"));
                 our_file.add_extension(extension);
             }
@@ -322,7 +322,7 @@ fn a_single_runner_on_a_terminal_shows_colours_and_progress_as_plain_k6_does() {
     for shown in ["script: \x1b[36ma.js\x1b[0m", progress, "p(90)=", "passed"] {
         assert!(output.contains(shown), "{shown:?} is missing in {output}");
     }
-    let log = fs::read_to_string(shop.directory().join("out/runner-1.log")).expect("it is written");
+    let log = fs::read_to_string(shop.directory().join("out/runner-1.log")).unwrap();
     assert!(log.contains("script: a.js\n") && log.contains("p(90)="), "{log}");
     assert!(!log.contains('\x1b') && !log.contains("interrupted iterations"), "{log}");
 }
@@ -343,8 +343,8 @@ fn a_directory_that_cannot_be_written_is_refused_before_the_load() {
     for case in &LOCKED {
         let shop = Shop::new();
         let directory = shop.directory().join(case.directory);
-        fs::create_dir_all(&directory).expect("there is room");
-        fs::set_permissions(&directory, Permissions::from_mode(case.mode)).expect("it is ours");
+        fs::create_dir_all(&directory).unwrap();
+        fs::set_permissions(&directory, Permissions::from_mode(case.mode)).unwrap();
         let LockedCase { options, out, .. } = case;
         let line = format!("$LOCAL {options} -- k6 run --out csv={out} a.js");
         let run = shop.run(&line, "tminus local --runners 2 --lead 1s");
@@ -353,7 +353,7 @@ fn a_directory_that_cannot_be_written_is_refused_before_the_load() {
     for (case, directory, shop, mut run) in started {
         let output = run.ends_with(case.code);
         // Without this, nobody but root could remove it.
-        fs::set_permissions(&directory, Permissions::from_mode(0o755)).expect("it is ours");
+        fs::set_permissions(&directory, Permissions::from_mode(0o755)).unwrap();
         assert!(output.contains(case.says), "{}: {output}", case.directory);
         assert_eq!(shop.target.is_idle(), case.code != 0, "{output}");
         if !case.written.is_empty() {
@@ -378,8 +378,8 @@ fn a_directory_can_be_used_again() {
     shop.run("$LOCAL k6 run --out csv=out.csv a.js", local)
         .ends_with(0);
     let file = |name: &str| shop.directory().join(name);
-    fs::rename(file("out.runner-1.csv"), file("before.csv")).expect("it is there");
-    fs::remove_file(file("out.runner-2.csv")).expect("it is there");
+    fs::rename(file("out.runner-1.csv"), file("before.csv")).unwrap();
+    fs::remove_file(file("out.runner-2.csv")).unwrap();
 
     shop.run("$LOCAL k6 run --out csv=out.csv -i 2 a.js", local)
         .ends_with(0);
@@ -387,24 +387,24 @@ fn a_directory_can_be_used_again() {
     assert_eq!(requests_in(&file("out.runner-1.csv")), 2);
     assert_eq!(requests_in(&file("out.runner-2.csv")), 2);
 
-    fs::remove_file(file("out.runner-1.csv")).expect("it is there");
+    fs::remove_file(file("out.runner-1.csv")).unwrap();
     shop.run("$LOCAL k6 run a.js", local).ends_with(0);
     assert!(!file("out.runner-1.csv").exists(), "this run has not written it");
 }
 
 #[test]
 fn the_agent_of_the_working_directory_is_only_taken_if_it_is_named() {
-    let directory = TempDir::new().expect("there is room");
+    let directory = TempDir::new().unwrap();
     let file = |name: &str| directory.path().join(name);
-    fs::create_dir_all(file("bin")).expect("there is room");
-    fs::create_dir_all(file("alone")).expect("there is room");
+    fs::create_dir_all(file("bin")).unwrap();
+    fs::create_dir_all(file("alone")).unwrap();
     // No agent is beside this one.
     let (scheduler, alone) = (program("tminus"), file("alone/tminus"));
     if fs::hard_link(&scheduler, &alone).is_err() {
-        fs::copy(&scheduler, &alone).expect("there is room");
+        fs::copy(&scheduler, &alone).unwrap();
     }
     for agent in ["tminus-agent", "bin/tminus-agent"] {
-        symlink("/bin/false", file(agent)).expect("there is room");
+        symlink("/bin/false", file(agent)).unwrap();
     }
     let absolute = file("bin").to_string_lossy().into_owned();
     for (path, options, code) in [

@@ -18,18 +18,18 @@ fn compare(directory: &Path, arguments: &str, code: i32) -> String {
 }
 
 fn read(directory: &Path, file: &str) -> String {
-    fs::read_to_string(directory.join(file)).expect("it is there")
+    fs::read_to_string(directory.join(file)).unwrap()
 }
 
 fn result(directory: &Path, results: &str) -> Value {
     let text = read(directory, &format!("{results}/summary.json"));
-    serde_json::from_str::<Value>(&text).expect("it is JSON")["tminus"].take()
+    serde_json::from_str::<Value>(&text).unwrap()["tminus"].take()
 }
 
 fn write(directory: &Path, file: &str, content: &str) {
     let path = directory.join(file);
-    fs::create_dir_all(path.parent().expect("it is in the directory")).expect("there is room");
-    fs::write(path, content).expect("there is room");
+    fs::create_dir_all(path.parent().unwrap()).unwrap();
+    fs::write(path, content).unwrap();
 }
 
 /// A failed stress test with this latency at its second step, in which so many of 1000 requests failed.
@@ -51,7 +51,7 @@ fn stress_test(p95: u32, failed: u32) -> String {
 
 #[test]
 fn a_gain_is_shown_in_each_format_and_its_loss_fails_the_gate() {
-    let folder = TempDir::new().expect("there is room");
+    let folder = TempDir::new().unwrap();
     let directory = folder.path();
     write(directory, "old/main/summary.json", &stress_test(2180, 118));
     write(directory, "new/summary.json", &stress_test(215, 4));
@@ -76,14 +76,14 @@ fn a_gain_is_shown_in_each_format_and_its_loss_fails_the_gate() {
     for refused in ["old missing --results both", "old new --baseline-fail ten --results both"] {
         compare(directory, "old new --results both", 0);
         compare(directory, refused, 64);
-        let mut files = fs::read_dir(directory.join("both")).expect("it is there");
+        let mut files = fs::read_dir(directory.join("both")).unwrap();
         assert!(files.next().is_none(), "{refused}");
     }
 }
 
 #[test]
 fn two_searches_are_compared_by_the_load_that_held() {
-    let folder = TempDir::new().expect("there is room");
+    let folder = TempDir::new().unwrap();
     let directory = folder.path();
     for (name, holds) in
         [("small", Some(30)), ("similar", Some(32)), ("large", Some(45)), ("dead", None)]
@@ -117,7 +117,7 @@ fn two_searches_are_compared_by_the_load_that_held() {
 
 #[test]
 fn a_mistake_is_named_and_changes_no_run() {
-    let folder = TempDir::new().expect("there is room");
+    let folder = TempDir::new().unwrap();
     let directory = folder.path();
     let runs = ["a/summary.json", "b/main/summary.json", "c/summary.json", "d/main/summary.json"];
     for file in runs {
@@ -153,10 +153,10 @@ fn a_mistake_is_named_and_changes_no_run() {
 fn each_release_can_be_on_either_side() {
     let released = project().join("tests/released");
     let mut releases = Vec::new();
-    for entry in fs::read_dir(&released).expect("it is there") {
-        let name = entry.expect("it is there").file_name();
+    for entry in fs::read_dir(&released).unwrap() {
+        let name = entry.unwrap().file_name();
         if released.join(&name).join("summary.json").exists() {
-            releases.push(name.into_string().expect("it is a version"));
+            releases.push(name.into_string().unwrap());
         }
     }
     assert!(releases.iter().any(|release| release == "0.9.0"), "{releases:?}");
@@ -196,7 +196,7 @@ fn it_finds_what_baseline_found_beside_a_file_that_is_left_out() {
 
 #[test]
 fn the_deciding_fact_and_each_reason_to_leave_runs_out_are_said_once() {
-    let folder = TempDir::new().expect("there is room");
+    let folder = TempDir::new().unwrap();
     let directory = folder.path();
     write(directory, "old/good.json", &stress_test(215, 4));
     for name in ["a", "b", "c"] {

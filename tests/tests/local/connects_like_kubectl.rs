@@ -37,7 +37,7 @@ struct ApiServer {
 
 impl ApiServer {
     fn start() -> Self {
-        let directory = TempDir::new().expect("there is room");
+        let directory = TempDir::new().unwrap();
         let mut shell = Command::new("sh");
         shell
             .args(["-ec", CREATE_CERTIFICATES])
@@ -70,7 +70,7 @@ impl ApiServer {
             "users": [{"name": "a", "user": {"client-certificate": certificate, "client-key": key}}],
         });
         let path = self.directory.path().join("kubeconfig");
-        fs::write(&path, kubeconfig.to_string()).expect("there is room");
+        fs::write(&path, kubeconfig.to_string()).unwrap();
         let mut command = Command::new(program("tminus"));
         command
             .args(["status", "--job", "load"])
@@ -82,11 +82,11 @@ impl ApiServer {
 /// The server answers with the file that has the request's path.
 fn write_response(directory: &Path) {
     let jobs = directory.join("apis/batch/v1/namespaces/default/jobs");
-    fs::create_dir_all(&jobs).expect("there is room");
+    fs::create_dir_all(&jobs).unwrap();
     let status = json!({"kind": "Status", "status": "Failure", "code": 400, "message": GREETING});
     let body = status.to_string();
     let response = format!("HTTP/1.0 400 No\r\ncontent-length: {}\r\n\r\n{body}", body.len());
-    fs::write(jobs.join("load"), response).expect("there is room");
+    fs::write(jobs.join("load"), response).unwrap();
 }
 
 /// Even a command that gets through has no access, because the server answers it with an error.
@@ -110,7 +110,7 @@ fn a_client_certificate_of_any_version_logs_in() {
 
 #[test]
 fn a_credential_plugin_can_ask_and_complain() {
-    let directory = TempDir::new().expect("there is room");
+    let directory = TempDir::new().unwrap();
     let line = "echo enter the code >&2; until [ -e entered ]; do sleep 0.1; done; echo a-token; echo session over >&2; exit 255";
     let plugin = json!({"apiVersion": "client.authentication.k8s.io/v1", "command": "sh", "args": ["-c", line]});
     let kubeconfig = json!({
@@ -119,7 +119,7 @@ fn a_credential_plugin_can_ask_and_complain() {
         "clusters": [{"name": "a", "cluster": {"server": "https://127.0.0.1:0"}}],
         "users": [{"name": "a", "user": {"exec": plugin}}],
     });
-    fs::write(directory.path().join("kubeconfig"), kubeconfig.to_string()).expect("there is room");
+    fs::write(directory.path().join("kubeconfig"), kubeconfig.to_string()).unwrap();
     let mut command = Command::new(program("tminus"));
     command
         .args(["status", "--job", "load"])
@@ -127,7 +127,7 @@ fn a_credential_plugin_can_ask_and_complain() {
         .current_dir(&directory);
     let mut tminus = Process::start(&mut command);
     until("the prompt", || tminus.output().contains("enter the code").then_some(()));
-    fs::write(directory.path().join("entered"), "").expect("there is room");
+    fs::write(directory.path().join("entered"), "").unwrap();
     let output = tminus.ends_with(69);
     assert!(output.contains("session over") && !output.contains("a-token"), "{output}");
 }

@@ -36,8 +36,8 @@ struct Run {
 
 impl Run {
     fn start(options: &[&str], variables: &[(&str, &str)]) -> Self {
-        let target = Target::start("127.0.0.1:0", |_| Duration::ZERO).expect("it listens");
-        let directory = tempfile::tempdir().expect("there is room");
+        let target = Target::start("127.0.0.1:0", |_| Duration::ZERO).unwrap();
+        let directory = tempfile::tempdir().unwrap();
         let mut command = Command::new(program("tminus"));
         command.args(["local", "--runners", "2", "--output", "json"]);
         command.args(["--on-lost", "abort", "--on-failure", "abort", "--dir"]);
@@ -74,7 +74,7 @@ impl Run {
     /// All agents and k6 of this run: its directory stands in their command lines.
     fn processes(&self) -> HashMap<String, Pid> {
         let directory = self.directory.path().to_string_lossy();
-        let processes = fs::read_dir("/proc").expect("Linux has it").flatten();
+        let processes = fs::read_dir("/proc").unwrap().flatten();
         let ours = processes.filter_map(|process| {
             let id = process.file_name().to_str()?.parse().ok()?;
             let line = fs::read(process.path().join("cmdline")).ok()?;
@@ -98,7 +98,7 @@ impl Run {
     fn happens(&self, event: Event) {
         let signal = |process: &str, signal| {
             let id = until(process, || self.processes().get(process).copied());
-            kill(id, signal).expect("it runs");
+            kill(id, signal).unwrap();
         };
         match event {
             AgentTerminated => signal("tminus-agent runner-1", Signal::SIGTERM),
@@ -114,7 +114,7 @@ impl Run {
 
 fn k6_of_first_runner() -> String {
     let k6 = k6();
-    let program = k6.file_name().expect("it is a file").to_string_lossy();
+    let program = k6.file_name().unwrap().to_string_lossy();
     format!("{program} runner-1")
 }
 

@@ -49,10 +49,8 @@ fn start_test(run: &Run, mode: Mode) -> Process {
 }
 
 fn files(container: &Container) -> BTreeSet<OsString> {
-    let entries = fs::read_dir(&container.0).expect("it is there");
-    entries
-        .map(|entry| entry.expect("it is ours").file_name())
-        .collect()
+    let entries = fs::read_dir(&container.0).unwrap();
+    entries.map(|entry| entry.unwrap().file_name()).collect()
 }
 
 fn some_scripts_behave_as_with_plain_k6(mode: Mode) {
@@ -142,8 +140,7 @@ fn trying_out_a_script_runs_nothing_that_follows_its_k6(mode: Mode) {
         assert_eq!(output.contains("runs several times"), logins > 1, "{output}");
         for (container, mut process) in runners {
             process.ends_with(99);
-            let done =
-                fs::read_to_string(container.0.path().join("done")).expect("it has logged in");
+            let done = fs::read_to_string(container.0.path().join("done")).unwrap();
             assert_eq!(done, "login\n".repeat(logins), "{first_line}");
         }
     }

@@ -12,7 +12,7 @@ use tminus_tests::{Local, k6, number};
 fn write_script(directory: &Path, options: &Value) -> PathBuf {
     let path = directory.join("load.js");
     let code = format!("export const options = {options}; export default function () {{}}");
-    fs::write(&path, code).expect("there is room");
+    fs::write(&path, code).unwrap();
     path
 }
 
@@ -40,10 +40,10 @@ fn the_duration_and_the_vus_are_those_that_k6_plans() {
         json!({"vus": 3, "duration": "1h30m"}),
         json!({"vus": 2, "stages": [{"duration": "5s", "target": 7}]}),
     ];
-    for scenario in scenarios().as_object().expect("it has names").values() {
+    for scenario in scenarios().as_object().unwrap().values() {
         all_options.push(json!({"scenarios": {"only": scenario}}));
     }
-    let directory = tempfile::tempdir().expect("there is room");
+    let directory = tempfile::tempdir().unwrap();
     for options in all_options {
         let script = write_script(directory.path(), &options);
         let inspect = |flags: &[&str]| -> Value {
@@ -52,7 +52,7 @@ fn the_duration_and_the_vus_are_those_that_k6_plans() {
                 .args(flags)
                 .arg(&script)
                 .output();
-            serde_json::from_slice(&output.expect("k6 runs").stdout).expect("it is JSON")
+            serde_json::from_slice(&output.unwrap().stdout).unwrap()
         };
         let load = ScriptLoad::from_options(&inspect(&[]));
         let of_k6 = inspect(&["--execution-requirements"]);
@@ -69,19 +69,14 @@ fn the_planned_iterations_are_those_that_k6_starts() {
     let mut scenarios = scenarios();
     // These would only keep the CPUs busy.
     for looping in ["constant", "ramp"] {
-        scenarios
-            .as_object_mut()
-            .expect("it has names")
-            .remove(looping);
+        scenarios.as_object_mut().unwrap().remove(looping);
     }
     for (options, copies) in [("--runners 2", 2.0), ("--runners 3 --split", 1.0)] {
         let local = Local::default();
         let script = write_script(local.directory.path(), &json!({"scenarios": scenarios}));
         let options = format!("{options} --late-tolerance 1m --output json");
         let summary = summary(&local.start(&[&script], &options).ends_with(0));
-        let rows = summary["tminus"]["scenarios"]
-            .as_array()
-            .expect("it is a list");
+        let rows = summary["tminus"]["scenarios"].as_array().unwrap();
         assert_eq!(rows.len(), 4);
         // The rate has 3.75 iterations, and the ramp 5.75.
         for (row, (name, planned)) in

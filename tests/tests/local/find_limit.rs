@@ -26,8 +26,8 @@ impl Search {
     }
 
     fn start_script(name: &str, variables: &[(&str, &str)], target: Limited, percent: u32) -> Self {
-        let directory = TempDir::new().expect("there is room");
-        let url = target.start("127.0.0.1:0").expect("it listens");
+        let directory = TempDir::new().unwrap();
+        let url = target.start("127.0.0.1:0").unwrap();
         let mut command = Command::new(program("tminus"));
         command
             .args(["local", "--runners", "2", "--output", "json"])
@@ -109,10 +109,7 @@ fn a_search_reports_the_loads_that_arrived_and_notices_requests_without_an_answe
     let found = &result["tminus"]["limit"];
     assert!(found["answer"].to_string().contains("did not finish"), "{found}");
     let mut sent = 0.0;
-    for trial in result["tminus"]["trials"]
-        .as_array()
-        .expect("there is a list")
-    {
+    for trial in result["tminus"]["trials"].as_array().unwrap() {
         let seconds = 4.0;
         sent += seconds * number(&trial["load"]);
         assert_eq!(trial["holds"], number(&trial["part"]) <= 0.5, "{trial}");
@@ -154,7 +151,7 @@ fn new_vus_are_no_overload_and_the_full_load_must_reach_a_minimum() {
 
 #[test]
 fn a_runner_that_can_open_no_more_connections_says_nothing_about_the_target() {
-    let directory = TempDir::new().expect("there is room");
+    let directory = TempDir::new().unwrap();
     let target = Limited::new(10_000.0, Overload::Queue);
     // With the whole load, k6 has 100 users with a connection each.
     let mut command = Command::new("sh");
@@ -165,7 +162,7 @@ fn a_runner_that_can_open_no_more_connections_says_nothing_about_the_target() {
         .arg(k6())
         .args(["run", "--quiet"])
         .arg(script("refused.js"))
-        .env("TARGET", target.start("127.0.0.1:0").expect("it listens"))
+        .env("TARGET", target.start("127.0.0.1:0").unwrap())
         .env("DURATION", "1s")
         .env("NOTICED_BY", "requests")
         .current_dir(&directory);
@@ -223,7 +220,7 @@ fn no_load_holds_just_because_the_thresholds_are_unknown() {
     for (runners, expected) in [(1, "does not hold even"), (2, "`k6 archive` failed: not here")] {
         let local = Local::default();
         let wrapper = local.directory.path().join("bin/k6");
-        fs::remove_file(&wrapper).expect("it is a link to k6");
+        fs::remove_file(&wrapper).unwrap();
         write_program(&wrapper, &refuses_archive);
         let options = format!("--find-limit --runners {runners}");
         let mut search = local.start(&[&script("crosses-a-threshold.js")], &options);

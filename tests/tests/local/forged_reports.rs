@@ -60,7 +60,7 @@ fn no_name_ends_the_scheduler_or_forges_a_line() {
     run.write("a", report);
 
     let results = run.directory.path().join("results");
-    let with_files = ["--results", results.to_str().expect("it is UTF-8")];
+    let with_files = ["--results", results.to_str().unwrap()];
     let output = run.result(&with_files).ends_with(0);
     let json = run.result(&["--output", "json"]).ends_with(0);
     let status = run.status().ends_with(0);
@@ -110,7 +110,7 @@ fn what_a_script_returns_floods_neither_the_results_nor_the_log() {
         run.write("b", runner(0, &measured(10, 1.0)));
         run.write_summary(runner(0, &measured(10, 1.0)), &json!({"files": files}));
         let results = run.directory.path().join("results");
-        let with_files = ["--results", results.to_str().expect("it is UTF-8")];
+        let with_files = ["--results", results.to_str().unwrap()];
         let output = run.result(&with_files).ends_with(0);
         assert!(output.contains(says), "{}", &output[..output.len().min(3000)]);
         assert!(output.len() < 300_000, "{}", output.len());
@@ -133,20 +133,18 @@ fn many_runners_with_names_of_their_own_have_a_readable_result() {
         run.write(&format!("runner-{runner_number}"), runner(0, &result));
     }
     let results = run.directory.path().join("results");
-    let with_files = ["--results", results.to_str().expect("it is UTF-8")];
+    let with_files = ["--results", results.to_str().unwrap()];
     let output = run.result(&with_files).ends_with(0);
     assert!(output.lines().count() < 100, "{output}");
     for name in ["report.html", "summary.json", "junit.xml"] {
-        let size = fs::metadata(results.join("main").join(name))
-            .expect("it was written")
-            .len();
+        let size = fs::metadata(results.join("main").join(name)).unwrap().len();
         assert!(size < 1_500_000, "{name}: {size}");
     }
 }
 
 #[test]
 fn a_stage_is_no_path_to_the_files_of_others() {
-    let directory = tempfile::tempdir().expect("there is room");
+    let directory = tempfile::tempdir().unwrap();
     let manifest = json!({
         "apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "load"},
         "spec": {"template": {"spec": {"containers": [{
@@ -156,9 +154,9 @@ fn a_stage_is_no_path_to_the_files_of_others() {
     });
     // This is the result of another run.
     let of_others = directory.path().join("others/summary.json");
-    fs::create_dir(directory.path().join("others")).expect("there is room");
-    fs::write(&of_others, "{\"tminus\": 1}").expect("there is room");
-    fs::write(directory.path().join("job.yaml"), manifest.to_string()).expect("there is room");
+    fs::create_dir(directory.path().join("others")).unwrap();
+    fs::write(&of_others, "{\"tminus\": 1}").unwrap();
+    fs::write(directory.path().join("job.yaml"), manifest.to_string()).unwrap();
 
     let mut command = Command::new(program("tminus"));
     command

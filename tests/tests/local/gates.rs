@@ -9,19 +9,19 @@ use tminus_tests::{Local, Process, Run, program, script, until};
 /// `options`: those of k6.
 fn project(options: &Value) -> Local {
     let local = Local::default();
-    let code = fs::read_to_string(script("gates/orders.js")).expect("it is part of the tests");
+    let code = fs::read_to_string(script("gates/orders.js")).unwrap();
     write(&local, "orders.js", code.replace("= OPTIONS", &format!("= {options}")));
     local
 }
 
 fn write(local: &Local, file: &str, content: impl AsRef<[u8]>) {
-    fs::write(local.directory.path().join(file), content).expect("there is room");
+    fs::write(local.directory.path().join(file), content).unwrap();
 }
 
 /// The key `tminus` of the `summary.json`.
 fn result(local: &Local) -> Value {
-    let json = fs::read(local.directory.path().join("out/summary.json")).expect("it is written");
-    serde_json::from_slice::<Value>(&json).expect("it is JSON")["tminus"].take()
+    let json = fs::read(local.directory.path().join("out/summary.json")).unwrap();
+    serde_json::from_slice::<Value>(&json).unwrap()["tminus"].take()
 }
 
 #[test]
@@ -98,7 +98,7 @@ fn a_baseline_from_powershell_is_compared_even_in_the_directory_of_the_results()
     let local = project(&json!({}));
     let earlier = json!({"metrics": {"http_req_duration": {"p(95)": 0}}, "tminus": {}});
     let text = format!("\u{feff}{earlier}");
-    fs::create_dir(local.directory.path().join("out")).expect("there is room");
+    fs::create_dir(local.directory.path().join("out")).unwrap();
     write(
         &local,
         "out/summary.json",
@@ -123,7 +123,7 @@ fn a_run_that_cannot_begin_leaves_no_earlier_result() {
         let local = project(&json!({}));
         write(&local, "job.yaml", "kind: [");
         let files = ["out", "out/main", "out/test-2"].map(|directory| {
-            fs::create_dir(local.directory.path().join(directory)).expect("there is room");
+            fs::create_dir(local.directory.path().join(directory)).unwrap();
             let file = format!("{directory}/summary.json");
             write(&local, &file, r#"{"tminus": {"verdict": "passed"}}"#);
             write(

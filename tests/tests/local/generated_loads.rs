@@ -124,9 +124,7 @@ impl Finished {
     }
 
     fn scenarios(&self) -> &[Value] {
-        self.summary["tminus"]["scenarios"]
-            .as_array()
-            .expect("there is a list")
+        self.summary["tminus"]["scenarios"].as_array().unwrap()
     }
 
     /// The samples of the Trend `points`. An iteration that hangs adds none.
@@ -153,7 +151,7 @@ impl Finished {
                     row["name"] == scenario.name
                         && (row["script"].is_null() || row["script"] == script.name)
                 };
-                let row = self.scenarios().iter().find(is_row).expect("it has a row");
+                let row = self.scenarios().iter().find(is_row).unwrap();
                 let name = format!("{}/{}", script.name, scenario.name);
                 let completed = self.count(|it| it.is(&name) && it.is_answered());
                 let hanging = self.count(|it| it.is(&name) && !it.is_answered());
@@ -195,9 +193,7 @@ impl Finished {
     fn check_groups_and_tags(&self) {
         for script in &self.plan.scripts {
             let sum = |list: &str, name: Option<&str>, field: &str| -> f64 {
-                let rows = self.summary["tminus"][list]
-                    .as_array()
-                    .expect("there is a list");
+                let rows = self.summary["tminus"][list].as_array().unwrap();
                 let own_rows = rows
                     .iter()
                     .filter(|row| row["script"].is_null() || row["script"] == script.name);
@@ -235,11 +231,9 @@ impl Finished {
         let skipped = number(&self.summary["tminus"]["skippedSeconds"]);
         let seconds = highest(self.scenarios().iter().map(|row| number(&row["end"]))) - skipped;
         let load: Vec<_> = self.requests.iter().filter(|it| it.is("load")).collect();
-        let first = load.iter().map(|it| it.at).min().expect("there is a load");
+        let first = load.iter().map(|it| it.at).min().unwrap();
         let last = highest(load.iter().map(|it| (it.at - first).as_secs_f64()));
-        let runners = self.summary["tminus"]["runners"]
-            .as_array()
-            .expect("there is a list");
+        let runners = self.summary["tminus"]["runners"].as_array().unwrap();
         let of_runners = |field: &str| highest(runners.iter().map(|it| number(&it[field]) / 1e3));
         assert!(
             seconds + of_runners("offset") + 0.01 >= last,
@@ -364,14 +358,14 @@ fn seeds(choose: impl Fn(&mut Choices)) -> Vec<u64> {
 fn check_seeds(seeds: Vec<u64>, at_once: usize, check: fn(u64)) {
     let seeds = Mutex::new(seeds);
     let wrong = Mutex::new(Vec::new());
-    let next_seed = || seeds.lock().expect("no thread panics with it").pop();
+    let next_seed = || seeds.lock().unwrap().pop();
     thread::scope(|scope| {
         for _ in 0..at_once {
             scope.spawn(|| {
                 while let Some(seed) = next_seed() {
                     if panic::catch_unwind(|| check(seed)).is_err() {
                         eprintln!("TMINUS_SEED={seed} has failed\n");
-                        wrong.lock().expect("no thread panics with it").push(seed);
+                        wrong.lock().unwrap().push(seed);
                     }
                 }
             });

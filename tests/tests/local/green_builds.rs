@@ -13,9 +13,9 @@ export default function () { for (let i = 0; i < 500; i++) took.add(Number(__ENV
 fn run(local: &Local, options: &str, line: &str, code: i32) -> String {
     let directory = local.directory.path();
     for name in ["a.js", "b.js", "c.js"] {
-        fs::write(directory.join(name), format!("{TIMED} {name}")).expect("there is room");
+        fs::write(directory.join(name), format!("{TIMED} {name}")).unwrap();
     }
-    fs::copy(script("limit-at-4-vus.js"), directory.join("stress.js")).expect("there is room");
+    fs::copy(script("limit-at-4-vus.js"), directory.join("stress.js")).unwrap();
     write_program(&directory.join("suite.sh"), format!("#!/bin/sh\n{line}\n"));
     local
         .start(&[], &format!("{options} -- ./suite.sh"))
@@ -23,7 +23,7 @@ fn run(local: &Local, options: &str, line: &str, code: i32) -> String {
 }
 
 fn read(local: &Local, path: &str) -> String {
-    fs::read_to_string(local.directory.path().join(path)).expect("it is written")
+    fs::read_to_string(local.directory.path().join(path)).unwrap()
 }
 
 #[test]

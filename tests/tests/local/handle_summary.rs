@@ -15,7 +15,7 @@ use tminus_tests::{Local, k6, program, script, until};
 fn run(directory: &Path, runners: usize, variables: &[(&str, &str)]) -> Output {
     // The script also writes to the directory above its own.
     let work = directory.join("work");
-    fs::create_dir_all(&work).expect("there is room");
+    fs::create_dir_all(&work).unwrap();
     let mut command = Command::new(k6());
     if runners > 0 {
         command = Command::new(program("tminus"));
@@ -32,12 +32,12 @@ fn run(directory: &Path, runners: usize, variables: &[(&str, &str)]) -> Output {
         .envs(variables.iter().copied())
         .stdin(Stdio::null())
         .output()
-        .expect("the program is there")
+        .unwrap()
 }
 
 fn data(path: &Path) -> Value {
     let json = fs::read(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
-    serde_json::from_slice(&json).expect("it is JSON")
+    serde_json::from_slice(&json).unwrap()
 }
 
 /// What is the same in any number of runners: all but numbers, and whether a threshold holds.
@@ -58,7 +58,7 @@ fn shape(value: &Value) -> Value {
 
 #[test]
 fn handle_summary_gets_the_sum_of_all_runners_in_the_shape_of_k6() {
-    let directory = TempDir::new().expect("there is room");
+    let directory = TempDir::new().unwrap();
     run(directory.path(), 0, &[]);
     let of_k6 = data(&directory.path().join("work/data.json"));
     let options_in_k6 = data(&directory.path().join("work/options.json"));
@@ -72,7 +72,7 @@ fn handle_summary_gets_the_sum_of_all_runners_in_the_shape_of_k6() {
     let of_all = data(&files.join("data.json"));
     assert_eq!(data(&files.join("options.json")), options_in_k6);
     assert!(!stderr.contains("test aborted"), "{stderr}");
-    let metrics_of_k6 = of_k6["metrics"].as_object().expect("it has them");
+    let metrics_of_k6 = of_k6["metrics"].as_object().unwrap();
     for (name, metric) in metrics_of_k6 {
         assert_eq!(shape(&of_all["metrics"][name]), shape(metric), "{name}");
     }
@@ -93,15 +93,15 @@ fn handle_summary_gets_the_sum_of_all_runners_in_the_shape_of_k6() {
     assert_eq!(of_k6.pointer(of_orders), Some(&true.into()));
     assert_eq!(of_all.pointer(of_orders), Some(&false.into()));
 
-    assert_eq!(fs::read(files.join("bytes.bin")).expect("it is there"), [255, 255, 0]);
-    assert_eq!(fs::read(files.join("report.html")).expect("it is there"), b"<html>");
+    assert_eq!(fs::read(files.join("bytes.bin")).unwrap(), [255, 255, 0]);
+    assert_eq!(fs::read(files.join("report.html")).unwrap(), b"<html>");
 }
 
 #[test]
 fn a_path_of_handle_summary_does_not_lead_out_of_the_results() {
-    let directory = TempDir::new().expect("there is room");
+    let directory = TempDir::new().unwrap();
     let absolute = directory.path().join("absolute");
-    fs::create_dir(&absolute).expect("there is room");
+    fs::create_dir(&absolute).unwrap();
     let path = absolute.to_string_lossy();
     run(directory.path(), 2, &[("ABSOLUTE", &path)]);
     let files = directory.path().join("work/out/handleSummary");
@@ -118,31 +118,31 @@ fn links_below_the_results_are_not_followed() {
         ("report.html.new", "outside/keep.txt"),
         ("runner-1.log", "outside/keep.txt"),
     ] {
-        let directory = TempDir::new().expect("there is room");
+        let directory = TempDir::new().unwrap();
         let outside = directory.path().join("outside");
-        fs::create_dir(&outside).expect("there is room");
-        fs::write(outside.join("keep.txt"), "mine").expect("there is room");
+        fs::create_dir(&outside).unwrap();
+        fs::write(outside.join("keep.txt"), "mine").unwrap();
         // The directory of the results may be a link itself.
         let results = directory.path().join("results");
         let link = results.join(link);
-        fs::create_dir_all(link.parent().expect("it has one")).expect("there is room");
-        symlink(directory.path().join(leads_to), &link).expect("there is room");
-        fs::create_dir(directory.path().join("work")).expect("there is room");
-        symlink(&results, directory.path().join("work/out")).expect("there is room");
+        fs::create_dir_all(link.parent().unwrap()).unwrap();
+        symlink(directory.path().join(leads_to), &link).unwrap();
+        fs::create_dir(directory.path().join("work")).unwrap();
+        symlink(&results, directory.path().join("work/out")).unwrap();
 
         let output = run(directory.path(), 2, &[]);
         let stderr = String::from_utf8_lossy(&output.stderr);
         assert!(data(&results.join("summary.json")).is_object(), "{stderr}");
-        let kept = fs::read(outside.join("keep.txt")).expect("it is there");
+        let kept = fs::read(outside.join("keep.txt")).unwrap();
         assert_eq!(kept, b"mine", "{}: {stderr}", link.display());
-        let files = fs::read_dir(&outside).expect("it is there");
+        let files = fs::read_dir(&outside).unwrap();
         assert_eq!(files.count(), 1, "{}: {stderr}", link.display());
     }
 }
 
 #[test]
 fn an_exception_in_handle_summary_costs_only_the_scripts_own_report() {
-    let directory = TempDir::new().expect("there is room");
+    let directory = TempDir::new().unwrap();
     let output = run(directory.path(), 2, &[("FAILS_FOR", "all")]);
     let stderr = String::from_utf8_lossy(&output.stderr);
     assert!(stderr.contains("handleSummary() failed: Error: no such template"), "{stderr}");
@@ -169,7 +169,7 @@ fn a_signal_ends_the_wait_for_it_and_keeps_the_result() {
         }}",
         target.url
     );
-    fs::write(local.directory.path().join("slow.js"), code).expect("there is room");
+    fs::write(local.directory.path().join("slow.js"), code).unwrap();
     let mut tminus = local.start(&[], "slow.js --runners 2 --late-tolerance 1m");
     until("handleSummary()", || target.requests("/began").pop());
     tminus.signal(Signal::SIGTERM);
@@ -190,7 +190,7 @@ fn a_file_of_the_script_is_kept_if_the_result_has_one_of_its_name() {
         &path,
         format!("export default () => {{}}; export const handleSummary = () => ({{{files}}});"),
     )
-    .expect("there is room");
+    .unwrap();
     let output = local.start(&[&path], "--results results").ends_with(0);
     for name in names {
         let kept = format!("results/handleSummary/{name}");

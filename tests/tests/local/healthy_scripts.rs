@@ -48,7 +48,7 @@ fn a_healthy_script_gets_no_warning() {
     for (options, code) in scripts {
         let local = Local::default();
         let script = local.directory.path().join("a.js");
-        fs::write(&script, &code).expect("there is room");
+        fs::write(&script, &code).unwrap();
         let options = format!("--runners 2 --lead 1s --output json {options}");
         let mut run = local.start(&[&script], &options);
         run.code();

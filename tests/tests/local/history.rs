@@ -20,24 +20,24 @@ fn run(directory: &Path, iterations: &str) -> Value {
         .env("K6_NO_USAGE_REPORT", "true")
         .stdin(Stdio::null())
         .output()
-        .expect("the program is there");
+        .unwrap();
     serde_json::from_slice(&output.stdout)
         .unwrap_or_else(|error| panic!("{error}: {}", String::from_utf8_lossy(&output.stderr)))
 }
 
 #[test]
 fn earlier_runs_are_kept_and_compared() {
-    let directory = TempDir::new().expect("there is room");
+    let directory = TempDir::new().unwrap();
     let history = directory.path().join("history");
-    fs::create_dir(&history).expect("there is room");
+    fs::create_dir(&history).unwrap();
     // Results of earlier versions may be put there, by any name. This one is of another test.
     let released = project().join("tests/released/0.3.0/summary.json");
-    fs::copy(released, history.join("of 0.3.0.json")).expect("there is room");
-    fs::write(history.join("something else.json"), "[1]").expect("there is room");
+    fs::copy(released, history.join("of 0.3.0.json")).unwrap();
+    fs::write(history.join("something else.json"), "[1]").unwrap();
 
     let first = run(directory.path(), "20");
     assert_eq!(first["tminus"]["baseline"], Value::Array(Vec::new()));
-    let verdict = first["tminus"]["verdict"].as_str().expect("it is a text");
+    let verdict = first["tminus"]["verdict"].as_str().unwrap();
     assert!(
         verdict.starts_with("passed, but") && verdict.contains("compared nothing"),
         "{verdict}"
@@ -50,22 +50,16 @@ fn earlier_runs_are_kept_and_compared() {
         "{first}"
     );
     let second = run(directory.path(), "20");
-    let compared = second["tminus"]["baseline"]
-        .as_array()
-        .expect("it is a list");
+    let compared = second["tminus"]["baseline"].as_array().unwrap();
     assert!(!compared.is_empty(), "{second}");
 
     let mut runs = 0;
-    for file in fs::read_dir(&history).expect("it is there") {
-        let name = file
-            .expect("it is there")
-            .file_name()
-            .into_string()
-            .expect("it is UTF-8");
+    for file in fs::read_dir(&history).unwrap() {
+        let name = file.unwrap().file_name().into_string().unwrap();
         runs += usize::from(name.ends_with("-main.json"));
     }
     assert_eq!(runs, 2);
-    let page = fs::read_to_string(history.join("history.html")).expect("it is there");
+    let page = fs::read_to_string(history.join("history.html")).unwrap();
     assert!(page.contains("is-silent.js") && page.contains("2 runs since"), "{page}");
     assert!(history.join("report.css").exists());
 }
@@ -73,17 +67,16 @@ fn earlier_runs_are_kept_and_compared() {
 /// Turns the only run of a history into the three that a gate needs, and gives them this name.
 fn repeat_first_night(history: &Path, subject: &str) {
     let mut paths = fs::read_dir(history)
-        .expect("it is there")
+        .unwrap()
         .flatten()
         .map(|entry| entry.path());
     let first = paths
         .find(|path| path.extension() == Some("json".as_ref()))
-        .expect("it was saved");
-    let mut run: Value =
-        serde_json::from_slice(&fs::read(&first).expect("it is there")).expect("it is JSON");
+        .unwrap();
+    let mut run: Value = serde_json::from_slice(&fs::read(&first).unwrap()).unwrap();
     run["tminus"]["subject"] = subject.into();
     for path in [first, history.join("second.json"), history.join("third.json")] {
-        fs::write(path, run.to_string()).expect("there is room");
+        fs::write(path, run.to_string()).unwrap();
     }
 }
 
@@ -91,8 +84,8 @@ fn repeat_first_night(history: &Path, subject: &str) {
 fn neither_a_late_runner_nor_the_name_that_0_12_gave_switches_the_gate_off() {
     let local = Local::default();
     let directory = local.directory.path();
-    fs::copy(script("late-login.js"), directory.join("shop.js")).expect("there is room");
-    fs::write(directory.join("load.sh"), "k6 run shop.js").expect("there is room");
+    fs::copy(script("late-login.js"), directory.join("shop.js")).unwrap();
+    fs::write(directory.join("load.sh"), "k6 run shop.js").unwrap();
     let options = "--runners 2 --setup k6 --late-tolerance 1m --history history --baseline-fail 50% -- sh load.sh --token hunter2";
     local
         .start(&[], &format!("TIME=10 LOGIN=0 {options}"))
@@ -102,7 +95,7 @@ fn neither_a_late_runner_nor_the_name_that_0_12_gave_switches_the_gate_off() {
         .start(&[], &format!("TIME=1000 LOGIN=1 {options}"))
         .ends_with(99);
     assert!(log.contains("✗ order_time p(95)"), "{log}");
-    let page = fs::read_to_string(directory.join("history/history.html")).expect("it is there");
+    let page = fs::read_to_string(directory.join("history/history.html")).unwrap();
     assert!(page.contains("4 runs since") && !page.contains("hunter2"), "{page}");
 }
 
@@ -111,9 +104,9 @@ mod alone {
 
     /// The lines of the manual, changed as it says for a pipeline without a cluster.
     fn nightly_recipe() -> String {
-        let page = fs::read_to_string(project().join("docs/pipelines.md")).expect("it is shipped");
-        let (_, from_recipe) = page.split_once("```sh\n").expect("it is there");
-        let (recipe, _) = from_recipe.split_once("```").expect("it ends");
+        let page = fs::read_to_string(project().join("docs/pipelines.md")).unwrap();
+        let (_, from_recipe) = page.split_once("```sh\n").unwrap();
+        let (recipe, _) = from_recipe.split_once("```").unwrap();
         recipe.replace(
             "tminus run -f job.yaml --name load-test -n load-test --results results",
             r#""$0" local "$1" --runners 1 --late-tolerance 1m --results results/main"#,
@@ -128,7 +121,7 @@ mod alone {
         let night = |capacity: f64, code: i32| {
             let url = Limited::new(capacity, Overload::Queue)
                 .start("127.0.0.1:0")
-                .expect("it listens");
+                .unwrap();
             let mut shell = Command::new("/bin/sh");
             shell
                 .args(["-ec", &nightly_recipe()])
@@ -160,6 +153,6 @@ mod alone {
             assert!(log.contains(says), "{log}");
         }
         let page = fs::read_to_string(local.directory.path().join("out/report.html"));
-        assert!(page.expect("it is there").contains("commit: c0ffee"));
+        assert!(page.unwrap().contains("commit: c0ffee"));
     }
 }

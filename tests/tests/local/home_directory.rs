@@ -36,16 +36,16 @@ impl Home {
         let homes = if is_root() {
             PathBuf::from("/home")
         } else {
-            std::env::home_dir().expect("this user has one")
+            std::env::home_dir().unwrap()
         };
-        let directory = TempDir::with_prefix_in("Jörg K ", homes).expect("there is room");
-        let programs = TempDir::new().expect("there is room");
+        let directory = TempDir::with_prefix_in("Jörg K ", homes).unwrap();
+        let programs = TempDir::new().unwrap();
         for (name, program) in [
             ("tminus", program("tminus")),
             ("tminus-agent", program("tminus-agent")),
             ("k6", k6()),
         ] {
-            fs::copy(program, programs.path().join(name)).expect("there is room");
+            fs::copy(program, programs.path().join(name)).unwrap();
         }
         let home = Self { directory, programs };
         let pinned = home.programs.path().join("k6");
@@ -72,14 +72,14 @@ impl Home {
 
     fn write(&self, file: &str, content: &str) {
         let path = self.directory.path().join(file);
-        fs::create_dir_all(path.parent().expect("it has one")).expect("there is room");
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
         write_program(&path, content);
     }
 
     /// Runs a line in a shell, as the owner of the directory.
     fn run(&self, line: &str) -> Process {
         let owner = fs::metadata(self.directory.path())
-            .expect("it is there")
+            .unwrap()
             .uid()
             .to_string();
         let mut shell = Command::new("setpriv");
@@ -107,7 +107,7 @@ impl Home {
         let old = std::env::var_os("PATH").unwrap_or_default();
         let programs = [self.programs.path().to_owned()];
         let directories = programs.into_iter().chain(std::env::split_paths(&old));
-        std::env::join_paths(directories).expect("there is no colon in them")
+        std::env::join_paths(directories).unwrap()
     }
 
     fn orders(&self, file: impl AsRef<Path>) -> String {
@@ -159,7 +159,7 @@ fn a_k6_that_the_agent_cannot_reach_makes_no_load() {
     let home = Home::new();
     let pinned = home.programs.path().join("k6");
     // The agent looks for Docker on the `PATH`, but never runs it.
-    symlink("/bin/false", home.programs.path().join("docker")).expect("there is room");
+    symlink("/bin/false", home.programs.path().join("docker")).unwrap();
     for (command, code, says) in [
         ("true".to_owned(), 64, "ended without starting `k6`"),
         (format!("sh -c '{} run shop.js'", pinned.display()), 104, "without a path"),

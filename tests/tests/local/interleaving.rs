@@ -47,10 +47,10 @@ fn the_target_gets_no_bursts() {
 #[test]
 fn the_runners_of_each_script_take_turns_with_each_other() {
     let local = Local::default();
-    let code = fs::read_to_string(script("arrivals.js")).expect("it is there");
+    let code = fs::read_to_string(script("arrivals.js")).unwrap();
     let [slow, fast] = [("slow.js", "'1'"), ("fast.js", "'2'")].map(|(name, rate)| {
         let file = local.directory.path().join(name);
-        fs::write(&file, code.replace("__ENV.RATES", rate)).expect("there is room");
+        fs::write(&file, code.replace("__ENV.RATES", rate)).unwrap();
         file
     });
     let output = local
@@ -113,15 +113,10 @@ fn bursts_can_be_asked_for_and_are_not_compared_with_turns() {
     assert_eq!(number(&turns["runners"][3]["offset"]), 750.0);
     assert_eq!(turns["baseline"].as_array().map(Vec::len), Some(0), "{turns}");
     let page = fs::read_to_string(local.directory.path().join("history/history.html"));
-    assert_eq!(
-        page.expect("it was written")
-            .matches(": 1 run since")
-            .count(),
-        2
-    );
+    assert_eq!(page.unwrap().matches(": 1 run since").count(), 2);
 
     let saved = local.directory.path().join("turns.json");
-    fs::copy(local.directory.path().join("out/summary.json"), saved).expect("it was written");
+    fs::copy(local.directory.path().join("out/summary.json"), saved).unwrap();
     let notes = run("--no-interleave --baseline turns.json")["notes"].to_string();
     assert!(notes.contains("only one of the runs interleaved"), "{notes}");
 }

@@ -18,9 +18,9 @@ fn samples_of_k6(directory: &Path) -> Vec<Value> {
     let mut samples = Vec::new();
     for runner in 1..=3 {
         let lines = fs::read_to_string(directory.join(format!("samples.runner-{runner}.json")));
-        for line in lines.expect("k6 has written it").lines() {
+        for line in lines.unwrap().lines() {
             if line.contains("_duration\"") && line.contains("\"Point\"") {
-                samples.push(serde_json::from_str(line).expect("it is JSON"));
+                samples.push(serde_json::from_str(line).unwrap());
             }
         }
     }
@@ -111,10 +111,9 @@ fn three_runners_have_the_groups_and_scenarios_of_one_big_k6() {
         local.command(&[&script("journey.js")], "--runners 3 --split --late-tolerance 1m");
     add_thresholds(&mut command);
     let log = Process::start(command.args(["--", "--out", "json=samples.json"])).ends_with(0);
-    let read = |name: &str| {
-        fs::read_to_string(local.directory.path().join("out").join(name)).expect("it is there")
-    };
-    let summary: Value = serde_json::from_str(&read("summary.json")).expect("it is JSON");
+    let read =
+        |name: &str| fs::read_to_string(local.directory.path().join("out").join(name)).unwrap();
+    let summary: Value = serde_json::from_str(&read("summary.json")).unwrap();
     let samples = samples_of_k6(local.directory.path());
 
     let refused = local.target.requests("/refused/").len() as u64;
@@ -125,9 +124,7 @@ fn three_runners_have_the_groups_and_scenarios_of_one_big_k6() {
         ("buyers", "Leave", 720, 0, 0),
         ("visitors", "Shop", 30, 30, 0),
     ];
-    let groups = summary["tminus"]["groups"]
-        .as_array()
-        .expect("it is a list");
+    let groups = summary["tminus"]["groups"].as_array().unwrap();
     assert_eq!(groups.len(), expected_groups.len(), "{groups:?}");
     for (group, (scenario, name, count, requests, failed)) in groups.iter().zip(expected_groups) {
         assert_eq!([&group["scenario"], &group["name"]], [scenario, name]);
@@ -164,14 +161,12 @@ fn a_group_for_each_iteration_does_not_cost_the_result() {
     let code = "import { group } from 'k6';
         export const options = { iterations: 15000 };
         export default function () { group(`order ${__ITER} of a customer`, () => {}); }";
-    fs::write(&path, code).expect("there is room");
+    fs::write(&path, code).unwrap();
     let output = local
         .start(&[&path], "--runners 2 --late-tolerance 1m --output json")
         .ends_with(0);
     let summary = tminus_tests::run::summary(&output);
-    let groups = summary["tminus"]["groups"]
-        .as_array()
-        .expect("it is a list");
+    let groups = summary["tminus"]["groups"].as_array().unwrap();
     assert!(groups.len() <= 201, "{}", groups.len());
     assert_eq!(
         groups

@@ -57,15 +57,15 @@ fn reported_failures(directory: &TempDir, runner: &str) -> Option<u64> {
 
 #[test]
 fn the_failures_of_a_killed_runner_stay_in_the_result() {
-    let directory = TempDir::new().expect("there is room");
-    let target = Target::start("127.0.0.1:0", |_| Duration::ZERO).expect("it listens");
+    let directory = TempDir::new().unwrap();
+    let target = Target::start("127.0.0.1:0", |_| Duration::ZERO).unwrap();
     let mut scheduler = start(&directory, &target);
     until("failed requests", || {
         let failures = reported_failures(&directory, "runner-2")?;
         (failures > 30).then_some(())
     });
-    let killed = agent(&scheduler, "runner-2").expect("it runs");
-    kill(killed, Signal::SIGKILL).expect("it runs");
+    let killed = agent(&scheduler, "runner-2").unwrap();
+    kill(killed, Signal::SIGKILL).unwrap();
     target.end_load();
 
     let summary = summary(&scheduler.ends_with(137));
@@ -78,10 +78,10 @@ fn the_failures_of_a_killed_runner_stay_in_the_result() {
     assert!(check["passes"].as_u64() > Some(30), "{check}");
 
     let read = |file: &str| fs::read_to_string(directory.path().join("out").join(file));
-    let junit = read("junit.xml").expect("it is written");
+    let junit = read("junit.xml").unwrap();
     assert!(junit.contains(r#"<skipped message="100.00% (without runner-2)"/>"#), "{junit}");
     for file in ["report.html", "summary.md"] {
-        let text = read(file).expect("it is written");
+        let text = read(file).unwrap();
         assert!(text.contains("without the last samples of runner-2"), "{text}");
     }
 }

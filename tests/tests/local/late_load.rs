@@ -16,13 +16,7 @@ test_in_both_modes!(
 
 fn k6_of(agent: &Process) -> Pid {
     let children = fs::read_to_string(format!("/proc/{0}/task/{0}/children", agent.id()));
-    Pid::from_raw(
-        children
-            .expect("it runs")
-            .trim()
-            .parse()
-            .expect("it has one child"),
-    )
+    Pid::from_raw(children.unwrap().trim().parse().unwrap())
 }
 
 fn a_k6_that_answers_the_resume_late_makes_the_verdict_amber(mode: Mode) {
@@ -31,11 +25,11 @@ fn a_k6_that_answers_the_resume_late_makes_the_verdict_amber(mode: Mode) {
     let mut scheduler = run.start(&options.split(' ').collect::<Vec<_>>());
     let stalled = run.agent("a", &["K6_NO_SETUP=true"]);
     run.wait_for("a", "ready");
-    kill(k6_of(&stalled), Signal::SIGSTOP).expect("it is ours");
+    kill(k6_of(&stalled), Signal::SIGSTOP).unwrap();
     let _punctual = run.agent("b", &[]);
     until("the load", || (run.load_of("b") > 0).then_some(()));
     sleep(Duration::from_secs(4));
-    kill(k6_of(&stalled), Signal::SIGCONT).expect("it is ours");
+    kill(k6_of(&stalled), Signal::SIGCONT).unwrap();
 
     let output = scheduler.ends_with(0);
     let result = &summary(&output)["tminus"];

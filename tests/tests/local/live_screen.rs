@@ -42,7 +42,7 @@ impl<'a> Terminal<'a> {
     }
 
     fn ask(&self, words: &str) -> String {
-        let output = self.tmux(words).output().expect("it has started before");
+        let output = self.tmux(words).output().unwrap();
         String::from_utf8_lossy(&output.stdout).into_owned()
     }
 

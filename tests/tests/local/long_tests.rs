@@ -23,7 +23,7 @@ fn two_runners(script_name: &str, directory: &TempDir) -> Command {
 
 #[test]
 fn a_threshold_on_infinite_samples_fails_a_long_load() {
-    let directory = TempDir::new().expect("there is room");
+    let directory = TempDir::new().unwrap();
     Process::start(&mut two_runners("infinite.js", &directory)).ends_with(99);
 }
 
@@ -32,8 +32,8 @@ fn a_long_load_ends_by_its_thresholds_and_has_its_summaries() {
     for (most_orders, code, expected) in
         [("1000", 0, "orders of all: 80\n"), ("10", 99, "ended early after")]
     {
-        let directory = TempDir::new().expect("there is room");
-        let target = Target::start("127.0.0.1:0", |_| Duration::ZERO).expect("it listens");
+        let directory = TempDir::new().unwrap();
+        let target = Target::start("127.0.0.1:0", |_| Duration::ZERO).unwrap();
         let mut command = two_runners("long.js", &directory);
         command
             .env("TARGET", &target.url)
@@ -41,8 +41,7 @@ fn a_long_load_ends_by_its_thresholds_and_has_its_summaries() {
         let output = Process::start(&mut command).ends_with(code);
         assert!(output.contains(expected), "{output}");
 
-        let log =
-            fs::read_to_string(directory.path().join("out/runner-1.log")).expect("it is there");
+        let log = fs::read_to_string(directory.path().join("out/runner-1.log")).unwrap();
         assert!(log.contains("k6 keeps no samples"), "{log}");
         assert_eq!(log.matches("orders of runner-1").count(), 1, "{log}");
     }
@@ -57,19 +56,19 @@ fn tminus_says_before_the_start_what_becomes_of_the_runners_own_summaries() {
         ("long.js", &[], Some(keeps_none)),
         ("long.js", &["--summary-export=k6.json"], Some(may_not_fit)),
     ] {
-        let directory = TempDir::new().expect("there is room");
-        let target = Target::start("127.0.0.1:0", |_| Duration::ZERO).expect("it listens");
+        let directory = TempDir::new().unwrap();
+        let target = Target::start("127.0.0.1:0", |_| Duration::ZERO).unwrap();
         let mut command = two_runners(name, &directory);
         command
             .args(flags)
             .envs([("TARGET", target.url.as_str()), ("MOST_ORDERS", "1000")]);
         let output = Process::start(&mut command).ends_with(0);
-        let (before_start, _) = output.split_once("starts at").expect("it has started");
+        let (before_start, _) = output.split_once("starts at").unwrap();
         for text in [keeps_none, may_not_fit] {
             assert_eq!(before_start.contains(text), says == Some(text), "{name}: {output}");
         }
         let log = fs::read_to_string(directory.path().join("out/runner-1.log"));
-        let log = log.expect("it is there");
+        let log = log.unwrap();
         let has_summary = log.contains("http_reqs") || log.contains("orders of runner-1");
         assert!(has_summary, "{name}: {log}");
     }

@@ -26,8 +26,8 @@ fn options(program_name: &str, command: &[&str]) -> Vec<HelpOption> {
         .args(command)
         .arg("--help")
         .output()
-        .expect("it runs");
-    let help = String::from_utf8(output.stdout).expect("it is text");
+        .unwrap();
+    let help = String::from_utf8(output.stdout).unwrap();
     let mut options: Vec<HelpOption> = Vec::new();
     let mut heading = "";
     for line in help.lines() {
@@ -115,7 +115,7 @@ fn the_page_of_options_has_what_help_says() {
     );
     let path = project().join("docs/options.md");
     if fs::read_to_string(&path).unwrap_or_default() != page {
-        fs::write(&path, page).expect("there is room");
+        fs::write(&path, page).unwrap();
         panic!("docs/options.md was out of date. It is up to date now: commit it");
     }
 }
@@ -124,8 +124,8 @@ fn the_page_of_options_has_what_help_says() {
 fn pages() -> Vec<PathBuf> {
     let mut pages = Vec::new();
     for directory in [project(), project().join("docs")] {
-        for file in fs::read_dir(directory).expect("it is there") {
-            let path = file.expect("it can be read").path();
+        for file in fs::read_dir(directory).unwrap() {
+            let path = file.unwrap().path();
             if path.extension().is_some_and(|extension| extension == "md") {
                 pages.push(path);
             }
@@ -138,7 +138,7 @@ fn pages() -> Vec<PathBuf> {
 fn links(text: &str) -> Vec<&str> {
     let mut links = Vec::new();
     for after in text.split("](").skip(1) {
-        let (link, _) = after.split_once(')').expect("it has an end");
+        let (link, _) = after.split_once(')').unwrap();
         links.push(link);
     }
     links
@@ -146,7 +146,7 @@ fn links(text: &str) -> Vec<&str> {
 
 /// The names by which a page's headings can be linked to, as GitHub and GitLab make them.
 fn anchors(page: &Path) -> BTreeSet<String> {
-    let text = fs::read_to_string(page).expect("it can be read");
+    let text = fs::read_to_string(page).unwrap();
     let mut anchors = BTreeSet::new();
     for line in text.lines().filter(|line| line.starts_with('#')) {
         let heading = line.trim_start_matches('#').trim();
@@ -163,13 +163,13 @@ fn all_links_lead_somewhere() {
     const OF_THE_HOST: &str = "../../";
     let mut broken = Vec::new();
     for page in pages() {
-        let text = fs::read_to_string(&page).expect("it can be read");
+        let text = fs::read_to_string(&page).unwrap();
         for link in links(&text) {
             if link.starts_with("http") || link.starts_with(OF_THE_HOST) {
                 continue;
             }
             let (file, anchor) = link.split_once('#').unwrap_or((link, ""));
-            let directory = page.parent().expect("it is in a directory");
+            let directory = page.parent().unwrap();
             let linked = if file.is_empty() { page.clone() } else { directory.join(file) };
             let leads_somewhere =
                 linked.exists() && (anchor.is_empty() || anchors(&linked).contains(anchor));
@@ -185,7 +185,7 @@ fn all_links_lead_somewhere() {
 fn commands_with_examples() -> Vec<Vec<String>> {
     let mut by_page = Vec::new();
     for page in pages() {
-        let text = fs::read_to_string(&page).expect("it can be read");
+        let text = fs::read_to_string(&page).unwrap();
         let commands = text.lines().filter_map(|line| line.strip_prefix("$ "));
         let wanted = commands.filter(|command| {
             command.starts_with("tminus local ") && command.contains("examples/")
@@ -226,10 +226,10 @@ fn the_commands_with_examples_run_as_typed() {
 /// The test above has to set `TARGET`, which the pages do not.
 #[test]
 fn each_example_finds_the_shop_by_default() {
-    for file in fs::read_dir(project().join("examples")).expect("it is there") {
-        let path = file.expect("it can be read").path();
+    for file in fs::read_dir(project().join("examples")).unwrap() {
+        let path = file.unwrap().path();
         if path.extension().is_some_and(|extension| extension == "js") {
-            let code = fs::read_to_string(&path).expect("it can be read");
+            let code = fs::read_to_string(&path).unwrap();
             assert!(code.contains("__ENV.TARGET || 'http://127.0.0.1:8080'"), "{}", path.display());
         }
     }
@@ -245,8 +245,8 @@ fn all_files_name_the_same_version_of_k6() {
         "scheduler/kubernetes/src/job_options.rs",
         "scheduler/kubernetes/src/manifest/input/script.rs",
     ] {
-        let text = fs::read_to_string(project().join(path)).expect("it can be read");
-        let (_, after) = text.split_once("grafana/k6:").expect("it names the image");
+        let text = fs::read_to_string(project().join(path)).unwrap();
+        let (_, after) = text.split_once("grafana/k6:").unwrap();
         let is_of_version = |char: &char| char.is_ascii_digit() || *char == '.';
         versions.insert(after.chars().take_while(is_of_version).collect::<String>());
     }

@@ -25,9 +25,9 @@ fn samples(directory: &Path, metric: &str, tag: &str) -> Vec<f64> {
     let mut samples = Vec::new();
     for runner in 1..=3 {
         let file = directory.join(format!("samples.runner-{runner}.json"));
-        let lines = fs::read_to_string(file).expect("k6 has written it");
+        let lines = fs::read_to_string(file).unwrap();
         let points = lines.lines().filter_map(|line| {
-            let line: Value = serde_json::from_str(line).expect("k6 writes JSON");
+            let line: Value = serde_json::from_str(line).unwrap();
             let is_meant = line["metric"] == metric && line["type"] == "Point";
             let kind = &line["data"]["tags"]["kind"];
             (is_meant && (tag.is_empty() || kind == tag)).then(|| line["data"]["value"].as_f64())?
@@ -40,7 +40,7 @@ fn samples(directory: &Path, metric: &str, tag: &str) -> Vec<f64> {
 
 /// Three runners. `enough`: the requests that a threshold wants.
 fn run(directory: &Path, enough: &str, code: i32) -> Value {
-    let target = Target::start("127.0.0.1:0", latency).expect("it listens");
+    let target = Target::start("127.0.0.1:0", latency).unwrap();
     let mut command = Command::new(program("tminus"));
     command
         .args(["local", "--runners", "3", "--output", "json", "--dir"])
@@ -60,7 +60,7 @@ fn run(directory: &Path, enough: &str, code: i32) -> Value {
 
 #[test]
 fn the_merged_result_matches_all_samples() {
-    let directory = tempfile::tempdir().expect("there is room");
+    let directory = tempfile::tempdir().unwrap();
     // No runner alone makes so many.
     let summary = run(directory.path(), "700", 0);
     let metrics = &summary["metrics"];
@@ -69,15 +69,13 @@ fn the_merged_result_matches_all_samples() {
         assert_eq!(metrics[metric]["count"], all.len(), "{metric}");
         assert_eq!(metrics[metric]["min"], all[0]);
         assert_eq!(metrics[metric]["max"], all[all.len() - 1]);
-        let thresholds = summary["tminus"]["thresholds"]
-            .as_array()
-            .expect("there are some");
+        let thresholds = summary["tminus"]["thresholds"].as_array().unwrap();
         let thresholds = thresholds.iter().filter(|it| it["metric"] == metric);
         let mut judged = 0;
         for threshold in thresholds {
-            let method = threshold["method"].as_str().expect("it has one");
+            let method = threshold["method"].as_str().unwrap();
             let p = method.trim_matches(|char: char| !char.is_ascii_digit());
-            let truth = percentile(&all, p.parse().expect("it is a percentile"));
+            let truth = percentile(&all, p.parse().unwrap());
             let bounds: Vec<_> = (0..3).map(|n| number(&threshold["measured"][n])).collect();
             assert!(bounds[0] - 1e-5 <= truth && truth <= bounds[2] + 1e-5, "{truth}: {threshold}");
             judged += 1;
@@ -89,14 +87,12 @@ fn the_merged_result_matches_all_samples() {
         let all = samples(directory.path(), metric.split('{').next().unwrap_or_default(), tag);
         assert_eq!(metrics[metric]["count"], all.iter().sum::<f64>(), "{metric}");
     }
-    let curve = summary["tminus"]["requests"]["counts"]
-        .as_array()
-        .expect("there is one");
+    let curve = summary["tminus"]["requests"]["counts"].as_array().unwrap();
     let sum: u64 = curve.iter().filter_map(Value::as_u64).sum();
     assert_eq!(metrics["http_reqs"]["count"], sum);
     // Each runner has also written what its user has asked for.
-    let own = fs::read(directory.path().join("own.runner-2.json")).expect("it is written");
-    let own: Value = serde_json::from_slice(&own).expect("it is JSON");
+    let own = fs::read(directory.path().join("own.runner-2.json")).unwrap();
+    let own: Value = serde_json::from_slice(&own).unwrap();
     let fields = own["metrics"]["http_req_duration"]
         .as_object()
         .map(serde_json::Map::len);
@@ -105,7 +101,7 @@ fn the_merged_result_matches_all_samples() {
 
 #[test]
 fn a_threshold_that_fails_over_all_fails_the_run() {
-    let directory = tempfile::tempdir().expect("there is room");
+    let directory = tempfile::tempdir().unwrap();
     run(directory.path(), "1000000", 99);
     for file in ["report.html", "junit.xml", "summary.json"] {
         assert!(directory.path().join(file).is_file(), "{file}");

@@ -33,9 +33,9 @@ fn thresholds_are_evaluated_by_the_type_of_their_metric_or_fail() {
         (false, "{ errors: ['rate<=1'] }", 99, unknown_type),
         (false, "{}", 0, "lacks errors, because the type is unknown: no archives here"),
     ] {
-        let directory = TempDir::new().expect("there is room");
+        let directory = TempDir::new().unwrap();
         let script = SCRIPT.replace("THRESHOLDS", thresholds);
-        fs::write(directory.path().join("shop.js"), script).expect("there is room");
+        fs::write(directory.path().join("shop.js"), script).unwrap();
         let mut chosen_k6 = k6();
         if !reads_archives {
             chosen_k6 = directory.path().join("k6");

@@ -17,7 +17,7 @@ fn with_script(code: &str) -> Local {
 }
 
 fn write(local: &Local, file: &str, content: &str) {
-    fs::write(local.directory.path().join(file), content).expect("there is room");
+    fs::write(local.directory.path().join(file), content).unwrap();
 }
 
 /// Empty if there is no such file.
@@ -50,7 +50,7 @@ fn an_abort_in_one_runner_stops_all_and_a_repeated_number_is_named() {
         output.contains("--on-failure continue") && !output.contains(" hung"),
         "{output}"
     );
-    let (before_start, _rest) = output.split_once("starts at").expect("it has started");
+    let (before_start, _rest) = output.split_once("starts at").unwrap();
     assert_eq!(before_start.matches("the script reads __VU").count(), 1, "{output}");
 }
 
@@ -73,7 +73,7 @@ fn a_setup_that_fails_in_one_runner_gets_advice_and_a_summary() {
     assert!(output.contains("--setup once"), "{output}");
     assert!(local.target.is_idle(), "{output}");
     assert_eq!(read(&local, "report.txt"), "1 request", "{output}");
-    let export: Value = serde_json::from_str(&read(&local, "export.json")).expect("it is new");
+    let export: Value = serde_json::from_str(&read(&local, "export.json")).unwrap();
     assert_eq!(export["metrics"]["http_req_failed"]["fails"], 1, "{export}");
 }
 
@@ -148,7 +148,7 @@ fn an_option_overrules_the_guess_of_how_often_a_command_runs() {
 fn the_old_config_file_gives_outputs_only_to_a_k6_that_reads_it() {
     let local = with_script("export default function () {}");
     let config = local.directory.path().join("config");
-    fs::create_dir_all(config.join("loadimpact/k6")).expect("there is room");
+    fs::create_dir_all(config.join("loadimpact/k6")).unwrap();
     write(&local, "config/loadimpact/k6/config.json", r#"{"out": ["json=samples.json"]}"#);
     let mut plain = Command::new(k6());
     plain.arg("run").current_dir(&local.directory);

@@ -52,10 +52,10 @@ fn scheduler(
 fn samples(directory: &Path, start_at: DateTime<Utc>) -> Vec<(f64, f64)> {
     let files = (1..=3).map(|runner| directory.join(format!("samples.runner-{runner}.json")));
     let text: String = files
-        .map(|file| fs::read_to_string(file).expect("k6 has written it"))
+        .map(|file| fs::read_to_string(file).unwrap())
         .collect();
     let points = text.lines().filter_map(|line| {
-        let line: Value = serde_json::from_str(line).expect("k6 writes JSON");
+        let line: Value = serde_json::from_str(line).unwrap();
         let is_meant = line["metric"] == "http_req_duration" && line["type"] == "Point";
         let time: DateTime<Utc> = line["data"]["time"].as_str()?.parse().ok()?;
         is_meant
@@ -66,11 +66,8 @@ fn samples(directory: &Path, start_at: DateTime<Utc>) -> Vec<(f64, f64)> {
 
 #[test]
 fn each_moment_has_the_percentiles_of_all_runners() {
-    let (directory, target) = (
-        tempfile::tempdir().expect("there is room"),
-        Target::start("127.0.0.1:0", latency),
-    );
-    let target = target.expect("it listens").url;
+    let (directory, target) = (tempfile::tempdir().unwrap(), Target::start("127.0.0.1:0", latency));
+    let target = target.unwrap().url;
     let mut output = Process::start(&mut scheduler(
         &directory,
         &target,
@@ -79,13 +76,9 @@ fn each_moment_has_the_percentiles_of_all_runners() {
         &["--output", "json"],
     ));
     let summary = &summary(&output.ends_with(0))["tminus"];
-    let start_at = summary["startAt"]
-        .as_str()
-        .expect("it started")
-        .parse()
-        .expect("it is a time");
+    let start_at = summary["startAt"].as_str().unwrap().parse().unwrap();
     let samples = samples(directory.path(), start_at);
-    let moments = summary["overTime"].as_array().expect("there are some");
+    let moments = summary["overTime"].as_array().unwrap();
     let counted: u64 = moments
         .iter()
         .filter_map(|it| it["requests"].as_u64())
@@ -106,7 +99,7 @@ fn each_moment_has_the_percentiles_of_all_runners() {
                     .map(|more| took[((percent + more) * took.len() as f64).ceil() as usize - 1])
             });
             let truths = truths.concat();
-            let measured = moment[method].as_f64().expect("there were requests");
+            let measured = moment[method].as_f64().unwrap();
             let (least, most) = (
                 truths.iter().copied().fold(f64::MAX, f64::min),
                 truths.iter().copied().fold(0.0, f64::max),
@@ -120,11 +113,8 @@ fn each_moment_has_the_percentiles_of_all_runners() {
 
 #[test]
 fn the_page_is_there_while_the_test_runs() {
-    let (directory, target) = (
-        tempfile::tempdir().expect("there is room"),
-        Target::start("127.0.0.1:0", latency),
-    );
-    let target = target.expect("it listens");
+    let (directory, target) = (tempfile::tempdir().unwrap(), Target::start("127.0.0.1:0", latency));
+    let target = target.unwrap();
     let read = |name: &str| {
         fs::read_to_string(directory.path().join("out").join(name)).unwrap_or_default()
     };
@@ -156,8 +146,8 @@ fn the_page_is_there_while_the_test_runs() {
 
 #[test]
 fn outputs_of_the_user_keep_their_figures_and_the_page_has_them_too() {
-    let directory = tempfile::tempdir().expect("there is room");
-    let target = Target::start("127.0.0.1:0", latency).expect("it listens");
+    let directory = tempfile::tempdir().unwrap();
+    let target = Target::start("127.0.0.1:0", latency).unwrap();
     let mut command = scheduler(&directory, &target.url, "2", "load.js", &["--output=json"]);
     command
         .args(["--out=experimental-prometheus-rw", "--out=csv=rows.csv"])
@@ -165,8 +155,8 @@ fn outputs_of_the_user_keep_their_figures_and_the_page_has_them_too() {
     let summary = summary(&Process::start(&mut command).ends_with(0));
     let mut requests = 0;
     let over_time = summary["tminus"]["overTime"].as_array();
-    for interval in over_time.expect("it is a list") {
-        requests += interval["requests"].as_u64().expect("it is a number");
+    for interval in over_time.unwrap() {
+        requests += interval["requests"].as_u64().unwrap();
         assert!(interval["requests"] == 0 || interval["p(95)"].is_number(), "{interval}");
     }
     // The requests of setup() are not in the load.
@@ -177,7 +167,7 @@ fn outputs_of_the_user_keep_their_figures_and_the_page_has_them_too() {
 
 #[test]
 fn a_target_that_is_down_is_named() {
-    let directory = tempfile::tempdir().expect("there is room");
+    let directory = tempfile::tempdir().unwrap();
     let mut output = Process::start(&mut scheduler(
         &directory,
         "http://127.0.0.1:9",
@@ -200,19 +190,15 @@ fn names(junit: &str) -> Vec<&str> {
 
 #[test]
 fn a_run_is_compared_with_earlier_ones() {
-    let directory = tempfile::tempdir().expect("there is room");
-    let [usual, slow] = [latency, slow].map(|latency| {
-        Target::start("127.0.0.1:0", latency)
-            .expect("it listens")
-            .url
-    });
+    let directory = tempfile::tempdir().unwrap();
+    let [usual, slow] =
+        [latency, slow].map(|latency| Target::start("127.0.0.1:0", latency).unwrap().url);
     let run = |target: &str, options: &[&str], code| {
         let output = Process::start(&mut scheduler(&directory, target, "1", "load.js", options))
             .ends_with(code);
         let results = directory.path().join("out");
-        let junit = fs::read_to_string(results.join("junit.xml")).expect("it is written");
-        fs::copy(results.join("summary.json"), directory.path().join("before.json"))
-            .expect("it is written");
+        let junit = fs::read_to_string(results.join("junit.xml")).unwrap();
+        fs::copy(results.join("summary.json"), directory.path().join("before.json")).unwrap();
         (output, junit)
     };
     run(&usual, &[], 0);

@@ -191,11 +191,11 @@ struct Answer {
 impl Answer {
     /// `command`: ends with `k6 run`.
     fn from_command(command: &mut Command, case: &Case) -> Self {
-        let directory = TempDir::new().expect("there is room");
+        let directory = TempDir::new().unwrap();
         let write = |name: &str, content: &str| fs::write(directory.path().join(name), content);
-        fs::create_dir(directory.path().join("results")).expect("there is room");
-        write("smoke.json", r#"{"iterations": 3}"#).expect("there is room");
-        write("secrets.txt", "user=me").expect("there is room");
+        fs::create_dir(directory.path().join("results")).unwrap();
+        write("smoke.json", r#"{"iterations": 3}"#).unwrap();
+        write("secrets.txt", "user=me").unwrap();
         for flag in case
             .flags
             .iter()
@@ -256,8 +256,8 @@ impl Answer {
     fn files(&self) -> BTreeSet<String> {
         let mut names = BTreeSet::new();
         for place in [".", "results"] {
-            for entry in fs::read_dir(self.directory.path().join(place)).expect("it is there") {
-                let name = format!("{place}/{}", entry.expect("it is ours").file_name().display());
+            for entry in fs::read_dir(self.directory.path().join(place)).unwrap() {
+                let name = format!("{place}/{}", entry.unwrap().file_name().display());
                 names.insert(name.replace(".runner-1", "").replace(".runner-2", ""));
             }
         }
@@ -331,8 +331,8 @@ fn all_answers_are_those_of_plain_k6(mode: Mode) {
 }
 
 fn a_limit_for_requests_is_dealt_out(mode: Mode) {
-    let target = Target::start("127.0.0.1:0", |_| Duration::ZERO).expect("it listens");
-    let directory = TempDir::new().expect("there is room");
+    let target = Target::start("127.0.0.1:0", |_| Duration::ZERO).unwrap();
+    let directory = TempDir::new().unwrap();
     let mut command = Command::new(program("tminus"));
     command.args(["local", "--runners", "2", "--split", "--lead", "1s", "--dir", "out"]);
     command

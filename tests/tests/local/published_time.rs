@@ -17,18 +17,18 @@ fn delay_of_first_request() -> TimeDelta {
     let _agents = ["a", "b"].map(|name| run.agent(name, &["DURATION=1s"]));
     let output = scheduler.ends_with(0);
     let result = &summary(&output)["tminus"];
-    let start_at = result["startAt"].as_str().expect("there is a start time");
-    let start_at: DateTime<Utc> = start_at.parse().expect("it is a time");
+    let start_at = result["startAt"].as_str().unwrap();
+    let start_at: DateTime<Utc> = start_at.parse().unwrap();
 
     // k6 needs some milliseconds for its first request, which could hide an early start.
     for runner in ["a", "b"] {
         let start = run.report_of(runner).and_then(|report| report.start);
-        let resumed_at = start.expect("it has started").at;
+        let resumed_at = start.unwrap().at;
         assert!(resumed_at >= start_at, "{runner} resumed k6 at {resumed_at}: {output}");
     }
     let loads = run.target.loads();
     assert_eq!(loads.len(), 2, "{output}");
-    let first_request = loads.values().flatten().min().expect("there is a load");
+    let first_request = loads.values().flatten().min().unwrap();
     let delay = latest_time_of(*first_request) - start_at;
     assert!(delay >= TimeDelta::zero(), "{delay}: {output}");
     delay

@@ -80,12 +80,12 @@ fn options(random: &mut Random) -> Value {
 
 fn is_same(seed: u64, mode: Mode) -> bool {
     let mut random = Random::new(seed);
-    let directory = tempfile::tempdir().expect("there is room");
+    let directory = tempfile::tempdir().unwrap();
     let options = options(&mut random);
     let ending = random.one_of(&SUMMARIES);
     let measured = SCRIPT.replace("OPTIONS", &options.to_string());
     let script = format!("{measured}{ending}");
-    fs::write(directory.path().join("script.js"), &script).expect("there is room");
+    fs::write(directory.path().join("script.js"), &script).unwrap();
     let flags = random.one_of(&[
         &[][..],
         &["--quiet"],
@@ -108,7 +108,7 @@ fn is_same(seed: u64, mode: Mode) -> bool {
 
     if !ending.is_empty() && mode == Mode::Measuring {
         // Only without a handleSummary() does k6 export what it has measured.
-        fs::write(directory.path().join("measured.js"), &measured).expect("there is room");
+        fs::write(directory.path().join("measured.js"), &measured).unwrap();
         run_plain(directory.path(), flags, "measured.js");
     }
     let read = |name| read_summary(&directory.path().join(name));
@@ -143,7 +143,7 @@ fn run_plain(directory: &Path, flags: &[&str], script: &str) -> i32 {
 }
 
 fn read_summary(path: &Path) -> Value {
-    serde_json::from_slice(&fs::read(path).expect("k6 has written it")).expect("it is JSON")
+    serde_json::from_slice(&fs::read(path).unwrap()).unwrap()
 }
 
 /// The first metric that is not the same.
@@ -153,7 +153,7 @@ fn difference(plain: &Value, ours: &Value, has_submetrics: bool) -> Option<Strin
     for name in deterministic.into_iter().filter(|name| *name != "took") {
         assert!(plain["metrics"][name].is_object(), "k6 has not measured {name}: {plain}");
     }
-    let metrics = plain["metrics"].as_object().expect("there are some").iter();
+    let metrics = plain["metrics"].as_object().unwrap().iter();
     let mut metrics = metrics
         .filter(|(name, _)| deterministic.iter().any(|it| name.starts_with(it)))
         .filter(|(name, _)| has_submetrics || !name.contains('{'));
@@ -181,10 +181,7 @@ fn random_scripts_have_the_same_result(mode: Mode) {
             scope.spawn(|| seeds.iter().filter(|seed| !is_same(**seed, mode)).count())
         });
         let parts: Vec<_> = parts.collect();
-        parts
-            .into_iter()
-            .map(|part| part.join().expect("it does not panic"))
-            .sum()
+        parts.into_iter().map(|part| part.join().unwrap()).sum()
     });
     assert_eq!(failed, 0, "so many of {} scripts", seeds.len());
 }

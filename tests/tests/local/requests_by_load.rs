@@ -31,14 +31,14 @@ fn latency(path: &str) -> Duration {
     };
     let took = USUAL + wait.min(LONGEST_WAIT);
     let answer = Answer { path: path.to_owned(), at: Instant::now() + took, took };
-    ANSWERS.lock().expect("no thread panics").push(answer);
+    ANSWERS.lock().unwrap().push(answer);
     took
 }
 
 /// Returns how long the request has to wait.
 fn join_queue(shop: &'static str, work: Duration) -> Duration {
     let now = Instant::now();
-    let mut queues = FREE_AT.lock().expect("no thread panics");
+    let mut queues = FREE_AT.lock().unwrap();
     let free_at = queues.entry(shop).or_insert(now);
     let wait = free_at.saturating_duration_since(now);
     *free_at = now + wait + work;
@@ -49,7 +49,7 @@ fn join_queue(shop: &'static str, work: Duration) -> Duration {
 fn recorded_median(path: &str, start: Instant, step: &Value) -> f64 {
     let seconds = number(&step["from"])..number(&step["to"]);
     let mut times = Vec::new();
-    for answer in ANSWERS.lock().expect("no thread panics").iter() {
+    for answer in ANSWERS.lock().unwrap().iter() {
         if answer.path == path && seconds.contains(&(answer.at - start).as_secs_f64()) {
             times.push(answer.took);
         }
@@ -64,9 +64,7 @@ fn check_table(shop: &str, queued: &[&str]) {
     let log = local
         .start(&[&script("journey-steps.js")], &options)
         .ends_with(0);
-    let read = |file| {
-        fs::read_to_string(local.directory.path().join("out").join(file)).expect("it is written")
-    };
+    let read = |file| fs::read_to_string(local.directory.path().join("out").join(file)).unwrap();
     for file in ["summary.md", "report.html"] {
         assert_eq!(read(file).contains("Median by request"), !queued.is_empty(), "{log}");
     }
@@ -74,7 +72,7 @@ fn check_table(shop: &str, queued: &[&str]) {
     let table = sections
         .find(|text| text.starts_with("MEDIAN BY REQUEST"))
         .unwrap_or_default();
-    let summary: Value = serde_json::from_str(&read("summary.json")).expect("it is JSON");
+    let summary: Value = serde_json::from_str(&read("summary.json")).unwrap();
     let steps = &summary["tminus"]["steps"];
     for name in ["order", "cart", "catalog"] {
         assert_eq!(table.contains(name), queued.contains(&name), "{name}: {log}");

@@ -175,15 +175,15 @@ fn add_test(command: &mut Command, script: &Path, flags: &[&str], directory: &Pa
 
 /// A directory with the files that the scripts and flags of the tests name.
 fn directory() -> TempDir {
-    let directory = TempDir::new().expect("there is room");
+    let directory = TempDir::new().unwrap();
     // Up to v0.57, k6 looks in the second one.
     for name in ["config/k6", "config/loadimpact/k6"] {
         let config_directory = directory.path().join(name);
-        fs::create_dir_all(&config_directory).expect("there is room");
-        fs::write(config_directory.join("config.json"), CONFIG).expect("there is room");
+        fs::create_dir_all(&config_directory).unwrap();
+        fs::write(config_directory.join("config.json"), CONFIG).unwrap();
     }
-    let large = File::create(directory.path().join("large.txt")).expect("there is room");
-    large.set_len(20_000_000).expect("there is room");
+    let large = File::create(directory.path().join("large.txt")).unwrap();
+    large.set_len(20_000_000).unwrap();
     directory
 }
 
@@ -234,7 +234,7 @@ fn tags(directory: &Path) -> Vec<String> {
     let samples = fs::read_to_string(directory.join("samples.json")).unwrap_or_default();
     let mut tags = Vec::new();
     for sample in samples.lines() {
-        let sample: serde_json::Value = serde_json::from_str(sample).expect("it is JSON");
+        let sample: serde_json::Value = serde_json::from_str(sample).unwrap();
         if let Some(tags_of_sample) = sample["data"]["tags"].as_object() {
             tags.extend(
                 tags_of_sample
@@ -277,9 +277,7 @@ fn a_script_does_not_notice_that_it_is_measured() {
         for cases in CASES.chunks(CASES.len().div_ceil(4)) {
             parts.push(scope.spawn(|| cases.iter().filter_map(difference).collect::<Vec<_>>()));
         }
-        let ended = parts
-            .into_iter()
-            .map(|part| part.join().expect("it does not panic"));
+        let ended = parts.into_iter().map(|part| part.join().unwrap());
         ended.flatten().collect()
     });
     assert!(differences.is_empty(), "{}", differences.join("\n"));
@@ -290,11 +288,11 @@ fn a_script_may_have_any_name() {
     let directory = directory();
     let scripts = script("script_environment");
     let name = Path::new("a shop's \"tëst\" 100%.ts");
-    fs::create_dir(directory.path().join("lib")).expect("there is room");
+    fs::create_dir(directory.path().join("lib")).unwrap();
     for file in ["lib/greet.js", "lib/products.txt"] {
-        fs::copy(scripts.join(file), directory.path().join(file)).expect("there is room");
+        fs::copy(scripts.join(file), directory.path().join(file)).unwrap();
     }
-    fs::copy(scripts.join("typescript.ts"), directory.path().join(name)).expect("there is room");
+    fs::copy(scripts.join("typescript.ts"), directory.path().join(name)).unwrap();
 
     let Measured { code, log, output } = run_measured(&k6(), name, &[], directory.path());
     assert_eq!(code, 0, "{output}");

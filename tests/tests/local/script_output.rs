@@ -32,9 +32,9 @@ struct Directory {
 
 impl Directory {
     fn new(mode: Mode) -> Self {
-        let parent = TempDir::new().expect("there is room");
+        let parent = TempDir::new().unwrap();
         for directory in ["work", "reports", "absolute"] {
-            fs::create_dir(parent.path().join(directory)).expect("there is room");
+            fs::create_dir(parent.path().join(directory)).unwrap();
         }
         Self { parent, mode }
     }
@@ -61,8 +61,8 @@ impl Directory {
             .env("NO_COLOR", "1")
             .stdin(Stdio::null())
             .output()
-            .expect("the program is there");
-        let text = |bytes| String::from_utf8(bytes).expect("it is UTF-8");
+            .unwrap();
+        let text = |bytes| String::from_utf8(bytes).unwrap();
         let written = Written { stdout: text(output.stdout), stderr: text(output.stderr) };
         assert!(output.status.success(), "{}{}", written.stdout, written.stderr);
         written
@@ -71,8 +71,8 @@ impl Directory {
     /// The names of the files in a directory.
     fn files(&self, directory: impl AsRef<Path>) -> Vec<String> {
         let mut names = Vec::new();
-        for file in fs::read_dir(self.parent.path().join(directory)).expect("it is there") {
-            let file = file.expect("it is there");
+        for file in fs::read_dir(self.parent.path().join(directory)).unwrap() {
+            let file = file.unwrap();
             if file.path().is_file() {
                 names.push(file.file_name().to_string_lossy().into_owned());
             }
@@ -111,7 +111,7 @@ fn a_single_runner_says_what_plain_k6_says(mode: Mode) {
 fn a_report_in_json_is_whole(mode: Mode) {
     let ours = Directory::new(mode).run(1, &[], &["-q", "-e", "REPORT=json"], "prints.js");
     let mut values = serde_json::Deserializer::from_str(&ours.stdout).into_iter::<Value>();
-    let report = values.next().expect("it comes first").expect("it is JSON");
+    let report = values.next().unwrap().unwrap();
     assert_eq!(report["own:"][1], "b");
 }
 
@@ -120,8 +120,7 @@ fn a_runners_log_has_a_report_without_a_last_line_break(mode: Mode) {
     let directory = Directory::new(mode);
     let plain = directory.run(0, &[], &flags, "prints.js");
     directory.run(2, &[], &flags, "prints.js");
-    let log = fs::read_to_string(directory.parent.path().join("work/out/runner-2.log"))
-        .expect("it is written");
+    let log = fs::read_to_string(directory.parent.path().join("work/out/runner-2.log")).unwrap();
     for line in plain.stdout.lines() {
         assert!(log.lines().any(|logged| logged == line), "{line}: {log}");
     }
@@ -134,7 +133,7 @@ fn only_the_result_is_on_standard_output_if_it_is_json(mode: Mode) {
         ours.stderr
             .contains("\n  own: first line\n\n  own: ✓ last line\n")
     );
-    let result: Value = serde_json::from_str(&ours.stdout).expect("it is one line of JSON");
+    let result: Value = serde_json::from_str(&ours.stdout).unwrap();
     assert_eq!(result["metrics"]["iterations"]["count"].as_u64(), mode.choose(Some(2), None));
 }
 

@@ -20,8 +20,8 @@ struct Run {
 
 impl Run {
     fn start(name: &str, options: &[&str]) -> Self {
-        let target = Target::start("127.0.0.1:0", |_| Duration::ZERO).expect("it listens");
-        let directory = TempDir::new().expect("there is room");
+        let target = Target::start("127.0.0.1:0", |_| Duration::ZERO).unwrap();
+        let directory = TempDir::new().unwrap();
         let mut command = Command::new(program("tminus"));
         command.args(["local", "--runners", "3", "--output", "json", "--dir", "out"]);
         add_options(&mut command, options);
@@ -57,7 +57,7 @@ impl Run {
 
     fn signal_agent(&self, runner: &str, signal: Signal) {
         let directory = self.directory.path().to_string_lossy().into_owned();
-        let processes = fs::read_dir("/proc").expect("Linux has it").flatten();
+        let processes = fs::read_dir("/proc").unwrap().flatten();
         let agent = processes.filter_map(|process| {
             let line = fs::read(process.path().join("cmdline")).ok()?;
             let line = String::from_utf8_lossy(&line).replace('\0', " ");
@@ -67,7 +67,7 @@ impl Run {
                 && line.contains(&format!("--runner {runner} "));
             is_its.then(|| process.file_name().to_str()?.parse().ok())?
         });
-        agent.for_each(|id| kill(Pid::from_raw(id), signal).expect("it runs"));
+        agent.for_each(|id| kill(Pid::from_raw(id), signal).unwrap());
     }
 
     /// Kills the runner that has run setup(). Another one is paused meanwhile, so there can be no start time yet.
@@ -153,10 +153,7 @@ fn a_threshold_with_abort_on_fail_ends_the_test() {
             Run::start("answers/abort-on-fail-by-log.js", &[&["--lead", "1s"], options].concat());
         let output = run.scheduler.ends_with(99);
         let summary = summary(&output);
-        let codes = summary["tminus"]["runners"]
-            .as_array()
-            .expect("there are some")
-            .iter();
+        let codes = summary["tminus"]["runners"].as_array().unwrap().iter();
         let codes: Vec<_> = codes.map(|runner| runner["exitCode"].as_u64()).collect();
         assert_eq!(codes[1] == Some(0), started_by_all, "{output}");
         assert!(output.contains("aborted by the threshold ok rate>0.5"), "{output}");

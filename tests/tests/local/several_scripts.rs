@@ -14,8 +14,8 @@ use tminus_tests::{Process, Target, as_with_enough_cpu, k6, program, script};
 fn run(directory: &Path, target: &Target, options: &[&str]) -> Process {
     let programs = directory.join("programs");
     if !programs.exists() {
-        fs::create_dir(&programs).expect("there is room");
-        symlink(k6(), programs.join("k6")).expect("there is room");
+        fs::create_dir(&programs).unwrap();
+        symlink(k6(), programs.join("k6")).unwrap();
     }
     let path = format!("{}:/usr/bin:/bin", programs.display());
     let mut command = Command::new(program("tminus"));
@@ -32,25 +32,23 @@ fn run(directory: &Path, target: &Target, options: &[&str]) -> Process {
 
 #[test]
 fn two_scripts_make_one_load_test_with_results_for_each() {
-    let directory = TempDir::new().expect("there is room");
-    let target = Target::start("127.0.0.1:0", |_| Duration::ZERO).expect("it listens");
+    let directory = TempDir::new().unwrap();
+    let target = Target::start("127.0.0.1:0", |_| Duration::ZERO).unwrap();
     let counts = ["--runners", "search=1,checkout=2"];
     let output = run(directory.path(), &target, &counts).ends_with(0);
     assert!(output.contains("20 searches") && output.contains("20 orders"), "{output}");
     assert!(output.contains("passed: 2 of 2 thresholds hold"), "{output}");
 
-    let read = |name: &str| {
-        fs::read_to_string(directory.path().join("out").join(name)).expect("it is there")
-    };
+    let read = |name: &str| fs::read_to_string(directory.path().join("out").join(name)).unwrap();
     let json = summary(&read("summary.json").replace('\n', ""));
-    let scripts = json["tminus"]["scripts"].as_array().expect("there are two");
+    let scripts = json["tminus"]["scripts"].as_array().unwrap();
     for (result, name, started) in [(&scripts[0], "checkout", 2), (&scripts[1], "search", 1)] {
         assert_eq!(result["script"], name);
         assert_eq!(result["started"], started);
         assert_eq!(result["requests"], 20);
         let thresholds = &result["metrics"]["http_reqs"]["thresholds"];
         assert_eq!(thresholds["count>=20"], false, "{result}");
-        let requests = result["overTime"].as_array().expect("there are intervals");
+        let requests = result["overTime"].as_array().unwrap();
         let requests = requests
             .iter()
             .filter_map(|interval| interval["requests"].as_u64());
@@ -68,8 +66,8 @@ fn two_scripts_make_one_load_test_with_results_for_each() {
 
 #[test]
 fn a_threshold_that_one_script_misses_fails_the_test_and_is_named_with_it() {
-    let directory = TempDir::new().expect("there is room");
-    let target = Target::start("127.0.0.1:0", |_| Duration::ZERO).expect("it listens");
+    let directory = TempDir::new().unwrap();
+    let target = Target::start("127.0.0.1:0", |_| Duration::ZERO).unwrap();
     for (options, code, last_line) in [
         // The requests of both scripts together would be enough.
         (

@@ -10,7 +10,7 @@ use tminus_tests::{Process, k6, program, script};
 #[test]
 fn several_runners_make_the_load_of_one() {
     for (options, iterations) in [(&["--split"][..], 20), (&[], 60)] {
-        let directory = tempfile::tempdir().expect("there is room");
+        let directory = tempfile::tempdir().unwrap();
         let mut command = Command::new(program("tminus"));
         command.args(["local", "--runners", "3", "--lead", "1s", "--output", "json"]);
         command
@@ -31,11 +31,11 @@ fn several_runners_make_the_load_of_one() {
             assert!(share.as_u64() > Some(0), "{summary}");
         }
         let samples = fs::read_to_string(directory.path().join("samples.runner-2.json"));
-        let samples = samples.expect("k6 has written it");
+        let samples = samples.unwrap();
         let point = samples
             .lines()
             .find(|line| line.contains(r#""metric":"iterations","type":"Point""#));
-        let point: Value = serde_json::from_str(point.expect("there is one")).expect("it is JSON");
+        let point: Value = serde_json::from_str(point.unwrap()).unwrap();
         assert_eq!(point["data"]["tags"]["runner"], "runner-2");
         assert_eq!(point["data"]["tags"]["team"], "shop");
     }
@@ -43,10 +43,10 @@ fn several_runners_make_the_load_of_one() {
 
 #[test]
 fn the_summary_of_a_runner_without_load_is_no_error_of_the_test() {
-    let directory = tempfile::tempdir().expect("there is room");
+    let directory = tempfile::tempdir().unwrap();
     let code = "export default function () {}
         export function handleSummary(data) { return { stdout: `${data.metrics.iterations.values.count} in all` }; }";
-    fs::write(directory.path().join("one.js"), code).expect("there is room");
+    fs::write(directory.path().join("one.js"), code).unwrap();
     let mut command = Command::new(program("tminus"));
     command.args(["local", "--runners", "2", "--lead", "1s", "--split", "--"]);
     command.arg(k6()).args(["run", "one.js"]);

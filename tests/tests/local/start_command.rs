@@ -37,21 +37,21 @@ fn a_later_command_judges_by_the_rules_of_the_first_and_calls_the_result_old() {
     let run = Run::default();
     let history = run.directory.path().join("history");
     let options = ["--runners", "1", "--wait", "--output", "json", "--history"];
-    let options = [&options[..], &[history.to_str().expect("it is text")]].concat();
+    let options = [&options[..], &[history.to_str().unwrap()]].concat();
     let mut first =
         run.start(&[&options[..], &["--lead", "1s", "--threshold", "http_reqs: count<1"]].concat());
     let _agent = run.agent("a", &[]);
     assert!(summary(&first.ends_with(99))["tminus"]["oldResult"].is_null());
 
     let results = run.directory.path().join("results");
-    let to_files = ["--results", results.to_str().expect("it is text")];
+    let to_files = ["--results", results.to_str().unwrap()];
     let output = run.start(&[&options[..], &to_files].concat()).ends_with(99);
     assert_eq!(summary(&output)["tminus"]["oldResult"], true, "{output}");
     for file in ["summary.md", "report.html", "junit.xml"] {
-        let text = fs::read_to_string(results.join("main").join(file)).expect("it is written");
+        let text = fs::read_to_string(results.join("main").join(file)).unwrap();
         assert!(text.contains("this is an old result"), "{text}");
     }
-    let files = fs::read_dir(history).expect("it is written").flatten();
+    let files = fs::read_dir(history).unwrap().flatten();
     let saved = files.filter(|file| file.path().extension() == Some("json".as_ref()));
     assert_eq!(saved.count(), 1);
 }
@@ -130,7 +130,7 @@ fn a_failed_warm_up_leaves_a_result_of_the_main_load() {
     run.agent("a", &["--stage", "warmup", "ENOUGH=100000"])
         .ends_with(0);
     scheduler.ends_with(99);
-    let text = fs::read_to_string(results.join("main/summary.md")).expect("it is there");
+    let text = fs::read_to_string(results.join("main/summary.md")).unwrap();
     assert!(text.contains("main did not start: stage warmup failed"), "{text}");
 }
 
@@ -169,7 +169,7 @@ fn the_files_of_the_last_stage_have_the_verdict_of_the_run() {
     for (mut scheduler, _agents, results, _run, code, says) in started {
         let output = scheduler.ends_with(code);
         assert!(output.contains("--threshold was not applied"), "{output}");
-        let read = |file| fs::read_to_string(results.join("main").join(file)).expect("it is there");
+        let read = |file| fs::read_to_string(results.join("main").join(file)).unwrap();
         assert!(as_with_enough_cpu(&read("summary.md")).contains(says), "{}", read("summary.md"));
         assert_eq!(summary(&read("summary.json").replace('\n', ""))["tminus"]["exitCode"], code);
         assert_eq!(read("junit.xml").contains("<failure"), code != 0, "{}", read("junit.xml"));
@@ -209,7 +209,7 @@ fn a_closed_terminal_ends_the_load_unless_nohup_has_started_it() {
 
 #[test]
 fn the_fault_of_a_script_is_the_code_of_the_run() {
-    let directory = tempfile::tempdir().expect("there is room");
+    let directory = tempfile::tempdir().unwrap();
     // Also where the log cannot be written.
     let mut command = Command::new("sh");
     command
@@ -283,9 +283,7 @@ fn an_onlooker_sees_the_numbers_and_leaves_the_test_alone() {
 
     // Both use the command that `start` advises.
     let announcement = scheduler.output();
-    let (_before, advice) = announcement
-        .split_once("To only look: tminus ")
-        .expect("it says so first");
+    let (_before, advice) = announcement.split_once("To only look: tminus ").unwrap();
     let words = advice.lines().next().unwrap_or_default().split(' ');
     let [mut leaves, mut stays] = [(); 2].map(|()| {
         let onlooker = Process::start(Command::new(program("tminus")).args(words.clone()));

@@ -31,12 +31,12 @@ fn each_k6_has_its_own_summary_and_the_result_has_only_totals() {
     assert!(last_load < local.target.requests("/main/teardown").into_iter().min());
 
     let out = local.directory.path().join("out");
-    let read = |name: &str| fs::read_to_string(out.join(name)).expect("it is written");
+    let read = |name: &str| fs::read_to_string(out.join(name)).unwrap();
     for name in ["summary.md", "report.html", "junit.xml"] {
         assert!(read(name).contains("each resumed within"), "{name}");
         assert_eq!(read(name).contains("requests"), name != "junit.xml", "{name}");
     }
-    let result: Value = serde_json::from_str(&read("summary.json")).expect("it is JSON");
+    let result: Value = serde_json::from_str(&read("summary.json")).unwrap();
     assert_eq!(result["tminus"]["startOnly"], true);
     assert_eq!(result["tminus"]["protocols"], Value::Null);
 
@@ -59,9 +59,8 @@ fn a_test_that_never_started_has_no_numbers_and_names_a_log() {
         .arg("run")
         .arg(script("fails-in-setup.js"));
     let output = Process::start(command.current_dir(&local.directory)).ends_with(107);
-    let json =
-        fs::read(local.directory.path().join("Monday's logs/summary.json")).expect("it is written");
-    let result = &serde_json::from_slice::<Value>(&json).expect("it is JSON")["tminus"];
+    let json = fs::read(local.directory.path().join("Monday's logs/summary.json")).unwrap();
+    let result = &serde_json::from_slice::<Value>(&json).unwrap()["tminus"];
     assert_eq!(result["startOnly"], true);
     assert_eq!(result["tested"]["scripts"][0], "fails-in-setup.js");
     for key in ["protocols", "requests", "errors", "shortOfCpu"] {
@@ -70,7 +69,7 @@ fn a_test_that_never_started_has_no_numbers_and_names_a_log() {
     let printed = output
         .lines()
         .find(|line| line.starts_with("  cat "))
-        .expect("it is printed");
+        .unwrap();
     Process::start(
         Command::new("sh")
             .args(["-c", printed])
@@ -100,19 +99,13 @@ fn no_junit_case_passes_without_waiting(mode: Mode) {
     let run = Run::default();
     let _agents = ["a", "b"].map(|name| run.agent(name, &[]));
     let results = run.directory.path().join("my results");
-    let mut options = vec![
-        "--runners",
-        "2",
-        "--lead",
-        "1s",
-        "--results",
-        results.to_str().expect("it is text"),
-    ];
+    let mut options =
+        vec!["--runners", "2", "--lead", "1s", "--results", results.to_str().unwrap()];
     options.extend(mode.option());
     let output = run.start(&options).ends_with(0);
     let skipped_cases = || {
         fs::read_to_string(results.join("main/junit.xml"))
-            .expect("it is written")
+            .unwrap()
             .matches("<skipped")
             .count()
     };
@@ -121,7 +114,7 @@ fn no_junit_case_passes_without_waiting(mode: Mode) {
     let advised = output
         .lines()
         .find(|line| line.ends_with(" --wait"))
-        .expect("it has warned");
+        .unwrap();
     Process::start(run.join(Command::new("sh")).args(["-c", advised])).ends_with(0);
     assert_eq!(skipped_cases(), 0);
 }
@@ -160,7 +153,7 @@ fn an_option_that_needs_measurements_is_refused_before_the_load() {
 fn a_wrapper_around_k6_gets_no_output_and_no_signal() {
     let local = Local::default();
     let wrapper = local.directory.path().join("bin/k6");
-    fs::remove_file(&wrapper).expect("it is a link");
+    fs::remove_file(&wrapper).unwrap();
     write_program(
         &wrapper,
         format!("#!/bin/sh\n'{}' \"$@\" && echo \"$*\" >>calls\n", k6().display()),
@@ -168,7 +161,7 @@ fn a_wrapper_around_k6_gets_no_output_and_no_signal() {
     local
         .start(&[&script("own-verdict.js")], "--runners 2 --start-only")
         .ends_with(0);
-    let calls = fs::read_to_string(local.directory.path().join("calls")).expect("it has run");
+    let calls = fs::read_to_string(local.directory.path().join("calls")).unwrap();
     assert_eq!(calls.matches("--linger=true").count(), 2, "{calls}");
     assert!(!calls.contains("csv="), "{calls}");
 }

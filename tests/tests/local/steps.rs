@@ -12,9 +12,7 @@ fn check_steps(options: &str) -> f64 {
     let log = local
         .start(&[&script("two-steps.js")], options)
         .ends_with(0);
-    let read = |file| {
-        fs::read_to_string(local.directory.path().join("out").join(file)).expect("it is written")
-    };
+    let read = |file| fs::read_to_string(local.directory.path().join("out").join(file)).unwrap();
     for text in [log, read("summary.md"), read("report.html")] {
         assert!(text.contains("0.7 held at 20 iter./s, and was missed at 40."), "{text}");
         assert!(text.contains("only the 20 most frequent names"), "{text}");
@@ -22,7 +20,7 @@ fn check_steps(options: &str) -> f64 {
     for expected in ["planned: 40", "95th percentile by request"] {
         assert!(read("report.html").contains(expected), "{expected}");
     }
-    let summary: Value = serde_json::from_str(&read("summary.json")).expect("it is JSON");
+    let summary: Value = serde_json::from_str(&read("summary.json")).unwrap();
     let steps = &summary["tminus"]["steps"];
     assert_eq!(steps[1]["rate"], json!([40.0, 40.0]), "{steps}");
     assert_eq!([&steps[0]["holds"], &steps[1]["holds"]], [true, false], "{steps}");

@@ -24,7 +24,7 @@ fn a_collapse_ends_the_test_with_its_teardown_and_its_result() {
         assert!(verdict.contains("stopped at 0:") && verdict.contains(STOPPED), "{output}");
         assert_eq!(local.target.requests("/teardown").len(), teardowns, "{options}: {output}");
         let written = fs::read_to_string(local.directory.path().join(result));
-        assert!(written.expect("it is written").contains("stopped at 0:"), "{options}");
+        assert!(written.unwrap().contains("stopped at 0:"), "{options}");
     }
 }
 
@@ -61,7 +61,7 @@ fn nothing_after_the_load_is_judged() {
     let code = "import http from 'k6/http'; import { sleep } from 'k6';
         export default () => {};
         export function teardown() { for (let n = 0; n < 8; n++) { sleep(1); http.get(`${__ENV.TARGET}/refused/a`); } }";
-    fs::write(&script, code).expect("there is room");
+    fs::write(&script, code).unwrap();
     Process::start(local.command(&[&script], "--runners 1").args(BRAKE)).ends_with(0);
     assert_eq!(local.target.requests("/refused/a").len(), 8);
 }

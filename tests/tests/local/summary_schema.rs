@@ -11,14 +11,14 @@ use tminus_tests::{Local, Mode, Process, program, test_in_both_modes};
 test_in_both_modes!(each_kind_of_result_is_valid_and_names_its_kind);
 
 fn read(directory: &Path) -> Value {
-    let content = fs::read(directory.join("summary.json")).expect("it was written");
-    serde_json::from_slice(&content).expect("it is JSON")
+    let content = fs::read(directory.join("summary.json")).unwrap();
+    serde_json::from_slice(&content).unwrap()
 }
 
 fn each_kind_of_result_is_valid_and_names_its_kind(mode: Mode) {
     let local = Local::default();
     let directory = local.directory.path();
-    fs::write(directory.join("a.js"), "export default function () {}").expect("there is room");
+    fs::write(directory.join("a.js"), "export default function () {}").unwrap();
     let mut suite = local.command(&[], &mode.with("--runners 2"));
     Process::start(suite.args(["--", "sh", "-c", "k6 run a.js; k6 run a.js"])).ends_with(0);
     let mut kinds = vec![("out", "suite"), ("out/test-1", "run")];
@@ -42,8 +42,8 @@ fn each_kind_of_result_is_valid_and_names_its_kind(mode: Mode) {
 fn the_file_of_each_release_is_valid_until_a_value_is_damaged() {
     let releases = Path::new(env!("CARGO_MANIFEST_DIR")).join("released");
     let mut count = 0;
-    for entry in fs::read_dir(releases).expect("it is there") {
-        let release = entry.expect("it is there").path();
+    for entry in fs::read_dir(releases).unwrap() {
+        let release = entry.unwrap().path();
         if !release.join("summary.json").exists() {
             continue;
         }
@@ -51,7 +51,7 @@ fn the_file_of_each_release_is_valid_until_a_value_is_damaged() {
         assert_eq!(schema_violation(&read(&release)), None, "{release:?}");
         for key in ["/tminus/exitCode", "/tminus/runners/0/lateness", "/metrics/iterations/count"] {
             let mut summary = read(&release);
-            *summary.pointer_mut(key).expect("each release has it") = json!("text");
+            *summary.pointer_mut(key).unwrap() = json!("text");
             assert!(schema_violation(&summary).is_some(), "{release:?} {key}");
         }
     }

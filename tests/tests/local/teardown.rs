@@ -29,8 +29,8 @@ struct Run {
 impl Run {
     /// `variable`: for the script, such as `END=throw`.
     fn start(mode: Mode, options: &[&str], variable: &str) -> Self {
-        let target = Target::start("127.0.0.1:0", |_| Duration::ZERO).expect("it listens");
-        let directory = TempDir::new().expect("there is room");
+        let target = Target::start("127.0.0.1:0", |_| Duration::ZERO).unwrap();
+        let directory = TempDir::new().unwrap();
         let mut command = Command::new(program("tminus"));
         command
             .args(["local", "--runners", "2", "--lead", "1s", "--late-tolerance", "1m"])
@@ -70,8 +70,7 @@ fn it_waits_for_the_load_of_all_runners_or_the_result_says_so(mode: Mode) {
             mode == Mode::Measuring,
             "{setup}: {output}"
         );
-        let log = fs::read_to_string(run.directory.path().join("out/runner-2.log"))
-            .expect("it is written");
+        let log = fs::read_to_string(run.directory.path().join("out/runner-2.log")).unwrap();
         assert!(log.contains("build b-42 in runner-2"), "{setup}: {log}");
     }
 }
@@ -108,7 +107,7 @@ fn its_error_and_that_of_setup_take_no_secrets_into_the_result(mode: Mode) {
                 .ends_with(255);
             for file in ["summary.md", "summary.json", "junit.xml", "report.html"] {
                 let text = fs::read_to_string(local.directory.path().join("out").join(file));
-                let text = text.expect("it is written");
+                let text = text.unwrap();
                 assert!(text.contains(says) && !text.contains("hunter2"), "{options}: {text}");
             }
         }

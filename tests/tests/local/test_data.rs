@@ -54,17 +54,16 @@ const CASES: [Case; 4] = [
 #[test]
 fn each_virtual_user_has_its_own_row() {
     let examples = project().join("examples");
-    let all_rows = fs::read_to_string(examples.join("users.csv")).expect("it is shipped");
+    let all_rows = fs::read_to_string(examples.join("users.csv")).unwrap();
     for case in CASES {
-        let directory = tempfile::tempdir().expect("there is room");
-        fs::copy(examples.join("login.js"), directory.path().join("login.js"))
-            .expect("there is room");
+        let directory = tempfile::tempdir().unwrap();
+        fs::copy(examples.join("login.js"), directory.path().join("login.js")).unwrap();
         let mut rows: String = all_rows.split_inclusive('\n').take(1 + case.rows).collect();
         if case.is_from_windows {
             rows = format!("\u{feff}{}", rows.replace('\n', "\r\n"));
         }
-        fs::write(directory.path().join("users.csv"), rows).expect("there is room");
-        let target = Target::start("127.0.0.1:0", |_| Duration::ZERO).expect("it listens");
+        fs::write(directory.path().join("users.csv"), rows).unwrap();
+        let target = Target::start("127.0.0.1:0", |_| Duration::ZERO).unwrap();
 
         let mut command = Command::new(program("tminus"));
         command

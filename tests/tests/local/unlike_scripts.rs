@@ -25,7 +25,7 @@ export default function () { errors.add(1); wait.add(800); price.add(500); }
 fn run(scripts: &[(&str, &str)], options: &[&str], code: i32) -> Value {
     let local = Local::default();
     for (name, script) in scripts {
-        fs::write(local.directory.path().join(name), script).expect("there is room");
+        fs::write(local.directory.path().join(name), script).unwrap();
     }
     let names: Vec<_> = scripts.iter().map(|(name, _)| Path::new(name)).collect();
     let mut command = local.command(&names, "--output json");
@@ -70,7 +70,7 @@ fn an_added_threshold_is_evaluated_over_the_scripts_that_have_its_metric_or_fail
             .unwrap_or_default()
     };
     for (threshold, expected) in cases {
-        let (metric, expression) = threshold.rsplit_once(": ").expect("it has both");
+        let (metric, expression) = threshold.rsplit_once(": ").unwrap();
         let not_evaluated = format!("{metric} {expression} was not evaluated");
         let mut problems = list("problems").into_iter();
         let mut rows = list("thresholds").into_iter();

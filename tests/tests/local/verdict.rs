@@ -207,7 +207,7 @@ fn start(case: &Case, target: &Target, directory: &Path) -> Process {
 /// `/slow` answers later than all others.
 fn target() -> Target {
     let latency = |path: &str| Duration::from_millis(if path == "/slow" { 30 } else { 0 });
-    Target::start("127.0.0.1:0", latency).expect("it listens")
+    Target::start("127.0.0.1:0", latency).unwrap()
 }
 
 #[test]
@@ -218,7 +218,7 @@ fn the_last_lines_say_what_the_result_is_worth() {
     for cases in CASES.chunks(4) {
         let mut started = Vec::new();
         for case in cases {
-            let directory = TempDir::new().expect("there is room");
+            let directory = TempDir::new().unwrap();
             started.push((case, start(case, &target, directory.path()), directory));
         }
         for (case, mut run, directory) in started {
@@ -251,7 +251,7 @@ fn an_error_before_the_start_is_told_once_and_by_the_verdict() {
         ),
     ] {
         let local = Local::default();
-        fs::write(local.directory.path().join("a.js"), source).expect("there is room");
+        fs::write(local.directory.path().join("a.js"), source).unwrap();
         let mut run = local.start(&[Path::new("a.js")], "--runners 3");
         let code = run.code();
         let output = run.output();
@@ -272,7 +272,7 @@ fn an_error_before_the_start_is_told_once_and_by_the_verdict() {
 
 /// The rate of a Counter of `ends-itself`. `runner`: the command that comes before k6.
 fn rate_of_orders(runner: &[&str], end: &str, code: i32) -> f64 {
-    let directory = TempDir::new().expect("there is room");
+    let directory = TempDir::new().unwrap();
     let file = if runner.is_empty() { "summary.json" } else { "out/summary.json" };
     let mut command = Command::new(k6());
     if !runner.is_empty() {
@@ -288,10 +288,10 @@ fn rate_of_orders(runner: &[&str], end: &str, code: i32) -> f64 {
         .env("END", end)
         .current_dir(&directory);
     Process::start(&mut command).ends_with(code);
-    let summary = fs::read(directory.path().join(file)).expect("it is written");
-    let summary: Value = serde_json::from_slice(&summary).expect("it is JSON");
+    let summary = fs::read(directory.path().join(file)).unwrap();
+    let summary: Value = serde_json::from_slice(&summary).unwrap();
     let rate = &summary["metrics"]["orders"]["rate"];
-    rate.as_f64().expect("it is a number")
+    rate.as_f64().unwrap()
 }
 
 /// k6 divides by the time of setup(), the load and teardown(). How long it waits after that does not count.
@@ -313,18 +313,18 @@ fn rates_are_those_of_k6_however_the_load_ends() {
 
 #[test]
 fn programs_read_how_much_of_the_load_was_made() {
-    let directory = TempDir::new().expect("there is room");
+    let directory = TempDir::new().unwrap();
     // The first one plans 400 iterations.
     start(&CASES[0], &target(), directory.path()).ends_with(0);
     let read = |file: &str| fs::read_to_string(directory.path().join("out").join(file));
 
-    let summary = read("summary.json").expect("it is written");
-    let summary: Value = serde_json::from_str(&summary).expect("it is JSON");
+    let summary = read("summary.json").unwrap();
+    let summary: Value = serde_json::from_str(&summary).unwrap();
     let load = &summary["tminus"]["load"];
     assert_eq!(load["planned"], 400.0, "{summary}");
     assert_eq!(load["made"].as_f64(), summary["metrics"]["iterations"]["count"].as_f64());
 
-    let junit = read("junit.xml").expect("it is written");
+    let junit = read("junit.xml").unwrap();
     let (_, test) = junit
         .split_once("the planned load was made")
         .expect("there is a test for it");
@@ -342,13 +342,13 @@ fn a_failed_test_says_in_each_format_what_went_wrong_and_when() {
         code: 99,
         says: &[],
     };
-    let directory = TempDir::new().expect("there is room");
+    let directory = TempDir::new().unwrap();
     let target = target();
     let mut run = start(&case, &target, directory.path());
     assert_eq!(run.code(), case.code, "{}", run.output());
     let read = |file: &str| fs::read_to_string(directory.path().join("out").join(file));
-    let [page, markdown, junit, json] = ["report.html", "summary.md", "junit.xml", "summary.json"]
-        .map(|file| read(file).expect("it is written"));
+    let [page, markdown, junit, json] =
+        ["report.html", "summary.md", "junit.xml", "summary.json"].map(|file| read(file).unwrap());
 
     for text in [&run.output(), &page, &markdown, &junit, &json] {
         for error in ["order … refused with status 500", "user … has no cart", "goes-wrong.js:15"]
@@ -366,7 +366,7 @@ fn a_failed_test_says_in_each_format_what_went_wrong_and_when() {
         assert!(page.contains(text), "{text}: {page}");
     }
 
-    let summary: Value = serde_json::from_str(&json).expect("it is JSON");
+    let summary: Value = serde_json::from_str(&json).unwrap();
     // 8 HTTP requests and 4 WebSockets. `--find-limit` divides the failures of all protocols by this number.
     assert_eq!(summary["tminus"]["scenarios"][0]["requests"], 12, "{summary}");
     let errors = &summary["tminus"]["errors"]["mostFrequent"];

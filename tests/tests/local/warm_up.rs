@@ -17,8 +17,8 @@ fn cold_target() -> Local {
 }
 
 fn metrics(local: &Local, file: &str) -> Value {
-    let json = fs::read(local.directory.path().join(file)).expect("it is there");
-    let mut result: Value = serde_json::from_slice(&json).expect("it is JSON");
+    let json = fs::read(local.directory.path().join(file)).unwrap();
+    let mut result: Value = serde_json::from_slice(&json).unwrap();
     result["metrics"].take()
 }
 
@@ -90,7 +90,7 @@ fn failures_of_stages_end_as_in_a_cluster() {
     let local = Local::default();
     stage_failures::check_all("127.0.0.1", "", |index, arguments| {
         let directory = local.directory.path().join(index.to_string());
-        fs::create_dir(&directory).expect("there is room");
+        fs::create_dir(&directory).unwrap();
         Process::start(
             local
                 .command(&[], "--late-tolerance 1m")
@@ -141,16 +141,13 @@ fn a_warm_up_says_what_it_reaches_and_tags_its_samples_and_ends_quietly() {
         "import {{ sleep }} from 'k6'; {scenario} export default () => sleep(60);
         export function setup() {{ if (__ENV.TMINUS_STAGE === 'main') throw new Error('enough'); }}"
     );
-    fs::write(local.directory.path().join("ramp.js"), code).expect("there is room");
+    fs::write(local.directory.path().join("ramp.js"), code).unwrap();
     let options = "ramp.js --runners 2 --warm-up 25%,3s --late-tolerance 1m -- --out json";
     let output = local.start(&[], options).ends_with(107);
     assert!(output.contains("at 2 of 10 VUs"), "{output}");
     assert!(!output.contains("interrupted"), "{output}");
     let log = fs::read_to_string(local.directory.path().join("out/warm-up/runner-1.log"));
-    assert!(
-        log.expect("it is there")
-            .contains(r#""tminus_stage":"warm-up""#)
-    );
+    assert!(log.unwrap().contains(r#""tminus_stage":"warm-up""#));
 }
 
 #[test]
@@ -159,7 +156,7 @@ fn steps_after_k6_follow_only_the_main_test() {
         let local = Local::default();
         let file = |name| local.directory.path().join(name);
         let script = "export default () => {};";
-        fs::write(file("a.js"), script).expect("there is room");
+        fs::write(file("a.js"), script).unwrap();
         let line = format!("{k6} && echo main >>steps-$TMINUS_INDEX");
         Process::start(local.command(&[], "--warm-up 50% -- sh -c").arg(line)).ends_with(code);
         assert_eq!(fs::read_to_string(file("steps-0")).unwrap_or_default(), steps, "{k6}");

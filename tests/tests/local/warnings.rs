@@ -10,9 +10,9 @@ use tminus_tests::{Process, Run, Target, k6, program, script};
 /// That a runner with enough CPU time says nothing is not tested here: this machine may be busy with something else.
 #[test]
 fn a_runner_without_cpu_time_left_says_so() {
-    let directory = tempfile::tempdir().expect("there is room");
-    let target = Target::start("127.0.0.1:0", |_| Duration::ZERO).expect("it listens");
-    let cpus = available_parallelism().expect("Linux tells it").get();
+    let directory = tempfile::tempdir().unwrap();
+    let target = Target::start("127.0.0.1:0", |_| Duration::ZERO).unwrap();
+    let cpus = available_parallelism().unwrap().get();
     let mut scheduler = Command::new(program("tminus"));
     scheduler
         .args(["local", "--runners", "1", "--lead", "1s", "--dir"])
@@ -33,11 +33,11 @@ fn a_runner_without_cpu_time_left_says_so() {
 #[test]
 fn a_result_that_nobody_waits_for_is_named_with_the_way_to_get_it() {
     let run = Run::default();
-    let directory = run.directory.path().to_str().expect("it has a plain name");
+    let directory = run.directory.path().to_str().unwrap();
     let results = format!("{directory}/results");
     let earlier = format!("{directory}/earlier.json");
     let metrics = r#"{"metrics": {"http_req_duration": {"p(95)": 0.001}}}"#;
-    fs::write(&earlier, metrics).expect("there is room");
+    fs::write(&earlier, metrics).unwrap();
     let awaited =
         ["--wait", "--results", &results, "--baseline", &earlier, "--baseline-fail", "1%"];
 

@@ -7,12 +7,11 @@ use serde_json::Value;
 use tminus_tests::{Local, Process, number, script};
 
 fn read(local: &Local, file: &str) -> String {
-    fs::read_to_string(local.directory.path().join("out").join(file)).expect("it is written")
+    fs::read_to_string(local.directory.path().join("out").join(file)).unwrap()
 }
 
 fn result(local: &Local) -> Value {
-    let mut summary: Value =
-        serde_json::from_str(&read(local, "summary.json")).expect("it is JSON");
+    let mut summary: Value = serde_json::from_str(&read(local, "summary.json")).unwrap();
     summary["tminus"].take()
 }
 
@@ -29,7 +28,7 @@ fn a_burst_of_failures_is_named_with_its_request_in_each_file() {
         .unwrap_or(&Value::Null);
     assert_eq!(burst["request"], "GET pay", "{result}");
     assert!(number(&burst["from"]) < number(&burst["to"]), "{burst}");
-    let sentence = burst["text"].as_str().expect("it has a text");
+    let sentence = burst["text"].as_str().unwrap();
     for file in ["summary.md", "report.html"] {
         assert!(read(&local, file).contains(sentence), "{file}: {sentence}");
     }

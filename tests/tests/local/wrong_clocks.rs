@@ -30,7 +30,7 @@ fn the_agent_shows_how_far_off_its_machines_clock_is() {
         };
         let output = show("text");
         assert!(output.contains(text), "{output}");
-        let json: Value = serde_json::from_str(&show("json")).expect("it is JSON");
+        let json: Value = serde_json::from_str(&show("json")).unwrap();
         let miss = number(&json["machineAheadSeconds"]) - seconds;
         assert!(miss.abs() <= number(&json["errorSeconds"]), "{json}");
     }
@@ -52,7 +52,7 @@ fn requests_after(target: &Target, seconds: f64) -> f64 {
         .into_iter()
         .map(|(_path, time)| time)
         .collect();
-    let cut = *times.iter().min().expect("there is a load") + Duration::from_secs_f64(seconds);
+    let cut = *times.iter().min().unwrap() + Duration::from_secs_f64(seconds);
     times.iter().filter(|time| **time >= cut).count() as f64
 }
 
@@ -70,7 +70,7 @@ fn clocks_that_are_wrong_or_step_during_the_test_do_not_change_the_result() {
     for ntp in [chronyd.address.as_str(), "none"] {
         // With this latency, requests are under way at any moment.
         let target = Target::start("127.0.0.1:0", |_| Duration::from_millis(250));
-        let run = Run { target: target.expect("it listens"), ..Run::default() };
+        let run = Run { target: target.unwrap(), ..Run::default() };
         let mut scheduler = run.start(&words(
             "--runners 4 --lead 2s --late-tolerance 1m --wait --skip-first 3s --output json",
         ));
@@ -107,7 +107,7 @@ fn clocks_that_are_wrong_or_step_during_the_test_do_not_change_the_result() {
 
 /// The chart has all requests of `outage.js`, and no failure before the sixth second.
 fn assert_chart_shows_outage(result: &Value, target: &Target) {
-    let seconds = result["overTime"].as_array().expect("there is a chart");
+    let seconds = result["overTime"].as_array().unwrap();
     assert!((7..20).contains(&seconds.len()), "{result}");
     let sum = |seconds: &[Value], key: &str| -> f64 {
         seconds.iter().map(|second| number(&second[key])).sum()
@@ -209,7 +209,7 @@ fn the_wrong_clock_of_a_late_runner_is_named() {
         for output in [scheduler.ends_with(78), run.start(&words(&options)).ends_with(78)] {
             assert!(output.contains(says), "{ahead}, {late}: {output}");
             let result = &summary(&output)["tminus"];
-            let seconds = result["overTime"].as_array().expect("there is a chart");
+            let seconds = result["overTime"].as_array().unwrap();
             assert!(
                 seconds.len() < 100
                     && seconds

@@ -198,9 +198,9 @@ mod tests {
         let name = format!("tminus-cgroup-{}-{:?}", process::id(), thread::current().id());
         let directory = env::temp_dir().join(name);
         for subdirectory in ["cpu", "memory/a/b", "a/b"] {
-            fs::create_dir_all(directory.join(subdirectory)).expect("there is room");
+            fs::create_dir_all(directory.join(subdirectory)).unwrap();
         }
-        fs::write(directory.join(file), content).expect("there is room");
+        fs::write(directory.join(file), content).unwrap();
         Cgroup { directory }
     }
 
@@ -214,7 +214,7 @@ mod tests {
         ] {
             let cgroup = cgroup_with(file, content);
             let limit = cgroup.memory_limit();
-            fs::remove_dir_all(cgroup.directory).expect("it was created above");
+            fs::remove_dir_all(cgroup.directory).unwrap();
             assert_eq!(limit, expected, "{file}: {content}");
         }
     }
@@ -238,7 +238,7 @@ mod tests {
                 .iter()
                 .filter_map(Cgroup::inherited_memory_limit)
                 .min();
-            fs::remove_dir_all(top.directory).expect("it was created above");
+            fs::remove_dir_all(top.directory).unwrap();
             assert_eq!(limit, expected, "{files:?}, {memberships}");
         }
     }
@@ -258,7 +258,7 @@ mod tests {
         for files in [version_2, version_1] {
             let [.., cgroup] = files.map(|(file, content)| cgroup_with(file, content));
             let free = cgroup.free_memory();
-            fs::remove_dir_all(cgroup.directory).expect("it was created above");
+            fs::remove_dir_all(cgroup.directory).unwrap();
             assert_eq!(free, Some(350), "{files:?}");
         }
     }
@@ -274,7 +274,7 @@ mod tests {
         ] {
             let cgroup = cgroup_with(file, content);
             let reached = cgroup.limits_reached();
-            fs::remove_dir_all(cgroup.directory).expect("it was created above");
+            fs::remove_dir_all(cgroup.directory).unwrap();
             assert_eq!(reached.memory, expected, "{file}: {content}");
         }
     }

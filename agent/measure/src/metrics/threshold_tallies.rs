@@ -84,8 +84,8 @@ mod tests {
     #[test]
     fn of_too_many_thresholds_those_without_tags_are_tallied_first() {
         let expression = "avg<500";
-        let condition = Condition::parse(expression).expect("it has an operator");
-        let rule = TallyRule::for_condition(&condition).expect("it can be tallied");
+        let condition = Condition::parse(expression).unwrap();
+        let rule = TallyRule::for_condition(&condition).unwrap();
         let mut names: Vec<_> = (0..2000)
             .map(|page| format!("took{{page:{page}}}"))
             .collect();

@@ -290,7 +290,7 @@ orders,10000000";
 
     #[test]
     fn quotes_protect_commas_quotes_and_line_breaks() {
-        let row = first_row(b"a,\"b,\n\"\"c\"\"\",,\"\"\nnext\n").expect("it is complete");
+        let row = first_row(b"a,\"b,\n\"\"c\"\"\",,\"\"\nnext\n").unwrap();
         assert_eq!(values(row), [&b"a"[..], b"b,\n\"c\"", b"", b""]);
         assert_eq!(first_row(b"a,\"b\n"), None);
     }

@@ -305,7 +305,7 @@ mod tests {
             }
             // A WebSocket session that began at 0:07 ends.
             deliver(&mut times, 7_000, 20_000, &steps);
-            let seen = times.clock_steps().expect("there was one");
+            let seen = times.clock_steps().unwrap();
             assert_eq!(seen.unplaced_samples, unplaced, "{size}");
             assert_eq!((seen.largest_milliseconds, seen.largest_at_second), (size, 10));
             assert_eq!(times.longest_lag(), Duration::from_millis(50));

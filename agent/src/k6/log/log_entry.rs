@@ -216,8 +216,7 @@ mod tests {
                 ErrorSource::K6,
             ),
         ] {
-            let entry =
-                Entry::read_line(&format!("time=a level=error {fields}")).expect("it is an entry");
+            let entry = Entry::read_line(&format!("time=a level=error {fields}")).unwrap();
             assert_eq!(entry.source(), expected, "{fields}");
         }
     }

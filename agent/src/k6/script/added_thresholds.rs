@@ -56,7 +56,7 @@ mod tests {
     #[test]
     fn the_thresholds_of_the_script_stay() {
         let added = ["checks: rate>0.9", "checks: rate>0.8", "vus{a:1}: value<9"];
-        let added = added.map(|text| text.parse().expect("it is a threshold"));
+        let added = added.map(|text| text.parse().unwrap());
         for (thresholds, expected_checks) in [
             (Value::Null, json!(["rate>0.9", "rate>0.8"])),
             (json!({"checks": ["rate>0.5"]}), json!(["rate>0.5", "rate>0.9", "rate>0.8"])),

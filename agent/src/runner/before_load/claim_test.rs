@@ -69,15 +69,15 @@ mod tests {
         // Each letter is a call in the container of that name, and `!` the first test's load. `-` is a refusal.
         for (calls, expected) in [("a!aa", "123"), ("ab!b", "112"), ("a!bb", "1--"), ("aab", "12-")]
         {
-            let directory = tempfile::tempdir().expect("there is room");
+            let directory = tempfile::tempdir().unwrap();
             let marker = directory.path().join("marker");
             let mut numbers = String::new();
             for call in calls.chars() {
                 if call == '!' {
-                    fs::write(&marker, "").expect("there is room");
+                    fs::write(&marker, "").unwrap();
                     continue;
                 }
-                let claim = Claim::next(&marker, &call.to_string()).expect("there is room");
+                let claim = Claim::next(&marker, &call.to_string()).unwrap();
                 numbers += &claim.map_or("-".to_owned(), |claim| claim.number.to_string());
             }
             assert_eq!(numbers, expected, "{calls}");

@@ -98,7 +98,7 @@ mod tests {
             let options = json!({"thresholds": {"orders": [threshold]}});
             let orders = json!({"count": count, "rate": 1, "thresholds": {"count>5": true}});
             let result = json!({"load_seconds": 3, "metrics": {"orders": orders}});
-            let mut result: RunnerResult = serde_json::from_value(result).expect("it is a result");
+            let mut result: RunnerResult = serde_json::from_value(result).unwrap();
             remove_thresholds_that_cannot_abort(&mut result, &thresholds(&options));
             let kept = &result.metrics["orders"].thresholds;
             assert_eq!(!kept.is_empty(), is_kept, "{delay:?} {count}");

@@ -14,12 +14,8 @@ async fn respond(
     map: Arc<Mutex<Vec<u8>>>,
 ) -> Result<Response<Body>, Infallible> {
     let is_write = request.method() == Method::PUT;
-    let body = request
-        .into_body()
-        .collect_bytes()
-        .await
-        .expect("it is in memory");
-    let mut stored = map.lock().expect("nothing has panicked");
+    let body = request.into_body().collect_bytes().await.unwrap();
+    let mut stored = map.lock().unwrap();
     if is_write {
         *stored = body.to_vec();
     }
@@ -53,10 +49,10 @@ async fn the_first_message_under_a_key_stays() {
     let api_server = tower::service_fn(move |request| respond(request, map.clone()));
     let store = Store::new(Client::new(api_server, "default"), "run", None);
     for (key, value) in [("main", "first"), ("main", "second"), ("abort", "why")] {
-        let entries = store.set_once(key, value).await.expect("it responds");
+        let entries = store.set_once(key, value).await.unwrap();
         assert_eq!(entries["main"], "first");
     }
     let expected = [("main", "first"), ("abort", "why")]
         .map(|(key, value)| (key.to_owned(), value.to_owned()));
-    assert_eq!(store.entries().await.expect("it responds"), Entries::from(expected));
+    assert_eq!(store.entries().await.unwrap(), Entries::from(expected));
 }

@@ -181,7 +181,7 @@ mod tests {
             ("http_reqs: count!=0", None),
             ("http_reqs: rate>=10", None),
         ] {
-            let condition: StopCondition = text.parse().expect("it is a condition");
+            let condition: StopCondition = text.parse().unwrap();
             let warning = condition.warning_if_reversed().unwrap_or_default();
             assert_eq!(warning.split('\'').nth(1), expected, "{text}");
         }

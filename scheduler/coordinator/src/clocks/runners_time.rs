@@ -332,7 +332,7 @@ mod tests {
     use super::*;
 
     fn at(milliseconds: i64) -> DateTime<Utc> {
-        DateTime::from_timestamp_millis(milliseconds).expect("it is a time")
+        DateTime::from_timestamp_millis(milliseconds).unwrap()
     }
 
     /// A runner whose last report was written at this time on its own clock.
@@ -374,7 +374,7 @@ mod tests {
             time.observe(&[], at(99_800));
             time.observe(&[runner("a", 100_000)], at(100_000));
             let mut later = runner("a", 80_200);
-            let report = later.report.as_mut().expect("it has reported");
+            let report = later.report.as_mut().unwrap();
             Arc::make_mut(report).clock_moved_milliseconds = moved;
             time.observe(&[later], at(100_200));
             assert_eq!(time.runners_now(at(100_200)), Some(at(expected)), "{moved:?}");

@@ -166,7 +166,7 @@ mod tests {
                 .split(' ')
                 .find_map(|word| word.strip_prefix(&prefix))
         });
-        settings.expect("they are valid")
+        settings.unwrap()
     }
 
     #[test]

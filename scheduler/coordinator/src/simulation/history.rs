@@ -196,7 +196,7 @@ impl History {
     }
 
     fn add_long_waits(&mut self, random: &mut StdRng) {
-        let script = self.script.as_mut().expect("it has one");
+        let script = self.script.as_mut().unwrap();
         if random.random_bool(0.15) {
             script.pause += CONTAINERS_END_WITHIN;
         }
@@ -252,7 +252,7 @@ fn random_options(random: &mut StdRng, wanted: usize) -> String {
 }
 
 fn one_of<T: Copy>(random: &mut StdRng, all: &[T]) -> T {
-    *all.choose(random).expect("there are some")
+    *all.choose(random).unwrap()
 }
 
 fn up_to(random: &mut StdRng, seconds: u64) -> Duration {

@@ -56,7 +56,7 @@ fn random_histories_with_scripts_keep_the_invariants() {
 
 /// `endings`: the exit codes that the histories must reach.
 fn play_random(history: fn(u64) -> History, endings: &[u8]) {
-    let number = |name| Some(env::var(name).ok()?.parse().expect("it is a number"));
+    let number = |name| Some(env::var(name).ok()?.parse().unwrap());
     let first = number("TMINUS_SEED").unwrap_or(0);
     let rounds = number("TMINUS_ROUNDS").unwrap_or(USUAL_ROUNDS);
     let mut codes = BTreeSet::new();
@@ -327,12 +327,7 @@ fn a_failed_runner_ends_the_others_only_if_the_user_wants_that() {
 fn the_plan_has_the_longest_load_of_any_runner() {
     let long = Life { load_takes: seconds(60), ..HEALTHY };
     let simulation = simulate(&History::with_options("", &[HEALTHY, long, HEALTHY]));
-    let plan = simulation
-        .first_test()
-        .published
-        .plan
-        .as_ref()
-        .expect("all are ready");
+    let plan = simulation.first_test().published.plan.as_ref().unwrap();
     assert_eq!(plan.longest_load, Some(long.load_takes));
 }
 

@@ -167,7 +167,7 @@ impl ModelledAgent {
 
     fn ended_k6(&self) -> EndedK6 {
         EndedK6 {
-            own_code: self.report.end.exit_code.expect("it has finished"),
+            own_code: self.report.end.exit_code.unwrap(),
             is_behind_script: !self.report.is_main_process,
             has_sent_result: self
                 .stored
@@ -272,7 +272,7 @@ impl ModelledAgent {
     }
 
     fn make_load(&mut self, now: Duration, messages: &Published) {
-        let began_at = self.load_began_at.expect("it is running");
+        let began_at = self.load_began_at.unwrap();
         if now < began_at + self.life.load_takes {
             return;
         }

@@ -111,8 +111,7 @@ impl Cluster {
         }
         self.entries.insert(key.to_owned(), value.to_owned());
         for test in &mut self.tests {
-            test.published =
-                Published::from_entries(&self.entries, &test.stage).expect("they are valid");
+            test.published = Published::from_entries(&self.entries, &test.stage).unwrap();
             if test.published.plan.is_some() {
                 test.plan_stored_at.get_or_insert(now);
             }
@@ -164,7 +163,7 @@ impl Connection {
 
     /// The cluster as it is now.
     pub fn cluster(&self) -> MutexGuard<'_, Cluster> {
-        let mut cluster = self.cluster.lock().expect("nothing has panicked");
+        let mut cluster = self.cluster.lock().unwrap();
         cluster.advance_to(self.began.elapsed());
         cluster
     }
@@ -262,7 +261,7 @@ impl Backend for Connection {
 
     fn publish(&self, stage: &StageName, message: Message) -> Publishing<Published> {
         let position = stage.test_number() - 1;
-        let (key, value) = message.entry(stage).expect("it is JSON");
+        let (key, value) = message.entry(stage).unwrap();
         if let Message::Plan(plan) = &message {
             let mut cluster = self.cluster();
             let test = &mut cluster.tests[position];

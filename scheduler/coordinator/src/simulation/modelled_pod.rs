@@ -66,7 +66,7 @@ impl Pod {
             .agents
             .iter_mut()
             .find(|agent| agent.name == self.name)
-            .expect("it has begun");
+            .unwrap();
         if self.is_dead {
             return agent.end_load(now);
         }

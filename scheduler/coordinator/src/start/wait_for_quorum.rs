@@ -128,7 +128,7 @@ mod tests {
 
     impl QueuedJob {
         fn new(directory: &Path, queued_for: Duration) -> Self {
-            let store = store::directory::Store::open(directory, "a").expect("there is room");
+            let store = store::directory::Store::open(directory, "a").unwrap();
             Self {
                 messages: Messages::new(Store::Directory(store)),
                 queued_until: Instant::now() + queued_for,
@@ -168,14 +168,14 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn no_limit_counts_while_the_runners_are_in_a_queue() {
-        let directory = tempfile::tempdir().expect("there is room");
+        let directory = tempfile::tempdir().unwrap();
         let in_queue = Duration::from_secs(3600);
         let job = QueuedJob::new(directory.path(), in_queue);
         let options = Options::parse_from(["tminus", "--max-wait", "5m"]);
-        let quorum = Quorum::new(&options.stage, 1).expect("it is valid");
+        let quorum = Quorum::new(&options.stage, 1).unwrap();
         let mut run = Run::new(job, RunSettings::new(options.stage, quorum), Signals::listen());
         let began = Instant::now();
-        let error = run.wait_for_plan().await.expect_err("no runner comes");
+        let error = run.wait_for_plan().await.unwrap_err();
         assert!(matches!(error, Error::Impossible), "{error}");
         assert!(began.elapsed() > in_queue);
     }

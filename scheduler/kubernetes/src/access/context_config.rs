@@ -128,7 +128,7 @@ mod tests {
              clusters: [{{name: a, cluster: {{{cluster}}}}}]\n\
              users: [{{name: a, user: {{{user}}}}}]"
         );
-        config_of_context(&Kubeconfig::from_yaml(&yaml).expect("it is a kubeconfig"), "a")
+        config_of_context(&Kubeconfig::from_yaml(&yaml).unwrap(), "a")
     }
 
     #[test]
@@ -137,7 +137,7 @@ mod tests {
             ("server: 'localhost:8001'", "http://localhost:8001/", false),
             ("server: 'https://localhost/k8s/a'", "https://localhost/k8s/a", true),
         ] {
-            let config = config(cluster, "token: secret").expect("it is valid");
+            let config = config(cluster, "token: secret").unwrap();
             assert_eq!(config.cluster_url.to_string(), url);
             assert_eq!(config.auth_info.token.is_some(), has_token, "{cluster}");
         }
@@ -148,7 +148,7 @@ mod tests {
         let cluster = "server: 'https://localhost', proxy-url: '', tls-server-name: '', certificate-authority-data: ''";
         let user =
             "token: '', client-key-data: secret, exec: {command: login, provideClusterInfo: true}";
-        let config = config(cluster, user).expect("it is valid");
+        let config = config(cluster, user).unwrap();
         assert_eq!(config.default_namespace, "default");
         assert_eq!(config.proxy_url, None);
         assert_eq!(config.tls_server_name, None);

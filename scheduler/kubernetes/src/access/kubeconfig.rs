@@ -120,7 +120,7 @@ mod tests {
 
     #[test]
     fn missing_files_and_empty_names_are_skipped() {
-        let directory = tempfile::tempdir().expect("there is room");
+        let directory = tempfile::tempdir().unwrap();
         let context = "contexts: [{name: a, context: {cluster: a}}]";
         for (name, content) in [
             ("empty", ""),
@@ -128,7 +128,7 @@ mod tests {
             ("a", &format!("{context}\ncurrent-context: a")),
             ("b", "current-context: b"),
         ] {
-            fs::write(directory.path().join(name), content).expect("there is room");
+            fs::write(directory.path().join(name), content).unwrap();
         }
         for (files, expected) in [
             (vec!["a"], Some("a")),
@@ -144,11 +144,11 @@ mod tests {
                 .iter()
                 .map(|file| directory.path().join(file))
                 .collect();
-            let merged = merge(&paths).expect("each file is valid");
+            let merged = merge(&paths).unwrap();
             assert_eq!(merged.current_context.as_deref(), expected, "{files:?}");
             assert_eq!(merged.contexts.len(), usize::from(files.contains(&"a")), "{files:?}");
         }
-        fs::write(directory.path().join("damaged"), "contexts: a").expect("there is room");
+        fs::write(directory.path().join("damaged"), "contexts: a").unwrap();
         assert!(merge(&[directory.path().join("damaged")]).is_err());
     }
 }

@@ -162,7 +162,7 @@ mod tests {
             ("https://me:secret@proxy", "https://me:secret@proxy/"),
             ("socks5h://proxy:1080", "socks5://proxy:1080/"),
         ] {
-            let url = parse_proxy(proxy, "HTTPS_PROXY").expect("it is a URL");
+            let url = parse_proxy(proxy, "HTTPS_PROXY").unwrap();
             assert_eq!(url.to_string(), expected);
         }
     }

@@ -91,8 +91,7 @@ mod tests {
             ("10", "load-1-x7k2p", false),
             ("", "load-0-x7k2p", false),
         ] {
-            let job =
-                from_value(json!({"status": {"failedIndexes": failed}})).expect("it is a Job");
+            let job = from_value(json!({"status": {"failedIndexes": failed}})).unwrap();
             assert_eq!(has_index_failed(&job, pod), expected, "{failed} {pod}");
         }
     }

@@ -184,8 +184,7 @@ mod tests {
         ] {
             let pod = json!({"initContainers": init, "containers": containers});
             let job = json!({"metadata": {"uid": "1"}, "spec": {"template": {"spec": pod}}});
-            let checked =
-                check_for_start(&serde_json::from_value(job).expect("it is a Job"), false);
+            let checked = check_for_start(&serde_json::from_value(job).unwrap(), false);
             let text = checked
                 .err()
                 .map(|error| error.to_string())

@@ -82,7 +82,7 @@ mod tests {
                 "ports": [{"name": "api", "containerPort": 7000}],
                 "livenessProbe": probe,
             }]});
-            let pod = serde_json::from_value(pod).expect("it is a pod's spec");
+            let pod = serde_json::from_value(pod).unwrap();
             assert_eq!(
                 probes_of_k6(&containers(&pod)[0]) == ["livenessProbe"],
                 expected,

@@ -285,7 +285,7 @@ mod tests {
             "initContainerStatuses": [status(UNPACKING, json!({"running": {}})), status("warmup", warm_up)],
             "containerStatuses": [status("k6", k6), status("sidecar", sidecar)],
         }});
-        Arc::new(serde_json::from_value(pod).expect("it is a pod"))
+        Arc::new(serde_json::from_value(pod).unwrap())
     }
 
     #[test]
@@ -299,7 +299,7 @@ mod tests {
             (json!([]), json!([k6, proxy]), false),
         ] {
             let pod = json!({"spec": {"initContainers": init, "containers": containers}});
-            let pod = Arc::new(serde_json::from_value(pod).expect("it is a pod"));
+            let pod = Arc::new(serde_json::from_value(pod).unwrap());
             assert_eq!(ends_with_its_load(&Job::default(), &[pod]), expected, "{containers}");
         }
     }
@@ -309,7 +309,7 @@ mod tests {
         let k6 = json!({"name": "k6", "args": ["run", "a.js"], "env": [{"name": "TMINUS_RUN"}]});
         let status = json!({"name": "k6", "image": "", "imageID": "", "ready": false, "restartCount": 0, "state": {"terminated": {"exitCode": 76}}});
         let pod = json!({"spec": {"containers": [k6]}, "status": {"phase": "Running", "containerStatuses": [status]}});
-        let pods = [Arc::new(serde_json::from_value(pod).expect("it is a pod"))];
+        let pods = [Arc::new(serde_json::from_value(pod).unwrap())];
         for (seconds, expected) in [(11, Remainder::MayEnd), (41, Remainder::MustBeEnded)] {
             assert_eq!(remainder(&Job::default(), &pods, Duration::from_secs(seconds)), expected);
         }
@@ -318,7 +318,7 @@ mod tests {
     #[test]
     fn a_runner_keeps_its_log_on_a_node_that_is_slow_to_report_its_start() {
         let pod = json!({"metadata": {"name": "a"}, "status": {"phase": "Pending"}});
-        let pods = [Arc::new(serde_json::from_value(pod).expect("it is a pod"))];
+        let pods = [Arc::new(serde_json::from_value(pod).unwrap())];
         for (reporting, expected) in [("a", Remainder::MayEnd), ("b", Remainder::MustBeEnded)] {
             let reporting = BTreeSet::from([reporting.to_owned()]);
             let left = super::remainder(&Job::default(), &pods, &reporting, Duration::ZERO);
@@ -350,7 +350,7 @@ mod tests {
                 "spec": {"containers": containers},
                 "status": {"phase": phase, "containerStatuses": statuses},
             });
-            let pods = [Arc::new(serde_json::from_value(pod).expect("it is a pod"))];
+            let pods = [Arc::new(serde_json::from_value(pod).unwrap())];
             let reporting = BTreeSet::from([reporting.to_owned()]);
             let time = time_to_end(&Job::default(), &pods, &reporting);
             assert_eq!(time.as_secs(), seconds, "{containers} {phase} {statuses}");
@@ -393,7 +393,7 @@ mod tests {
             ),
         ] {
             let pod = json!({"spec": spec, "status": statuses});
-            let pods = [Arc::new(serde_json::from_value(pod.clone()).expect("it is a pod"))];
+            let pods = [Arc::new(serde_json::from_value(pod.clone()).unwrap())];
             assert_eq!(remainder(&Job::default(), &pods, Duration::ZERO), at_first, "{pod}");
             assert_eq!(remainder(&Job::default(), &pods, Duration::MAX), in_the_end, "{pod}");
         }
@@ -428,7 +428,7 @@ mod tests {
         assert_eq!(remainder(&job, &[at_work()], soon), Remainder::MayEnd);
         assert_eq!(remainder(&job, &[failed()], soon), Remainder::MustBeEnded);
         let tries_once = json!({"spec": {"completions": 2, "parallelism": 2, "backoffLimitPerIndex": 0, "template": {}}});
-        let tries_once = serde_json::from_value(tries_once).expect("it is a Job");
+        let tries_once = serde_json::from_value(tries_once).unwrap();
         assert_eq!(remainder(&tries_once, &[failed(), failed()], soon), Remainder::Nothing);
         assert_eq!(
             remainder(&tries_once, &[failed()], soon),
@@ -436,14 +436,14 @@ mod tests {
             "one is missing"
         );
         let wants_one = json!({"spec": {"completions": 1, "template": {}}});
-        let wants_one = serde_json::from_value(wants_one).expect("it is a Job");
+        let wants_one = serde_json::from_value(wants_one).unwrap();
         assert_eq!(remainder(&wants_one, &[complete()], soon), Remainder::Nothing);
         let suspended = serde_json::from_value(json!({"spec": {"suspend": true, "template": {}}}));
-        let suspended = suspended.expect("it is a Job");
+        let suspended = suspended.unwrap();
         assert_eq!(remainder(&suspended, &[], Duration::ZERO), Remainder::MustBeEnded);
         let condition = json!({"type": "Complete", "status": "True"});
         let job = serde_json::from_value(json!({"status": {"conditions": [condition]}}));
-        let job = job.expect("it is a Job");
+        let job = job.unwrap();
         assert_eq!(remainder(&job, &[complete()], soon), Remainder::Nothing);
     }
 }

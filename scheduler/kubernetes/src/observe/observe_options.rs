@@ -128,7 +128,7 @@ mod tests {
             ("shop/app=cart,tier!=cache", Some("app=cart,tier!=cache")),
             ("shop/app.kubernetes.io/name=cart", Some("app.kubernetes.io/name=cart")),
         ] {
-            let selection: PodSelection = text.parse().expect("it is valid");
+            let selection: PodSelection = text.parse().unwrap();
             assert_eq!(selection.namespace, "shop");
             assert_eq!(selection.labels.as_deref(), labels);
         }
@@ -144,7 +144,7 @@ mod tests {
             "monitoring/prometheus-k8s:web",
             "vm/https:vmselect:8481/select/0:0/prometheus",
         ] {
-            let service: ServicePort = text.parse().expect("it is valid");
+            let service: ServicePort = text.parse().unwrap();
             assert_eq!(service.to_string(), text);
         }
         for wrong in ["prometheus:9090", "a/prometheus", "http://a:9090", "a/b:1/../../secrets"] {

@@ -150,11 +150,11 @@ mod tests {
                 })
             };
             let list = json!({"items": [pod("cart"), pod("unknown")]});
-            let list: PodMetricsList = serde_json::from_value(list).expect("it is a list");
+            let list: PodMetricsList = serde_json::from_value(list).unwrap();
             list.add_to(&mut observed);
             assert_eq!(observed.measured_until, Some(end));
         }
-        let cart = observed.pod_named("cart").expect("it is there");
+        let cart = observed.pod_named("cart").unwrap();
         let mut found = Vec::new();
         for reading in &cart.total.cpu {
             assert_eq!(reading.allowance.limit, Some(0.1));

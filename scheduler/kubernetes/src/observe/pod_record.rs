@@ -224,9 +224,9 @@ mod tests {
             },
         });
         for (pointer, value) in changes {
-            *pod.pointer_mut(pointer).expect("the pod has this field") = value.clone();
+            *pod.pointer_mut(pointer).unwrap() = value.clone();
         }
-        serde_json::from_value(pod).expect("it is a pod")
+        serde_json::from_value(pod).unwrap()
     }
 
     fn with_condition(name: &str, status: &str, since: i64) -> (&'static str, Value) {
@@ -241,7 +241,7 @@ mod tests {
     fn first_record(pod: &Pod) -> PodRecord {
         let mut observed = ObservedPods::default();
         record_pod(&mut observed, pod);
-        observed.pods.into_values().next().expect("it was added")
+        observed.pods.into_values().next().unwrap()
     }
 
     #[test]

@@ -109,7 +109,7 @@ mod tests {
             [1e300, "1"]
         ]);
         let series = json!({"metric": {"__name__": "up", "job": "a\nb\u{1b}"}, "values": values});
-        let series: TimeSeries = serde_json::from_value(series).expect("it is a time series");
+        let series: TimeSeries = serde_json::from_value(series).unwrap();
         assert_eq!(series.name(&[METRIC_NAME, "job"]), "up, job=a b");
         assert_eq!(series.samples(), [(101, 0.5), (105, -2.0)].into());
     }
@@ -121,9 +121,7 @@ mod tests {
             let id = number.to_string().repeat(64);
             let labels =
                 json!({"job": "a", "pod": pod, "image": format!("registry/{pod}"), "id": id});
-            all.push(
-                serde_json::from_value(json!({"metric": labels})).expect("it is a time series"),
-            );
+            all.push(serde_json::from_value(json!({"metric": labels})).unwrap());
         }
         assert_eq!(distinct_names(&all), ["pod=cart-0", "pod=db-0", "pod=db-0"]);
         assert_eq!(distinct_names(&all[..1]), [""]);

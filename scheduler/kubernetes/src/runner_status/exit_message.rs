@@ -139,11 +139,11 @@ mod tests {
         ] {
             let container = json!({"name": "main", "command": [program], "env": [{"name": "TMINUS_RUN"}], "terminationMessagePolicy": policy});
             let pod: Pod =
-                from_value(json!({"metadata": {"namespace": "shop", "labels": {"job-name": "load"}}, "spec": {"containers": [container]}})).expect("it is a pod");
+                from_value(json!({"metadata": {"namespace": "shop", "labels": {"job-name": "load"}}, "spec": {"containers": [container]}})).unwrap();
             let reason = if code == 137 { "OOMKilled" } else { "Error" };
             let end = from_value(json!({"exitCode": code, "message": message, "reason": reason}));
-            let all = containers(pod.spec.as_ref().expect("it has one"));
-            let said = exit_message(&pod, &all[0], &end.expect("it is an end")).unwrap_or_default();
+            let all = containers(pod.spec.as_ref().unwrap());
+            let said = exit_message(&pod, &all[0], &end.unwrap()).unwrap_or_default();
             assert!(said.starts_with(expected), "{program} {policy} {code}: {said}");
         }
     }

@@ -106,14 +106,11 @@ mod tests {
             let waiting =
                 json!({"reason": "ImagePullBackOff", "message": "Back-off pulling image"});
             let container = json!({"image": "k6:1", "state": {"waiting": waiting}});
-            let container = serde_json::from_value(container).expect("it is a status");
-            let pod =
-                serde_json::from_value(json!({"metadata": {"uid": "1"}})).expect("it is a pod");
-            let read = |event: &Value| {
-                Arc::new(serde_json::from_value(event.clone()).expect("it is an event"))
-            };
+            let container = serde_json::from_value(container).unwrap();
+            let pod = serde_json::from_value(json!({"metadata": {"uid": "1"}})).unwrap();
+            let read = |event: &Value| Arc::new(serde_json::from_value(event.clone()).unwrap());
             let all: Vec<_> = events.iter().map(read).collect();
-            let now = DateTime::from_timestamp_secs(30).expect("it is a time");
+            let now = DateTime::from_timestamp_secs(30).unwrap();
             assert_eq!(
                 status_of_pull(&container, &pod, &Events::new(&all), now),
                 Some(expected),

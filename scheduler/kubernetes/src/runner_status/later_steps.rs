@@ -133,12 +133,7 @@ mod tests {
         let k6 = json!({"name": "k6", "args": ["run", "a.js"], "env": [{"name": "TMINUS_RUN"}]});
         let sidecar = json!({"name": "proxy", "state": {"running": {}}});
         let pod = json!({"spec": {"containers": [k6, {"name": "proxy"}]}, "status": {"containerStatuses": [sidecar, status]}});
-        match after_k6(
-            runner,
-            &serde_json::from_value(pod).expect("it is a pod"),
-            &StageName::main(),
-            false,
-        ) {
+        match after_k6(runner, &serde_json::from_value(pod).unwrap(), &StageName::main(), false) {
             Some(AfterK6::StillRunning(_)) => "running".to_owned(),
             Some(AfterK6::Failed(end)) => end.code.to_string(),
             None => String::new(),
@@ -174,7 +169,7 @@ mod tests {
     fn only_a_container_that_can_go_on_after_a_test_is_awaited() {
         let running = || json!({"state": {"running": {}}});
         let mut runner = samples::finished("a", 0, json!({}));
-        Arc::make_mut(runner.report.as_mut().expect("it has one")).is_main_process = true;
+        Arc::make_mut(runner.report.as_mut().unwrap()).is_main_process = true;
         assert_eq!(judged(&runner, running()), "");
         assert_eq!(judged(&samples::with_status("a", Status::Running), running()), "");
     }

@@ -233,8 +233,8 @@ mod tests {
             let conditions: Vec<Value> =
                 [condition].into_iter().filter(|it| !it.is_null()).collect();
             let pod = json!({"metadata": metadata, "status": {"conditions": conditions}});
-            let pod = serde_json::from_value(pod).expect("it is a pod");
-            let job = serde_json::from_value(job.clone()).expect("it is a Job");
+            let pod = serde_json::from_value(pod).unwrap();
+            let job = serde_json::from_value(job.clone()).unwrap();
             let reason = removal_reason(&pod, &job);
             assert_eq!(reason.is_some(), expected.is_some(), "{reason:?}");
             let reason = reason.unwrap_or_default();
@@ -257,8 +257,8 @@ mod tests {
             let eviction = json!({"type": "DisruptionTarget", "status": "True", "reason": "EvictionByEvictionAPI"});
             let container = json!({"name": "k6", "image": "k6", "imageID": "", "ready": false, "restartCount": 0, "state": state});
             let status = json!({"conditions": [eviction], "containerStatuses": [container]});
-            let pod = serde_json::from_value(json!({"status": status})).expect("it is a pod");
-            let reason = removal_reason(&pod, &Job::default()).expect("it was evicted");
+            let pod = serde_json::from_value(json!({"status": status})).unwrap();
+            let reason = removal_reason(&pod, &Job::default()).unwrap();
             assert_eq!(reason.ends_with("prevents that"), is_advised, "{reason}");
             assert_eq!(reason.ends_with("as in a warm-up"), !is_advised, "{reason}");
         }
@@ -279,8 +279,7 @@ mod tests {
             let pod = |mut status: serde_json::Value| -> Pod {
                 status["containerStatuses"] = json!([container]);
                 let spec = json!({"containers": [{"name": "k6", "env": [{"name": "TMINUS_RUN"}]}]});
-                serde_json::from_value(json!({"spec": spec, "status": status}))
-                    .expect("it is a pod")
+                serde_json::from_value(json!({"spec": spec, "status": status})).unwrap()
             };
             let stopping = pod(json!({"phase": "Running"}));
             assert_eq!(time_until_reason(&stopping, None).is_none(), is_own_failure, "{state}");
@@ -311,7 +310,7 @@ mod tests {
         ] {
             let pod =
                 json!({"status": {"phase": "Failed", "reason": "Evicted", "message": message}});
-            let pod = serde_json::from_value(pod).expect("it is a pod");
+            let pod = serde_json::from_value(pod).unwrap();
             assert_eq!(has_failed_by_itself(&pod, true, false), is_own_failure, "{message}");
         }
     }

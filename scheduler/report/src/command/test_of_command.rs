@@ -227,7 +227,7 @@ mod tests {
             (Some(&ramp), [(0, 1), (10, 12)], 10.0),
         ] {
             let rows = times.map(|(start, end)| json!({"name": "a", "start": start, "end": end, "loopingVus": 4, "planned": 9}));
-            let rows = rows.map(|row| serde_json::from_value(row).expect("it is a scenario"));
+            let rows = rows.map(|row| serde_json::from_value(row).unwrap());
             assert_eq!(most_vus(shape, &rows), expected, "{times:?}");
         }
     }

@@ -23,7 +23,7 @@ struct Target {
 }
 
 fn one_of<Choice: Copy>(random: &mut StdRng, choices: &[Choice]) -> Choice {
-    *choices.choose(random).expect("there are some")
+    *choices.choose(random).unwrap()
 }
 
 impl Target {
@@ -101,7 +101,7 @@ fn swapping_the_runs_swaps_the_conclusion() {
         let random = &mut StdRng::seed_from_u64(seed);
         let plan = one_of(random, &PLANS);
         let [one, other] = [Target::any(random), Target::any(random)];
-        let opposite = match change(&compared(one, other, plan, None)).expect("they compare") {
+        let opposite = match change(&compared(one, other, plan, None)).unwrap() {
             Change::Better => Change::Worse,
             Change::Worse => Change::Better,
             Change::Same => Change::Same,
@@ -145,7 +145,7 @@ fn headline_table_exit_code_junit_and_json_agree() {
         let gate = one_of(random, &[None, Some(0.1), Some(1.0)]);
         let runs = compared(Target::any(random), Target::any(random), plan, gate);
         let json = summary_file(&runs).tminus;
-        let junit = junit_file::render("", &[suite(&runs)]).expect("it can be written");
+        let junit = junit_file::render("", &[suite(&runs)]).unwrap();
         let [_, _, table] = tables(&runs);
         let (rows, _rest) = table.shortened(table.rows_in_log);
         let context = format!("seed {seed}: {}", json.verdict);

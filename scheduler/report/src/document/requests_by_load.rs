@@ -230,9 +230,7 @@ mod tests {
             "orders 500 500 600 1700 2500 3000 4000/20/1 5000 - 900",
         ];
         let summary = summary("✓1 ✓2 ✓3 ✓4 ✓5 ✓6 ✓7 ✗8 ✗9 ✓9→0", &rows);
-        let table = RequestsByLoad::new(&summary)
-            .expect("two changed")
-            .short_table(80);
+        let table = RequestsByLoad::new(&summary).unwrap().short_table(80);
         let text = plain_text(&table_lines(&table, 80));
         insta::assert_snapshot!("ten_steps", text + &table.conclusion.unwrap_or_default());
     }

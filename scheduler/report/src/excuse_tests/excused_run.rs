@@ -180,7 +180,7 @@ fn outcome(excuse: Excuse, failure: Option<&Failure>) -> Outcome {
             .collect(),
     );
     outcome.wanted = wanted;
-    outcome.plan.as_mut().expect("there is one").runners = wanted;
+    outcome.plan.as_mut().unwrap().runners = wanted;
     if let Some(Failure::Stop(missed)) = failure {
         let Range { start, end } = seconds_of(*missed);
         outcome.stop = Some(Stop {
@@ -247,7 +247,7 @@ fn runner_with(metrics: Value, is_aborted: bool) -> RunnerState {
             .add(second, &Interval { iterations: 10, ..Interval::default() });
     }
     let result = RunnerResult {
-        metrics: serde_json::from_value(metrics).expect("they are metrics"),
+        metrics: serde_json::from_value(metrics).unwrap(),
         aborting_thresholds: is_aborted
             .then(|| ("paid".to_owned(), vec!["rate==1".to_owned()]))
             .into_iter()
@@ -260,8 +260,8 @@ fn runner_with(metrics: Value, is_aborted: bool) -> RunnerState {
         ..RunnerResult::default()
     };
     let finished = samples::finished("b", if is_aborted { exit::THRESHOLDS } else { 0 }, json!({}));
-    let mut report = Report::clone(&finished.report.expect("it has ended"));
+    let mut report = Report::clone(&finished.report.unwrap());
     report.end.ended_by_threshold = Some(is_aborted);
-    report.result = Some(result.pack().expect("it is small"));
+    report.result = Some(result.pack().unwrap());
     samples::from_report(report)
 }

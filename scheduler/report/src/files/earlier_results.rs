@@ -80,16 +80,14 @@ mod tests {
     fn write_result(directory: &OutputDirectory, fields: &Value) {
         for name in [JSON, MARKDOWN] {
             let summary = json!({"tminus": fields}).to_string();
-            directory
-                .write(name, summary.as_bytes())
-                .expect("there is room");
+            directory.write(name, summary.as_bytes()).unwrap();
         }
-        mark(directory).expect("there is room");
+        mark(directory).unwrap();
     }
 
     #[test]
     fn each_part_of_an_earlier_run_is_removed_and_nothing_else() {
-        let temporary = tempfile::tempdir().expect("there is room");
+        let temporary = tempfile::tempdir().unwrap();
         let path = |part: &str| temporary.path().join(part);
         // The directory that the user named, and the part that tminus added.
         let cases = [
@@ -108,8 +106,8 @@ mod tests {
         for (named, part) in cases.iter().chain(&[("", "test-1"), ("", "test-4")]) {
             write_result(&OutputDirectory::named_by_user(path(named)).join(part), &json!({}));
         }
-        fs::rename(path("test-4"), path("test-2026")).expect("it was written");
-        let baseline = fs::canonicalize(path("test-1").join(JSON)).expect("it was written");
+        fs::rename(path("test-4"), path("test-2026")).unwrap();
+        let baseline = fs::canonicalize(path("test-1").join(JSON)).unwrap();
         let results = OutputDirectory::named_by_user(path(""));
         remove_earlier_results(&results, &[baseline]);
         for (named, part) in cases.into_iter().chain([("test-2026", "")]) {
@@ -126,7 +124,7 @@ mod tests {
 
     #[test]
     fn the_unmarked_parts_of_an_older_version_are_removed_if_its_results_show_them() {
-        let temporary = tempfile::tempdir().expect("there is room");
+        let temporary = tempfile::tempdir().unwrap();
         let directory = |name: &str| OutputDirectory::named_by_user(temporary.path().join(name));
         let parts = ["test-1", "trial-01", "test-2", "main", "warm-up"].map(directory);
         let in_cluster = json!({"stage": "main", "runners": [{"node": "a"}]});

@@ -163,14 +163,14 @@ mod tests {
     #[test]
     fn a_file_that_cannot_be_written_leaves_no_old_one() {
         let outcome = samples::outcome(Vec::new());
-        let directory = tempfile::tempdir().expect("there is room");
+        let directory = tempfile::tempdir().unwrap();
         let path = directory.path();
         let results = OutputDirectory::named_by_user(path.to_owned());
         let unfinished = summarize_so_far(&outcome, &[]);
         write_live(&unfinished, &results);
         // The new page cannot be written, as on a full disk.
-        fs::create_dir(path.join("report.html.new")).expect("there is room");
-        write_result(&samples::summary(&outcome), &results).expect_err("the page has no place");
+        fs::create_dir(path.join("report.html.new")).unwrap();
+        write_result(&samples::summary(&outcome), &results).unwrap_err();
         assert!(!path.join(HTML_REPORT_FILE).exists());
         for name in [JUNIT, JSON, MARKDOWN] {
             assert!(path.join(name).exists(), "{name}");
@@ -180,33 +180,33 @@ mod tests {
     #[test]
     fn what_an_earlier_run_has_left_is_removed_and_nothing_else() {
         let outcome = samples::outcome(Vec::new());
-        let directory = tempfile::tempdir().expect("there is room");
+        let directory = tempfile::tempdir().unwrap();
         let path = directory.path();
         let results = OutputDirectory::named_by_user(path.to_owned());
         let files = || {
             let mut names = Vec::new();
-            for file in fs::read_dir(path).expect("it is there") {
-                names.push(file.expect("it can be read").file_name());
+            for file in fs::read_dir(path).unwrap() {
+                names.push(file.unwrap().file_name());
             }
             names.sort();
             names
         };
 
-        write_result(&samples::summary(&outcome), &results).expect("there is room");
+        write_result(&samples::summary(&outcome), &results).unwrap();
         assert_eq!(files(), [JUNIT, STYLES_FILE, HTML_REPORT_FILE, JSON, MARKDOWN]);
-        remove_old(&results).expect("it is ours");
+        remove_old(&results).unwrap();
         assert!(files().is_empty());
 
         // A killed run left only its page. The other files are from unit tests and k6.
         write_live(&summarize_so_far(&outcome, &[]), &results);
         for name in [JUNIT, JSON] {
-            fs::write(path.join(name), "{}").expect("there is room");
+            fs::write(path.join(name), "{}").unwrap();
         }
-        remove_old(&results).expect("it is ours");
+        remove_old(&results).unwrap();
         assert_eq!(files(), [JUNIT, JSON]);
 
-        fs::write(path.join(HTML_REPORT_FILE), "<html>").expect("there is room");
-        remove_old(&results).expect("it is ours");
+        fs::write(path.join(HTML_REPORT_FILE), "<html>").unwrap();
+        remove_old(&results).unwrap();
         assert_eq!(files(), [JUNIT, HTML_REPORT_FILE, JSON]);
     }
 }

@@ -190,8 +190,8 @@ mod tests {
     #[test]
     fn a_change_has_one_sentence_with_its_commits() {
         let page = page_with("https://ci/7");
-        let (_, list) = page.split_once("<ul>").expect("it has a list");
-        let (sentences, _) = list.split_once("</ul>").expect("it ends");
+        let (_, list) = page.split_once("<ul>").unwrap();
+        let (sentences, _) = list.split_once("</ul>").unwrap();
         insta::assert_snapshot!(sentences);
     }
 

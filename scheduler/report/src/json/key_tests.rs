@@ -56,7 +56,7 @@ fn run() -> Value {
     let mut summary = samples::summary_in(&context, &outcome);
     let error = json!({"source": "k6", "message": "a", "count": 1, "firstAt": 0});
     let errors = serde_json::from_value(json!({"mostFrequent": [error]}));
-    summary.merged.live_metrics.errors = errors.expect("they are errors");
+    summary.merged.live_metrics.errors = errors.unwrap();
     let runner = &mut summary.runners[0];
     runner.cluster = Some("eu".to_owned());
     runner.node = Some("a".to_owned());
@@ -144,9 +144,9 @@ fn all_published_keys() {
 fn no_release_has_another_key() {
     let mut keys = BTreeSet::new();
     let released = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/released");
-    for directory in fs::read_dir(released).expect("it is there") {
-        if let Ok(content) = fs::read(directory.expect("it is there").path().join("summary.json")) {
-            add_keys(&serde_json::from_slice(&content).expect("it is JSON"), "", &mut keys);
+    for directory in fs::read_dir(released).unwrap() {
+        if let Ok(content) = fs::read(directory.unwrap().path().join("summary.json")) {
+            add_keys(&serde_json::from_slice(&content).unwrap(), "", &mut keys);
         }
     }
     assert!(keys.contains(".tminus.exitCode"));

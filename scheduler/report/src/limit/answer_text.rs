@@ -510,7 +510,7 @@ mod tests {
         insta::assert_snapshot!("trials", plain_text(&table));
 
         search.ending = Some(SearchEnding::Complete);
-        let junit = search_junit::render(&search).expect("it can be written");
+        let junit = search_junit::render(&search).unwrap();
         insta::assert_snapshot!(junit);
     }
 }

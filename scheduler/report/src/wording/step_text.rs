@@ -327,7 +327,7 @@ mod tests {
         ] {
             let rate = json!({"passes": 4.0 * share, "fails": 2, "value": share, "thresholds": {"rate<0.1": share > 0.1}});
             let runner = samples::finished("a", 0, json!({"errors": rate}));
-            let mut report = protocol::Report::clone(&runner.report.expect("it has ended"));
+            let mut report = protocol::Report::clone(&runner.report.unwrap());
             report.version = "0.10.0".to_owned();
             let summary = samples::summary(&samples::outcome(vec![samples::from_report(report)]));
             let sentence = steps_sentence(&steps("?1"), &summary.thresholds).unwrap_or_default();

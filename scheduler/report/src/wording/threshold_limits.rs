@@ -132,13 +132,13 @@ mod tests {
         }
         let result = RunnerResult {
             metrics: serde_json::from_value(json!({"http_req_duration{name:/orders}": trend}))
-                .expect("they are metrics"),
+                .unwrap(),
             live: Some(LiveMetrics { timeline, requests, ..LiveMetrics::default() }),
             ..RunnerResult::default()
         };
         let mut runner = samples::finished("a", 99, json!({}));
-        let mut report = Report::clone(runner.report.as_ref().expect("it has ended"));
-        report.result = Some(result.pack().expect("it is small"));
+        let mut report = Report::clone(runner.report.as_ref().unwrap());
+        report.result = Some(result.pack().unwrap());
         runner.report = Some(report.into());
         let summary = samples::summary(&samples::outcome(vec![runner]));
         assert_eq!(misses(&summary.thresholds[0], &summary), []);
@@ -178,13 +178,13 @@ mod tests {
             "errors": rate("rate<0.1"),
         });
         let result = RunnerResult {
-            metrics: serde_json::from_value(metrics).expect("they are metrics"),
+            metrics: serde_json::from_value(metrics).unwrap(),
             live: Some(LiveMetrics { timeline: timeline(), ..LiveMetrics::default() }),
             ..RunnerResult::default()
         };
         let finished = samples::finished("a", 99, json!({}));
-        let mut report = Report::clone(finished.report.as_ref().expect("it has ended"));
-        report.result = Some(result.pack().expect("it is small"));
+        let mut report = Report::clone(finished.report.as_ref().unwrap());
+        report.result = Some(result.pack().unwrap());
         let old_agent = samples::from_report(report);
         let new_agent =
             samples::with_tallies(old_agent.clone(), 8, |metric, second| match metric {

@@ -44,7 +44,7 @@ mod tests {
         assert!(compared.is_some_and(|it| it.lacks_runs && !it.fails), "one run may be chance");
         baselines.extend([before("requests/s", 200), before("requests/s", 200)]);
         let compared = compare_limit(170.0, "requests/s", &baselines, Some(0.1));
-        let difference = compared.expect("one of them has this unit");
+        let difference = compared.unwrap();
         assert!(difference.fails && (difference.change + 0.15).abs() < 1e-9, "{difference:?}");
         assert!(compare_limit(170.0, "iterations/s", &baselines, None).is_none());
     }

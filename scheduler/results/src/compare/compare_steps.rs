@@ -180,8 +180,7 @@ mod tests {
             (vec![aborted()], stairs(200), "700>100 >200 >3000", Greater),
             (vec![backlog], spike, "100>90 3000>900 2000> 110>95", Equal),
         ] {
-            let compared =
-                compare_steps(&now, &before.iter().collect::<Vec<_>>()).expect("both have steps");
+            let compared = compare_steps(&now, &before.iter().collect::<Vec<_>>()).unwrap();
             let p95 = |step: &Option<Step>| {
                 step.iter()
                     .flat_map(|step| step.p95)
@@ -193,7 +192,7 @@ mod tests {
                 .iter()
                 .map(|pair| format!("{}>{}", p95(&pair.before), p95(&pair.now)));
             assert_eq!(pairs.collect::<Vec<_>>().join(" "), expected);
-            let held = compared.last_held.expect("both are judged");
+            let held = compared.last_held.unwrap();
             let [now, before] = [held.now, held.before].map(|step| step.and_then(|step| step.rate));
             assert_eq!(now.partial_cmp(&before), Some(order), "{expected}");
         }
@@ -207,9 +206,7 @@ mod tests {
             let mut shorter = run(&[(2, 1, 1), (4, 1, 1), (6, 7, 1), (last_end, 8, 900)]);
             shorter.tminus.run.coarser_steps = run(&[(4, 1, 1), (8, 2, 700)]).tminus.run.steps;
             for (now, before) in [(&longer, &shorter), (&shorter, &longer)] {
-                let mut pairs = compare_steps(now, &[before])
-                    .expect("both have steps")
-                    .steps;
+                let mut pairs = compare_steps(now, &[before]).unwrap().steps;
                 assert!(pairs[0].before.is_some() && pairs[0].now.is_some());
                 let steps = pairs
                     .iter_mut()

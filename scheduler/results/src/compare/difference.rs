@@ -141,7 +141,7 @@ mod tests {
             } else {
                 Margin::new(1.1)
             }),
-            ..ComparedValue::new("a", "b", quantity, numbers).expect("there are earlier runs")
+            ..ComparedValue::new("a", "b", quantity, numbers).unwrap()
         };
         classify(value, Some(Gate { allowed_change: limit, runs_needed: 1 }))
     }

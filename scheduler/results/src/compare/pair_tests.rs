@@ -11,14 +11,14 @@ use crate::{Baseline, FinishedRuns};
 
 fn read(name: &str) -> String {
     let pairs = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/pairs");
-    fs::read_to_string(pairs.join(name)).expect("it is part of the tests")
+    fs::read_to_string(pairs.join(name)).unwrap()
 }
 
 fn score(set: &str) -> String {
-    let runs: Value = serde_json::from_str(&read(&format!("{set}.json"))).expect("it is JSON");
+    let runs: Value = serde_json::from_str(&read(&format!("{set}.json"))).unwrap();
     let run = |name: &str| {
         let file = SummaryFile::parse(runs[name].to_string().into(), Path::new(name));
-        Baseline::chosen(name, file.expect("it is a result"))
+        Baseline::chosen(name, file.unwrap())
     };
     let mut mistakes = String::new();
     let mut gates_by_truth: BTreeMap<&str, Vec<bool>> = BTreeMap::new();

@@ -205,7 +205,7 @@ mod tests {
             (vec![old_ramp()], vec![users(8, 60)], true),
         ] {
             let rows = |scenarios: &[Value]| -> Vec<ScenarioRow> {
-                serde_json::from_value(json!(scenarios)).expect("they are scenarios")
+                serde_json::from_value(json!(scenarios)).unwrap()
             };
             let found = is_same_plan(&rows(&before), &rows(&now), Duration::ZERO);
             assert_eq!(found, Some(is_same), "{before:?} {now:?}");

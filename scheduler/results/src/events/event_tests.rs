@@ -273,7 +273,7 @@ fn the_wait_for_the_last_iterations_is_no_rise() {
 
 /// A test whose target never changes, however odd it or the script is. It has a few thousand requests at most.
 fn healthy_test(random: &mut StdRng) -> SimulatedTest {
-    let mut one_of = |values: &[f64]| *values.choose(random).expect("there are some");
+    let mut one_of = |values: &[f64]| *values.choose(random).unwrap();
     let seconds =
         one_of(&[20.0, 30.0, 30.0, 40.0, 60.0, 60.0, 120.0, 200.0, 600.0, 3600.0, 14_400.0]);
     let mut endpoints = Vec::new();

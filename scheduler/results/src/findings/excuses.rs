@@ -103,7 +103,7 @@ mod tests {
     ) -> Verdict {
         let mut outcome = samples::outcome(vec![samples::finished("a", 0, json!({})), second]);
         outcome.kind = stage.kind;
-        outcome.plan.as_mut().expect("there is one").runners = planned;
+        outcome.plan.as_mut().unwrap().runners = planned;
         let mut summary = samples::summary(&outcome);
         summary.excuse_allowed_failures(stage, &outcome, min_runners);
         summary.verdict()

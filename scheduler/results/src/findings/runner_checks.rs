@@ -398,9 +398,9 @@ mod tests {
     /// A runner that started 5 s before the others.
     fn first_runner() -> RunnerState {
         let mut first = samples::finished("first", 0, json!({}));
-        let report = first.report.as_mut().expect("it has finished");
+        let report = first.report.as_mut().unwrap();
         let start = &mut Arc::make_mut(report).start;
-        let start = start.as_mut().expect("it has started");
+        let start = start.as_mut().unwrap();
         start.at -= TimeDelta::seconds(5);
         first
     }
@@ -419,7 +419,7 @@ mod tests {
     fn a_single_runner_is_never_late() {
         let orders = json!({"orders": {"count": 50, "rate": 10}});
         let mut outcome = samples::outcome(vec![samples::finished("a", 0, orders)]);
-        let plan = outcome.plan.as_mut().expect("there is a plan");
+        let plan = outcome.plan.as_mut().unwrap();
         plan.start_at -= TimeDelta::seconds(5);
         let summary = samples::summary(&outcome);
         assert!(summary.findings.is_empty());
@@ -432,7 +432,7 @@ mod tests {
         let orders = json!({"orders": {"count": 50, "rate": 10}});
         let runners = vec![first_runner(), samples::finished("a", 0, orders)];
         let mut outcome = samples::outcome(runners);
-        let plan = outcome.plan.as_mut().expect("there is a plan");
+        let plan = outcome.plan.as_mut().unwrap();
         plan.start_at -= TimeDelta::seconds(5);
         let summary = samples::summary(&outcome);
         assert_eq!(summary.merged.load_seconds, 10.0);
@@ -500,7 +500,7 @@ mod tests {
             assert_eq!(findings_about_runners(&outcome), []);
 
             // An earlier start time makes the runner late.
-            let plan = outcome.plan.as_mut().expect("there is a plan");
+            let plan = outcome.plan.as_mut().unwrap();
             plan.start_at -= TimeDelta::seconds(5);
             assert_eq!(findings_about_runners(&outcome), [RunnerFinding::Late { seconds: 5.0 }]);
         }
@@ -514,8 +514,8 @@ mod tests {
             (Some(5), vec![RunnerFinding::ResumedLate { seconds: 5.0 }]),
         ] {
             let mut runner = samples::finished("a", 0, json!({}));
-            let report = Arc::make_mut(runner.report.as_mut().expect("it has finished"));
-            let start = report.start.as_mut().expect("it has started");
+            let report = Arc::make_mut(runner.report.as_mut().unwrap());
+            let start = report.start.as_mut().unwrap();
             start.confirmed_at =
                 answered_after.map(|seconds| start.at + TimeDelta::seconds(seconds));
             let outcome = samples::outcome(vec![runner, samples::finished("b", 0, json!({}))]);

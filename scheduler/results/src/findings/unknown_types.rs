@@ -70,8 +70,7 @@ mod tests {
             (trend(5, "avg<9"), vec![]),
             (trend(0, "rate<0.1"), vec![]),
         ] {
-            let parsed: RunnerResult =
-                serde_json::from_value(result.clone()).expect("it is a result");
+            let parsed: RunnerResult = serde_json::from_value(result.clone()).unwrap();
             let findings = findings_about_types(&parsed);
             let severities: Vec<_> = findings.iter().map(RunnerFinding::severity).collect();
             assert_eq!(severities, expected, "{result}");

@@ -256,7 +256,7 @@ mod tests {
     use crate::samples;
 
     fn rows(scenarios: Value) -> Vec<ScenarioRow> {
-        serde_json::from_value(scenarios).expect("they are scenarios")
+        serde_json::from_value(scenarios).unwrap()
     }
 
     #[test]
@@ -277,7 +277,7 @@ mod tests {
             })));
             let load =
                 LoadToCompare { exception_share: Some(share_now), ..LoadToCompare::default() };
-            let mismatch = before.expect("it has started").mismatch(&load);
+            let mismatch = before.unwrap().mismatch(&load);
             assert_eq!(mismatch.is_none(), is_comparable, "{exceptions_before} {share_now}");
         }
     }
@@ -295,7 +295,7 @@ mod tests {
                     "load": planned.map(|planned| json!({"planned": planned, "made": planned})),
                 },
             });
-            PastRun::read(samples::file(summary)).expect("it has started")
+            PastRun::read(samples::file(summary)).unwrap()
         };
         for (planned_before, planned_iterations, vus, failed_share, is_same) in [
             (Some(100), Some(101.0), Some(4.0), None, true),

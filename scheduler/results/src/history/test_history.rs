@@ -229,10 +229,7 @@ mod tests {
     /// A stress test that served this many requests per second. `p` after the number is another plan, `t` another
     /// threshold, `a` an abort, and `h` lets one more step hold.
     fn night(word: &str) -> PastRun {
-        let capacity: f64 = word
-            .trim_end_matches(char::is_alphabetic)
-            .parse()
-            .expect("it is one");
+        let capacity: f64 = word.trim_end_matches(char::is_alphabetic).parse().unwrap();
         let mut steps = samples::steps("✓10 ✗20 ✗90");
         steps[0].holds = Some(capacity > 0.0);
         steps[1].holds = Some(word.ends_with('h'));
@@ -246,7 +243,7 @@ mod tests {
                 "scenarios": [{"name": "a", "planned": if word.ends_with('p') { 200 } else { 100 }}],
             },
         }));
-        PastRun::read(file).expect("it has started")
+        PastRun::read(file).unwrap()
     }
 
     #[test]

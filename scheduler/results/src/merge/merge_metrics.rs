@@ -337,7 +337,7 @@ mod tests {
             "stock": {"count": 0, "value": 0, "min": 0, "max": 0},
         });
         [(busy, 10.0), (slow, 20.0), (idle, 1.0)].map(|(metrics, seconds)| RunnerResult {
-            metrics: serde_json::from_value(metrics).expect("they are metrics"),
+            metrics: serde_json::from_value(metrics).unwrap(),
             load_seconds: Some(seconds),
             ..RunnerResult::default()
         })
@@ -384,7 +384,7 @@ mod tests {
         let timeline = Timeline { intervals, ..Timeline::default() };
         let gauge = json!({"value": vus.last(), "min": vus.iter().min(), "max": vus.iter().max()});
         RunnerResult {
-            metrics: serde_json::from_value(json!({"vus": gauge})).expect("they are metrics"),
+            metrics: serde_json::from_value(json!({"vus": gauge})).unwrap(),
             load_seconds: Some(vus.len() as f64),
             live: Some(LiveMetrics { timeline, ..LiveMetrics::default() }),
             ..RunnerResult::default()
@@ -409,7 +409,7 @@ mod tests {
     #[test]
     fn a_rate_counts_the_time_of_setup_but_not_the_skipped_beginning() {
         let mut runner = RunnerResult { setup_seconds: 3.0, ..runner_with_vus(&[1; 10]) };
-        runner.live.as_mut().expect("it has some").timeline.skipped = Duration::from_secs(2);
+        runner.live.as_mut().unwrap().timeline.skipped = Duration::from_secs(2);
         assert_eq!(seconds_of_counters(&[&runner]), 11.0);
         assert_eq!(merged_live_metrics(&[&runner]).timeline.skipped, Duration::from_secs(2));
     }
@@ -417,7 +417,7 @@ mod tests {
     #[test]
     fn what_differs_between_scripts_is_not_merged() {
         let runner = |unit: &str, stock: Value| RunnerResult {
-            metrics: serde_json::from_value(json!({"stock": stock})).expect("they are metrics"),
+            metrics: serde_json::from_value(json!({"stock": stock})).unwrap(),
             time_unit: Some(unit.to_owned()),
             ..RunnerResult::default()
         };

@@ -227,10 +227,10 @@ mod tests {
             ("checks", "passes", None, "1"),
         ] {
             let runner = RunnerResult {
-                metrics: serde_json::from_value(metrics.clone()).expect("they are metrics"),
+                metrics: serde_json::from_value(metrics.clone()).unwrap(),
                 load_seconds: Some(10.0),
                 time_unit: time_unit.map(str::to_owned),
-                units: serde_json::from_value(units.clone()).expect("they are texts"),
+                units: serde_json::from_value(units.clone()).unwrap(),
                 ..RunnerResult::default()
             };
             assert_eq!(MergedResult::new(&[&runner]).text(metric, statistic), expected);

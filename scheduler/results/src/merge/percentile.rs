@@ -381,14 +381,14 @@ mod tests {
         );
         let metrics = BTreeMap::from([("latency".to_owned(), trend)]);
         let result = RunnerResult { metrics, ..RunnerResult::default() };
-        let packed = result.pack().expect("it is small");
-        RunnerResult::unpack(&packed).expect("it was packed")
+        let packed = result.pack().unwrap();
+        RunnerResult::unpack(&packed).unwrap()
     }
 
     fn estimate(runners: &[RunnerResult], percent: f64) -> Estimate {
         let statistic = format!("p({percent})");
         let results: Vec<_> = runners.iter().collect();
-        merged_value(&results, "latency", &statistic).expect("it is there")
+        merged_value(&results, "latency", &statistic).unwrap()
     }
 
     #[test]

@@ -249,14 +249,14 @@ mod tests {
     use super::*;
 
     fn result(json: Value) -> RunnerResult {
-        serde_json::from_value(json).expect("it is a result")
+        serde_json::from_value(json).unwrap()
     }
 
     #[test]
     fn an_iteration_at_the_very_end_is_unplanned() {
         for (completed, expected) in [(1083, 3.0), (1080, 0.0), (900, 0.0)] {
             let fields = serde_json::json!({"name": "a", "planned": 1080, "completed": completed});
-            let row: ScenarioRow = serde_json::from_value(fields).expect("it is a scenario");
+            let row: ScenarioRow = serde_json::from_value(fields).unwrap();
             assert_eq!(row.unplanned_iterations(), Some(expected));
         }
     }
@@ -278,7 +278,7 @@ mod tests {
             (row("browse", "b", 5, 0), vec!["browse b"], vec![]),
         ] {
             let rows = json!([row("browse", "a", 1000, 1000), small]);
-            let rows: Vec<ScenarioRow> = serde_json::from_value(rows).expect("they are rows");
+            let rows: Vec<ScenarioRow> = serde_json::from_value(rows).unwrap();
             let total = CompletedIterations::from_scenarios(&rows, Some(0.95));
             assert_eq!(names(incomplete_parts(&rows, total)), incomplete, "{rows:?}");
             assert_eq!(names(too_small_parts(&rows, total)), too_small, "{rows:?}");

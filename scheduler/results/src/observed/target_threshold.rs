@@ -97,7 +97,7 @@ mod tests {
                 are_all_events_known,
                 ..TargetActivity::default()
             });
-            let thresholds = &[parse_threshold(text).expect("it is valid")];
+            let thresholds = &[parse_threshold(text).unwrap()];
             let summary =
                 judge(&outcome, assessment, &Context { thresholds, ..Context::default() });
             assert_eq!(summary.thresholds[0].verdict, verdict, "{text}");

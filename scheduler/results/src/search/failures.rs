@@ -186,7 +186,7 @@ mod tests {
                 .collect();
             let found = usual_failures(&trials);
             assert_eq!(found.requests, usual, "{failure:?}");
-            let last = trials.last().expect("there are some");
+            let last = trials.last().unwrap();
             let of = Failing::Requests;
             let expected = failure.map(|(share, usual)| TrialFailure::Share { of, share, usual });
             assert_eq!(last.measured.failed.failure_due_to_load(&found), expected);

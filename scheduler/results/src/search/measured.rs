@@ -410,7 +410,7 @@ mod tests {
             let outcome = samples::outcome(vec![samples::finished("a", 0, json!({}))]);
             let mut summary = samples::summary(&outcome);
             let measured = summary.runners[0].measured.as_mut();
-            let measured = measured.expect("it has a result");
+            let measured = measured.unwrap();
             measured.cpu_use = Some(0.1);
             measured.shortages = shortages;
             let measured = Measurements::from_summary(&summary);

@@ -341,7 +341,7 @@ mod tests {
     #[test]
     fn a_load_that_does_not_hold_any_more_is_named() {
         let answer = search_on(becomes_slower).answer();
-        let before = answer.held_before.expect("more has held before").load;
+        let before = answer.held_before.unwrap().load;
         assert!((170.0..190.0).contains(&before), "{before}");
         assert_eq!(search_on(stops_each_minute).answer().held_before, None);
     }
@@ -349,7 +349,7 @@ mod tests {
     #[test]
     fn weak_runners_say_nothing_about_the_target() {
         let answer = search_on(weak_runners).answer();
-        let fails = answer.fails.expect("there is an upper bound");
+        let fails = answer.fails.unwrap();
         let weakness = Weakness::Shortage(Shortage::NoCpuLeft);
         assert_eq!(fails.verdict, TrialVerdict::RunnersTooWeak(weakness));
         // Two of them send about 185 of 800 requests per second.

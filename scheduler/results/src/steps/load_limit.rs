@@ -118,7 +118,7 @@ mod tests {
     use crate::samples::steps;
 
     fn text(limit: Option<LoadLimit>) -> String {
-        let limit = limit.expect("there are steps");
+        let limit = limit.unwrap();
         let load = |step| limit.measure.top(step);
         match limit.range {
             LimitRange::Unknown { .. } => "unknown".to_owned(),

@@ -90,7 +90,7 @@ impl Sample {
                 .then_some(threshold)
                 .into_iter()
                 .collect(),
-            metrics: serde_json::from_value(metrics).expect("they are metrics"),
+            metrics: serde_json::from_value(metrics).unwrap(),
             scenarios: [("shop".to_owned(), Scenario::default())].into(),
             load_shape: (!self.corners.is_empty()).then_some(shape),
             load_seconds: Some(self.seconds as f64 + 0.4),
@@ -98,8 +98,8 @@ impl Sample {
             ..RunnerResult::default()
         };
         let finished = samples::finished(name, self.exit_code, json!({}));
-        let mut report = Report::clone(finished.report.as_ref().expect("it has ended"));
-        report.result = Some(result.pack().expect("it is small"));
+        let mut report = Report::clone(finished.report.as_ref().unwrap());
+        report.result = Some(result.pack().unwrap());
         samples::from_report(report)
     }
 }
@@ -109,7 +109,7 @@ fn text(steps: &[Step]) -> String {
     let mut texts = Vec::new();
     for Step { from, to, rate, holds, .. } in steps {
         let mark = holds.map_or("", |holds| if holds { "✓" } else { "✗" });
-        let [first, last] = rate.expect("it has a rate");
+        let [first, last] = rate.unwrap();
         let load = if first == last {
             first.to_string()
         } else {
@@ -194,7 +194,7 @@ fn a_plan_is_cut_into_steps_and_each_is_judged() {
 fn runner_with_tallies(stairs: &Sample, thresholds: &[(&str, bool, Range<usize>)]) -> RunnerState {
     let mut metrics = json!({});
     for (threshold, has_failed, _bad_seconds) in thresholds {
-        let (name, expression) = threshold.split_once(' ').expect("it has a metric");
+        let (name, expression) = threshold.split_once(' ').unwrap();
         let value = if *has_failed { 9000 } else { 0 };
         metrics[name] = match expression.split_at(3).0 {
             "rat" => json!({"passes": value, "fails": 9, "value": value.min(1)}),
@@ -304,8 +304,8 @@ fn each_threshold_on_a_trend_or_a_rate_judges_the_steps() {
 #[test]
 fn a_step_holds_only_with_the_load_of_all_runners() {
     let healthy = || sample(STAIRS, 0..0);
-    let mut late = Report::clone(&healthy().runner("b").report.expect("it has ended"));
-    late.start.as_mut().expect("it has started").at += TimeDelta::seconds(4);
+    let mut late = Report::clone(&healthy().runner("b").report.unwrap());
+    late.start.as_mut().unwrap().at += TimeDelta::seconds(4);
     for (other, expected) in [
         (healthy().runner("b"), "✓20 5-20, ✓40 25-40"),
         (Sample { corners: &[], ..healthy() }.runner("b"), "✓20 5-20, ✓40 25-40"),

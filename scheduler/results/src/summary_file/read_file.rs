@@ -169,7 +169,7 @@ mod tests {
 
     #[test]
     fn another_kind_of_file_is_named_whatever_its_size() {
-        let folder = tempfile::tempdir().expect("there is room");
+        let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("result.json");
         let samples = &b"{\"type\":\"Metric\",\"data\":{},\"metric\":\"vus\"}\n{}"[..];
         let new_format = br#"{"version": "1.0.0", "results": {"metrics": []}}"#;
@@ -182,15 +182,12 @@ mod tests {
             (b"", false, "empty"),
             (new_format, false, "without --new-machine-readable-summary"),
         ] {
-            fs::write(&path, content).expect("there is room");
+            fs::write(&path, content).unwrap();
             if is_huge {
-                let file = File::options()
-                    .write(true)
-                    .open(&path)
-                    .expect("it is there");
-                file.set_len(MAX_BYTES + 1).expect("it takes no room");
+                let file = File::options().write(true).open(&path).unwrap();
+                file.set_len(MAX_BYTES + 1).unwrap();
             }
-            let why = SummaryFile::read(&path).expect_err("it is no result");
+            let why = SummaryFile::read(&path).unwrap_err();
             assert!(why.contains(expected), "{why}");
         }
     }
@@ -199,11 +196,11 @@ mod tests {
     fn each_key_of_each_release_is_read_and_written_again() {
         let released = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/released");
         let mut releases = 0;
-        for directory in fs::read_dir(released).expect("it is there") {
-            let path = directory.expect("it is there").path().join("summary.json");
+        for directory in fs::read_dir(released).unwrap() {
+            let path = directory.unwrap().path().join("summary.json");
             if let Ok(content) = fs::read(&path) {
-                let original = serde_json::from_slice(&content).expect("it is JSON");
-                let file = SummaryFile::parse(content, &path).expect("it is a result");
+                let original = serde_json::from_slice(&content).unwrap();
+                let file = SummaryFile::parse(content, &path).unwrap();
                 assert_contains(&to_json(&file), &original, &path.to_string_lossy());
                 releases += 1;
             }

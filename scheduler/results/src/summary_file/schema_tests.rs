@@ -59,7 +59,7 @@ fn open_enum(schema: &mut Schema) {
             if let Some(undocumented) = variant["enum"].as_array() {
                 values.extend_from_slice(undocumented);
             } else {
-                let value = variant["const"].as_str().expect("no variant has fields");
+                let value = variant["const"].as_str().unwrap();
                 let meaning = for_readers_of_json(variant["description"].as_str().unwrap());
                 lines.push(format!("- `{value}`: {meaning}"));
                 values.push(value.into());
@@ -95,7 +95,7 @@ fn the_published_schema_is_that_of_the_types() {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/summary.schema.json");
     let current = format!("{:#}\n", schema());
     if fs::read_to_string(&path).unwrap_or_default() != current {
-        fs::write(&path, current).expect("it can be written");
+        fs::write(&path, current).unwrap();
         panic!("docs/summary.schema.json was outdated: review and commit the new one");
     }
 }

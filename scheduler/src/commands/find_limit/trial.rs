@@ -268,7 +268,7 @@ mod tests {
     #[test]
     fn runners_that_would_make_another_load_are_refused_before_it() {
         let load = |text: &str, has_thresholds| {
-            let part = text.parse().expect("it is a part");
+            let part = text.parse().unwrap();
             Some(ScaledLoad {
                 part,
                 has_thresholds,

@@ -115,7 +115,7 @@ mod tests {
 
     #[test]
     fn only_a_command_that_asks_for_its_runner_runs_in_each() {
-        let directory = tempfile::tempdir().expect("there is room");
+        let directory = tempfile::tempdir().unwrap();
         let (index, runner) = (Some("TMINUS_INDEX"), Some("TMINUS_RUNNER"));
         for (line, name, content, expected) in [
             ("k6 run -e PART=${TMINUS_INDEX} a.js", "a", "", index),
@@ -137,7 +137,7 @@ mod tests {
             ),
         ] {
             let file = directory.path().join(name);
-            fs::write(&file, content).expect("there is room");
+            fs::write(&file, content).unwrap();
             let command = ["sh".into(), line.into(), file.clone().into()];
             assert_eq!(mentioned_runner_variable(&command), expected, "{line}{content}");
         }

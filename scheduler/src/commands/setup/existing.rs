@@ -159,7 +159,7 @@ mod tests {
         for (verbs, expected) in [(json!(["get", "list"]), false), (json!(["create"]), true)] {
             let rule = json!({"apiGroups": ["batch"], "resources": ["jobs"], "verbs": verbs});
             let role = serde_json::from_value(json!({"rules": [rule]}));
-            assert_eq!(creates_jobs(&role.expect("it is a Role")), expected);
+            assert_eq!(creates_jobs(&role.unwrap()), expected);
         }
     }
 }

@@ -84,7 +84,7 @@ fn a_threshold_that_each_pod_misses_fails_the_job_and_names_a_log() {
         let command = output
             .lines()
             .find_map(|line| line.trim().strip_prefix("kubectl "))
-            .expect("it is printed");
+            .unwrap();
         let logs = kubectl(&command.split(' ').collect::<Vec<_>>());
         let failures = logs.matches(r#"level=error msg="thresholds on metrics 'iterations'"#);
         assert!(failures.count() >= fewest_logs, "{logs}");
@@ -102,7 +102,7 @@ fn a_chart_can_bring_the_permissions_for_a_new_namespace() {
     ] {
         kubectl(&line.split(' ').collect::<Vec<_>>());
     }
-    let page = fs::read_to_string(project().join("docs/namespace.md")).expect("it is shipped");
+    let page = fs::read_to_string(project().join("docs/namespace.md")).unwrap();
     apply(&block(&page, "yaml").replace("metadata: {", "metadata: {namespace: chart, "));
     reader.kubeconfig = kubeconfig("chart", "installer");
     reader.deploy_smallest_job("");

@@ -24,7 +24,7 @@ fn serve(directory: &Path) -> (Process, String) {
     )
     .ends_with(0);
     let address = TcpListener::bind("127.0.0.1:0").and_then(|listener| listener.local_addr());
-    let address = address.expect("there is a port");
+    let address = address.unwrap();
     let server = openssl(&format!("s_server -WWW -accept {address} -key key -cert certificate"));
     until("the server of modules", || TcpStream::connect(address).ok());
     (server, format!("https://{address}"))
@@ -32,7 +32,7 @@ fn serve(directory: &Path) -> (Process, String) {
 
 #[test]
 fn an_archive_brings_modules_and_files_to_pods_without_internet() {
-    let directory = tempfile::tempdir().expect("there is room");
+    let directory = tempfile::tempdir().unwrap();
     let path = |name: &str| directory.path().join(name).display().to_string();
     let (_server, url) = serve(directory.path());
     let script = format!(
@@ -51,7 +51,7 @@ fn an_archive_brings_modules_and_files_to_pods_without_internet() {
         ("settings.json", r#"{"users": "users.csv"}"#),
         ("users.csv", "ann,ben"),
     ] {
-        fs::write(path(name), content).expect("there is room");
+        fs::write(path(name), content).unwrap();
     }
     kubectl(&["create", "namespace", "archive"]);
 
@@ -70,8 +70,8 @@ fn an_archive_brings_modules_and_files_to_pods_without_internet() {
         .current_dir(&directory);
     Process::start(&mut pack).ends_with(0);
     let samples = path("samples");
-    fs::create_dir(&samples).expect("there is room");
-    fs::set_permissions(&samples, Permissions::from_mode(0o777)).expect("it is there");
+    fs::create_dir(&samples).unwrap();
+    fs::set_permissions(&samples, Permissions::from_mode(0o777)).unwrap();
     let pod = format!(
         "spec: {{volumes: [{{name: samples, hostPath: {{path: {samples}}}}}], \
          containers: [{{name: k6, volumeMounts: [{{name: samples, mountPath: /samples}}]}}]}}"
@@ -82,6 +82,6 @@ fn an_archive_brings_modules_and_files_to_pods_without_internet() {
         run(&[&archive, "-n", "archive", "--runners", "2", "--pod", &pod, "--", out]).ends_with(0);
     assert_eq!(summary(&output)["metrics"]["iterations"]["count"], 2, "{output}");
     assert!(output.contains("2 for ann") && !output.contains("warning: "), "{output}");
-    assert_eq!(fs::read_dir(&samples).expect("it is there").count(), 2);
+    assert_eq!(fs::read_dir(&samples).unwrap().count(), 2);
     kubectl(&["delete", "namespace", "archive", "--wait=false"]);
 }

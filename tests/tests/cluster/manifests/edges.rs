@@ -267,8 +267,8 @@ fn failures_of_stages_end_as_on_one_machine() {
 #[test]
 fn a_proxy_is_not_asked_where_no_proxy_names_the_api_server() {
     // This proxy refuses everything.
-    let listener = TcpListener::bind("127.0.0.1:0").expect("there is a port");
-    let proxy = format!("http://{}", listener.local_addr().expect("it has one"));
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let proxy = format!("http://{}", listener.local_addr().unwrap());
     let asked = Arc::new(AtomicUsize::new(0));
     let counted = asked.clone();
     thread::spawn(move || {
@@ -287,7 +287,7 @@ fn a_proxy_is_not_asked_where_no_proxy_names_the_api_server() {
         let mut command = std::process::Command::new(program("tminus"));
         command.args(["abort", "--job", "none", "-n", "default"]);
         command.env("HTTPS_PROXY", &proxy).env("NO_PROXY", no_proxy);
-        let output = command.output().expect("it can be run");
+        let output = command.output().unwrap();
         let error = String::from_utf8_lossy(&output.stderr);
         let was_asked = asked.load(Ordering::Relaxed) > before;
         assert_eq!(was_asked, is_asked, "{no_proxy}: {error}");

@@ -20,7 +20,7 @@ const NODE: &str = "10.89.0.1";
 #[test]
 fn the_result_shows_what_the_target_did_or_how_to_get_that() {
     let shop = fs::read_to_string(project().join("tests/jobs/overloaded-shop.yaml"));
-    apply(&shop.expect("it is part of this project"));
+    apply(&shop.unwrap());
     set_up(&[]);
     let pipeline = kubeconfig("observe-pipeline", "tminus-scheduler");
     kubectl(&[
@@ -41,7 +41,7 @@ fn the_result_shows_what_the_target_did_or_how_to_get_that() {
 }
 
 fn what_is_missing_is_only_a_note(pipeline: &NamedTempFile) {
-    let results = TempDir::new().expect("there is room");
+    let results = TempDir::new().unwrap();
     let mut command = run(pipeline, "three-requests.js", results.path());
     for selection in ["shop", "shop/app=none", "shop/=", "default"] {
         command.args(["--observe", selection]);
@@ -69,7 +69,7 @@ fn what_is_missing_is_only_a_note(pipeline: &NamedTempFile) {
 }
 
 fn an_overloaded_target_is_named_with_the_seconds(pipeline: &NamedTempFile) {
-    let results = TempDir::new().expect("there is room");
+    let results = TempDir::new().unwrap();
     let mut command = run(pipeline, "overload.js", results.path());
     command.args(["--observe", "shop", "--prometheus", Monitoring::PROMETHEUS]);
     command.args([
@@ -83,13 +83,11 @@ fn an_overloaded_target_is_named_with_the_seconds(pipeline: &NamedTempFile) {
     command.args(["--query", "up / 0", "--threshold", "target_restarts: count==0"]);
     let output = Process::start(&mut command).ends_with(99);
     eprintln!("{output}");
-    let (before_start, _) = output.split_once("starts at").expect("the test started");
+    let (before_start, _) = output.split_once("starts at").unwrap();
     assert!(before_start.contains("rejected the query sum("), "{output}");
 
-    let read = |name: &str| {
-        fs::read_to_string(results.path().join("main").join(name)).expect("it is there")
-    };
-    let json: Value = serde_json::from_str(&read("summary.json")).expect("it is JSON");
+    let read = |name: &str| fs::read_to_string(results.path().join("main").join(name)).unwrap();
+    let json: Value = serde_json::from_str(&read("summary.json")).unwrap();
     assert_valid(&json);
     let cart = &json["tminus"]["target"]["workloads"][0];
     assert_eq!(cart["name"], "cart");
@@ -100,18 +98,12 @@ fn an_overloaded_target_is_named_with_the_seconds(pipeline: &NamedTempFile) {
     assert!((1..=45).contains(&at_limit_from), "{cart}");
     assert!(cart["throttled"].as_f64().is_some_and(|share| share > 0.5), "{cart}");
 
-    let thresholds = json["tminus"]["thresholds"]
-        .as_array()
-        .expect("there are two");
+    let thresholds = json["tminus"]["thresholds"].as_array().unwrap();
     assert_eq!(thresholds[1]["verdict"], "failed", "{thresholds:?}");
     assert_eq!(cart["events"][0]["kind"], "killedForMemory", "{cart}");
     let killed = second(&cart["events"][0]["second"]);
-    let time = |text: &str| text.parse::<DateTime<Utc>>().expect("it is a time");
-    let start_at = time(
-        json["tminus"]["startAt"]
-            .as_str()
-            .expect("the test started"),
-    );
+    let time = |text: &str| text.parse::<DateTime<Utc>>().unwrap();
+    let start_at = time(json["tminus"]["startAt"].as_str().unwrap());
     let killed_at =
         time(&cart_field("status.containerStatuses[0].lastState.terminated.finishedAt"));
     assert!(

@@ -17,7 +17,7 @@ const LIMIT: f64 = 80.0;
 
 /// Searches with three runners, and returns both bounds.
 fn search(command: &mut Command, url: &str) -> (f64, f64) {
-    let directory = TempDir::new().expect("there is room");
+    let directory = TempDir::new().unwrap();
     command
         .env("TMINUS_FIND_LIMIT", "10%")
         .env("TMINUS_RUNNERS", "3")
@@ -41,13 +41,10 @@ fn search(command: &mut Command, url: &str) -> (f64, f64) {
     let output = process.ends_with(0);
     eprintln!("{output}after {:.0?}", began.elapsed());
     let page = fs::read_to_string(directory.path().join("results/report.html"));
-    let page = page.expect("the search has written it");
+    let page = page.unwrap();
     // Each point leads to the page of its trial.
-    let link = page
-        .split("href=\"trial-01")
-        .nth(1)
-        .expect("the first trial has a page");
-    let (link, _) = link.split_once('"').expect("the link has an end");
+    let link = page.split("href=\"trial-01").nth(1).unwrap();
+    let (link, _) = link.split_once('"').unwrap();
     let trial = directory.path().join(format!("results/trial-01{link}"));
     assert!(trial.is_file(), "{}", trial.display());
 
@@ -59,7 +56,7 @@ fn search(command: &mut Command, url: &str) -> (f64, f64) {
 #[test]
 fn a_cluster_finds_the_same_limit_as_one_machine() {
     let target = Limited::new(LIMIT, Overload::Queue);
-    let url = target.start(&format!("{NODE}:0")).expect("it listens");
+    let url = target.start(&format!("{NODE}:0")).unwrap();
     let script = script("limit.js");
     let script = script.to_string_lossy();
 

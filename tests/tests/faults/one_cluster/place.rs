@@ -52,7 +52,7 @@ impl Place {
         mount
             .args(["-t", "tmpfs", "-o", "size=4m", "tmpfs"])
             .arg(run.directory.path());
-        assert!(mount.status().expect("it is on the PATH").success());
+        assert!(mount.status().unwrap().success());
         let clocks = [0.0; RUNNERS + 1].map(SkewedClock::ahead_by);
         let agents = [0, 1].map(|number| start_agent(&run, &clocks, number));
         Machine(run, agents, clocks)

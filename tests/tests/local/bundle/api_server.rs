@@ -58,8 +58,8 @@ impl ApiServer {
     /// # Panics
     /// If this machine has no room, or no port.
     pub fn start(trouble: Trouble, nodes: Nodes) -> Self {
-        let listener = TcpListener::bind("127.0.0.1:0").expect("there is a port");
-        let address = listener.local_addr().expect("it has one");
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let address = listener.local_addr().unwrap();
         let objects = Arc::new(Mutex::new(Objects { nodes, ..Objects::default() }));
         let objects_of_server = objects.clone();
         thread::spawn(move || {
@@ -69,14 +69,14 @@ impl ApiServer {
             }
         });
 
-        let mut kubeconfig = NamedTempFile::new().expect("there is room");
+        let mut kubeconfig = NamedTempFile::new().unwrap();
         let config = json!({
             "kind": "Config", "apiVersion": "v1", "current-context": "test",
             "clusters": [{"name": "test", "cluster": {"server": format!("http://{address}")}}],
             "users": [{"name": "test", "user": {}}],
             "contexts": [{"name": "test", "context": {"cluster": "test", "user": "test"}}],
         });
-        write!(kubeconfig, "{config}").expect("there is room");
+        write!(kubeconfig, "{config}").unwrap();
         Self { kubeconfig, objects }
     }
 

@@ -30,7 +30,7 @@ fn the_pods_of_a_script_are_taken_where_policies_are_strict() {
         output.contains("each runner can use up to cpu=2,memory=2Gi; change this with --limits"),
         "{output}"
     );
-    let job = server.job().expect("it was created");
+    let job = server.job().unwrap();
     let pod = &job["spec"]["template"]["spec"];
     assert_eq!(job["metadata"]["name"], "part");
     let annotations = &job["spec"]["template"]["metadata"]["annotations"];
@@ -57,7 +57,7 @@ fn the_user_names_the_job_and_changes_its_pods() {
     let changes = "{metadata: {labels: {team: shop}}, spec: {nodeSelector: {pool: load}}}";
     let options = ["part.js", "--name", "shop-part", "--pod", changes];
     let output = run(&server, &options).ends_with(69);
-    let job = server.job().expect("it was created");
+    let job = server.job().unwrap();
     assert_eq!(job["metadata"]["name"], "shop-part", "{output}");
     let labels = json!({"team": "shop"});
     assert_eq!(job["metadata"]["labels"], labels);
@@ -83,15 +83,13 @@ fn a_printed_manifest_has_the_files_of_the_script_and_runs() {
     }
 
     // This API server takes no ConfigMaps of a manifest.
-    let (_config_map, job) = manifest
-        .split_once("\n---\n")
-        .expect("there are two objects");
-    let directory = tempfile::tempdir().expect("there is room");
+    let (_config_map, job) = manifest.split_once("\n---\n").unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("job.yaml");
-    fs::write(&file, job).expect("there is room");
+    fs::write(&file, job).unwrap();
     let output = run(&server, &["-f", &file.to_string_lossy()]).ends_with(69);
     assert!(output.contains("created the Job part with 2 runners"), "{output}");
-    let job = server.job().expect("it was created");
+    let job = server.job().unwrap();
     let arguments = &job["spec"]["template"]["spec"]["containers"][0]["args"];
     assert_eq!(*arguments, json!(["run", "/scripts/part.js", "--env=X=$$3"]));
 }
@@ -103,7 +101,7 @@ fn what_kubectl_refuses_is_refused_before_anything_is_changed() {
     let job = json!({"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "load"}, "spec": {"template": pod}});
     let metadata = json!({"name": "script", "namespace": "b"});
     let map = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata});
-    let directory = tempfile::tempdir().expect("there is room");
+    let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("job.json");
     let path = file.to_string_lossy();
     for (objects, options, says) in [
@@ -117,7 +115,7 @@ fn what_kubectl_refuses_is_refused_before_anything_is_changed() {
         (vec![&job], vec!["-f", &path, "--limits", "cpu"], "write it like cpu=500m"),
     ] {
         let list = json!({"apiVersion": "v1", "kind": "List", "items": objects});
-        fs::write(&file, list.to_string()).expect("there is room");
+        fs::write(&file, list.to_string()).unwrap();
         let server = ApiServer::start(Trouble::None, None);
         let output = run(&server, &options).ends_with(64);
         assert!(output.contains(says), "{output}");

@@ -32,9 +32,9 @@ fn own_and_other_architecture() -> [Architecture; 2] {
 
 impl Release {
     fn new() -> Self {
-        let directory = tempfile::tempdir().expect("there is room");
+        let directory = tempfile::tempdir().unwrap();
         let copy = |from: &Path, name: &str| {
-            fs::copy(from, directory.path().join(name)).expect("there is room");
+            fs::copy(from, directory.path().join(name)).unwrap();
         };
         copy(&program("tminus"), "tminus");
         // Any program for this machine will do.
@@ -48,7 +48,7 @@ impl Release {
         let path = directory
             .path()
             .join(format!("tminus-agent-{}", other.name));
-        fs::write(path, content).expect("there is room");
+        fs::write(path, content).unwrap();
         Self { directory }
     }
 
@@ -63,7 +63,7 @@ impl Release {
             .env("KUBECONFIG", server.kubeconfig.path());
         // Nothing listens there. Loopback needs no proxy.
         let nobody = TcpListener::bind("127.0.0.1:0").and_then(|listener| listener.local_addr());
-        let proxy = format!("http://{}", nobody.expect("there is a port"));
+        let proxy = format!("http://{}", nobody.unwrap());
         for variable in ["HTTP_PROXY", "HTTPS_PROXY"] {
             command.env(variable, &proxy);
         }
@@ -99,13 +99,13 @@ fn the_agent_comes_for_each_architecture_that_the_nodes_have() {
 
 #[test]
 fn config_maps_arrive_through_a_slow_uplink() {
-    let directory = tempfile::tempdir().expect("there is room");
+    let directory = tempfile::tempdir().unwrap();
     let agent = directory.path().join("agent");
     // Random bytes cannot be compressed. These take 14 s on their way.
     let mut random = vec![0; 900_000];
-    let mut source = fs::File::open("/dev/urandom").expect("Linux has it");
-    std::io::Read::read_exact(&mut source, &mut random).expect("it has no end");
-    fs::write(&agent, random).expect("there is room");
+    let mut source = fs::File::open("/dev/urandom").unwrap();
+    std::io::Read::read_exact(&mut source, &mut random).unwrap();
+    fs::write(&agent, random).unwrap();
     let options = ["--agent", &agent.to_string_lossy()];
     let server = Release::new().run(Trouble::SlowUplink, None, &options);
     assert!(names_in_package(&server).contains(&"agents/any".to_owned()));
@@ -121,14 +121,14 @@ fn a_pod_takes_the_agent_for_its_node_if_nobody_has_changed_it() {
         ("riscv64", false, 126, "no tminus-agent for riscv64 was sent"),
         (this.machine, true, 126, "do not match their SHA-256"),
     ] {
-        let pod = tempfile::tempdir().expect("there is room");
+        let pod = tempfile::tempdir().unwrap();
         let output = unpack(&server, pod.path(), machine, changes_a_part);
         let text = String::from_utf8_lossy(&output.stdout);
         assert_eq!(output.status.code(), Some(code), "{machine}: {output:?}");
         assert!(text.contains(says), "{machine}: {output:?}");
         if code == 0 {
-            let agent = fs::read(pod.path().join("tminus/k6")).expect("it is there");
-            assert_eq!(agent, fs::read("/bin/true").expect("every system has it"));
+            let agent = fs::read(pod.path().join("tminus/k6")).unwrap();
+            assert_eq!(agent, fs::read("/bin/true").unwrap());
             assert!(pod.path().join("tminus/files/part.js").is_file());
         }
     }
@@ -139,34 +139,34 @@ fn a_pod_takes_the_agent_for_its_node_if_nobody_has_changed_it() {
 fn unpack(server: &ApiServer, pod: &Path, machine: &str, changes_a_part: bool) -> Output {
     let directory = |name: &str| -> PathBuf {
         let path = pod.join(name);
-        fs::create_dir(&path).expect("there is room");
+        fs::create_dir(&path).unwrap();
         path
     };
     let (parts, programs) = (directory("tminus-parts"), directory("programs"));
     directory("tminus");
     for map in server.config_maps() {
-        let name = map["metadata"]["name"].as_str().expect("it has one");
-        let encoded = map["binaryData"][name].as_str().expect("it has one");
+        let name = map["metadata"]["name"].as_str().unwrap();
+        let encoded = map["binaryData"][name].as_str().unwrap();
         let file = parts.join(name);
-        fs::write(&file, encoded).expect("there is room");
+        fs::write(&file, encoded).unwrap();
         let script = r#"base64 --decode "$1" >"$1.new" && mv "$1.new" "$1""#;
         let decoded = Command::new("sh")
             .args(["-c", script, "sh"])
             .arg(&file)
             .status();
-        assert!(decoded.expect("every system has it").success());
+        assert!(decoded.unwrap().success());
         if changes_a_part {
-            let mut content = fs::read(&file).expect("it is there");
+            let mut content = fs::read(&file).unwrap();
             content.push(0);
-            fs::write(&file, content).expect("there is room");
+            fs::write(&file, content).unwrap();
         }
     }
     let uname = programs.join("uname");
     write_program(&uname, format!("#!/bin/sh\necho {machine}\n"));
 
-    let job = server.job().expect("it was created");
+    let job = server.job().unwrap();
     let container = &job["spec"]["template"]["spec"]["initContainers"][0];
-    let script = container["command"][2].as_str().expect("it is a shell's");
+    let script = container["command"][2].as_str().unwrap();
     let script = script.replace("/tminus", &pod.join("tminus").to_string_lossy());
     let mut command = Command::new("sh");
     command.args(["-c", &script]);
@@ -176,5 +176,5 @@ fn unpack(server: &ApiServer, pod: &Path, machine: &str, changes_a_part: bool) -
         let text = |field: &str| variable[field].as_str().unwrap_or_default();
         command.env(text("name"), text("value"));
     }
-    command.output().expect("every system has it")
+    command.output().unwrap()
 }

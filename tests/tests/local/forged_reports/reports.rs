@@ -20,9 +20,9 @@ pub struct ReportedRun {
 impl ReportedRun {
     /// A run that was started with so many runners.
     pub fn new(runners: usize) -> Self {
-        let directory = tempfile::tempdir().expect("there is room");
+        let directory = tempfile::tempdir().unwrap();
         for name in ["reports", "published"] {
-            fs::create_dir_all(directory.path().join("r").join(name)).expect("there is room");
+            fs::create_dir_all(directory.path().join("r").join(name)).unwrap();
         }
         let run = Self { directory, runners };
         let no_time = json!({"secs": 1, "nanos": 0});
@@ -44,13 +44,13 @@ impl ReportedRun {
         report["awaitsFigures"] = json!(true);
         report["summaryParts"] = json!(1);
         self.write("a", report);
-        let packed = deflate(summary.to_string().as_bytes()).expect("it can be packed");
-        fs::write(self.directory.path().join("r/summary.main.a.0"), packed).expect("there is room");
+        let packed = deflate(summary.to_string().as_bytes()).unwrap();
+        fs::write(self.directory.path().join("r/summary.main.a.0"), packed).unwrap();
     }
 
     fn write_file(&self, path: &str, content: &Value) {
         let path = self.directory.path().join("r").join(path);
-        fs::write(path, content.to_string()).expect("there is room");
+        fs::write(path, content.to_string()).unwrap();
     }
 
     /// Has the scheduler show the result.
@@ -79,7 +79,7 @@ pub fn runner(exit_code: u8, result: &Value) -> Value {
         "version": VERSION, "stage": "main", "phase": "finished", "writtenAt": "2026-01-01T12:00:10Z",
         "start": {"at": START_AT, "clockError": {"secs": 0, "nanos": 0}},
         "exitCode": exit_code, "requests": 0, "failedRequests": 0,
-        "result": deflate(result.to_string().as_bytes()).expect("it can be packed"),
+        "result": deflate(result.to_string().as_bytes()).unwrap(),
     })
 }
 

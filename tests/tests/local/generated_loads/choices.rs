@@ -54,7 +54,7 @@ pub fn seeds_for_all_values(choose: impl Fn(&mut Choices)) -> Vec<u64> {
         let best = candidates
             .iter()
             .max_by_key(|(_seed, chosen)| chosen.intersection(&missing).count());
-        let (seed, chosen) = best.expect("there are candidates");
+        let (seed, chosen) = best.unwrap();
         assert!(!chosen.is_disjoint(&missing), "no seed reaches {missing:?}");
         missing.retain(|value| !chosen.contains(value));
         seeds.push(*seed);

@@ -47,7 +47,7 @@ impl Execution {
 
     /// Starts the agents by hand. The result is that of a second `tminus start`, which is given none of the gates.
     fn start_twice(plan: &LoadPlan, latency: fn(&str) -> Duration) -> Self {
-        let target = Target::start("127.0.0.1:0", latency).expect("it listens");
+        let target = Target::start("127.0.0.1:0", latency).unwrap();
         let run = Run { target, ..Run::default() };
         let script = plan.write(run.directory.path()).remove(0);
         let mut agents = Vec::new();
@@ -84,7 +84,7 @@ impl Execution {
         Self {
             code,
             requests: target.all_requests(),
-            summary: serde_json::from_str(&read("summary.json")).expect("it is JSON"),
+            summary: serde_json::from_str(&read("summary.json")).unwrap(),
             markdown: unescaped(&read("summary.md")),
             page: unescaped(&read("report.html")),
             junit: unescaped(&read("junit.xml")),
@@ -93,9 +93,7 @@ impl Execution {
     }
 
     pub fn verdict(&self) -> &str {
-        self.summary["tminus"]["verdict"]
-            .as_str()
-            .expect("it is a text")
+        self.summary["tminus"]["verdict"].as_str().unwrap()
     }
 
     /// The exit code, the last line and all four files must have the same verdict.

@@ -88,15 +88,14 @@ impl HistoryPlan {
     fn run(&self, history: &[Value], regression: &str, change: Option<Change>) -> Value {
         let local = Local::with_latency(|_path| Duration::from_millis(200));
         let write = |file: &str, content: &str| {
-            fs::write(local.directory.path().join(file), content).expect("there is room");
+            fs::write(local.directory.path().join(file), content).unwrap();
         };
-        fs::create_dir(local.directory.path().join("history")).expect("there is room");
+        fs::create_dir(local.directory.path().join("history")).unwrap();
         for (night, summary) in history.iter().enumerate() {
             write(&format!("history/{night}.json"), &summary.to_string());
         }
         let name = if change == Some(Change::Script) { "cart" } else { "shop" };
-        let code =
-            fs::read_to_string(script("generated-history.js")).expect("it is part of the tests");
+        let code = fs::read_to_string(script("generated-history.js")).unwrap();
         let options_of_k6 = format!("= /* {name} */ {}", self.options_of_k6(change));
         write(&format!("{name}.js"), &code.replace("= OPTIONS", &options_of_k6));
         write("perf.sh", "k6 run $1.js");
@@ -120,19 +119,19 @@ impl HistoryPlan {
 }
 
 fn read_summary(directory: &Path) -> Value {
-    let json = fs::read(directory.join("out/summary.json")).expect("it is written");
-    serde_json::from_slice(&json).expect("it is JSON")
+    let json = fs::read(directory.join("out/summary.json")).unwrap();
+    serde_json::from_slice(&json).unwrap()
 }
 
 /// The exit code, and the metrics that have failed the gate. None of them if nothing was compared.
 fn judgement(summary: &Value) -> (u64, Option<Vec<&str>>) {
     let result = &summary["tminus"];
-    let compared = result["baseline"].as_array().expect("it is a list");
+    let compared = result["baseline"].as_array().unwrap();
     let failed = compared
         .iter()
         .filter(|difference| difference["fails"] == true);
     let metrics = failed.filter_map(|difference| difference["metric"].as_str());
-    let code = result["exitCode"].as_u64().expect("it is a number");
+    let code = result["exitCode"].as_u64().unwrap();
     (code, (!compared.is_empty()).then(|| metrics.collect()))
 }
 

@@ -136,12 +136,12 @@ impl LoadPlan {
 
     /// Writes the scripts, and returns their paths.
     pub fn write(&self, directory: &Path) -> Vec<PathBuf> {
-        let template = fs::read_to_string(script("generated.js")).expect("it is part of the tests");
+        let template = fs::read_to_string(script("generated.js")).unwrap();
         let mut paths = Vec::new();
         for script in &self.scripts {
             let path = directory.join(format!("{}.js", script.name));
             let code = template.replace("= PLAN", &format!("= {}", script.as_json(self)));
-            fs::write(&path, code).expect("there is room");
+            fs::write(&path, code).unwrap();
             paths.push(path);
         }
         paths

@@ -85,7 +85,7 @@ fn counts(run: &Execution) -> BTreeMap<String, Value> {
         "/metrics/points/max",
         "/tminus/load",
     ] {
-        let count = run.summary.pointer(path).expect("each such run has it");
+        let count = run.summary.pointer(path).unwrap();
         counts.insert(path.to_owned(), count.clone());
     }
     for (list, name_field, fields) in [
@@ -96,10 +96,7 @@ fn counts(run: &Execution) -> BTreeMap<String, Value> {
         ),
         ("thresholds", "metric", &["verdict"]),
     ] {
-        for row in run.summary["tminus"][list]
-            .as_array()
-            .expect("it is a list")
-        {
+        for row in run.summary["tminus"][list].as_array().unwrap() {
             for field in fields {
                 let name = format!("{} {} {field}", row["script"], row[name_field]);
                 counts.insert(with_first_names(&name), row[field].clone());

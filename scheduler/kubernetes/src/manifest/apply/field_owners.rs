@@ -164,8 +164,7 @@ mod tests {
             (vec![of_kubectl(), of_0_4(), of_others()], Some(vec!["A", "B", "C"])),
             (vec![of_0_4(), of_today(), of_others()], Some(vec!["B", "C", "D"])),
         ] {
-            let entries: Vec<ManagedFieldsEntry> =
-                serde_json::from_value(json!(entries)).expect("they are valid");
+            let entries: Vec<ManagedFieldsEntry> = serde_json::from_value(json!(entries)).unwrap();
             let owners = json!(with_common_owner(&entries));
             let Some(expected) = expected else {
                 assert!(owners.is_null(), "{owners}");
@@ -175,7 +174,7 @@ mod tests {
             assert_eq!(owners[0]["operation"], "Apply");
             let data = owners[0]["fieldsV1"]["f:data"].as_object();
             let mut fields = Vec::new();
-            for name in data.expect("it has data").keys() {
+            for name in data.unwrap().keys() {
                 fields.push(name.trim_start_matches("f:"));
             }
             assert_eq!(fields, expected);

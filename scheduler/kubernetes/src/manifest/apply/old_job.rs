@@ -188,7 +188,7 @@ mod tests {
     #[test]
     fn a_pod_is_given_up_only_after_its_grace_period() {
         let job = json!({"metadata": {"deletionTimestamp": "2026-01-01T12:00:00Z"}});
-        let job = serde_json::from_value(job).expect("it is a Job");
+        let job = serde_json::from_value(job).unwrap();
         for (killed_at, waited, expected) in [
             (None, 100, false),
             (Some("2026-01-01T12:00:30Z"), 35, false),
@@ -197,7 +197,7 @@ mod tests {
             (Some("2026-01-01T11:00:00Z"), 0, true),
         ] {
             let pod = json!({"metadata": {"deletionTimestamp": killed_at}});
-            let pod = serde_json::from_value(pod).expect("it is a pod");
+            let pod = serde_json::from_value(pod).unwrap();
             let is_given_up = is_overdue(&pod, &job, Duration::from_secs(waited));
             assert_eq!(is_given_up, expected, "{killed_at:?}, {waited} s");
         }

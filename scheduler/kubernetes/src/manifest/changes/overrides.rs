@@ -134,7 +134,7 @@ mod tests {
             let mut container = container;
             container["name"] = json!("k6");
             let pod = json!({"containers": [container]});
-            let pod: PodSpec = serde_json::from_value(pod).expect("it is a pod's spec");
+            let pod: PodSpec = serde_json::from_value(pod).unwrap();
             let flags = vec!["--vus".to_owned(), "$3".to_owned()];
             add_flags_for_k6(&job_objects::containers(&pod)[0], &mut container, flags);
             assert_eq!(container[field], expected, "{container}");

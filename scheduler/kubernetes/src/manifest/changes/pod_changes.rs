@@ -169,7 +169,7 @@ mod tests {
 
     #[test]
     fn fields_may_be_typed_or_in_a_file() {
-        let directory = tempfile::tempdir().expect("there is room");
+        let directory = tempfile::tempdir().unwrap();
         let file = directory.path().join("pod.yaml");
         for text in [
             "kind: Pod\nspec: {hostNetwork: true}\n",
@@ -186,9 +186,7 @@ mod tests {
             ("- spec: {}", "write it like"),
             ("missing.yaml", "missing.yaml"),
         ] {
-            let error = PodChanges::parse(text)
-                .expect_err("it is wrong")
-                .to_string();
+            let error = PodChanges::parse(text).unwrap_err().to_string();
             assert!(error.contains(says), "{text}: {error}");
         }
     }

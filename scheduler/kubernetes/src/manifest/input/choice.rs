@@ -145,7 +145,7 @@ mod tests {
         ] {
             let mut objects = objects;
             let names: Vec<String> = names.into_iter().map(str::to_owned).collect();
-            let tests = take_tests(&mut objects, &names, "a.yaml").expect("there is one");
+            let tests = take_tests(&mut objects, &names, "a.yaml").unwrap();
             let taken: Vec<_> = tests.iter().map(name_of).collect();
             assert_eq!(taken, chosen);
             let others: Vec<&str> = objects.iter().map(name_of).collect();
@@ -167,7 +167,7 @@ mod tests {
         ] {
             let mut objects = objects;
             let names: Vec<_> = name.map(str::to_owned).into_iter().collect();
-            let error = take_tests(&mut objects, &names, "a.yaml").expect_err("there is none");
+            let error = take_tests(&mut objects, &names, "a.yaml").unwrap_err();
             assert!(error.to_string().contains(says), "{error}");
         }
     }

@@ -97,7 +97,7 @@ mod tests {
         });
         let pod = json!({"initContainers": [{"name": UNPACKING}], "containers": [container], "volumes": [script, token]});
         let mut job = json!({"spec": {"template": {"spec": pod}}});
-        undo_changes_of_run(&mut job).expect("it has no script of its user");
+        undo_changes_of_run(&mut job).unwrap();
         let container = json!({
             "name": "k6",
             "command": ["/opt/k6", "run"],
@@ -113,7 +113,7 @@ mod tests {
         let container = json!({"name": "k6", "env": [{"name": "TMINUS_RUN"}]});
         let mut job = json!({"spec": {"template": {"spec": {"containers": [container]}}}});
         let before = job.clone();
-        undo_changes_of_run(&mut job).expect("it has no script of its user");
+        undo_changes_of_run(&mut job).unwrap();
         assert_eq!(job, before);
     }
 }

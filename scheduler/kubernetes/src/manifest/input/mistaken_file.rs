@@ -59,7 +59,7 @@ mod tests {
 
     #[test]
     fn a_manifest_and_a_script_are_told_apart() {
-        let directory = tempfile::tempdir().expect("there is room");
+        let directory = tempfile::tempdir().unwrap();
         let script = "export default function () {}";
         let job = "# A load test\napiVersion: batch/v1\nkind: Job\n";
         for (name, content, is_manifest, is_script) in [
@@ -73,11 +73,11 @@ mod tests {
             ("job.yaml.filled", job, true, false),
         ] {
             let path = directory.path().join(name);
-            fs::write(&path, content).expect("there is room");
+            fs::write(&path, content).unwrap();
             assert_eq!(refuse_manifest(&path).is_err(), is_manifest, "{name}");
             assert_eq!(refuse_script(&path).is_err(), is_script, "{name}");
         }
-        let error = refuse_manifest(directory.path()).expect_err("it is a directory");
+        let error = refuse_manifest(directory.path()).unwrap_err();
         assert!(error.to_string().contains("run -f"), "{error}");
         // The code that reads the script reports that the file does not exist.
         assert!(refuse_manifest(Path::new("missing.js")).is_ok());

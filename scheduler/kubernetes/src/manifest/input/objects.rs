@@ -176,9 +176,9 @@ mod tests {
 
     /// Reads a file with this content.
     fn read(content: &str) -> Result<Vec<Value>, Error> {
-        let directory = tempfile::tempdir().expect("there is room");
+        let directory = tempfile::tempdir().unwrap();
         let file = directory.path().join("job.yaml");
-        fs::write(&file, content).expect("there is room");
+        fs::write(&file, content).unwrap();
         read_objects(&file, KindField::Required)
     }
 
@@ -189,7 +189,7 @@ mod tests {
         );
         let expected =
             [json!({"kind": "A", "labels": {"a": 2}, "mode": 0o444}), json!({"kind": "B"})];
-        assert_eq!(objects.expect("it is YAML"), expected);
+        assert_eq!(objects.unwrap(), expected);
     }
 
     #[test]
@@ -201,7 +201,7 @@ mod tests {
             "\u{feff}{\"kind\": \"A\"}\u{feff}{\"kind\": \"List\", \"items\": [{\"kind\": \"B\"}]}",
             "{\"kind\": \"A\"}\n---\n{kind: B}\n",
         ] {
-            let objects = read(content).expect("kubectl reads it");
+            let objects = read(content).unwrap();
             assert_eq!(objects, [json!({"kind": "A"}), json!({"kind": "B"})], "{content}");
         }
     }
@@ -216,7 +216,7 @@ mod tests {
             ("kind: A\n---\npassword: hunter2\n", "without a `kind`"),
             ("name: a\nimage: {{IMAGE}}:1\n", "Fill in the placeholder {{IMAGE}} first"),
         ] {
-            let error = read(content).expect_err("it is no YAML").to_string();
+            let error = read(content).unwrap_err().to_string();
             assert!(error.contains(expected) && !error.contains("hunter"), "{error}");
         }
     }

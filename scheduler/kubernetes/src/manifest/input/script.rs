@@ -200,6 +200,6 @@ mod tests {
         let project = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
         let file = std::fs::read_to_string(project.join("docker/agent.Dockerfile"));
         let line = format!("ARG K6_IMAGE={K6_IMAGE}\n");
-        assert!(file.expect("it is there").contains(&line));
+        assert!(file.unwrap().contains(&line));
     }
 }

@@ -188,8 +188,8 @@ mod tests {
                 json!({"name": "seed", "image": image, "command": ["k6", "run", flag, "seed.js"]});
             let main = json!({"name": "k6", "image": "baked", "args": ["run", "a.js"], "env": [{"name": variable}]});
             let pod = json!({"initContainers": [seed], "containers": [main]});
-            let spec = serde_json::from_value(pod.clone()).expect("it is a pod's spec");
-            let mut found = find_stages(job_objects::containers(&spec), &[]).expect("there is one");
+            let spec = serde_json::from_value(pod.clone()).unwrap();
+            let mut found = find_stages(job_objects::containers(&spec), &[]).unwrap();
             leave_plain_k6_alone(&mut found, &[]);
             assert_eq!(found.len(), stages, "{pod}");
         }
@@ -228,9 +228,9 @@ mod tests {
             (vec![], vec![&collector, &k6], &main, vec!["/containers/1 main"]),
         ] {
             let pod = json!({"initContainers": init, "containers": containers});
-            let spec = serde_json::from_value(pod.clone()).expect("it is a pod's spec");
+            let spec = serde_json::from_value(pod.clone()).unwrap();
             let mut stages = Vec::new();
-            for stage in find_stages(job_objects::containers(&spec), named).expect("there is one") {
+            for stage in find_stages(job_objects::containers(&spec), named).unwrap() {
                 stages.push(format!("{} {}", stage.container.json_pointer(), stage.name));
             }
             assert_eq!(stages, expected, "{pod}");
@@ -251,15 +251,15 @@ mod tests {
                 "initContainers": [{"name": init, "image": "grafana/k6", "args": ["run", "a.js"]}],
                 "containers": [{"name": regular, "image": image}],
             });
-            let pod = serde_json::from_value(pod).expect("it is a pod");
+            let pod = serde_json::from_value(pod).unwrap();
             let named: Vec<_> = named
                 .map(|name| (StageName::main(), name.to_owned()))
                 .into_iter()
                 .collect();
             let last = find_stages(job_objects::containers(&pod), &named)
-                .expect("one runs k6")
+                .unwrap()
                 .pop()
-                .expect("there is one");
+                .unwrap();
             assert_eq!((&*last.name, last.container.spec.name.as_str()), ("main", main));
         }
     }

@@ -180,8 +180,7 @@ mod tests {
             (json!({"script": "abc"}), "spec.script"),
             (json!({"runner": "abc"}), "spec.runner"),
         ] {
-            let error = job_spec_from_test_run(&json!({"spec": test_run}), "a", false)
-                .expect_err("a type is wrong");
+            let error = job_spec_from_test_run(&json!({"spec": test_run}), "a", false).unwrap_err();
             assert!(matches!(error, Error::Usage(_)), "{test_run}");
             assert!(error.to_string().contains(&format!("`{field}`")), "{test_run}: {error}");
         }
@@ -228,7 +227,7 @@ mod tests {
             ("spec testRunId", json!("1"), "`spec.testRunId`"),
         ] {
             let changed = test_run(&[(path, value)]);
-            let error = job_spec_from_test_run(&changed, "a", false).expect_err("it is wrong");
+            let error = job_spec_from_test_run(&changed, "a", false).unwrap_err();
             assert!(error.to_string().contains(field), "{changed}: {error}");
         }
     }
@@ -245,7 +244,7 @@ mod tests {
         });
         let ports = json!([{"containerPort": 5665, "name": "metrics"}]);
         let test_run = test_run(&[("spec runner", runner), ("spec ports", ports.clone())]);
-        let spec = job_spec_from_test_run(&test_run, "shop", false).expect("it is valid");
+        let spec = job_spec_from_test_run(&test_run, "shop", false).unwrap();
         let template = &spec["template"];
         let labels = json!({"app": "k6", "k6_cr": "shop", "runner": "true", "team": "shop"});
         assert_eq!(template["metadata"]["labels"], labels);

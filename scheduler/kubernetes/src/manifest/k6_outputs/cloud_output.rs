@@ -66,7 +66,7 @@ mod tests {
             let mut container = container;
             container["name"] = json!("k6");
             let pod = json!({"containers": [container]});
-            let pod: PodSpec = serde_json::from_value(pod).expect("it is a pod's spec");
+            let pod: PodSpec = serde_json::from_value(pod).unwrap();
             assert_eq!(sends_to_cloud(&containers(&pod)[0]), sends, "{container}");
         }
     }

@@ -230,7 +230,7 @@ mod tests {
             {"name": "script", "configMap": {"name": "script"}},
         ]);
         let pod = json!({"containers": [container], "volumes": volumes});
-        serde_json::from_value(pod).expect("it is a pod's spec")
+        serde_json::from_value(pod).unwrap()
     }
 
     #[test]

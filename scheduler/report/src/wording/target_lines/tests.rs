@@ -187,7 +187,7 @@ fn only_changes_get_a_sentence_and_only_some_make_the_verdict_amber() {
             .map(|(_, warning)| warning);
         assert_eq!(warning, expected.strip_prefix('!'));
         assert_eq!(document.verdict_kind == VerdictKind::Doubtful, warning.is_some());
-        let junit = junit::render(&summary).expect("it is valid");
+        let junit = junit::render(&summary).unwrap();
         assert_eq!(junit.contains("<skipped message=\"cart"), warning.is_some(), "{junit}");
     }
 }
@@ -205,7 +205,7 @@ fn a_workload_without_limits_has_a_row_and_charts() {
     cart.total.memory =
         vec![reading(-5, 2.0 * MEBIBYTE, None), reading(55, 2048.0 * MEBIBYTE, None)];
     let summary = passed(vec![cart, pod(&[], &[(Added, 9, None)])]);
-    let table = target_table(summary.target.as_ref().expect("it was observed"));
+    let table = target_table(summary.target.as_ref().unwrap());
     assert_eq!(
         table.rows[0].cells,
         ["cart", "1 → 2", "138m (690% of request)", "2Mi → 2Gi", "1"]
@@ -278,12 +278,12 @@ fn each_pod_has_a_line_and_none_is_drawn_through_missing_data() {
         pod(&[1; 6], &[]),
         pod(&[0, 0, 45, 100, GAP, 3], &[]),
     ])));
-    let (_, chart) = page.split_once("CPU of cart").expect("it has a chart");
+    let (_, chart) = page.split_once("CPU of cart").unwrap();
     // `M` moves the pen without drawing: to the first reading, and across a gap.
     for (class, moves) in [("c0", 2), ("c1", 1)] {
         let start = format!(r#"<path class="{class}" d=""#);
-        let (_, path) = chart.split_once(&start).expect("it has a line");
-        let (path, _) = path.split_once('"').expect("the line has an end");
+        let (_, path) = chart.split_once(&start).unwrap();
+        let (path, _) = path.split_once('"').unwrap();
         assert_eq!(path.matches('M').count(), moves, "{path}");
     }
 }

@@ -10,9 +10,7 @@ use crate::summary_file::SummaryFile;
 use crate::{Baseline, Meaning};
 
 fn compared(before: &Value, now: &Value, limit: Option<f64>) -> Comparison {
-    let read = |json: &Value| {
-        SummaryFile::parse(json.to_string().into(), Path::new("a")).expect("it is a result")
-    };
+    let read = |json: &Value| SummaryFile::parse(json.to_string().into(), Path::new("a")).unwrap();
     compare(&read(now), &vec![Baseline::chosen("old", read(before))].into(), limit)
 }
 
@@ -26,9 +24,7 @@ fn check(before: &Value, now: &Value, change: Change, fact: &str) {
     };
     for (before, now, change) in [(now, before, opposite), (before, now, change)] {
         let comparison = compared(before, now, None);
-        let conclusion = comparison
-            .conclusion()
-            .expect("they have numbers in common");
+        let conclusion = comparison.conclusion().unwrap();
         let found = format!("{} {}", conclusion.fact.metric, conclusion.fact.statistic);
         assert!(conclusion.change == change && found.starts_with(fact), "{conclusion:?}");
     }
@@ -62,9 +58,7 @@ fn stress(steps: &str, median: u64) -> Value {
         let numbers = word
             .trim_start_matches(['✓', '✗', '?'])
             .split(['-', ':', '!']);
-        let numbers: Vec<u64> = numbers
-            .map(|text| text.parse().expect("it is one"))
-            .collect();
+        let numbers: Vec<u64> = numbers.map(|text| text.parse().unwrap()).collect();
         all.push(json!({
             "from": from, "to": from + 10, "rate": numbers[..2], "goodPerSecond": numbers[2], "holds": holds,
             "requests": 200, "failed": numbers.get(3).unwrap_or(&0), "med": median,

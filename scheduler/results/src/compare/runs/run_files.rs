@@ -169,7 +169,7 @@ mod tests {
 
     #[test]
     fn a_path_names_a_file_a_run_or_a_collection() {
-        let folder = tempfile::tempdir().expect("there is room");
+        let folder = tempfile::tempdir().unwrap();
         let run = |day: u32| {
             let start = format!("2026-12-{day}T19:00:00Z");
             json!({"metrics": {}, "tminus": {"subject": "a.js", "startAt": start}}).to_string()
@@ -190,8 +190,8 @@ mod tests {
             ("history/summary.json", run(11)),
         ] {
             let path = folder.path().join(file);
-            fs::create_dir_all(path.parent().expect("it has one")).expect("there is room");
-            fs::write(path, content).expect("there is room");
+            fs::create_dir_all(path.parent().unwrap()).unwrap();
+            fs::write(path, content).unwrap();
         }
         for (path, expected) in [
             ("all/night.json", "night.json"),
@@ -201,8 +201,8 @@ mod tests {
             ("history", "night.json summary.json"),
         ] {
             let mut names = Vec::new();
-            for run in read_path(&folder.path().join(path)).expect("it is there") {
-                let name = run.path.file_name().expect("it has one").to_string_lossy();
+            for run in read_path(&folder.path().join(path)).unwrap() {
+                let name = run.path.file_name().unwrap().to_string_lossy();
                 names.push(format!("{name}{}", if run.file.is_ok() { "" } else { "?" }));
             }
             assert_eq!(names.join(" "), expected);

@@ -62,8 +62,7 @@ mod tests {
                 result.exceptions = count;
             }
             let thresholds =
-                &[parse_threshold(&format!("script_exceptions: {condition}"))
-                    .expect("it is valid")];
+                &[parse_threshold(&format!("script_exceptions: {condition}")).unwrap()];
             let summary =
                 samples::summary_in(&Context { thresholds, ..Context::default() }, &outcome);
             assert_eq!(summary.verdict(), expected, "{condition} {counts:?}");

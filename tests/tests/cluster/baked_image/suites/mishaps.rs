@@ -46,7 +46,7 @@ fn a_second_tminus_takes_over_in_the_second_test() {
     for (number, test) in [(1, "first"), (2, "endless"), (3, "last")] {
         reader.assert_whole_load(test, number);
     }
-    let files = fs::read_dir(reader.directory.path().join("history")).expect("it is written");
+    let files = fs::read_dir(reader.directory.path().join("history")).unwrap();
     assert_eq!(
         files
             .flatten()
@@ -126,7 +126,7 @@ fn a_suite_that_runs_out_of_leases_does_not_pass() {
 fn a_restarted_container_repeats_no_test() {
     let reader = Reader::new("suite-restarted");
     let mut job = without_warm_up(&reader.job_with_line("t first && t second && exit 3; exit 0"));
-    let find = |text| job.find(text).expect("the Job has both");
+    let find = |text| job.find(text).unwrap();
     job.replace_range(find("  backoffLimitPerIndex")..find("  template:"), "");
     reader.deploy(&job.replace("Never", "OnFailure"));
     reader.start("--wait").ends_with(3);

@@ -94,8 +94,8 @@ mod tests {
     use super::*;
 
     fn find(script: &Value) -> TestRunScript {
-        let script = serde_json::from_value(script.clone()).expect("it is valid");
-        TestRunScript::new(&script).expect("it names a script")
+        let script = serde_json::from_value(script.clone()).unwrap();
+        TestRunScript::new(&script).unwrap()
     }
 
     #[test]
@@ -154,7 +154,7 @@ mod tests {
             ),
         ] {
             let json = json!({"arguments": arguments, "args": args});
-            let spec: Spec = serde_json::from_value(json.clone()).expect("it is valid");
+            let spec: Spec = serde_json::from_value(json.clone()).unwrap();
             assert_eq!(find(script).command(&spec), expected, "{script} {json}");
         }
     }
