@@ -191,9 +191,12 @@ fn no_command_reads_the_summary_of_an_earlier_run(mode: Mode) {
         let line = format!("{k6}; ! grep yesterday report.txt");
         let output = Process::start(&mut shell(&local, &mode.with("--runners 2 LIMIT=13"), &line))
             .ends_with(0);
-        let has_whole_summary = !read(&local, "report.txt").is_empty();
-        assert_eq!(has_whole_summary, mode == Mode::Measuring, "{k6}: {output}");
-        assert_eq!(output.matches("report.runner-").count(), mode.choose(0, 1), "{k6}: {output}");
+        assert_ne!(read(&local, "report.txt"), "", "{k6}: {output}");
+        assert_eq!(
+            output.matches("only the numbers of runner-1").count(),
+            mode.choose(0, 1),
+            "{k6}: {output}"
+        );
     }
 }
 

@@ -90,11 +90,7 @@ fn tminus_local_runs_a_script_once(mode: Mode) {
     for (command, code) in [SHAPES[0], SHAPES[2]] {
         let target = Run::default().target;
         let test = "long failing";
-        let mut expected = Container::new(code, &k6()).run_with_plain_k6(command, test, &target);
-        // Without measurements, there is no report of the whole test.
-        expected.steps = expected
-            .steps
-            .replace("the report", mode.choose("the report", ""));
+        let expected = Container::new(code, &k6()).run_with_plain_k6(command, test, &target);
         let container = Container::new(code, &k6());
         let mut local = Command::new(program("tminus"));
         local.args(format!("local {} -- {command}", options_for_two(mode)).split(' '));
