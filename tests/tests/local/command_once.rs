@@ -442,7 +442,8 @@ fn a_test_counts_only_if_it_got_past_its_setup(mode: Mode) {
     ] {
         for runners in [1, 2] {
             let local = project();
-            let load = "export default function (aborts) { if (aborts) exec.test.abort(); }";
+            let load =
+                "export default function (aborts) { if (aborts) { sleep(3); exec.test.abort(); } }";
             let script = format!(
                 "import exec from 'k6/execution'; import {{ sleep }} from 'k6'; export {function}; {load}"
             );
