@@ -33,7 +33,7 @@ fn what_cannot_work_makes_no_load() {
         (&timed, "--threshold http_req_failed:p(95)<1", 64, "which has no `p(95)`"),
         (&timed, "--threshold orders:avg<1 --warm-up 50%", 104, "which has no `avg`"),
         (&timed, "--threshold target_restarts:count<1", 64, "needs --observe"),
-        (&own_mistake, "--runners 2", 104, "is not a percentile"),
+        (&own_mistake, "--runners 2", 104, "p(999)<500"),
         (&timed, "--min-load 90%", 64, "no scenario plans its iterations"),
         (&timed, "--min-load 90% --warm-up 50%", 64, "no scenario plans its iterations"),
         (&timed, "--skip-first 2s", 64, "its script ends after 2s"),
