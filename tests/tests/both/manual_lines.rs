@@ -13,7 +13,7 @@ const SHORTENED: [(&str, &str); 6] = [
     ("tminus setup --observe shop", "tminus setup -n load-test --observe shop"),
 ];
 
-pub struct Line {
+pub struct ManualLine {
     pub page: String,
     /// For a shell. It begins with `tminus`.
     pub command: String,
@@ -21,7 +21,7 @@ pub struct Line {
     pub yaml: String,
 }
 
-impl Line {
+impl ManualLine {
     pub fn new(page: &str, command: &str) -> Self {
         let shortened = SHORTENED.iter().find(|(short, _)| *short == command);
         let whole = shortened.map_or(command, |(_, whole)| whole);
@@ -30,7 +30,7 @@ impl Line {
 }
 
 /// The lines of `README.md`, `docs/` and `examples/` in a directory.
-pub fn manual_lines(root: &Path) -> Vec<Line> {
+pub fn manual_lines(root: &Path) -> Vec<ManualLine> {
     let mut paths = vec![root.join("README.md")];
     for directory in ["docs", "examples"] {
         let files = fs::read_dir(root.join(directory)).unwrap();
@@ -53,7 +53,11 @@ pub fn manual_lines(root: &Path) -> Vec<Line> {
         };
         for (language, part) in parts {
             let commands = commands(language, part);
-            lines.extend(commands.iter().map(|command| Line::new(page, command)));
+            lines.extend(
+                commands
+                    .iter()
+                    .map(|command| ManualLine::new(page, command)),
+            );
             // That page's YAML is for build servers. `tools/check-recipes.sh` checks it.
             if matches!(language, "yaml" | "diff") && page != "docs/pipelines.md" {
                 let versions = versions(language, part).into_iter();
@@ -140,7 +144,7 @@ fn versions(language: &str, text: &str) -> Vec<String> {
     vec![side('-'), side('+')]
 }
 
-fn line_for_yaml(page: &str, yaml: String, example_job: &str) -> Line {
+fn line_for_yaml(page: &str, yaml: String, example_job: &str) -> ManualLine {
     let (command, yaml) = if yaml.contains("kind: Job") {
         ("tminus run -f shown.yaml", yaml)
     } else if yaml.contains("kind: ") {
@@ -148,7 +152,7 @@ fn line_for_yaml(page: &str, yaml: String, example_job: &str) -> Line {
     } else {
         ("tminus run script.js --pod shown.yaml", yaml)
     };
-    Line { yaml, ..Line::new(page, command) }
+    ManualLine { yaml, ..ManualLine::new(page, command) }
 }
 
 #[test]

@@ -9,7 +9,7 @@ use std::{env, fs, thread};
 use nix::sys::signal::Signal;
 use tminus_tests::{Local, Process, k6, program, project, until};
 
-use crate::manual_lines::Line;
+use crate::manual_lines::ManualLine;
 
 /// The files that the pages expect a reader to have. A line that names another one fails until it is added here.
 const SCRIPTS: [&str; 8] = [
@@ -43,7 +43,7 @@ const NO_RUNNERS: i32 = 75;
 const AT_ONCE: usize = 3;
 
 /// `root`: the directory with the manual's `examples/`.
-pub fn assert_lines_work(root: &Path, mut lines: Vec<Line>) {
+pub fn assert_lines_work(root: &Path, mut lines: Vec<ManualLine>) {
     let mut seen = HashSet::new();
     lines.retain(|line| seen.insert((line.command.clone(), line.yaml.clone())));
     let failures: String = thread::scope(|scope| {
@@ -59,9 +59,9 @@ pub fn assert_lines_work(root: &Path, mut lines: Vec<Line>) {
     assert!(failures.is_empty(), "{failures}");
 }
 
-fn failures(root: &Path, lines: &[Line]) -> String {
+fn failures(root: &Path, lines: &[ManualLine]) -> String {
     let mut failures = String::new();
-    for Line { page, command, yaml } in lines {
+    for ManualLine { page, command, yaml } in lines {
         println!("{page}: {command}");
         let reader = Reader::new(root);
         reader.save("shown.yaml", yaml);

@@ -5,7 +5,7 @@ use std::process::Command;
 
 use tminus_tests::{Mode, Process, program, project, test_in_both_modes};
 
-use crate::manual_lines::{Line, manual_lines};
+use crate::manual_lines::{ManualLine, manual_lines};
 use crate::manual_reader::{Reader, assert_lines_work};
 
 test_in_both_modes!(the_runners_that_share_a_directory_run_a_test);
@@ -17,7 +17,7 @@ fn each_command_line_of_the_manual_and_the_help_works() {
         let help = help(arguments);
         let (_, rest) = help.split_once("Examples:\n").unwrap();
         let examples = rest.lines().take_while(|line| !line.is_empty());
-        lines.extend(examples.map(|example| Line::new(arguments, example.trim())));
+        lines.extend(examples.map(|example| ManualLine::new(arguments, example.trim())));
     }
     assert_lines_work(&project(), lines);
 }
