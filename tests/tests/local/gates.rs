@@ -76,12 +76,19 @@ fn a_test_is_new_only_if_every_baseline_is_a_passed_run_of_tminus() {
     let one = "k6 run orders.js";
     let two = format!("{one}; {one}");
     run("--results passed", &two).ends_with(0);
+    write(
+        &local,
+        "cold.js",
+        "export const options = {thresholds: {iterations: ['count>9']}}; export default () => {};",
+    );
+    run("--results tolerant", &format!("k6 run cold.js || true; {two}")).ends_with(0);
     run("--results failed-after-one", &format!("{one}; exit 1")).ends_with(1);
     run("--results failed-after-two", &format!("{two}; exit 1")).ends_with(1);
     let of_k6 = json!({"metrics": {"http_req_duration": {"p(95)": 1}}});
     write(&local, "of-k6.json", of_k6.to_string());
     for (baselines, code, says) in [
         ("passed", 0, "this test is new"),
+        ("tolerant", 0, "this test is new"),
         ("failed-after-one", 99, "no baseline can be used"),
         ("failed-after-two", 99, "no baseline can be used"),
         ("passed of-k6.json", 99, "no baseline can be used"),
@@ -90,6 +97,12 @@ fn a_test_is_new_only_if_every_baseline_is_a_passed_run_of_tminus() {
         let options = format!("--baseline {baselines} --baseline-fail 100000000%");
         let output = run(&options, &format!("{two}; {one}")).ends_with(code);
         assert!(output.contains(says), "{baselines}: {output}");
+    }
+    run("--results three", &format!("{two}; {one}")).ends_with(0);
+    for (before, code) in [("passed", 0), ("tolerant", 0), ("failed-after-two", 99)] {
+        let mut compare = Command::new(program("tminus"));
+        compare.args(["compare", before, "three", "--baseline-fail", "100000000%"]);
+        Process::start(compare.current_dir(&local.directory)).ends_with(code);
     }
 }
 

@@ -24,8 +24,8 @@ pub struct Baseline {
     pub flaw: Option<String>,
     /// Whether it counts as the result of another test.
     is_of_other_test: bool,
-    /// A suite can fail between its tests, all of which have then passed.
-    is_of_failed_suite: bool,
+    /// None outside a suite. A suite can fail between its tests, or pass despite one that may fail.
+    has_suite_passed: Option<bool>,
 }
 
 /// The earlier runs to compare a new run with.
@@ -170,7 +170,7 @@ impl Baseline {
             path: None,
             flaw: None,
             is_of_other_test: false,
-            is_of_failed_suite: false,
+            has_suite_passed: None,
         }
     }
 
@@ -184,16 +184,17 @@ impl Baseline {
         Ok(read_path(path)?.into_iter().map(Self::found).collect())
     }
 
-    pub(crate) fn found(FoundRun { path, file, is_of_failed_suite }: FoundRun) -> Self {
+    pub(crate) fn found(FoundRun { path, file, has_suite_passed }: FoundRun) -> Self {
         let path = path.to_string_lossy();
         match file {
-            Ok(file) => Self { is_of_failed_suite, ..Self::chosen(&path, file) },
+            Ok(file) => Self { has_suite_passed, ..Self::chosen(&path, file) },
             Err(flaw) => Self { flaw: Some(flaw), ..Self::chosen(&path, SummaryFile::default()) },
         }
     }
 
     pub(crate) fn is_passed_run_of_tminus(&self) -> bool {
-        !self.file.is_of_k6() && self.file.tminus.exit_code == Some(0) && !self.is_of_failed_suite
+        let has_test_passed = self.file.tminus.exit_code == Some(0);
+        !self.file.is_of_k6() && self.has_suite_passed.unwrap_or(has_test_passed)
     }
 
     fn is_no_result(&self) -> bool {

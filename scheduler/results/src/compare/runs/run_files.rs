@@ -23,12 +23,13 @@ pub struct FoundRun {
     pub path: PathBuf,
     /// An error says why it is no result.
     pub file: Result<SummaryFile, String>,
-    pub is_of_failed_suite: bool,
+    /// None unless it was found as a test of a suite.
+    pub has_suite_passed: Option<bool>,
 }
 
 impl FoundRun {
     pub fn new(path: PathBuf, file: Result<SummaryFile, String>) -> Self {
-        Self { path, file, is_of_failed_suite: false }
+        Self { path, file, has_suite_passed: None }
     }
 }
 
@@ -104,10 +105,10 @@ fn with_tests_of_suite(run: FoundRun) -> Vec<FoundRun> {
     if tests.is_empty() {
         return vec![run];
     }
-    let is_of_failed_suite = is_failed_run(&run.path);
+    let has_suite_passed = Some(!is_failed_run(&run.path));
     tests
         .into_iter()
-        .map(|test| FoundRun { is_of_failed_suite, ..read_run(test) })
+        .map(|test| FoundRun { has_suite_passed, ..read_run(test) })
         .collect()
 }
 
