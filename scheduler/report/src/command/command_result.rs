@@ -332,7 +332,13 @@ impl CommandResult {
         if let Some(text) = blamed.and_then(|test| self.failure_of_test_text(test)) {
             return text;
         }
-        match self.failed_tests_text() {
+        // The likes of make end with a code of their own right after a failed test.
+        let last_failure = self
+            .tests
+            .last()
+            .filter(|test| test.judged.verdict.has_failed())
+            .and_then(|test| self.failure_of_test_text(test));
+        match last_failure.or_else(|| self.failed_tests_text()) {
             Some(failed) => format!("the command failed with its own exit code, after {failed}"),
             None => "the command failed, but none of its tests did".to_owned(),
         }
@@ -468,7 +474,7 @@ mod tests {
             (99, 107, 107, "see test 2"),
             (99, 107, 99, "see test 1"),
             (99, 99, 99, "see test 2"),
-            (99, 107, 3, "its own exit code, after 2 of 2 tests failed"),
+            (99, 107, 3, "its own exit code, after 2 of 2 tests failed: see test 2"),
         ] {
             for wanted_tests in [None, Some(3)] {
                 let tests = vec![failed_test(1, first), failed_test(2, second)];
@@ -478,5 +484,14 @@ mod tests {
                 assert!(sentence.contains(expected), "{first} {second} {code}: {sentence}");
             }
         }
+    }
+
+    #[test]
+    fn a_failed_test_that_the_command_got_past_is_not_named() {
+        let mut tests = vec![failed_test(1, 99), failed_test(2, 99)];
+        tests[1].judged.verdict = Verdict::Passed;
+        let sentence =
+            CommandResult::new(String::new(), CommandEnd::Exited(3), None, tests, None).sentence();
+        assert!(sentence.ends_with("its own exit code, after 1 of 2 tests failed"), "{sentence}");
     }
 }
