@@ -7,3 +7,4 @@ pub mod archive;
 pub mod number_uses;
 pub mod script_facts;
 pub mod script_thresholds;
+mod summary_changes;

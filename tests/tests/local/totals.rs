@@ -124,6 +124,11 @@ fn no_file_of_the_user_is_lost_for_the_totals() {
             true,
         ),
         ("exec REAL \"$@\"", "delete data.root_group; return {'own.json': '{}'};", false),
+        (
+            "exec REAL \"$@\"",
+            "data.metrics = {a: data.metrics.checks}; return {'own.json': '{}'};",
+            false,
+        ),
         (". ./settings; exec REAL \"$@\"", "", false),
         (
             "action=$1; shift; exec REAL $action --summary-export own.json \"$@\"",

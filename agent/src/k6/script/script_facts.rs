@@ -26,6 +26,7 @@ use tracing::warn;
 use super::added_thresholds::{add_thresholds, thresholds_on_metrics};
 use super::archive::{Archive, MAIN_MODULE, METADATA, from_first_entry};
 use super::number_uses::picks_by;
+use super::summary_changes::changes_summary;
 use crate::agent_options::Variables;
 use crate::k6::log::log_entry::logged_message;
 use crate::k6::summary_export::EXPORT_VARIABLE;
@@ -66,8 +67,8 @@ pub struct ScriptFacts {
     pub uses_test_fail: bool,
     /// Whether the code mentions `abort`, as in `exec.test.abort()`.
     pub uses_abort: bool,
-    /// Whether the code has the likes of `delete data.root_group`. With an export, k6 then writes no summary at all.
-    pub deletes_root_group: bool,
+    /// Whether handleSummary() seems to delete or replace a part of its data.
+    pub changes_summary: bool,
     /// Whether `K6_SUMMARY_EXPORT` is in the script's `__ENV`.
     pub sees_export_variable: bool,
     /// The size of the code, and of the opened files unless the script shares them between its VUs.
@@ -327,9 +328,7 @@ fn read_archive(archive: impl Read, directory: &Path) -> io::Result<ScriptFacts>
         script.bytes_in_each_vu += bytes_of_files;
     }
     script.find_numbers(&own_code);
-    script.deletes_root_group = own_code
-        .split([';', '\n'])
-        .any(|statement| statement.contains("root_group") && statement.contains("delete "));
+    script.changes_summary = script.has_handle_summary && changes_summary(&own_code);
     // Copies of one script may differ in the data that they open.
     script.checksum = script.checksum.map(|sum| sum.wrapping_add(bytes_of_files));
     // Read to the very end, so that the copy also gets the empty blocks that end a tar file.

@@ -27,7 +27,7 @@ impl LoadTest {
         }
         let wants_totals =
             !self.is_measured && !is_summary_off(&self.command, &self.script.k6_version);
-        if !wants_totals || self.script.deletes_root_group || self.wrapper_may_name_export() {
+        if !wants_totals || self.script.changes_summary || self.wrapper_may_name_export() {
             return None;
         }
         SummaryExport::private(self.directory()).ok()

@@ -31,7 +31,7 @@ pub fn no_totals_text(runners: &[RunnerName]) -> String {
         names.push(format!("and {}", counted(others.len(), "other")));
     }
     format!(
-        "no totals from {}: they need tminus-agent 0.16 or later, and a k6 that can export its usual summary",
+        "no totals from {}: they need tminus-agent 0.16 or later, and each k6's own, unchanged summary",
         names.join(", ")
     )
 }
