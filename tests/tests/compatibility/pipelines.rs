@@ -136,7 +136,7 @@ impl Pipeline {
             environment(&format!("TMINUS_NTP={NODE} TARGET={} {variables}", target.url))
         };
         let main = json!({"name": "main", "image": image, "args": ["run", "/tests/rows.js"], "env": env(self.variables)});
-        let warm_ups: Vec<_> = self.warm_up.map(|line| {
+        let warm_ups: Vec<_> = self.warm_up.iter().map(|line| {
             json!({"name": "warmup", "image": image, "command": ["sh", "-c", line], "env": env("TMINUS_STAGE=warmup ENOUGH=99")})
         }).collect();
         json!({
