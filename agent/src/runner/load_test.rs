@@ -97,6 +97,7 @@ impl LoadTest {
             variables,
             marker,
         };
+        // This needs `has_handle_summary` as the script has it, before it is cleared below.
         test.export = test.choose_export(options);
         // The script's report is meant for the main test.
         let wants_summary =

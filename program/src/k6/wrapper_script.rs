@@ -256,11 +256,12 @@ fn interpreted_file(command: &ShellCommand) -> Option<&String> {
         .nth(1)
 }
 
-/// Whether this text is in the words up to k6's program, or in a script that one of them names.
-pub fn wrapper_mentions(k6: &K6Command, text: &str) -> bool {
+/// Whether any of these texts is in the words up to k6's program, or in a script that one of them names.
+pub fn wrapper_mentions(k6: &K6Command, texts: &[&str]) -> bool {
+    let has_text = |code: &str| texts.iter().any(|text| code.contains(text));
     to_strings(&k6.words[..=k6.program]).iter().any(|word| {
         let code = locate(word).and_then(|file| read_code(&file));
-        word.contains(text) || code.is_some_and(|code| code.contains(text))
+        has_text(word) || code.is_some_and(|code| has_text(&code))
     })
 }
 

@@ -15,11 +15,7 @@ use crate::runner::after_load::wait_for_verdict::is_behind_script;
 impl LoadTest {
     pub(super) fn choose_export(&self, options: &RunOptions) -> Option<SummaryExport> {
         if options.settings.is_warm_up {
-            // `--warm-up` has a summary only if nothing can take it for that of the main test.
-            let is_output_read = self.is_only_runner || is_behind_script(options);
-            let may_write_report =
-                self.script.has_handle_summary || self.script.unknown_because.is_some();
-            if is_output_read || may_write_report {
+            if self.may_pass_for_main_summary(options) {
                 return None;
             }
         } else if let Some(path) = self.path_of_export() {
@@ -33,6 +29,14 @@ impl LoadTest {
         SummaryExport::private(self.directory()).ok()
     }
 
+    /// Whether something could take a summary of `--warm-up` for that of the main test.
+    fn may_pass_for_main_summary(&self, options: &RunOptions) -> bool {
+        let is_output_read = self.is_only_runner || is_behind_script(options);
+        let may_write_report =
+            self.script.has_handle_summary || self.script.unknown_because.is_some();
+        is_output_read || may_write_report
+    }
+
     /// k6 takes only one path, so the agent's would replace that of a program between the two.
     fn wrapper_may_name_export(&self) -> bool {
         let is_variable_known = env::var_os(EXPORT_VARIABLE).is_some()
@@ -42,8 +46,7 @@ impl LoadTest {
                 .iter()
                 .any(|flag| flag.starts_with(EXPORT_VARIABLE));
         (self.script.sees_export_variable && !is_variable_known)
-            || wrapper_mentions(&self.command, "summary-export")
-            || wrapper_mentions(&self.command, EXPORT_VARIABLE)
+            || wrapper_mentions(&self.command, &["summary-export", EXPORT_VARIABLE])
     }
 
     /// None if the test is measured. Call this after k6 exits.
