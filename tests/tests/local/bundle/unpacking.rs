@@ -62,8 +62,9 @@ impl Release {
             .current_dir(project().join("tests/scripts/bundle/load"))
             .env("KUBECONFIG", server.kubeconfig.path());
         // Nothing listens there. Loopback needs no proxy.
-        let nobody = TcpListener::bind("127.0.0.1:0").and_then(|listener| listener.local_addr());
-        let proxy = format!("http://{}", nobody.unwrap());
+        let unused_address =
+            TcpListener::bind("127.0.0.1:0").and_then(|listener| listener.local_addr());
+        let proxy = format!("http://{}", unused_address.unwrap());
         for variable in ["HTTP_PROXY", "HTTPS_PROXY"] {
             command.env(variable, &proxy);
         }
