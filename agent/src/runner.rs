@@ -307,6 +307,7 @@ impl Runner<'_> {
             .report_end(trigger, k6_exit, has_k6_died, signals)
             .await;
         let Some(measuring) = self.measuring else {
+            self.wait_for_summary_files(ended, signals).await;
             return wait_for_return(ended, self.messages.clone()).await;
         };
         if has_setup_failed {

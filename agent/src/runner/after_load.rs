@@ -5,4 +5,5 @@
 pub mod end_of_load;
 pub mod last_report;
 pub mod run_teardown;
+pub mod wait_for_files;
 pub mod wait_for_verdict;

@@ -47,6 +47,14 @@ const NO_NUMBERS: &str = "
 export default function () {}
 export const handleSummary = async () => ({ 'report.txt': 'new' });
 ";
+const SLOW_FIRST: &str = "
+import { sleep } from 'k6';
+export default function () { sleep(__ENV.TMINUS_INDEX === '0' ? 1 : 0); }
+";
+const SLOW_REPORT: &str = "
+export { default } from './slow-first.js';
+export { handleSummary } from './no-numbers.js';
+";
 const THROWS: &str = "export default function () { throw new Error('no token'); }";
 const ENDLESS: &str = "
 import http from 'k6/http';
@@ -71,6 +79,8 @@ fn project() -> Local {
         ("logs-report.js", LOGS_REPORT),
         ("no-login.js", NO_LOGIN),
         ("no-numbers.js", NO_NUMBERS),
+        ("slow-first.js", SLOW_FIRST),
+        ("slow-report.js", SLOW_REPORT),
         ("throws.js", THROWS),
         ("endless.js", ENDLESS),
         ("Makefile", MAKEFILE),
@@ -184,7 +194,8 @@ fn no_command_reads_the_summary_of_an_earlier_run(mode: Mode) {
         "k6 run no-login.js",
         "k6 run --summary-export report.txt orders.js",
         "(cd bin && K6_SUMMARY_EXPORT=../report.txt k6 run ../orders.js)",
-        ": $TMINUS_INDEX; k6 run --summary-export=report.txt orders.js",
+        ": $TMINUS_INDEX; k6 run --summary-export=report.txt slow-first.js",
+        ": $TMINUS_INDEX; k6 run slow-report.js",
     ] {
         let local = project();
         fs::write(local.directory.path().join("report.txt"), "yesterday").unwrap();

@@ -51,10 +51,22 @@ impl LoadTest {
     /// Whether this runner also writes its summary under the names that the user chose. If no summary of all runners
     /// takes them, the first runner of a script does, so that a later command finds no earlier run's file there.
     pub fn writes_users_names(&self, options: &RunOptions) -> bool {
+        self.first_runner_writes_users_names(options) && options.index() == Some(0)
+    }
+
+    /// Whether this runner's summary may have a file that only the first runner writes under the user's name.
+    pub fn leaves_file_to_first_runner(&self, options: &RunOptions) -> bool {
+        let users_path = users_export(&self.command).map(PathBuf::from);
+        let may_rename_file = self.script.has_handle_summary || self.path_of_export() != users_path;
+        may_rename_file
+            && self.first_runner_writes_users_names(options)
+            && options.index() != Some(0)
+    }
+
+    fn first_runner_writes_users_names(&self, options: &RunOptions) -> bool {
         let settings = &options.settings;
         let has_merged_summary = self.is_measured && settings.script.is_none();
-        let is_first_of_several = self.name_in_files.is_some() && options.index() == Some(0);
-        is_first_of_several && !has_merged_summary && !settings.is_warm_up
+        self.name_in_files.is_some() && !has_merged_summary && !settings.is_warm_up
     }
 
     /// Where this runner's k6 writes the user's `--summary-export`.
