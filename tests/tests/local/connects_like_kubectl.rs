@@ -196,3 +196,25 @@ fn no_error_quotes_a_kubeconfig() {
         assert!(output.contains(says) && !output.contains("hunter2"), "{user}: {output}");
     }
 }
+
+#[test]
+fn no_error_quotes_a_kubeconfig_that_is_in_the_variable_itself() {
+    // As long as a service account's token.
+    let secret = "hunter2".repeat(130);
+    let advice = "set KUBECONFIG to the file's path";
+    for (case, variable, says) in [
+        ("YAML", format!("users:\n- name: a\n  user:\n    token: {secret}\n"), advice),
+        ("JSON", format!(r#"{{"users":[{{"user":{{"token":"{secret}"}}}}]}}"#), advice),
+        ("base64", format!("{secret}=="), advice),
+        ("base64 with slashes", "hunter2/".repeat(700), advice),
+        ("a short token", "token: hunter2".to_owned(), "KUBECONFIG are missing"),
+        ("a wrong path", "/dev/null/a".to_owned(), "/dev/null/a cannot be read"),
+    ] {
+        let mut command = Command::new(program("tminus"));
+        command
+            .args(["status", "--job", "load"])
+            .env("KUBECONFIG", variable);
+        let output = Process::start(&mut command).ends_with(69);
+        assert!(output.contains(says) && !output.contains("hunter2"), "{case}: {output}");
+    }
+}
