@@ -170,6 +170,7 @@ fn no_error_quotes_a_kubeconfig() {
             "{exec: {command: echo, args: ['status: hunter2']}}",
             "no valid ExecCredential",
         ),
+        ("", "{tokenFile: hunter2}", "tokenFile cannot be read: No such file"),
         ("", "{client-certificate: v3.crt, client-key: hunter2}", "cannot be used"),
         ("", "{client-certificate: v3.crt, client-key: one-line.key}", "not valid PEM"),
         (

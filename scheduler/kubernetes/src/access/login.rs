@@ -175,8 +175,10 @@ async fn log_in(mut config: Config) -> Result<Login, Error> {
     let user = &mut config.auth_info;
     let mut expires_at = None;
     if let Some(file) = user.token_file.take() {
-        let token = fs::read_to_string(&file)
-            .map_err(|error| Error::Cluster(format!("{file}: {error}")))?;
+        // The error leaves the path out, because that may be the token itself, under the wrong key.
+        let token = fs::read_to_string(&file).map_err(|error| {
+            Error::Cluster(format!("the Kubernetes user's tokenFile cannot be read: {error}"))
+        })?;
         user.token = Some(token.trim().into());
     }
     // `exec` is the kubeconfig's credential plugin: a command that prints a token or a certificate.
