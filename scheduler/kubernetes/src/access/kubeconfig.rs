@@ -93,15 +93,17 @@ fn merge(files: &[PathBuf]) -> Result<Kubeconfig, Error> {
 }
 
 fn unusable(file: &Path, error: KubeconfigError) -> Error {
+    // Do not print a path that is too long. It is probably a token or a key, which a pipeline has put into the variable.
+    if let KubeconfigError::ReadConfig(cause, _file) = &error
+        && cause.kind() == ErrorKind::InvalidFilename
+    {
+        return no_cluster(
+            "a path in KUBECONFIG is too long. If the variable holds a kubeconfig's content, save that in a file, and \
+             set KUBECONFIG to the file's path",
+        );
+    }
     let why = match error {
         KubeconfigError::Parse(cause) => describe_yaml_error(&cause),
-        // Such a name is probably a token or a key: a pipeline has put its secret into the variable, instead of a file.
-        KubeconfigError::ReadConfig(cause, _file) if cause.kind() == ErrorKind::InvalidFilename => {
-            return no_cluster(
-                "a path in KUBECONFIG is too long. If the variable holds a kubeconfig's content, save that in a file, \
-                 and set KUBECONFIG to the file's path",
-            );
-        }
         KubeconfigError::ReadConfig(cause, _file) => cause.to_string(),
         other => other.to_string(),
     };
