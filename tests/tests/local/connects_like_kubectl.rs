@@ -215,7 +215,7 @@ fn no_error_quotes_a_kubeconfig_that_is_in_the_variable_itself() {
         command
             .args(["status", "--job", "load"])
             .env("KUBECONFIG", variable);
-        let output = Process::start(&mut command).ends_with(69);
+        let output = output_of(&mut command);
         assert!(output.contains(says) && !output.contains("hunter2"), "{case}: {output}");
     }
 }
