@@ -30,7 +30,7 @@ const MAX_RANDOM_DELAY: Duration = Duration::from_secs(2);
 /// The same for a report each second, which has to be on the user's screen within a second.
 const MAX_DELAY_OF_SECOND: Duration = Duration::from_millis(300);
 
-/// What a runner that measures adds to each report.
+/// What a runner that measures or counts adds to each report.
 pub trait LiveNumbers {
     /// - `plan`: says what the scheduler can read of the live metrics.
     /// - `reported_seconds`: how many seconds of the test the earlier reports have covered.
@@ -52,7 +52,7 @@ pub struct Reporter<'a> {
     /// When this runner resumed its paused k6, which then started the test. Empty before that.
     pub resumed_at: ResumedAt,
     pub confirmed_at: ConfirmedAt,
-    live_numbers: Option<&'a dyn LiveNumbers>,
+    live_numbers: &'a dyn LiveNumbers,
     /// The report without its timestamp and the latest metrics, which `publish` adds. It is kept in a channel, so that
     /// each change wakes up `keep_publishing`.
     report: watch::Sender<Report>,
@@ -65,7 +65,7 @@ impl<'a> Reporter<'a> {
         options: &RunOptions,
         store: Store,
         clock: Clock,
-        live_numbers: Option<&'a dyn LiveNumbers>,
+        live_numbers: &'a dyn LiveNumbers,
     ) -> Self {
         let report = Report {
             is_main_process: pod::is_main_process(),
@@ -241,9 +241,7 @@ impl<'a> Reporter<'a> {
     fn time_until_next_second(&self, phase: Phase, published: &Published) -> Option<Duration> {
         let is_wanted =
             phase == Phase::Running && published.plan.as_ref().is_some_and(Plan::wants_each_second);
-        self.live_numbers
-            .filter(|_| is_wanted)
-            .map(LiveNumbers::time_until_next_second)
+        is_wanted.then(|| self.live_numbers.time_until_next_second())
     }
 
     /// Publishes the last report, to which `add_end` adds how the runner ended. Gives up after `time_limit`. Returns
@@ -319,9 +317,8 @@ impl<'a> Reporter<'a> {
             confirmed_at: self.confirmed_at.get().copied(),
             ..Start::default()
         });
-        if let Some(numbers) = self.live_numbers {
-            numbers.add_to_report(&mut report, resumed_at, plan, self.reported_seconds.get());
-        }
+        self.live_numbers
+            .add_to_report(&mut report, resumed_at, plan, self.reported_seconds.get());
         let newest_second = report.recent.keys().next_back().copied();
         if plan.is_some_and(|plan| plan.reads_packed_metrics) && !report.recent.is_empty() {
             report.pack_recent();

@@ -7,9 +7,11 @@
 
 mod after_load;
 mod before_load;
+mod counting;
 mod during_load;
 mod load_test;
 mod measuring;
+mod numbers;
 mod read_messages;
 mod stop;
 
@@ -33,14 +35,16 @@ use crate::clock::Clock;
 use crate::end::{EndReason, end_without_k6};
 use crate::k6::api::FunctionError;
 use crate::k6::{Api, ExecutionStatus, Process, ProcessGroup};
-use crate::reporter::{LiveNumbers, Reporter};
+use crate::reporter::Reporter;
 use after_load::run_teardown::Teardown;
 use after_load::wait_for_verdict::wait_for_return;
 use before_load::claim_test::Claim;
 use before_load::read_test::{end_without_test, read_test};
 use before_load::single_runner::wait_for_start_time;
+use counting::Counting;
 use load_test::LoadTest;
 use measuring::{Measuring, MeasuringPlan};
+use numbers::Numbers;
 use read_messages::{read_messages, wait_for_error};
 
 /// How often to ask k6 for its status before the test.
@@ -118,14 +122,13 @@ async fn run_k6(
     signals: &mut Signals,
 ) -> ExitOrRestart {
     let (messages, mut message_reader) = read_messages(store.clone(), options.stage.clone());
-    let measuring = plan.map(|plan| Measuring::begin(plan, test, options));
-    let measuring = match measuring.transpose() {
-        Ok(measuring) => measuring,
+    let numbers = match Numbers::begin(plan, test, options) {
+        Ok(numbers) => numbers,
         Err(error) => {
             return ExitOrRestart::ExitWith(end_without_k6(&test.cannot_run(error), options));
         }
     };
-    let starting = start_paused_k6(options, test, measuring.as_ref(), store, messages, signals);
+    let starting = start_paused_k6(options, test, &numbers, store, messages, signals);
     let (runner, mut process) = match starting.await {
         Ok(started) => started,
         Err(exit_code) => return ExitOrRestart::ExitWith(exit_code),
@@ -151,15 +154,15 @@ async fn run_k6(
 async fn start_paused_k6<'a>(
     options: &'a RunOptions,
     test: &'a LoadTest,
-    measuring: Option<&'a Measuring<'a>>,
+    numbers: &'a Numbers<'a>,
     store: &'a Store,
     messages: watch::Receiver<Published>,
     signals: &mut Signals,
 ) -> Result<(Runner<'a>, Process), u8> {
     // Clones of this clock share its measurements.
     let clock = Clock::new(&options.clock);
-    let live_numbers = measuring.map(|measuring| measuring as &dyn LiveNumbers);
-    let reporter = Reporter::new(options, store.clone(), clock.clone(), live_numbers);
+    let measuring = numbers.measuring();
+    let reporter = Reporter::new(options, store.clone(), clock.clone(), numbers.for_reports());
     reporter.change(|report| {
         report.script = test.script_plan(options);
         report.is_quiet = test.command.switch("quiet") == Some(true);
@@ -195,6 +198,7 @@ async fn start_paused_k6<'a>(
         load_ended_at: OnceCell::new(),
         has_k6_failed: Cell::new(false),
         measuring,
+        counting: numbers.counting(),
         messages,
         reporter,
         store,
@@ -239,6 +243,8 @@ pub struct Runner<'a> {
     load_ended_at: OnceCell<Instant>,
     /// None if the test is not measured.
     measuring: Option<&'a Measuring<'a>>,
+    /// None if it is.
+    counting: Option<&'a Counting>,
 
     /// The messages that the scheduler has published so far.
     messages: watch::Receiver<Published>,
@@ -341,13 +347,19 @@ impl Runner<'_> {
 
     async fn get_ready_and_resume(&self) -> Result<(), EndReason> {
         self.wait_until_k6_is_paused().await?;
-        let plan = if self.options.is_only_runner() {
+        if self.options.is_only_runner() {
             // `run_k6` has already waited for the start time, before it started k6.
-            self.plan_for_now()?
-        } else {
-            self.get_ready_with_others().await?
+            return self.resume_k6_at_start_time(self.plan_for_now()?).await;
+        }
+        self.get_ready().await?;
+        let starting = async {
+            let plan = self.get_armed().await?;
+            self.resume_k6_at_start_time(plan).await
         };
-        self.resume_k6_at_start_time(plan).await
+        tokio::select! {
+            resumed = starting => resumed,
+            never = self.leave_setup_uncounted() => match never {},
+        }
     }
 
     /// Does what a lingering k6 waits for after its load, and then lets it exit.

@@ -48,6 +48,7 @@ pub use names::{RunnerName, StageName};
 pub use plan::{LatePolicy, LiveReports, MAX_OFFSET, Offsets, Plan, SharedSetup, WrongClock};
 pub use report::clean;
 pub use report::clock_steps::ClockSteps;
+pub use report::k6_counters::{Counters, Counts};
 pub use report::k6_totals::{RunnerTotals, TotalCounts};
 pub use report::old_agents::Feature;
 pub use report::repeated_number::RepeatedNumber;

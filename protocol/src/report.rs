@@ -3,6 +3,7 @@
 
 pub mod clean;
 pub mod clock_steps;
+pub mod k6_counters;
 pub mod k6_totals;
 pub mod old_agents;
 pub mod repeated_number;
@@ -21,8 +22,8 @@ use crate::measurements::{deflate, inflate};
 use crate::report::clean::{clean_count, clean_texts, first_clean_line};
 use crate::store::{MOST_PARTS, decode};
 use crate::{
-    ClockSteps, Highlights, Interval, MAX_OFFSET, Plan, ReportedEnd, RunnerName, RunnerTotals,
-    ScriptPlan, StageName, StoreError, VERSION, exit, is_plausible,
+    ClockSteps, Counters, Highlights, Interval, MAX_OFFSET, Plan, ReportedEnd, RunnerName,
+    RunnerTotals, ScriptPlan, StageName, StoreError, VERSION, exit, is_plausible,
 };
 
 /// How many seconds of live metrics are kept when a report is read. A real agent sends at most the last 12.
@@ -152,6 +153,9 @@ pub struct Report {
     /// In place of `result`, with `--start-only`. None before 0.16, or if k6 has exported no summary.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub totals: Option<RunnerTotals>,
+    /// In place of `recent`, with `--start-only`. None before 0.17, or if k6 counts nothing.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub counters: Option<Counters>,
 }
 
 /// For `skip_serializing_if`, which needs a function.
@@ -307,6 +311,7 @@ impl Report {
         if let Some(totals) = &mut self.totals {
             totals.clean();
         }
+        self.counters = self.counters.take().filter(Counters::is_sound);
         self.recent.retain(|second, _| *second < IMPOSSIBLE_SECOND);
         // Drop the oldest seconds.
         while self.recent.len() > MAX_RECENT_SECONDS {

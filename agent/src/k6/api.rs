@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use program::url_text::without_url_secrets;
 use protocol::exit;
-use reqwest::Method;
+use reqwest::{Method, StatusCode};
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
 use tokio::net::TcpStream;
@@ -27,6 +27,10 @@ pub struct Api {
     /// Whether the script can use `k6/secrets`. k6 hides their values in its log, but not in the API's errors.
     has_secrets: bool,
 }
+
+/// k6 did not answer in time, or not with what it was asked for.
+#[derive(Debug)]
+pub struct NoAnswer;
 
 /// Why setup() or teardown() failed.
 #[derive(Debug, Clone, thiserror::Error)]
@@ -115,6 +119,25 @@ impl Api {
     /// The metrics that have thresholds or samples. None if k6 does not respond.
     pub async fn metrics(&self) -> Option<Value> {
         self.get("metrics").await
+    }
+
+    /// A statistic of one metric, such as a Counter's `count`. None if the metric has no samples.
+    ///
+    /// Never ask for a Trend during the load, because k6 would sort all of its samples.
+    pub async fn metric(&self, name: &str, statistic: &str) -> Result<Option<f64>, NoAnswer> {
+        let request = self
+            .http
+            .get(self.url(&format!("metrics/{name}")))
+            .timeout(RESPONSE_TIMEOUT);
+        let response = request.send().await.map_err(|_| NoAnswer)?;
+        let has_samples = response.status() != StatusCode::NOT_FOUND;
+        // The connection is kept only if the body is read.
+        let document: Value = response.json().await.map_err(|_| NoAnswer)?;
+        if !has_samples {
+            return Ok(None);
+        }
+        let value = document["data"]["attributes"]["sample"][statistic].as_f64();
+        value.map(Some).ok_or(NoAnswer)
     }
 
     /// Whether k6 has thresholds, or does not tell. Call this while it is paused.

@@ -42,6 +42,7 @@
 //! | 0.14 | [`Feature::StartOnly`] | a warning; its measurements are ignored |
 //! | 0.15 | `confirmed_at` | the result says when k6 "was told to resume", and cannot warn of a late answer |
 //! | | `k6_runs_setup`, `service_variable_copies` | no note |
+//! | 0.17 | `counters` | the rate and the peak say how many runners they cover |
 
 use std::mem;
 

@@ -44,6 +44,7 @@ impl LastReports {
             // Drop the large parts: the live metrics, and the final result.
             report.recent.clear();
             report.highlights = None;
+            report.counters = None;
             if report.result.is_some() {
                 report.result = None;
                 report.reason =

@@ -11,7 +11,7 @@ use std::time::Duration;
 use chrono::{DateTime, TimeDelta, Utc};
 use protocol::clean::{clean_text, first_clean_line};
 use protocol::{
-    ExitMeaning, Feature, OVERLOADED_FROM_LAG, Phase, Plan, RENEW_EVERY, Refusal, Report,
+    Counters, ExitMeaning, Feature, OVERLOADED_FROM_LAG, Phase, Plan, RENEW_EVERY, Refusal, Report,
     RunnerName, Start, exit,
 };
 
@@ -209,6 +209,16 @@ impl RunnerState {
             return true;
         }
         plan.is_some_and(|plan| self.was_killed_at_its_start(plan))
+    }
+
+    /// Only with `--start-only`.
+    pub fn counters(&self) -> Option<&Counters> {
+        self.report.as_ref()?.counters.as_ref()
+    }
+
+    pub fn has_reported_end_of_load(&self) -> bool {
+        let report = self.report.as_ref();
+        report.is_some_and(|report| report.end.is_past_load || report.has_ended_load())
     }
 
     /// Whether the runner started, and was killed before it could report that.

@@ -4,7 +4,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chrono::{DateTime, TimeDelta, Utc};
-use protocol::{LatePolicy, Offsets, Phase, Plan, Report, RunnerResult, StageName, Start, VERSION};
+use protocol::{
+    Counters, Counts, LatePolicy, Offsets, Phase, Plan, Report, RunnerResult, StageName, Start,
+    VERSION,
+};
 use serde_json::Value;
 
 use crate::{Outcome, ReportedMetrics, RunnerState, StageKind, Status, Waiting};
@@ -110,4 +113,26 @@ pub fn from_report(report: Report) -> RunnerState {
     let earliest_renewal = None;
     runner.update_status(earliest_renewal);
     runner
+}
+
+/// A runner with `--start-only`. Each part of its `load` has a number of seconds, and the requests in each of them.
+pub fn counting(name: &str, phase: Phase, load: &[(usize, u64)]) -> RunnerState {
+    let seconds: Vec<_> = load
+        .iter()
+        .flat_map(|(seconds, requests)| vec![*requests; *seconds])
+        .collect();
+    let mut counters: Counters = seconds
+        .iter()
+        .map(|&requests| Counts { requests, iterations: requests, ..Counts::default() })
+        .collect();
+    let first_with_requests = seconds.iter().position(|requests| *requests > 0);
+    counters.responded_within = first_with_requests.map(|second| second as u32 + 1);
+    let mut report = Report {
+        phase,
+        start: Some(Start { at: start_at(), ..Start::default() }),
+        counters: Some(counters),
+        ..Report::new(&StageName::main(), &name.into())
+    };
+    report.end.exit_code = (phase == Phase::Finished).then_some(0);
+    from_report(report)
 }

@@ -8,7 +8,7 @@ use protocol::{Feature, Interval};
 use crate::{MetricsOfRunner, Outcome, RunnerState, Status};
 
 /// How many of the last seconds are kept. No chart is wider.
-const KEPT_SECONDS: u32 = 200;
+pub const KEPT_SECONDS: u32 = 200;
 /// A runner's next report can correct this many of its last seconds.
 const CORRECTED_SECONDS: u32 = 3;
 

@@ -2,6 +2,7 @@
 //! which is then laid out for a terminal or a log.
 
 mod block;
+mod counted_rates;
 mod news;
 mod request_totals;
 mod sentences;
@@ -16,6 +17,8 @@ use model::{Outcome, Status, SummedSeconds};
 use protocol::{Attempts, Interval, Report};
 
 pub use block::{block_lines, has_room_for_path};
+use counted_rates::CountedRates;
+pub use counted_rates::counted_status;
 pub use news::{News, NewsDesk};
 pub use request_totals::RequestTotals;
 pub use sentences::{alerts, log_line};
@@ -24,6 +27,8 @@ pub use sentences::{alerts, log_line};
 #[derive(Default)]
 pub struct LiveTest {
     seconds: SummedSeconds,
+    /// In place of `seconds`, with `--start-only`.
+    counted: Option<CountedRates>,
     /// Whether the test goes on if this program is stopped.
     is_for_onlooker: bool,
 }
@@ -37,6 +42,7 @@ pub struct LiveView<'a> {
     /// False while the API server is unreachable.
     pub are_reports_current: bool,
     seconds: &'a BTreeMap<u32, Interval>,
+    counted: Option<&'a CountedRates>,
     is_for_onlooker: bool,
 }
 
@@ -54,12 +60,16 @@ impl LiveTest {
     ) -> LiveView<'a> {
         let elapsed = since_start.to_std().unwrap_or_default();
         self.seconds.update(outcome, elapsed);
+        if outcome.is_start_only() {
+            self.counted = CountedRates::new(self.counted.take(), &outcome.runners, elapsed);
+        }
         LiveView {
             outcome,
             trial,
             elapsed,
             are_reports_current,
             seconds: &self.seconds.by_second,
+            counted: self.counted.as_ref(),
             is_for_onlooker: self.is_for_onlooker,
         }
     }
@@ -72,10 +82,14 @@ impl LiveView<'_> {
         Some((*second, interval))
     }
 
-    /// How long ago the newest second ended.
-    fn age(&self) -> Duration {
-        let end = self.newest().map_or(0, |(second, _)| second + 1);
-        self.elapsed.saturating_sub(Duration::from_secs(end.into()))
+    /// How long ago the newest second ended. None until there is one.
+    fn age(&self) -> Option<Duration> {
+        let newest_second = match self.counted {
+            Some(counted) => counted.newest_second()?,
+            None => self.newest()?.0,
+        };
+        let end = Duration::from_secs(u64::from(newest_second) + 1);
+        Some(self.elapsed.saturating_sub(end))
     }
 
     fn reports(&self) -> impl Iterator<Item = &Report> {

@@ -128,7 +128,7 @@ fn starts_numbered_list(line: &str) -> bool {
 /// The first few problems and notes. Lines of the same kind are adjacent, and have the same mark, such as ✗.
 fn short_lines(lines: &[MarkedLine]) -> String {
     let mut text = String::new();
-    for same_mark in lines.chunk_by(|one, other| one.mark == other.mark) {
+    for same_mark in lines.chunk_by(|one, other| one.mark == other.mark && !one.mark.is_empty()) {
         text += "\n";
         let shown = shown_count(same_mark.len(), MOST_LINES);
         for MarkedLine { mark, text: line } in &same_mark[..shown] {

@@ -22,6 +22,7 @@ use crate::document::steps_table::steps_table;
 use crate::document::tables;
 use crate::document::tables::load_parts;
 use crate::document::{Document, EVENTS_TITLE, TARGET_TITLE, Table, Target, VerdictKind};
+use crate::wording::counted_text::counted_sentences;
 use crate::wording::marks::{mark_prefix, tone_of_mark};
 use crate::wording::phrases::shown_count;
 use crate::wording::runners_line::{runners_line, runners_line_with_stage};
@@ -117,7 +118,19 @@ fn start_only_sections(summary: &Summary, window: Window) -> Vec<Vec<Line>> {
     runners.extend(
         command_for_log(summary).map(|command| Line::new(Tone::Plain, format!("  {command}"))),
     );
-    vec![heading(summary, window), runners]
+    vec![heading(summary, window), counted_section(summary, window), runners]
+}
+
+/// The load over time with `--start-only`. Empty for a measured test.
+fn counted_section(summary: &Summary, window: Window) -> Vec<Line> {
+    let Some(load) = summary.counted_load() else {
+        return Vec::new();
+    };
+    let mut lines = over_time::counted_lines(load, window.columns);
+    for text in counted_sentences(load) {
+        lines.extend(sentence(&Line::default(), Tone::Plain, &text, window.sentence_columns()));
+    }
+    lines
 }
 
 /// What k6's own summary lacks.
@@ -132,7 +145,9 @@ fn additions_to_k6(summary: &Summary, window: Window) -> Vec<Vec<Line>> {
         compared_steps_table(summary.compared_steps.as_ref()),
         tables::comparison(summary),
     ];
-    Vec::from(tables.map(|table| table_section(&table, window)))
+    let mut sections = vec![counted_section(summary, window)];
+    sections.extend(tables.map(|table| table_section(&table, window)));
+    sections
 }
 
 fn requests_by_load(summary: &Summary, window: Window) -> Table {
@@ -216,7 +231,7 @@ fn outcome(document: &Document, window: Window) -> Vec<Line> {
     // Lines with the same mark are adjacent, so each chunk contains all problems or all notes.
     for same_mark in document.lines.chunk_by(|one, other| one.mark == other.mark) {
         let mark = same_mark[0].mark;
-        // The heading has the line about the runners, which is the only one without a mark.
+        // The sections above have the lines without a mark.
         if mark.is_empty() {
             continue;
         }

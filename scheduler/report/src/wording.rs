@@ -3,6 +3,7 @@
 //! In: findings, events, verdicts and numbers. Out: sentences, names and marks.
 
 pub mod comparison_lines;
+pub mod counted_text;
 pub mod event_lines;
 pub mod finding_lists;
 pub mod findings;

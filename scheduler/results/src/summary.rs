@@ -24,10 +24,10 @@ use crate::summary::run_metadata::unreachable_localhost;
 use crate::threshold_course::add_courses;
 use crate::thresholds::judge_own_thresholds;
 use crate::{
-    Assessment, Baselines, ComparedSteps, CompletedIterations, Difference, ExitReason, Finding,
-    MeasuredByRunner, MergedResult, Pipeline, RunMetadata, RunnerFinding, RunnerGroup, RunnerRow,
-    ScenarioRow, StageProblem, StageTotals, Step, TargetActivity, TestEvent, TestLoad, Threshold,
-    Verdict,
+    Assessment, Baselines, ComparedSteps, CompletedIterations, CountedLoad, Difference, ExitReason,
+    Finding, MeasuredByRunner, MergedResult, Pipeline, RunMetadata, RunnerFinding, RunnerGroup,
+    RunnerRow, ScenarioRow, StageProblem, StageTotals, Step, TargetActivity, TestEvent, TestLoad,
+    Threshold, Verdict,
 };
 use run_metadata::EarlierTest;
 
@@ -105,11 +105,17 @@ pub struct StartOnly {
     pub totals: Option<StageTotals>,
     /// How many others may have sent load.
     pub runners_without_totals: usize,
+    /// None if k6 has counted nothing over time.
+    pub load: Option<CountedLoad>,
 }
 
 impl StartOnly {
     pub(crate) fn new(outcome: &Outcome) -> Self {
-        Self { is_log_in_cluster: outcome.is_in_cluster, ..Self::default() }
+        Self {
+            is_log_in_cluster: outcome.is_in_cluster,
+            load: CountedLoad::new(&outcome.runners),
+            ..Self::default()
+        }
     }
 }
 
@@ -232,6 +238,16 @@ impl Summary {
             .totals
             .as_ref()
             .filter(|_| start_only.runners_without_totals == 0)
+    }
+
+    /// The load over time with `--start-only`, which may lack runners.
+    pub fn counted_load(&self) -> Option<&CountedLoad> {
+        self.start_only.as_ref()?.load.as_ref()
+    }
+
+    /// The same if it lacks none.
+    pub fn whole_counted_load(&self) -> Option<&CountedLoad> {
+        self.counted_load().filter(|load| load.coverage.is_whole())
     }
 
     /// The metrics that a threshold applies to: those of its own script if it has one, otherwise those of all runners.

@@ -11,6 +11,7 @@ use kubernetes::{JobAddress, WatchedJob, job_objects};
 use model::{Error, Stage};
 use program::{Signals, terminal};
 use protocol::StageName;
+use report::live::counted_status;
 use results::ExitReason;
 use tokio::time::sleep;
 
@@ -134,6 +135,9 @@ async fn status_lines(
             &snapshot.published,
             &snapshot.runners,
         );
+        if let Some(numbers) = counted_status(&snapshot.runners) {
+            lines += &format!("; {numbers}");
+        }
         lines.push('\n');
     }
     Ok(lines)

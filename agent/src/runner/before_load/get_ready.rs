@@ -1,6 +1,9 @@
 //! Gets a runner ready for the start: k6 has its VUs, the clock is accurate enough, and setup() has run.
 
-use protocol::{Phase, Plan};
+use std::convert::Infallible;
+use std::future::pending;
+
+use protocol::{Phase, Plan, Setup};
 use tokio::time::timeout;
 
 use crate::end::EndReason;
@@ -8,15 +11,28 @@ use crate::k6::ExecutionStatus;
 use crate::runner::Runner;
 
 impl Runner<'_> {
-    /// Does everything that must be done before the test, and returns the start plan.
-    pub async fn get_ready_with_others(&self) -> Result<Plan, EndReason> {
+    /// Does everything that must be done before the test.
+    pub async fn get_ready(&self) -> Result<(), EndReason> {
         self.clock
             .wait_until_accurate(|error| self.reporter.set_reason(&format!("clock: {error}")))
             .await?;
         self.run_setup().await?;
         self.reporter.set_phase(Phase::Ready);
+        Ok(())
+    }
 
-        // The scheduler publishes the start plan once enough runners are ready.
+    /// Run this beside the wait for the start, which must not depend on it.
+    pub async fn leave_setup_uncounted(&self) -> Infallible {
+        if let Some(counting) = self.counting
+            && self.test.setup != Setup::K6
+        {
+            counting.leave_out_setup(&self.k6.api).await;
+        }
+        pending().await
+    }
+
+    /// Returns the start plan, which the scheduler publishes once enough runners are ready.
+    pub async fn get_armed(&self) -> Result<Plan, EndReason> {
         let plan = self.wait_for_plan().await?;
         let offset = self.choose_offset(&plan);
         self.reporter.change(|report| report.offset = offset);

@@ -124,6 +124,10 @@ impl Runner<'_> {
         if let Some(measuring) = self.measuring {
             measuring.count_metrics_from(plan.start_at, &self.clock.now()?);
         }
+        if let Some(counting) = self.counting {
+            let until_start = plan.start_at - self.clock.now()?.best_guess();
+            counting.set_start(until_start, self.reporter.offset());
+        }
         let resume_at = plan.start_at + self.reporter.offset();
         let trigger = Trigger {
             k6: self.k6.api.address,

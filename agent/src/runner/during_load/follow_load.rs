@@ -1,5 +1,6 @@
 //! Follows k6 from the request to resume until its load has ended.
 
+use std::convert::Infallible;
 use std::future::pending;
 use std::time::Duration;
 
@@ -32,6 +33,7 @@ impl Runner<'_> {
         tokio::select! {
             () = self.follow_status() => {}
             end = self.wait_for_measured_reason() => return Err(end),
+            never = self.keep_counting() => match never {},
             () = sleep(limit) => return Err(EndReason::RanTooLong(limit)),
             () = sleep(self.options.settings.stop_after.unwrap_or(Duration::MAX)) => return Err(EndReason::TimeOver),
             hung = self.wait_for_hung_load() => return Err(hung),
@@ -67,6 +69,13 @@ impl Runner<'_> {
             self.reporter
                 .set_k6_silent(answered_at.elapsed() > K6_IS_SILENT_AFTER);
             sleep(POLL_INTERVAL_DURING_TEST).await;
+        }
+    }
+
+    async fn keep_counting(&self) -> Infallible {
+        match self.counting {
+            Some(counting) => counting.keep_reading(&self.k6.api).await,
+            None => pending().await,
         }
     }
 

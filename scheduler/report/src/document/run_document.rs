@@ -8,11 +8,12 @@ use crate::document::events::event_lines;
 use crate::document::facts::{Fact, facts};
 use crate::document::key_metrics::key_metrics;
 use crate::document::requests_by_load::RequestsByLoad;
-use crate::document::start_only::{command_for_log, runners_table};
+use crate::document::start_only::{command_for_log, counted_metrics, runners_table};
 use crate::document::steps_table::steps_table;
 use crate::document::target_table::target_table;
 use crate::document::{Document, MarkedLine, Part, Target, VerdictKind, errors, tables};
-use crate::html::charts::all_charts;
+use crate::html::charts::{all_charts, counted_charts};
+use crate::wording::counted_text::counted_sentences;
 use crate::wording::finding_lists::{notes, problems};
 use crate::wording::marks::{FAILED, NOTE};
 use crate::wording::runners_line::{runners_line, runners_line_with_stage};
@@ -26,9 +27,11 @@ const MARKDOWN_WIDTH: usize = 100;
 
 pub fn document(summary: &Summary) -> Document {
     let parts = match summary.start_only {
-        Some(_) => {
-            vec![Part::Table(runners_table(summary))]
-        }
+        Some(_) => vec![
+            Part::Metrics(counted_metrics(summary)),
+            Part::Charts(counted_charts(summary)),
+            Part::Table(runners_table(summary)),
+        ],
         None => measured_parts(summary),
     };
     let events = event_lines(summary);
@@ -109,6 +112,10 @@ fn lines(summary: &Summary) -> Vec<MarkedLine> {
             runners_line(summary)
         };
         lines.push(MarkedLine { mark: "", text });
+    }
+    if let Some(load) = summary.counted_load() {
+        let sentences = counted_sentences(load).into_iter();
+        lines.extend(sentences.map(|text| MarkedLine { mark: "", text }));
     }
     if summary.state != State::Ended {
         // If tminus is killed, this time shows that the page is out of date.

@@ -2,15 +2,44 @@
 //! k6 has counted.
 
 use program::units::{percent_text, short_duration_text};
-use protocol::TotalCounts;
-use results::{RunnerRow, StageTotals, Summary};
+use protocol::{Attempts, TotalCounts};
+use results::{CountedLoad, RunnerRow, StageTotals, Summary};
 
+use super::key_metrics::KeyMetric;
 use super::{Row, Table};
+use crate::wording::counted_text::rough_rate_text;
 use crate::wording::marks::FAILED;
 use crate::wording::totals_text::{count_text, duration_range_text, per_second_text};
 
 /// The HTML report shows all.
 const RUNNERS_IN_LOG: usize = 10;
+
+/// The key numbers that are known of all runners.
+pub fn counted_metrics(summary: &Summary) -> Vec<KeyMetric> {
+    let peak = summary.whole_counted_load().and_then(CountedLoad::peak);
+    let sum = summary.whole_totals();
+    let counts = sum.map(|sum| sum.counts).unwrap_or_default();
+    let numbers = [
+        ("Peak requests/s", peak.map(|peak| rough_rate_text(peak.requests_per_second))),
+        ("Requests", counts.requests.map(count_text)),
+        ("Failed requests", share_text(counts.failed_requests, counts.requests)),
+        ("Failed checks", share_text(counts.failed_checks, counts.checks)),
+        ("Iterations", counts.iterations.map(count_text)),
+        ("p(95) of the runners", sum.map(p95_range_text).filter(|text| !text.is_empty())),
+    ];
+    numbers
+        .into_iter()
+        .filter_map(|(name, text)| {
+            Some(KeyMetric { name, text: text?, has_failed: false, is_in_k6: false })
+        })
+        .collect()
+}
+
+fn share_text(failed: Option<u64>, all: Option<u64>) -> Option<String> {
+    Attempts { requests: all?, failed: failed? }
+        .failed_share()
+        .map(percent_text)
+}
 
 pub fn runners_table(summary: &Summary) -> Table {
     let sum = summary
@@ -102,15 +131,11 @@ fn count_cells(counts: &TotalCounts, all: &TotalCounts) -> [String; 4] {
     } else {
         (counts.iterations, counts.iterations_per_second)
     };
-    let failed_share = match (counts.failed_requests, counts.requests) {
-        (Some(failed), Some(requests @ 1..)) => Some(failed as f64 / requests as f64),
-        _ => None,
-    };
     let dropped = (all.dropped_iterations > 0).then_some(counts.dropped_iterations);
     [
         count.map(count_text),
         rate.map(per_second_text),
-        failed_share.map(percent_text),
+        share_text(counts.failed_requests, counts.requests),
         dropped.map(count_text),
     ]
     .map(Option::unwrap_or_default)
@@ -152,7 +177,9 @@ pub fn command_for_log(summary: &Summary) -> Option<&str> {
 mod tests {
     use std::sync::Arc;
 
-    use model::RunnerState;
+    use model::samples::counting;
+    use model::{RunnerEnd, RunnerState, Status};
+    use protocol::Phase;
     use results::{Verdict, samples};
     use screen::{Window, plain_text};
     use serde_json::{Value, json};
@@ -173,9 +200,7 @@ mod tests {
             .into_iter()
             .enumerate()
             .map(|(index, totals)| runner(index, totals));
-        let mut outcome = samples::outcome(runners.collect());
-        outcome.plan.as_mut().unwrap().is_start_only = true;
-        samples::summary(&outcome)
+        summary_of(runners.collect())
     }
 
     fn http(requests: u64, dropped: u64, p95: f64) -> Value {
@@ -202,6 +227,54 @@ mod tests {
             format!("=== {name}{}", plain_text(&result.lines()))
         });
         insta::assert_snapshot!(texts.join("\n"));
+    }
+
+    fn summary_of(runners: Vec<RunnerState>) -> Summary {
+        let mut outcome = samples::outcome(runners);
+        outcome.plan.as_mut().unwrap().is_start_only = true;
+        samples::summary(&outcome)
+    }
+
+    fn pack(name: &str) -> RunnerState {
+        counting(name, Phase::Finished, &[(2, 9000), (45, 36_000), (203, 12_000)])
+    }
+
+    #[test]
+    fn the_result_has_the_rate_over_time_and_says_what_it_lacks() {
+        let mut killed = counting("b", Phase::Running, &[(23, 36_000)]);
+        killed.status = Status::Ended(RunnerEnd::killed(None));
+        let tests = [
+            ("whole", pack("b")),
+            ("late", counting("b", Phase::Finished, &[(3, 0), (9, 1000)])),
+            ("unanswered", counting("b", Phase::Finished, &[(250, 0)])),
+            ("killed", killed),
+            ("older agent", runner(1, Value::Null)),
+        ];
+        let texts = tests.map(|(name, other)| {
+            let summary = summary_of(vec![pack("a"), other]);
+            let result = text::render(&summary, MetricForm::Table, Window::terminal(80, 24));
+            let section = plain_text(&result.lines())
+                .split("\n\n")
+                .nth(1)
+                .unwrap()
+                .to_owned();
+            let peak = &json::render(&summary)["tminus"]["peak"];
+            format!("=== {name}\n{section}\n{peak}\n")
+        });
+        insta::assert_snapshot!(texts.join("\n"));
+    }
+
+    #[test]
+    fn counters_are_no_measurements() {
+        let stalled = counting("b", Phase::Finished, &[(30, 900), (20, 0), (30, 900)]);
+        let summary = summary_of(vec![stalled]);
+        let file = json::render(&summary);
+        assert_eq!(summary.verdict(), Verdict::Passed);
+        assert_eq!(file["metrics"], json!({}));
+        for key in ["events", "steps", "overTime"] {
+            assert_eq!(file["tminus"][key], json!([]), "{key}");
+        }
+        assert_eq!(file["tminus"]["series"]["requests"][29], 900);
     }
 
     #[test]

@@ -19,6 +19,7 @@ use crate::complete_intervals::complete_intervals;
 use crate::document::events::shown_events;
 use crate::document::requests_by_load::RequestsByLoad;
 use crate::document::tables::origin_of_requests;
+use crate::wording::counted_text::partial_suffix;
 use crate::wording::request_names::without_origin;
 use crate::wording::threshold_limits::misses;
 use crate::wording::values::whole_number_text;
@@ -77,6 +78,35 @@ pub fn all_charts(summary: &Summary) -> PageCharts {
         below_requests_by_load: draw_section(summary, below_table),
         others: draw_section(summary, others),
     }
+}
+
+/// The rates from k6's own counters, with `--start-only`.
+pub fn counted_charts(summary: &Summary) -> Markup {
+    let Some(load) = summary.counted_load() else {
+        return Markup::default();
+    };
+    let line = |name: &str, colour, count| {
+        let values = load.smoothed_rates(count).into_iter().map(Some).collect();
+        ChartLine { name: name.to_owned(), colour, values }
+    };
+    let chart = |subject: &str, lines| {
+        let title = format!("{subject} per second{}, smoothed", partial_suffix(load.coverage));
+        Chart::new(&title, &load.timeline, lines, number_text)
+    };
+    let requests = vec![
+        line("failed", RED, |interval| interval.failed),
+        line("all", BLUE, |interval| interval.requests),
+    ];
+    let mut charts = vec![chart("Finished requests", requests)];
+    let total = load.timeline.total();
+    if total.requests == 0 || total.dropped > 0 {
+        let iterations = vec![
+            line("dropped", RED, |interval| interval.dropped),
+            line("completed", BLUE, |interval| interval.iterations),
+        ];
+        charts.push(chart("Iterations", iterations));
+    }
+    draw_section(summary, charts)
 }
 
 fn draw_section(summary: &Summary, charts: Vec<Chart>) -> Markup {

@@ -112,7 +112,7 @@ fn comparison_of_steps() -> Value {
 }
 
 fn start_only() -> Value {
-    let mut runner = samples::finished("a", 0, json!({}));
+    let mut runner = model::samples::counting("a", protocol::Phase::Finished, &[(10, 1)]);
     let totals = serde_json::from_value(json!({"requestDuration": {"p(95)": 1}}));
     Arc::make_mut(runner.report.as_mut().unwrap()).totals = totals.unwrap();
     let mut outcome = samples::outcome(vec![runner]);

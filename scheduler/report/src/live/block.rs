@@ -25,6 +25,7 @@ use super::sentences::{
 use super::{LiveView, RequestTotals};
 use crate::text::marked_sentence;
 use crate::text::over_time::{LABEL_WIDTH, RECEIVED_LABEL, p95_point, rate_point, scale_text};
+use crate::wording::counted_text::{partial_suffix, rough_rate_text};
 use crate::wording::marks::{FAILED, NOTE, mark_prefix};
 use crate::wording::request_names::{shared_origin, without_origin};
 use crate::wording::values::rounded_text;
@@ -38,6 +39,7 @@ const MOST_REQUESTS: usize = 5;
 const SHORTEST_BAR: usize = 10;
 /// The room for the newest value of a chart, and for the text after it.
 const VALUE_WIDTH: usize = 8;
+const COUNTED_VALUE_WIDTH: usize = 10;
 const DETAILS_WIDTH: usize = 26;
 const SHORTEST_CHART: usize = 10;
 const STOP_HINT: &str = "Ctrl-C stops the test";
@@ -53,7 +55,9 @@ pub fn block_lines(view: &LiveView, report: Option<&Path>, room: Window) -> Vec<
     for alert in alerts(view) {
         lines.extend(marked_sentence(NOTE, &alert, room));
     }
-    if !view.outcome.is_start_only() {
+    if view.outcome.is_start_only() {
+        lines.extend(counted_chart(view, room.columns).unwrap_or_default());
+    } else {
         lines.extend(charts(view, room.columns));
     }
     let footer = if view.is_for_onlooker {
@@ -172,6 +176,36 @@ fn charts(view: &LiveView, columns: usize) -> Vec<Line> {
     };
     lines.push(line("VUs", &vus, newest.vus.to_string(), details));
     lines
+}
+
+/// The rate from k6's counters, and below it the counts. None until a second is known.
+fn counted_chart(view: &LiveView, columns: usize) -> Option<Vec<Line>> {
+    let counted = view.counted?;
+    let newest_second = counted.newest_second()?;
+    let chart_width = columns - LABEL_WIDTH - COUNTED_VALUE_WIDTH;
+    let points: Vec<_> = ((newest_second + 1).saturating_sub(chart_width as u32)..=newest_second)
+        .map(|second| counted.rate(second).map_or(Point::Unknown, rate_point))
+        .collect();
+    let label = if counted.is_about_iterations() { "iter./s" } else { "requests/s" };
+    let mut lines = Vec::new();
+    let mut tone = Tone::Strong;
+    if let Some(age) = shown_age(view) {
+        lines.push(Line::default().and_at_right(Tone::Plain, &format!("{age} s ago"), columns));
+        tone = Tone::Faint;
+    }
+    lines.push(
+        Line::new(Tone::Plain, label)
+            .padded_to(LABEL_WIDTH)
+            .and_line(&Sparkline::new(&points).line)
+            .and_at_right(tone, &rough_rate_text(counted.rate(newest_second)?), columns),
+    );
+    let mut details = counted.so_far_text();
+    if !counted.coverage.is_whole() {
+        details += &format!("; all numbers are{}", partial_suffix(counted.coverage));
+    }
+    let indent = Line::default().padded_to(LABEL_WIDTH);
+    lines.extend(screen::sentence(&indent, Tone::Plain, &details, columns));
+    Some(lines)
 }
 
 /// The failing and the busiest requests. Empty if there is no room for any.

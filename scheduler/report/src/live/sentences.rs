@@ -89,15 +89,20 @@ pub(super) fn requests_text(view: &LiveView, noun: &str) -> String {
 
 /// The age of the newest second in whole seconds. None if it is current.
 pub(super) fn shown_age(view: &LiveView) -> Option<u64> {
-    let age = view.age();
-    (view.newest().is_some() && age > CURRENT_FOR).then(|| age.as_secs_f64().ceil() as u64)
+    let age = view.age()?;
+    (age > CURRENT_FOR).then(|| age.as_secs_f64().ceil() as u64)
 }
 
 /// The parts of a line about the test, the most important first.
 pub(super) fn short_parts(view: &LiveView) -> Vec<String> {
     let mut parts = vec![time_text(view)];
+    let when = shown_age(view).map_or("now".to_owned(), |age| format!("{age} s ago"));
+    if let Some(counted) = view.counted
+        && let Some(rate) = counted.rate_text()
+    {
+        parts.extend([format!("{when} {rate}"), counted.so_far_text()]);
+    }
     if let Some((_second, newest)) = view.newest() {
-        let when = shown_age(view).map_or("now".to_owned(), |age| format!("{age} s ago"));
         parts.push(match newest.percentile(95.0) {
             Some(p95) => {
                 let p95 = short_duration_text(p95);

@@ -2,7 +2,9 @@
 
 use std::path::Path;
 
-use protocol::MessageCounts;
+use model::ReportedMetrics;
+use model::samples::{self, counting};
+use protocol::{MessageCounts, Phase};
 use screen::{Line, Window, plain_text};
 
 use super::*;
@@ -133,4 +135,34 @@ fn a_kind_of_failure_is_news_once_for_all_runners() {
         told.extend(news.iter().map(|news| (seconds, news.text())));
     }
     assert_eq!(told, [(13, "0:12 POST /checkout: status 500".to_owned())]);
+}
+
+#[test]
+fn with_start_only_the_rate_is_that_of_the_last_seconds_that_all_have_reported() {
+    let running = |load| counting("b", Phase::Running, load);
+    let mut older_agent = running(&[]);
+    std::sync::Arc::make_mut(older_agent.report.as_mut().unwrap()).counters = None;
+    for (other, expected) in [
+        (running(&[(22, 100), (1, 150)]), "now 1,110 requests/s, 25,350 so far, 0 failed"),
+        (running(&[(18, 100)]), "5 s ago 1,100 requests/s, 24,800 so far"),
+        (
+            counting("b", Phase::Finished, &[(9, 100)]),
+            "now 1,000 requests/s, 23,900 so far",
+        ),
+        (older_agent, "now 1,000 requests/s of only 1 of 2 runners"),
+        (running(&[]), "0:23, 2 runners"),
+    ] {
+        let mut outcome =
+            samples::outcome(vec![counting("a", Phase::Running, &[(23, 1000)]), other]);
+        outcome.plan.as_mut().unwrap().is_start_only = true;
+        outcome.reported = ReportedMetrics::default();
+        let mut test = LiveTest::default();
+        let view = test.update(&outcome, None, TimeDelta::seconds(23), true);
+        assert!(log_line(&view).contains(expected), "{}", log_line(&view));
+        assert_eq!(alerts(&view).concat(), "");
+        for columns in 20..=130 {
+            let lines = block_lines(&view, None, Window::terminal(columns, 24));
+            assert!(lines.iter().all(|line| line.width() <= columns), "{}", plain_text(&lines));
+        }
+    }
 }

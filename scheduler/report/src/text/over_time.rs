@@ -5,9 +5,12 @@
 //! requests/s  ▄▆▆▆▆▆▆▆▆▆▆▆▆▆▆▆▆▆▆▆▁····↑↑▆▆▇▆▆▆▆▆▆  up to 36, ↑ 147
 //! ```
 
+use std::iter::repeat_n;
+
+use model::SMOOTHED_SECONDS;
 use program::units::{clock_text, short_duration_text};
 use protocol::{Interval, Timeline};
-use results::Summary;
+use results::{CountedLoad, Summary};
 use screen::fit::width;
 use screen::{Line, Point, Sparkline, Tone};
 
@@ -35,6 +38,51 @@ struct Columns {
     seconds_per_column: f64,
 }
 
+/// How a timeline's intervals fill a chart.
+struct Zoom {
+    /// How many intervals share a column, if there are too many.
+    per_column: usize,
+    /// How many columns an interval gets, if there are few.
+    repeats: usize,
+    seconds_per_column: f64,
+}
+
+impl Zoom {
+    fn new(timeline: &Timeline, room: usize) -> Self {
+        let per_column = timeline.intervals.len().div_ceil(room);
+        let repeats = (room / timeline.intervals.len()).clamp(1, WIDEST_INTERVAL);
+        let seconds_per_column = (per_column * timeline.step) as f64 / repeats as f64;
+        Self { per_column, repeats, seconds_per_column }
+    }
+}
+
+/// The one chart of `--start-only`. Empty if the test is too short for it, or if nothing has finished.
+pub fn counted_lines(load: &CountedLoad, columns: usize) -> Vec<Line> {
+    let total = load.timeline.total();
+    let (label, rates) = if total.requests > 0 {
+        ("requests/s", load.smoothed_rates(|interval| interval.requests))
+    } else {
+        ("iter./s", load.smoothed_rates(|interval| interval.iterations))
+    };
+    // The last time on the axis may reach beyond the chart.
+    let room = columns.saturating_sub(LABEL_WIDTH + TICK_DISTANCE);
+    let has_finished_any = total.requests > 0 || total.iterations > 0;
+    if rates.len() <= SMOOTHED_SECONDS as usize || !has_finished_any || room < TICK_DISTANCE {
+        return Vec::new();
+    }
+    let zoom = Zoom::new(&load.timeline, room);
+    let points: Vec<_> = rates
+        .chunks(zoom.per_column)
+        .map(|rates| rates.iter().sum::<f64>() / rates.len() as f64)
+        .flat_map(|mean| repeat_n(rate_point(mean), zoom.repeats))
+        .collect();
+    // A short peak is what the user looks for, so it is not clipped.
+    let chart = Line::new(Tone::Plain, label)
+        .padded_to(LABEL_WIDTH)
+        .and_line(&Sparkline::new(&points).line);
+    vec![time_axis(points.len(), zoom.seconds_per_column), chart]
+}
+
 /// Empty if the test is too short for a chart, or if nothing was measured over time.
 pub fn lines(summary: &Summary, columns: usize) -> Vec<Line> {
     let timeline = &drawn_timeline(summary);
@@ -45,7 +93,7 @@ pub fn lines(summary: &Summary, columns: usize) -> Vec<Line> {
         return Vec::new();
     }
     let chart = fit(timeline, room);
-    let mut lines = vec![time_axis(&chart)];
+    let mut lines = vec![time_axis(chart.intervals.len(), chart.seconds_per_column)];
     if total.requests > 0 {
         lines.push(rate_line("requests/s", &chart, |interval| interval.requests));
     } else {
@@ -88,9 +136,7 @@ fn drawn_timeline(summary: &Summary) -> Timeline {
 
 /// Adds up neighbouring intervals if there are too many, and repeats them if there are few.
 fn fit(timeline: &Timeline, room: usize) -> Columns {
-    let per_column = timeline.intervals.len().div_ceil(room);
-    let repeats = (room / timeline.intervals.len()).clamp(1, WIDEST_INTERVAL);
-    let seconds_per_column = (per_column * timeline.step) as f64 / repeats as f64;
+    let Zoom { per_column, repeats, seconds_per_column } = Zoom::new(timeline, room);
     let mut columns = Columns { intervals: Vec::new(), seconds: Vec::new(), seconds_per_column };
     for neighbours in timeline.intervals.chunks(per_column) {
         let mut sum = Interval::default();
@@ -105,16 +151,16 @@ fn fit(timeline: &Timeline, room: usize) -> Columns {
     columns
 }
 
-fn time_axis(chart: &Columns) -> Line {
-    let shortest_step = (TICK_DISTANCE as f64 * chart.seconds_per_column).ceil() as usize;
+fn time_axis(columns: usize, seconds_per_column: f64) -> Line {
+    let shortest_step = (TICK_DISTANCE as f64 * seconds_per_column).ceil() as usize;
     let round_step = ROUND_SECONDS
         .into_iter()
         .find(|step| *step >= shortest_step);
     let step = round_step.unwrap_or(shortest_step.next_multiple_of(3600));
     let mut axis = Line::default();
     for second in (0..).step_by(step) {
-        let column = (second as f64 / chart.seconds_per_column) as usize;
-        if column >= chart.intervals.len() {
+        let column = (second as f64 / seconds_per_column) as usize;
+        if column >= columns {
             break;
         }
         axis = axis

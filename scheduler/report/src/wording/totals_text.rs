@@ -25,15 +25,20 @@ pub fn many_dropped_text(summary: &Summary, counts: &TotalCounts, weakest: &Runn
 }
 
 pub fn no_totals_text(runners: &[RunnerName]) -> String {
+    format!(
+        "no totals from {}: they need tminus-agent 0.16 or later, and each k6's own, unchanged summary",
+        names_text(runners)
+    )
+}
+
+/// `load-0, load-1, load-2, and 5 others`
+pub fn names_text(runners: &[RunnerName]) -> String {
     let (named, others) = runners.split_at(shown_count(runners.len(), MOST_NAMES));
     let mut names: Vec<_> = named.iter().map(RunnerName::to_string).collect();
     if !others.is_empty() {
         names.push(format!("and {}", counted(others.len(), "other")));
     }
-    format!(
-        "no totals from {}: they need tminus-agent 0.16 or later, and each k6's own, unchanged summary",
-        names.join(", ")
-    )
+    names.join(", ")
 }
 
 /// `1,417,352`

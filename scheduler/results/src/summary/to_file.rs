@@ -12,8 +12,8 @@ use crate::summary_file::{
     ScriptFields, SummaryFile, TminusFields, to_json,
 };
 use crate::{
-    Finding, MergedResult, RequestRow, RunnerFinding, RunnerGroup, ScenarioRow, Summary,
-    TREND_STATISTICS, Threshold, Unit, Verdict,
+    CountedLoad, Finding, MergedResult, RequestRow, RunnerFinding, RunnerGroup, ScenarioRow,
+    Summary, TREND_STATISTICS, Threshold, Unit, Verdict,
 };
 
 impl Summary {
@@ -86,9 +86,14 @@ fn run_fields(summary: &Summary) -> RunFields {
         .map(|interval| interval.requests);
     let requests = summary.merged.requests.iter();
     let is_measured = summary.start_only.is_none();
+    let counted = summary.whole_counted_load();
     RunFields {
         start_only: !is_measured,
         totals: summary.whole_totals().map(to_json),
+        series: counted.map(|load| to_json(&load.series())),
+        peak: counted
+            .and_then(CountedLoad::peak)
+            .map(|peak| to_json(&peak)),
         wanted: Some(summary.wanted),
         started: summary.started,
         runners: to_json(&summary.runners),

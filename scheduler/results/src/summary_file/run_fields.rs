@@ -37,6 +37,14 @@ pub struct RunFields {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<crate::StageTotals>")]
     pub totals: Option<Value>,
+    /// Only with `--start-only`, and if k6's counters are known of each runner that sent load.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<crate::CountedSeries>")]
+    pub series: Option<Value>,
+    /// Only with a `series` that has requests, and at least 10 s.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<crate::Peak>")]
+    pub peak: Option<Value>,
     /// Whether any runner was short of CPU. None before 0.11.
     pub short_of_cpu: Option<bool>,
     /// The key metrics as the reports show them, by name.

@@ -1,0 +1,152 @@
+//! With `--start-only`, reads k6's own counters once a second. Nothing waits for that, and it decides nothing.
+//!
+//! In: k6's API, and the start time. Out: the load over time, in each status report.
+
+mod readings;
+
+use std::cell::{Cell, OnceCell, RefCell};
+use std::convert::Infallible;
+use std::future::pending;
+use std::time::Duration;
+
+use chrono::TimeDelta;
+use protocol::{Counts, Plan, Report};
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::clock::Bounds;
+use crate::k6::api::NoAnswer;
+use crate::k6::{Api, ExecutionStatus};
+use crate::reporter::LiveNumbers;
+use readings::Readings;
+
+/// Each second is read this long before its end, because k6 closes its API as soon as the test's last second is over.
+const READING_LEAD: TimeDelta = TimeDelta::milliseconds(50);
+/// k6 is left alone for at least this many seconds after its resume.
+const QUIET_SECONDS: f64 = 0.5;
+/// A sample reaches its counter through two buffers of 50 ms.
+const SAMPLE_DELAY: Duration = Duration::from_millis(200);
+/// The start is at least a second after setup(), and the reading of setup()'s requests must not get near it.
+const SETUP_READING_TIMEOUT: Duration = Duration::from_millis(300);
+/// How long after a reading the next report is due.
+const REPORT_DELAY: Duration = Duration::from_millis(200);
+
+/// The counting of one k6 process.
+pub struct Counting {
+    readings: RefCell<Readings>,
+    /// Empty until the start time is near.
+    schedule: OnceCell<Schedule>,
+    /// Whether k6 counts nothing, because its summary and its thresholds are both off.
+    is_off: Cell<bool>,
+}
+
+/// Times are in seconds since the start time.
+struct Schedule {
+    made_at: Instant,
+    time_when_made: f64,
+    resume: f64,
+}
+
+impl Counting {
+    /// `has_setup`: whether k6 may count requests before the load.
+    pub fn new(has_setup: bool) -> Self {
+        let before_load = (!has_setup).then(Counts::default);
+        Self {
+            readings: RefCell::new(Readings::new(before_load)),
+            schedule: OnceCell::new(),
+            is_off: Cell::new(false),
+        }
+    }
+
+    /// Call this right after a setup() that ran before the start time. If k6 does not answer, the load's first second is
+    /// left out instead.
+    pub async fn leave_out_setup(&self, api: &Api) {
+        sleep(SAMPLE_DELAY).await;
+        if let Ok(Ok(counts)) = timeout(SETUP_READING_TIMEOUT, read_counts(api)).await {
+            self.readings.borrow_mut().leave_out(counts);
+        }
+    }
+
+    /// Call this right before the trigger waits for the start time. `offset`: how long after it k6 is resumed.
+    pub fn set_start(&self, until_start: TimeDelta, offset: Duration) {
+        let now = (READING_LEAD - until_start).as_seconds_f64();
+        let resume = now.max(offset.as_secs_f64());
+        self.readings.borrow_mut().set_resume(resume);
+        self.schedule.get_or_init(|| Schedule {
+            made_at: Instant::now(),
+            time_when_made: now,
+            resume,
+        });
+    }
+
+    /// Call this when the test begins.
+    pub async fn keep_reading(&self, api: &Api) -> Infallible {
+        let Some(schedule) = self.schedule.get() else {
+            return pending().await;
+        };
+        loop {
+            sleep(schedule.time_until_reading()).await;
+            // The next reading makes up for a missing one.
+            let _ = self.read(api, schedule.now()).await;
+        }
+    }
+
+    async fn read(&self, api: &Api, time: f64) -> Result<(), NoAnswer> {
+        let counts = read_counts(api).await?;
+        // If k6 counts at all, it has this Gauge, even while no request finishes.
+        let is_off = counts == Counts::default() && api.metric("vus", "value").await?.is_none();
+        self.is_off.set(is_off);
+        // Only a status from after the reading shows that it has nothing of teardown().
+        if api.status().await == Some(ExecutionStatus::Running) {
+            self.readings.borrow_mut().add(time, counts);
+        }
+        Ok(())
+    }
+}
+
+impl Schedule {
+    fn now(&self) -> f64 {
+        self.time_when_made + self.made_at.elapsed().as_secs_f64()
+    }
+
+    fn time_until_reading(&self) -> Duration {
+        let now = self.now();
+        let earliest = now.max(self.resume + QUIET_SECONDS);
+        Duration::from_secs_f64(earliest.floor() + 1.0 - now)
+    }
+}
+
+/// What k6 has counted since it was started.
+async fn read_counts(api: &Api) -> Result<Counts, NoAnswer> {
+    let requests = api.metric("http_reqs", "count").await?.unwrap_or(0.0);
+    let failed_share = api.metric("http_req_failed", "rate").await?.unwrap_or(0.0);
+    let iterations = api.metric("iterations", "count").await?.unwrap_or(0.0);
+    let dropped = api
+        .metric("dropped_iterations", "count")
+        .await?
+        .unwrap_or(0.0);
+    Ok(Counts {
+        requests: requests as u64,
+        failed: (failed_share * requests).round() as u64,
+        iterations: iterations as u64,
+        dropped: dropped as u64,
+    })
+}
+
+impl LiveNumbers for Counting {
+    fn add_to_report(
+        &self,
+        report: &mut Report,
+        _resumed_at: Option<Bounds>,
+        _plan: Option<&Plan>,
+        _reported_seconds: u32,
+    ) {
+        if !self.is_off.get() {
+            report.counters = Some(self.readings.borrow().counters().clone());
+        }
+    }
+
+    fn time_until_next_second(&self) -> Duration {
+        let until_reading = self.schedule.get().map(Schedule::time_until_reading);
+        until_reading.unwrap_or_default() + REPORT_DELAY
+    }
+}

@@ -1,0 +1,103 @@
+//! The words for the load over time, with `--start-only`.
+
+use model::Coverage;
+use program::units::{clock_text, number_text};
+use protocol::RunnerName;
+use results::{CountedLoad, CountedRunner};
+
+use crate::wording::totals_text::{count_text, names_text};
+
+/// The peak, what it lacks, and how soon the runners had responses.
+pub fn counted_sentences(load: &CountedLoad) -> Vec<String> {
+    let sentences = [peak_sentence(load), cut_short_sentence(load), responses_sentence(load)];
+    sentences.into_iter().flatten().collect()
+}
+
+/// ` of only 3 of 4 runners`. Empty for a whole sum.
+pub fn partial_suffix(coverage: Coverage) -> String {
+    if coverage.is_whole() {
+        return String::new();
+    }
+    format!(" of only {} of {} runners", coverage.included, coverage.all)
+}
+
+/// `0.4`, `72` or `72,300`, because k6's counters are good for no more than three digits.
+pub fn rough_rate_text(rate: f64) -> String {
+    if rate < 10.0 {
+        return number_text((100.0 * rate).round() / 100.0);
+    }
+    let last_digit = 10_f64.powf(rate.log10().floor() - 2.0).max(1.0);
+    count_text(((rate / last_digit).round() * last_digit) as u64)
+}
+
+/// `peak: about 72,000 requests/s, from 0:02 to 0:12`
+fn peak_sentence(load: &CountedLoad) -> Option<String> {
+    let partial = partial_suffix(load.coverage);
+    let Some(peak) = load.peak() else {
+        return (!load.coverage.is_whole()).then(|| format!("the rate is that{partial}"));
+    };
+    let rate = rough_rate_text(peak.requests_per_second);
+    let from = clock_text(peak.from as i64);
+    let to = clock_text(peak.to as i64);
+    Some(format!("peak{partial}: about {rate} requests/s, from {from} to {to}"))
+}
+
+fn cut_short_sentence(load: &CountedLoad) -> Option<String> {
+    let cut_short = load.runners.iter().filter(|runner| runner.is_cut_short);
+    let since = clock_text(cut_short.map(|runner| runner.seconds).min()?.into());
+    let names = names_text(&names_where(load, |runner| runner.is_cut_short));
+    Some(format!("after {since}, the rate may lack load from {names}"))
+}
+
+/// `all 4 runners had responses within 1 s of the start`. None if no runner had any, or if that is unknown of one.
+fn responses_sentence(load: &CountedLoad) -> Option<String> {
+    let is_known = load.coverage.is_whole() && load.runners.iter().all(|runner| runner.seconds > 0);
+    if !is_known {
+        return None;
+    }
+    let times: Vec<_> = load
+        .runners
+        .iter()
+        .filter_map(|runner| runner.responded_within)
+        .collect();
+    let first = *times.iter().min()?;
+    let last = *times.iter().max()?;
+    let who = match load.runners.len() {
+        1 => "the runner".to_owned(),
+        all if all == times.len() => format!("all {all} runners"),
+        all => format!("{} of {all} runners", times.len()),
+    };
+    let mut text = format!("{who} had responses within {last} s of the start");
+    if last > first {
+        let slowest = names_where(load, |runner| runner.responded_within == Some(last));
+        text += &format!(", {} last", names_text(&slowest));
+    }
+    let without = names_where(load, |runner| runner.responded_within.is_none());
+    if !without.is_empty() {
+        text += &format!("; no successful request was counted in {}", names_text(&without));
+    }
+    Some(text)
+}
+
+fn names_where(load: &CountedLoad, is_meant: impl Fn(&CountedRunner) -> bool) -> Vec<RunnerName> {
+    let meant = load.runners.iter().filter(|runner| is_meant(runner));
+    meant.map(|runner| runner.name.clone()).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_rate_has_at_most_three_digits() {
+        for (rate, text) in [
+            (0.0, "0"),
+            (0.0625, "0.06"),
+            (71.8, "72"),
+            (999.6, "1,000"),
+            (72_349.0, "72,300"),
+        ] {
+            assert_eq!(rough_rate_text(rate), text);
+        }
+    }
+}
