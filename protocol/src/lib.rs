@@ -49,7 +49,9 @@ pub use plan::{LatePolicy, LiveReports, MAX_OFFSET, Offsets, Plan, SharedSetup, 
 pub use report::clean;
 pub use report::clock_steps::ClockSteps;
 pub use report::k6_counters::{Counters, Counts};
-pub use report::k6_totals::{RunnerTotals, TotalCounts};
+pub use report::k6_totals::{
+    FailureThreshold, MAX_FAILURE_THRESHOLDS, MissingTotals, RunnerTotals, TotalCounts,
+};
 pub use report::old_agents::Feature;
 pub use report::repeated_number::RepeatedNumber;
 pub use report::reported_end::ReportedEnd;

@@ -22,8 +22,9 @@ use crate::measurements::{deflate, inflate};
 use crate::report::clean::{clean_count, clean_texts, first_clean_line};
 use crate::store::{MOST_PARTS, decode};
 use crate::{
-    ClockSteps, Counters, Highlights, Interval, MAX_OFFSET, Plan, ReportedEnd, RunnerName,
-    RunnerTotals, ScriptPlan, StageName, StoreError, VERSION, exit, is_plausible,
+    ClockSteps, Counters, FailureThreshold, Highlights, Interval, MAX_FAILURE_THRESHOLDS,
+    MAX_OFFSET, MissingTotals, Plan, ReportedEnd, RunnerName, RunnerTotals, ScriptPlan, StageName,
+    StoreError, VERSION, exit, is_plausible,
 };
 
 /// How many seconds of live metrics are kept when a report is read. A real agent sends at most the last 12.
@@ -153,6 +154,11 @@ pub struct Report {
     /// In place of `result`, with `--start-only`. None before 0.16, or if k6 has exported no summary.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub totals: Option<RunnerTotals>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub missing_totals: Option<MissingTotals>,
+    /// Only in the last report, with `--start-only`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub failure_thresholds: Vec<FailureThreshold>,
     /// In place of `recent`, with `--start-only`. None before 0.17, or if k6 counts nothing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub counters: Option<Counters>,
@@ -311,6 +317,7 @@ impl Report {
         if let Some(totals) = &mut self.totals {
             totals.clean();
         }
+        self.failure_thresholds.truncate(MAX_FAILURE_THRESHOLDS);
         self.counters = self.counters.take().filter(Counters::is_sound);
         self.recent.retain(|second, _| *second < IMPOSSIBLE_SECOND);
         // Drop the oldest seconds.

@@ -283,6 +283,9 @@ fn report() -> Value {
     let seconds = vec![[5, 1, 4, 1]; 10];
     report["counters"] =
         json!({"seconds": 10, "intervals": seconds, "recent": seconds, "respondedWithin": 1});
+    report["missingTotals"] = json!("summaryOff");
+    report["failureThresholds"] =
+        json!([{"metric": "http_req_failed{a:b}", "expression": "rate<1", "failed": 1}]);
     report["totals"] = json!({
         "requests": 9, "requestsPerSecond": 3.0, "failedRequests": 1, "iterations": 9, "iterationsPerSecond": 3.0,
         "droppedIterations": 2, "checks": 9, "failedChecks": 1, "requestDuration": {"p(95)": 2.0, HARMFUL_TEXT: 1.0},

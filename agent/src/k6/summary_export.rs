@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use program::K6Command;
-use protocol::{RunnerTotals, TotalCounts};
+use protocol::{MissingTotals, RunnerTotals, TotalCounts};
 use serde::Deserialize;
 use serde_json::Value;
 use tempfile::TempDir;
@@ -48,9 +48,13 @@ impl SummaryExport {
     }
 
     /// Call this after k6 exits.
-    pub fn read_totals(&self) -> Option<RunnerTotals> {
-        let file = File::open(self.written_file()?).ok()?;
-        parse_totals(BufReader::new(file.take(LARGEST_EXPORT)))
+    pub fn read(&self) -> Result<ExportedMetrics, MissingTotals> {
+        let path = self.written_file().ok_or(MissingTotals::NotWritten)?;
+        let file = File::open(path).map_err(|_| MissingTotals::Unreadable)?;
+        if file.metadata().is_ok_and(|file| file.len() == 0) {
+            return Err(MissingTotals::NotWritten);
+        }
+        parse(BufReader::new(file.take(LARGEST_EXPORT))).ok_or(MissingTotals::Unreadable)
     }
 
     /// None unless k6 has written the file: an earlier run may have left one.
@@ -76,7 +80,7 @@ struct ExportedSummary {
 }
 
 #[derive(Deserialize)]
-struct ExportedMetrics {
+pub struct ExportedMetrics {
     http_reqs: Option<ExportedCounter>,
     http_req_failed: Option<ExportedRate>,
     #[serde(default)]
@@ -84,6 +88,9 @@ struct ExportedMetrics {
     iterations: Option<ExportedCounter>,
     dropped_iterations: Option<ExportedCounter>,
     checks: Option<ExportedRate>,
+    /// They include the submetrics that have thresholds.
+    #[serde(flatten)]
+    others: BTreeMap<String, Value>,
 }
 
 #[derive(Clone, Copy, Deserialize)]
@@ -100,31 +107,40 @@ struct ExportedRate {
 }
 
 /// None if the export is incomplete, or has the format of `--new-machine-readable-summary`.
-fn parse_totals(export: impl Read) -> Option<RunnerTotals> {
+fn parse(export: impl Read) -> Option<ExportedMetrics> {
     let ExportedSummary { metrics } = serde_json::from_reader(export).ok()?;
-    let counts = TotalCounts {
-        requests: metrics.http_reqs.map(|counter| counter.count),
-        requests_per_second: metrics.http_reqs.map(|counter| counter.rate),
-        failed_requests: metrics.http_req_failed.map(|rate| rate.passes),
-        iterations: metrics.iterations.map(|counter| counter.count),
-        iterations_per_second: metrics.iterations.map(|counter| counter.rate),
-        dropped_iterations: metrics
-            .dropped_iterations
-            .map_or(0, |counter| counter.count),
-        checks: metrics
-            .checks
-            .map(|rate| rate.passes.saturating_add(rate.fails)),
-        failed_checks: metrics.checks.map(|rate| rate.fails),
-    };
-    // k6 lists a Trend without samples as zeros, if it has a threshold.
-    let has_requests = counts.requests.is_some_and(|requests| requests > 0);
-    let request_duration = metrics
-        .http_req_duration
-        .into_iter()
-        .filter(|(statistic, _)| has_requests && statistic != "count")
-        .filter_map(|(statistic, value)| Some((statistic, value.as_f64()?)))
-        .collect();
-    Some(RunnerTotals { counts, request_duration })
+    Some(metrics)
+}
+
+impl ExportedMetrics {
+    /// How many requests have failed in a submetric such as `http_req_failed{name:login}`.
+    pub fn failed_requests_of(&self, submetric: &str) -> Option<u64> {
+        self.others.get(submetric)?["passes"].as_u64()
+    }
+
+    pub fn into_totals(self) -> RunnerTotals {
+        let counts = TotalCounts {
+            requests: self.http_reqs.map(|counter| counter.count),
+            requests_per_second: self.http_reqs.map(|counter| counter.rate),
+            failed_requests: self.http_req_failed.map(|rate| rate.passes),
+            iterations: self.iterations.map(|counter| counter.count),
+            iterations_per_second: self.iterations.map(|counter| counter.rate),
+            dropped_iterations: Some(self.dropped_iterations.map_or(0, |counter| counter.count)),
+            checks: self
+                .checks
+                .map(|rate| rate.passes.saturating_add(rate.fails)),
+            failed_checks: self.checks.map(|rate| rate.fails),
+        };
+        // k6 lists a Trend without samples as zeros, if it has a threshold.
+        let has_requests = counts.requests.is_some_and(|requests| requests > 0);
+        let request_duration = self
+            .http_req_duration
+            .into_iter()
+            .filter(|(statistic, _)| has_requests && statistic != "count")
+            .filter_map(|(statistic, value)| Some((statistic, value.as_f64()?)))
+            .collect();
+        RunnerTotals { counts, request_duration }
+    }
 }
 
 #[cfg(test)]
@@ -141,6 +157,10 @@ mod tests {
         "checks": {"passes": 5, "fails": 1, "value": 0.83}
     }}"#;
 
+    fn parse_totals(export: &[u8]) -> Option<RunnerTotals> {
+        parse(export).map(ExportedMetrics::into_totals)
+    }
+
     #[test]
     fn only_the_totals_are_taken_from_an_export() {
         let expected = json!({
@@ -153,7 +173,7 @@ mod tests {
     #[test]
     fn a_test_without_requests_has_no_request_duration() {
         let export = br#"{"metrics": {"http_req_duration": {"p(95)": 0}}}"#;
-        assert_eq!(parse_totals(&export[..]), Some(RunnerTotals::default()));
+        assert_eq!(parse_totals(export).unwrap().request_duration, BTreeMap::new());
     }
 
     #[test]
@@ -169,12 +189,13 @@ mod tests {
         let parent = TempDir::new().unwrap();
         let export = SummaryExport::private(parent.path()).unwrap();
         let path = export.private_path().unwrap();
+        assert_eq!(export.read().err(), Some(MissingTotals::NotWritten));
         fs::write(path, EXPORT).unwrap();
         assert_eq!(path.metadata().unwrap().permissions().mode() & 0o044, 0);
-        assert!(export.read_totals().is_some());
+        assert!(export.read().is_ok());
         assert_eq!(
-            SummaryExport::new(path.to_owned()).read_totals(),
-            None,
+            SummaryExport::new(path.to_owned()).read().err(),
+            Some(MissingTotals::NotWritten),
             "it is from an earlier run"
         );
         drop(export);

@@ -11,7 +11,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use program::{K6Command, StandardInput};
-use protocol::Setup;
+use protocol::{MissingTotals, Setup};
 
 use crate::agent_options::{RunOptions, Variables};
 use crate::end::EndReason;
@@ -52,8 +52,8 @@ pub struct LoadTest {
     /// The runner's name, to add to the names of output files so that runners on one machine do not overwrite each
     /// other's. None if there is no need to.
     name_in_files: Option<String>,
-    /// None if k6 exports no summary.
-    export: Option<SummaryExport>,
+    /// Where k6 exports its summary, or why it does not.
+    export: Result<SummaryExport, MissingTotals>,
 }
 
 impl LoadTest {
@@ -90,7 +90,7 @@ impl LoadTest {
             thresholds: thresholds(&script.options),
             is_measured: !options.settings.start_only,
             name_in_files: name_in_files(),
-            export: None,
+            export: Err(MissingTotals::ExportOff),
             command,
             script,
             standard_input,
@@ -100,8 +100,7 @@ impl LoadTest {
         // This needs `has_handle_summary` as the script has it, before it is cleared below.
         test.export = test.choose_export(options);
         // The script's report is meant for the main test.
-        let wants_summary =
-            !options.settings.is_warm_up && !is_summary_off(&test.command, &test.script.k6_version);
+        let wants_summary = !options.settings.is_warm_up && !test.is_summary_off();
         test.script.has_handle_summary &= wants_summary;
         Ok(test)
     }
@@ -124,6 +123,10 @@ impl LoadTest {
 
     pub fn cannot_run(&self, error: io::Error) -> EndReason {
         EndReason::CannotRun(self.command.words[0].clone(), error)
+    }
+
+    pub fn is_summary_off(&self) -> bool {
+        is_summary_off(&self.command, &self.script.k6_version)
     }
 
     /// Whether k6 writes its log to the agent, and not to a file or a server.

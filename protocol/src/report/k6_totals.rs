@@ -6,9 +6,12 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::clean::{clean_count, clean_number, is_statistic_of_trend};
+use super::k6_counters::Counts;
 
 /// k6 has six by default.
 const MOST_STATISTICS: usize = 20;
+/// How many [`FailureThreshold`]s a report can have.
+pub const MAX_FAILURE_THRESHOLDS: usize = 100;
 
 /// What one k6 has counted by itself, including setup() and teardown().
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -29,9 +32,41 @@ pub struct TotalCounts {
     pub failed_requests: Option<u64>,
     pub iterations: Option<u64>,
     pub iterations_per_second: Option<f64>,
-    pub dropped_iterations: u64,
+    /// 0 without samples. None only in a result, if handleSummary() has deleted the metric.
+    pub dropped_iterations: Option<u64>,
     pub checks: Option<u64>,
     pub failed_checks: Option<u64>,
+}
+
+/// Why a runner has no [`RunnerTotals`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum MissingTotals {
+    SummaryOff,
+    /// By an empty `--summary-export=`.
+    ExportOff,
+    ChangedSummary,
+    WrapperNamesExport,
+    NotWritten,
+    Unreadable,
+    // Only `tminus` can tell the next three.
+    NoLastReport,
+    SharedExport,
+    OldAgent,
+    /// The agent is of 0.16, which gives no cause, or has one that this version does not know.
+    #[serde(other)]
+    Unknown,
+}
+
+/// A script's threshold on `http_req_failed` or `checks`. Its texts are never shown.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct FailureThreshold {
+    /// With any tags.
+    pub metric: String,
+    pub expression: String,
+    /// How many of the requests with these tags have failed. 0 without tags.
+    pub failed: u64,
 }
 
 impl RunnerTotals {
@@ -41,12 +76,12 @@ impl RunnerTotals {
             &mut counts.requests,
             &mut counts.failed_requests,
             &mut counts.iterations,
+            &mut counts.dropped_iterations,
             &mut counts.checks,
             &mut counts.failed_checks,
         ] {
             *count = count.map(clean_count);
         }
-        counts.dropped_iterations = clean_count(counts.dropped_iterations);
         counts.requests_per_second = counts.requests_per_second.map(clean_number);
         counts.iterations_per_second = counts.iterations_per_second.map(clean_number);
         self.request_duration = std::mem::take(&mut self.request_duration)
@@ -59,13 +94,13 @@ impl RunnerTotals {
 }
 
 impl TotalCounts {
-    /// The iterations that k6 has completed or dropped.
-    pub fn due_iterations(&self) -> u64 {
-        self.iterations.unwrap_or(0) + self.dropped_iterations
-    }
-
-    /// From 0 to 1.
-    pub fn dropped_share(&self) -> f64 {
-        self.dropped_iterations as f64 / self.due_iterations().max(1) as f64
+    /// Takes each count that is missing here from `other`.
+    pub fn or(&self, other: Counts) -> Counts {
+        Counts {
+            requests: self.requests.unwrap_or(other.requests),
+            failed: self.failed_requests.unwrap_or(other.failed),
+            iterations: self.iterations.unwrap_or(other.iterations),
+            dropped: self.dropped_iterations.unwrap_or(other.dropped),
+        }
     }
 }

@@ -42,7 +42,9 @@
 //! | 0.14 | [`Feature::StartOnly`] | a warning; its measurements are ignored |
 //! | 0.15 | `confirmed_at` | the result says when k6 "was told to resume", and cannot warn of a late answer |
 //! | | `k6_runs_setup`, `service_variable_copies` | no note |
+//! | 0.16 | [`Feature::Totals`] | a note |
 //! | 0.17 | `counters` | the rate and the peak say how many runners they cover |
+//! | | `failure_thresholds` | many failures are amber even if a threshold allows them |
 
 use std::mem;
 
@@ -84,6 +86,8 @@ pub enum Feature {
     StartOnly,
     /// Leaving teardown() out of the tallies.
     TalliesWithoutTeardown,
+    /// Reporting the totals of k6's summary.
+    Totals,
 }
 
 impl Feature {
@@ -100,6 +104,7 @@ impl Feature {
             Self::Suites => 13,
             Self::StartOnly => 14,
             Self::TalliesWithoutTeardown => 15,
+            Self::Totals => 16,
         };
         let mut numbers = version.split('.').map(str::parse::<u32>);
         match (numbers.next(), numbers.next()) {

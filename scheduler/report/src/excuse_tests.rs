@@ -162,7 +162,9 @@ fn covers_finding(finding: &Finding) -> Vec<Excuse> {
         | Finding::SkippedScenarios(_)
         | Finding::MixedTypes(_)
         | Finding::ManyDropped { .. }
-        | Finding::NoTotals(_)
+        | Finding::ManyFailed { .. }
+        | Finding::NothingFinished
+        | Finding::NoTotals(..)
         | Finding::TargetDisrupted
         | Finding::TargetNotObserved(_) => unreachable!("it is no failure"),
     }

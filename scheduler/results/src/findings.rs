@@ -12,6 +12,6 @@ pub mod quality_checks;
 pub mod runner_checks;
 pub mod runner_finding;
 pub mod runner_timing;
-mod totals_checks;
+pub mod totals_checks;
 pub mod unfinished;
 pub mod unknown_types;

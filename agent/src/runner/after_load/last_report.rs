@@ -49,7 +49,7 @@ impl Runner<'_> {
             let has_export = self.test.copy_export_to_users_name();
             has_written_users_names = has_export || self.test.script.has_handle_summary;
         }
-        let totals = self.test.read_totals();
+        let counted = self.test.read_totals();
         let measured = match self.measuring {
             Some(measuring) => measuring.finish(self, &k6_exit, signals).await,
             None => MeasuredEnd::default(),
@@ -113,7 +113,9 @@ impl Runner<'_> {
             report.end.awaits_verdict = awaits_verdict;
             report.end.has_written_users_names = has_written_users_names;
             report.result = packed_result;
-            report.totals = totals;
+            if let Some(counted) = counted {
+                counted.add_to_report(report);
+            }
         };
         // If nothing stopped the runner from outside, there is time to wait for the API server.
         let has_ended_by_itself = matches!(

@@ -4,29 +4,39 @@
 use std::env;
 
 use program::wrapper_mentions;
-use protocol::RunnerTotals;
+use protocol::{FailureThreshold, MAX_FAILURE_THRESHOLDS, MissingTotals, Report, RunnerTotals};
 
 use super::LoadTest;
 use crate::agent_options::RunOptions;
-use crate::k6::arguments::is_summary_off;
-use crate::k6::summary_export::{EXPORT_VARIABLE, SummaryExport};
+use crate::k6::script::script_thresholds::ScriptThreshold;
+use crate::k6::summary_export::{EXPORT_VARIABLE, ExportedMetrics, SummaryExport};
 use crate::runner::after_load::wait_for_verdict::is_behind_script;
 
 impl LoadTest {
-    pub(super) fn choose_export(&self, options: &RunOptions) -> Option<SummaryExport> {
+    pub(super) fn choose_export(
+        &self,
+        options: &RunOptions,
+    ) -> Result<SummaryExport, MissingTotals> {
         if options.settings.is_warm_up {
             if self.may_pass_for_main_summary(options) {
-                return None;
+                return Err(MissingTotals::SummaryOff);
             }
         } else if let Some(path) = self.path_of_export() {
-            return Some(SummaryExport::new(path));
+            return Ok(SummaryExport::new(path));
         }
-        let wants_totals =
-            !self.is_measured && !is_summary_off(&self.command, &self.script.k6_version);
-        if !wants_totals || self.script.changes_summary || self.wrapper_may_name_export() {
-            return None;
+        // An empty variable does not count, because templates often leave one.
+        let has_empty_flag = self.command.values("summary-export").last() == Some(&"");
+        if self.is_measured || has_empty_flag {
+            Err(MissingTotals::ExportOff)
+        } else if self.is_summary_off() {
+            Err(MissingTotals::SummaryOff)
+        } else if self.script.changes_summary {
+            Err(MissingTotals::ChangedSummary)
+        } else if self.wrapper_may_name_export() {
+            Err(MissingTotals::WrapperNamesExport)
+        } else {
+            SummaryExport::private(self.directory()).map_err(|_| MissingTotals::NotWritten)
         }
-        SummaryExport::private(self.directory()).ok()
     }
 
     /// Whether something could take a summary of `--warm-up` for that of the main test.
@@ -50,10 +60,59 @@ impl LoadTest {
     }
 
     /// None if the test is measured. Call this after k6 exits.
-    pub fn read_totals(&self) -> Option<RunnerTotals> {
+    pub fn read_totals(&self) -> Option<CountedEnd> {
         if self.is_measured {
             return None;
         }
-        self.export.as_ref()?.read_totals()
+        let exported = match &self.export {
+            Ok(_) if self.is_summary_off() => Err(MissingTotals::SummaryOff),
+            Ok(export) => export.read(),
+            Err(cause) => Err(*cause),
+        };
+        let failure_thresholds = self
+            .thresholds
+            .iter()
+            .filter_map(|threshold| failure_threshold(threshold, exported.as_ref().ok()))
+            .take(MAX_FAILURE_THRESHOLDS)
+            .collect();
+        Some(CountedEnd { totals: exported.map(ExportedMetrics::into_totals), failure_thresholds })
     }
+}
+
+/// What the last report has in place of a result.
+pub struct CountedEnd {
+    totals: Result<RunnerTotals, MissingTotals>,
+    failure_thresholds: Vec<FailureThreshold>,
+}
+
+impl CountedEnd {
+    pub fn add_to_report(self, report: &mut Report) {
+        match self.totals {
+            Ok(totals) => report.totals = Some(totals),
+            Err(cause) => report.missing_totals = Some(cause),
+        }
+        report.failure_thresholds = self.failure_thresholds;
+    }
+}
+
+/// None unless the threshold is on all requests, on all checks, or on requests of which some have failed.
+fn failure_threshold(
+    threshold: &ScriptThreshold,
+    exported: Option<&ExportedMetrics>,
+) -> Option<FailureThreshold> {
+    let ScriptThreshold { selection, expression, .. } = threshold;
+    let failed = if matches!(selection.name.as_str(), "http_req_failed" | "checks") {
+        0
+    } else if selection.metric == "http_req_failed" {
+        exported?
+            .failed_requests_of(&selection.name)
+            .filter(|failed| *failed > 0)?
+    } else {
+        return None;
+    };
+    Some(FailureThreshold {
+        metric: selection.name.clone(),
+        expression: expression.clone(),
+        failed,
+    })
 }

@@ -79,7 +79,11 @@ impl LoadTest {
 
     /// k6 takes only one path for `--summary-export`, so the user's is a copy. Returns whether there is one now.
     pub fn copy_export_to_users_name(&self) -> bool {
-        let written = self.export.as_ref().and_then(SummaryExport::written_file);
+        let written = self
+            .export
+            .as_ref()
+            .ok()
+            .and_then(SummaryExport::written_file);
         let (Some(own_path), Some(users_path)) = (written, users_export(&self.command)) else {
             return false;
         };

@@ -37,7 +37,11 @@ impl LoadTest {
         resumed_at: &ResumedAt,
     ) -> Result<(Process, Api), EndReason> {
         let name_in_files = self.name_in_files.as_deref();
-        let private_export = self.export.as_ref().and_then(SummaryExport::private_path);
+        let private_export = self
+            .export
+            .as_ref()
+            .ok()
+            .and_then(SummaryExport::private_path);
         let is_warm_up_without_totals = options.settings.is_warm_up && private_export.is_none();
         let added = AddedArguments {
             k6: &self.command,

@@ -19,7 +19,6 @@ use tracing::{info, warn};
 use super::Measuring;
 use super::own_metrics::metrics_for_script;
 use crate::end::EndReason;
-use crate::k6::arguments::is_summary_off;
 use crate::k6::named_files::name_in_files;
 use crate::k6::script::script_facts::with_variables;
 use crate::k6::summary_export::users_export;
@@ -95,8 +94,7 @@ impl Measuring<'_> {
 
     /// Whether the user wants a summary, and no other script has one.
     pub(super) fn has_one_summary(&self) -> bool {
-        self.options.settings.script.is_none()
-            && !is_summary_off(&self.test.command, &self.test.script.k6_version)
+        self.options.settings.script.is_none() && !self.test.is_summary_off()
     }
 
     /// Keeps this runner's metrics if only the agent's care for memory has kept k6 from calling handleSummary().

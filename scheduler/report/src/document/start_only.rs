@@ -61,11 +61,12 @@ pub fn runners_table(summary: &Summary) -> Table {
         "resumed",
         "clock error",
         counted,
-        "per s",
+        "avg/s",
         "failed",
+        "iterations",
         "dropped",
         "p(95)",
-        "status",
+        "exit",
     ];
     Table {
         total: sum_row(summary).map(Box::new),
@@ -73,11 +74,11 @@ pub fn runners_table(summary: &Summary) -> Table {
         essential_columns: &[
             "requests",
             "iterations",
-            "per s",
+            "avg/s",
             "failed",
             "dropped",
             "p(95)",
-            "status",
+            "exit",
         ],
         conclusion: (summary.started > 0).then(|| conclusion(summary, sum)),
         ..Table::new("Runners", &columns, rows)
@@ -124,18 +125,27 @@ fn sum_row(summary: &Summary) -> Option<Row> {
     Some(Row::new("", cells))
 }
 
-/// The count, its rate, the failed share and the dropped iterations. `all` decides which of them the table has.
-fn count_cells(counts: &TotalCounts, all: &TotalCounts) -> [String; 4] {
+/// The count, its rate, the failed share, and the finished and dropped iterations. `all` decides which of them the table has.
+fn count_cells(counts: &TotalCounts, all: &TotalCounts) -> [String; 5] {
     let (count, rate) = if all.requests.is_some() {
         (counts.requests, counts.requests_per_second)
     } else {
         (counts.iterations, counts.iterations_per_second)
     };
-    let dropped = (all.dropped_iterations > 0).then_some(counts.dropped_iterations);
+    // A test of WebSockets or gRPC may have no HTTP request but its login.
+    let has_more_iterations = all
+        .requests
+        .zip(all.iterations)
+        .is_some_and(|(requests, iterations)| iterations > requests);
+    let iterations = counts.iterations.filter(|_| has_more_iterations);
+    let dropped = counts
+        .dropped_iterations
+        .filter(|_| all.dropped_iterations != Some(0));
     [
         count.map(count_text),
         rate.map(per_second_text),
         share_text(counts.failed_requests, counts.requests),
+        iterations.map(count_text),
         dropped.map(count_text),
     ]
     .map(Option::unwrap_or_default)
@@ -151,6 +161,7 @@ pub fn p95_range_text(sum: &StageTotals) -> String {
 
 fn conclusion(summary: &Summary, sum: Option<&StageTotals>) -> String {
     let source = match sum {
+        None if summary.counted_load().is_some() => "Counted by each k6 (--start-only).",
         None => "Nothing is measured (--start-only).",
         Some(sum) if p95_range_text(sum).is_empty() => "Counted by each k6 (--start-only).",
         Some(_) => "Counted by each k6 (--start-only), so p(95) is the range of the runners.",
@@ -186,6 +197,7 @@ mod tests {
 
     use super::*;
     use crate::text::{self, MetricForm};
+    use crate::wording::warnings::warnings_text;
     use crate::{json, junit};
 
     fn runner(index: usize, totals: Value) -> RunnerState {
@@ -219,6 +231,8 @@ mod tests {
             ("partial", vec![http(10, 5, 1.0), Value::Null]),
             ("one shared file", vec![http(10, 0, 1.0), http(10, 0, 1.0)]),
             ("no HTTP", vec![json!({"iterations": 6, "iterationsPerSecond": 1.5}), json!({})]),
+            ("one login", vec![json!({"requests": 1, "failedRequests": 0, "iterations": 37})]),
+            ("equally weak", vec![http(50, 50, 1.0), http(48, 52, 1.0)]),
             ("many", many.collect()),
         ];
         let texts = tests.map(|(name, totals)| {
@@ -288,6 +302,61 @@ mod tests {
             let summary = summary(vec![http(500, 0, 1.0), http(500 - dropped, dropped, 2.0)]);
             assert_eq!(summary.verdict(), verdict, "{dropped}");
             assert!(!junit::render(&summary).unwrap().contains("<failure"));
+        }
+    }
+
+    /// The verdict's doubts about a runner that has counted 100 requests, and has these further fields in its report.
+    fn doubts(fields: &Value) -> String {
+        let mut report = json!(counting("a", Phase::Finished, &[(2, 50)]).report.as_deref());
+        report
+            .as_object_mut()
+            .unwrap()
+            .extend(fields.as_object().unwrap().clone());
+        let runner = samples::from_report(serde_json::from_value(report).unwrap());
+        warnings_text(&summary_of(vec![runner])).unwrap_or_default()
+    }
+
+    #[test]
+    fn one_percent_of_failures_is_amber_unless_a_threshold_judges_them() {
+        for (requests, checks, threshold, expected) in [
+            (1, 1, ("", "", 0), ""),
+            (2, 0, ("", "", 0), "2 of 200 requests failed"),
+            (50, 2, ("http_req_failed", "rate<0.5", 0), "2 of 200 checks failed"),
+            (2, 50, ("checks", "rate>=0", 0), "2 of 200 requests failed"),
+            (50, 0, ("http_req_failed{name:a}", "rate<0.9", 50), ""),
+            (50, 0, ("http_req_failed{name:a}", "rate<0.9", 40), "50 of 200 requests failed"),
+            (50, 0, ("http_req_failed{name:a}", "rate>=0", 50), "50 of 200 requests failed"),
+        ] {
+            let (metric, expression, failed) = threshold;
+            let fields = json!({
+                "totals": {"requests": 200, "failedRequests": requests, "iterations": 200, "checks": 200, "failedChecks": checks},
+                "failureThresholds": [{"metric": metric, "expression": expression, "failed": failed}],
+            });
+            assert_eq!(doubts(&fields), expected, "{fields}");
+        }
+    }
+
+    #[test]
+    fn the_counters_tell_what_the_totals_lack() {
+        let nothing = "no iteration and no request finished";
+        // The counts are requests, failures, iterations and dropped iterations.
+        for (case, counts, totals, expected) in [
+            ("hung", [0, 0, 0, 0], json!({}), nothing),
+            ("hung after setup()", [0, 0, 0, 0], json!({"requests": 1}), nothing),
+            ("one long iteration", [0, 0, 0, 0], json!({"iterations": 1}), ""),
+            ("the same without totals", [0, 0, 0, 0], Value::Null, ""),
+            ("deleted iterations", [0, 0, 900, 1], json!({"droppedIterations": 1}), ""),
+            (
+                "deleted drops",
+                [0, 0, 1, 9],
+                json!({"iterations": 1, "droppedIterations": 0}),
+                "k6 dropped at least 9 of its iterations",
+            ),
+            ("no export", [9, 9, 9, 0], Value::Null, "at least 9 of the requests failed"),
+        ] {
+            let fields =
+                json!({"counters": {"seconds": 1, "intervals": [counts]}, "totals": totals});
+            assert_eq!(doubts(&fields), expected, "{case}");
         }
     }
 

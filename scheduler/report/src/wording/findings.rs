@@ -129,7 +129,7 @@ pub(super) fn line(summary: &Summary, finding: &Finding, names_stage: bool) -> O
             format!("{metric} is not added up, because its type differs between the scripts")
         }
         Finding::ManyDropped { .. } if !summary.verdict().has_failed() => ADVICE_ON_DROPS.to_owned(),
-        Finding::NoTotals(runners) => no_totals_text(runners),
+        Finding::NoTotals(runners, cause) => no_totals_text(runners, *cause),
         // `runner_lines` groups these.
         Finding::Runner(..) => return None,
         // The verdict and the tables show these.
@@ -140,6 +140,8 @@ pub(super) fn line(summary: &Summary, finding: &Finding, names_stage: bool) -> O
         | Finding::NoSamples(_)
         | Finding::LoadTooSmall(_)
         | Finding::ManyDropped { .. }
+        | Finding::ManyFailed { .. }
+        | Finding::NothingFinished
         | Finding::Exceptions { .. }
         | Finding::FailedChecks { .. }
         | Finding::FailedRequests { .. }

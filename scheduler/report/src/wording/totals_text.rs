@@ -1,8 +1,8 @@
 //! The words and numbers for the totals of `--start-only`.
 
 use program::units::{counted, number_text, short_duration_text};
-use protocol::{RunnerName, TotalCounts};
-use results::{RangeOfRunners, Summary};
+use protocol::{Attempts, Counts, MissingTotals, RunnerName};
+use results::{Attempted, RangeOfRunners};
 
 use crate::wording::phrases::shown_count;
 
@@ -11,24 +11,49 @@ pub const ADVICE_ON_DROPS: &str = "to fail a test that drops iterations, give th
 const MOST_NAMES: usize = 3;
 
 /// `k6 dropped 251 of 272 iterations, and load-1 was the weakest`
-pub fn many_dropped_text(summary: &Summary, counts: &TotalCounts, weakest: &RunnerName) -> String {
-    let dropped = count_text(counts.dropped_iterations);
-    let mut text = if summary.whole_totals().is_some() && counts.iterations.is_some() {
+pub fn many_dropped_text(counts: Counts, is_exact: bool, weakest: Option<&RunnerName>) -> String {
+    let dropped = count_text(counts.dropped);
+    let mut text = if is_exact && counts.iterations > 0 {
         format!("k6 dropped {dropped} of {} iterations", count_text(counts.due_iterations()))
     } else {
         format!("k6 dropped at least {dropped} of its iterations")
     };
-    if summary.started > 1 {
+    if let Some(weakest) = weakest {
         text += &format!(", and {weakest} was the weakest");
     }
     text
 }
 
-pub fn no_totals_text(runners: &[RunnerName]) -> String {
-    format!(
-        "no totals from {}: they need tminus-agent 0.16 or later, and each k6's own, unchanged summary",
-        names_text(runners)
-    )
+/// `1,200 of 72,000 requests failed`
+pub fn many_failed_text(attempted: Attempted, attempts: Attempts, is_exact: bool) -> String {
+    let noun = match attempted {
+        Attempted::Requests => "requests",
+        Attempted::Checks => "checks",
+    };
+    let failed = count_text(attempts.failed);
+    if is_exact {
+        format!("{failed} of {} {noun} failed", count_text(attempts.requests))
+    } else {
+        format!("at least {failed} of the {noun} failed")
+    }
+}
+
+pub fn no_totals_text(runners: &[RunnerName], cause: MissingTotals) -> String {
+    let why = match cause {
+        MissingTotals::SummaryOff => "k6's summary is off",
+        MissingTotals::ExportOff => "an empty --summary-export= turns them off",
+        MissingTotals::ChangedSummary => {
+            "the script seems to change handleSummary()'s data, so an export could break its report"
+        }
+        MissingTotals::WrapperNamesExport => "a wrapper around k6 sets --summary-export",
+        MissingTotals::NotWritten => "k6 exported no summary",
+        MissingTotals::Unreadable => "k6's export is unreadable, in its new format, or over 64 MB",
+        MissingTotals::NoLastReport => "no final status report arrived",
+        MissingTotals::SharedExport => "they export to the same file",
+        MissingTotals::OldAgent => "that needs tminus-agent 0.16 or later",
+        MissingTotals::Unknown => "that needs k6's own, unchanged summary",
+    };
+    format!("no totals from {}: {why}", names_text(runners))
 }
 
 /// `load-0, load-1, load-2, and 5 others`

@@ -10,7 +10,7 @@ use crate::wording::event_lines::event_warning;
 use crate::wording::phrases::{first_and_count, load_text, options_not_applied_text, with_name};
 use crate::wording::request_names::{public_metric, public_name};
 use crate::wording::target_lines::target_warning;
-use crate::wording::totals_text::many_dropped_text;
+use crate::wording::totals_text::{many_dropped_text, many_failed_text};
 use crate::wording::values::date_text;
 
 const SHORT_OF_CPU: &str = "a runner was short of CPU";
@@ -129,10 +129,21 @@ pub fn warning_text(summary: &Summary, finding: &Finding) -> Option<String> {
         Finding::SkippedScenarios(names) => {
             format!("--skip-first left out all of {}", names.join(", "))
         }
-        Finding::ManyDropped { counts, weakest } => many_dropped_text(summary, counts, weakest),
+        Finding::ManyDropped { counts, is_exact, weakest } => {
+            many_dropped_text(*counts, *is_exact, weakest.as_ref())
+        }
+        Finding::ManyFailed { script, attempted, attempts, is_exact } => {
+            with_name(script.as_deref(), many_failed_text(*attempted, *attempts, *is_exact))
+        }
+        Finding::NothingFinished if !summary.verdict().has_failed() => {
+            "no iteration and no request finished".to_owned()
+        }
         Finding::TargetDisrupted => target_warning(summary)?,
         // The sentence already has what the conditions above leave out.
-        Finding::LoadIncomplete(_) | Finding::Stuck(_) | Finding::UnreadableLogs { .. } => {
+        Finding::LoadIncomplete(_)
+        | Finding::Stuck(_)
+        | Finding::NothingFinished
+        | Finding::UnreadableLogs { .. } => {
             return None;
         }
         // These are failures or notes.
@@ -159,7 +170,7 @@ pub fn warning_text(summary: &Summary, finding: &Finding) -> Option<String> {
         | Finding::UnreachableLocalhost(_)
         | Finding::IdleScenarios(_)
         | Finding::MixedTypes(_)
-        | Finding::NoTotals(_)
+        | Finding::NoTotals(..)
         | Finding::TargetNotObserved(_) => return None,
     })
 }

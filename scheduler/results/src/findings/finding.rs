@@ -5,11 +5,11 @@ use std::rc::Rc;
 
 use chrono::{DateTime, Utc};
 use model::StageKind;
-use protocol::{Protocol, RunnerName, StageName, Stop, TotalCounts};
+use protocol::{Attempts, Counts, MissingTotals, Protocol, RunnerName, StageName, Stop};
 
 use crate::{
-    ComparisonFinding, ExitReason, Mismatch, PartOfLoad, RunnerFinding, Severity, Summary,
-    TargetNote, TestEvent, Threshold, Verdict,
+    Attempted, ComparisonFinding, ExitReason, Mismatch, PartOfLoad, RunnerFinding, Severity,
+    Summary, TargetNote, TestEvent, Threshold, Verdict,
 };
 
 #[derive(Debug, Clone)]
@@ -126,13 +126,23 @@ pub enum Finding {
     MixedTypes(String),
 
     // The totals of `--start-only`.
-    /// `counts`: of all runners that have totals. `weakest` has dropped the largest share of its iterations.
+    /// `weakest` has dropped a clearly larger share of its iterations than another runner.
     ManyDropped {
-        counts: TotalCounts,
-        weakest: RunnerName,
+        counts: Counts,
+        /// False if totals are missing, so that the true counts may be higher.
+        is_exact: bool,
+        weakest: Option<RunnerName>,
     },
+    ManyFailed {
+        script: Option<String>,
+        attempted: Attempted,
+        attempts: Attempts,
+        is_exact: bool,
+    },
+    /// No iteration and no request has finished.
+    NothingFinished,
     /// These runners may have sent load, but have not reported how much.
-    NoTotals(Vec<RunnerName>),
+    NoTotals(Vec<RunnerName>, MissingTotals),
 
     // The target.
     /// The target was restarted or redeployed, or lost a pod.
@@ -246,6 +256,8 @@ impl Finding {
             | Self::FailedRequests { .. }
             | Self::SkippedScenarios(_)
             | Self::ManyDropped { .. }
+            | Self::ManyFailed { .. }
+            | Self::NothingFinished
             | Self::TargetDisrupted => Severity::Warning,
 
             Self::Progress(_)
@@ -263,7 +275,7 @@ impl Finding {
             | Self::UnreachableLocalhost(_)
             | Self::IdleScenarios(_)
             | Self::MixedTypes(_)
-            | Self::NoTotals(_)
+            | Self::NoTotals(..)
             | Self::TargetNotObserved(_) => Severity::Note,
         }
     }

@@ -5,8 +5,8 @@ use std::cmp::Ordering;
 use chrono::{DateTime, TimeDelta, Utc};
 use model::{Outcome, RunnerState, Status};
 use protocol::{
-    Attempts, ExitMeaning, FailureCause, Feature, Plan, RunnerName, RunnerResult, RunnerTotals,
-    Shortage, TotalCounts,
+    Attempts, Counts, ExitMeaning, FailureCause, Feature, Plan, RunnerName, RunnerResult,
+    RunnerTotals, Shortage,
 };
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -181,16 +181,16 @@ impl RunnerRow {
     /// Puts the weaker runner first, by its totals: it has dropped a larger share, or else has done less.
     pub fn compare_load(&self, other: &Self) -> Ordering {
         let (own, other) = (self.counts(), other.counts());
-        let work = |counts: TotalCounts| counts.requests.or(counts.iterations).unwrap_or(0);
+        let work = |counts: Counts| (counts.requests, counts.iterations);
         let by_dropped_share = other.dropped_share().total_cmp(&own.dropped_share());
         by_dropped_share.then(work(own).cmp(&work(other)))
     }
 
-    fn counts(&self) -> TotalCounts {
+    fn counts(&self) -> Counts {
+        let zeros = Counts::default();
         self.totals
             .as_ref()
-            .map(|totals| totals.counts)
-            .unwrap_or_default()
+            .map_or(zeros, |totals| totals.counts.or(zeros))
     }
 }
 

@@ -48,7 +48,7 @@ fn add_counts(a: TotalCounts, b: TotalCounts) -> TotalCounts {
         failed_requests: add(a.failed_requests, b.failed_requests),
         iterations: add(a.iterations, b.iterations),
         iterations_per_second: add(a.iterations_per_second, b.iterations_per_second),
-        dropped_iterations: a.dropped_iterations + b.dropped_iterations,
+        dropped_iterations: add(a.dropped_iterations, b.dropped_iterations),
         checks: add(a.checks, b.checks),
         failed_checks: add(a.failed_checks, b.failed_checks),
     }

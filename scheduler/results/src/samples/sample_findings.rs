@@ -65,10 +65,24 @@ fn stage_findings() -> Vec<(Finding, Severity)> {
         (Finding::LoadIncomplete(half_of_load(None)), Warning),
         (Finding::Stuck(1), Warning),
         (
-            Finding::ManyDropped { counts: Default::default(), weakest: "a".into() },
+            Finding::ManyDropped {
+                counts: Default::default(),
+                is_exact: true,
+                weakest: Some("a".into()),
+            },
             Warning,
         ),
-        (Finding::NoTotals(vec!["a".into()]), Note),
+        (
+            Finding::ManyFailed {
+                script: None,
+                attempted: crate::Attempted::Requests,
+                attempts: protocol::Attempts { requests: 2, failed: 1 },
+                is_exact: true,
+            },
+            Warning,
+        ),
+        (Finding::NothingFinished, Warning),
+        (Finding::NoTotals(vec!["a".into()], protocol::MissingTotals::SummaryOff), Note),
         (Finding::Exceptions { count: 1, are_all_counted: true }, Warning),
         (Finding::UnreadableLogs { runners: 1 }, Warning),
         (Finding::TooManyRunners(3), Warning),
