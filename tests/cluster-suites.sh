@@ -80,6 +80,7 @@ core_in_cluster() {
     named_tests "${core[@]}"
     unset TMINUS_LATE_TOLERANCE
     named_tests alone::six_pods_with_a_spike_and_a_rate_reach_the_target_together_in_each_stage
+    named_tests baked_image::alone::the_peak_of_a_pack_is_what_the_target_saw
 }
 
 core() {

@@ -12,6 +12,8 @@ export const options = {
   thresholds: __ENV.STRICT ? { [__ENV.STRICT]: ['count==0'] } : {},
 };
 
+if (__ENV.ALLOWED) options.thresholds[__ENV.ALLOWED] = ['rate>0.1'];
+
 const get = (path, params) => http.get(`${__ENV.TARGET}/${__ENV.TMINUS_STAGE}/${path}`, params);
 
 export function setup() {

@@ -1,5 +1,6 @@
 //! The agent in the user's own image, as docs/baked-image.md describes it. The target's record is the judge.
 
+mod alone;
 mod start_only;
 mod suites;
 
@@ -52,7 +53,8 @@ impl Reader {
                 fs::write(directory.path().join(name), format!("{code}// {name}\n")).unwrap();
             }
             fs::copy(script("own-verdict.js"), directory.path().join("own.js")).unwrap();
-            let dockerfile = dockerfile + "COPY own.js /tests/\n";
+            fs::copy(script("two-lengths.js"), directory.path().join("pack.js")).unwrap();
+            let dockerfile = dockerfile + "COPY pack.js own.js /tests/\n";
             let with_script = dockerfile.replace(r#""k6"]"#, r#""/tests/run.sh"]"#)
                 + "COPY run.sh a.js b.js /tests/\n";
             for (image, dockerfile) in [(IMAGE, dockerfile), (IMAGE_WITH_SCRIPT, with_script)] {

@@ -3,9 +3,9 @@
 use std::fs;
 use std::path::PathBuf;
 
-use serde_json::Value;
-use tminus_tests::Run;
+use serde_json::{Value, json};
 use tminus_tests::run::summary;
+use tminus_tests::{Run, until};
 
 use crate::Version::{
     self, Today, V0_2, V0_3, V0_4, V0_5, V0_6, V0_7, V0_8, V0_9, V0_10, V0_11, V0_12, V0_13, V0_14,
@@ -99,6 +99,32 @@ fn released_agents_take_part_in_a_run_of_today() {
 fn agents_of_today_take_part_in_a_released_run() {
     for released in tested_releases() {
         assert_one_result(released, [released, Today]);
+    }
+}
+
+#[test]
+fn counters_pass_neither_for_measurements_nor_for_those_of_a_released_agent() {
+    let with_start_only = tested_releases()
+        .into_iter()
+        .filter(|released| *released >= V0_14);
+    for released in with_start_only {
+        for scheduler in [released, Today] {
+            let mut run =
+                Run { scheduler: scheduler.program("tminus-scheduler"), ..Run::default() };
+            let mut tminus =
+                run.start(&words("--runners 2 --lead 2s --start-only --wait --output json"));
+            let _agents = [("a", released), ("b", Today)].map(|(name, version)| {
+                run.agent = version.program("tminus-agent");
+                run.agent(name, &["DURATION=until-enough"])
+            });
+            until("counted responses", || run.report_of("b")?.counters?.responded_within);
+            run.target.end_load();
+
+            let result = summary(&tminus.ends_with(0));
+            assert_eq!(result["metrics"], json!({}), "{scheduler:?}: {result}");
+            assert_eq!(result["tminus"]["series"], Value::Null, "{scheduler:?}: {result}");
+            assert_eq!(result["tminus"]["totals"].is_object(), released >= V0_16, "{result}");
+        }
     }
 }
 

@@ -9,6 +9,7 @@ mod command_once;
 mod commands;
 mod compare;
 mod connects_like_kubectl;
+mod counted_rate;
 mod endings;
 #[path = "../both/entrypoint_shapes.rs"]
 mod entrypoint_shapes;

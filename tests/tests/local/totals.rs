@@ -3,9 +3,10 @@
 use std::fs;
 
 use serde_json::{Value, json};
-use tminus_tests::{Local, Mode, k6, k6_has, script, test_in_both_modes, write_program};
+use tminus_tests::{Local, Mode, Process, k6, k6_has, script, test_in_both_modes, write_program};
 
 test_in_both_modes!(the_counts_are_what_the_target_saw);
+test_in_both_modes!(failures_are_amber_unless_a_threshold_judges_them);
 
 fn run(local: &Local, options: &str, code: i32) -> String {
     local
@@ -63,6 +64,28 @@ fn the_counts_are_what_the_target_saw(mode: Mode) {
     }
 }
 
+fn failures_are_amber_unless_a_threshold_judges_them(mode: Mode) {
+    for (allowed, named, unnamed) in [
+        ("checks", "6 of 14 requests failed", "checks failed"),
+        ("http_req_failed{scenario:load}", "6 of 12 checks failed", "requests failed"),
+    ] {
+        let output =
+            run(&Local::default(), &mode.with(&format!("--runners 2 ALLOWED={allowed}")), 0);
+        let verdict = output.trim_end().lines().last().unwrap();
+        assert!(verdict.starts_with("! passed"), "{output}");
+        assert!(verdict.contains(named) && !verdict.contains(unnamed), "{output}");
+    }
+}
+
+#[test]
+fn an_empty_flag_turns_the_export_off() {
+    let local = Local::default();
+    let mut command = local.command(&[&script("totals.js")], "--runners 2 --start-only --");
+    let output = Process::start(command.arg("--summary-export=")).ends_with(0);
+    assert!(output.contains("runner-2: an empty --summary-export="), "{output}");
+    assert_eq!(totals(&local, "out"), Value::Null);
+}
+
 #[test]
 fn a_warm_up_and_each_test_of_a_suite_have_their_own() {
     let local = Local::default();
@@ -110,7 +133,10 @@ fn without_a_summary_an_old_export_is_not_read() {
     let export = read(&local, "own.json");
 
     let output = run(&local, &format!("{options} {summary_off}"), 0);
-    assert!(output.contains("no totals from runner-1, runner-2"), "{output}");
+    assert!(
+        output.contains("no totals from runner-1, runner-2: k6's summary is off"),
+        "{output}"
+    );
     assert_eq!(totals(&local, "out"), Value::Null);
     assert_eq!(read(&local, "own.json"), export);
 }
@@ -128,6 +154,16 @@ fn no_file_of_the_user_is_lost_for_the_totals() {
             "exec REAL \"$@\"",
             "data.metrics = {a: data.metrics.checks}; return {'own.json': '{}'};",
             false,
+        ),
+        (
+            "exec REAL \"$@\"",
+            "for (const key of ['root_group']) delete data[key]; return {'own.json': '{}'};",
+            false,
+        ),
+        (
+            "exec REAL \"$@\"",
+            "delete data.metrics.data_sent; return {'own.json': '{}'};",
+            true,
         ),
         (". ./settings; exec REAL \"$@\"", "", false),
         (
