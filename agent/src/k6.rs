@@ -2,7 +2,10 @@
 
 pub mod api;
 pub mod arguments;
+mod control;
 mod execution_status;
+#[cfg(test)]
+pub mod fake;
 pub mod flags;
 pub mod known_metrics;
 mod log;
@@ -32,6 +35,7 @@ use tokio::time::timeout;
 
 use crate::clock::ResumedAt;
 pub use api::Api;
+pub use control::{K6, K6News, POLL_INTERVAL_DURING_TEST};
 pub use execution_status::ExecutionStatus;
 use log::StdoutReader;
 use log::errors_in_log::ErrorsInLog;

@@ -20,6 +20,7 @@ use tracing::{debug, info, warn};
 
 use crate::agent_options::RunOptions;
 use crate::clock::{Bounds, Clock, ResumedAt};
+use crate::k6::K6News;
 use crate::pod;
 use crate::trigger::ConfirmedAt;
 
@@ -106,8 +107,16 @@ impl<'a> Reporter<'a> {
         self.report.borrow().offset
     }
 
+    pub fn add_news(&self, news: K6News) {
+        match news {
+            K6News::PastLoad => self.set_past_load(),
+            K6News::Silent(is_silent) => self.set_k6_silent(is_silent),
+            K6News::InTeardown(is_in_teardown) => self.set_in_teardown(is_in_teardown),
+        }
+    }
+
     /// The next regular report tells this, because all runners get here at once, and most are about to send their result.
-    pub fn set_past_load(&self) {
+    fn set_past_load(&self) {
         self.report.send_if_modified(|report| {
             report.end.is_past_load = true;
             report.is_k6_silent = false;
@@ -116,7 +125,7 @@ impl<'a> Reporter<'a> {
     }
 
     /// Reports whether k6 has stopped answering, if that is news.
-    pub fn set_k6_silent(&self, is_silent: bool) {
+    fn set_k6_silent(&self, is_silent: bool) {
         if self.report.borrow().is_k6_silent != is_silent {
             self.change(|report| report.is_k6_silent = is_silent);
         }

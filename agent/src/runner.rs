@@ -15,7 +15,7 @@ mod numbers;
 mod read_messages;
 mod stop;
 
-use std::cell::{Cell, OnceCell, RefCell};
+use std::cell::{Cell, RefCell};
 use std::convert::Infallible;
 use std::future::pending;
 use std::path::PathBuf;
@@ -27,14 +27,14 @@ use program::{K6Command, Signals};
 use protocol::{Phase, Published, Report, Setup, Store, StoreError};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::timeout;
 use tracing::info;
 
 use crate::agent_options::RunOptions;
 use crate::clock::Clock;
 use crate::end::{EndReason, end_without_k6};
 use crate::k6::api::FunctionError;
-use crate::k6::{Api, ExecutionStatus, Process, ProcessGroup};
+use crate::k6::{K6, Process};
 use crate::reporter::Reporter;
 use after_load::run_teardown::Teardown;
 use after_load::wait_for_verdict::wait_for_return;
@@ -47,10 +47,6 @@ use measuring::{Measuring, MeasuringPlan};
 use numbers::Numbers;
 use read_messages::{read_messages, wait_for_error};
 
-/// How often to ask k6 for its status before the test.
-const POLL_INTERVAL_BEFORE_TEST: Duration = Duration::from_millis(100);
-/// k6 is asked less often during the test, because it needs its CPU time to generate load.
-const POLL_INTERVAL_DURING_TEST: Duration = Duration::from_millis(250);
 /// How long to try to report why k6 cannot run.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long to wait for k6's exit after a request to it fails. The request may have failed because k6 was killed.
@@ -143,7 +139,7 @@ async fn run_k6(
     {
         info!("k6 runs setup() after the start time: {error}");
         // k6 has not run the test here, so it has no summary to write.
-        process.group.signal(Signal::SIGKILL);
+        runner.k6.signal(Signal::SIGKILL);
         process.wait_for_end().await;
         return ExitOrRestart::RestartWithLaterSetup;
     }
@@ -185,18 +181,11 @@ async fn start_paused_k6<'a>(
         test,
         clock,
         teardown: Teardown::new(api.clone()),
-        k6: K6 {
-            api,
-            group: process.group,
-            is_finishing: Cell::new(false),
-            was_seen_past_setup: Cell::new(false),
-        },
+        k6: K6::new(api, process.group),
         has_run_setup: Cell::new(false),
         is_in_setup: Cell::new(false),
         setup_data: RefCell::default(),
         setup_took: Cell::default(),
-        load_ended_at: OnceCell::new(),
-        has_k6_failed: Cell::new(false),
         measuring,
         counting: numbers.counting(),
         messages,
@@ -237,10 +226,6 @@ pub struct Runner<'a> {
     /// How long setup() took before the start time.
     setup_took: Cell<Duration>,
     teardown: Teardown,
-    /// Whether a lingering k6 ended its load by itself, and will exit with an error.
-    has_k6_failed: Cell<bool>,
-    /// When the agent saw that the load was over. Empty if k6 exited before that.
-    load_ended_at: OnceCell<Instant>,
     /// None if the test is not measured.
     measuring: Option<&'a Measuring<'a>>,
     /// None if it is.
@@ -252,17 +237,6 @@ pub struct Runner<'a> {
     reporter: Reporter<'a>,
     /// Used to share the return values of setup() and handleSummary() with other runners and the scheduler.
     store: &'a Store,
-}
-
-/// A runner's k6 process.
-struct K6 {
-    api: Api,
-    /// k6's process group, for sending signals to k6 and to everything that it started.
-    group: ProcessGroup,
-    /// Whether k6 was told to write its summary and exit. One more signal would stop it before the summary is complete.
-    is_finishing: Cell<bool>,
-    /// Whether it has reported its load or teardown(). A very short test can pass between two polls.
-    was_seen_past_setup: Cell<bool>,
 }
 
 impl Runner<'_> {
@@ -337,7 +311,7 @@ impl Runner<'_> {
         self.report_limits_of_teardown();
 
         self.wait_until_load_has_ended().await?;
-        if self.k6.group.lingers {
+        if self.k6.lingers() {
             self.complete_test().await;
         }
         // Normally k6 now exits, and the caller drops this future. The wait ends only if k6 hangs.
@@ -364,8 +338,7 @@ impl Runner<'_> {
 
     /// Does what a lingering k6 waits for after its load, and then lets it exit.
     async fn complete_test(&self) {
-        let status = self.k6.wait_for_status(ExecutionStatus::has_ended).await;
-        self.has_k6_failed.set(status.has_failed());
+        let status = self.k6.wait_for_own_end().await;
         if self.test.keeps_data_of_late_setup() {
             self.fetch_setup_data().await;
         }
@@ -374,18 +347,7 @@ impl Runner<'_> {
             self.wait_for_others().await;
             self.run_teardown().await;
         }
-        self.finish_k6();
-    }
-
-    /// Tells a lingering k6 to write its summary and exit. Call this after the test.
-    fn finish_k6(&self) {
-        if self.k6.group.lingers && !self.k6.is_finishing.get() {
-            self.k6.is_finishing.set(true);
-            // A command around k6, such as a shell script, would die of this signal. k6 is the one with the API.
-            self.k6
-                .group
-                .signal_listener_on(self.k6.api.address.port(), Signal::SIGTERM);
-        }
+        self.k6.finish();
     }
 
     /// Keeps reporting while the runner ends, because a silent runner counts as lost.
@@ -412,27 +374,5 @@ impl Runner<'_> {
         // With `--setup once`, the other runners need setup()'s data before the start time.
         let is_needed_earlier = self.test.setup == Setup::Once;
         error.needs_running_test && !is_needed_earlier
-    }
-}
-
-impl K6 {
-    /// Waits until k6 has a status that `is_wanted` accepts, and returns it.
-    async fn wait_for_status(
-        &self,
-        is_wanted: impl Fn(ExecutionStatus) -> bool,
-    ) -> ExecutionStatus {
-        loop {
-            let status = self.api.status().await;
-            if let Some(status) = status
-                && is_wanted(status)
-            {
-                return status;
-            }
-            let pause = match status {
-                Some(status) if status.has_started() => POLL_INTERVAL_DURING_TEST,
-                _ => POLL_INTERVAL_BEFORE_TEST,
-            };
-            sleep(pause).await;
-        }
     }
 }

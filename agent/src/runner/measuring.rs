@@ -70,7 +70,7 @@ impl<'a> Measuring<'a> {
         self.ask_k6_for_metric_types(runner).await;
         // If the agent could not read the script's thresholds, any that k6 has are unknown to it.
         if let Some(reason) = &self.test.script.unknown_because
-            && runner.k6.api.may_have_thresholds().await
+            && runner.k6.api().may_have_thresholds().await
         {
             runner
                 .reporter

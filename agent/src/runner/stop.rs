@@ -11,10 +11,10 @@ use tokio::time::{sleep, timeout};
 
 use protocol::{ExitMeaning, Setup};
 
+use super::Runner;
 use super::after_load::run_teardown::OTHERS_STOP_WITHIN;
-use super::{POLL_INTERVAL_DURING_TEST, Runner};
 use crate::end::EndReason;
-use crate::k6::{ExecutionStatus, K6Exit, Process};
+use crate::k6::{ExecutionStatus, K6Exit, POLL_INTERVAL_DURING_TEST, Process};
 
 impl Runner<'_> {
     /// Stops k6 gracefully. Kills it if that takes longer than `--grace`, or if the scheduler tells the runners to
@@ -43,33 +43,20 @@ impl Runner<'_> {
             let awaits_teardown = false;
             self.report_stopped_load(end, awaits_teardown);
         }
+        let following_teardown = self.k6.follow_teardown(|news| self.reporter.add_news(news));
         let why_killed = tokio::select! {
             k6_exit = self.stop_gracefully(end, process, signals, &signal_count) => return k6_exit,
             never = self.keep_reporting() => match never {},
-            never = self.follow_teardown_in_k6(), if !self.test.agent_runs_teardown() => match never {},
+            never = following_teardown, if !self.test.agent_runs_teardown() => match never {},
             () = self.wait_until(|messages| messages.kill) => "k6 was killed, because tminus was stopped twice",
             () = self.wait_out_grace(end, &signal_count) => "k6 was killed, because it did not stop within --grace",
         };
-        self.k6.group.signal(Signal::SIGKILL);
+        self.k6.signal(Signal::SIGKILL);
         let mut k6_exit = process.wait_for_end().await;
         k6_exit.errors = format!("{why_killed}\n{}", k6_exit.errors)
             .trim_end()
             .to_owned();
         k6_exit
-    }
-
-    /// Reports a teardown() that k6 runs by itself.
-    async fn follow_teardown_in_k6(&self) -> Infallible {
-        loop {
-            if let Some(status) = self.k6.api.status().await {
-                self.reporter
-                    .set_in_teardown(status == ExecutionStatus::Teardown);
-                if status.is_past_load() {
-                    self.note_end_of_load();
-                }
-            }
-            sleep(POLL_INTERVAL_DURING_TEST).await;
-        }
     }
 
     async fn wait_out_grace(&self, end: &EndReason, signal_count: &Cell<u32>) {
@@ -136,17 +123,17 @@ impl Runner<'_> {
 
         let ending = async {
             // Leave k6 alone if it was already told to finish, because another signal would cut its summary short.
-            let is_writing_summary = self.k6.is_finishing.get();
+            let is_writing_summary = self.k6.is_finishing();
             if !is_writing_summary {
                 match end {
                     // k6 gets the user's signal, and exits as it would without an agent.
-                    EndReason::Signal(signal) => self.k6.group.signal(*signal),
+                    EndReason::Signal(signal) => self.k6.signal(*signal),
                     // k6 would write a summary without data, which a script may upload over that of the real test.
                     EndReason::Late(_)
                     | EndReason::Skipped
                     | EndReason::Over
                     | EndReason::LeftOut => {
-                        self.k6.group.signal(Signal::SIGKILL);
+                        self.k6.signal(Signal::SIGKILL);
                     }
                     _ => self.end_load(process).await,
                 }
@@ -156,7 +143,6 @@ impl Runner<'_> {
         let passing_signals_on = async {
             loop {
                 self.k6
-                    .group
                     .signal(next_repeated_signal(signals, signal_count).await);
             }
         };
@@ -174,22 +160,21 @@ impl Runner<'_> {
     }
 
     async fn stop_load(&self) {
-        if self.has_started() && self.k6.api.stop().await {
-            self.k6.wait_for_status(ExecutionStatus::has_ended).await;
-            self.note_end_of_load();
+        if self.has_started() {
+            self.k6.stop_load(|news| self.reporter.add_news(news)).await;
         }
     }
 
     /// Makes k6 stop the test, write its summary, and exit.
     async fn end_load(&self, process: &mut Process) {
-        let has_answered = self.k6.api.stop().await;
+        let has_answered = self.k6.api().stop().await;
         if !has_answered {
             // k6's API is not up while k6 still reads the script, so use a signal instead.
-            self.k6.group.signal(Signal::SIGTERM);
+            self.k6.signal(Signal::SIGTERM);
             return;
         }
         tokio::select! {
-            _ = self.k6.wait_for_status(ExecutionStatus::has_ended) => self.finish_k6(),
+            _ = self.k6.wait_for_status(ExecutionStatus::has_ended) => self.k6.finish(),
             // Without the flag `--linger`, k6 exits by itself after the test.
             _ = process.wait_for_end() => {}
         }
@@ -198,7 +183,7 @@ impl Runner<'_> {
     /// Whether the agent still has to run teardown(), because k6 will not.
     fn owes_teardown(&self, end: &EndReason) -> bool {
         if self.has_started() {
-            return self.tears_down_after_load() && !self.k6.is_finishing.get();
+            return self.tears_down_after_load() && !self.k6.is_finishing();
         }
         // There was no test here, but setup() may have run.
         if !self.has_run_setup.get() {

@@ -82,7 +82,7 @@ impl Runner<'_> {
     ///
     /// `status`: k6's status after the load.
     async fn threshold_that_ended_load(&self, status: ExecutionStatus) -> Option<EndReason> {
-        if status != ExecutionStatus::Interrupted || !self.k6.api.has_failed_threshold().await {
+        if status != ExecutionStatus::Interrupted || !self.k6.api().has_failed_threshold().await {
             return None;
         }
         let aborting: Vec<_> = self
@@ -107,7 +107,7 @@ impl Runner<'_> {
     ///
     /// An abort that answers this k6's own failure does not count: k6 ends as it would without tminus.
     pub fn reason_to_abort(&self, messages: &Published) -> Option<String> {
-        let is_left_alone = self.has_k6_failed.get() && !messages.kill;
+        let is_left_alone = self.k6.has_failed() && !messages.kill;
         messages.abort.clone().filter(|_| !is_left_alone)
     }
 

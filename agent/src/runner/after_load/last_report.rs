@@ -60,7 +60,7 @@ impl Runner<'_> {
                 trigger,
                 k6_exit,
                 has_k6_died,
-                has_k6_failed: self.has_k6_failed.get(),
+                has_k6_failed: self.k6.has_failed(),
                 teardown: self.teardown.end(),
                 is_warm_up: self.options.settings.is_warm_up,
                 reads_log: self.test.reads_log(),
@@ -142,7 +142,7 @@ impl Runner<'_> {
         // k6 has the same codes for a failure after setup().
         let has_function_failed =
             matches!(*code, exit::SCRIPT_THREW | exit::SCRIPT_ABORTED | exit::K6_FAILED);
-        let was_past_setup = has_iterations.unwrap_or(self.k6.was_seen_past_setup.get());
+        let was_past_setup = has_iterations.unwrap_or(self.k6.was_seen_past_setup());
         self.test.k6_runs_setup()
             && (*code == exit::SETUP_TIMED_OUT || (has_function_failed && !was_past_setup))
     }

@@ -26,7 +26,7 @@ impl Runner<'_> {
         if let Some(counting) = self.counting
             && self.test.setup != Setup::K6
         {
-            counting.leave_out_setup(&self.k6.api).await;
+            counting.leave_out_setup(self.k6.api()).await;
         }
         pending().await
     }

@@ -67,7 +67,7 @@ impl Runner<'_> {
     async fn run_setup_in_k6(&self) -> Result<Vec<u8>, FunctionError> {
         let began = Instant::now();
         self.is_in_setup.set(true);
-        let data = self.k6.api.set_up().await?;
+        let data = self.k6.api().set_up().await?;
         self.is_in_setup.set(false);
         self.setup_took.set(began.elapsed());
         // Keep a copy, because the script's handleSummary() gets this data too.
@@ -135,7 +135,7 @@ impl Runner<'_> {
     async fn take_data(&self, shared: SharedSetup) -> Result<(), EndReason> {
         let key = self.key_of_setup_data(&shared.runner);
         let data = self.store.read_data(key, shared.parts).await?;
-        match self.k6.api.put_setup_data(data.clone()).await {
+        match self.k6.api().put_setup_data(data.clone()).await {
             Ok(()) => {
                 self.setup_data.replace(data);
                 Ok(())
@@ -165,7 +165,7 @@ impl Runner<'_> {
 
     /// Asks k6 for the data of a setup() that it ran itself. Call this while k6 lingers after the test.
     pub async fn fetch_setup_data(&self) {
-        if let Ok(data) = self.k6.api.get_setup_data().await {
+        if let Ok(data) = self.k6.api().get_setup_data().await {
             self.setup_data.replace(data);
         }
     }

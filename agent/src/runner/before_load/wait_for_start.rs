@@ -130,7 +130,7 @@ impl Runner<'_> {
         }
         let resume_at = plan.start_at + self.reporter.offset();
         let trigger = Trigger {
-            k6: self.k6.api.address,
+            k6: self.k6.api().address,
             clock: self.clock.measurement()?,
             max_error: self.clock.max_error,
             plan: Plan { start_at: resume_at, ..plan },

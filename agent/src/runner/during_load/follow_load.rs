@@ -4,12 +4,11 @@ use std::convert::Infallible;
 use std::future::pending;
 use std::time::Duration;
 
-use protocol::K6_IS_SILENT_AFTER;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{sleep, timeout};
 
 use crate::end::EndReason;
 use crate::k6::ExecutionStatus;
-use crate::runner::{POLL_INTERVAL_DURING_TEST, Runner};
+use crate::runner::Runner;
 
 /// How long k6 may take to resume. It usually takes a few milliseconds.
 const RESUME_TIMEOUT: Duration = Duration::from_secs(10);
@@ -20,7 +19,7 @@ impl Runner<'_> {
         let until_running = self.k6.wait_for_status(ExecutionStatus::has_started);
         let has_timed_out = timeout(RESUME_TIMEOUT, until_running).await.is_err();
         // A timeout alone is not a failure, because k6 may be too busy with the test to respond.
-        if has_timed_out && self.k6.api.status().await == Some(ExecutionStatus::PausedBeforeRun) {
+        if has_timed_out && self.k6.api().status().await == Some(ExecutionStatus::PausedBeforeRun) {
             return Err(EndReason::NotResumed("it is still paused".to_owned()));
         }
         Ok(())
@@ -31,50 +30,20 @@ impl Runner<'_> {
     pub async fn wait_until_load_has_ended(&self) -> Result<(), EndReason> {
         let limit = self.options.max_run.unwrap_or(Duration::MAX);
         tokio::select! {
-            () = self.follow_status() => {}
-            end = self.wait_for_measured_reason() => return Err(end),
+            () = self.k6.follow_load(|news| self.reporter.add_news(news)) => Ok(()),
+            end = self.wait_for_measured_reason() => Err(end),
             never = self.keep_counting() => match never {},
-            () = sleep(limit) => return Err(EndReason::RanTooLong(limit)),
-            () = sleep(self.options.settings.stop_after.unwrap_or(Duration::MAX)) => return Err(EndReason::TimeOver),
-            hung = self.wait_for_hung_load() => return Err(hung),
+            () = sleep(limit) => Err(EndReason::RanTooLong(limit)),
+            () = sleep(self.options.settings.stop_after.unwrap_or(Duration::MAX)) => Err(EndReason::TimeOver),
+            hung = self.wait_for_hung_load() => Err(hung),
             // A runner that started late (`--late join`) stops when the others do.
-            () = self.wait_for_end_of_joined_test() => return Err(EndReason::TimeOver),
-        }
-        self.note_end_of_load();
-        Ok(())
-    }
-
-    /// Call this when k6 shows that its load is over. Its exit may come much later, after teardown().
-    pub fn note_end_of_load(&self) {
-        self.load_ended_at.get_or_init(Instant::now);
-        self.reporter.set_past_load();
-    }
-
-    /// A lingering k6 shows in its status that the test is over. Any other closes its API, and then writes its summary.
-    async fn follow_status(&self) {
-        let mut answered_at = Instant::now();
-        loop {
-            match self.k6.api.status().await {
-                Some(status) if status.has_ended() => return,
-                Some(status) => {
-                    answered_at = Instant::now();
-                    self.k6.was_seen_past_setup.set(status.is_past_setup());
-                    if status.is_past_load() {
-                        self.note_end_of_load();
-                    }
-                }
-                None if self.k6.api.is_closed().await => return,
-                None => {}
-            }
-            self.reporter
-                .set_k6_silent(answered_at.elapsed() > K6_IS_SILENT_AFTER);
-            sleep(POLL_INTERVAL_DURING_TEST).await;
+            () = self.wait_for_end_of_joined_test() => Err(EndReason::TimeOver),
         }
     }
 
     async fn keep_counting(&self) -> Infallible {
         match self.counting {
-            Some(counting) => counting.keep_reading(&self.k6.api).await,
+            Some(counting) => counting.keep_reading(self.k6.api()).await,
             None => pending().await,
         }
     }

@@ -146,8 +146,7 @@ impl Measuring<'_> {
 
     fn test_time(&self, runner: &Runner<'_>, last_sample_at: Instant) -> TestTime {
         let resumed_at = runner.reporter.resumed_at.get().map(|at| at.steady_time);
-        let seen_over_at =
-            last_sample_at.min(*runner.load_ended_at.get().unwrap_or(&last_sample_at));
+        let seen_over_at = last_sample_at.min(runner.k6.load_ended_at().unwrap_or(last_sample_at));
         // The start is a UTC time and the end is an `Instant`, so compare how long ago each of them was.
         let time_since_start = runner.time_since_start().unwrap_or_default();
         let seen_over_after = time_since_start.saturating_sub(seen_over_at.elapsed());

@@ -10,9 +10,10 @@ use tokio::time::sleep;
 use tracing::warn;
 
 use super::Measuring;
+use crate::k6::POLL_INTERVAL_DURING_TEST;
 use crate::k6::known_metrics::{command_for_kinds, kinds_in_log};
 use crate::k6::script::script_thresholds::selections;
-use crate::runner::{POLL_INTERVAL_DURING_TEST, Runner};
+use crate::runner::Runner;
 
 const POLL_INTERVAL_FOR_LAST_SAMPLES: Duration = Duration::from_millis(5);
 
@@ -33,7 +34,7 @@ impl Measuring<'_> {
 
     pub(super) async fn ask_k6_for_metric_types(&self, runner: &Runner<'_>) {
         // k6 may fail to respond, for example if a sample's value is `Infinity`, which JSON cannot express.
-        if let Some(answer) = runner.k6.api.metrics().await {
+        if let Some(answer) = runner.k6.api().metrics().await {
             self.known_metrics.borrow_mut().learn(&answer);
         }
     }
