@@ -12,6 +12,7 @@ mod log;
 pub mod named_files;
 mod process_group;
 pub mod script;
+mod setup_function;
 pub mod summary_export;
 pub mod whole_test;
 
@@ -42,6 +43,7 @@ use log::errors_in_log::ErrorsInLog;
 use log::k6_terminal;
 use named_files::value_with_name;
 pub use process_group::ProcessGroup;
+pub use setup_function::SetupFunction;
 
 /// How long to read k6's output after k6 exits. A process that k6 started may keep the output open for longer.
 const OUTPUT_ENDS_WITHIN: Duration = Duration::from_secs(5);

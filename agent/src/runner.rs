@@ -15,7 +15,6 @@ mod numbers;
 mod read_messages;
 mod stop;
 
-use std::cell::{Cell, RefCell};
 use std::convert::Infallible;
 use std::future::pending;
 use std::path::PathBuf;
@@ -34,7 +33,7 @@ use crate::agent_options::RunOptions;
 use crate::clock::Clock;
 use crate::end::{EndReason, end_without_k6};
 use crate::k6::api::FunctionError;
-use crate::k6::{K6, Process};
+use crate::k6::{K6, Process, SetupFunction};
 use crate::reporter::Reporter;
 use after_load::run_teardown::Teardown;
 use after_load::wait_for_verdict::wait_for_return;
@@ -180,12 +179,9 @@ async fn start_paused_k6<'a>(
         options,
         test,
         clock,
+        setup: SetupFunction::new(api.clone()),
         teardown: Teardown::new(api.clone()),
         k6: K6::new(api, process.group),
-        has_run_setup: Cell::new(false),
-        is_in_setup: Cell::new(false),
-        setup_data: RefCell::default(),
-        setup_took: Cell::default(),
         measuring,
         counting: numbers.counting(),
         messages,
@@ -210,21 +206,14 @@ async fn report_end_without_k6(
     exit_code
 }
 
-/// A runner that has started k6.
+/// A runner that has started k6. It only puts the steps in order: each of its parts keeps and changes its own state.
 pub struct Runner<'a> {
     options: &'a RunOptions,
     test: &'a LoadTest,
     clock: Clock,
 
     k6: K6,
-    /// Whether the agent made k6 run setup() before the start time.
-    has_run_setup: Cell<bool>,
-    /// Whether that is under way.
-    is_in_setup: Cell<bool>,
-    /// What setup() returned, as JSON. Empty if k6 did not report it.
-    setup_data: RefCell<Vec<u8>>,
-    /// How long setup() took before the start time.
-    setup_took: Cell<Duration>,
+    setup: SetupFunction,
     teardown: Teardown,
     /// None if the test is not measured.
     measuring: Option<&'a Measuring<'a>>,
@@ -340,7 +329,7 @@ impl Runner<'_> {
     async fn complete_test(&self) {
         let status = self.k6.wait_for_own_end().await;
         if self.test.keeps_data_of_late_setup() {
-            self.fetch_setup_data().await;
+            self.setup.fetch_data().await;
         }
         self.report_ended_load(status).await;
         if self.tears_down_after_load() {

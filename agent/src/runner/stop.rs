@@ -186,7 +186,7 @@ impl Runner<'_> {
             return self.tears_down_after_load() && !self.k6.is_finishing();
         }
         // There was no test here, but setup() may have run.
-        if !self.has_run_setup.get() {
+        if !self.setup.has_run_here() {
             return false;
         }
         // If the other runners have setup()'s data, they can run the test without this one, and one of them then runs

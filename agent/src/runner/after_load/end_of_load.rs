@@ -8,7 +8,6 @@ use protocol::{ExitMeaning, Published, Report, exit};
 use crate::end::EndReason;
 use crate::k6::ExecutionStatus;
 use crate::runner::Runner;
-use crate::runner::stop::poll_until;
 
 impl Runner<'_> {
     /// Reports that k6 has ended the load by itself with this `status`.
@@ -67,7 +66,7 @@ impl Runner<'_> {
         {
             let status = self.k6.wait_for_status(ExecutionStatus::has_started).await;
             // A setup() that is under way still needs its teardown().
-            poll_until(|| !self.is_in_setup.get()).await;
+            self.setup.wait_while_running().await;
             if !self.has_started()
                 && let Some(end) = self.threshold_that_ended_load(status).await
             {

@@ -6,11 +6,10 @@ use std::time::Duration;
 
 use protocol::store::{DataKey, DataOf};
 use protocol::{Published, RunnerName, Setup, SharedSetup, StoreError};
-use tokio::time::{Instant, timeout};
+use tokio::time::timeout;
 use tracing::{info, warn};
 
 use crate::end::EndReason;
-use crate::k6::api::FunctionError;
 use crate::runner::Runner;
 
 /// How long to try to remove setup()'s data.
@@ -55,24 +54,11 @@ impl Runner<'_> {
                     .await?;
                 self.end_if_too_late()?;
                 self.reporter.set_reason("running setup()");
-                self.run_setup_in_k6().await?;
-                self.has_run_setup.set(true);
+                self.setup.run().await?;
                 Ok(())
             }
             Setup::Once => self.share_setup().await,
         }
-    }
-
-    /// Makes k6 run setup(), and returns its data.
-    async fn run_setup_in_k6(&self) -> Result<Vec<u8>, FunctionError> {
-        let began = Instant::now();
-        self.is_in_setup.set(true);
-        let data = self.k6.api().set_up().await?;
-        self.is_in_setup.set(false);
-        self.setup_took.set(began.elapsed());
-        // Keep a copy, because the script's handleSummary() gets this data too.
-        self.setup_data.replace(data.clone());
-        Ok(data)
     }
 
     /// Takes part in `--setup once`, until k6 has setup()'s data.
@@ -108,7 +94,7 @@ impl Runner<'_> {
         }
         // Only the last one counts, because the scheduler chooses another runner if the previous one is lost.
         let is_chosen = messages.chosen_for_setup.last() == Some(this_runner);
-        if is_chosen && !self.has_run_setup.get() {
+        if is_chosen && !self.setup.has_run_here() {
             return Some(SetupTask::Run);
         }
         None
@@ -118,13 +104,13 @@ impl Runner<'_> {
         info!("setup() runs here for all runners");
         self.reporter.set_reason("running setup() for all runners");
         // If the user has disabled setup(), all runners get empty data.
-        let mut data = Vec::new();
         if self.test.script.wants_setup() {
-            data = self.run_setup_in_k6().await?;
+            self.setup.run().await?;
+        } else {
+            self.setup.skip();
         }
-        self.has_run_setup.set(true);
         let key = self.key_of_setup_data(&self.options.runner);
-        let parts = self.store.write_data(key, &data).await?;
+        let parts = self.store.write_data(key, &self.setup.data()).await?;
         // The scheduler learns from this that the data is stored, and tells the other runners.
         self.reporter
             .change(|report| report.setup_parts = Some(parts));
@@ -135,13 +121,8 @@ impl Runner<'_> {
     async fn take_data(&self, shared: SharedSetup) -> Result<(), EndReason> {
         let key = self.key_of_setup_data(&shared.runner);
         let data = self.store.read_data(key, shared.parts).await?;
-        match self.k6.api().put_setup_data(data.clone()).await {
-            Ok(()) => {
-                self.setup_data.replace(data);
-                Ok(())
-            }
-            Err(reason) => Err(EndReason::NoSetupData(shared.runner, reason)),
-        }
+        let adopted = self.setup.adopt_data(data).await;
+        adopted.map_err(|reason| EndReason::NoSetupData(shared.runner, reason))
     }
 
     /// Removes the data that setup() returned for all runners. It is no longer needed, and may contain secrets, such as
@@ -160,13 +141,6 @@ impl Runner<'_> {
             Ok(Ok(())) => {}
             Ok(Err(error)) => warn!("the setup() data remains until the Job is deleted: {error}"),
             Err(_too_late) => warn!("the setup() data remains until the Job is deleted"),
-        }
-    }
-
-    /// Asks k6 for the data of a setup() that it ran itself. Call this while k6 lingers after the test.
-    pub async fn fetch_setup_data(&self) {
-        if let Ok(data) = self.k6.api().get_setup_data().await {
-            self.setup_data.replace(data);
         }
     }
 

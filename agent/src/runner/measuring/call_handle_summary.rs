@@ -225,7 +225,7 @@ impl Measuring<'_> {
         writes_files: bool,
     ) -> Result<ScriptSummary> {
         // What setup() returned, as JSON.
-        let setup_data = String::from_utf8(runner.setup_data.borrow().clone())?;
+        let setup_data = String::from_utf8(runner.setup.data().to_vec())?;
         let input = WholeTest {
             summary_of,
             metrics_of_all: metrics_json,

@@ -108,7 +108,8 @@ impl Measuring<'_> {
         result.made_with = Some(self.made_with());
         result.cpu_use = runner.time_since_start().and_then(cpu_use_of_k6);
         // Despite its name, this field includes the time of teardown().
-        result.setup_seconds = (runner.setup_took.get() + runner.teardown.took()).as_secs_f64();
+        result.setup_seconds =
+            (runner.setup.took().unwrap_or_default() + runner.teardown.took()).as_secs_f64();
         if !self.test.agent_runs_teardown() {
             let end_of_teardown = self.samples.metrics().scenarios.end_of_teardown(time);
             result.setup_seconds += (end_of_teardown - result.load_seconds()).max(0.0);
@@ -134,7 +135,7 @@ impl Measuring<'_> {
         };
         result.live.get_or_insert_default().timeline.skipped = skipped;
         // setup() ran before the cut, and teardown() after it.
-        result.setup_seconds -= runner.setup_took.get().as_secs_f64();
+        result.setup_seconds -= runner.setup.took().unwrap_or_default().as_secs_f64();
         let judged_exceptions = k6_exit
             .exceptions_by_time
             .range(judged.cut.truncated_to(TENTH_OF_SECOND)..);
