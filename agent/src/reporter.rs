@@ -133,13 +133,15 @@ impl<'a> Reporter<'a> {
 
     /// Reports whether teardown() is under way, if that is news.
     pub fn set_in_teardown(&self, is_in_teardown: bool) {
-        if self.is_in_teardown() != is_in_teardown {
+        if self.report.borrow().end.is_in_teardown != is_in_teardown {
             self.change(|report| report.end.is_in_teardown = is_in_teardown);
         }
     }
 
-    pub fn is_in_teardown(&self) -> bool {
-        self.report.borrow().end.is_in_teardown
+    /// Waits until a change makes `condition` true for the report.
+    pub async fn wait_until(&self, condition: impl Fn(&Report) -> bool) {
+        // The channel cannot close, because `self` has its sender.
+        let _ = self.report.subscribe().wait_for(condition).await;
     }
 
     /// Whether the scheduler expects this runner to call handleSummary() for the whole test.
@@ -212,8 +214,7 @@ impl<'a> Reporter<'a> {
             if has_start_time {
                 let delay = self.random_delay(&published.borrow());
                 // teardown() and the abort of the others wait for the end of the load, so do not delay that.
-                let mut changes = self.report.subscribe();
-                let _ = timeout(delay, changes.wait_for(Report::has_ended_load)).await;
+                let _ = timeout(delay, self.wait_until(Report::has_ended_load)).await;
             }
         }
     }

@@ -1,12 +1,11 @@
 //! Stops k6 if it still runs when its runner must end, for example after a signal. k6 then runs teardown(), and
 //! has the time set by `--grace` to write its summary. After a signal, `--grace` is all that it has for both.
 
-use std::cell::Cell;
-use std::convert::Infallible;
 use std::future::pending;
 
 use nix::sys::signal::Signal;
 use program::Signals;
+use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
 use protocol::{ExitMeaning, Setup};
@@ -14,7 +13,7 @@ use protocol::{ExitMeaning, Setup};
 use super::Runner;
 use super::after_load::run_teardown::OTHERS_STOP_WITHIN;
 use crate::end::EndReason;
-use crate::k6::{ExecutionStatus, K6Exit, POLL_INTERVAL_DURING_TEST, Process};
+use crate::k6::{ExecutionStatus, K6Exit, Process};
 
 impl Runner<'_> {
     /// Stops k6 gracefully. Kills it if that takes longer than `--grace`, or if the scheduler tells the runners to
@@ -27,14 +26,14 @@ impl Runner<'_> {
         process: &mut Process,
         signals: &mut Signals,
     ) -> K6Exit {
-        let signal_count = Cell::new(u32::from(matches!(end, EndReason::Signal(_))));
+        let signal_count = watch::Sender::new(u32::from(matches!(end, EndReason::Signal(_))));
         if self.owes_teardown(end) {
             tokio::select! {
                 () = self.stop_load_and_wait_for_others(end) => {}
                 // Keep reporting that this runner waits. This returns only after an error.
                 _ = self.reporter.keep_publishing(self.messages.clone()) => {}
                 () = self.wait_until(|messages| messages.kill) => {}
-                _ = signals.next() => signal_count.update(|count| count + 1),
+                _ = signals.next() => signal_count.send_modify(|count| *count += 1),
                 k6_exit = process.wait_for_end() => return k6_exit,
             }
         }
@@ -59,22 +58,23 @@ impl Runner<'_> {
         k6_exit
     }
 
-    async fn wait_out_grace(&self, end: &EndReason, signal_count: &Cell<u32>) {
+    async fn wait_out_grace(&self, end: &EndReason, signal_count: &watch::Sender<u32>) {
         let grace = self.options.grace;
         // Kubernetes kills the pod soon after its signal, and the result has to be reported before that.
         let after_signal = async {
-            poll_until(|| signal_count.get() > 0).await;
+            let _ = signal_count.subscribe().wait_for(|count| *count > 0).await;
             sleep(grace).await;
         };
         let after_teardown = async {
             tokio::select! {
                 () = self.wait_out(grace) => return,
                 // A hung k6 has had the time for teardown() already.
-                () = poll_until(|| self.reporter.is_in_teardown()), if !end.is_hang() => {}
+                () = self.reporter.wait_until(|report| report.end.is_in_teardown), if !end.is_hang() => {}
             }
-            let _ =
-                timeout(self.longest_teardown(), poll_until(|| !self.reporter.is_in_teardown()))
-                    .await;
+            let torn_down = self
+                .reporter
+                .wait_until(|report| !report.end.is_in_teardown);
+            let _ = timeout(self.longest_teardown(), torn_down).await;
             self.wait_out(grace).await;
         };
         tokio::select! {
@@ -107,7 +107,7 @@ impl Runner<'_> {
         end: &EndReason,
         process: &mut Process,
         signals: &mut Signals,
-        signal_count: &Cell<u32>,
+        signal_count: &watch::Sender<u32>,
     ) -> K6Exit {
         if self.owes_teardown(end) {
             let tearing_down = async {
@@ -150,8 +150,8 @@ impl Runner<'_> {
             k6_exit = ending => k6_exit,
             never = passing_signals_on => never,
         };
-        let was_cut_short =
-            signal_count.get() > 1 || ExitMeaning::from_code(k6_exit.code) == ExitMeaning::Killed;
+        let was_cut_short = *signal_count.borrow() > 1
+            || ExitMeaning::from_code(k6_exit.code) == ExitMeaning::Killed;
         if !self.test.agent_runs_teardown() && !was_cut_short {
             // k6 may have exited too soon after its teardown() for its status to show that.
             self.reporter.set_in_teardown(false);
@@ -200,18 +200,12 @@ impl Runner<'_> {
 }
 
 /// As in k6, only a second signal means that the user waits neither for teardown() nor for the summary.
-async fn next_repeated_signal(signals: &mut Signals, count: &Cell<u32>) -> Signal {
+async fn next_repeated_signal(signals: &mut Signals, count: &watch::Sender<u32>) -> Signal {
     loop {
         let signal = signals.next().await;
-        count.update(|count| count + 1);
-        if count.get() > 1 {
+        count.send_modify(|count| *count += 1);
+        if *count.borrow() > 1 {
             return signal;
         }
-    }
-}
-
-pub async fn poll_until(condition: impl Fn() -> bool) {
-    while !condition() {
-        sleep(POLL_INTERVAL_DURING_TEST).await;
     }
 }
