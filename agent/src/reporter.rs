@@ -6,6 +6,7 @@
 use std::cell::Cell;
 use std::time::Duration;
 
+use program::steady_clock::steady_now;
 use program::warn_once;
 use protocol::store::jitter::with_jitter;
 use protocol::store::retry::Patience;
@@ -105,6 +106,12 @@ impl<'a> Reporter<'a> {
     /// How long after the start time this runner is due to resume k6.
     pub fn offset(&self) -> Duration {
         self.report.borrow().offset
+    }
+
+    /// How long ago this runner resumed k6. None if it has not.
+    pub fn time_since_start(&self) -> Option<Duration> {
+        let resumed_at = self.resumed_at.get()?.steady_time;
+        (steady_now() - resumed_at).to_std().ok()
     }
 
     pub fn add_news(&self, news: K6News) {

@@ -21,7 +21,6 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use nix::sys::signal::Signal;
-use program::steady_clock::steady_now;
 use program::{K6Command, Signals};
 use protocol::{Phase, Published, Report, Setup, Store, StoreError};
 use tokio::sync::watch;
@@ -279,13 +278,14 @@ impl Runner<'_> {
             self.wait_for_summary_files(ended, signals).await;
             return wait_for_return(ended, self.messages.clone()).await;
         };
-        if has_setup_failed {
+        let do_others_start = self.messages.borrow().plan.is_some();
+        if has_setup_failed && !do_others_start {
             tokio::select! {
-                () = measuring.summarize_failed_setup(self) => {}
+                () = measuring.summarize_failed_setup() => {}
                 _signal = signals.next() => {}
             }
         }
-        measuring.summarize_and_return(self, ended, signals).await
+        self.summarize_and_return(measuring, ended, signals).await
     }
 
     /// Gets k6 ready, resumes it at the start time, and tells it to exit after the test. Returns only if something goes
@@ -344,12 +344,6 @@ impl Runner<'_> {
         // This returns only after an error, which the last report will meet too.
         self.reporter.keep_publishing(self.messages.clone()).await;
         pending().await
-    }
-
-    /// How long ago this runner resumed k6. None if it has not.
-    fn time_since_start(&self) -> Option<Duration> {
-        let resumed_at = self.reporter.resumed_at.get()?.steady_time;
-        (steady_now() - resumed_at).to_std().ok()
     }
 
     /// Whether this runner has resumed k6.

@@ -1,6 +1,7 @@
 //! The test that k6 should run, as the agent reads it from the user's command and script.
 
 mod choose_export;
+mod function_timeouts;
 mod own_files;
 mod own_load;
 mod setup_and_teardown;
@@ -25,6 +26,7 @@ use crate::k6::script::script_thresholds::{
     ScriptThreshold, keep_only_aborting_thresholds, thresholds,
 };
 use crate::k6::summary_export::SummaryExport;
+pub use function_timeouts::TOLERANCE;
 use setup_and_teardown::when_setup_runs;
 pub use start_k6::K6Changes;
 use users_variables::with_users_variables;

@@ -25,13 +25,15 @@ use chrono::{DateTime, Utc};
 use measure::metrics::{FirstLoad, JudgedPart, Metrics};
 use measure::{Nanoseconds, Samples, SteadyTime};
 
-use super::Runner;
 use super::load_test::LoadTest;
 use crate::agent_options::RunOptions;
 use crate::clock::Bounds;
 use crate::end::EndReason;
+use crate::k6::Api;
 use crate::k6::known_metrics::KnownMetrics;
 use crate::k6::script::script_thresholds::selections;
+use crate::reporter::Reporter;
+pub use measured_end::{EndedLoad, MeasuredEnd};
 pub use measuring_plan::MeasuringPlan;
 
 /// The measuring of one k6 process.
@@ -63,18 +65,16 @@ impl<'a> Measuring<'a> {
         })
     }
 
-    pub async fn learn_from_paused_k6(&self, runner: &Runner<'_>) {
+    pub async fn learn_from_paused_k6(&self, api: &Api, reporter: &Reporter<'_>) {
         // k6 has opened the pipe for its samples by now, so the agent no longer needs to hold it open.
         self.samples.leave_pipe_to_k6();
         // A paused k6 can already report the types of the metrics whose thresholds it evaluates.
-        self.ask_k6_for_metric_types(runner).await;
+        self.ask_k6_for_metric_types(api).await;
         // If the agent could not read the script's thresholds, any that k6 has are unknown to it.
         if let Some(reason) = &self.test.script.unknown_because
-            && runner.k6.api().may_have_thresholds().await
+            && api.may_have_thresholds().await
         {
-            runner
-                .reporter
-                .change(|report| report.thresholds_unknown = Some(reason.clone()));
+            reporter.change(|report| report.thresholds_unknown = Some(reason.clone()));
         }
     }
 
@@ -97,11 +97,11 @@ impl<'a> Measuring<'a> {
     }
 
     /// Waits until the samples show that the load must end early. Call this when the test begins.
-    pub async fn wait_for_reason_to_stop(&self, runner: &Runner<'_>) -> EndReason {
+    pub async fn wait_for_reason_to_stop(&self, api: &Api, reporter: &Reporter<'_>) -> EndReason {
         tokio::select! {
             () = self.wait_for_overload() => EndReason::Overloaded,
-            threshold = self.wait_for_failed_threshold(runner) => EndReason::Threshold(threshold),
-            never = self.keep_learning_metric_types(runner) => match never {},
+            threshold = self.wait_for_failed_threshold(reporter) => EndReason::Threshold(threshold),
+            never = self.keep_learning_metric_types(api) => match never {},
         }
     }
 }

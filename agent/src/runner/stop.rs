@@ -74,7 +74,7 @@ impl Runner<'_> {
             let torn_down = self
                 .reporter
                 .wait_until(|report| !report.end.is_in_teardown);
-            let _ = timeout(self.longest_teardown(), torn_down).await;
+            let _ = timeout(self.test.longest_teardown(), torn_down).await;
             self.wait_out(grace).await;
         };
         tokio::select! {

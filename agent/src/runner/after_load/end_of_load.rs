@@ -98,7 +98,7 @@ impl Runner<'_> {
         let best_guess = aborting.join(" or ");
         let measured = self
             .measuring
-            .and_then(|measuring| measuring.failed_aborting_thresholds(self));
+            .and_then(|measuring| measuring.failed_aborting_thresholds(&self.reporter));
         Some(EndReason::Threshold(measured.unwrap_or(best_guess)))
     }
 

@@ -12,26 +12,13 @@ use crate::end::EndReason;
 use crate::end::decision::{End, EndFacts, decide_end};
 use crate::k6::K6Exit;
 use crate::runner::Runner;
+use crate::runner::measuring::{EndedLoad, MeasuredEnd, Measuring};
 
 /// How long to try to publish the last report after the test. The API server may be unreachable at that moment.
 const TIMEOUT_AFTER_TEST: Duration = Duration::from_secs(120);
 /// How long to try to publish the last report of a runner that was stopped. If Kubernetes stopped the pod, it kills it
 /// after 30 s, of which k6 may have used 20 s (`--grace`).
 const TIMEOUT_AFTER_STOP: Duration = Duration::from_secs(5);
-
-/// The default is for a runner that has measured no test.
-#[derive(Default)]
-pub struct MeasuredEnd {
-    pub result: Option<RunnerResult>,
-    /// The thresholds with abortOnFail that fail for this runner's samples, such as `checks rate>0.9`.
-    pub failed_aborting_thresholds: Vec<String>,
-    /// Whether the agent evaluates the thresholds instead of k6, and one failed or cannot be evaluated.
-    pub agent_finds_failed_threshold: bool,
-    /// Whether k6 began an iteration. None unless it was resumed, and measured.
-    pub has_iterations: Option<bool>,
-    /// Whether this runner should call handleSummary() for the whole test.
-    pub is_chosen_for_summary: bool,
-}
 
 impl Runner<'_> {
     /// Reports to the scheduler how this runner ended, with its result.
@@ -51,7 +38,7 @@ impl Runner<'_> {
         }
         let counted = self.test.read_totals();
         let measured = match self.measuring {
-            Some(measuring) => measuring.finish(self, &k6_exit, signals).await,
+            Some(measuring) => self.finish_measuring(measuring, &k6_exit, signals).await,
             None => MeasuredEnd::default(),
         };
         let is_aborted_by_k6 = k6_exit.code == exit::THRESHOLDS && k6_exit.ended_by_threshold;
@@ -73,7 +60,7 @@ impl Runner<'_> {
         let signal = match (&end, self.measuring) {
             // The pod is about to be killed, so the result comes first.
             (EndReason::Signal(signal), _) => Some(*signal),
-            (_, Some(measuring)) => measuring.summarize_before_report(self, &end, signals).await,
+            (_, Some(measuring)) => self.summarize_before_report(measuring, &end, signals).await,
             (_, None) => None,
         };
         let ended = EndedK6 {
@@ -132,6 +119,35 @@ impl Runner<'_> {
         };
         let has_sent_result = self.reporter.publish_end(add_end, timeout).await;
         EndedK6 { has_sent_result, ..ended }
+    }
+
+    async fn finish_measuring(
+        &self,
+        measuring: &Measuring<'_>,
+        k6_exit: &K6Exit,
+        signals: &mut Signals,
+    ) -> MeasuredEnd {
+        let Some(resumed_at) = self.reporter.resumed_at.get() else {
+            measuring.finish_without_load();
+            return MeasuredEnd::default();
+        };
+        // The result needs each metric's type, such as Counter or Trend, and k6 may not have reported all of them.
+        tokio::select! {
+            () = measuring.read_metric_types_from_script() => {}
+            // Keep reporting meanwhile: the script may take long to load, and a silent runner counts as lost.
+            _error = self.reporter.keep_publishing(self.messages.clone()) => {}
+            _signal = signals.next() => {}
+        }
+        let load = EndedLoad {
+            k6_exit,
+            resumed_at: resumed_at.steady_time,
+            ended_at: self.k6.load_ended_at(),
+            share_of_time: self.share_of_time(),
+            setup_took: self.setup.took().unwrap_or_default(),
+            teardown_took: self.teardown.took(),
+            thresholds_unknown: self.reporter.thresholds_unknown(),
+        };
+        measuring.finish(&load, self.messages.borrow().plan.as_ref())
     }
 
     /// `has_iterations`: None without measurements.

@@ -124,7 +124,8 @@ impl Runner<'_> {
         if self.test.wants_teardown() {
             self.reporter.set_in_teardown(self.test.script.has_teardown);
             // The request keeps the outcome. If it times out, k6 hangs, and will not exit either.
-            let outcome = timeout(self.longest_teardown(), self.teardown.request.clone()).await;
+            let outcome =
+                timeout(self.test.longest_teardown(), self.teardown.request.clone()).await;
             let has_reached_end = match outcome {
                 Ok(Ok(_took)) => true,
                 Ok(Err(error)) => error.exit_code != exit::TEARDOWN_TIMED_OUT,

@@ -19,7 +19,7 @@ impl Runner<'_> {
             return;
         }
         info!("waiting for the other runners, because the first one writes the summary files");
-        let after_load = self.longest_teardown() + self.longest_summary();
+        let after_load = self.test.longest_teardown() + self.test.longest_summary();
         tokio::select! {
             () = self.wait_until(|messages| messages.is_over) => {}
             _signal = signals.next() => {}

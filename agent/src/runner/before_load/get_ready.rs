@@ -52,7 +52,9 @@ impl Runner<'_> {
             return Err(EndReason::NotReady(limit));
         }
         if let Some(measuring) = self.measuring {
-            measuring.learn_from_paused_k6(self).await;
+            measuring
+                .learn_from_paused_k6(self.k6.api(), &self.reporter)
+                .await;
         }
         Ok(())
     }

@@ -47,7 +47,7 @@ impl Runner<'_> {
                 // Each runner runs its own setup(). Tell the scheduler that this one is ready for it.
                 self.reporter.change(|report| {
                     report.awaits_setup = true;
-                    report.setup_timeout = Some(self.longest_setup());
+                    report.setup_timeout = Some(self.test.longest_setup());
                 });
                 // The wait ends as soon as the closure returns `Some`.
                 self.wait_for_scheduler(|messages| may_set_up(messages).then_some(()))
@@ -67,7 +67,7 @@ impl Runner<'_> {
         // part in `--setup once`, but has stored nothing yet.
         self.reporter.change(|report| {
             report.setup_parts = Some(0);
-            report.setup_timeout = Some(self.longest_setup());
+            report.setup_timeout = Some(self.test.longest_setup());
         });
         loop {
             self.reporter.set_reason("waiting for the setup() data");

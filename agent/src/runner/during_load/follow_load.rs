@@ -50,7 +50,11 @@ impl Runner<'_> {
 
     async fn wait_for_measured_reason(&self) -> EndReason {
         match self.measuring {
-            Some(measuring) => measuring.wait_for_reason_to_stop(self).await,
+            Some(measuring) => {
+                measuring
+                    .wait_for_reason_to_stop(self.k6.api(), &self.reporter)
+                    .await
+            }
             None => pending().await,
         }
     }

@@ -9,16 +9,10 @@ use tokio::time::sleep;
 
 use crate::end::EndReason;
 use crate::runner::Runner;
+use crate::runner::load_test::TOLERANCE;
 
-/// How much longer than its own timeouts k6 may take, for example on a machine without a free CPU.
-const TOLERANCE: Duration = Duration::from_secs(30);
 /// How long the other runners are assumed to go on if the test has no known end.
 const TIME_LEFT_IF_UNKNOWN: Duration = Duration::from_secs(600);
-
-// k6's defaults for the script's options `setupTimeout`, `teardownTimeout` and `handleSummaryTimeout`.
-const DEFAULT_SETUP_TIMEOUT: Duration = Duration::from_secs(60);
-const DEFAULT_TEARDOWN_TIMEOUT: Duration = Duration::from_secs(60);
-const DEFAULT_SUMMARY_TIMEOUT: Duration = Duration::from_secs(120);
 
 impl Runner<'_> {
     /// A timer that expires when the test and teardown() are overdue, which means that k6 is hung. Start it when the
@@ -29,10 +23,10 @@ impl Runner<'_> {
             return pending().await;
         };
         // `longest_teardown` includes `TOLERANCE`.
-        let mut limit = longest_load + self.longest_teardown();
+        let mut limit = longest_load + self.test.longest_teardown();
         // With `--setup k6`, setup() runs only now. Otherwise it ran before the start time.
         if self.test.setup == Setup::K6 {
-            limit += self.longest_setup();
+            limit += self.test.longest_setup();
         }
         self.wait_out(limit).await;
         EndReason::Hung(limit)
@@ -44,7 +38,7 @@ impl Runner<'_> {
             // No timeout: no other runner is waiting, and a k6 with a web dashboard runs until the user closes it.
             return pending().await;
         }
-        let limit = self.longest_summary() + TOLERANCE;
+        let limit = self.test.longest_summary() + TOLERANCE;
         self.wait_out(limit).await;
         EndReason::HungAfterTest(limit)
     }
@@ -55,21 +49,6 @@ impl Runner<'_> {
             Some(measuring) => measuring.sleep_except_while_catching_up(limit).await,
             None => sleep(limit).await,
         }
-    }
-
-    /// The longest time that handleSummary() can take.
-    pub fn longest_summary(&self) -> Duration {
-        // k6 before 2.2 does not have this option, and always uses the default.
-        self.timeout_of("handleSummaryTimeout", DEFAULT_SUMMARY_TIMEOUT)
-    }
-
-    pub fn longest_setup(&self) -> Duration {
-        self.timeout_of("setupTimeout", DEFAULT_SETUP_TIMEOUT)
-    }
-
-    /// The longest time that teardown() can take, unless k6 hangs.
-    pub fn longest_teardown(&self) -> Duration {
-        self.timeout_of("teardownTimeout", DEFAULT_TEARDOWN_TIMEOUT) + TOLERANCE
     }
 
     /// The longest time that this runner's test can take. None if that is unknown, or if the test never ends by itself.
@@ -90,13 +69,6 @@ impl Runner<'_> {
         let Some(longest) = of_all.max(self.max_duration()) else {
             return TIME_LEFT_IF_UNKNOWN;
         };
-        longest.saturating_sub(self.time_since_start().unwrap_or_default())
-    }
-
-    fn timeout_of(&self, option: &str, default: Duration) -> Duration {
-        let Some(value_in_script) = self.test.script.options[option].as_str() else {
-            return default;
-        };
-        humantime::parse_duration(value_in_script).unwrap_or(default)
+        longest.saturating_sub(self.reporter.time_since_start().unwrap_or_default())
     }
 }

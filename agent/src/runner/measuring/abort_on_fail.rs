@@ -9,7 +9,7 @@ use tokio::time::interval;
 use super::Measuring;
 use super::results::failed_thresholds;
 use crate::k6::script::script_thresholds::ScriptThreshold;
-use crate::runner::Runner;
+use crate::reporter::Reporter;
 
 /// The same interval at which k6 checks its own thresholds.
 const CHECK_EVERY: Duration = Duration::from_secs(2);
@@ -17,7 +17,7 @@ const CHECK_EVERY: Duration = Duration::from_secs(2);
 impl Measuring<'_> {
     /// Waits until a threshold with abortOnFail fails, and returns it, such as `checks rate>0.9`. Never returns if none
     /// does. Call this when the test begins.
-    pub(super) async fn wait_for_failed_threshold(&self, runner: &Runner<'_>) -> String {
+    pub(super) async fn wait_for_failed_threshold(&self, reporter: &Reporter<'_>) -> String {
         if !self.plan.agent_evaluates_thresholds {
             // k6 evaluates them, and exits by itself.
             return pending().await;
@@ -27,17 +27,17 @@ impl Measuring<'_> {
         checks.tick().await;
         loop {
             checks.tick().await;
-            if let Some(threshold) = self.failed_aborting_thresholds(runner) {
+            if let Some(threshold) = self.failed_aborting_thresholds(reporter) {
                 return threshold;
             }
         }
     }
 
     /// The thresholds with abortOnFail that have failed so far, separated by commas. None if there are none.
-    pub fn failed_aborting_thresholds(&self, runner: &Runner<'_>) -> Option<String> {
+    pub fn failed_aborting_thresholds(&self, reporter: &Reporter<'_>) -> Option<String> {
         // The samples so far cover only this much of the test.
         let lag = self.samples.times().lag();
-        let elapsed = runner.time_since_start()?.saturating_sub(lag);
+        let elapsed = reporter.time_since_start()?.saturating_sub(lag);
         let thresholds = self.test.thresholds.iter();
         let aborting = thresholds.filter(|threshold| can_abort(threshold, elapsed));
         let measured_so_far = self.samples.metrics();

@@ -2,42 +2,77 @@
 
 use std::time::Duration;
 
+use chrono::{DateTime, Utc};
 use measure::health::{Cgroup, cpu_use_of_k6};
 use measure::metrics::TestTime;
 use measure::{SteadyTime, TENTH_OF_SECOND};
-use program::Signals;
+use program::steady_clock::steady_now;
 use protocol::measurements::{MadeWith, PlannedLoad};
-use protocol::{RunnerResult, Timeline};
+use protocol::{Plan, RunnerResult, Timeline};
 use tokio::time::Instant;
 
 use super::Measuring;
 use super::abort_on_fail::remove_thresholds_that_cannot_abort;
 use super::results::{failed_thresholds, runner_result};
 use crate::k6::K6Exit;
-use crate::runner::Runner;
-use crate::runner::after_load::last_report::MeasuredEnd;
+
+/// What the result needs to know about the load, besides its samples.
+pub struct EndedLoad<'a> {
+    pub k6_exit: &'a K6Exit,
+    /// In the steady time.
+    pub resumed_at: DateTime<Utc>,
+    /// When the agent saw that it was over. None if k6 exited before that.
+    pub ended_at: Option<Instant>,
+    /// The share of the test's time in which this runner took part.
+    pub share_of_time: f64,
+    /// Each is zero unless the agent ran that function.
+    pub setup_took: Duration,
+    pub teardown_took: Duration,
+    /// See [`protocol::Report::thresholds_unknown`].
+    pub thresholds_unknown: Option<String>,
+}
+
+impl EndedLoad<'_> {
+    fn time_since_start(&self) -> Option<Duration> {
+        (steady_now() - self.resumed_at).to_std().ok()
+    }
+
+    fn test_time(&self, last_sample_at: Instant) -> TestTime {
+        let seen_over_at = last_sample_at.min(self.ended_at.unwrap_or(last_sample_at));
+        // The start is a UTC time and the end is an `Instant`, so compare how long ago each of them was.
+        let time_since_start = self.time_since_start().unwrap_or_default();
+        let seen_over_after = time_since_start.saturating_sub(seen_over_at.elapsed());
+        TestTime {
+            resumed_at: SteadyTime::from_date_time(self.resumed_at),
+            seen_over_after: seen_over_after.as_secs_f64(),
+        }
+    }
+}
+
+/// The default is for a runner that has measured no test.
+#[derive(Default)]
+pub struct MeasuredEnd {
+    pub result: Option<RunnerResult>,
+    /// The thresholds with abortOnFail that fail for this runner's samples, such as `checks rate>0.9`.
+    pub failed_aborting_thresholds: Vec<String>,
+    /// Whether the agent evaluates the thresholds instead of k6, and one failed or cannot be evaluated.
+    pub agent_finds_failed_threshold: bool,
+    /// Whether k6 began an iteration. None unless it was resumed, and measured.
+    pub has_iterations: Option<bool>,
+    /// Whether this runner should call handleSummary() for the whole test.
+    pub is_chosen_for_summary: bool,
+}
 
 impl Measuring<'_> {
+    /// Call this after k6 exits, if it was never resumed.
+    pub fn finish_without_load(&self) {
+        self.samples.finish();
+    }
+
     /// Call this once, after k6 exits.
-    pub async fn finish(
-        &self,
-        runner: &Runner<'_>,
-        k6_exit: &K6Exit,
-        signals: &mut Signals,
-    ) -> MeasuredEnd {
-        if !runner.has_started() {
-            self.samples.finish();
-            return MeasuredEnd::default();
-        }
-        // The result needs each metric's type, such as Counter or Trend, and k6 may not have reported all of them.
-        tokio::select! {
-            () = self.read_metric_types_from_script() => {}
-            // Keep reporting meanwhile: the script may take long to load, and a silent runner counts as lost.
-            _error = runner.reporter.keep_publishing(runner.messages.clone()) => {}
-            _signal = signals.next() => {}
-        }
+    pub fn finish(&self, load: &EndedLoad, plan: Option<&Plan>) -> MeasuredEnd {
         let last_sample_at = self.samples.finish();
-        let result = self.result(runner, k6_exit, last_sample_at);
+        let result = self.result(load, last_sample_at);
         self.keep_metrics_for_own_summary(&result);
         let iterations = self.samples.metrics().iterations;
         let was_any_interrupted = self
@@ -49,7 +84,7 @@ impl Measuring<'_> {
             failed_aborting_thresholds: failed_aborting_thresholds(&result),
             agent_finds_failed_threshold: self.agent_finds_failed_threshold(&result),
             has_iterations: Some(iterations > 0 || was_any_interrupted),
-            is_chosen_for_summary: self.is_chosen_for_summary(runner),
+            is_chosen_for_summary: self.is_chosen_for_summary(plan),
             result: Some(result),
         }
     }
@@ -57,13 +92,8 @@ impl Measuring<'_> {
     /// What k6 measured, in total and over time, and what the scheduler needs to show it.
     ///
     /// `last_sample_at`: when k6 had written its last samples.
-    fn result(
-        &self,
-        runner: &Runner<'_>,
-        k6_exit: &K6Exit,
-        last_sample_at: Instant,
-    ) -> RunnerResult {
-        let time = self.test_time(runner, last_sample_at);
+    fn result(&self, load: &EndedLoad, last_sample_at: Instant) -> RunnerResult {
+        let time = load.test_time(last_sample_at);
         let script_options = &self.test.script.options;
         let mut result = runner_result(
             &mut self.samples.metrics(),
@@ -74,9 +104,7 @@ impl Measuring<'_> {
         );
         for scenario in result.scenarios.values_mut() {
             // A runner that started after the others (`--late join`) stops with them, and so completes less.
-            scenario.planned = scenario
-                .planned
-                .map(|planned| planned * runner.share_of_time());
+            scenario.planned = scenario.planned.map(|planned| planned * load.share_of_time);
         }
         result.planned = PlannedLoad::from_scenarios(&result.scenarios);
         result.load_shape = self.test.load_shape(self.options, &result.scenarios);
@@ -85,17 +113,17 @@ impl Measuring<'_> {
             .as_str()
             .map(str::to_owned);
         if self.can_count_exceptions() {
-            result.exceptions = k6_exit.exceptions;
+            result.exceptions = load.k6_exit.exceptions;
         }
         if let Some(live) = &mut result.live {
-            live.errors = k6_exit.logged_errors.clone();
+            live.errors = load.k6_exit.logged_errors.clone();
             let over_time = &self.samples.metrics().over_time;
             for error in &mut live.errors.most_frequent {
                 let first_at = SteadyTime::from_seconds_since_1970(error.first_at);
                 error.first_at = over_time.seconds_after_start(first_at);
             }
             let Timeline { step, intervals, .. } = &mut live.timeline;
-            for (time, count) in &k6_exit.exceptions_by_time {
+            for (time, count) in &load.k6_exit.exceptions_by_time {
                 if let Some(second) = over_time.number_of_second(*time)
                     && let Some(interval) = intervals.get_mut(second as usize / *step)
                 {
@@ -103,18 +131,17 @@ impl Measuring<'_> {
                 }
             }
         }
-        result.thresholds_unknown = runner.reporter.thresholds_unknown();
+        result.thresholds_unknown = load.thresholds_unknown.clone();
         // The k6 version, the names of the `--env` variables, and the container's limits.
         result.made_with = Some(self.made_with());
-        result.cpu_use = runner.time_since_start().and_then(cpu_use_of_k6);
+        result.cpu_use = load.time_since_start().and_then(cpu_use_of_k6);
         // Despite its name, this field includes the time of teardown().
-        result.setup_seconds =
-            (runner.setup.took().unwrap_or_default() + runner.teardown.took()).as_secs_f64();
+        result.setup_seconds = (load.setup_took + load.teardown_took).as_secs_f64();
         if !self.test.agent_runs_teardown() {
             let end_of_teardown = self.samples.metrics().scenarios.end_of_teardown(time);
             result.setup_seconds += (end_of_teardown - result.load_seconds()).max(0.0);
         }
-        self.leave_out_skipped_part(runner, &mut result, k6_exit);
+        self.leave_out_skipped_part(load, &mut result);
         if self.options.settings.is_warm_up {
             remove_thresholds_that_cannot_abort(&mut result, &self.test.thresholds);
         }
@@ -122,12 +149,7 @@ impl Measuring<'_> {
     }
 
     /// Applies `--skip-first` to what does not come from k6's samples.
-    fn leave_out_skipped_part(
-        &self,
-        runner: &Runner<'_>,
-        result: &mut RunnerResult,
-        k6_exit: &K6Exit,
-    ) {
+    fn leave_out_skipped_part(&self, load: &EndedLoad, result: &mut RunnerResult) {
         let metrics = self.samples.metrics();
         let (Some(skipped), Some(judged)) = (self.options.settings.skipped(), &metrics.judged)
         else {
@@ -135,26 +157,15 @@ impl Measuring<'_> {
         };
         result.live.get_or_insert_default().timeline.skipped = skipped;
         // setup() ran before the cut, and teardown() after it.
-        result.setup_seconds -= runner.setup.took().unwrap_or_default().as_secs_f64();
-        let judged_exceptions = k6_exit
+        result.setup_seconds -= load.setup_took.as_secs_f64();
+        let judged_exceptions = load
+            .k6_exit
             .exceptions_by_time
             .range(judged.cut.truncated_to(TENTH_OF_SECOND)..);
         let exceptions: u64 = judged_exceptions.map(|(_, count)| count).sum();
         // An iteration that began before the cut may have thrown after it.
         let exceptions = exceptions.min(judged.metrics.iterations);
         result.exceptions = result.exceptions.map(|_of_whole_test| exceptions);
-    }
-
-    fn test_time(&self, runner: &Runner<'_>, last_sample_at: Instant) -> TestTime {
-        let resumed_at = runner.reporter.resumed_at.get().map(|at| at.steady_time);
-        let seen_over_at = last_sample_at.min(runner.k6.load_ended_at().unwrap_or(last_sample_at));
-        // The start is a UTC time and the end is an `Instant`, so compare how long ago each of them was.
-        let time_since_start = runner.time_since_start().unwrap_or_default();
-        let seen_over_after = time_since_start.saturating_sub(seen_over_at.elapsed());
-        TestTime {
-            resumed_at: resumed_at.map_or(SteadyTime::EPOCH, SteadyTime::from_date_time),
-            seen_over_after: seen_over_after.as_secs_f64(),
-        }
     }
 
     /// Whether the agent evaluates the thresholds instead of k6, and one of them failed or cannot be evaluated.

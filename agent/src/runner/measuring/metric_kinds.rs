@@ -10,38 +10,37 @@ use tokio::time::sleep;
 use tracing::warn;
 
 use super::Measuring;
-use crate::k6::POLL_INTERVAL_DURING_TEST;
 use crate::k6::known_metrics::{command_for_kinds, kinds_in_log};
 use crate::k6::script::script_thresholds::selections;
-use crate::runner::Runner;
+use crate::k6::{Api, POLL_INTERVAL_DURING_TEST};
 
 const POLL_INTERVAL_FOR_LAST_SAMPLES: Duration = Duration::from_millis(5);
 
 impl Measuring<'_> {
     /// Asks k6 for its metrics' types whenever there are samples of a new metric. Runs for as long as the test does.
-    pub(super) async fn keep_learning_metric_types(&self, runner: &Runner<'_>) -> Infallible {
+    pub(super) async fn keep_learning_metric_types(&self, api: &Api) -> Infallible {
         let mut unknown_after_last_request = Vec::new();
         loop {
             let unknown = self.unknown_metrics();
             // Do not ask again for the same metrics: k6 never reports their types if its summary is disabled.
             if unknown != unknown_after_last_request {
-                self.ask_k6_for_metric_types(runner).await;
+                self.ask_k6_for_metric_types(api).await;
                 unknown_after_last_request = self.unknown_metrics();
             }
             sleep(POLL_INTERVAL_DURING_TEST).await;
         }
     }
 
-    pub(super) async fn ask_k6_for_metric_types(&self, runner: &Runner<'_>) {
+    pub(super) async fn ask_k6_for_metric_types(&self, api: &Api) {
         // k6 may fail to respond, for example if a sample's value is `Infinity`, which JSON cannot express.
-        if let Some(answer) = runner.k6.api().metrics().await {
+        if let Some(answer) = api.metrics().await {
             self.known_metrics.borrow_mut().learn(&answer);
         }
     }
 
     /// Finds the types that k6 did not report, because the test was too short or its summary is disabled. Call this
     /// only after k6 exits, because it starts another k6 process, which takes time and memory.
-    pub(super) async fn read_metric_types_from_script(&self) {
+    pub async fn read_metric_types_from_script(&self) {
         // Wait until all samples have been read, because the last ones may belong to a new metric.
         while !self.samples.have_ended() {
             sleep(POLL_INTERVAL_FOR_LAST_SAMPLES).await;

@@ -13,38 +13,36 @@ use super::own_metrics::metrics_for_script;
 use super::results::runner_result;
 use crate::k6::named_files::name_in_files;
 use crate::k6::whole_test::SummaryOf;
-use crate::runner::Runner;
 
 /// The runner that creates this file in the shared directory writes the summary.
 const CLAIM: &str = "summary-of-setup";
 
 impl Measuring<'_> {
-    /// Call this after k6 exits, if setup() has failed before the start time.
-    pub async fn summarize_failed_setup(&self, runner: &Runner<'_>) {
-        if !self.claim_summary_of_setup(runner) {
+    /// Call this after k6 exits, if setup() has failed before the start time, and no other runner starts.
+    pub async fn summarize_failed_setup(&self) {
+        if !self.claim_summary_of_setup() {
             return;
         }
         self.read_metric_types_from_script().await;
         // The test has not begun.
         let seconds = 0.0;
         let metrics = metrics_for_script(&self.result_of_setup(), seconds).to_string();
+        let setup_data = &[];
         let writes_files = true;
         if let Err(error) = self
-            .call_handle_summary(runner, SummaryOf::AllRunners, &metrics, writes_files)
+            .call_handle_summary(setup_data, SummaryOf::AllRunners, &metrics, writes_files)
             .await
         {
             warn!("the summary of setup() cannot be written: {error:#}");
         }
     }
 
-    fn claim_summary_of_setup(&self, runner: &Runner<'_>) -> bool {
+    fn claim_summary_of_setup(&self) -> bool {
         // Otherwise k6 has written the files itself, or is not on the user's machine.
         let is_local_warm_up = self.options.is_local() && self.options.settings.is_warm_up;
         let are_paths_unused = name_in_files().is_some() || is_local_warm_up;
-        let do_others_start = runner.messages.borrow().plan.is_some();
         are_paths_unused
             && self.has_one_summary()
-            && !do_others_start
             && File::create_new(self.test.directory().join(CLAIM)).is_ok()
     }
 
