@@ -20,7 +20,7 @@ IN_CLUSTER := TMINUS_PROGRAMS=target/cluster tests/cluster.sh
 IN_CLUSTERS := TMINUS_PROGRAMS=target/cluster tests/clusters.sh
 
 # The tests that `make fuzz` calls with random input, each as CRATE/TEST.
-FUZZ_TESTS := agent/clock::ntp::tests::any_answer_is_read_or_refused \
+FUZZ_TESTS := agent/clock::ntp_answer::tests::any_answer_is_read_or_refused \
 	scheduler/hostile::any_config_map_is_read_or_refused \
 	agent-measure/samples::sample_rows::tests::any_row_is_read_or_left_out \
 	agent/k6::log::errors_in_log::tests::any_log_is_read \

@@ -13,6 +13,7 @@ mod kernel;
 mod majority;
 mod measurement;
 mod ntp;
+mod ntp_answer;
 mod pacing;
 #[cfg(test)]
 mod simulated_starts;

@@ -8,7 +8,7 @@ use rand::Rng;
 use tokio::net::{UdpSocket, lookup_host};
 
 use super::measurement::read_both_clocks;
-use super::ntp::{self, Answer};
+use super::ntp_answer::{self, Answer};
 use super::pacing::NoTime;
 
 pub trait Host {
@@ -54,6 +54,6 @@ impl Host for RealHost {
     }
 
     async fn ask_once(&self, socket: &UdpSocket) -> Result<Answer, NoTime> {
-        ntp::ask_once(socket).await
+        ntp_answer::ask_once(socket).await
     }
 }

@@ -17,7 +17,7 @@ use tokio::time::{Instant, sleep_until};
 
 use super::error_parts::ErrorParts;
 use super::host::Host;
-use super::ntp::Answer;
+use super::ntp_answer::Answer;
 use super::pacing::NoTime;
 use super::{Clock, ClockError, ResumedAt};
 use crate::agent_options::{ClockSource, TimeSource};
