@@ -82,6 +82,8 @@ pub struct Clock<H = RealHost> {
     error_bound: ErrorBound,
     /// The measurement in use, or why there is none.
     measurement: Arc<Mutex<Result<Measurement, ClockError>>>,
+    /// Set from when the NTP servers have no majority until they give the time again. No runner starts meanwhile.
+    tie: Arc<Mutex<Option<ClockError>>>,
     /// See [`Clock::follow_steps`].
     followed_steps: Arc<Mutex<TimeDelta>>,
 }
@@ -122,6 +124,7 @@ impl<H: Host + Clone> Clock<H> {
             max_error: options.max_clock_error.unwrap_or(DEFAULT_MAX_ERROR),
             error_bound,
             measurement: Arc::new(Mutex::new(Err(ClockError::NotReadYet))),
+            tie: Arc::default(),
             followed_steps: Arc::new(Mutex::new(sum_of_steps())),
         }
     }
@@ -219,12 +222,12 @@ impl<H: Host + Clone> Clock<H> {
     async fn measure(&self, effort: Effort) -> Result<(), ClockError> {
         let latest = self.ask_source(effort).await;
         debug!(?latest, "clock");
-        let mut measurement = lock(&self.measurement);
-        if let (Ok(latest), Ok(previous)) = (&latest, &*measurement)
-            && latest.is_outvoted_by(previous)
-        {
-            return Err(ClockError::NoMajority);
+        match &latest {
+            Ok(_) => *lock(&self.tie) = None,
+            Err(tie @ ClockError::NoMajority(_)) => *lock(&self.tie) = Some(tie.clone()),
+            Err(_) => {}
         }
+        let mut measurement = lock(&self.measurement);
         let outcome = latest.clone().map(drop);
         *measurement = self.choose(latest, &measurement);
         outcome
@@ -312,19 +315,24 @@ impl<H: Host + Clone> Clock<H> {
         sleep(PLAN_ARRIVES_WITHIN).await;
     }
 
-    /// The measurement in use.
+    /// The measurement to start by. There is none while the NTP servers have no majority.
     pub fn measurement(&self) -> Result<Measurement, ClockError> {
+        if let Some(tie) = lock(&self.tie).clone() {
+            return Err(tie);
+        }
         lock(&self.measurement).clone()
     }
 
-    /// The earliest and the latest time that it can be now.
+    /// The earliest and the latest time that it can be now, for reports and waits. A tie among the NTP servers does not
+    /// affect it, because that may end before the start, or begin after it.
     pub fn now(&self) -> Result<Bounds, ClockError> {
-        Ok(self.now_by(&self.measurement()?))
+        let measurement = lock(&self.measurement).clone()?;
+        Ok(self.now_by(&measurement))
     }
 
     /// Reads the clock, and fails if it is not accurate enough to start the test.
     pub fn check(&self) -> Result<Bounds, ClockError> {
-        self.now()?.within(self.max_error)
+        self.now_by(&self.measurement()?).within(self.max_error)
     }
 
     fn now_by(&self, measurement: &Measurement) -> Bounds {
@@ -364,10 +372,9 @@ mod tests {
             made_at: TimeDelta::zero(),
             zero_time: zero_time..=zero_time,
             is_error_known: true,
-            is_of_minority: false,
             is_machine_exact: false,
             error_parts: error_parts::ErrorParts::default(),
         });
-        assert_eq!(clock.choose(Err(ClockError::NoMajority), &previous), previous);
+        assert_eq!(clock.choose(Err(ClockError::Outvoted), &previous), previous);
     }
 }

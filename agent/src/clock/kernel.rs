@@ -28,7 +28,6 @@ pub fn clock_as_it_is(ignored_steps: TimeDelta) -> Result<Measurement, ClockErro
         // The width of this range normally shows the clock's error.
         zero_time: zero_time..=zero_time,
         is_error_known: false,
-        is_of_minority: false,
         // This means "prefer this machine's clock": no better one is known, and all runners here share it.
         is_machine_exact: true,
         error_parts: ErrorParts::default(),

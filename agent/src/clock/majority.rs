@@ -1,8 +1,32 @@
 //! Finds the time that NTP servers agree on, even if some of them are wrong.
 
-use super::measurement::ZeroTime;
+use chrono::TimeDelta;
 
-/// Takes one range of possible times per server, and finds the range that a majority of the `voters` covers. For 1–4, 2–5
+use super::measurement::{ZeroTime, widened_by_drift};
+
+/// A server's last answer. It keeps counting while the server is silent, so that a lost packet changes no majority.
+#[derive(Debug, Clone)]
+pub struct Vote {
+    /// What the raw clock showed at the time of the request.
+    pub made_at: TimeDelta,
+    pub zero_time: ZeroTime,
+}
+
+/// The range that a majority covers, as of the newest vote.
+pub fn majority_of_votes(votes: &[Vote]) -> Option<ZeroTime> {
+    let newest = votes.iter().map(|vote| vote.made_at).max()?;
+    let ranges: Vec<_> = votes
+        .iter()
+        .map(|vote| widened_by_drift(&vote.zero_time, newest - vote.made_at))
+        .collect();
+    majority(&ranges)
+}
+
+pub fn overlaps(one: &ZeroTime, other: &ZeroTime) -> bool {
+    one.start() <= other.end() && other.start() <= one.end()
+}
+
+/// Takes one range of possible times per server, and finds the range that a majority of them covers. For 1–4, 2–5
 /// and 8–9, that is 2–4. None if no majority agrees.
 ///
 /// A [`ZeroTime`] is the range of UTC times at which this machine's raw clock may have been at zero. That moment is
@@ -10,13 +34,15 @@ use super::measurement::ZeroTime;
 ///
 /// The true time is in the common range as long as fewer than half of the servers are wrong. This is Marzullo's
 /// algorithm. NTP's variant (RFC 5905) is not used, because it may miss a majority even if all servers are right.
-pub fn majority(ranges: &[ZeroTime], voters: usize) -> Option<ZeroTime> {
+pub fn majority(ranges: &[ZeroTime]) -> Option<ZeroTime> {
     // The common range begins and ends where one of the given ranges does, so only these times are checked.
     let edges = ranges
         .iter()
         .flat_map(|range| [*range.start(), *range.end()]);
     let votes_for = |time| ranges.iter().filter(|range| range.contains(&time)).count();
-    let times_with_majority: Vec<_> = edges.filter(|time| votes_for(*time) > voters / 2).collect();
+    let times_with_majority: Vec<_> = edges
+        .filter(|time| votes_for(*time) > ranges.len() / 2)
+        .collect();
     let earliest = times_with_majority.iter().min()?;
     let latest = times_with_majority.iter().max()?;
     Some(*earliest..=*latest)
@@ -24,7 +50,7 @@ pub fn majority(ranges: &[ZeroTime], voters: usize) -> Option<ZeroTime> {
 
 #[cfg(test)]
 mod tests {
-    use chrono::{DateTime, TimeDelta};
+    use chrono::DateTime;
 
     use super::*;
 
@@ -37,11 +63,19 @@ mod tests {
     fn a_majority_outvotes_one_liar() {
         let honest = [range(-2, 3), range(1, 6)];
         let all = [honest[0].clone(), range(500, 501), honest[1].clone()];
-        assert_eq!(majority(&all, 3), Some(range(1, 3)));
-        assert_eq!(majority(&all[..2], 2), None);
-        assert_eq!(majority(&all[..1], 1), Some(range(-2, 3)));
-        assert_eq!(majority(&[], 0), None);
-        assert_eq!(majority(&all[..1], 3), None);
-        assert_eq!(majority(&all, 5), None);
+        assert_eq!(majority(&all), Some(range(1, 3)));
+        assert_eq!(majority(&all[..2]), None);
+        assert_eq!(majority(&all[..1]), Some(range(-2, 3)));
+        assert_eq!(majority(&[]), None);
+    }
+
+    #[test]
+    fn an_old_vote_is_widened_by_drift() {
+        let vote = |second, zero_time| Vote { made_at: TimeDelta::seconds(second), zero_time };
+        for (second, expected) in [(10, None), (20, Some(range(10, 11))), (60, Some(range(10, 12)))]
+        {
+            let votes = [vote(0, range(-1, 1)), vote(second, range(10, 12))];
+            assert_eq!(majority_of_votes(&votes), expected, "{second}");
+        }
     }
 }

@@ -32,8 +32,11 @@ pub enum ClockError {
     /// A server says that it gets too many requests, or drops them.
     #[error("no NTP server responds with the time yet: {0}")]
     Busy(String),
-    #[error("there is no majority among the NTP servers")]
-    NoMajority,
+    #[error("there is no majority among the NTP servers: {0} disagree")]
+    NoMajority(String),
+    /// The servers' last answers have a majority, but the new ones give no time that it supports.
+    #[error("the NTP servers that still respond contradict the others")]
+    Outvoted,
     #[error("it is not synchronised, according to the kernel: set NTP servers with --ntp")]
     KernelUnsynchronised,
     #[error("the kernel does not know how far off it may be: set NTP servers with --ntp")]
@@ -118,8 +121,6 @@ pub struct Measurement {
     pub zero_time: ZeroTime,
     /// See [`Bounds::is_error_known`].
     pub is_error_known: bool,
-    /// Whether at most half of the configured NTP servers support it, because others did not reply.
-    pub is_of_minority: bool,
     /// See [`Bounds::is_machine_exact`].
     pub is_machine_exact: bool,
     /// What the error was made of at `made_at`. If measurements were combined, these are the parts of the latest one.
@@ -153,10 +154,7 @@ impl Measurement {
     /// `zero_time`, widened by how far the raw clock can have drifted between the measurement and the moment when it
     /// shows `raw`.
     fn zero_time_at(&self, raw: TimeDelta) -> ZeroTime {
-        let drift = largest_drift(raw - self.made_at);
-        let earliest = *self.zero_time.start() - drift;
-        let latest = *self.zero_time.end() + drift;
-        earliest..=latest
+        widened_by_drift(&self.zero_time, raw - self.made_at)
     }
 
     /// Combines this measurement with an earlier one. The result is at least as exact as either of them.
@@ -169,11 +167,6 @@ impl Measurement {
         self.overlap_with(earlier).unwrap_or(self)
     }
 
-    /// Whether this is a minority's measurement, and contradicts an earlier one of a majority.
-    pub fn is_outvoted_by(&self, earlier: &Self) -> bool {
-        self.is_of_minority && !earlier.is_of_minority && self.overlap_with(earlier).is_none()
-    }
-
     /// The times that both measurements allow. None if they contradict each other.
     fn overlap_with(&self, earlier: &Self) -> Option<Self> {
         // Compare both ranges as of the more recent measurement. Despite its name, that can be `earlier`, because
@@ -183,10 +176,16 @@ impl Measurement {
         let other = earlier.zero_time_at(made_at);
         let start = *this.start().max(other.start());
         let end = *this.end().min(other.end());
-        // A majority supports each part of its range, also the one that a minority narrows it to.
-        let is_of_minority = self.is_of_minority && earlier.is_of_minority;
-        (start <= end).then_some(Self { made_at, zero_time: start..=end, is_of_minority, ..*self })
+        (start <= end).then_some(Self { made_at, zero_time: start..=end, ..*self })
     }
+}
+
+/// What is still known of `zero_time` once this much time has passed.
+pub fn widened_by_drift(zero_time: &ZeroTime, passed: TimeDelta) -> ZeroTime {
+    let drift = largest_drift(passed);
+    let earliest = *zero_time.start() - drift;
+    let latest = *zero_time.end() + drift;
+    earliest..=latest
 }
 
 /// How much a Linux clock can drift in this time.
@@ -217,7 +216,6 @@ mod tests {
             made_at: TimeDelta::seconds(1000 - seconds_ago),
             zero_time: time(middle - error)..=time(middle + error),
             is_error_known: true,
-            is_of_minority: false,
             is_machine_exact: false,
             error_parts: ErrorParts::default(),
         }
@@ -266,32 +264,6 @@ mod tests {
             };
             assert_eq!(bounds.best_guess(), time(best_guess));
             assert_eq!(bounds.error(), Some(Duration::from_millis(error)));
-        }
-    }
-
-    #[test]
-    fn only_a_majority_replaces_a_measurement_that_it_contradicts() {
-        let previous = measurement(20, 0, 10);
-        for (middle, is_of_minority, is_outvoted) in
-            [(600, true, true), (-600, true, true), (600, false, false), (5, true, false)]
-        {
-            let latest = Measurement { is_of_minority, ..measurement(0, middle, 1) };
-            assert_eq!(latest.is_outvoted_by(&previous), is_outvoted, "{latest:?}");
-        }
-    }
-
-    #[test]
-    fn only_what_a_majority_has_supported_outvotes_a_later_measurement() {
-        let latest = Measurement { is_of_minority: true, ..measurement(0, 600, 1) };
-        for (are_of_minority, is_outvoted) in
-            [([true, true], false), ([false, true], true), ([true, false], true)]
-        {
-            let first =
-                Measurement { is_of_minority: are_of_minority[0], ..measurement(20, 0, 10) };
-            let second =
-                Measurement { is_of_minority: are_of_minority[1], ..measurement(10, 0, 1) };
-            let combined = second.combined_with(&first);
-            assert_eq!(latest.is_outvoted_by(&combined), is_outvoted, "{are_of_minority:?}");
         }
     }
 }

@@ -244,7 +244,7 @@ mod tests {
                 .iter()
                 .map(|answer| answer.zero_time.clone())
                 .collect();
-            let agreed = majority(&ranges, ranges.len()).unwrap();
+            let agreed = majority(&ranges).unwrap();
             let largest = error_parts_of(&agreed, &answers).largest();
             assert_eq!((largest.cause, largest.size.as_millis()), (cause, milliseconds));
         }

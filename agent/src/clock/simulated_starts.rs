@@ -1,5 +1,5 @@
 //! Runners wait for their start in simulated time. Each has the agent's own [`Clock`]. Only its [`Host`] is a model: the
-//! raw clock, the network and the server.
+//! raw clock, the network and the servers.
 
 use std::cell::RefCell;
 use std::future::pending;
@@ -42,11 +42,30 @@ enum Route {
     Silent,
 }
 
+/// What a server answers.
+#[derive(Debug, Clone, Copy)]
+enum Says {
+    Right,
+    /// A time that is 0.6 s ahead.
+    Wrong,
+    Nothing,
+}
+
+/// What a server says before the world's `change_at`, and from then on.
+type Server = (Says, Says);
+
+const RIGHT: Server = (Says::Right, Says::Right);
+const WRONG: Server = (Says::Wrong, Says::Wrong);
+const DEAD: Server = (Says::Nothing, Says::Nothing);
+
 /// What the runners of one start share. All times are true seconds since `origin`.
 struct World {
     origin: Instant,
     start_at: f64,
     network: Network,
+    /// Each one's name is an IP address that ends with its position here.
+    servers: &'static [Server],
+    change_at: f64,
     /// One for each address, whose port is its position here.
     routes: &'static [Route],
     outage: Range<f64>,
@@ -76,6 +95,8 @@ impl World {
             origin: Instant::now(),
             start_at,
             network,
+            servers: &[RIGHT],
+            change_at: start_at / 2.0,
             routes: &[Route::ToServer],
             outage: outage_from..outage_from + 10.0,
             server_error,
@@ -110,9 +131,17 @@ impl World {
         }
     }
 
+    fn what_server_says(&self, address: &SocketAddr) -> Says {
+        let SocketAddr::V4(address) = address else { unreachable!() };
+        let [.., position] = address.ip().octets();
+        let (before, after) = self.servers[usize::from(position)];
+        if self.now() < self.change_at { before } else { after }
+    }
+
     fn new_clock(&self) -> Clock<SimulatedHost<'_>> {
+        let names = (0..self.servers.len()).map(|position| format!("127.0.0.{position}"));
         let options = ClockSource {
-            ntp: TimeSource::Servers(vec!["time.test:123".to_owned()]),
+            ntp: TimeSource::Servers(names.collect()),
             max_clock_error: None,
             require_ntp: false,
         };
@@ -150,11 +179,10 @@ impl Host for SimulatedHost<'_> {
         SmallRng::seed_from_u64(self.world.random.borrow_mut().random())
     }
 
-    async fn resolve(&self, _server: &str) -> io::Result<Vec<SocketAddr>> {
+    async fn resolve(&self, server: &str) -> io::Result<Vec<SocketAddr>> {
+        let ip: Ipv4Addr = server.parse().unwrap();
         let ports = 0..self.world.routes.len() as u16;
-        Ok(ports
-            .map(|port| (Ipv4Addr::LOCALHOST, port).into())
-            .collect())
+        Ok(ports.map(|port| (ip, port).into()).collect())
     }
 
     async fn connect(&self, address: SocketAddr) -> io::Result<SocketAddr> {
@@ -168,7 +196,12 @@ impl Host for SimulatedHost<'_> {
             Route::Refused => return Err(io::Error::from(io::ErrorKind::ConnectionRefused).into()),
             Route::Silent => pending().await,
         }
-        let middle = world.now() * (1.0 - self.speed) + world.server_offset;
+        let ahead = match world.what_server_says(address) {
+            Says::Right => world.server_offset,
+            Says::Wrong => 0.6,
+            Says::Nothing => pending().await,
+        };
+        let middle = world.now() * (1.0 - self.speed) + ahead;
         let delay = world.pick(0.0002..0.0004);
         let error = world.server_error + delay;
         Ok(Answer {
@@ -205,7 +238,7 @@ async fn wait_for_start(world: &World) -> Result<(), ClockError> {
     }
     // The trigger keeps the last measurement.
     world.sleep_until(world.start_at).await;
-    let bounds = clock.now()?;
+    let bounds = clock.now_by(&clock.measurement()?);
     let true_time = utc(world.now());
     assert!(
         (bounds.earliest..=bounds.latest).contains(&true_time),
@@ -282,4 +315,50 @@ async fn a_busy_server_gets_no_more_requests_for_having_more_addresses() {
         count_requests(&[Route::ToServer; 4]).await,
         count_requests(&[Route::ToServer]).await
     );
+}
+
+/// `wait_for_start` checks that each start is by the right time.
+#[tokio::test(start_paused = true)]
+async fn a_runner_starts_only_with_a_majority_of_the_last_answers() {
+    use Says::{Nothing, Right, Wrong};
+    for (servers, starts) in [
+        (&[RIGHT, RIGHT, WRONG][..], true),
+        (&[RIGHT, DEAD, DEAD], true),
+        (&[RIGHT, (Right, Nothing)], true),
+        (&[RIGHT, (Right, Nothing), (Right, Nothing)], true),
+        (&[RIGHT, (Right, Nothing), WRONG], true),
+        (&[RIGHT, RIGHT, (Right, Wrong)], true),
+        (&[RIGHT, WRONG, (Nothing, Right)], true),
+        (&[(Wrong, Right), DEAD], true),
+        (&[(Wrong, Nothing), (Nothing, Right), (Nothing, Right)], true),
+        (&[RIGHT, WRONG, DEAD], false),
+        (&[RIGHT, (Right, Wrong)], false),
+        (&[(Right, Nothing), (Nothing, Wrong), DEAD], false),
+        (&[(Wrong, Nothing), (Nothing, Right), DEAD], false),
+    ] {
+        for seed in 0..20 {
+            let world = World { servers, ..World::new(Network::Works, 0.001, seed) };
+            let result = wait_for_start(&world).await;
+            assert_eq!(result.is_ok(), starts, "{servers:?}, seed {seed}: {result:?}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_wrong_answer_never_moves_the_time_of_a_running_test() {
+    use Says::{Nothing, Right, Wrong};
+    let tie = ClockError::NoMajority("127.0.0.0, 127.0.0.2".to_owned());
+    for (servers, obstacle_to_start) in [
+        (&[(Right, Nothing), (Right, Nothing), WRONG], None),
+        (&[(Right, Nothing), DEAD, (Nothing, Wrong)], Some(tie)),
+    ] {
+        let world = World { servers, change_at: 10.0, ..World::new(Network::Works, 0.001, 0) };
+        let clock = world.new_clock();
+        clock.measure_for_first_time().await;
+        world.sleep_until(world.change_at).await;
+        clock.measure_exactly(Duration::MAX).await;
+        let now = clock.now().unwrap();
+        assert!((now.earliest..=now.latest).contains(&utc(world.now())), "{servers:?}");
+        assert_eq!(clock.check().err(), obstacle_to_start, "{servers:?}");
+    }
 }
