@@ -35,7 +35,9 @@ impl<P: Backend> Run<P> {
         match decision {
             Decision::GiveUp(_) => Ok(()),
             // Warnings wait for the quorum, so that each names all of its runners.
-            Decision::WaitForRunners => self.check_settings().map(|_warnings| ()),
+            Decision::WaitForRunners | Decision::TimeOut => {
+                self.check_settings().map(|_warnings| ())
+            }
             Decision::WaitForSetupTime | Decision::RunSetup => self.check_test(),
             Decision::WaitForMessages | Decision::Publish => {
                 self.check_test()?;

@@ -29,7 +29,7 @@ pub struct StageOptions {
     /// --max-wait for each. If fewer run, the run fails
     #[arg(value_name = "N", long, value_parser = RangedU64ValueParser::<usize>::new().range(1..))]
     pub tests: Option<usize>,
-    /// How long to wait for the runners in total
+    /// How long to wait for runners. setup() may finish later
     #[arg(value_name = "TIME", long, value_parser = humantime::parse_duration, default_value = "15m")]
     pub max_wait: Duration,
     /// Time between the last runner becoming ready and the start, at least 1s

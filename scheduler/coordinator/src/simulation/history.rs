@@ -61,6 +61,7 @@ impl EntrypointScript {
 pub struct Life {
     pub ready_at: Duration,
     pub has_setup: bool,
+    pub setup_takes: Duration,
     pub load_takes: Duration,
     pub clock_ahead: TimeDelta,
     pub fault: Option<(Fault, Duration)>,
@@ -93,6 +94,7 @@ impl Life {
     pub const HEALTHY: Self = Self {
         ready_at: Duration::from_secs(1),
         has_setup: false,
+        setup_takes: Duration::from_millis(500),
         load_takes: Duration::from_secs(4),
         clock_ahead: TimeDelta::zero(),
         fault: None,
@@ -230,8 +232,8 @@ fn random_agents(random: &mut StdRng) -> Vec<Life> {
             ready_at: up_to(random, latest),
             has_setup,
             load_takes: Duration::from_secs(2) + up_to(random, 3),
-            clock_ahead: TimeDelta::zero(),
             fault: random.random_bool(0.12).then(|| (fault, up_to(random, 10))),
+            ..Life::HEALTHY
         });
     }
     // Only a majority can tell that a clock is wrong.

@@ -197,6 +197,29 @@ fn each_wait_ends_when_it_should() {
 }
 
 #[test]
+fn a_quorum_may_finish_setup_after_max_wait() {
+    let setup = |takes| Life { has_setup: true, setup_takes: seconds(takes), ..HEALTHY };
+    let absent = ready_at(500);
+    let failing = Life { fault: Some((Fault::Fails, seconds(25))), ..setup(30) };
+    // The exit code, how many make load, and in which second tminus ends.
+    for (agents, code, loads, ends_in) in [
+        ([setup(1), setup(1), absent], exit::INCOMPLETE, 2, 30..=34),
+        ([setup(1), setup(59), absent], exit::INCOMPLETE, 2, 88..=92),
+        ([setup(30), setup(30), setup(32)], 0, 3, 40..=42),
+        ([setup(1), setup(1), setup(150)], exit::INCOMPLETE, 2, 29..=33),
+        ([setup(1), setup(150), absent], exit::NO_PLAN, 0, 85..=86),
+        ([setup(1), failing, absent], exit::NO_PLAN, 0, 25..=26),
+        ([setup(1), absent, absent], exit::NO_PLAN, 0, 20..=20),
+    ] {
+        let simulation =
+            simulate(&History::with_options("--min-runners 2 --max-wait 20s", &agents));
+        let ending = &simulation.endings[0];
+        assert_eq!((ending.exit_code, count_loads(&simulation)), (code, loads), "{agents:?}");
+        assert!(ends_in.contains(&ending.at.as_secs()), "{agents:?}: {:?}", ending.at);
+    }
+}
+
+#[test]
 fn a_late_runner_makes_load_only_if_it_may_join() {
     let long = Life { load_takes: seconds(30), ..HEALTHY };
     for (late, is_warm_up, policy, loads) in [

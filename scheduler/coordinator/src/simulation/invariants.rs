@@ -6,7 +6,7 @@ use protocol::{LatePolicy, Phase};
 
 use super::Simulation;
 use super::history::History;
-use super::modelled_agent::{ModelledAgent, true_time};
+use super::modelled_agent::{ModelledAgent, SETUP_TIMEOUT, true_time};
 use super::modelled_cluster::{Proposal, STEP, Test};
 
 /// Returns the first rule that is broken.
@@ -146,7 +146,10 @@ fn has_extra_load(history: &History, test: &Test) -> bool {
 /// Whether nothing happens but what must not fail a test, such as a second scheduler.
 fn is_harmless(history: &History) -> bool {
     let are_agents_healthy = history.agents.iter().all(|life| {
-        life.fault.is_none() && life.has_right_clock() && life.ready_at <= Duration::from_secs(2)
+        life.fault.is_none()
+            && life.has_right_clock()
+            && life.ready_at <= Duration::from_secs(2)
+            && life.setup_takes <= SETUP_TIMEOUT
     });
     let options = history.stage_options();
     let longest_pause = if options.tests.is_some() {

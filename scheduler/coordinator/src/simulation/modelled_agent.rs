@@ -13,7 +13,8 @@ use protocol::{
 
 use super::history::{EntrypointScript, Fault, Life};
 
-const SETUP_TAKES: Duration = Duration::from_millis(500);
+/// It only reports this. A setup() that takes longer models a k6 that hangs.
+pub const SETUP_TIMEOUT: Duration = Duration::from_secs(60);
 const RESTART_TAKES: Duration = Duration::from_secs(2);
 const DEADLINE: Duration = Duration::from_secs(200);
 const LAST_REPORT_WITHIN: Duration = Duration::from_secs(120);
@@ -231,7 +232,10 @@ impl ModelledAgent {
         if self.life.has_setup {
             self.has_news |= !self.report.awaits_setup;
             self.report.awaits_setup = true;
-            if !messages.set_up_now || now < *self.setup_began_at.get_or_insert(now) + SETUP_TAKES {
+            self.report.setup_timeout = Some(SETUP_TIMEOUT);
+            if !messages.set_up_now
+                || now < *self.setup_began_at.get_or_insert(now) + self.life.setup_takes
+            {
                 return;
             }
             self.report.awaits_setup = false;

@@ -25,6 +25,7 @@ pub struct Gathering {
     pub shown_obstacles: HashSet<String>,
     has_read_messages: bool,
     waiting_timer: ConditionTimer,
+    overtime_timer: ConditionTimer,
     queue_timer: ConditionTimer,
     minimum_ready_timer: ConditionTimer,
     hopeless_timer: ConditionTimer,
@@ -50,6 +51,7 @@ impl<P: Backend> Run<P> {
         let runners = &self.outcome.runners;
         let quorum = &self.settings.quorum;
         let ready = count_ready(runners) + count_awaiting_setup(runners);
+        let is_time_up = gathering.waited > self.settings.options.max_wait;
         let mut situation = Situation {
             runners,
             quorum,
@@ -57,7 +59,8 @@ impl<P: Backend> Run<P> {
                 .minimum_ready_timer
                 .update(ready >= quorum.minimum),
             hopeless_for: Duration::ZERO,
-            is_time_up: gathering.waited > self.settings.options.max_wait,
+            is_time_up,
+            overtime: gathering.overtime_timer.update(is_time_up),
             have_all_others_ended: self.have_all_others_ended(ready),
             may_get_replacement: self.may_get_replacement(),
             is_aborted_by_script: runners.iter().any(RunnerState::ended_by_script_abort)

@@ -9,11 +9,9 @@ use program::warn_once;
 use protocol::Message;
 use tracing::info;
 
+use crate::start::start_decision::TIME_AROUND_SETUP;
 use crate::start::start_time::LEAST_LEAD;
 use crate::{Backend, Run, setup_turns};
-
-/// For the messages before and after setup(), and for the init code that k6 runs first.
-const EXTRA_TIME: Duration = Duration::from_secs(5);
 
 impl<P: Backend> Run<P> {
     /// Sends the next messages that the runners need for setup(). Call this after each poll until they have run it.
@@ -76,7 +74,9 @@ fn time_for_setup(
             longest = longest.max(runner.report.as_ref()?.setup_timeout?);
         }
     }
-    let needed = longest.saturating_add(lead).saturating_add(EXTRA_TIME);
+    let needed = longest
+        .saturating_add(lead)
+        .saturating_add(TIME_AROUND_SETUP);
     let needed = TimeDelta::from_std(needed).unwrap_or(TimeDelta::MAX);
     let setup_at = start_at
         .checked_sub_signed(needed)

@@ -6,6 +6,9 @@ use model::{RunnerState, Status, Stuck};
 
 use crate::start::quorum::{Quorum, QuorumDecision, count_awaiting_setup, count_ready};
 
+/// For the messages before and after setup(), and for the init code that k6 runs first.
+pub const TIME_AROUND_SETUP: Duration = Duration::from_secs(5);
+
 // If too few runners can become ready, the scheduler gives up after one of these times.
 
 /// Too many runners have ended, and nothing replaces them. They may have finished a test that an earlier scheduler
@@ -30,6 +33,8 @@ pub struct Situation<'a> {
     pub hopeless_for: Duration,
     /// Whether `--max-wait` is over. Time in a queue does not count, nor the wait for `--at`.
     pub is_time_up: bool,
+    /// How long ago a poll first found that it is over.
+    pub overtime: Duration,
     /// Whether this is a further test of a suite, and all runners that are not ready for it have ended for good.
     pub have_all_others_ended: bool,
     /// Whether the Job may replace a runner that has ended, unless its k6 failed.
@@ -57,6 +62,8 @@ pub enum Decision {
     Publish,
     /// There will be no quorum.
     GiveUp(Shortfall),
+    /// `--max-wait` is over. There is no quorum, or it has used up its time for setup() too.
+    TimeOut,
 }
 
 /// What has become of the runners that the quorum lacks.
@@ -68,21 +75,17 @@ pub enum Shortfall {
 
 pub fn decide(situation: &Situation) -> Decision {
     match situation.quorum_verdict() {
-        QuorumDecision::Wait => Decision::WaitForRunners,
+        QuorumDecision::Wait => wait_or_time_out(situation),
         QuorumDecision::Start => next_step_to_start(situation),
         QuorumDecision::Impossible => wait_or_give_up(situation, Shortfall::Ended),
         QuorumDecision::Stuck => wait_or_give_up(situation, Shortfall::Stuck),
     }
 }
 
-/// Whether tminus gives up unless this decision starts the stage. It is still carried out when `--max-wait` is over,
-/// because `--min-runners` may be ready.
-pub fn is_last_try(decision: Decision, situation: &Situation) -> bool {
-    situation.is_time_up && decision != Decision::WaitForSetupTime
-}
-
 fn next_step_to_start(situation: &Situation) -> Decision {
-    if situation.needs_setup() {
+    if situation.overtime > max_overtime(situation.runners) {
+        Decision::TimeOut
+    } else if situation.needs_setup() {
         if situation.is_too_early_for_setup {
             Decision::WaitForSetupTime
         } else {
@@ -104,8 +107,25 @@ fn wait_or_give_up(situation: &Situation, shortfall: Shortfall) -> Decision {
     if situation.hopeless_for > patience {
         Decision::GiveUp(shortfall)
     } else {
+        wait_or_time_out(situation)
+    }
+}
+
+fn wait_or_time_out(situation: &Situation) -> Decision {
+    if situation.is_time_up {
+        Decision::TimeOut
+    } else {
         Decision::WaitForRunners
     }
+}
+
+/// How long after `--max-wait` a quorum may take to finish setup(), and to get its start time.
+fn max_overtime(runners: &[RunnerState]) -> Duration {
+    let timeouts = runners
+        .iter()
+        .filter_map(|runner| runner.report.as_ref()?.setup_timeout);
+    let longest_setup = timeouts.max().unwrap_or_default();
+    longest_setup.saturating_add(TIME_AROUND_SETUP)
 }
 
 impl Situation<'_> {
@@ -162,7 +182,7 @@ mod tests {
     use model::{RunnerEnd, Waiting, samples};
 
     use super::Decision::{
-        GiveUp, Publish, RunSetup, WaitForMessages, WaitForRunners, WaitForSetupTime,
+        GiveUp, Publish, RunSetup, TimeOut, WaitForMessages, WaitForRunners, WaitForSetupTime,
     };
     use super::*;
 
@@ -194,12 +214,14 @@ mod tests {
 
     /// `seconds`: how long the runners have been as they are.
     fn situation<'a>(runners: &'a [RunnerState], seconds: u64, facts: &[Fact]) -> Situation<'a> {
+        let is_time_up = facts.contains(&Fact::TimeUp);
         Situation {
             runners,
             quorum: &TWO_OF_THREE,
             minimum_ready_for: Duration::from_secs(seconds),
             hopeless_for: Duration::from_secs(seconds),
-            is_time_up: facts.contains(&Fact::TimeUp),
+            is_time_up,
+            overtime: Duration::from_secs(if is_time_up { seconds } else { 0 }),
             have_all_others_ended: facts.contains(&Fact::OthersEnded),
             may_get_replacement: facts.contains(&Fact::Replaceable),
             is_aborted_by_script: facts.contains(&Fact::ScriptAbort),
@@ -218,7 +240,6 @@ mod tests {
             ("ready ready slow", 30, &[], Publish),
             ("ready ready slow", 0, &[Fact::TimeUp], Publish),
             ("ready ready ended", 0, &[Fact::OthersEnded], Publish),
-            ("ready slow slow", 99, &[Fact::TimeUp], WaitForRunners),
             // setup() comes between the quorum and the plan.
             ("setup setup slow", 0, &[], WaitForRunners),
             ("setup setup setup", 0, &[], RunSetup),
@@ -228,6 +249,14 @@ mod tests {
             ("ready ready setup", 0, &[Fact::TimeUp], Publish),
             ("ready setup setup", 0, &[Fact::TimeUp], RunSetup),
             ("ready ready ended", 30, &[Fact::ScriptAbort], GiveUp(Shortfall::Ended)),
+            // Only a quorum gets time beyond `--max-wait`. These runners report no setupTimeout.
+            ("ready slow slow", 0, &[Fact::TimeUp], TimeOut),
+            ("ready stuck stuck", 0, &[Fact::TimeUp], TimeOut),
+            ("setup setup slow", 0, &[Fact::TimeUp, Fact::TooEarly], WaitForSetupTime),
+            ("setup setup slow", 5, &[Fact::TimeUp], RunSetup),
+            ("setup setup slow", 6, &[Fact::TimeUp], TimeOut),
+            ("ready ready slow", 6, &[Fact::TimeUp], TimeOut),
+            ("ready ready slow", 6, &[Fact::TimeUp, Fact::NoMessages], TimeOut),
             // Each obstacle gets the time in which it may go away.
             ("ended ended ended", 0, &[], WaitForRunners),
             ("ended ended ended", 1, &[], GiveUp(Shortfall::Ended)),
@@ -243,21 +272,6 @@ mod tests {
             let runners: Vec<_> = states.split(' ').map(runner).collect();
             let decision = decide(&situation(&runners, seconds, facts));
             assert_eq!(decision, expected, "{states} for {seconds} s, {facts:?}");
-        }
-    }
-
-    #[test]
-    fn max_wait_ends_every_wait_but_that_for_a_fixed_start() {
-        for (decision, is_last) in [
-            (WaitForRunners, true),
-            (WaitForSetupTime, false),
-            (RunSetup, true),
-            (WaitForMessages, true),
-            (Publish, true),
-        ] {
-            let when_time_is_up = situation(&[], 0, &[Fact::TimeUp]);
-            assert_eq!(is_last_try(decision, &when_time_is_up), is_last, "{decision:?}");
-            assert!(!is_last_try(decision, &situation(&[], 0, &[])), "{decision:?}");
         }
     }
 }

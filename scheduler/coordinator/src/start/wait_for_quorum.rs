@@ -6,7 +6,7 @@ use model::{Error, Status};
 use protocol::{Plan, Published, RENEW_EVERY};
 
 use crate::start::gathering::Gathering;
-use crate::start::start_decision::{Decision, Shortfall, decide, is_last_try};
+use crate::start::start_decision::{Decision, Shortfall, decide};
 use crate::{Backend, Run, machine_now};
 
 impl<P: Backend> Run<P> {
@@ -28,7 +28,6 @@ impl<P: Backend> Run<P> {
 
             let situation = self.situation(&mut gathering);
             let decision = decide(&situation);
-            let is_last_try = is_last_try(decision, &situation);
             gathering.last_decision = Some(decision);
 
             self.check_before_start(decision, situation.has_read_messages)?;
@@ -42,9 +41,7 @@ impl<P: Backend> Run<P> {
                     }
                 }
                 Decision::GiveUp(shortfall) => return Err(self.error_for(shortfall)),
-            }
-            if is_last_try {
-                return Err(Error::TimedOut(self.settings.options.max_wait));
+                Decision::TimeOut => return Err(Error::TimedOut(self.settings.options.max_wait)),
             }
 
             tokio::select! {
