@@ -5,4 +5,5 @@
 pub mod context_config;
 pub mod kubeconfig;
 pub mod login;
+mod pod_context;
 pub mod proxy;

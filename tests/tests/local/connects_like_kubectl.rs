@@ -133,6 +133,27 @@ fn a_credential_plugin_can_ask_and_complain() {
 }
 
 #[test]
+fn a_context_without_a_cluster_needs_a_pod() {
+    let directory = TempDir::new().unwrap();
+    let path = directory.path().join("kubeconfig");
+    for (context, says) in [
+        (json!({"namespace": "load"}), "works only in a pod"),
+        (json!({"cluster": "b"}), "which is not in the kubeconfig"),
+    ] {
+        let contexts = json!([{"name": "a", "context": context}]);
+        let kubeconfig = json!({"current-context": "a", "contexts": contexts});
+        fs::write(&path, kubeconfig.to_string()).unwrap();
+        let mut command = Command::new(program("tminus"));
+        command
+            .args(["status", "--job", "load"])
+            .env("KUBECONFIG", &path)
+            .env_remove("KUBERNETES_SERVICE_HOST");
+        let output = output_of(&mut command);
+        assert!(output.contains(says), "{context}: {output}");
+    }
+}
+
+#[test]
 fn proxy_variables_that_kubectl_ignores_do_no_harm() {
     let server = ApiServer::start();
     for (proxy, no_proxy) in [

@@ -61,7 +61,7 @@ pub fn config_of_context(kubeconfig: &Kubeconfig, name: &str) -> Result<Config, 
     Ok(config)
 }
 
-fn find_context(kubeconfig: &Kubeconfig, name: &str) -> Option<Context> {
+pub fn find_context(kubeconfig: &Kubeconfig, name: &str) -> Option<Context> {
     let entry = kubeconfig
         .contexts
         .iter()

@@ -3,6 +3,7 @@
 //! error.
 
 use std::env;
+use std::fs;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
@@ -11,6 +12,7 @@ use kube::config::{Kubeconfig, KubeconfigError};
 use model::Error;
 
 use crate::access::context_config::{config_of_context, no_cluster};
+use crate::access::pod_context::{find_pod_context, parse_contexts_only};
 use crate::parse_errors::describe_yaml_error;
 
 /// The address of an API server, and the user's credentials for it.
@@ -26,7 +28,9 @@ pub fn find_access(chosen_context: Option<&str>) -> Result<Access, Error> {
     let chosen_or_current = chosen_context.or(kubeconfig.current_context.as_deref());
     let Some(context) = chosen_or_current.map(str::to_owned) else {
         if files_in_kubeconfig_variable().is_empty() {
-            return in_cluster_access();
+            return in_cluster_access(None).ok_or_else(|| {
+                no_cluster("there is no KUBECONFIG, and no current context in ~/.kube/config")
+            });
         }
         // Do not fall back to the cluster that this program may be running in. The user set KUBECONFIG to choose
         // another one, and the load test could hit the wrong target.
@@ -35,18 +39,27 @@ pub fn find_access(chosen_context: Option<&str>) -> Result<Access, Error> {
              contexts, and --context chooses one",
         ));
     };
+    if let Some(pod_context) = find_pod_context(&kubeconfig, &context) {
+        return in_cluster_access(pod_context.namespace).ok_or_else(|| {
+            no_cluster(&format!(
+                "the context {context} names no cluster, which works only in a pod with a service account token"
+            ))
+        });
+    }
     let config = config_of_context(&kubeconfig, &context)?;
     Ok(Access { config, context: Some(context) })
 }
 
 /// The cluster of the pod that this program runs in, accessed with the pod's service account.
-fn in_cluster_access() -> Result<Access, Error> {
-    match Config::incluster() {
-        Ok(config) => Ok(Access { config, context: None }),
-        Err(_not_in_a_pod) => {
-            Err(no_cluster("there is no KUBECONFIG, and no current context in ~/.kube/config"))
-        }
+/// `None` outside a pod. The namespace is the pod's, unless one is given.
+fn in_cluster_access(namespace: Option<String>) -> Option<Access> {
+    let mut config = Config::incluster().ok()?;
+    if let Some(namespace) = namespace
+        && !namespace.is_empty()
+    {
+        config.default_namespace = namespace;
     }
+    Some(Access { config, context: None })
 }
 
 /// Reads the kubeconfig. It is empty if there is none.
@@ -80,7 +93,7 @@ fn merge(files: &[PathBuf]) -> Result<Kubeconfig, Error> {
         if is_missing {
             continue;
         }
-        let mut kubeconfig = Kubeconfig::read_from(file).map_err(|error| unusable(file, error))?;
+        let mut kubeconfig = read_file(file)?;
         // `kubectl config unset current-context` leaves an empty name behind, which would hide the next file's context.
         if kubeconfig.current_context.as_deref() == Some("") {
             kubeconfig.current_context = None;
@@ -90,6 +103,13 @@ fn merge(files: &[PathBuf]) -> Result<Kubeconfig, Error> {
             .map_err(|error| unusable(file, error))?;
     }
     Ok(merged)
+}
+
+fn read_file(file: &Path) -> Result<Kubeconfig, Error> {
+    Kubeconfig::read_from(file).or_else(|error| {
+        let yaml = fs::read_to_string(file).unwrap_or_default();
+        parse_contexts_only(&yaml).ok_or_else(|| unusable(file, error))
+    })
 }
 
 fn unusable(file: &Path, error: KubeconfigError) -> Error {
@@ -124,8 +144,6 @@ pub fn files_with_access() -> Vec<PathBuf> {
 
 #[cfg(test)]
 mod tests {
-    use std::fs;
-
     use super::*;
 
     #[test]
