@@ -177,6 +177,8 @@ fn no_error_quotes_a_kubeconfig() {
     let key = "-----BEGIN PRIVATE KEY----- hunter2";
     fs::write(directory.join("one-line.key"), key).unwrap();
     fs::write(directory.join("login"), "echo hunter2; echo expired >&2; exit 1").unwrap();
+    fs::write(directory.join("two-lines"), "a warning\nhunter2\n").unwrap();
+    fs::write(directory.join("credential"), r#"status: {token: "hunter2\n"}"#).unwrap();
     for (cluster, user, says) in [
         ("", "\n    token: hunter2\n preferences: {}", "at line 8"),
         ("", "hunter2", "the kubeconfig my-config cannot be read: expected"),
@@ -190,6 +192,14 @@ fn no_error_quotes_a_kubeconfig() {
             "",
             "{exec: {command: echo, args: ['status: hunter2']}}",
             "no valid ExecCredential",
+        ),
+        ("", "\n    token: |\n      hunter2", "a line break"),
+        ("", "{tokenFile: two-lines}", "a line break"),
+        ("", "{exec: {command: cat, args: [credential]}}", "a line break"),
+        (
+            "",
+            r#"{auth-provider: {name: oidc, config: {id-token: "hunter2\n"}}}"#,
+            "a line break",
         ),
         ("", "{tokenFile: hunter2}", "tokenFile cannot be read: No such file"),
         ("", "{client-certificate: v3.crt, client-key: hunter2}", "cannot be used"),

@@ -14,12 +14,14 @@ use std::time::Duration;
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use chrono::{DateTime, Utc};
-use http::{Request, Response, StatusCode};
+use http::{HeaderValue, Request, Response, StatusCode};
 use kube::client::Body;
+use kube::config::AuthInfo;
 use kube::{Client, Config};
 use model::Error;
 use program::warn_once;
 use protocol::store::kubernetes;
+use secrecy::ExposeSecret;
 use tokio::time::{Instant, timeout};
 use tower::service_fn;
 
@@ -196,6 +198,7 @@ async fn log_in(mut config: Config) -> Result<Login, Error> {
         }
         expires_at = credentials.expiration_timestamp;
     }
+    check_token(user)?;
     let client = kubernetes::client(config)?;
     Ok(Login {
         client,
@@ -203,4 +206,18 @@ async fn log_in(mut config: Config) -> Result<Login, Error> {
         pause: MIN_TIME_BETWEEN_LOGINS,
         expires_at,
     })
+}
+
+/// kube panics if it cannot put the token into a header.
+fn check_token(user: &AuthInfo) -> Result<(), Error> {
+    let token = match &user.auth_provider {
+        Some(provider) => provider.config.get("id-token").map(String::as_str),
+        None => user.token.as_ref().map(ExposeSecret::expose_secret),
+    };
+    if token.is_some_and(|token| HeaderValue::from_str(token).is_err()) {
+        return Err(Error::Cluster(
+            "the Kubernetes user's token contains a line break or another control character: remove it".to_owned(),
+        ));
+    }
+    Ok(())
 }
