@@ -201,6 +201,7 @@ fn no_error_quotes_a_kubeconfig() {
             r#"{auth-provider: {name: oidc, config: {id-token: "hunter2\n"}}}"#,
             "a line break",
         ),
+        ("", "{exec: {command: log-in --secret hunter2}}", "log-in … cannot be run"),
         ("", "{tokenFile: hunter2}", "tokenFile cannot be read: No such file"),
         ("", "{client-certificate: v3.crt, client-key: hunter2}", "cannot be used"),
         ("", "{client-certificate: v3.crt, client-key: one-line.key}", "not valid PEM"),

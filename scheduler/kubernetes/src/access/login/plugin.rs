@@ -33,9 +33,10 @@ pub struct Credentials {
 /// Runs a credential plugin. It can ask the user for input, such as a password.
 pub async fn run(plugin: &ExecConfig) -> Result<Credentials, Error> {
     let program = plugin.command.clone().unwrap_or_default();
+    let name = first_word(&program);
     let login_error = |why: String| {
         Error::Cluster(format!(
-            "cannot log in to the cluster: the kubeconfig's credential plugin {program} {why}"
+            "cannot log in to the cluster: the kubeconfig's credential plugin {name} {why}"
         ))
     };
 
@@ -78,4 +79,12 @@ pub async fn run(plugin: &ExecConfig) -> Result<Credentials, Error> {
     let credential: ExecCredential = serde_saphyr::from_slice(&output.stdout)
         .map_err(|_error| login_error("printed no valid ExecCredential".to_owned()))?;
     Ok(credential.status)
+}
+
+/// `command` may be a whole command line by mistake, with a secret among its arguments.
+fn first_word(command: &str) -> String {
+    match command.split_once(char::is_whitespace) {
+        Some((word, _arguments)) => format!("{word} …"),
+        None => command.to_owned(),
+    }
 }
