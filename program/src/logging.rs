@@ -2,13 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use anstream::{AutoStream, ColorChoice};
 use clap::ValueEnum;
 use tracing_subscriber::EnvFilter;
 
+use crate::lock;
 use crate::terminal::write_error_text;
 
 /// How long a problem must last before it is logged.
@@ -72,7 +73,7 @@ impl Write for SanitizedStderr {
 pub fn warn_if_it_lasts(message: impl ToString) {
     static PROBLEMS: Mutex<BTreeMap<String, Problem>> = Mutex::new(BTreeMap::new());
     let message = message.to_string();
-    let mut problems = PROBLEMS.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut problems = lock(&PROBLEMS);
     if has_lasted(&mut problems, &message, Instant::now()) {
         warn_once(message);
     }
@@ -110,7 +111,7 @@ pub fn warn_of_runner(message: impl ToString) {
 
 /// Logs a warning and adds it to `logged`, unless that set already contains it or is full.
 fn warn_if_new(logged: &Mutex<BTreeSet<String>>, max_warnings: usize, message: String) {
-    let mut logged = logged.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut logged = lock(logged);
     if logged.len() < max_warnings && !logged.contains(&message) {
         tracing::warn!("{message}");
         logged.insert(message);

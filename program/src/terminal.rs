@@ -10,11 +10,12 @@
 
 use std::fmt::Display;
 use std::io::{self, Write};
-use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Mutex, MutexGuard, OnceLock};
 
 use serde_json::Value;
 use tracing::warn;
 
+use crate::lock;
 use crate::without_commands;
 
 /// Erases the cursor's line, and everything below it.
@@ -31,7 +32,7 @@ struct Block {
 }
 
 fn block() -> MutexGuard<'static, Block> {
-    BLOCK.lock().unwrap_or_else(PoisonError::into_inner)
+    lock(&BLOCK)
 }
 
 /// Replaces the block on standard error. `drawing` must leave the cursor where it was.

@@ -1,11 +1,12 @@
 //! Shows a running stage: on the terminal or in the log, and in its HTML report.
 
-use std::sync::{LazyLock, Mutex, PoisonError};
+use std::sync::{LazyLock, Mutex};
 use std::time::Duration;
 
 use coordinator::{Activity, Backend, ProgressHook, Run};
 use kubernetes::observe::Observation;
 use model::Outcome;
+use program::lock;
 use program::terminal::print_error_line;
 use report::HTML_REPORT_FILE;
 use report::live::{
@@ -100,9 +101,7 @@ impl Screens {
         if self.trial.is_none() {
             return self.news_desk.new_problems(outcome);
         }
-        let mut desk = NEWS_OF_SEARCH
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let mut desk = lock(&NEWS_OF_SEARCH);
         desk.new_problems(outcome)
     }
 

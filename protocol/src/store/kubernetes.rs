@@ -12,7 +12,7 @@ mod poll_timing;
 
 use std::collections::BTreeMap;
 use std::pin::pin;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 
 use futures_util::{Stream, StreamExt, stream};
 use k8s_openapi::api::batch::v1::Job;
@@ -23,7 +23,7 @@ use kube::api::{ListParams, Patch, PatchParams, PostParams};
 use kube::core::response::reason;
 use kube::runtime::{WatchStreamExt, watcher};
 use kube::{Api, Client, Error, Resource, ResourceExt};
-use program::warn_if_it_lasts;
+use program::{lock, warn_if_it_lasts};
 use serde_json::json;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -205,7 +205,7 @@ impl Store {
     }
 
     fn patience(&self) -> MutexGuard<'_, Patience> {
-        self.patience.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.patience)
     }
 
     /// Fails with the status 409 if another program writes at the same time.

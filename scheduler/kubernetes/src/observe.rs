@@ -13,13 +13,13 @@ mod throttling;
 
 use std::ops::Range;
 use std::rc::Rc;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use chrono::Utc;
 use futures_util::future::join_all;
 use kube::Client;
-use program::warn_once;
+use program::{lock, warn_once};
 use results::Recording;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
@@ -150,6 +150,6 @@ struct SharedRecording(Arc<Mutex<Recording>>);
 
 impl SharedRecording {
     fn lock(&self) -> MutexGuard<'_, Recording> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.0)
     }
 }

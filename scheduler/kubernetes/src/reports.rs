@@ -2,14 +2,14 @@
 //! there may be a thousand runners, and each one's final report contains everything that its k6 measured.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 use futures_util::StreamExt;
 use k8s_openapi::api::coordination::v1::Lease;
 use kube::Api;
 use kube::api::ListParams;
 use kube::runtime::{WatchStreamExt, watcher};
-use program::{warn_if_it_lasts, warn_of_runner};
+use program::{lock, warn_if_it_lasts, warn_of_runner};
 use protocol::store::kubernetes;
 use protocol::store::kubernetes::{RUN_LABEL, pause_after_watch_error, watch_config};
 use protocol::store::retry::retry_unless_refused;
@@ -130,9 +130,7 @@ impl Reports {
     }
 
     fn lock(&self) -> MutexGuard<'_, LastReports> {
-        self.last_reports
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
+        lock(&self.last_reports)
     }
 }
 

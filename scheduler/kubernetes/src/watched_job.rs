@@ -6,7 +6,7 @@
 
 use std::fmt::Debug;
 use std::hash::Hash;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use coordinator::{Messages, Snapshot, machine_now};
@@ -17,7 +17,7 @@ use kube::api::{ListParams, Patch, PatchParams};
 use kube::runtime::{WatchStreamExt, reflector, watcher};
 use kube::{Api, Client, Resource, ResourceExt};
 use model::{Error, LOST_AFTER, Status, Waiting};
-use program::warn_if_it_lasts;
+use program::{lock, warn_if_it_lasts};
 use protocol::store::kubernetes;
 use protocol::store::kubernetes::{pause_after_watch_error, watch_config};
 use protocol::store::retry::{retry_unless_refused, retry_while_busy};
@@ -86,7 +86,7 @@ impl LastOutage {
     }
 
     fn lock(&self) -> MutexGuard<'_, Option<Outage>> {
-        self.noticed.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.noticed)
     }
 }
 

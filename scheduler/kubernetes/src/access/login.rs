@@ -8,7 +8,7 @@ mod plugin;
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use base64::Engine;
@@ -19,7 +19,7 @@ use kube::client::Body;
 use kube::config::AuthInfo;
 use kube::{Client, Config};
 use model::Error;
-use program::warn_once;
+use program::{lock, warn_once};
 use protocol::store::kubernetes;
 use secrecy::ExposeSecret;
 use tokio::time::{Instant, timeout};
@@ -156,7 +156,7 @@ impl Connection {
     }
 
     fn login(&self) -> MutexGuard<'_, Login> {
-        self.login.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.login)
     }
 
     async fn log_in_again(&self) -> Result<Login, Error> {
