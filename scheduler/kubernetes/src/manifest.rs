@@ -124,7 +124,7 @@ impl Manifest {
 
     /// The resource limits in a Job that was created for a script, such as `cpu=2,memory=2Gi`.
     pub fn limits_of_script(&self) -> String {
-        let k6_container = &self.job["spec"]["template"]["spec"]["containers"][0];
+        let k6_container = &pod_spec(&self.job)["containers"][0];
         resources::limits_text(k6_container)
     }
 
@@ -202,6 +202,15 @@ fn set_runners(manifests: &mut [Manifest], options: &JobOptions) -> Result<(), E
         manifest.runners_in_clusters = runners_in_clusters;
     }
     Ok(())
+}
+
+/// The spec of a Job's pods.
+fn pod_spec(job: &Value) -> &Value {
+    &job["spec"]["template"]["spec"]
+}
+
+fn pod_spec_mut(job: &mut Value) -> &mut Value {
+    &mut job["spec"]["template"]["spec"]
 }
 
 /// The namespace that an object names.

@@ -6,9 +6,9 @@ use k8s_openapi::ByteString;
 use model::{Error, check, on_file};
 use serde_json::{Value, json};
 
-use crate::manifest::Manifest;
 use crate::manifest::lists::append;
 use crate::manifest::shipping::package::MAX_MEGABYTES;
+use crate::manifest::{Manifest, pod_spec_mut};
 
 /// The pod's directory for the script's files, if they are in a ConfigMap of the manifest.
 pub const DIRECTORY_OF_CONFIG_MAP: &str = "/scripts";
@@ -66,7 +66,7 @@ impl Manifest {
         );
         check(size <= LARGEST_CONFIG_MAP, error_message)?;
 
-        let pod = &mut job["spec"]["template"]["spec"];
+        let pod = pod_spec_mut(job);
         let volume = json!({"name": "scripts", "configMap": {"name": name, "items": volume_items}});
         append(&mut pod["volumes"], volume);
         let mount = json!({"name": "scripts", "mountPath": DIRECTORY_OF_CONFIG_MAP});

@@ -9,9 +9,9 @@ use serde_json::{Value, json};
 use super::prepare::{apply_settings, override_variable, remove_restart_policy};
 use crate::JobOptions;
 use crate::job_objects::{self, PodContainer};
-use crate::manifest::Manifest;
 use crate::manifest::input::stage_containers::find_stages;
 use crate::manifest::lists::{insert, items_mut};
+use crate::manifest::{Manifest, pod_spec_mut};
 
 impl Manifest {
     /// A copy of the main test's container becomes the init container before it, which makes it a warm-up stage.
@@ -32,7 +32,7 @@ impl Manifest {
         let stages = find_stages(containers, &options.stages)?;
         let main_test = stages.last().expect("there is at least one");
 
-        let pod = &mut self.job["spec"]["template"]["spec"];
+        let pod = pod_spec_mut(&mut self.job);
         let original = pod.pointer(&main_test.container.json_pointer());
         let mut container = original.expect("the copy has the same containers").clone();
         container["name"] = json!(WARM_UP);
@@ -71,7 +71,7 @@ impl Manifest {
         let job = self.typed_job()?;
         let stages = find_stages(job_objects::containers_of_job(&job), &options.stages)?;
         let main_test = &stages.last().expect("there is at least one").container;
-        let pod = &mut self.job["spec"]["template"]["spec"];
+        let pod = pod_spec_mut(&mut self.job);
         if main_test.is_init {
             warn_once(AddedRun::Trial.warning_of_later_steps());
             let all = job_objects::containers_of_job(&job);

@@ -6,7 +6,7 @@ use serde_json::json;
 use super::prepare::add_variable;
 use crate::job_objects;
 use crate::job_objects::FIRST_INDEX;
-use crate::manifest::Manifest;
+use crate::manifest::{Manifest, pod_spec_mut};
 
 impl Manifest {
     /// Returns a manifest for each cluster, in the order of the clusters' names. Call `turn_pods_into_runners` first.
@@ -39,7 +39,7 @@ impl Manifest {
         let variable = json!({"name": FIRST_INDEX, "value": first_index.to_string()});
         // Find the containers in a typed copy of the Job, and change them in the Job's JSON.
         let job = self.typed_job()?;
-        let pod = &mut self.job["spec"]["template"]["spec"];
+        let pod = pod_spec_mut(&mut self.job);
         for container in job_objects::containers_of_job(&job) {
             // Other containers, such as a sidecar, need no number.
             if container.starts_agent()

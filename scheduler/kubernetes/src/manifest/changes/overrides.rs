@@ -11,9 +11,9 @@ use super::prepare::override_variable;
 use super::resources::change_resources;
 use super::variables::{env_flags, escape, passed_options_of_k6};
 use crate::job_objects::PodContainer;
-use crate::manifest::Manifest;
 use crate::manifest::input::stage_containers::find_stages;
 use crate::manifest::lists::{append, insert};
+use crate::manifest::{Manifest, pod_spec_mut};
 use crate::{JobOptions, job_objects};
 
 impl Manifest {
@@ -23,7 +23,7 @@ impl Manifest {
         // Find the containers that run k6 in a typed copy of the Job, and change them in the Job's JSON.
         let job = self.typed_job()?;
         let stages = find_stages(job_objects::containers_of_job(&job), &options.stages)?;
-        let pod = &mut self.job["spec"]["template"]["spec"];
+        let pod = pod_spec_mut(&mut self.job);
         for stage in &stages {
             let container = pod
                 .pointer_mut(&stage.container.json_pointer())

@@ -19,7 +19,7 @@ use crate::manifest::input::stage_containers::{
 };
 use crate::manifest::k6_outputs::cloud_output::warn_of_separate_cloud_tests;
 use crate::manifest::lists::{append, items_mut};
-use crate::manifest::{Manifest, Package};
+use crate::manifest::{Manifest, Package, pod_spec_mut};
 use crate::{JobOptions, job_objects};
 
 impl Manifest {
@@ -65,7 +65,7 @@ impl Manifest {
             default_variables
                 .push(json!({"name": "TMINUS_MAX_RUN", "value": format!("{seconds}s")}));
         }
-        let pod = &mut self.job["spec"]["template"]["spec"];
+        let pod = pod_spec_mut(&mut self.job);
         for (position, stage) in stages.iter().enumerate() {
             let is_main_test = position == stages.len() - 1;
             warn_of_separate_cloud_tests(&stage.container, runners);

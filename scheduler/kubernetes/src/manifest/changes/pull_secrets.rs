@@ -11,10 +11,11 @@ use serde_json::{Value, json};
 
 use crate::manifest::apply::rbac::AGENT_ACCOUNT;
 use crate::manifest::lists::items;
+use crate::manifest::pod_spec_mut;
 
 /// Gives a Job's pods the secrets of the account `default`, unless the manifest names an account or secrets.
 pub async fn add_pull_secrets(client: &Client, job: &mut Value) {
-    let pod = &mut job["spec"]["template"]["spec"];
+    let pod = pod_spec_mut(job);
     // If the manifest named no account, `run` has set `tminus-agent` by now.
     let has_own_account = pod["serviceAccountName"] != AGENT_ACCOUNT;
     let has_own_secrets = !items(&pod["imagePullSecrets"]).is_empty();

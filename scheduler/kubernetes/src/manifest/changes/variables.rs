@@ -8,7 +8,7 @@ use program::{K6Command, warn_once};
 use serde_json::{Value, json};
 
 use crate::JobOptions;
-use crate::manifest::Manifest;
+use crate::manifest::{Manifest, pod_spec};
 
 /// k6 reads its options from variables that begin with this.
 const PREFIX_OF_OPTIONS: &str = "K6_";
@@ -74,7 +74,7 @@ pub fn variables_set_here(read_by_script: &BTreeSet<String>, k6: &K6Command) -> 
 impl Manifest {
     /// Call this after `--pod` has had its chance to set variables.
     pub fn warn_of_variables_left_here(&self) {
-        let container = &self.job["spec"]["template"]["spec"]["containers"][0];
+        let container = &pod_spec(&self.job)["containers"][0];
         let in_container = container["env"].as_array().map_or(&[][..], Vec::as_slice);
         let mut names = self.variables_set_here.clone();
         names.retain(|name| {

@@ -20,7 +20,7 @@ use crate::job_objects::{self, PodContainer};
 use crate::manifest::changes::variables::POD_NAME;
 use crate::manifest::input::stage_containers::find_stages;
 use crate::manifest::lists::{insert, items, remove_items};
-use crate::manifest::{Manifest, ScriptFile};
+use crate::manifest::{Manifest, ScriptFile, pod_spec_mut};
 
 /// What happens to a file that k6 writes.
 #[derive(Debug, PartialEq)]
@@ -54,7 +54,7 @@ impl Manifest {
             return Ok(());
         };
         for stage in find_stages(job_objects::containers(pod), &options.stages)? {
-            let container = self.job["spec"]["template"]["spec"]
+            let container = pod_spec_mut(&mut self.job)
                 .pointer_mut(&stage.container.json_pointer())
                 .expect("the typed Job has the same containers");
             define_pod_name(container);

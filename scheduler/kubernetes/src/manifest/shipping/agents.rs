@@ -10,7 +10,7 @@ use kube::{Api, Client};
 use model::Error;
 use tokio::time::timeout;
 
-use crate::manifest::Manifest;
+use crate::manifest::{Manifest, pod_spec};
 use crate::{JobOptions, client};
 
 /// How long to wait for the API server to list the nodes.
@@ -122,7 +122,7 @@ impl Manifest {
             }
         }
         // Search the whole pod as text, because a node selector, an affinity or a toleration can name an architecture.
-        let pod_as_text = self.job["spec"]["template"]["spec"].to_string();
+        let pod_as_text = pod_spec(&self.job).to_string();
         let mut architectures = Vec::new();
         for architecture in Architecture::ALL {
             let quoted_name = format!("\"{}\"", architecture.name());
