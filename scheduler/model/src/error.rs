@@ -32,6 +32,9 @@ pub enum Error {
     /// An error in one of several clusters.
     #[error("{cluster}: {error}")]
     InCluster { cluster: String, error: Box<Error> },
+    /// The API server rejected an object as invalid, with this message.
+    #[error("{0}")]
+    InvalidObject(String),
     /// The API server rejected a request with 403 Forbidden and this message.
     #[error("{0}")]
     Refused(String),

@@ -272,7 +272,8 @@ pub fn accept_missing_cluster(
         // Without `--min-runners`, the run needs all runners.
         None => false,
     };
-    let is_usage_error = matches!(error.in_any_cluster(), Error::Usage(_));
+    let is_usage_error =
+        matches!(error.in_any_cluster(), Error::Usage(_) | Error::InvalidObject(_));
     if !are_enough || is_usage_error {
         return Err(error);
     }

@@ -93,7 +93,7 @@ impl ExitReason {
         match error {
             // This only wraps another error, to name the cluster in which it happened.
             Error::InCluster { error, .. } => Self::from_error(error),
-            Error::Usage(_) => Self::WrongUsage,
+            Error::Usage(_) | Error::InvalidObject(_) => Self::WrongUsage,
             Error::Agent { error: spawn_error, .. } => {
                 let was_found = spawn_error.kind() != ErrorKind::NotFound;
                 if was_found { Self::AgentCannotRun } else { Self::AgentNotFound }

@@ -115,9 +115,7 @@ impl Manifest {
         // `run` has already deleted any old Job with this name. If there is one now, a concurrent `run` created it, and
         // the API server rejected this Job as an invalid change to that one.
         let jobs = Api::<Job>::default_namespaced(client.clone());
-        // `apply` returns `Error::Usage` for an invalid object.
-        let is_rejected_as_invalid = matches!(error, Error::Usage(_));
-        if is_rejected_as_invalid
+        if matches!(error, Error::InvalidObject(_))
             && let Ok(Some(job_of_other_run)) = retry_while_busy(|| jobs.get_opt(self.name())).await
         {
             return Err(still_runs(&job_of_other_run, cluster));
@@ -208,9 +206,8 @@ pub async fn apply(client: &Client, object: &Value) -> Result<(), Error> {
     match retry_while_busy(|| api.patch(&name, &options, &patch)).await {
         Ok(_) => Ok(()),
         Err(kube::Error::Api(status)) if status.code == 403 => Err(Error::Refused(status.message)),
-        // The API server considers the object invalid.
         Err(kube::Error::Api(status)) if status.code == 400 || status.code == 422 => {
-            Err(Error::Usage(status.message))
+            Err(Error::InvalidObject(status.message))
         }
         Err(error) => Err(error.into()),
     }
