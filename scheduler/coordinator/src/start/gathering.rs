@@ -24,6 +24,10 @@ pub struct Gathering {
     /// The reasons already shown to the user why runners cannot become ready.
     pub shown_obstacles: HashSet<String>,
     has_read_messages: bool,
+    is_time_up: bool,
+    overtime: Duration,
+    minimum_ready_for: Duration,
+    hopeless_for: Duration,
     waiting_timer: ConditionTimer,
     overtime_timer: ConditionTimer,
     queue_timer: ConditionTimer,
@@ -34,41 +38,29 @@ pub struct Gathering {
 }
 
 impl<P: Backend> Run<P> {
+    /// Advances all timers. Call this once after each poll.
     pub(super) fn record_poll(&mut self, gathering: &mut Gathering) {
         // Every scheduler sends `MaxWait`. Remember having seen it, because the ConfigMap may be deleted.
         gathering.has_read_messages |= self.published.max_wait.is_some();
         let is_held_back =
             self.is_queued || gathering.last_decision == Some(Decision::WaitForSetupTime);
         gathering.waited = gathering.waiting_timer.update(!is_held_back);
+        gathering.is_time_up = gathering.waited > self.settings.options.max_wait;
+        gathering.overtime = gathering.overtime_timer.update(gathering.is_time_up);
         gathering.queued_for = gathering.queue_timer.update(self.is_queued);
         if gathering.waited < FIRST_REPORT_WITHIN {
             excuse_missing_reports(&mut self.outcome.runners);
         }
+        self.update_quorum_timers(gathering);
     }
 
-    /// Call this once after each poll, because it advances the quorum's timers.
-    pub(super) fn situation(&self, gathering: &mut Gathering) -> Situation<'_> {
-        let runners = &self.outcome.runners;
+    fn update_quorum_timers(&self, gathering: &mut Gathering) {
         let quorum = &self.settings.quorum;
-        let ready = count_ready(runners) + count_awaiting_setup(runners);
-        let is_time_up = gathering.waited > self.settings.options.max_wait;
-        let mut situation = Situation {
-            runners,
-            quorum,
-            minimum_ready_for: gathering
-                .minimum_ready_timer
-                .update(ready >= quorum.minimum),
-            hopeless_for: Duration::ZERO,
-            is_time_up,
-            overtime: gathering.overtime_timer.update(is_time_up),
-            have_all_others_ended: self.have_all_others_ended(ready),
-            may_get_replacement: self.may_get_replacement(),
-            is_aborted_by_script: runners.iter().any(RunnerState::ended_by_script_abort)
-                && self.on_failure() != Some(Others::Continue),
-            is_too_early_for_setup: self.is_too_early_for_setup(),
-            has_read_messages: gathering.has_read_messages,
-        };
-        let verdict = situation.quorum_verdict();
+        let ready = self.count_ready_except_for_setup();
+        gathering.minimum_ready_for = gathering
+            .minimum_ready_timer
+            .update(ready >= quorum.minimum);
+        let verdict = self.situation(gathering).quorum_verdict();
         if verdict != gathering.logged_verdict {
             info!(?verdict, ready, wanted = quorum.wanted, "quorum");
             gathering.logged_verdict = verdict;
@@ -76,11 +68,33 @@ impl<P: Backend> Run<P> {
         // There is still hope while the Job is queued: Kueue may remove its pods, and admit it again later.
         let is_hopeless = matches!(verdict, QuorumDecision::Impossible | QuorumDecision::Stuck)
             && !self.is_queued;
-        situation.hopeless_for = gathering.hopeless_timer.update(is_hopeless);
-        situation
+        gathering.hopeless_for = gathering.hopeless_timer.update(is_hopeless);
     }
 
-    fn have_all_others_ended(&self, ready: usize) -> bool {
+    pub(super) fn situation(&self, gathering: &Gathering) -> Situation<'_> {
+        let runners = &self.outcome.runners;
+        Situation {
+            runners,
+            quorum: &self.settings.quorum,
+            minimum_ready_for: gathering.minimum_ready_for,
+            hopeless_for: gathering.hopeless_for,
+            is_time_up: gathering.is_time_up,
+            overtime: gathering.overtime,
+            have_all_others_ended: self.have_all_others_ended(),
+            may_get_replacement: self.may_get_replacement(),
+            is_aborted_by_script: runners.iter().any(RunnerState::ended_by_script_abort)
+                && self.on_failure() != Some(Others::Continue),
+            is_too_early_for_setup: self.is_too_early_for_setup(),
+            has_read_messages: gathering.has_read_messages,
+        }
+    }
+
+    fn count_ready_except_for_setup(&self) -> usize {
+        count_ready(&self.outcome.runners) + count_awaiting_setup(&self.outcome.runners)
+    }
+
+    fn have_all_others_ended(&self) -> bool {
+        let ready = self.count_ready_except_for_setup();
         let runners = &self.outcome.runners;
         let is_gone = |runner: &&RunnerState| {
             matches!(runner.status, Status::Ended(_)) && !self.backend.may_replace(&runner.name)

@@ -26,7 +26,7 @@ impl<P: Backend> Run<P> {
             self.record_poll(&mut gathering);
             self.show_waiting_progress(&mut gathering);
 
-            let situation = self.situation(&mut gathering);
+            let situation = self.situation(&gathering);
             let decision = decide(&situation);
             gathering.last_decision = Some(decision);
 
