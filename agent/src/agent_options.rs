@@ -75,6 +75,9 @@ pub struct RunOptions {
     /// Whether the number of runners is from `tminus start`. They can then be on any machines.
     #[arg(skip)]
     is_count_handed_over: bool,
+    /// The place for this runner's own files, if they do not belong in the store.
+    #[arg(skip)]
+    pub private_directory: Option<PathBuf>,
     /// This runner's index, starting at 0 [default: the pod's completion index]
     #[arg(value_name = "N", long)]
     index: Option<u32>,
@@ -178,6 +181,11 @@ impl RunOptions {
         self.is_local() && self.all_runners.is_some()
     }
 
+    /// Whether the store is a directory that the user chose, and so may be on another machine.
+    pub fn is_store_shared(&self) -> bool {
+        self.is_local() && !self.is_started_by_tminus_local()
+    }
+
     pub fn names_run_or_store(&self) -> bool {
         !self.run.is_empty() || self.store.is_some()
     }
@@ -193,10 +201,13 @@ impl RunOptions {
     /// The directory for a link named `k6` that points to the agent. With this directory on the `PATH`, a command such
     /// as `npm run load` starts the agent instead of k6.
     pub fn directory_for_links(&self) -> PathBuf {
-        let parent = match self.directory() {
-            Some(path) => path.join(&self.run),
+        let parent = if let Some(private) = &self.private_directory {
+            private.clone()
+        } else if let Some(store) = self.directory() {
+            store.join(&self.run)
+        } else {
             // Every container has this directory, and any user can write there.
-            None => "/dev/shm".into(),
+            "/dev/shm".into()
         };
         let runner: &str = &self.runner;
         parent.join(format!("{LINKS_PREFIX}{runner}"))

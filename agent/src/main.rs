@@ -10,6 +10,7 @@ mod end;
 mod in_place_of_k6;
 mod k6;
 mod pod;
+mod private_directory;
 mod reporter;
 mod runner;
 mod show_clock;
@@ -84,17 +85,29 @@ async fn run(mut options: RunOptions) -> u8 {
             .exec();
         return end_without_k6(&cannot_run(error), &options);
     }
+    // If this machine has no writable temporary directory, the store has to do.
+    let private = if options.is_store_shared() {
+        private_directory::create().ok()
+    } else {
+        None
+    };
+    options.private_directory = private
+        .as_ref()
+        .map(|directory| directory.path().to_owned());
     // The next two calls may put a link named `k6` into this directory, which points to the agent.
     let link_directory = options.directory_for_links();
     // If the program is not named k6, this may run it with `run --help` to find out whether it is k6.
     let found = find_k6(&command_line, &link_directory).await;
     options.repeated_script = found.repeated_script.or(options.repeated_script);
     let Some(command) = found.command else {
-        // The link would be in the store's directory. If that cannot be written, say so instead of blaming the command.
+        // If the store's directory cannot be written, say so instead of blaming the command.
         if options.is_local()
             && let Err(reason) = open_store(&options)
         {
             return end_without_k6(&reason, &options);
+        }
+        if let Some(directory) = &options.private_directory {
+            private_directory::remove_after_exit(directory);
         }
         // The command is not k6, but may start it, as `npm run load` does. Run it with the agent on the `PATH` under
         // the name `k6`. The command replaces this process, so this call returns only if that fails.

@@ -45,6 +45,8 @@ impl Run {
         let mut store = OsString::from("dir:");
         store.push(self.directory.path());
         command.env("TMINUS_STORE", store).env("TMINUS_RUN", NAME);
+        // An agent that a test kills cannot remove its own files.
+        command.env("TMPDIR", self.directory.path());
         command
     }
 

@@ -51,6 +51,7 @@ pub struct LoadTest {
     /// The file that this runner creates right before the test. If the container is restarted, the agent finds it, and
     /// does not repeat the test.
     pub marker: PathBuf,
+    directory: PathBuf,
     /// The runner's name, to add to the names of output files so that runners on one machine do not overwrite each
     /// other's. None if there is no need to.
     name_in_files: Option<String>,
@@ -61,7 +62,7 @@ pub struct LoadTest {
 impl LoadTest {
     /// Reads the user's test with `k6 archive`, which runs the script's init code. This blocks the thread.
     ///
-    /// `marker`: see [`LoadTest::marker`]. This runner's other files are put into its directory.
+    /// `marker`: see [`LoadTest::marker`]. Without a private directory, this runner's other files are put beside it.
     pub fn read(
         command: K6Command,
         options: &RunOptions,
@@ -72,7 +73,10 @@ impl LoadTest {
         // Find the script among the arguments. In `k6 run --new-flag a.js`, `a.js` could also be the flag's value.
         let command = with_users_variables(flags::with_script_found(command));
         let variables = options.variables();
-        let directory = directory_of(&marker);
+        let directory = options
+            .private_directory
+            .as_deref()
+            .unwrap_or(directory_of(&marker));
         let is_script_on_stdin = command.script().is_some_and(|script| script == "-");
         let mut standard_input = StandardInput::default();
         if is_script_on_stdin {
@@ -93,6 +97,7 @@ impl LoadTest {
             is_measured: !options.settings.start_only,
             name_in_files: name_in_files(),
             export: Err(MissingTotals::ExportOff),
+            directory: directory.to_owned(),
             command,
             script,
             standard_input,
@@ -138,9 +143,9 @@ impl LoadTest {
         matches!(log_output.as_str(), "" | "stderr" | "stdout")
     }
 
-    /// The directory for files that only k6 and the agent need. The marker is in it, too.
+    /// The directory for files that only k6 and the agent need.
     pub fn directory(&self) -> &Path {
-        directory_of(&self.marker)
+        &self.directory
     }
 }
 

@@ -113,7 +113,8 @@ fn receive_samples(
     options: &RunOptions,
 ) -> io::Result<Samples> {
     // The marker's name is unique on this machine.
-    let pipe = test.marker.with_added_extension("samples");
+    let name = test.marker.file_name().unwrap_or_default();
+    let pipe = test.directory().join(name).with_added_extension("samples");
     let metrics_with_thresholds = selections(&test.script.options);
     let mut scenarios = test.planned_scenarios(options);
     if options.settings.stop_after.is_some() {

@@ -43,7 +43,7 @@ impl Measuring<'_> {
         let are_paths_unused = name_in_files().is_some() || is_local_warm_up;
         are_paths_unused
             && self.has_one_summary()
-            && File::create_new(self.test.directory().join(CLAIM)).is_ok()
+            && File::create_new(self.test.marker.with_file_name(CLAIM)).is_ok()
     }
 
     fn result_of_setup(&self) -> RunnerResult {
