@@ -136,6 +136,7 @@ impl Runner<'_> {
             plan: Plan { start_at: resume_at, ..plan },
             spin: self.options.spin,
             marker: self.test.marker.clone(),
+            is_marker_shared: self.options.is_store_shared(),
             resumed_at: self.reporter.resumed_at.clone(),
             confirmed_at: self.reporter.confirmed_at.clone(),
         };
