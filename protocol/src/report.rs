@@ -82,6 +82,9 @@ pub struct Report {
     /// Whether the agent is its container's main process, so that no step can follow k6 there.
     #[serde(default, skip_serializing_if = "is_false")]
     pub is_main_process: bool,
+    /// Whether a script has started this k6, and would get no verdict on a second one: `--store` has no suites.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub is_script_limited_to_one_test: bool,
     /// The name of a script around k6 that runs more than once.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub repeated_script: Option<String>,
