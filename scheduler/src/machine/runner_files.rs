@@ -1,6 +1,7 @@
 //! The files that each runner's k6 writes for itself, such as `samples.runner-2.json` for `--out json=samples.json`.
 //! After the test, they are joined at the path that the user named, if their format allows it.
 
+use std::env;
 use std::ffi::OsString;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader};
@@ -109,7 +110,9 @@ impl RunnerFile {
     }
 
     /// Joins the files of these runners if that is possible, and says where they are.
-    pub fn join_or_name(&self, runners: &[&str]) {
+    ///
+    /// `directory`: where k6 has run.
+    pub fn join_or_name(&self, runners: &[&str], directory: &Path) {
         if self.is_standard_output() {
             warn!(
                 "the samples are in the runners' logs, not on standard output. To get them in one file: --out \
@@ -117,9 +120,10 @@ impl RunnerFile {
             );
             return;
         }
+        let working_directory = env::current_dir().unwrap_or_default().join(directory);
         let own_paths = runners
             .iter()
-            .filter_map(|runner| path_of_runner(&self.path, runner));
+            .filter_map(|runner| path_of_runner(&self.path, runner, &working_directory));
         let parts: Vec<_> = own_paths.filter(|path| path.is_file()).collect();
         let Some(first) = parts.first() else {
             return;
