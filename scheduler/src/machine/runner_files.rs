@@ -93,11 +93,12 @@ pub fn runner_files(command: &[OsString], directory: &Path) -> Vec<RunnerFile> {
 
 /// `writers`: the first runner of each script.
 pub fn name_summary_writers(writers: &[String]) {
-    print_error_line(format_args!(
-        "any summary file has only the numbers of {}. Each runner also writes its own, as in NAME.{}.json",
+    warn!(
+        "any summary file has only the numbers of {}. A check of that file can pass wrongly, so check each \
+         runner's own, as in NAME.{}.json",
         writers.join(" or "),
         writers[0]
-    ));
+    );
 }
 
 impl RunnerFile {
