@@ -107,7 +107,7 @@ impl StoreError {
             }
             // Any other error, such as a broken connection.
             Self::Kubernetes(_) => Duration::MAX,
-            // A retry would change nothing.
+            // A retry would change nothing. A directory has retried its reads already.
             Self::MayNotWrite(_)
             | Self::Directory { .. }
             | Self::OtherVersion(_)
@@ -156,11 +156,13 @@ impl Store {
 
     /// Reads a stage's messages once.
     pub async fn read(&self, stage: &StageName) -> Result<Published, StoreError> {
-        let entries = match self {
-            Self::Kubernetes(store) => retry::retry_unless_refused(|| store.entries()).await?,
-            Self::Directory(store) => store.entries()?,
-        };
-        Published::from_entries(&entries, stage)
+        match self {
+            Self::Kubernetes(store) => {
+                let entries = retry::retry_unless_refused(|| store.entries()).await?;
+                Published::from_entries(&entries, stage)
+            }
+            Self::Directory(store) => store.read(stage).await,
+        }
     }
 
     /// Publishes a message for a stage's runners, unless there is one of its kind already. Returns all of the stage's
@@ -171,21 +173,23 @@ impl Store {
         message: &Message,
     ) -> Result<Published, StoreError> {
         let (key, value) = message.entry(stage)?;
-        let entries = self.set_once(&key, &value).await?;
-        Published::from_entries(&entries, stage)
+        match self {
+            Self::Kubernetes(store) => {
+                let entries = store.set_once(&key, &value).await?;
+                Published::from_entries(&entries, stage)
+            }
+            Self::Directory(store) => {
+                store.set_once(&key, &value)?;
+                store.read(stage).await
+            }
+        }
     }
 
     /// Publishes a message for the runners of all stages, unless there is one of its kind already.
     pub async fn publish_to_run(&self, message: &RunMessage) -> Result<(), StoreError> {
         let (key, value) = message.entry();
-        self.set_once(key, value).await?;
-        Ok(())
-    }
-
-    /// Adds an entry to the map of messages, unless its key is there already. Returns the whole map.
-    async fn set_once(&self, key: &str, value: &str) -> Result<Entries, StoreError> {
         match self {
-            Self::Kubernetes(store) => store.set_once(key, value).await,
+            Self::Kubernetes(store) => store.set_once(key, value).await.map(|_entries| ()),
             Self::Directory(store) => store.set_once(key, value),
         }
     }
@@ -194,7 +198,7 @@ impl Store {
     pub async fn publish_report(&self, report: &Report) -> Result<(), StoreError> {
         match self {
             Self::Kubernetes(store) => store.publish_report(report).await,
-            Self::Directory(store) => store.publish_report(report),
+            Self::Directory(store) => store.publish_report(report).await,
         }
     }
 
@@ -232,7 +236,7 @@ impl Store {
         for number in 0..parts.min(MOST_PARTS) {
             let part = match self {
                 Self::Kubernetes(store) => store.read_part(key, number).await?,
-                Self::Directory(store) => store.read_part(key, number)?,
+                Self::Directory(store) => store.read_part(key, number).await?,
             };
             packed += &part;
         }

@@ -364,7 +364,7 @@ impl Backend for Machine {
         for agent in &mut self.agents {
             agent.check_for_exit();
         }
-        let reports = self.store.reports(stage)?;
+        let reports = self.store.reports(stage).await?;
         let published = self.messages.for_stage(stage);
         self.show_output(&published);
         if reports.iter().any(|report| report.end.exit_code.is_some()) {

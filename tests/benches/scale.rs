@@ -76,7 +76,7 @@ fn record() -> Vec<Report> {
         );
     let mut reports: Vec<Report> = Vec::new();
     until("the last report", || {
-        let new = store.reports(&StageName::main()).ok()?.pop()?;
+        let new = store.try_reports(&StageName::main()).ok()?.pop()?;
         if reports.last() != Some(&new) {
             reports.push(new);
         }
