@@ -168,7 +168,10 @@ impl History {
                 let other_name = other_test.as_deref().map(clean_text);
                 mismatches.insert(other_name.map_or(Mismatch::NoRuns, Mismatch::OtherTest));
             }
-            return Baselines { runs: Vec::new(), ruled_out: mismatches.into_iter().collect() };
+            return Baselines {
+                ruled_out: mismatches.into_iter().collect(),
+                ..Baselines::default()
+            };
         }
         let of_k6: Vec<_> = comparable
             .extract_if(.., |run| run.file.is_of_k6())

@@ -352,7 +352,7 @@ where
         let search = &mut self.search;
         // Searches have a stage name of their own, so that they are compared only with other searches.
         let stage = limit::search_json::STAGE;
-        let Baselines { mut runs, ruled_out } =
+        let Baselines { mut runs, ruled_out, .. } =
             history.baselines(options, &search.test_name, stage, &search.load_to_compare());
         runs.retain(|run| {
             run.why_unusable(Some(stage), Some(search.skipped))

@@ -68,13 +68,14 @@ fn what_cannot_work_makes_no_load() {
 }
 
 #[test]
-fn a_test_is_new_only_if_every_baseline_is_a_passed_run_of_tminus() {
+fn a_test_is_new_only_if_tminus_wrote_every_baseline_and_the_newest_passed() {
     let local = project(&json!({}));
     let run = |options: &str, line: &str| {
         Process::start(local.command(&[], options).args(["--", "sh", "-c", line]))
     };
     let one = "k6 run orders.js";
     let two = format!("{one}; {one}");
+    run("--results failed-after-one", &format!("{one}; exit 1")).ends_with(1);
     run("--results passed", &two).ends_with(0);
     write(
         &local,
@@ -82,16 +83,15 @@ fn a_test_is_new_only_if_every_baseline_is_a_passed_run_of_tminus() {
         "export const options = {thresholds: {iterations: ['count>9']}}; export default () => {};",
     );
     run("--results tolerant", &format!("k6 run cold.js || true; {two}")).ends_with(0);
-    run("--results failed-after-one", &format!("{one}; exit 1")).ends_with(1);
     run("--results failed-after-two", &format!("{two}; exit 1")).ends_with(1);
     let of_k6 = json!({"metrics": {"http_req_duration": {"p(95)": 1}}});
     write(&local, "of-k6.json", of_k6.to_string());
     for (baselines, code, says) in [
-        ("passed", 0, "this test is new"),
+        ("passed failed-after-one", 0, "this test is new"),
         ("tolerant", 0, "this test is new"),
         ("failed-after-one", 99, "no baseline can be used"),
-        ("failed-after-two", 99, "no baseline can be used"),
-        ("passed of-k6.json", 99, "no baseline can be used"),
+        ("failed-after-two passed", 99, "the newest run failed (failed-after-two"),
+        ("passed of-k6.json", 99, "of-k6.json is not a result of tminus"),
     ] {
         // The tests take milliseconds, so their times vary a lot.
         let options = format!("--baseline {baselines} --baseline-fail 100000000%");
@@ -99,10 +99,14 @@ fn a_test_is_new_only_if_every_baseline_is_a_passed_run_of_tminus() {
         assert!(output.contains(says), "{baselines}: {output}");
     }
     run("--results three", &format!("{two}; {one}")).ends_with(0);
-    for (before, code) in [("passed", 0), ("tolerant", 0), ("failed-after-two", 99)] {
+    for (before, code) in
+        [("passed failed-after-one", 0), ("tolerant", 0), ("failed-after-two", 99)]
+    {
         let mut compare = Command::new(program("tminus"));
-        compare.args(["compare", before, "three", "--baseline-fail", "100000000%"]);
-        Process::start(compare.current_dir(&local.directory)).ends_with(code);
+        compare.arg("compare").args(before.split(' '));
+        compare.args(["three", "--baseline-fail", "100000000%"]);
+        let output = Process::start(compare.current_dir(&local.directory)).ends_with(code);
+        assert_eq!(output.contains("the newest run failed"), code == 99, "{output}");
     }
 }
 

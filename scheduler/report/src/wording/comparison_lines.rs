@@ -125,6 +125,12 @@ pub fn left_out_text(runs: &LeftOut) -> String {
 fn obstacle_text(obstacle: &GateObstacle) -> String {
     match obstacle {
         GateObstacle::NoUsableBaseline => "no baseline can be used".to_owned(),
+        GateObstacle::ForeignBaseline(path) => format!(
+            "no baseline can be used, and this test may not be new, because {path} is not a result of tminus"
+        ),
+        GateObstacle::NewestBaselineFailed(path) => format!(
+            "no baseline can be used, and this test may not be new, because the newest run failed ({path})"
+        ),
         GateObstacle::NoCommonMetric => "the baseline has no metrics to compare with".to_owned(),
         GateObstacle::NoCommonStatistic(metrics) => format!(
             "the runs have no percentile of {} in common. Add p(95) to summaryTrendStats",

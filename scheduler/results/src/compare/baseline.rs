@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use protocol::clean::clean_text;
 
+use super::comparison_finding::GateObstacle;
 use super::runs::run_files::{FoundRun, read_path};
 use crate::history::test_id::{TestId, add_missing_orders};
 use crate::summary_file::SummaryFile;
@@ -34,6 +35,8 @@ pub struct Baselines {
     pub runs: Vec<Baseline>,
     /// Why the history has no run that can be used. Empty if it has one, or if there is no history.
     pub ruled_out: Vec<Mismatch>,
+    /// Why a suite's test does not count as new, although none of the runs is its counterpart.
+    pub why_not_new: Option<GateObstacle>,
 }
 
 /// Why the runs of a history cannot be compared with a new one.
@@ -91,7 +94,7 @@ impl LeftOut {
 
 impl From<Vec<Baseline>> for Baselines {
     fn from(runs: Vec<Baseline>) -> Self {
-        Self { runs, ruled_out: Vec::new() }
+        Self { runs, ..Self::default() }
     }
 }
 
@@ -113,14 +116,14 @@ impl Baselines {
             }
         }
         if is_in_suite {
-            // A failed run may have ended before this test, and a file that tminus has not written may be of any test.
-            if runs.iter().all(Baseline::is_passed_run_of_tminus) {
-                return Self { runs: Vec::new(), ruled_out: vec![Mismatch::NewTest] };
+            let why_not_new = why_no_test_is_new(&runs);
+            if why_not_new.is_none() {
+                return Self { ruled_out: vec![Mismatch::NewTest], ..Self::default() };
             }
             for run in &mut runs {
                 run.is_of_other_test = true;
             }
-            return runs.into();
+            return Self { why_not_new, ..runs.into() };
         }
         let is_of_others = |run: &Baseline| TestId::from_file(&run.file).has_other_scripts(test);
         if has_gate
@@ -134,6 +137,16 @@ impl Baselines {
         }
         runs.into()
     }
+}
+
+/// None if these runs show which tests the suite had, so that any other test is new.
+pub fn why_no_test_is_new(runs: &[Baseline]) -> Option<GateObstacle> {
+    if let Some(foreign) = runs.iter().find(|run| run.file.is_of_k6()) {
+        return Some(GateObstacle::ForeignBaseline(foreign.name().to_owned()));
+    }
+    // A run that never started has no time, and counts as the oldest.
+    let newest = runs.iter().max_by_key(|run| run.file.tminus.start_at)?;
+    (!newest.has_passed()).then(|| GateObstacle::NewestBaselineFailed(newest.name().to_owned()))
 }
 
 /// Those of the runs that have the place of `test` in their suites.
@@ -192,9 +205,9 @@ impl Baseline {
         }
     }
 
-    pub(crate) fn is_passed_run_of_tminus(&self) -> bool {
+    fn has_passed(&self) -> bool {
         let has_test_passed = self.file.tminus.exit_code == Some(0);
-        !self.file.is_of_k6() && self.has_suite_passed.unwrap_or(has_test_passed)
+        self.has_suite_passed.unwrap_or(has_test_passed)
     }
 
     fn is_no_result(&self) -> bool {
@@ -255,6 +268,32 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn a_test_can_be_new_if_all_runs_are_of_tminus_and_the_newest_passed() {
+        use GateObstacle::{ForeignBaseline, NewestBaselineFailed};
+        let run = |name: &str, tminus| {
+            let summary = json!({"metrics": {}, "tminus": tminus});
+            Baseline::chosen(
+                name,
+                SummaryFile::parse(summary.to_string().into(), Path::new(name)).unwrap(),
+            )
+        };
+        let night = |day: &str, code: u8| {
+            let start = format!("2026-12-{day}T19:00:00Z");
+            run(day, json!({"stage": "main", "startAt": start, "exitCode": code}))
+        };
+        let unstarted = || run("a", json!({"stage": "main", "exitCode": 107}));
+        for (runs, expected) in [
+            (vec![night("11", 0), night("10", 99)], None),
+            (vec![night("11", 99), night("10", 0)], Some(NewestBaselineFailed("11".into()))),
+            (vec![night("11", 0), unstarted()], None),
+            (vec![unstarted()], Some(NewestBaselineFailed("a".into()))),
+            (vec![night("11", 0), run("k6", json!({}))], Some(ForeignBaseline("k6".into()))),
+        ] {
+            assert_eq!(why_no_test_is_new(&runs), expected);
+        }
+    }
 
     #[test]
     fn a_file_that_would_compare_nothing_says_why() {

@@ -52,7 +52,7 @@ fn a_history_says_how_much_it_can_tell() {
         check(latency(now), runs.into(), limit, verdict, finding);
     }
     for (limit, verdict) in [(gate, AMBER), (None, GREEN)] {
-        let empty = Baselines { runs: Vec::new(), ruled_out: vec![Mismatch::NoRuns] };
+        let empty = Baselines { ruled_out: vec![Mismatch::NoRuns], ..Baselines::default() };
         check(latency(100), empty, limit, verdict, "NothingCompared");
     }
 }

@@ -1,6 +1,8 @@
 //! Compares each test of a suite with its counterpart in earlier suites, for `tminus compare`.
 
-use crate::compare::baseline::{Baseline, counterparts, with_identities};
+use crate::compare::baseline::{
+    Baseline, Baselines, counterparts, why_no_test_is_new, with_identities,
+};
 use crate::{ExitReason, FinishedRuns, Severity, Verdict};
 
 pub struct FinishedSuites {
@@ -24,17 +26,17 @@ impl FinishedSuites {
     ) -> Self {
         let mut missing = before.to_vec();
         let mut tests = Vec::new();
-        let are_all_tests_known = before.iter().all(Baseline::is_passed_run_of_tminus);
         for (run, test) in with_identities(after) {
             let earlier = counterparts(before, &test);
             missing.retain(|old| earlier.iter().all(|used| used.path != old.path));
+            let why_not_new = why_no_test_is_new(before).filter(|_| earlier.is_empty());
             // As in a history, a new test cannot have regressed. If it has failed, the gate fails too.
-            let is_new = are_all_tests_known
+            let is_new = why_not_new.is_none()
                 && earlier.is_empty()
                 && run.flaw.is_none()
                 && run.file.tminus.exit_code == Some(0);
             tests.push(FinishedRuns::with_counterparts(
-                earlier.into(),
+                Baselines { why_not_new, ..earlier.into() },
                 run.clone(),
                 allowed_change.filter(|_| !is_new),
             ));

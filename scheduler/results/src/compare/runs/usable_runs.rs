@@ -67,7 +67,11 @@ fn leave_out_unless_all(
 fn why_nothing_is_compared(baselines: &Baselines, has_gate: bool) -> Option<ComparisonFinding> {
     let mismatches = baselines.ruled_out.clone();
     if mismatches.is_empty() {
-        has_gate.then_some(ComparisonFinding::NotEvaluated(GateObstacle::NoUsableBaseline))
+        let obstacle = baselines
+            .why_not_new
+            .clone()
+            .unwrap_or(GateObstacle::NoUsableBaseline);
+        has_gate.then_some(ComparisonFinding::NotEvaluated(obstacle))
     } else {
         Some(ComparisonFinding::NothingCompared { mismatches, has_gate })
     }
