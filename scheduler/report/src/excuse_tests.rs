@@ -139,6 +139,7 @@ fn covers_finding(finding: &Finding) -> Vec<Excuse> {
         | Finding::AbortedBeforeLoad
         | Finding::IgnoredThreshold(_)
         | Finding::AtLimit(_)
+        | Finding::MissedAfterPeak(_)
         | Finding::NotAtLimit { .. }
         | Finding::AbortedByOneRunner(_)
         | Finding::DecidedBySum(_)

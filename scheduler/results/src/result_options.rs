@@ -34,8 +34,8 @@ pub struct ResultOptions {
     /// PERCENT, and by more than the earlier runs' noise. A stress test is judged by its steps instead
     #[arg(long, value_name = "PERCENT", requires = EARLIER_RUNS, value_parser = parse_percent)]
     pub baseline_fail: Option<f64>,
-    /// Pass a stress test that misses its thresholds only above a load that held. --baseline-fail and any other
-    /// failure still fail it
+    /// Pass a stress test that misses its thresholds in or after its overload, if a lighter load held. Other failures
+    /// still fail it
     #[arg(long)]
     pub pass_at_limit: bool,
     /// A threshold in addition to the script's own, such as 'http_req_duration: p(95)<500'. It applies to all runners

@@ -30,6 +30,12 @@ impl ThresholdCourse {
             .is_some()
     }
 
+    /// Whether it is missed over all the time from the start to the end of this step.
+    pub(crate) fn is_missed_through(&self, step: &Step) -> bool {
+        let seconds = 0..step.to as usize;
+        self.judge(&seconds).is_some_and(|(_tally, holds)| !holds)
+    }
+
     /// Whether it is missed over all the time from the beginning of this step to the end of the last iteration.
     pub(crate) fn is_missed_from(&self, step: &Step) -> bool {
         let seconds = step.from as usize..self.teardown_from.unwrap_or(usize::MAX);

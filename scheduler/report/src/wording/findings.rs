@@ -137,6 +137,7 @@ pub(super) fn line(summary: &Summary, finding: &Finding, names_stage: bool) -> O
         | Finding::OldResult(_)
         | Finding::IgnoredThreshold(_)
         | Finding::ThresholdFailed(_)
+        | Finding::MissedAfterPeak(_)
         | Finding::NoSamples(_)
         | Finding::LoadTooSmall(_)
         | Finding::ManyDropped { .. }

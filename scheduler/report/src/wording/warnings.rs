@@ -96,6 +96,7 @@ pub fn warning_text(summary: &Summary, finding: &Finding) -> Option<String> {
             let name = threshold.with_script(&format!("{metric} {}", threshold.expression));
             format!("{name} failed, which the command ignores")
         }
+        Finding::MissedAfterPeak(names) => missed_after_peak_text(names),
         Finding::DecidedBySum(threshold) => {
             format!("each runner alone missed {}", public_metric(&threshold.name()))
         }
@@ -173,6 +174,15 @@ pub fn warning_text(summary: &Summary, finding: &Finding) -> Option<String> {
         | Finding::NoTotals(..)
         | Finding::TargetNotObserved(_) => return None,
     })
+}
+
+fn missed_after_peak_text(thresholds: &[String]) -> String {
+    let names: Vec<_> = thresholds.iter().map(|name| public_metric(name)).collect();
+    let was = if names.len() == 1 { "was" } else { "were" };
+    format!(
+        "{} {was} missed only after the peak (a recovery or a final check needs its own threshold)",
+        names.join(" and ")
+    )
 }
 
 /// None for a failure or a note.

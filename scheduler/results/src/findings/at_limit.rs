@@ -27,6 +27,29 @@ impl Summary {
         if let Some((why, threshold)) = unexcused.min() {
             self.findings.push(Finding::NotAtLimit { threshold, why });
         }
+        let missed_late: Vec<_> = self
+            .findings
+            .iter()
+            .filter(|finding| matches!(finding, Finding::AtLimit(_)))
+            .filter_map(Finding::excused_threshold)
+            .filter(|threshold| self.has_held_through_peak(threshold))
+            .map(Threshold::name)
+            .collect();
+        if !missed_late.is_empty() {
+            self.findings.push(Finding::MissedAfterPeak(missed_late));
+        }
+    }
+
+    /// What misses such a threshold may be the peak's timeouts, but also a failed recovery or final check.
+    fn has_held_through_peak(&self, threshold: &Threshold) -> bool {
+        let overload = overload(&self.steps).unwrap_or_default();
+        let (Some(peak), Ok(course)) = (overload.last(), self.course_of(threshold)) else {
+            return false;
+        };
+        let name = threshold.name();
+        let mut steps_so_far = self.steps.iter().filter(|step| step.from <= peak.from);
+        let is_missed_in_step = steps_so_far.any(|step| step.missed.contains(&name));
+        !is_missed_in_step && !course.is_missed_through(peak)
     }
 
     /// Whether `--pass-at-limit` has excused anything. Another failure may still have failed the run.
@@ -154,7 +177,7 @@ mod tests {
 
     /// `outcomes` has a character for each 10 s, which is a step: all samples are good (`+`), all are bad (`x`), or
     /// there are none. The last iteration ends at 55 s.
-    fn check(marks: &str, outcomes: &str, agent_version: &str) -> Result<(), Unexcused> {
+    fn stress_test(marks: &str, outcomes: &str, agent_version: &str) -> Summary {
         let metrics = json!({"paid": {"passes": 1, "fails": 1, "value": 0.5, "thresholds": {"rate>0.7": true}}});
         let outcomes = outcomes.as_bytes();
         let values = |_metric: &str, second: usize| match outcomes[second / 10] {
@@ -176,7 +199,30 @@ mod tests {
                 step.missed.push(summary.thresholds[0].name());
             }
         }
+        summary
+    }
+
+    fn check(marks: &str, outcomes: &str, agent_version: &str) -> Result<(), Unexcused> {
+        let summary = stress_test(marks, outcomes, agent_version);
         summary.check_threshold(&summary.thresholds[0])
+    }
+
+    #[test]
+    fn a_miss_only_after_the_peak_is_excused_with_a_warning() {
+        use crate::ExitReason::ThresholdFailed;
+        use crate::Verdict::{Doubtful, Failed, Passed};
+        for (case, marks, outcomes, expected) in [
+            ("at the peak", "✓10 ✗30", "+x", Passed),
+            ("at the peak and after it", "✓10 ✗30 ✗10", "+xx", Passed),
+            ("at a second peak", "✓10 ✗30 ✓10 ✗30", "+++x", Passed),
+            ("a final check", "✓10 ✗30", "++x", Doubtful),
+            ("a recovery", "✓10 ✗30 ✗10 ✓10 ✓10", "++x++", Doubtful),
+            ("a recovery's own", "✓19→20 ✗50 ✗20", "  x", Failed(ThresholdFailed)),
+        ] {
+            let mut summary = stress_test(marks, outcomes, VERSION);
+            summary.excuse_limit();
+            assert_eq!(summary.verdict(), expected, "{case}");
+        }
     }
 
     #[test]

@@ -52,6 +52,8 @@ pub enum Finding {
     Stopped(Stop),
     /// `--pass-at-limit` has excused this failure, because a lighter load held.
     AtLimit(Box<Finding>),
+    /// It has excused the thresholds with these names, although they held until the end of the peak.
+    MissedAfterPeak(Vec<String>),
     /// It has not excused the threshold with this name.
     NotAtLimit {
         threshold: String,
@@ -246,6 +248,7 @@ impl Finding {
             | Self::DecidedBySum(_)
             | Self::TooManyRunners(_)
             | Self::IgnoredThreshold(_)
+            | Self::MissedAfterPeak(_)
             | Self::NoSamples(_)
             | Self::LoadIncomplete(_)
             | Self::Stuck(_)

@@ -107,6 +107,7 @@ fn stage_findings() -> Vec<(Finding, Severity)> {
         (Finding::Progress(text()), Note),
         (Finding::SetupFailedInSome { runners: 1 }, Note),
         (Finding::SetupAfterStart, Note),
+        (Finding::MissedAfterPeak(vec![text()]), Warning),
         (Finding::NotAtLimit { threshold: text(), why: crate::Unexcused::Counter }, Note),
         (Finding::AbortedBeforeLoad, Note),
         (Finding::ScriptWithoutPlan(text()), Note),
