@@ -125,6 +125,10 @@ fn what_kubectl_refuses_is_refused_before_anything_is_changed() {
 
 /// The spec of the pods that `run -f` creates for a manifest.
 fn created_pod(manifest: &Value, options: &[&str]) -> Value {
+    created_pod_and_output(manifest, options).0
+}
+
+fn created_pod_and_output(manifest: &Value, options: &[&str]) -> (Value, String) {
     let file = tempfile::NamedTempFile::new().unwrap();
     fs::write(&file, manifest.to_string()).unwrap();
     let server = ApiServer::start(Trouble::None, None);
@@ -135,7 +139,8 @@ fn created_pod(manifest: &Value, options: &[&str]) -> Value {
         .args(options)
         .env("KUBECONFIG", server.kubeconfig.path());
     let output = Process::start(&mut command).ends_with(69);
-    server.job().expect(&output)["spec"]["template"]["spec"].take()
+    let pod = server.job().expect(&output)["spec"]["template"]["spec"].take();
+    (pod, output)
 }
 
 #[test]
@@ -155,8 +160,10 @@ fn a_test_run_does_not_run_the_entrypoint_of_its_image() {
         (vec!["--agent=none"], json!(["tminus-agent", "--", "k6"])),
         (vec!["--agent=none", entrypoint], json!(null)),
     ] {
+        let warns = options == ["--agent=none"];
         options.extend(["--warm-up=25%", "--", "--vus=4"]);
-        let pod = created_pod(&test_run, &options);
+        let (pod, output) = created_pod_and_output(&test_run, &options);
+        assert_eq!(output.contains("its image's ENTRYPOINT"), warns, "{output}");
         let warm_up = pod["initContainers"].as_array().unwrap().last().unwrap();
         for container in [warm_up, &pod["containers"][0]] {
             assert_eq!(container["command"], command, "{options:?}");

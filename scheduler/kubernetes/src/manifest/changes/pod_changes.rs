@@ -40,6 +40,15 @@ impl PodChanges {
         }
         Ok(Self(pod.clone()))
     }
+
+    /// Whether these changes set or remove the `command` of the container with this name.
+    pub(crate) fn changes_command_of(&self, name: &str) -> bool {
+        let mut containers = self.0["spec"]["containers"]
+            .as_array()
+            .into_iter()
+            .flatten();
+        containers.any(|container| container["name"] == name && container.get("command").is_some())
+    }
 }
 
 impl Manifest {

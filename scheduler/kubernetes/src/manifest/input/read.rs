@@ -11,7 +11,7 @@ use super::exported_job::undo_changes_of_run;
 use super::loose_values::resolve_loose_values;
 use super::objects::{KindField, read_objects};
 use super::placeholder;
-use super::test_run::job_spec_from_test_run;
+use super::test_run::{job_spec_from_test_run, warn_of_entrypoint};
 use crate::JobOptions;
 use crate::manifest::{Manifest, random_suffix};
 
@@ -101,7 +101,9 @@ fn make_job(test: &Value, options: &JobOptions) -> Result<Value, Error> {
     let spec = if is_test_run(test) {
         let name_of_test = test["metadata"]["name"].as_str().unwrap_or(&name);
         let has_runners_option = options.runners.is_some();
-        job_spec_from_test_run(test, name_of_test, has_runners_option)?
+        let job_spec = job_spec_from_test_run(test, name_of_test, has_runners_option)?;
+        warn_of_entrypoint(&job_spec, options);
+        job_spec
     } else if test["kind"] == "CronJob" {
         let template = &test["spec"]["jobTemplate"];
         // Copy the template's labels and annotations to the Job, because queues such as Kueue rely on them.

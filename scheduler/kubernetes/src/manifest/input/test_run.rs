@@ -5,9 +5,11 @@ mod script_of_test_run;
 
 use k8s_openapi::api::core::v1::PodTemplateSpec;
 use model::{Error, check};
+use program::warn_once;
 use serde_json::{Value, json};
 
 use super::script::K6_IMAGE;
+use crate::JobOptions;
 use crate::manifest::lists::{append, insert, items_mut};
 use crate::parse_errors::describe_type_error;
 use fields::{Cleanup, TestRun};
@@ -111,6 +113,25 @@ pub fn job_spec_from_test_run(
         job_spec["ttlSecondsAfterFinished"] = json!(60);
     }
     Ok(job_spec)
+}
+
+/// An image that contains the agent was built for tminus, so its ENTRYPOINT may have steps that belong to the test.
+pub fn warn_of_entrypoint(job_spec: &Value, options: &JobOptions) {
+    let is_agent_in_image = options.agent.as_ref().is_some_and(|agent| agent == "none");
+    let has_chosen_command = options
+        .pod
+        .as_ref()
+        .is_some_and(|pod| pod.changes_command_of("k6"));
+    if !is_agent_in_image || has_chosen_command {
+        return;
+    }
+    // If a shell interprets `arguments`, they are part of the command, and would be removed with it.
+    let has_args = job_spec["template"]["spec"]["containers"][0]["args"].is_array();
+    let first_step = if has_args { "" } else { "replace `arguments` with `args`, and " };
+    let pod = "{spec: {containers: [{name: k6, command: null}]}}";
+    warn_once(format!(
+        "a TestRun does not run its image's ENTRYPOINT. To run it, {first_step}add --pod '{pod}'"
+    ));
 }
 
 fn read_test_run(test_run: &Value) -> Result<TestRun, Error> {
