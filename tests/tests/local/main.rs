@@ -54,6 +54,7 @@ mod script_output;
 mod setup_once;
 mod several_scripts;
 mod shared_ntp_server;
+mod shared_store;
 mod split;
 #[path = "../both/stage_failures.rs"]
 mod stage_failures;

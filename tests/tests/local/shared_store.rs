@@ -1,0 +1,45 @@
+//! With `--store`, the directory may be a network share.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use tminus_tests::{Local, Mode, Process, Run, script, test_in_both_modes, until};
+
+test_in_both_modes!(a_share_needs_no_pipes_or_links_and_a_script_is_warned_of);
+
+fn has_only_plain_files(directory: &Path) -> bool {
+    fs::read_dir(directory).unwrap().flatten().all(|entry| {
+        let kind = entry.file_type().unwrap();
+        kind.is_file() || (kind.is_dir() && has_only_plain_files(&entry.path()))
+    })
+}
+
+fn a_share_needs_no_pipes_or_links_and_a_script_is_warned_of(mode: Mode) {
+    for (words, warnings) in [(&["k6", "run"][..], 0), (&["sh", "-c", "k6 run \"$0\""], 1)] {
+        let run = Run::default();
+        let machine = Local::default();
+        let k6_directory = machine.directory.path().join("bin");
+        let temporary = tempfile::tempdir().unwrap();
+        let mut command = run.join(Command::new(&run.agent));
+        command
+            .args(["--runner=a", "--ntp=none", "--"])
+            .args(words)
+            .arg(script("load.js"))
+            .env("PATH", format!("{}:/usr/bin:/bin", k6_directory.display()))
+            .env("TMPDIR", temporary.path())
+            .env("TARGET", &run.target.url)
+            .env("DURATION", "1s");
+        let mut agent = Process::start(&mut command);
+        let mut options = vec!["--runners", "1", "--lead", "1s", "--wait"];
+        options.extend(mode.option());
+        let mut scheduler = run.start(&options);
+
+        run.wait_for("a", "ready");
+        assert!(has_only_plain_files(run.directory.path()), "{words:?}");
+        agent.ends_with(0);
+        let output = scheduler.ends_with(0);
+        assert_eq!(output.matches("only its first test is judged").count(), warnings, "{output}");
+        until("the agent's files to be removed", || fs::remove_dir(&temporary).ok());
+    }
+}
