@@ -54,7 +54,7 @@ impl ResumedAt {
 
 const SERVER_TIMEOUT: Duration = Duration::from_secs(1);
 /// All runners get their settings at the same moment, and must not ask in step.
-const FIRST_REQUEST_WITHIN: Duration = Duration::from_millis(500);
+const MAX_FIRST_REQUEST_DELAY: Duration = Duration::from_millis(500);
 const RETRY_DELAY: Duration = Duration::from_secs(2);
 /// How long to wait for the clock to be accurate enough. A node that has just booted needs a few seconds to set it.
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -65,10 +65,10 @@ const USEFUL_GAIN_AT_START: Duration = Duration::from_micros(100);
 /// The largest clock error with which a runner may start, unless the user sets another one.
 const DEFAULT_MAX_ERROR: Duration = Duration::from_millis(50);
 /// The scheduler does not notice a smaller difference between two runners' clocks.
-const SMALLEST_STEP: TimeDelta = TimeDelta::milliseconds(500);
-const LOOK_FOR_STEP_EVERY: Duration = Duration::from_millis(250);
+const MIN_STEP: TimeDelta = TimeDelta::milliseconds(500);
+const STEP_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// How long after the last runner is ready the start plan usually arrives, at the latest.
-const PLAN_ARRIVES_WITHIN: Duration = Duration::from_secs(1);
+const MAX_PLAN_DELAY: Duration = Duration::from_secs(1);
 
 /// A clock that is measured regularly. Clones share their measurements.
 #[derive(Debug, Clone)]
@@ -132,7 +132,7 @@ impl<H: Host + Clone> Clock<H> {
     /// Call this before k6 starts. A reply that has to wait for the CPU has a large error.
     pub async fn measure_for_first_time(&self) {
         if matches!(self.source, TimeSource::Servers(_)) {
-            sleep(self.with_jitter(FIRST_REQUEST_WITHIN)).await;
+            sleep(self.with_jitter(MAX_FIRST_REQUEST_DELAY)).await;
         }
         self.measure_roughly().await.ok();
     }
@@ -142,7 +142,7 @@ impl<H: Host + Clone> Clock<H> {
         let mut is_fresh = self.measurement().is_ok();
         loop {
             let pause = if resumed_at.get().is_some() {
-                self.with_jitter(pacing::LONGEST_INTERVAL)
+                self.with_jitter(pacing::MAX_INTERVAL)
             } else if !is_fresh && self.error_bound == ErrorBound::Required {
                 // A busy server is not asked until its own pause is over.
                 self.with_jitter(RETRY_DELAY)
@@ -309,10 +309,10 @@ impl<H: Host + Clone> Clock<H> {
     /// Waits until this machine's clock has been set since the last call of [`follow_steps`](Self::follow_steps), and
     /// then for a start time that the scheduler may just have chosen by the old clock.
     pub async fn wait_for_step(&self) {
-        while (sum_of_steps() - *lock(&self.followed_steps)).abs() < SMALLEST_STEP {
-            sleep(LOOK_FOR_STEP_EVERY).await;
+        while (sum_of_steps() - *lock(&self.followed_steps)).abs() < MIN_STEP {
+            sleep(STEP_CHECK_INTERVAL).await;
         }
-        sleep(PLAN_ARRIVES_WITHIN).await;
+        sleep(MAX_PLAN_DELAY).await;
     }
 
     /// The measurement to start by. There is none while the NTP servers have no majority.

@@ -46,7 +46,7 @@ pub use process_group::ProcessGroup;
 pub use setup_function::SetupFunction;
 
 /// How long to read k6's output after k6 exits. A process that k6 started may keep the output open for longer.
-const OUTPUT_ENDS_WITHIN: Duration = Duration::from_secs(5);
+const OUTPUT_END_TIMEOUT: Duration = Duration::from_secs(5);
 /// The ports for k6's API. Higher ones may be taken: Kubernetes uses them for NodePorts, and the kernel for outgoing
 /// connections.
 const API_PORTS: Range<u16> = 10_000..30_000;
@@ -248,7 +248,7 @@ impl Process {
         let status = self.child.wait().await.expect("k6 is a child process");
         self.group.signal(Signal::SIGKILL);
         let code = exit::code_of(status);
-        let k6_exit = match timeout(OUTPUT_ENDS_WITHIN, &mut self.output_task).await {
+        let k6_exit = match timeout(OUTPUT_END_TIMEOUT, &mut self.output_task).await {
             Ok(Ok(errors_in_log)) => errors_in_log.into_exit(code),
             // Another process keeps the output open, or the task failed, so k6's errors are unknown.
             _ => K6Exit { code, ..K6Exit::default() },

@@ -11,7 +11,7 @@ use program::warn_once;
 use protocol::store::jitter::with_jitter;
 use protocol::store::retry::Patience;
 use protocol::{
-    Phase, Plan, Published, RENEW_EVERY, Report, Start, Store, StoreError,
+    Phase, Plan, Published, RENEW_INTERVAL, Report, Start, Store, StoreError,
     report_interval_during_load,
 };
 use rand::random_range;
@@ -244,7 +244,7 @@ impl<'a> Reporter<'a> {
             Some(plan) if phase == Phase::Running || is_latecomer => {
                 report_interval_during_load(plan)
             }
-            _ => RENEW_EVERY,
+            _ => RENEW_INTERVAL,
         }
     }
 

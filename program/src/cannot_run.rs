@@ -8,7 +8,7 @@ use std::path::Path;
 use crate::k6::wrapper_script::locate;
 
 /// Linux reads no more of a `#!` line.
-const LONGEST_FIRST_LINE: u64 = 256;
+const MAX_FIRST_LINE: u64 = 256;
 
 pub fn why_it_cannot_run(program: &OsStr, error: &io::Error) -> String {
     let name = program.to_string_lossy();
@@ -28,7 +28,7 @@ pub fn is_other_script(file: &Path) -> bool {
 fn first_line(program: &str) -> Option<String> {
     let file = File::open(locate(program)?).ok()?;
     let mut line = String::new();
-    BufReader::new(file.take(LONGEST_FIRST_LINE))
+    BufReader::new(file.take(MAX_FIRST_LINE))
         .read_line(&mut line)
         .ok()?;
     Some(line)

@@ -19,13 +19,13 @@ const LENGTH_OF_ID: usize = 8;
 /// How many letters a word beside a small number has, as in `service1`. Random IDs have shorter ones by chance.
 const LETTERS_OF_WORD: RangeInclusive<usize> = 4..=24;
 /// More words around an ID are a title, as in `red-wool-shirt-1234`, unless they name a file.
-const MOST_WORDS_AROUND_ID: usize = 2;
+const MAX_WORDS_AROUND_ID: usize = 2;
 /// A small number after these words is no ID.
 const NUMBERED_WORDS: [&str; 3] = ["step", "stage", "phase"];
 /// The query parameters in which applications choose an operation. The values of all others may be secrets.
 const OPERATION_PARAMETERS: &str = "_method act action ajax cmd command controller do func function method mode \
     module op operation operationname option page request rest_route route service task type view wc-ajax";
-const LONGEST_OPERATION: usize = 60;
+const MAX_OPERATION_LEN: usize = 60;
 
 /// `https://shop/products/{id}?key=…` for `https://shop/products/12?key=abc`. A name that is not a URL was chosen by
 /// the script, and loses only what may be a secret.
@@ -84,7 +84,7 @@ fn segment_without_id(segment: &str) -> String {
     let kept_words = words(before)
         .chain(words(after))
         .filter(|word| !word.is_empty());
-    let is_title = !is_file && kept_words.count() > MOST_WORDS_AROUND_ID;
+    let is_title = !is_file && kept_words.count() > MAX_WORDS_AROUND_ID;
     let is_mail_address = stem.contains('@') || stem.contains("%40");
     if is_title || is_mail_address {
         format!("{ID}{extension}")
@@ -285,7 +285,7 @@ fn is_part_of_name(name: &str, value: &str) -> bool {
 }
 
 fn has_only_words(value: &str, is_word: impl Fn(&str) -> bool) -> bool {
-    value.len() <= LONGEST_OPERATION
+    value.len() <= MAX_OPERATION_LEN
         && !value.contains(['@', '=', '?', ':'])
         && words(&value.replace("%2F", "/")).all(is_word)
 }

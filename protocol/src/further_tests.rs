@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use crate::{Published, StageName};
 
 /// Each test leaves its messages in the run's ConfigMap, which can hold 1 MiB.
-pub const MOST_TESTS: usize = 100;
+pub const MAX_TESTS: usize = 100;
 const BEFORE_NUMBER: &str = ".test-";
 
 /// Whether the scheduler starts further tests in a stage's containers.
@@ -35,7 +35,7 @@ pub enum Refusal {
     InSearch,
     #[error("a suite needs `tminus start --wait`")]
     WithoutWait,
-    #[error("a suite can have at most {MOST_TESTS} tests: divide it among several runs")]
+    #[error("a suite can have at most {MAX_TESTS} tests: divide it among several runs")]
     TooMany,
     #[error(
         "each test needs a Lease for each pod, and their quota is used up: delete old Jobs, or repeat `tminus setup` with more --runners"
@@ -59,7 +59,7 @@ impl Published {
         match self.further_tests {
             None => Some(Refusal::OtherVersion),
             Some(FurtherTests::Refused(refusal)) => Some(refusal),
-            Some(FurtherTests::Accepted) if number > MOST_TESTS => Some(Refusal::TooMany),
+            Some(FurtherTests::Accepted) if number > MAX_TESTS => Some(Refusal::TooMany),
             Some(FurtherTests::Accepted) => self.is_closed.then_some(Refusal::TooLate),
         }
     }
@@ -125,8 +125,8 @@ mod tests {
         for (further_tests, is_closed, number, expected) in [
             (None, true, 1, None),
             (None, false, 2, Some(Refusal::OtherVersion)),
-            (accepted, false, MOST_TESTS, None),
-            (accepted, false, MOST_TESTS + 1, Some(Refusal::TooMany)),
+            (accepted, false, MAX_TESTS, None),
+            (accepted, false, MAX_TESTS + 1, Some(Refusal::TooMany)),
             (accepted, true, 2, Some(Refusal::TooLate)),
             (Some(FurtherTests::Refused(Refusal::InSearch)), true, 2, Some(Refusal::InSearch)),
         ] {

@@ -10,7 +10,7 @@ const HEARTBEAT_TOLERANCE: Duration = Duration::from_secs(50);
 /// The same in a cancelled run, whose Job the next build is about to delete.
 const TOLERANCE_IF_CANCELLED: Duration = Duration::from_secs(5);
 /// Once all runners have finished, `tminus` fetches the target's last metrics, and waits for handleSummary().
-const JUDGED_WITHIN: Duration = Duration::from_secs(300);
+const VERDICT_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// What an agent knows about itself when its k6 has ended.
 #[derive(Debug, Clone, Copy, Default)]
@@ -102,7 +102,7 @@ fn patience(messages: &Published) -> Duration {
     if messages.is_cancelled() {
         messages.heartbeat_interval() + TOLERANCE_IF_CANCELLED
     } else if messages.is_over {
-        JUDGED_WITHIN
+        VERDICT_TIMEOUT
     } else {
         messages.heartbeat_interval() + HEARTBEAT_TOLERANCE
     }

@@ -28,11 +28,11 @@ mod thresholds;
 use chrono::{DateTime, Datelike, Utc};
 
 pub use exit::ExitMeaning;
-pub use further_tests::{FurtherTests, MOST_TESTS, Refusal};
+pub use further_tests::{FurtherTests, MAX_TESTS, Refusal};
 pub use k6_return::{EndedK6, K6Return};
 pub use live::failure_cause::FailureCause;
 pub use live::highlights::{
-    Highlights, MOST_HIGHLIGHTED_REQUESTS, NEWEST_PROBLEMS, Problem, ProblemSource,
+    Highlights, MAX_HIGHLIGHTED_REQUESTS, NEWEST_PROBLEMS, Problem, ProblemSource,
 };
 pub use live::latency_histogram::LatencyHistogram;
 pub use live::live_metrics::{LiveMetrics, OTHERS, take_unimportant_names};
@@ -59,12 +59,12 @@ pub use report::script_plan::{RampFoot, ScaledLoad, ScriptPlan};
 pub use report::script_summary::{Content, ScriptSummary};
 pub use report::shortage::Shortage;
 pub use report::{
-    K6_IS_SILENT_AFTER, MANY_TIME_SERIES, MOST_RUNNERS_FOR_EACH_SECOND, OVERLOADED_FROM_LAG, Phase,
-    RENEW_EVERY, Report, Start, report_interval_during_load,
+    K6_IS_SILENT_AFTER, MANY_TIME_SERIES, MAX_RUNNERS_FOR_EACH_SECOND, OVERLOADED_FROM_LAG, Phase,
+    RENEW_INTERVAL, Report, Start, report_interval_during_load,
 };
 pub use script_errors::error_message;
 pub use script_errors::logged_errors::{
-    ErrorCounter, ErrorSource, LoggedError, LoggedErrors, MOST_ERRORS_OF_RUNNER,
+    ErrorCounter, ErrorSource, LoggedError, LoggedErrors, MAX_ERRORS_OF_RUNNER,
 };
 pub use stage_settings::{
     LOAD_VARIABLE, RUNNERS_VARIABLE, SKIP_VARIABLE, SPLIT_VARIABLE, SettingsError, Setup,

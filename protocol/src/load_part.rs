@@ -7,7 +7,7 @@ use std::str::FromStr;
 use serde::{Deserialize, Serialize};
 
 /// A larger denominator would slow k6 down, because it builds a table with that many rows for its execution segments.
-pub(crate) const LARGEST_DENOMINATOR: u64 = 100_000;
+pub(crate) const MAX_DENOMINATOR: u64 = 100_000;
 
 /// A fraction such as 3/16, greater than 0 and at most 1. It is not a float, because k6 uses exact fractions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -42,7 +42,7 @@ impl LoadPart {
     pub fn near(share: f64, tolerance: f64) -> Self {
         let lowest_share = share * (1.0 - tolerance);
         let highest_share = share * (1.0 + tolerance);
-        for denominator in 1..LARGEST_DENOMINATOR {
+        for denominator in 1..MAX_DENOMINATOR {
             let lowest_numerator = lowest_share * denominator as f64;
             let highest_numerator = highest_share * denominator as f64;
             // This denominator fits if a positive whole number lies between the two.
@@ -54,7 +54,7 @@ impl LoadPart {
             }
         }
         // No fraction is close enough, which happens if `share` is tiny. Use the smallest fraction that is allowed.
-        Self { numerator: 1, denominator: LARGEST_DENOMINATOR }
+        Self { numerator: 1, denominator: MAX_DENOMINATOR }
     }
 }
 
@@ -74,7 +74,7 @@ impl FromStr for LoadPart {
         let numerator: u64 = before_slash.trim().parse().map_err(|_error| usage)?;
         let denominator: u64 = after_slash.trim().parse().map_err(|_error| usage)?;
         let is_in_range = 0 < numerator && numerator <= denominator;
-        if is_in_range && denominator <= LARGEST_DENOMINATOR {
+        if is_in_range && denominator <= MAX_DENOMINATOR {
             Ok(Self { numerator, denominator })
         } else {
             Err(usage)

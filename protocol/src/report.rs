@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::measurements::{deflate, inflate};
 use crate::report::clean::{clean_count, clean_texts, first_clean_line};
-use crate::store::{MOST_PARTS, decode};
+use crate::store::{MAX_PARTS, decode};
 use crate::{
     ClockSteps, Counters, FailureThreshold, Highlights, Interval, MAX_FAILURE_THRESHOLDS,
     MAX_OFFSET, MissingTotals, Plan, ReportedEnd, RunnerName, RunnerTotals, ScriptPlan, StageName,
@@ -34,11 +34,11 @@ const MAX_RECENT_BYTES: u64 = 256 * 1024;
 /// About three years after the start, when no test is still running. Metrics from this second on are dropped.
 const IMPOSSIBLE_SECOND: u32 = 100_000_000;
 /// A reported clock error is capped at one day, so that adding it to a time cannot overflow.
-const LARGEST_CLOCK_ERROR: Duration = Duration::from_secs(86_400);
+const MAX_CLOCK_ERROR: Duration = Duration::from_secs(86_400);
 
 /// How often a runner publishes its report if nothing changes, so that the scheduler knows that it is still there. A
 /// kubelet renews its Lease equally often.
-pub const RENEW_EVERY: Duration = Duration::from_secs(10);
+pub const RENEW_INTERVAL: Duration = Duration::from_secs(10);
 
 /// A runner is overloaded if k6's samples reach its agent this late. Normally, they take a twentieth of a second.
 pub const OVERLOADED_FROM_LAG: Duration = Duration::from_secs(3);
@@ -50,13 +50,13 @@ pub const K6_IS_SILENT_AFTER: Duration = Duration::from_secs(15);
 pub const MANY_TIME_SERIES: usize = 100_000;
 
 /// Up to this many runners report each second. They then write less often than 100 runners do without that.
-pub const MOST_RUNNERS_FOR_EACH_SECOND: usize = 20;
+pub const MAX_RUNNERS_FOR_EACH_SECOND: usize = 20;
 
 /// How often a runner publishes its report during the test, unless the plan asks for each second: every 3 s. To spare
 /// the API server, this is 1 s longer for every 200 runners, so 8 s with 1000 runners, and never more than 10 s.
 pub fn report_interval_during_load(plan: &Plan) -> Duration {
     let seconds = 3 + plan.runners as u64 / 200;
-    Duration::from_secs(seconds).min(RENEW_EVERY)
+    Duration::from_secs(seconds).min(RENEW_INTERVAL)
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -215,7 +215,7 @@ pub struct Start {
 impl Start {
     /// Makes the clock error and the optional times safe to calculate with.
     fn clean(&mut self) {
-        self.clock_error = self.clock_error.map(|error| error.min(LARGEST_CLOCK_ERROR));
+        self.clock_error = self.clock_error.map(|error| error.min(MAX_CLOCK_ERROR));
         self.confirmed_at = self.confirmed_at.filter(|time| is_plausible(*time));
         self.load_began_at = self.load_began_at.filter(|time| is_plausible(*time));
         self.answered_at = self.answered_at.filter(|time| is_plausible(*time));
@@ -330,7 +330,7 @@ impl Report {
         for interval in self.recent.values_mut() {
             interval.clean();
         }
-        self.setup_parts = self.setup_parts.map(|parts| parts.min(MOST_PARTS));
+        self.setup_parts = self.setup_parts.map(|parts| parts.min(MAX_PARTS));
     }
 }
 

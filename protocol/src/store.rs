@@ -34,7 +34,7 @@ const READ_AGAIN_AFTER: Duration = Duration::from_secs(2);
 pub const LEASE_CAPACITY: usize = 240_000;
 /// Large data, such as what setup() returned, is split into parts, each in its own Lease. 60 parts are enough for a
 /// setup() that returns 10,000 login tokens.
-pub(crate) const MOST_PARTS: usize = 60;
+pub(crate) const MAX_PARTS: usize = 60;
 
 /// Which of the script's functions returned the data that a runner stores for others.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -212,10 +212,10 @@ impl Store {
             .chunks(LEASE_CAPACITY)
             .map(String::from_utf8_lossy)
             .collect();
-        if parts.len() > MOST_PARTS {
+        if parts.len() > MAX_PARTS {
             let bytes_per_megabyte = 1_000_000;
             let size = packed.len() / bytes_per_megabyte;
-            let limit = LEASE_CAPACITY * MOST_PARTS / bytes_per_megabyte;
+            let limit = LEASE_CAPACITY * MAX_PARTS / bytes_per_megabyte;
             return Err(StoreError::Data(format!(
                 "it takes up {size} MB compressed, but the maximum is {limit} MB"
             )));
@@ -233,7 +233,7 @@ impl Store {
     pub async fn read_data(&self, key: DataKey<'_>, parts: usize) -> Result<Vec<u8>, StoreError> {
         let mut packed = String::new();
         // `parts` comes from a report or message, which may be damaged and claim more parts than there can be.
-        for number in 0..parts.min(MOST_PARTS) {
+        for number in 0..parts.min(MAX_PARTS) {
             let part = match self {
                 Self::Kubernetes(store) => store.read_part(key, number).await?,
                 Self::Directory(store) => store.read_part(key, number).await?,
@@ -245,7 +245,7 @@ impl Store {
 
     /// Removes the data that a runner has stored, if any.
     pub async fn remove_data(&self, key: DataKey<'_>) -> Result<(), StoreError> {
-        for number in 0..MOST_PARTS {
+        for number in 0..MAX_PARTS {
             let was_there = match self {
                 Self::Kubernetes(store) => store.remove_part(key, number).await?,
                 Self::Directory(store) => store.remove_part(key, number)?,

@@ -13,7 +13,7 @@ use tokio::time::Instant;
 const WRITTEN_EACH_SECOND: Duration = Duration::from_millis(900);
 const WRITTEN_OTHERWISE: Duration = Duration::from_secs(5);
 /// How many of the newest failures and errors the page lists.
-const MOST_NEWS: usize = 10;
+const MAX_NEWS: usize = 10;
 
 pub struct LivePage {
     pub directory: OutputDirectory,
@@ -31,7 +31,7 @@ impl LivePage {
 
     pub fn add_news<'a>(&mut self, news: impl Iterator<Item = &'a News>) {
         self.news.extend(news.map(News::text));
-        self.news.drain(..self.news.len().saturating_sub(MOST_NEWS));
+        self.news.drain(..self.news.len().saturating_sub(MAX_NEWS));
     }
 
     pub fn is_outdated(&self, outcome: &Outcome) -> bool {

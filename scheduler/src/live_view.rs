@@ -18,8 +18,8 @@ use screen::{Progress, Stream};
 use crate::live_page::LivePage;
 
 /// How often a log gets a line, and how often while something is wrong.
-const LOG_EVERY: Duration = Duration::from_secs(30);
-const LOG_ALERT_EVERY: Duration = Duration::from_secs(10);
+const LOG_INTERVAL: Duration = Duration::from_secs(30);
+const LOG_ALERT_INTERVAL: Duration = Duration::from_secs(10);
 
 /// A search repeats the same failures in each of its trials, and tells of them only once.
 static NEWS_OF_SEARCH: LazyLock<Mutex<NewsDesk>> = LazyLock::new(Mutex::default);
@@ -119,10 +119,10 @@ impl Screens {
             self.has_printed_path = true;
         }
         let mut line = log_line(view);
-        let mut log_every = LOG_EVERY;
+        let mut log_every = LOG_INTERVAL;
         if !alerts.is_empty() {
             line = format!("{line}. {}", alerts.join(" "));
-            log_every = LOG_ALERT_EVERY;
+            log_every = LOG_ALERT_INTERVAL;
         }
         let layout = |room| block_lines(view, path.as_deref(), room);
         self.progress.show_block(layout, &line, log_every);

@@ -16,7 +16,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use chrono::Utc;
-use coordinator::{Backend, Messages, Publishing, STOPPED_WITHIN, Snapshot};
+use coordinator::{Backend, Messages, Publishing, STOP_TIMEOUT, Snapshot};
 use futures_util::future::join_all;
 use model::{AfterK6, Error, Outcome, RunnerState, ScriptRunners, Stage, Status, Waiting, check};
 use nix::unistd::Pid;
@@ -119,7 +119,7 @@ impl Machine {
             let exits = with_signs_of_life(exits, line);
             tokio::select! {
                 _statuses = exits => {}
-                () = sleep(STOPPED_WITHIN), if !is_test_complete => {}
+                () = sleep(STOP_TIMEOUT), if !is_test_complete => {}
                 // The user does not want to wait.
                 _signal = signals.next() => {}
             }

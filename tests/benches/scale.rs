@@ -13,7 +13,7 @@ use kube::config::{KubeConfigOptions, Kubeconfig};
 use nix::unistd::Pid;
 use protocol::store::{directory, kubernetes};
 use protocol::{
-    Phase, Published, RENEW_EVERY, Report, RunnerName, StageName, Start, Store,
+    Phase, Published, RENEW_INTERVAL, Report, RunnerName, StageName, Start, Store,
     report_interval_during_load,
 };
 use serde_json::Value;
@@ -221,7 +221,7 @@ async fn replay(store: Store, runner: RunnerName, reports: Arc<Vec<Report>>, pau
             .min();
         let renew_after = plan
             .as_ref()
-            .map_or(RENEW_EVERY, report_interval_during_load);
+            .map_or(RENEW_INTERVAL, report_interval_during_load);
         tokio::select! {
             _ = published.changed() => {}
             () = time::sleep(next.map_or(renew_after, |next| next.min(renew_after))) => {}

@@ -16,7 +16,7 @@ use crate::target::{listen, read_request};
 const USUAL: Duration = Duration::from_millis(20);
 
 /// How long requests may wait before a target refuses more of them. Some always come at the same moment.
-const LONGEST_QUEUE: Duration = Duration::from_millis(100);
+const MAX_QUEUE: Duration = Duration::from_millis(100);
 
 /// A queue this long comes from an overload, and not from a busy machine that sends some requests at once.
 const QUEUE_OF_OVERLOAD: Duration = Duration::from_millis(800);
@@ -128,7 +128,7 @@ impl Limited {
                 );
             }
             Overload::Refuse => {
-                let is_full = free_at - now > LONGEST_QUEUE;
+                let is_full = free_at - now > MAX_QUEUE;
                 if is_full {
                     return None;
                 }

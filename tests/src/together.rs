@@ -6,11 +6,11 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread;
 use std::time::{Duration, Instant};
 
-const WIDEST_MEDIAN: Duration = Duration::from_millis(25);
+const MAX_MEDIAN_WIDTH: Duration = Duration::from_millis(25);
 /// If six runners share two slow cores, about one start in eight is wide. So starts are repeated until the narrow ones
 /// outnumber the wide ones by this many, or the reverse.
 const DECIDING_MARGIN: usize = 3;
-const MOST_ROUNDS: usize = 25;
+const MAX_ROUNDS: usize = 25;
 /// The unit of the times in `/proc/stat`.
 const TICK: Duration = Duration::from_millis(10);
 
@@ -28,12 +28,12 @@ pub fn assert_median_start_is_together<const WAYS: usize>(
 ) {
     let mut spreads_by_way = [(); WAYS].map(|()| Vec::new());
     let mut disturbed = Vec::new();
-    for _round in 0..MOST_ROUNDS {
+    for _round in 0..MAX_ROUNDS {
         let (starts, steal_time) = StealTime::record(&mut run_round);
         for (start, spreads) in starts.iter().zip(&mut spreads_by_way) {
             let spread = start.end - start.start;
-            let is_disturbed =
-                spread >= WIDEST_MEDIAN && spread < WIDEST_MEDIAN + steal_time.most_during(start);
+            let is_disturbed = spread >= MAX_MEDIAN_WIDTH
+                && spread < MAX_MEDIAN_WIDTH + steal_time.most_during(start);
             if is_disturbed {
                 disturbed.push(spread);
             } else if judge_median(spreads) == Median::Undecided {
@@ -65,7 +65,7 @@ enum Median {
 fn judge_median(spreads: &[Duration]) -> Median {
     let narrow = spreads
         .iter()
-        .filter(|spread| **spread < WIDEST_MEDIAN)
+        .filter(|spread| **spread < MAX_MEDIAN_WIDTH)
         .count();
     let wide = spreads.len() - narrow;
     if narrow >= wide + DECIDING_MARGIN {

@@ -6,16 +6,16 @@ use std::time::Duration;
 
 use program::lock;
 use protocol::{
-    ErrorSource, Highlights, Interval, LiveReports, LoggedError, MOST_HIGHLIGHTED_REQUESTS,
+    ErrorSource, Highlights, Interval, LiveReports, LoggedError, MAX_HIGHLIGHTED_REQUESTS,
     NEWEST_PROBLEMS, Problem, ProblemSource, Report,
 };
 
 use crate::metrics::{Metrics, RECENT_SECONDS};
-use crate::samples::{Samples, VUS_SAMPLE_EVERY};
+use crate::samples::{Samples, VUS_SAMPLE_INTERVAL};
 use crate::steady_time::{MILLISECOND, SteadyTime};
 
 /// The samples of a second have arrived this many seconds after its end, unless k6 lags. It usually needs 0.05 s.
-const SAMPLES_ARRIVE_WITHIN: f64 = 0.25;
+const MAX_SAMPLE_DELAY_SECONDS: f64 = 0.25;
 /// A report repeats this many seconds of the one before. That corrects them, and makes up for a report that is missed.
 const REPEATED_SECONDS: u32 = 3;
 
@@ -43,7 +43,7 @@ pub fn add_live_numbers(
     report.iterations = Some(metrics.iterations);
     if let Some(LiveReports { each_second }) = live_reports {
         // With many runners, each byte counts for the API server.
-        let most_requests = MOST_HIGHLIGHTED_REQUESTS / if each_second { 1 } else { 2 };
+        let most_requests = MAX_HIGHLIGHTED_REQUESTS / if each_second { 1 } else { 2 };
         let errors = lock(&samples.newest_errors);
         report.highlights = Some(highlights(&metrics, &errors, most_requests));
     }
@@ -54,18 +54,18 @@ pub fn time_until_next_second(samples: &Samples) -> Duration {
     let now = SteadyTime::now();
     let since_start = samples.metrics().over_time.seconds_after_start(now);
     // The margin keeps rounding from putting the report just before that moment.
-    let settled = (since_start - SAMPLES_ARRIVE_WITHIN - 0.01).max(0.0);
+    let settled = (since_start - MAX_SAMPLE_DELAY_SECONDS - 0.01).max(0.0);
     Duration::from_secs_f64(1.0 - settled.fract())
 }
 
 /// For how many seconds of the test all samples have arrived. The times are in seconds after the start.
 fn complete_seconds(now: f64, newest_sample: f64, lag: Duration) -> u32 {
-    if lag.as_secs_f64() > SAMPLES_ARRIVE_WITHIN {
+    if lag.as_secs_f64() > MAX_SAMPLE_DELAY_SECONDS {
         return newest_sample as u32;
     }
     // Even if nothing responds, k6 writes a sample each second. If it does not, it is unknown what has happened since.
-    let next_sample = newest_sample + VUS_SAMPLE_EVERY.as_secs_f64();
-    next_sample.min(now - SAMPLES_ARRIVE_WITHIN) as u32
+    let next_sample = newest_sample + VUS_SAMPLE_INTERVAL.as_secs_f64();
+    next_sample.min(now - MAX_SAMPLE_DELAY_SECONDS) as u32
 }
 
 fn seconds_to_report(complete: u32, reported: u32) -> Range<u32> {

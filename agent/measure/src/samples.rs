@@ -44,7 +44,7 @@ const LARGE_PIPE_SIZE: i32 = 1 << 20;
 /// write costs it 4% of its CPU time. k6 cannot fill the pipe in this time.
 const PAUSE_BETWEEN_READS: Duration = Duration::from_millis(10);
 /// k6 measures its VUs this often for as long as it runs.
-pub const VUS_SAMPLE_EVERY: Duration = Duration::from_secs(1);
+pub const VUS_SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The first error of each of the kinds that appeared last, the newest first. Status reports read it while k6 runs.
 pub type NewestErrors = Arc<Mutex<Vec<LoggedError>>>;
@@ -196,7 +196,7 @@ fn add_batch(bytes: &[u8], rows: &mut RowReader, metrics: &mut Metrics, times: &
 /// after that.
 fn end_of_measuring(times: &SampleTimes) -> Instant {
     let now = Instant::now();
-    let time_to_catch_up = times.lag().saturating_sub(VUS_SAMPLE_EVERY);
+    let time_to_catch_up = times.lag().saturating_sub(VUS_SAMPLE_INTERVAL);
     now.checked_sub(time_to_catch_up).unwrap_or(now)
 }
 

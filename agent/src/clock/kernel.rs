@@ -6,7 +6,7 @@ use super::error_parts::ErrorParts;
 use super::measurement::{ClockError, Measurement, read_both_clocks};
 
 /// This day is in the past, so a clock that shows an earlier time was never set.
-const EARLIEST_PLAUSIBLE_TIME: DateTime<Utc> =
+const MIN_PLAUSIBLE_TIME: DateTime<Utc> =
     DateTime::from_timestamp_secs(1_767_225_600).expect("this is 2026-01-01");
 /// This is added to the error that the kernel knows. chronyd corrects the clock gradually by changing its speed, and
 /// the kernel does not know how much of the last correction is still to come.
@@ -19,7 +19,7 @@ pub fn clock_as_it_is(ignored_steps: TimeDelta) -> Result<Measurement, ClockErro
     // The raw clock counts from about when the machine booted. `zero_time` is the UTC time at which it showed zero.
     let (raw_clock, machine_time) = read_both_clocks();
     let now = machine_time - ignored_steps;
-    if now < EARLIEST_PLAUSIBLE_TIME {
+    if now < MIN_PLAUSIBLE_TIME {
         return Err(ClockError::InThePast(now));
     }
     let zero_time = now - raw_clock;

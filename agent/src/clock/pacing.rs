@@ -12,13 +12,13 @@ use tokio::time::Instant;
 use super::measurement::DRIFT_PPM;
 
 /// The shortest poll interval of RFC 5905.
-const SHORTEST_INTERVAL: Duration = Duration::from_secs(16);
+const MIN_INTERVAL: Duration = Duration::from_secs(16);
 /// After the start, only the times of the status reports need the clock.
-pub const LONGEST_INTERVAL: Duration = Duration::from_secs(256);
+pub const MAX_INTERVAL: Duration = Duration::from_secs(256);
 /// After a lost packet. Each further loss doubles it.
 const FIRST_BACKOFF: Duration = Duration::from_secs(2);
 /// A server that has ever said `RATE` gets this at once.
-const LONGEST_BACKOFF: Duration = Duration::from_secs(48);
+const MAX_BACKOFF: Duration = Duration::from_secs(48);
 
 /// Why a server gave no time.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -79,9 +79,9 @@ impl Pace {
         self.backoff = if !why.may_be_busy() {
             Duration::ZERO
         } else if self.has_limited_rate {
-            LONGEST_BACKOFF
+            MAX_BACKOFF
         } else {
-            (2 * self.backoff).clamp(FIRST_BACKOFF, LONGEST_BACKOFF)
+            (2 * self.backoff).clamp(FIRST_BACKOFF, MAX_BACKOFF)
         };
         self.pause = Some((why.clone(), now + self.backoff.mul_f64(random.random_range(1.0..1.5))));
     }
@@ -106,7 +106,7 @@ impl Pace {
 pub fn time_until_stale(headroom: Duration, random: &mut impl Rng) -> Duration {
     let lasts = headroom.saturating_mul(1_000_000 / DRIFT_PPM.unsigned_abs());
     lasts
-        .clamp(2 * SHORTEST_INTERVAL, LONGEST_INTERVAL)
+        .clamp(2 * MIN_INTERVAL, MAX_INTERVAL)
         .mul_f64(random.random_range(0.6..0.9))
 }
 

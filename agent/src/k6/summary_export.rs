@@ -15,7 +15,7 @@ use tempfile::TempDir;
 
 pub const EXPORT_VARIABLE: &str = "K6_SUMMARY_EXPORT";
 /// Reading a larger export would delay the runner's last report.
-const LARGEST_EXPORT: u64 = 64 << 20;
+const MAX_EXPORT_BYTES: u64 = 64 << 20;
 
 /// A file that k6 is going to write when it exits.
 pub struct SummaryExport {
@@ -54,7 +54,7 @@ impl SummaryExport {
         if file.metadata().is_ok_and(|file| file.len() == 0) {
             return Err(MissingTotals::NotWritten);
         }
-        parse(BufReader::new(file.take(LARGEST_EXPORT))).ok_or(MissingTotals::Unreadable)
+        parse(BufReader::new(file.take(MAX_EXPORT_BYTES))).ok_or(MissingTotals::Unreadable)
     }
 
     /// None unless k6 has written the file: an earlier run may have left one.

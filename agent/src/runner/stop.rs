@@ -11,7 +11,7 @@ use tokio::time::{sleep, timeout};
 use protocol::{ExitMeaning, Setup};
 
 use super::Runner;
-use super::after_load::run_teardown::OTHERS_STOP_WITHIN;
+use super::after_load::run_teardown::OTHERS_STOP_TIMEOUT;
 use crate::end::EndReason;
 use crate::k6::{ExecutionStatus, K6Exit, Process};
 
@@ -97,7 +97,7 @@ impl Runner<'_> {
         tokio::select! {
             () = stopping => {}
             () = self.wait_for_others() => {}
-            () = sleep(OTHERS_STOP_WITHIN), if is_urgent => {}
+            () = sleep(OTHERS_STOP_TIMEOUT), if is_urgent => {}
         }
     }
 

@@ -19,9 +19,9 @@ use crate::comments::has_name;
 /// A file with one of these extensions is a script even without `#!`.
 const SCRIPT_EXTENSIONS: [&str; 4] = ["sh", "bash", "py", "rb"];
 /// A larger file is a binary or data.
-const LARGEST_SCRIPT: u64 = 1 << 20;
+const MAX_SCRIPT_BYTES: u64 = 1 << 20;
 /// How many files are read for one script, including those that it starts.
-const MOST_FILES: usize = 20;
+const MAX_FILES: usize = 20;
 /// These give the program that they start another `PATH`.
 const OTHER_USER_PROGRAMS: [&str; 4] = ["sudo", "su", "doas", "runuser"];
 
@@ -87,7 +87,7 @@ impl WrapperScript {
             command.words.retain(|word| !is_message(word));
             let interpreted = interpreted_file(&command);
             for name in names_in(&command) {
-                if read_files.len() < MOST_FILES
+                if read_files.len() < MAX_FILES
                     && let Some(file) = self.find_script(&name, interpreted)
                     && !read_files.contains(&file)
                     && let Some(other_code) = read_code(&file)
@@ -272,7 +272,7 @@ pub fn locate(word: &str) -> Option<PathBuf> {
 }
 
 fn read_code(file: &Path) -> Option<String> {
-    if fs::metadata(file).ok()?.len() > LARGEST_SCRIPT {
+    if fs::metadata(file).ok()?.len() > MAX_SCRIPT_BYTES {
         return None;
     }
     Some(String::from_utf8_lossy(&fs::read(file).ok()?).into_owned())

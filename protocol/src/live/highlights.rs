@@ -10,11 +10,11 @@ use crate::report::clean::{clean_map, clean_number, clean_text};
 use crate::script_errors::error_message::shortened;
 
 /// How many request names a report lists at most.
-pub const MOST_HIGHLIGHTED_REQUESTS: usize = 10;
+pub const MAX_HIGHLIGHTED_REQUESTS: usize = 10;
 /// How many problems of each source a report lists. Older ones were in earlier reports.
 pub const NEWEST_PROBLEMS: usize = 5;
 /// How many characters of a problem are kept.
-const LONGEST_PROBLEM: usize = 400;
+const MAX_PROBLEM_LEN: usize = 400;
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
@@ -51,7 +51,7 @@ pub enum ProblemSource {
 impl Highlights {
     /// Makes them few and short, and safe to show and to add up.
     pub(crate) fn clean(&mut self) {
-        while self.requests.len() > MOST_HIGHLIGHTED_REQUESTS {
+        while self.requests.len() > MAX_HIGHLIGHTED_REQUESTS {
             self.requests.pop_last();
             self.has_other_requests = true;
         }
@@ -62,7 +62,7 @@ impl Highlights {
         // Requests, checks and k6's log each have their own list.
         self.problems.truncate(3 * NEWEST_PROBLEMS);
         for problem in &mut self.problems {
-            problem.text = shortened(&clean_text(&problem.text), LONGEST_PROBLEM);
+            problem.text = shortened(&clean_text(&problem.text), MAX_PROBLEM_LEN);
             problem.first_at = clean_number(problem.first_at);
         }
     }

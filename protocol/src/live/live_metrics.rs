@@ -11,7 +11,7 @@ use crate::{FEW_NAMES, Interval, LoggedErrors, Protocol, ProtocolCounts, Timelin
 
 /// How many request names, and how many failure reasons, are kept for all runners together. Each runner reports at most
 /// 100, but these may all differ between runners, for example if the URLs contain the names of products.
-const MOST_NAMES: usize = 500;
+const MAX_NAMES: usize = 500;
 /// The name under which the request names or failure reasons that are not kept are added up.
 pub const OTHERS: &str = "others";
 
@@ -69,11 +69,11 @@ impl LiveMetrics {
         }
         let count = |totals: &Interval| totals.requests;
         let slowness = |totals: &Interval| totals.percentile(95.0).unwrap_or_default();
-        for totals in take_unimportant_names(&mut all.requests, MOST_NAMES, count, slowness) {
+        for totals in take_unimportant_names(&mut all.requests, MAX_NAMES, count, slowness) {
             let others = all.requests.entry(OTHERS.to_owned()).or_default();
             others.add_other_runner(&totals);
         }
-        all.keep_frequent_failures(MOST_NAMES);
+        all.keep_frequent_failures(MAX_NAMES);
         all.timeline = Timeline::from_runners(&timelines);
         all.errors = LoggedErrors::from_runners(errors);
         all
@@ -174,8 +174,8 @@ mod tests {
             runners.push(metrics);
         }
         let all = LiveMetrics::from_runners(runners.iter());
-        assert_eq!(all.requests.len(), MOST_NAMES + 1);
-        assert_eq!(all.failures.len(), MOST_NAMES + 1);
+        assert_eq!(all.requests.len(), MAX_NAMES + 1);
+        assert_eq!(all.failures.len(), MAX_NAMES + 1);
         let mut requests = 0;
         for interval in all.requests.values() {
             requests += interval.requests;

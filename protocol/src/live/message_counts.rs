@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use crate::report::clean::clean_count;
 
 /// A server may greet each new session with up to this many messages, and then stay silent.
-const LONGEST_GREETING: u64 = 5;
+const MAX_GREETING: u64 = 5;
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -38,6 +38,6 @@ impl MessageCounts {
 
     /// Whether more messages arrived than the greetings of the new sessions explain.
     pub fn has_more_than_greetings(self) -> bool {
-        self.received > self.sessions.saturating_mul(LONGEST_GREETING)
+        self.received > self.sessions.saturating_mul(MAX_GREETING)
     }
 }

@@ -10,7 +10,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::{LatencyHistogram, MessageCounts};
-use names_over_time::{MOST_FOLLOWED_NAMES, most_frequent_names};
+use names_over_time::{MAX_FOLLOWED_NAMES, most_frequent_names};
 
 /// A timeline has the metrics of this many request names: the most frequent. More would be too large for a report.
 pub const FEW_NAMES: usize = 20;
@@ -23,7 +23,7 @@ const MAX_RECEIVED_INTERVALS: usize = 1000;
 /// An interval length of about 12 days, in seconds. No real test gets intervals this long.
 pub(crate) const IMPOSSIBLE_STEP: usize = 1 << 20;
 /// With longer intervals, which a test gets after 8.5 hours, a number for each second would make the result too large.
-const LONGEST_STEP_WITH_SECONDS: usize = 128;
+const MAX_STEP_WITH_SECONDS: usize = 128;
 
 /// What happened in one interval of a timeline.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -159,7 +159,7 @@ impl Interval {
         self.latency.add(&other.latency);
         for (name, latency) in &other.by_name {
             let has_room =
-                self.by_name.len() < MOST_FOLLOWED_NAMES || self.by_name.contains_key(name);
+                self.by_name.len() < MAX_FOLLOWED_NAMES || self.by_name.contains_key(name);
             if has_room {
                 self.by_name.entry(name.clone()).or_default().add(latency);
             }
@@ -197,7 +197,7 @@ pub struct Timeline {
     #[serde(default, skip_serializing_if = "Duration::is_zero")]
     pub skipped: Duration,
     /// The [`Interval::successes`] of each second, because longer intervals hide a short stall. Empty if the intervals
-    /// are seconds, or longer than `LONGEST_STEP_WITH_SECONDS`, and in results up to version 0.8.
+    /// are seconds, or longer than `MAX_STEP_WITH_SECONDS`, and in results up to version 0.8.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub successes_by_second: Vec<u32>,
     /// The same for [`Interval::failed`]. Also empty in results of version 0.9.
@@ -349,7 +349,7 @@ fn add_at(by_second: &mut Vec<u32>, second: usize, count: u64) {
 }
 
 fn has_successes_by_second(step: usize) -> bool {
-    (2..=LONGEST_STEP_WITH_SECONDS).contains(&step)
+    (2..=MAX_STEP_WITH_SECONDS).contains(&step)
 }
 
 #[cfg(test)]

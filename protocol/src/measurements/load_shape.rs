@@ -7,9 +7,9 @@ use serde::{Deserialize, Serialize};
 use super::VuRamps;
 
 /// A shape with more corners counts as unknown, because a part of them would be a wrong shape.
-const MOST_CORNERS: usize = 1000;
+const MAX_CORNERS: usize = 1000;
 /// No test has more seconds, VUs or iterations per second.
-pub(super) const LARGEST_NUMBER: f64 = 1e9;
+pub(super) const MAX_NUMBER: f64 = 1e9;
 
 /// VUs and rates are kept apart, because they cannot be added up.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -126,9 +126,9 @@ impl Corners {
 
     fn is_sound(&self) -> bool {
         let mut numbers = self.0.iter().flat_map(|(second, load)| [second, load]);
-        self.0.len() <= MOST_CORNERS
+        self.0.len() <= MAX_CORNERS
             && self.0.is_sorted_by_key(|(second, _)| *second)
-            && numbers.all(|number| (0.0..=LARGEST_NUMBER).contains(number))
+            && numbers.all(|number| (0.0..=MAX_NUMBER).contains(number))
     }
 }
 
@@ -172,7 +172,7 @@ mod tests {
             (&[(5.0, 1.0), (0.0, 1.0)], false),
             (&[(0.0, -1.0)], false),
             (&[(1e300, 1.0)], false),
-            (&[(1.0, 1.0); MOST_CORNERS + 1], false),
+            (&[(1.0, 1.0); MAX_CORNERS + 1], false),
         ] {
             let sent = RunnerResult { load_shape: Some(vus(corners)), ..RunnerResult::default() };
             let packed = sent.pack().unwrap();

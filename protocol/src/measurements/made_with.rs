@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use crate::report::clean::{clean_count, clean_texts};
 
 /// How many variable names are kept when a result is read. A forged result could contain any number of them.
-const MOST_VARIABLES: usize = 50;
+const MAX_VARIABLES: usize = 50;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -27,7 +27,7 @@ pub struct MadeWith {
 impl MadeWith {
     /// Makes the texts from a runner safe to show, and its numbers safe to calculate with.
     pub(super) fn clean(&mut self) {
-        self.variables.truncate(MOST_VARIABLES);
+        self.variables.truncate(MAX_VARIABLES);
         clean_texts([&mut self.k6_version]);
         self.script = self.script.as_deref().map(file_name_of_segment);
         clean_texts(self.script.as_mut());

@@ -16,9 +16,9 @@ use crate::{Interval, Timeline};
 
 /// The maximum size of a result in JSON, before it is compressed. Most are about 20 kB. Without a maximum, a small text
 /// in an annotation could fill the memory of `tminus` when it is unpacked.
-const MOST_JSON_BYTES: u64 = 1 << 20;
+const MAX_JSON_BYTES: u64 = 1 << 20;
 /// If a result is too large, only this many checks keep their names. The others are merged into one.
-const MOST_CHECKS: usize = 200;
+const MAX_CHECKS: usize = 200;
 /// A timeline with at most this many intervals is not made any coarser, even if the result is too large.
 const FEW_INTERVALS: usize = 60;
 
@@ -39,7 +39,7 @@ impl RunnerResult {
             let json = serde_json::to_vec(&self)?;
             let packed = deflate(&json)?;
             let is_small_enough =
-                packed.len() <= LEASE_CAPACITY && (json.len() as u64) < MOST_JSON_BYTES;
+                packed.len() <= LEASE_CAPACITY && (json.len() as u64) < MAX_JSON_BYTES;
             if is_small_enough {
                 return Ok(packed);
             }
@@ -142,7 +142,7 @@ impl RunnerResult {
         }
 
         // Keep the checks that failed most often, and merge the rest into one.
-        let unnamed_checks = keep_worst_checks(&mut self.root_group, MOST_CHECKS);
+        let unnamed_checks = keep_worst_checks(&mut self.root_group, MAX_CHECKS);
         if unnamed_checks > 0 {
             left_out.push(format!("the names of {unnamed_checks} checks"));
         }
@@ -152,7 +152,7 @@ impl RunnerResult {
 
     /// Reads the output of [`pack`](Self::pack), perhaps from an older version.
     pub fn unpack(packed: &str) -> anyhow::Result<Self> {
-        let json = inflate(packed, MOST_JSON_BYTES)?;
+        let json = inflate(packed, MAX_JSON_BYTES)?;
         let mut result: Self = serde_json::from_slice(&json)?;
         result.upgrade_layout();
         for (name, samples) in mem::take(&mut result.packed_samples) {
@@ -311,9 +311,9 @@ mod tests {
         let result = RunnerResult::unpack(&packed).unwrap();
 
         let all = checks(&result.root_group);
-        assert_eq!(all.len(), MOST_CHECKS + 1);
+        assert_eq!(all.len(), MAX_CHECKS + 1);
         assert_eq!(all.iter().map(Check::total).sum::<u64>(), 30_000);
-        assert_eq!(all.iter().filter(|check| check.fails > 0).count(), MOST_CHECKS + 1);
+        assert_eq!(all.iter().filter(|check| check.fails > 0).count(), MAX_CHECKS + 1);
         assert_eq!(result.metrics.len(), 1);
         assert_eq!(result.metrics["took"].distribution.len(), COARSE_PERCENTILES.len() + 2);
         let left_out = result.left_out.unwrap();

@@ -18,11 +18,11 @@ use crate::report::clean::{
 use crate::{Counters, Interval, LatencyHistogram, LiveMetrics, Report, Tallies};
 
 /// How many of a runner's warnings, such as `was short of memory`, are kept. A real runner sends only a few.
-const MOST_REMARKS: usize = 10;
+const MAX_REMARKS: usize = 10;
 /// How many scenarios of a runner are kept. Real scripts have far fewer.
-const MOST_SCENARIOS: usize = 1000;
+const MAX_SCENARIOS: usize = 1000;
 /// No test takes longer: about 30 years, in seconds.
-const LONGEST_TEST_SECONDS: f64 = 1e9;
+const MAX_TEST_SECONDS: f64 = 1e9;
 /// A `BTreeMap` stores its entries in nodes. Each node allocates memory for this many entries, even if it has fewer.
 const SLOTS_PER_NODE: usize = 11;
 /// How many slots of a node are assumed to be in use. Nodes are usually at least about half full.
@@ -59,7 +59,7 @@ impl RunnerResult {
         clean_map(&mut self.request_durations, Metric::clean);
         self.breakdown.iter_mut().for_each(Breakdown::clean);
         clean_map(&mut self.scenarios, Scenario::clean);
-        while self.scenarios.len() > MOST_SCENARIOS {
+        while self.scenarios.len() > MAX_SCENARIOS {
             self.scenarios.pop_last();
         }
         self.load_shape.take_if(|shape| !shape.is_sound());
@@ -88,10 +88,10 @@ impl RunnerResult {
             made_with.clean();
         }
         self.cpu_use = self.cpu_use.map(|share| share.clamp(0.0, 1.0));
-        self.setup_seconds = self.setup_seconds.clamp(0.0, LONGEST_TEST_SECONDS);
+        self.setup_seconds = self.setup_seconds.clamp(0.0, MAX_TEST_SECONDS);
         self.load_seconds = self
             .load_seconds
-            .map(|seconds| seconds.clamp(0.0, LONGEST_TEST_SECONDS));
+            .map(|seconds| seconds.clamp(0.0, MAX_TEST_SECONDS));
         clean_names(&mut self.aborting_thresholds, clean_metric_name);
         for expressions in self.aborting_thresholds.values_mut() {
             clean_texts(expressions);
@@ -132,7 +132,7 @@ impl LiveMetrics {
         clean_map(&mut self.failures, |count| *count = clean_count(*count));
         clean_map(&mut self.first_failures, |seconds| *seconds = clean_number(*seconds));
         self.errors.clean();
-        self.remarks.truncate(MOST_REMARKS);
+        self.remarks.truncate(MAX_REMARKS);
         clean_texts(&mut self.remarks);
     }
 }

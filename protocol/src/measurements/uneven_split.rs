@@ -7,7 +7,7 @@ use crate::RepeatedNumber;
 use crate::report::clean::{clean_count, first_clean_line};
 
 /// How many different shares are reported.
-const MOST_SHARES: usize = 8;
+const MAX_SHARES: usize = 8;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
@@ -40,7 +40,7 @@ impl UnevenSplit {
     /// Makes it short, and safe to show and to calculate with.
     pub(crate) fn clean(&mut self) {
         self.runners = clean_count(self.runners).max(1);
-        self.shares.truncate(MOST_SHARES);
+        self.shares.truncate(MAX_SHARES);
         for scenario in self
             .undivided
             .iter_mut()

@@ -5,10 +5,10 @@ use std::ops::Range;
 use serde::{Deserialize, Serialize};
 
 use super::Corners;
-use super::load_shape::LARGEST_NUMBER;
+use super::load_shape::MAX_NUMBER;
 
 /// Further ramps count as planned, without rounding.
-const MOST_RAMPS: usize = 100;
+const MAX_RAMPS: usize = 100;
 /// Less than any part of a VU that matters, and more than any error of floating point.
 const TINY: f64 = 1e-6;
 
@@ -42,7 +42,7 @@ impl VuRamps {
         for ramp in &other.0 {
             if let Some(same) = self.0.iter_mut().find(|own| own.corners == ramp.corners) {
                 same.copies += ramp.copies;
-            } else if self.0.len() < MOST_RAMPS {
+            } else if self.0.len() < MAX_RAMPS {
                 self.0.push(ramp.clone());
             }
         }
@@ -88,7 +88,7 @@ impl VuRamps {
 
     pub(super) fn is_sound(&self) -> bool {
         let mut copies = self.0.iter().map(|ramp| ramp.copies);
-        self.0.len() <= MOST_RAMPS && copies.all(|copies| (0.0..=LARGEST_NUMBER).contains(&copies))
+        self.0.len() <= MAX_RAMPS && copies.all(|copies| (0.0..=MAX_NUMBER).contains(&copies))
     }
 }
 

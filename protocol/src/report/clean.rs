@@ -7,13 +7,13 @@
 use std::collections::BTreeMap;
 
 /// How many characters of a text are kept. Request names may be long, because they are often URLs.
-const LONGEST_TEXT: usize = 2000;
+const MAX_TEXT_LEN: usize = 2000;
 /// Larger counts are replaced by this one, so that the sum over 10,000 runners still fits into a `u64`.
-const LARGEST_COUNT: u64 = 1 << 50;
+const MAX_COUNT: u64 = 1 << 50;
 /// Larger numbers are replaced by this one, so that multiplying two and summing over all runners cannot overflow.
-const LARGEST_NUMBER: f64 = 1e100;
+const MAX_NUMBER: f64 = 1e100;
 
-/// Makes a text safe to show: it has a single line, no control characters, and at most `LONGEST_TEXT` characters. All
+/// Makes a text safe to show: it has a single line, no control characters, and at most `MAX_TEXT_LEN` characters. All
 /// other characters are kept, in any language.
 pub fn clean_text(text: &str) -> String {
     let mut clean = String::new();
@@ -23,7 +23,7 @@ pub fn clean_text(text: &str) -> String {
         if is_harmful(char) {
             continue;
         }
-        if kept_chars == LONGEST_TEXT {
+        if kept_chars == MAX_TEXT_LEN {
             clean.push('…');
             break;
         }
@@ -57,7 +57,7 @@ fn is_harmful(char: char) -> bool {
 /// Whether [`clean_text`] would change nothing. Checking this first saves copying millions of texts that are clean.
 fn is_clean(text: &str) -> bool {
     // `len` counts bytes, and a text never has more characters than bytes.
-    let is_short = text.len() <= LONGEST_TEXT;
+    let is_short = text.len() <= MAX_TEXT_LEN;
     let needs_cleaning = |char| is_line_break_or_tab(char) || is_harmful(char);
     is_short && !text.chars().any(needs_cleaning)
 }
@@ -73,9 +73,9 @@ pub fn clean_texts<'a>(texts: impl IntoIterator<Item = &'a mut String>) {
 /// Makes a number small enough to calculate with. Infinity, NaN and tiny numbers become 0.
 pub fn clean_number(number: f64) -> f64 {
     // Dividing by a tiny number could overflow.
-    let is_tiny = number.abs() < 1.0 / LARGEST_NUMBER;
+    let is_tiny = number.abs() < 1.0 / MAX_NUMBER;
     if number.is_finite() && !is_tiny {
-        number.clamp(-LARGEST_NUMBER, LARGEST_NUMBER)
+        number.clamp(-MAX_NUMBER, MAX_NUMBER)
     } else {
         0.0
     }
@@ -83,7 +83,7 @@ pub fn clean_number(number: f64) -> f64 {
 
 /// Makes a count small enough to be added up over all runners.
 pub fn clean_count(count: u64) -> u64 {
-    count.min(LARGEST_COUNT)
+    count.min(MAX_COUNT)
 }
 
 /// Cleans a metric's name, such as `orders{name:GET /}`. Before the `{`, each character that k6 does not allow becomes
@@ -163,7 +163,7 @@ mod tests {
             assert_eq!(clean_text(harmful), clean);
         }
         let long = clean_text(&"ä".repeat(100_000));
-        assert_eq!(long.chars().count(), LONGEST_TEXT + 1);
+        assert_eq!(long.chars().count(), MAX_TEXT_LEN + 1);
     }
 
     #[test]
@@ -185,6 +185,6 @@ mod tests {
         assert!((largest / clean_number(1e-99)).is_finite());
         assert_eq!(clean_number(f64::MIN_POSITIVE), 0.0);
         assert_eq!(clean_number(-12.5), -12.5);
-        assert_eq!(clean_count(u64::MAX).checked_mul(1000), Some(LARGEST_COUNT * 1000));
+        assert_eq!(clean_count(u64::MAX).checked_mul(1000), Some(MAX_COUNT * 1000));
     }
 }

@@ -9,7 +9,7 @@ use super::clean::{clean_count, clean_number, is_statistic_of_trend};
 use super::k6_counters::Counts;
 
 /// k6 has six by default.
-const MOST_STATISTICS: usize = 20;
+const MAX_STATISTICS: usize = 20;
 /// How many [`FailureThreshold`]s a report can have.
 pub const MAX_FAILURE_THRESHOLDS: usize = 100;
 
@@ -88,7 +88,7 @@ impl RunnerTotals {
             .into_iter()
             .filter(|(statistic, _)| is_statistic_of_trend(statistic))
             .map(|(statistic, value)| (statistic, clean_number(value)))
-            .take(MOST_STATISTICS)
+            .take(MAX_STATISTICS)
             .collect();
     }
 }

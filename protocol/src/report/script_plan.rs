@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::IMPOSSIBLE_SECOND;
 use super::clean::{clean_count, clean_texts};
-use crate::load_part::LARGEST_DENOMINATOR;
+use crate::load_part::MAX_DENOMINATOR;
 use crate::measurements::{Arrivals, UnevenSplit};
 use crate::{LoadPart, RepeatedNumber};
 
@@ -104,7 +104,7 @@ impl ScriptPlan {
         if let Some(load) = &mut self.scaled_load {
             load.most_vus = load
                 .most_vus
-                .filter(|vus| (1..LARGEST_DENOMINATOR).contains(vus));
+                .filter(|vus| (1..MAX_DENOMINATOR).contains(vus));
         }
         clean_texts(self.max_duration.as_mut());
         self.script_file = self.script_file.as_deref().map(file_name_of_segment);

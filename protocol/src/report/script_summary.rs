@@ -13,9 +13,9 @@ use serde::{Deserialize, Deserializer, Serialize};
 use crate::report::clean::clean_text;
 
 /// How many files handleSummary() can return. All known scripts return fewer than ten.
-const MOST_FILES: usize = 1000;
+const MAX_FILES: usize = 1000;
 /// How many bytes of the summary's `stdout` or `stderr` are printed. More would flood a terminal or a pipeline's log.
-const MOST_SHOWN: usize = 200_000;
+const MAX_SHOWN: usize = 200_000;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -73,10 +73,8 @@ fn read_files<'de, D: Deserializer<'de>>(
             let mut files = BTreeMap::new();
             while let Some((path, content)) = map.next_entry()? {
                 files.insert(path, content);
-                if files.len() > MOST_FILES {
-                    return Err(M::Error::custom(format!(
-                        "there are more than {MOST_FILES} files"
-                    )));
+                if files.len() > MAX_FILES {
+                    return Err(M::Error::custom(format!("there are more than {MAX_FILES} files")));
                 }
             }
             Ok(files)
@@ -91,8 +89,8 @@ impl Content {
     fn shorten(&mut self) {
         // Invalid Base64 counts as empty, and so stays unchanged.
         let bytes = self.bytes().unwrap_or_default();
-        if bytes.len() > MOST_SHOWN {
-            let text = String::from_utf8_lossy(&bytes[..MOST_SHOWN]);
+        if bytes.len() > MAX_SHOWN {
+            let text = String::from_utf8_lossy(&bytes[..MAX_SHOWN]);
             *self = Self::Text(format!("{text}\n… the rest is omitted\n"));
         }
     }
@@ -116,14 +114,14 @@ mod tests {
             let files = (0..count).map(|number| (number.to_string(), Content::Text(String::new())));
             serde_json::to_vec(&ScriptSummary::Files(files.collect())).unwrap()
         };
-        assert!(matches!(ScriptSummary::read(&files(MOST_FILES)), ScriptSummary::Files(_)));
-        let too_many = ScriptSummary::read(&files(MOST_FILES + 1));
+        assert!(matches!(ScriptSummary::read(&files(MAX_FILES)), ScriptSummary::Files(_)));
+        let too_many = ScriptSummary::read(&files(MAX_FILES + 1));
         assert!(
             matches!(&too_many, ScriptSummary::Failed(why) if why.contains("more than 1000 files")),
             "{too_many:?}"
         );
 
-        let long = Content::Text("a".repeat(2 * MOST_SHOWN));
+        let long = Content::Text("a".repeat(2 * MAX_SHOWN));
         let written = ScriptSummary::Files(
             [("stdout".to_owned(), long.clone()), ("a.txt".to_owned(), long.clone())].into(),
         );
@@ -133,7 +131,7 @@ mod tests {
         };
         assert_eq!(files["a.txt"], long);
         let shown = files["stdout"].bytes().unwrap().len();
-        assert!(shown < MOST_SHOWN + 100, "{shown}");
+        assert!(shown < MAX_SHOWN + 100, "{shown}");
     }
 
     #[test]

@@ -8,9 +8,9 @@ use program::url_text::without_url_secrets;
 /// Replaces what is left out of a message.
 const GAP: &str = "…";
 /// Only this many characters of a message decide which error it is. The rest is often a response's body.
-const LONGEST_PATTERN: usize = 160;
+const MAX_PATTERN_LEN: usize = 160;
 /// A shorter ID is not taken for a token.
-const SHORTEST_TOKEN: usize = 16;
+const MIN_TOKEN_LEN: usize = 16;
 /// How the body of a response begins: as JSON, as an object that k6 has formatted, as HTML, or as XML.
 const BEGINNINGS_OF_BODIES: [&str; 6] = ["{\"", "{ ", "<!DOCTYPE", "<!doctype", "<html", "<?xml"];
 /// A number after one of these words is a status if HTTP has such a one, as in `login failed: 502`.
@@ -23,14 +23,14 @@ const LINKING_WORDS: [&str; 4] = ["a", "is", "of", "was"];
 pub fn pattern(message: &str) -> String {
     let mut pattern = String::new();
     let mut word_before = "";
-    for word in words(message).take(LONGEST_PATTERN) {
+    for word in words(message).take(MAX_PATTERN_LEN) {
         let may_differ = is_id(word) && !is_status(word_before, word);
         pattern += if may_differ { GAP } else { word };
         if (is_id(word) || word.contains(char::is_alphabetic)) && !LINKING_WORDS.contains(&word) {
             word_before = word;
         }
     }
-    pattern.chars().take(LONGEST_PATTERN).collect()
+    pattern.chars().take(MAX_PATTERN_LEN).collect()
 }
 
 /// `word_before`: empty at the beginning of a message.
@@ -87,7 +87,7 @@ pub fn without_body(text: &str) -> String {
 
 /// The message without the IDs that are long enough to be tokens.
 pub fn without_tokens(message: &str) -> String {
-    let may_be_token = |word: &str| is_id(word) && word.len() >= SHORTEST_TOKEN;
+    let may_be_token = |word: &str| is_id(word) && word.len() >= MIN_TOKEN_LEN;
     words(message)
         .map(|word| if may_be_token(word) { GAP } else { word })
         .collect()
@@ -119,7 +119,7 @@ pub fn without_random_words(name: &str) -> String {
         let has_long_part = word
             .split(['-', '_'])
             .any(|part| part.len() >= 12 && is_id(part));
-        word.len() >= SHORTEST_TOKEN && has_many_numbers && has_long_part
+        word.len() >= MIN_TOKEN_LEN && has_many_numbers && has_long_part
     };
     words(name)
         .map(|word| if is_random(word) { GAP } else { word })
@@ -162,7 +162,7 @@ mod tests {
 
     #[test]
     fn messages_are_the_same_if_only_their_numbers_and_ids_differ() {
-        let long = "a ".repeat(LONGEST_PATTERN);
+        let long = "a ".repeat(MAX_PATTERN_LEN);
         for (one, other, common) in [
             ("order 7: status 500", "order 1234: status 500", Some("order …: status 500")),
             ("took 12ms, user_3", "took 0.5ms, user_14", Some("took …, …")),

@@ -11,16 +11,16 @@ use crate::report::clean::{clean_count, clean_number, clean_text};
 use crate::script_errors::error_message::{common_text, pattern, shortened};
 
 /// How many different errors a runner reports. Those of 1,000 runners then take up about 10 MB.
-pub const MOST_ERRORS_OF_RUNNER: usize = 20;
+pub const MAX_ERRORS_OF_RUNNER: usize = 20;
 /// How many different errors are kept for all runners together.
-const MOST_ERRORS: usize = 50;
+const MAX_ERRORS: usize = 50;
 /// How many different errors are counted at a time. If there are more, the rarer half makes room, so that an error that
 /// begins late in the test is still found.
-const MOST_COUNTED: usize = 2000;
+const MAX_COUNTED: usize = 2000;
 /// How many characters of a message are kept.
-const LONGEST_MESSAGE: usize = 300;
+const MAX_MESSAGE_LEN: usize = 300;
 /// How many characters of a place are kept.
-const LONGEST_PLACE: usize = 60;
+const MAX_PLACE_LEN: usize = 60;
 
 /// The most frequent errors of one runner, or of several.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
@@ -70,7 +70,7 @@ impl LoggedErrors {
                 counter.add(error.clone());
             }
         }
-        counter.most_frequent(MOST_ERRORS)
+        counter.most_frequent(MAX_ERRORS)
     }
 
     pub fn is_empty(&self) -> bool {
@@ -79,7 +79,7 @@ impl LoggedErrors {
 
     /// Makes a runner's errors few and short, and safe to show and to add up.
     pub(crate) fn clean(&mut self) {
-        self.most_frequent.truncate(MOST_ERRORS_OF_RUNNER);
+        self.most_frequent.truncate(MAX_ERRORS_OF_RUNNER);
         self.most_frequent.shrink_to_fit();
         for error in &mut self.most_frequent {
             error.clean();
@@ -90,9 +90,9 @@ impl LoggedErrors {
 
 impl LoggedError {
     fn clean(&mut self) {
-        self.message = shortened(&clean_text(&self.message), LONGEST_MESSAGE);
+        self.message = shortened(&clean_text(&self.message), MAX_MESSAGE_LEN);
         if let Some(place) = &mut self.place {
-            *place = shortened(&clean_text(place), LONGEST_PLACE);
+            *place = shortened(&clean_text(place), MAX_PLACE_LEN);
         }
         self.count = clean_count(self.count);
         self.first_at = clean_number(self.first_at);
@@ -121,8 +121,8 @@ impl ErrorCounter {
             known.first_at = known.first_at.min(error.first_at);
             return false;
         }
-        if self.errors.len() == MOST_COUNTED {
-            self.errors = self.take_most_frequent(MOST_COUNTED / 2).collect();
+        if self.errors.len() == MAX_COUNTED {
+            self.errors = self.take_most_frequent(MAX_COUNTED / 2).collect();
         }
         self.errors.insert(group, error);
         true
@@ -173,7 +173,7 @@ mod tests {
             if number >= 9000 && number % 100 == 0 {
                 counter.add(logged(&format!("order {number}: status 500"), f64::from(number)));
             }
-            assert!(counter.errors.len() <= MOST_COUNTED);
+            assert!(counter.errors.len() <= MAX_COUNTED);
         }
         let errors = counter.most_frequent(1);
         let expected = LoggedError { count: 10, ..logged("order …: status 500", 9000.0) };
@@ -191,7 +191,7 @@ mod tests {
         let all = LoggedErrors::from_runners(&runners);
         let expected = LoggedError { count: 1000, ..logged("user … has no cart", 1001.0) };
         assert_eq!(all.most_frequent[0], expected);
-        assert_eq!(all.most_frequent[1].message.chars().count(), LONGEST_MESSAGE);
-        assert_eq!((all.most_frequent.len(), all.others), (MOST_ERRORS, 2000 - 49));
+        assert_eq!(all.most_frequent[1].message.chars().count(), MAX_MESSAGE_LEN);
+        assert_eq!((all.most_frequent.len(), all.others), (MAX_ERRORS, 2000 - 49));
     }
 }

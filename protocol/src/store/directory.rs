@@ -17,7 +17,7 @@ use super::{DataKey, Entries, MessageReader, Published, StoreError};
 use crate::{Report, StageName};
 
 /// How often a runner reads the messages.
-const READ_EVERY: Duration = Duration::from_millis(100);
+const READ_INTERVAL: Duration = Duration::from_millis(100);
 /// How long reads may keep failing.
 const READ_TIMEOUT: Duration = Duration::from_secs(5);
 /// The directory with a file for each message, named by its key.
@@ -59,7 +59,7 @@ impl Store {
             if let Err(error) = retry_read(read_messages).await {
                 return error;
             }
-            tokio::time::sleep(READ_EVERY).await;
+            tokio::time::sleep(READ_INTERVAL).await;
         }
     }
 

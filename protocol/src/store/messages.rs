@@ -9,7 +9,7 @@ use serde::de::Error;
 use super::{StoreError, decode};
 use crate::clean::first_clean_line;
 use crate::{
-    FurtherTests, Plan, RENEW_EVERY, RunnerName, SharedSetup, StageName, StageSettings, Stop,
+    FurtherTests, Plan, RENEW_INTERVAL, RunnerName, SharedSetup, StageName, StageSettings, Stop,
     WrongClock, is_plausible,
 };
 
@@ -251,7 +251,7 @@ impl Published {
         if self.is_cancelled() {
             HEARTBEAT_IF_CANCELLED
         } else {
-            RENEW_EVERY * (self.heartbeats + 1)
+            RENEW_INTERVAL * (self.heartbeats + 1)
         }
     }
 

@@ -21,10 +21,10 @@ use super::kubernetes::connection::{in_short, is_tls_error};
 /// The longest pause between two attempts.
 pub(super) const RETRY_AFTER: Duration = Duration::from_millis(750);
 /// How long an API server may be busy while a user waits for a single request.
-const LONGEST_WAIT_IF_BUSY: Duration = Duration::from_secs(60);
+const MAX_WAIT_IF_BUSY: Duration = Duration::from_secs(60);
 /// How long to retry if the API server does not respond at all. This is shorter, so that a user with a wrong address
 /// finds out soon.
-const LONGEST_WAIT_IF_SILENT: Duration = Duration::from_secs(10);
+const MAX_WAIT_IF_SILENT: Duration = Duration::from_secs(10);
 
 /// Retries a request until it succeeds, or the API server has rejected it for some seconds.
 ///
@@ -93,11 +93,9 @@ fn longest_wait(error: &kube::Error) -> Duration {
     }
     match error {
         // The API server gets too many requests (429), or has a problem of its own (5xx).
-        kube::Error::Api(status) if status.code == 429 || status.code >= 500 => {
-            LONGEST_WAIT_IF_BUSY
-        }
+        kube::Error::Api(status) if status.code == 429 || status.code >= 500 => MAX_WAIT_IF_BUSY,
         // There was no connection, or it broke.
-        kube::Error::HyperError(_) | kube::Error::Service(_) => LONGEST_WAIT_IF_SILENT,
+        kube::Error::HyperError(_) | kube::Error::Service(_) => MAX_WAIT_IF_SILENT,
         // Another attempt would not help, for example if a response cannot be parsed.
         _ => Duration::ZERO,
     }

@@ -13,7 +13,7 @@ const FLAGS_FOR_INSPECT: [&str; 5] =
 /// Stands for a value that may be a secret, because the advice may end up in a pipeline's log.
 const HIDDEN: &str = "…";
 /// A longer word with digits may be a token.
-const LONGEST_SHOWN_WORD: usize = 15;
+const MAX_SHOWN_WORD_LEN: usize = 15;
 
 /// `k6 inspect -e STAGE=test a.js`. `variables`: further ones that the runners set, such as `TMINUS_INDEX=0`.
 pub fn inspect_command(k6: &K6Command, variables: &[(&str, String)]) -> String {
@@ -74,7 +74,7 @@ fn shown_value(name: &str, value: &str) -> String {
 }
 
 fn is_token(word: &str) -> bool {
-    word.len() > LONGEST_SHOWN_WORD && word.contains(|char: char| char.is_ascii_digit())
+    word.len() > MAX_SHOWN_WORD_LEN && word.contains(|char: char| char.is_ascii_digit())
 }
 
 #[cfg(test)]

@@ -13,7 +13,7 @@ use crate::value::Value;
 
 /// A variable or field with more possible values than this counts as unknown. In minified code, a name such as `e` can
 /// have thousands of values, which reveal nothing about the files that the script opens.
-const MOST_PATHS: usize = 1000;
+const MAX_PATHS: usize = 1000;
 
 /// Finds the possible paths of a value in the script's code.
 pub struct PathFinder<'a> {
@@ -71,7 +71,7 @@ impl<'a> PathFinder<'a> {
         for part in parts {
             let mut paths_of_part = self.paths(part, module_directory);
             let combinations = joined_paths.len() * paths_of_part.len();
-            if paths_of_part.is_empty() || combinations > MOST_PATHS {
+            if paths_of_part.is_empty() || combinations > MAX_PATHS {
                 // Treat this part like `*` in a shell pattern. The other parts may still narrow down the files.
                 paths_of_part = BTreeSet::from([CodePath::unknown(module_directory)]);
             }
@@ -97,7 +97,7 @@ impl<'a> PathFinder<'a> {
             };
             for value in values {
                 paths.extend(self.paths(value, &module.directory));
-                if paths.len() > MOST_PATHS {
+                if paths.len() > MAX_PATHS {
                     // The name stays marked as unknown.
                     return BTreeSet::new();
                 }

@@ -20,7 +20,7 @@ const SIGNS_OF_CREDENTIALS: [&str; 5] = [
     "aws_secret_access_key",
 ];
 /// A file that contains only one word counts as a token if the word is at least this long.
-const SHORTEST_TOKEN: usize = 20;
+const MIN_TOKEN_LEN: usize = 20;
 
 /// Searches a file for a secret. Returns what gave it away, such as `DB_PASSWORD` or `PRIVATE KEY-----`.
 /// `None` if the file contains no secret.
@@ -51,7 +51,7 @@ pub fn secret_in_file(file: &Path) -> Option<String> {
 /// its quotes.
 fn is_token(text: &str) -> bool {
     let without_padding = text.trim_end_matches('=');
-    text.len() >= SHORTEST_TOKEN && without_padding.chars().all(is_token_character)
+    text.len() >= MIN_TOKEN_LEN && without_padding.chars().all(is_token_character)
 }
 
 fn is_token_character(character: char) -> bool {

@@ -6,20 +6,18 @@ use std::time::Duration;
 
 use model::{AfterK6, Error, GroupedRunners, NextK6, Outcome, RunnerState, Status};
 use program::terminal::erase_block;
-use protocol::{
-    Feature, FurtherTests, MOST_TESTS, Message, Phase, Refusal, RunMessage, RunnerName,
-};
+use protocol::{Feature, FurtherTests, MAX_TESTS, Message, Phase, Refusal, RunMessage, RunnerName};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::follow::MAX_SILENCE;
-use crate::{Backend, ConditionTimer, POLL_EVERY, Run, WaitFor, progress};
+use crate::{Backend, ConditionTimer, POLL_INTERVAL, Run, WaitFor, progress};
 
 /// How long the commands after k6 may take, such as an upload.
-pub const CONTAINERS_END_WITHIN: Duration = Duration::from_secs(120);
+pub const CONTAINER_EXIT_TIMEOUT: Duration = Duration::from_secs(120);
 /// How long to try to tell waiting runners that they will not start. The API server may be unreachable.
-const ABORTED_WITHIN: Duration = Duration::from_secs(10);
+const ABORT_TIMEOUT: Duration = Duration::from_secs(10);
 const SAY_WAIT_AFTER: Duration = Duration::from_secs(5);
-const SAY_WAIT_EVERY: Duration = Duration::from_secs(60);
+const SAY_WAIT_INTERVAL: Duration = Duration::from_secs(60);
 
 impl<P: Backend> Run<P> {
     /// Ends a test whose runners were followed to their end. Returns whether their containers have come to a further
@@ -121,7 +119,7 @@ impl<P: Backend> Run<P> {
         } else if self.accepts_further_tests() {
             longest_pause
         } else {
-            CONTAINERS_END_WITHIN
+            CONTAINER_EXIT_TIMEOUT
         };
         let began = Instant::now();
         let mut timer = ConditionTimer::default();
@@ -146,9 +144,9 @@ impl<P: Backend> Run<P> {
                     self.say(&progress::status_of_all(&self.outcome.runners));
                 }
                 self.say(&line_of_wait(&awaited, limit, &self.outcome));
-                say_after += SAY_WAIT_EVERY;
+                say_after += SAY_WAIT_INTERVAL;
             }
-            self.unless_cancelled(async |_backend, _outcome| sleep(POLL_EVERY).await)
+            self.unless_cancelled(async |_backend, _outcome| sleep(POLL_INTERVAL).await)
                 .await;
         }
         false
@@ -170,7 +168,7 @@ impl<P: Backend> Run<P> {
                 "a runner was stopped: waiting for its node to say why",
                 SAY_WAIT_AFTER,
             );
-            self.unless_cancelled(async |_backend, _outcome| sleep(POLL_EVERY).await)
+            self.unless_cancelled(async |_backend, _outcome| sleep(POLL_INTERVAL).await)
                 .await;
             if self.read_what_follows_k6().await.is_err() {
                 break;
@@ -210,7 +208,7 @@ impl<P: Backend> Run<P> {
         let has_failed_by_stop = self.published.stop.is_some() && self.published.verdict != Some(0);
         let may_go_on = self.accepts_further_tests()
             && !has_failed_by_stop
-            && outcome.stage.test_number() < MOST_TESTS;
+            && outcome.stage.test_number() < MAX_TESTS;
         may_go_on && outcome.refusals().is_empty() && outcome.runners.iter().any(asks)
     }
 
@@ -250,7 +248,7 @@ impl<P: Backend> Run<P> {
 
     pub async fn abort(&self, why: String) {
         // If this fails, the runners exit by themselves later.
-        let _ = timeout(ABORTED_WITHIN, self.backend.publish_to_run(RunMessage::Abort(why))).await;
+        let _ = timeout(ABORT_TIMEOUT, self.backend.publish_to_run(RunMessage::Abort(why))).await;
     }
 }
 

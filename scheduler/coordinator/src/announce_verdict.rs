@@ -5,7 +5,7 @@ use program::warn_once;
 use protocol::Message;
 use tokio::time::{Instant, timeout};
 
-use crate::{ANSWER_WITHIN, Backend, Run};
+use crate::{ANSWER_TIMEOUT, Backend, Run};
 
 /// How often to try to publish the verdict. The result must not wait long for an API server that is unreachable.
 const ATTEMPTS: usize = 5;
@@ -54,7 +54,7 @@ impl<P: Backend> Run<P> {
         let attempts = if is_user_waiting { 1 } else { ATTEMPTS };
         for _ in 0..attempts {
             let publishing = self.backend.publish(&self.outcome.stage, message.clone());
-            if let Ok(Ok(_published)) = timeout(ANSWER_WITHIN, publishing).await {
+            if let Ok(Ok(_published)) = timeout(ANSWER_TIMEOUT, publishing).await {
                 return true;
             }
         }

@@ -21,17 +21,17 @@ use crate::{
 };
 
 /// How often to print a new progress line if the output goes to a log instead of a terminal.
-const LOG_EVERY: Duration = Duration::from_secs(30);
+const LOG_INTERVAL: Duration = Duration::from_secs(30);
 /// Stop waiting for a runner that still has not received the plan this long after the start time. Its pod may have no
 /// permission to read the ConfigMap with the plan.
-const PLAN_ARRIVES_WITHIN: TimeDelta = TimeDelta::seconds(15);
+const MAX_PLAN_DELAY: TimeDelta = TimeDelta::seconds(15);
 /// Stop waiting for a runner that still says that it waits for the start time this long after it. Only the time in which
 /// reports can arrive counts.
-const STARTS_WITHIN: Duration = Duration::from_secs(40);
+const START_TIMEOUT: Duration = Duration::from_secs(40);
 /// If no runner has reported anything for this long, the state of the run is unknown.
 pub(super) const MAX_SILENCE: Duration = Duration::from_secs(15 * 60);
 /// A runner's last report may come this long after Kubernetes reports that its container has ended.
-pub(super) const LAST_REPORT_WITHIN: Duration = Duration::from_secs(2);
+pub(super) const LAST_REPORT_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl<P: Backend> Run<P> {
     /// Shows the runners' progress until all have started or ended, as `wait_for` specifies. If there is no plan, the
@@ -60,7 +60,7 @@ impl<P: Backend> Run<P> {
             let is_past_start = since_start.is_some_and(|time| time > TimeDelta::zero());
             let past_start_for = past_start_timer.update(is_past_start && self.are_reports_current);
             let is_overdue = |runner: &RunnerState| {
-                runner.status == Status::Armed && past_start_for > STARTS_WITHIN
+                runner.status == Status::Armed && past_start_for > START_TIMEOUT
             };
             let awaited: Vec<_> = runners
                 .iter()
@@ -74,7 +74,7 @@ impl<P: Backend> Run<P> {
                 if !needs_results || runners.iter().all(has_sent_last_report) {
                     break;
                 }
-                if over_for > LAST_REPORT_WITHIN {
+                if over_for > LAST_REPORT_TIMEOUT {
                     // A last report is overdue. Try once more over a new connection, in case the current one is dead.
                     self.backend.refresh().await;
                     self.update_runners_and_messages().await?;
@@ -130,11 +130,11 @@ impl<P: Backend> Run<P> {
     /// `since_start`: None if there is no start time, or if the runners' time is not known yet.
     pub(super) fn show_activity(&mut self, since_start: Option<TimeDelta>) {
         let Some(since_start) = since_start.filter(|_| self.stopped_at.is_none()) else {
-            self.show_progress(&progress::status_of_all(&self.outcome.runners), LOG_EVERY);
+            self.show_progress(&progress::status_of_all(&self.outcome.runners), LOG_INTERVAL);
             return;
         };
         if since_start < TimeDelta::zero() {
-            self.show_progress(&progress::countdown(-since_start), LOG_EVERY);
+            self.show_progress(&progress::countdown(-since_start), LOG_INTERVAL);
         } else {
             let are_reports_current = self.are_reports_current;
             let activity = Activity::Running { since_start, are_reports_current };
@@ -255,7 +255,7 @@ impl<P: Backend> Run<P> {
         match runner.status {
             // The runner has not received the plan yet. Wait for it only until shortly after the start time.
             Status::Ready => match since_start {
-                Some(since_start) => since_start < PLAN_ARRIVES_WITHIN,
+                Some(since_start) => since_start < MAX_PLAN_DELAY,
                 // Either the run was aborted and the runner is stopping, or the runners' time is not known yet.
                 None => true,
             },

@@ -13,12 +13,12 @@ use protocol::{Message, RunnerName, ScriptSummary, StageName};
 use serde_json::Value;
 use tokio::time::{sleep, timeout};
 
-use crate::follow::LAST_REPORT_WITHIN;
-use crate::{Backend, ConditionTimer, POLL_EVERY, Run, STOPPED_BY_SIGNAL};
+use crate::follow::LAST_REPORT_TIMEOUT;
+use crate::{Backend, ConditionTimer, POLL_INTERVAL, Run, STOPPED_BY_SIGNAL};
 
 /// How long to wait for the runner's answer. The runner gives handleSummary() 120 s, as k6 does, and the rest is for
 /// the messages.
-const SUMMARIZED_WITHIN: Duration = Duration::from_secs(135);
+const SUMMARY_TIMEOUT: Duration = Duration::from_secs(135);
 /// The maximum size of the compressed metrics. All messages share a ConfigMap of at most 1 MiB.
 const MAX_METRICS_BYTES: usize = 400_000;
 
@@ -65,7 +65,7 @@ impl<P: Backend> Run<P> {
         };
         let ask = async |backend: &mut P, outcome: &Outcome| {
             // Without a timeout, this would wait for as long as the API server is unreachable.
-            timeout(SUMMARIZED_WITHIN, ask_runner(backend, &outcome.stage, &runner, message)).await
+            timeout(SUMMARY_TIMEOUT, ask_runner(backend, &outcome.stage, &runner, message)).await
         };
         let answer = match self.unless_cancelled(ask).await {
             Some(Ok(answer)) => answer,
@@ -145,10 +145,10 @@ async fn wait_for_summary<P: Backend>(
         let has_ended = matches!(runner.status, Status::Ended(_))
             || runner.next_k6 == Some(NextK6::FurtherTest);
         let time_since_end = ended_timer.update(has_ended);
-        if time_since_end > LAST_REPORT_WITHIN {
+        if time_since_end > LAST_REPORT_TIMEOUT {
             return None;
         }
-        sleep(POLL_EVERY).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 

@@ -45,7 +45,7 @@ use clocks::runners_time::RunnersTime;
 use simulation::SilentProgress as Progress;
 use start::runner_slots::RunnerSlots;
 
-pub use after_test::CONTAINERS_END_WITHIN;
+pub use after_test::CONTAINER_EXIT_TIMEOUT;
 pub use backend::{Backend, Messages, Publishing, Snapshot};
 pub use clocks::machine_time::machine_now;
 pub use early_warnings::unheard_settings::RunnerSettings;
@@ -57,11 +57,11 @@ pub use start::quorum::Quorum;
 /// The reason that the runners get when a signal stops this program.
 pub const STOPPED_BY_SIGNAL: &str = "tminus was stopped";
 
-const POLL_EVERY: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// How long to wait for the API server to accept a message before checking the runners again.
-const ANSWER_WITHIN: Duration = Duration::from_secs(3);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long runners may take to stop after teardown(): 20 s for k6 (the agent's --grace), and 6 s to report it.
-pub const STOPPED_WITHIN: Duration = Duration::from_secs(26);
+pub const STOP_TIMEOUT: Duration = Duration::from_secs(26);
 
 /// Called after each poll of the runners. It shows the running test, on the terminal and in the HTML report.
 pub type ProgressHook = Box<dyn FnMut(&Outcome, Activity)>;
@@ -368,7 +368,7 @@ impl<P: Backend> Run<P> {
     /// is missing, and publishes it again.
     async fn publish(&mut self, message: Message) -> Result<(), Error> {
         let publishing = self.backend.publish(&self.outcome.stage, message);
-        if let Ok(published) = timeout(ANSWER_WITHIN, publishing).await {
+        if let Ok(published) = timeout(ANSWER_TIMEOUT, publishing).await {
             self.published = published?;
         }
         Ok(())

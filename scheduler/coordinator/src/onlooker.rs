@@ -8,10 +8,10 @@ use program::Signals;
 use program::terminal::erase_block;
 use protocol::Published;
 
-use crate::follow::LAST_REPORT_WITHIN;
+use crate::follow::LAST_REPORT_TIMEOUT;
 use crate::poll_runners::sleep_until_next_poll;
 use crate::{
-    Backend, CONTAINERS_END_WITHIN, ConditionTimer, ProgressHook, Quorum, Run, RunSettings,
+    Backend, CONTAINER_EXIT_TIMEOUT, ConditionTimer, ProgressHook, Quorum, Run, RunSettings,
     StageOptions, StageStart, progress,
 };
 
@@ -53,7 +53,7 @@ impl<P: Backend> Onlooker<P> {
         let run = &mut self.run;
         run.outcome.plan.clone_from(&run.published.plan);
         let has_ended = run.published.is_closed || run.published.is_run_aborted;
-        let longest_pause = if has_ended { Duration::ZERO } else { CONTAINERS_END_WITHIN };
+        let longest_pause = if has_ended { Duration::ZERO } else { CONTAINER_EXIT_TIMEOUT };
         run.accepts_further_tests() && run.wait_for_further_test(longest_pause).await
     }
 
@@ -65,7 +65,7 @@ impl<P: Backend> Onlooker<P> {
             let runners = &run.outcome.runners;
             run.outcome.wanted = self.wanted.unwrap_or(runners.len());
             let is_over = !run.is_queued && is_stage_over(&run.published, runners);
-            if over_timer.update(is_over) > LAST_REPORT_WITHIN || run.published.verdict.is_some() {
+            if over_timer.update(is_over) > LAST_REPORT_TIMEOUT || run.published.verdict.is_some() {
                 let line =
                     progress::status_of_stage(&run.outcome.stage.label(), &run.published, runners);
                 return Ok(WatchEnd::StageIsOver(line));

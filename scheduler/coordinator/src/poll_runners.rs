@@ -10,14 +10,14 @@ use protocol::RunMessage;
 use tokio::time::{Instant, sleep};
 use tracing::info;
 
-use crate::clocks::runners_time::LONGEST_WRITE;
-use crate::{Backend, POLL_EVERY, Run, STOPPED_WITHIN, machine_now};
+use crate::clocks::runners_time::MAX_WRITE_TIME;
+use crate::{Backend, POLL_INTERVAL, Run, STOP_TIMEOUT, machine_now};
 
-/// If waiting for `POLL_EVERY` takes longer than this, this process was suspended, for example on a sleeping laptop.
+/// If waiting for `POLL_INTERVAL` takes longer than this, this process was suspended, for example on a sleeping laptop.
 const SUSPENDED_AFTER: Duration = Duration::from_secs(3);
 /// How long to wait after a suspension for the reports that were written in the meantime. The connection that delivers
 /// them may be dead, and takes 2 s to be replaced.
-const CAUGHT_UP_WITHIN: Duration = Duration::from_secs(3);
+const CATCH_UP_DELAY: Duration = Duration::from_secs(3);
 
 impl<P: Backend> Run<P> {
     /// Checks all runners and messages, and passes an abort on.
@@ -51,7 +51,7 @@ impl<P: Backend> Run<P> {
 
         // A runner is lost if it stops renewing its report. Allow extra time for each renewal, because a busy API
         // server writes the reports of all runners one after another.
-        let delay_per_renewal = LONGEST_WRITE * runners.len() as i32;
+        let delay_per_renewal = MAX_WRITE_TIME * runners.len() as i32;
         let longest_delay = delay_per_renewal * RENEWALS_UNTIL_LOST as i32;
         let now = machine_now();
         for runner in &mut runners {
@@ -129,7 +129,7 @@ impl<P: Backend> Run<P> {
             self.stopped_at = Some(Instant::now());
         }
         if let Some(stopped_at) = self.stopped_at
-            && stopped_at.elapsed() > STOPPED_WITHIN
+            && stopped_at.elapsed() > STOP_TIMEOUT
         {
             return Err(Error::NotStopped);
         }
@@ -181,10 +181,10 @@ impl<P: Backend> Run<P> {
 
 pub(super) async fn sleep_until_next_poll() {
     let began = Instant::now();
-    sleep(POLL_EVERY).await;
+    sleep(POLL_INTERVAL).await;
     let was_suspended = began.elapsed() > SUSPENDED_AFTER;
     if was_suspended {
         // Wait for fresh reports. The current ones are old, so their runners would look lost.
-        sleep(CAUGHT_UP_WITHIN).await;
+        sleep(CATCH_UP_DELAY).await;
     }
 }

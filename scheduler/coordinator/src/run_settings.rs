@@ -8,7 +8,7 @@ use chrono::{DateTime, Utc};
 use model::{Error, Outcome, RunnerState, Stage};
 use protocol::StageSettings;
 
-use crate::{CONTAINERS_END_WITHIN, Quorum, STOPPED_BY_SIGNAL, StageOptions};
+use crate::{CONTAINER_EXIT_TIMEOUT, Quorum, STOPPED_BY_SIGNAL, StageOptions};
 
 /// What applies to all stages of a run. It never changes.
 pub struct RunSettings {
@@ -35,7 +35,7 @@ impl RunSettings {
             rules: None,
             for_runners: None,
             reason_after_signal: STOPPED_BY_SIGNAL.to_owned(),
-            longest_pause: CONTAINERS_END_WITHIN,
+            longest_pause: CONTAINER_EXIT_TIMEOUT,
         }
     }
 }

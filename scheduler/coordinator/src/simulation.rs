@@ -28,7 +28,7 @@ use history::{History, Scheduler};
 use modelled_cluster::{Cluster, Connection, Test};
 
 /// Longer than any wait of the coordinator.
-const LONGEST_HISTORY: Duration = Duration::from_secs(30 * 60);
+const MAX_HISTORY: Duration = Duration::from_secs(30 * 60);
 
 /// Replaces the progress lines, which the test harness would not hide.
 #[derive(Default)]
@@ -101,11 +101,10 @@ async fn play(history: &History) -> Simulation {
     let connection = Connection::to_new_cluster(history);
     let schedulers = history.schedulers.iter();
     let runs = schedulers.map(|scheduler| run_scheduler(history, scheduler, connection.clone()));
-    let Ok(endings) = timeout(LONGEST_HISTORY, join_all(runs)).await else {
+    let Ok(endings) = timeout(MAX_HISTORY, join_all(runs)).await else {
         panic!("a wait does not end: {history:?}");
     };
-    while !connection.cluster().have_scripts_ended()
-        && connection.began.elapsed() < 2 * LONGEST_HISTORY
+    while !connection.cluster().have_scripts_ended() && connection.began.elapsed() < 2 * MAX_HISTORY
     {
         sleep(Duration::from_secs(1)).await;
     }

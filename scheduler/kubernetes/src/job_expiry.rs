@@ -21,7 +21,7 @@ const OWN_TTL: &str = "tminus/own-ttl";
 /// The time to live is raised in steps of this many seconds, and at least one step ahead.
 const STEP_SECONDS: u64 = 60;
 /// How long a change may take, and how long to wait before the next one.
-const CHANGED_WITHIN: Duration = Duration::from_secs(5);
+const CHANGE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Manages the time to live of one Job.
 #[derive(Default)]
@@ -43,7 +43,7 @@ impl JobExpiry {
         let needed = ttl_during_run(finished_for, longest_load);
         let has_just_changed = self
             .last_change_at
-            .is_some_and(|at| at.elapsed() < CHANGED_WITHIN);
+            .is_some_and(|at| at.elapsed() < CHANGE_TIMEOUT);
         if current >= needed || has_just_changed {
             return;
         }
@@ -55,7 +55,7 @@ impl JobExpiry {
         // Forget the changes that are done.
         while self.changes.try_join_next().is_some() {}
         self.changes.spawn(async move {
-            if let Ok(Err(error)) = timeout(CHANGED_WITHIN, change).await
+            if let Ok(Err(error)) = timeout(CHANGE_TIMEOUT, change).await
                 && is_at_risk
             {
                 warn_once(format!(
@@ -72,7 +72,7 @@ impl JobExpiry {
         if let Some(own) = own_ttl(job) {
             let seconds = own.saturating_add(self.finished_for(job).as_secs());
             // If this fails, the Job only expires later.
-            let _ = timeout(CHANGED_WITHIN, set_ttl(job, seconds, None, client)).await;
+            let _ = timeout(CHANGE_TIMEOUT, set_ttl(job, seconds, None, client)).await;
         }
     }
 
@@ -97,11 +97,11 @@ fn ttl_during_run(finished_for: Duration, longest_load: Duration) -> u64 {
     longest_load
         .as_secs()
         .saturating_add(passed + STEP_SECONDS)
-        .min(LONGEST_TTL)
+        .min(MAX_TTL)
 }
 
 /// Kubernetes stores the seconds in an `i32`.
-const LONGEST_TTL: u64 = i32::MAX as u64;
+const MAX_TTL: u64 = i32::MAX as u64;
 
 fn ttl(job: &Job) -> Option<u64> {
     job.spec
@@ -145,7 +145,7 @@ mod tests {
             (60, 250, 370),
             // The length of the test is unknown.
             (3601, 0, 3720),
-            (0, u64::MAX, LONGEST_TTL),
+            (0, u64::MAX, MAX_TTL),
         ] {
             let seconds = ttl_during_run(
                 Duration::from_secs(finished_for),

@@ -30,16 +30,16 @@ use prometheus::Prometheus;
 
 /// The kubelet measures a container every 10 to 20 s. After a measurement in the last 10 s of a test, the next one
 /// would include idle time after the test, so it is not worth waiting for.
-const SHORTEST_MEASUREMENT_SECONDS: i64 = 10;
+const MIN_MEASUREMENT_SECONDS: i64 = 10;
 /// How long to wait for the last measurement. With metrics-server's default of one a minute, it can take longer, and
 /// the result then says when the last one was taken.
-const MEASUREMENT_ARRIVES_WITHIN: Duration = Duration::from_secs(30);
+const MEASUREMENT_TIMEOUT: Duration = Duration::from_secs(30);
 /// For trying all queries before the test, which the runners may be waiting for.
-const QUERIES_ARE_TRIED_WITHIN: Duration = Duration::from_secs(5);
+const QUERY_CHECK_TIMEOUT: Duration = Duration::from_secs(5);
 /// For all queries together. The result must be ready within a minute, because a runner waits no longer than that to
 /// call handleSummary().
-const PROMETHEUS_ANSWERS_WITHIN: Duration = Duration::from_secs(20);
-const POLL_EVERY: Duration = Duration::from_millis(200);
+const PROMETHEUS_TIMEOUT: Duration = Duration::from_secs(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// A cluster with runners of the test. The target is looked for in each of these.
 #[derive(Clone)]
@@ -104,7 +104,7 @@ impl Observation {
             }
         }
         let tries = join_all(prometheus.iter().map(Prometheus::try_queries));
-        if timeout(QUERIES_ARE_TRIED_WITHIN, tries).await.is_err() {
+        if timeout(QUERY_CHECK_TIMEOUT, tries).await.is_err() {
             warn_once(
                 "Prometheus is slow to answer, so the test starts without trying all queries",
             );
@@ -125,17 +125,16 @@ impl Observation {
     /// Waits until metrics-server has the last measurements of a test. `test`: its start and its end, in Unix time.
     pub async fn wait_for_last_metrics(&self, test: &Range<i64>) {
         let began = Instant::now();
-        let wanted_until = test.end - SHORTEST_MEASUREMENT_SECONDS;
-        while self.recording().awaits_metrics(wanted_until)
-            && began.elapsed() < MEASUREMENT_ARRIVES_WITHIN
+        let wanted_until = test.end - MIN_MEASUREMENT_SECONDS;
+        while self.recording().awaits_metrics(wanted_until) && began.elapsed() < MEASUREMENT_TIMEOUT
         {
-            sleep(POLL_EVERY).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 
     /// Adds what Prometheus knows about a test to the recording. `test`: its start and its end, in Unix time.
     pub async fn query_prometheus(&self, test: &Range<i64>) {
-        let deadline = Instant::now() + PROMETHEUS_ANSWERS_WITHIN;
+        let deadline = Instant::now() + PROMETHEUS_TIMEOUT;
         let requests = self
             .prometheus
             .iter()

@@ -13,7 +13,7 @@ use crate::RunnerState;
 const MEMORY_FOR_RESULTS: usize = 1 << 30;
 /// The maximum number of distinct metrics, and of distinct thresholds, in the results of all runners. With thousands
 /// more, the merged result would be unreadable and take minutes to calculate.
-const MOST_NAMES: usize = 2000;
+const MAX_NAMES: usize = 2000;
 /// How many of a runner's last seconds are kept one by one. Other runners can report the same second this much later.
 const SEPARATE_SECONDS: usize = 30;
 
@@ -26,7 +26,7 @@ pub struct ReportedMetrics {
     names: Names,
 }
 
-/// The names of all metrics and thresholds in the results, kept to enforce `MOST_NAMES`.
+/// The names of all metrics and thresholds in the results, kept to enforce `MAX_NAMES`.
 #[derive(Debug, Default)]
 struct Names {
     metrics: HashSet<String>,
@@ -175,9 +175,9 @@ impl Names {
         }
         // Scenarios are listed like metrics.
         metrics.extend(result.scenarios.keys().cloned());
-        if metrics.len() > MOST_NAMES || thresholds.len() > MOST_NAMES {
+        if metrics.len() > MAX_NAMES || thresholds.len() > MAX_NAMES {
             return Err(format!(
-                "it would bring the total to more than {MOST_NAMES} metrics or thresholds"
+                "it would bring the total to more than {MAX_NAMES} metrics or thresholds"
             ));
         }
         *self = Self { metrics, thresholds };

@@ -11,15 +11,15 @@ use std::time::Duration;
 use chrono::{DateTime, TimeDelta, Utc};
 use protocol::clean::{clean_text, first_clean_line};
 use protocol::{
-    Counters, ExitMeaning, Feature, OVERLOADED_FROM_LAG, Phase, Plan, RENEW_EVERY, Refusal, Report,
-    RunnerName, Start, exit,
+    Counters, ExitMeaning, Feature, OVERLOADED_FROM_LAG, Phase, Plan, RENEW_INTERVAL, Refusal,
+    Report, RunnerName, Start, exit,
 };
 
 /// An agent renews its report every few seconds, even if nothing changed. A runner that misses this many renewals is
 /// lost.
 pub const RENEWALS_UNTIL_LOST: u32 = 3;
 /// A runner is lost when its last report is this old.
-pub const LOST_AFTER: Duration = RENEW_EVERY.saturating_mul(RENEWALS_UNTIL_LOST);
+pub const LOST_AFTER: Duration = RENEW_INTERVAL.saturating_mul(RENEWALS_UNTIL_LOST);
 
 /// The status text for a container that exited successfully without ever reporting.
 const WITHOUT_AGENT: &str = "ran without tminus-agent, or without `run` in its `args:`. Make the agent \

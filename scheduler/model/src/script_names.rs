@@ -6,7 +6,7 @@ use std::path::Path;
 use crate::{Error, check};
 
 /// Kubernetes allows 63 characters. This leaves room for the suffixes that it adds to a Job's name to name the pods.
-const LONGEST_NAME: usize = 40;
+const MAX_NAME_LEN: usize = 40;
 
 /// The name of each script. If two would be the same, all names include the directory: `pay-index` for `pay/index.js`.
 pub fn script_names(scripts: &[&Path]) -> Result<Vec<String>, Error> {
@@ -48,7 +48,7 @@ fn valid_name(text: &str) -> String {
     let name: String = text
         .to_lowercase()
         .chars()
-        .take(LONGEST_NAME)
+        .take(MAX_NAME_LEN)
         .map(|char| if char.is_ascii_alphanumeric() { char } else { '-' })
         .collect();
     let trimmed = name.trim_matches('-');

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use crate::{Outcome, RunnerState};
 
 /// If the pods run different scripts as one test, its name lists this many.
-const MOST_SCRIPTS_IN_NAME: usize = 3;
+const MAX_SCRIPTS_IN_NAME: usize = 3;
 
 /// `test 2, search.js`
 pub fn test_label(number: usize, script: &str) -> String {
@@ -43,8 +43,8 @@ impl Outcome {
         if !self.has_different_scripts() {
             return files.first().copied().unwrap_or("k6 run").to_owned();
         }
-        if files.len() > MOST_SCRIPTS_IN_NAME {
-            files.splice(MOST_SCRIPTS_IN_NAME.., ["others"]);
+        if files.len() > MAX_SCRIPTS_IN_NAME {
+            files.splice(MAX_SCRIPTS_IN_NAME.., ["others"]);
         }
         format!("a mix of {}", files.join(" and "))
     }

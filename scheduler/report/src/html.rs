@@ -13,7 +13,7 @@ mod target_charts;
 
 use maud::{Markup, html};
 
-pub use frame::{PAGE_RENEWED_EVERY, STYLES, STYLES_FILE, page};
+pub use frame::{PAGE_RELOAD_INTERVAL, STYLES, STYLES_FILE, page};
 
 use crate::document::facts::Fact;
 use crate::document::key_metrics::KeyMetric;
@@ -23,7 +23,7 @@ use crate::document::{
 use crate::wording::marks::FAILED;
 
 /// A longer cell is a text, which may take several lines.
-const LONGEST_VALUE: usize = 24;
+const MAX_VALUE_LEN: usize = 24;
 
 pub fn render(document: &Document) -> String {
     let Document { name, verdict, verdict_kind, events, lines, target, facts, parts } = document;
@@ -168,7 +168,7 @@ fn draw_row(row: &Row) -> Markup {
         tr data-mark=(row.mark) {
             td { (row.mark) }
             @for (column, cell) in row.cells.iter().enumerate() {
-                td class=[(column > 0 && cell.len() > LONGEST_VALUE).then_some("text")] {
+                td class=[(column > 0 && cell.len() > MAX_VALUE_LEN).then_some("text")] {
                     // The first cell contains the row's name, which may link to another page.
                     @if column == 0 && let Some(link) = &row.link {
                         a href=(link) { (cell) }

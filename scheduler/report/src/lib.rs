@@ -45,7 +45,7 @@ pub use files::earlier_results::remove_earlier_results;
 pub use files::file_names::{HTML_REPORT_FILE, subdirectory};
 pub use files::result_files::{remove_old, write_live, write_trial};
 pub use files::script_files::show_script_summary;
-pub use html::PAGE_RENEWED_EVERY;
+pub use html::PAGE_RELOAD_INTERVAL;
 pub use wording::comparison_lines::left_out_text;
 pub use wording::obstacle_text::{target_note_text, unused_history_text};
 pub use wording::totals_text::ADVICE_ON_DROPS;

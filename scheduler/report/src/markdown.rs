@@ -8,9 +8,9 @@ use crate::document::{Document, EVENTS_TITLE, MarkedLine, Part, Row, TARGET_TITL
 use crate::wording::phrases::shown_count;
 
 /// The maximum number of table rows.
-const MOST_ROWS: usize = 12;
+const MAX_ROWS: usize = 12;
 /// The summary shows at most this many problems, and at most this many notes.
-const MOST_LINES: usize = 3;
+const MAX_LINES: usize = 3;
 
 pub fn render(document: &Document) -> String {
     let Document { name, verdict, verdict_kind, events, lines, target, facts, parts } = document;
@@ -60,7 +60,7 @@ fn metrics_table(key_metrics: &[KeyMetric]) -> String {
 /// The most important rows of a table. Empty if the table is only for the HTML report.
 fn short_table(table: &Table) -> String {
     // The Markdown is as short as the log, so it shows the same rows.
-    let (rows, rest) = table.shortened(table.rows_in_log.min(MOST_ROWS));
+    let (rows, rest) = table.shortened(table.rows_in_log.min(MAX_ROWS));
     if rows.is_empty() {
         return String::new();
     }
@@ -130,7 +130,7 @@ fn short_lines(lines: &[MarkedLine]) -> String {
     let mut text = String::new();
     for same_mark in lines.chunk_by(|one, other| one.mark == other.mark && !one.mark.is_empty()) {
         text += "\n";
-        let shown = shown_count(same_mark.len(), MOST_LINES);
+        let shown = shown_count(same_mark.len(), MAX_LINES);
         for MarkedLine { mark, text: line } in &same_mark[..shown] {
             // A line without a mark is a paragraph instead of a list item.
             let bullet = if mark.is_empty() { String::new() } else { format!("- {mark} ") };

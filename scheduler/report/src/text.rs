@@ -29,7 +29,7 @@ use crate::wording::runners_line::{runners_line, runners_line_with_stage};
 use table_lines::table_lines;
 
 /// The log shows at most this many problems, and at most this many notes.
-const MOST_LINES_PER_MARK: usize = 10;
+const MAX_LINES_PER_MARK: usize = 10;
 
 /// How the metrics are written.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -235,7 +235,7 @@ fn outcome(document: &Document, window: Window) -> Vec<Line> {
         if mark.is_empty() {
             continue;
         }
-        let shown = shown_count(same_mark.len(), MOST_LINES_PER_MARK);
+        let shown = shown_count(same_mark.len(), MAX_LINES_PER_MARK);
         for line in &same_mark[..shown] {
             lines.extend(marked_sentence(mark, &line.text, window));
         }

@@ -23,7 +23,7 @@ use protocol::measurements::Scenario;
 use protocol::{Attempts, LiveMetrics, Timeline};
 
 use crate::{TestLoad, median};
-pub(crate) use failure_bursts::FEWEST_FAILURES as FEWEST_FAILURES_OF_BURST;
+pub(crate) use failure_bursts::MIN_FAILURES as FEWEST_FAILURES_OF_BURST;
 use failure_bursts::find_failure_bursts;
 use lasting_rises::find_lasting_rises;
 use message_stalls::find_message_stalls;

@@ -25,7 +25,7 @@ use crate::load_phase::{LoadPhase, load_phases};
 use load_limit::LoadLimit;
 use step::Step;
 use step_marks::StepJudge;
-pub(crate) use step_marks::{FEWEST_MISSES, FEWEST_SAMPLES};
+pub(crate) use step_marks::{MIN_MISSES, MIN_SAMPLES};
 use step_times::StepTimes;
 
 /// A little more than a mark needs, because the target may give way below the average pace.
@@ -53,7 +53,7 @@ pub(crate) fn find_steps(summary: &Summary) -> (Vec<Step>, Vec<Step>) {
     if let Some(plateau) = first_broken_plateau(&parts, &judge) {
         let on_way_up = parts_at(&load.shape, times.for_ramp_up_to(plateau.time.start));
         let samples: u64 = on_way_up.iter().map(|part| judge.samples_in(part)).sum();
-        if samples >= FEWEST_SAMPLES * on_way_up.len() as u64 {
+        if samples >= MIN_SAMPLES * on_way_up.len() as u64 {
             parts.extend(on_way_up);
         }
         parts.sort_by(|one, other| one.time.start.total_cmp(&other.time.start));

@@ -10,7 +10,7 @@ const MARK_WIDTH: usize = 2;
 /// The least room between two columns.
 const GAP: usize = 2;
 /// Names are not shortened any further while there is a column to drop.
-const SHORTEST_NAME: usize = 20;
+const MIN_NAME_LEN: usize = 20;
 /// Narrower tables are stretched to this width, so that their last columns line up.
 const USUAL_WIDTH: usize = 80;
 /// Narrower columns are stretched to this width if there is room, for the same reason.
@@ -100,7 +100,7 @@ impl Grid {
                 (widest_cell > 0).then_some(Placed { index, width: column_width })
             })
             .collect();
-        let shortened_width = names_width.min(MARK_WIDTH + SHORTEST_NAME);
+        let shortened_width = names_width.min(MARK_WIDTH + MIN_NAME_LEN);
         for need in [Need::Spare, Need::Usual, Need::Essential] {
             let wanted_width = if need == Need::Spare { names_width } else { shortened_width };
             let has_need = |column: &Placed| self.columns[column.index].need == need;

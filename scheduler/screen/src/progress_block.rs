@@ -21,7 +21,7 @@ use crate::fit::shorten_end;
 use crate::{Line, Stream, Tone, Window, sentence};
 
 /// The most columns of a line, which may quote long messages from runners.
-const LONGEST_LINE: usize = 2000;
+const MAX_LINE_LEN: usize = 2000;
 
 static IS_FORBIDDEN: AtomicBool = AtomicBool::new(false);
 
@@ -96,7 +96,7 @@ impl Progress {
     /// The same for a single sentence.
     pub fn show(&mut self, line: &str, log_every: Duration) {
         let layout = |room: Window| {
-            let text = shorten_end(line, LONGEST_LINE);
+            let text = shorten_end(line, MAX_LINE_LEN);
             let mut lines = sentence(&Line::default(), Tone::Plain, &text, room.columns);
             lines.truncate(room.rows);
             lines
@@ -106,7 +106,7 @@ impl Progress {
 
     /// Writes a line that stays.
     pub fn say(&mut self, line: &str) {
-        print_error_line(shorten_end(line, LONGEST_LINE));
+        print_error_line(shorten_end(line, MAX_LINE_LEN));
         self.last_logged = Some((line.to_owned(), Instant::now()));
     }
 }

@@ -84,9 +84,9 @@ pub fn other_names(command: &[OsString]) -> OtherNames {
 
 /// Such as `load` or `test:soak`. Tokens have digits or capitals, or are long.
 fn is_plain_word(word: &str) -> bool {
-    const LONGEST: usize = 20;
+    const MAX_LEN: usize = 20;
     let is_plain = |char: char| char.is_lowercase() || "-_:".contains(char);
-    word.len() <= LONGEST && word.starts_with(char::is_lowercase) && word.chars().all(is_plain)
+    word.len() <= MAX_LEN && word.starts_with(char::is_lowercase) && word.chars().all(is_plain)
 }
 
 /// A line for a shell, or a value such as `TOKEN=abc`, may be secret, and may differ from run to run.

@@ -18,7 +18,7 @@ use crate::cli::BackendOptions;
 use crate::machine::Machine;
 
 /// How long to look for other load tests in a cluster.
-const HINT_WITHIN: Duration = Duration::from_secs(5);
+const HINT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Aborts the run that the options in `backend` identify. Each runner logs `reason`.
 pub async fn abort(backend: &BackendOptions, reason: &str) -> Result<ExitReason, Error> {
@@ -56,7 +56,7 @@ async fn print_running_jobs(named: &[JobAddress]) {
     let mut running = BTreeSet::new();
     for job in named {
         // This is only a hint, so a cluster that does not answer must not hold up the command.
-        if let Ok(Ok(jobs)) = timeout(HINT_WITHIN, kubernetes::running_jobs(&job.cluster)).await {
+        if let Ok(Ok(jobs)) = timeout(HINT_TIMEOUT, kubernetes::running_jobs(&job.cluster)).await {
             running.extend(jobs);
         }
     }

@@ -8,7 +8,7 @@ use coordinator::{Backend, Requirements, Run};
 use kubernetes::observe::Observation;
 use model::{Error, Stage, StageKind, check};
 use program::units::counted;
-use protocol::MOST_TESTS;
+use protocol::MAX_TESTS;
 use results::history::History;
 use results::{Baseline, LeftOut, OutputDirectory, ResultOptions};
 use tracing::warn;
@@ -49,7 +49,7 @@ pub fn check_gates(
     check_target_thresholds(options, target.is_wanted())?;
     let wanted_tests = run.settings().options.tests;
     let most_tests = if run.backend().is_single_job() && !run.is_trial() {
-        MOST_TESTS
+        MAX_TESTS
     } else {
         1
     };

@@ -34,7 +34,7 @@ use crate::cli::{LimitOptions, TestOptions};
 use trial::{TrialRun, failure_of_run};
 
 /// After an overload, the test runs with a light load up to this many times, to see whether the target has recovered.
-const MOST_RECOVERY_RUNS: u32 = 5;
+const MAX_RECOVERY_RUNS: u32 = 5;
 
 pub struct SearchOptions {
     /// The search continues until the highest passing load and the lowest failing one are this close: 0.05 for 5%.
@@ -214,7 +214,7 @@ where
         };
         // The last trial failed. Trials are numbered from 1, so its number is the number of trials so far.
         let failed_trial = self.search.trials.len();
-        for attempt in 1..=MOST_RECOVERY_RUNS {
+        for attempt in 1..=MAX_RECOVERY_RUNS {
             if !self.has_time_for_trial() {
                 return Err(SearchEnding::NoTimeLeft);
             }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
-use coordinator::{CONTAINERS_END_WITHIN, Quorum, Run, RunSettings, StageOptions, Supervisor};
+use coordinator::{CONTAINER_EXIT_TIMEOUT, Quorum, Run, RunSettings, StageOptions, Supervisor};
 use futures_util::future::join_all;
 use kubernetes::jobs::{Jobs, Member};
 use kubernetes::observe::{Observation, ObservedCluster};
@@ -17,7 +17,7 @@ use program::terminal::print_error_line;
 use protocol::StageName;
 use tokio::time::timeout;
 
-use super::job_end::{ENDED_WITHIN, end_jobs, findings_of_pods};
+use super::job_end::{END_JOB_TIMEOUT, end_jobs, findings_of_pods};
 use super::rules::Rules;
 use super::run_so_far::RunSoFar;
 use super::stages::{RunEnd, start_stages};
@@ -25,7 +25,7 @@ use super::without_wait::check_without_wait;
 use crate::cli::{SharingOptions, TestOptions};
 
 /// How long to wait for a missing Job by default. A pipeline may create the Job and start `tminus` at the same time.
-const JOB_APPEARS_WITHIN: Duration = Duration::from_secs(30);
+const MISSING_JOB_TIMEOUT: Duration = Duration::from_secs(30);
 /// The search for a Job ends this long before `--max-wait` does, so that the error names the Job.
 const TIME_TO_GIVE_UP: Duration = Duration::from_secs(1);
 
@@ -93,9 +93,9 @@ pub async fn start_jobs(mut start: JobStart, mut signals: Signals) -> Result<Run
     let rules = Rules::from_jobs(&jobs, start.runners, &start.options, start.sharing);
     jobs.keep_finished_jobs();
     let longest_pause = if start.options.given.has("max-wait") {
-        CONTAINERS_END_WITHIN.max(start.options.stage.max_wait)
+        CONTAINER_EXIT_TIMEOUT.max(start.options.stage.max_wait)
     } else {
-        CONTAINERS_END_WITHIN
+        CONTAINER_EXIT_TIMEOUT
     };
     let run_settings = RunSettings {
         options: start.options.stage,
@@ -218,11 +218,11 @@ async fn stored_rules(
 async fn connect(jobs: &[JobAddress], start: &JobStart) -> Result<Vec<Member>, Error> {
     let max_wait = start.options.stage.max_wait;
     // With the default of `--max-wait`, a mistyped name would go unnoticed for too long.
-    let waits_longer = start.options.given.has("max-wait") && max_wait > JOB_APPEARS_WITHIN;
+    let waits_longer = start.options.given.has("max-wait") && max_wait > MISSING_JOB_TIMEOUT;
     let wait_for_job = if waits_longer {
         max_wait - TIME_TO_GIVE_UP
     } else {
-        JOB_APPEARS_WITHIN
+        MISSING_JOB_TIMEOUT
     };
     let mut names: Vec<&str> = jobs.iter().map(|job| job.name.as_str()).collect();
     // A Job has the same name in each cluster.
@@ -305,6 +305,6 @@ pub async fn end_unstarted_jobs(jobs: &[JobAddress], error: &Error) {
     for job in jobs {
         let ending = kubernetes::end_unstarted_job(job, &reason);
         // If this fails, the runners exit by themselves later, and `run --replace` replaces the Job.
-        let _ = timeout(ENDED_WITHIN, ending).await;
+        let _ = timeout(END_JOB_TIMEOUT, ending).await;
     }
 }

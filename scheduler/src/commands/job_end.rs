@@ -5,7 +5,7 @@ use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use coordinator::{CONTAINERS_END_WITHIN, Run};
+use coordinator::{CONTAINER_EXIT_TIMEOUT, Run};
 use futures_util::future::join_all;
 use kube::ResourceExt;
 use kubernetes::WatchedJob;
@@ -23,7 +23,7 @@ use tokio::time::{Instant, sleep, timeout};
 const ANNOUNCE_WAIT_AFTER: Duration = Duration::from_secs(2);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// How long to try to end a Job. The API server may be unreachable.
-pub const ENDED_WITHIN: Duration = Duration::from_secs(25);
+pub const END_JOB_TIMEOUT: Duration = Duration::from_secs(25);
 
 /// Waits for the pods of all Jobs together, and ends each Job that does not end by itself. A signal ends the wait.
 pub async fn end_jobs(run: &mut Run<Jobs>) {
@@ -72,7 +72,7 @@ async fn end_job(member: &Member, outcome: &Outcome, has_announced_wait: &Cell<b
     // A running step has had its time before the result was made, and a final sleep gets none.
     let has_had_its_time =
         error.is_none() && (member.has_running_steps(outcome) || member.sleeps_after(outcome));
-    let waited_before = if has_had_its_time { CONTAINERS_END_WITHIN } else { Duration::ZERO };
+    let waited_before = if has_had_its_time { CONTAINER_EXIT_TIMEOUT } else { Duration::ZERO };
     let began = Instant::now();
     loop {
         let Ok((job, pods)) = member.watched.job_and_pods() else {
@@ -114,7 +114,7 @@ async fn end_job(member: &Member, outcome: &Outcome, has_announced_wait: &Cell<b
 
 /// Ends a Job, which deletes all unfinished pods.
 async fn end_job_at_once(member: &Member) {
-    let why = match timeout(ENDED_WITHIN, member.watched.end_job()).await {
+    let why = match timeout(END_JOB_TIMEOUT, member.watched.end_job()).await {
         Ok(Ok(())) => return,
         Ok(Err(error)) => error.to_string(),
         Err(_too_late) => "the API server did not respond".to_owned(),

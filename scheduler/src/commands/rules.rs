@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use crate::cli::{SharingOptions, StoredOptions, TestOptions};
 
 /// The largest number of Jobs that stored rules may add to a command.
-const MOST_JOBS: usize = 1000;
+const MAX_JOBS: usize = 1000;
 
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
@@ -119,7 +119,7 @@ impl Rules {
             .filter(|job| job.name == named[0].name)
             .collect();
         let mut others = Vec::new();
-        for name in self.job_names.iter().take(MOST_JOBS) {
+        for name in self.job_names.iter().take(MAX_JOBS) {
             check(is_job_name(name), "the run's rules are damaged: start a new run")?;
             if named.iter().all(|job| job.name != *name) {
                 for job in &clusters {

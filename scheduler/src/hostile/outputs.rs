@@ -11,7 +11,7 @@ use results::{Verdict, samples, summarize_so_far};
 use screen::{Window, plain_text};
 
 /// No result of a few runners needs more characters, however long their names are.
-const LONGEST_OUTPUT: usize = 1_000_000;
+const MAX_OUTPUT_LEN: usize = 1_000_000;
 
 /// Shows a stage with these runners in each format, also while it goes on. None may panic or contain what would do harm.
 pub fn show(runners: Vec<RunnerState>, plan: protocol::Plan) {
@@ -36,7 +36,7 @@ pub fn show(runners: Vec<RunnerState>, plan: protocol::Plan) {
 
     let junit = report::junit::render(&summary).unwrap();
     assert!(!junit.contains("<script") && !junit.contains(is_forbidden), "{junit}");
-    assert!(junit.len() < LONGEST_OUTPUT);
+    assert!(junit.len() < MAX_OUTPUT_LEN);
 
     let json = report::json::render(&summary);
     for (name, metric) in json["metrics"].as_object().unwrap() {
@@ -49,7 +49,7 @@ pub fn show(runners: Vec<RunnerState>, plan: protocol::Plan) {
     // JSON writes a control character as `\u001b`, and a printable backslash as two.
     let has_escaped_control = json.replace(r"\\", "").contains(r"\u");
     assert!(!has_escaped_control && !json.contains(is_forbidden), "{json}");
-    assert!(json.len() < LONGEST_OUTPUT);
+    assert!(json.len() < MAX_OUTPUT_LEN);
 
     let results: Vec<_> = outcome
         .reported
@@ -82,14 +82,14 @@ fn show_live(outcome: &Outcome, since_start: TimeDelta) {
 
 fn check_page(page: &str) {
     assert!(!page.contains("<script") && !page.contains(is_forbidden), "{page}");
-    assert!(page.len() < LONGEST_OUTPUT);
+    assert!(page.len() < MAX_OUTPUT_LEN);
 }
 
 /// Checks a text for a terminal, and for the log of a build server.
 fn check_lines(text: &str, most_lines: usize) {
     assert!(!text.contains(is_forbidden), "{text}");
     assert!(text.lines().count() <= most_lines, "{text}");
-    assert!(text.len() < LONGEST_OUTPUT);
+    assert!(text.len() < MAX_OUTPUT_LEN);
     let printed = harmless(text);
     assert!(!printed.contains("##vso["), "{printed}");
     for line in printed.lines() {

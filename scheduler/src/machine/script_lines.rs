@@ -9,7 +9,7 @@ use protocol::RunnerName;
 use super::runner_logs::NewLines;
 
 /// The first runner's lines are not limited, just like those of one k6. All others share this number.
-const MOST_LINES_OF_OTHERS: usize = 10_000;
+const MAX_LINES_OF_OTHERS: usize = 10_000;
 
 #[derive(Default)]
 pub struct ScriptLines {
@@ -65,7 +65,7 @@ impl ScriptLines {
         if !self.has_test_started {
             return false;
         }
-        if self.lines_of_others == MOST_LINES_OF_OTHERS {
+        if self.lines_of_others == MAX_LINES_OF_OTHERS {
             warn_once(
                 "the script logs a lot, so only the first runner's lines follow. The logs have all",
             );

@@ -49,16 +49,16 @@ fn no_request_comes_before_the_start_time() {
 mod alone {
     use super::*;
 
-    const LONGEST_DELAY: TimeDelta = TimeDelta::milliseconds(25);
-    const MOST_ROUNDS: usize = 25;
+    const MAX_DELAY: TimeDelta = TimeDelta::milliseconds(25);
+    const MAX_ROUNDS: usize = 25;
 
     /// A busy machine can delay a start, but never hasten one. So the best start shows what tminus does.
     #[test]
     fn the_first_request_comes_right_after_the_start_time() {
         let mut delays = Vec::new();
-        for _round in 0..MOST_ROUNDS {
+        for _round in 0..MAX_ROUNDS {
             let delay = delay_of_first_request();
-            if delay < LONGEST_DELAY {
+            if delay < MAX_DELAY {
                 return;
             }
             delays.push(delay.num_milliseconds());

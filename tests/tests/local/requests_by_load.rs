@@ -10,7 +10,7 @@ use tminus_tests::{Local, number, script};
 
 /// So long that a busy machine does not double it.
 const USUAL: Duration = Duration::from_millis(500);
-const LONGEST_WAIT: Duration = Duration::from_millis(1500);
+const MAX_WAIT: Duration = Duration::from_millis(1500);
 
 /// When the queue of each shop is empty.
 static FREE_AT: Mutex<BTreeMap<&str, Instant>> = Mutex::new(BTreeMap::new());
@@ -29,7 +29,7 @@ fn latency(path: &str) -> Duration {
         "/shared/order" | "/shared/cart" => join_queue("shared", Duration::from_millis(80)),
         _ => Duration::ZERO,
     };
-    let took = USUAL + wait.min(LONGEST_WAIT);
+    let took = USUAL + wait.min(MAX_WAIT);
     let answer = Answer { path: path.to_owned(), at: Instant::now() + took, took };
     ANSWERS.lock().unwrap().push(answer);
     took

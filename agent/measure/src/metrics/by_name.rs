@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use protocol::{OTHERS, take_unimportant_names};
 
 /// How many names a runner reports. Twice as many are counted at a time.
-pub const MOST_NAMES: usize = 100;
+pub const MAX_NAMES: usize = 100;
 
 /// A name whose requests mostly fail is kept as if it were this much slower.
 const WEIGHT_OF_FAILING_MS: f64 = 1e9;
@@ -37,7 +37,7 @@ impl<S: Sums> ByName<S> {
             change(sums);
             return;
         }
-        if self.sums.len() >= 2 * MOST_NAMES {
+        if self.sums.len() >= 2 * MAX_NAMES {
             self.merge_unimportant_names();
         }
         if self.sums.contains_key(OTHERS) {
@@ -50,11 +50,11 @@ impl<S: Sums> ByName<S> {
         &self.sums
     }
 
-    /// Leaves only [`MOST_NAMES`], and [`OTHERS`].
+    /// Leaves only [`MAX_NAMES`], and [`OTHERS`].
     pub fn merge_unimportant_names(&mut self) {
         let weight =
             |sums: &S| sums.slowness() + WEIGHT_OF_FAILING_MS * f64::from(sums.has_mostly_failed());
-        for sums in take_unimportant_names(&mut self.sums, MOST_NAMES, S::count, weight) {
+        for sums in take_unimportant_names(&mut self.sums, MAX_NAMES, S::count, weight) {
             let others = self.sums.entry(OTHERS.to_owned()).or_default();
             others.add_all(&sums);
         }

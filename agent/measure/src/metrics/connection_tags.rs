@@ -8,7 +8,7 @@ use std::sync::Arc;
 use super::Tags;
 
 /// A script that tags each iteration differently must not fill the memory.
-const MOST_KNOWN: usize = 1000;
+const MAX_KNOWN: usize = 1000;
 
 /// A sample's `url` and `proto`.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -32,7 +32,7 @@ impl TagsOfIterations {
     }
 
     pub fn add(&mut self, tags: ConnectionTags) {
-        if self.0.len() < MOST_KNOWN {
+        if self.0.len() < MAX_KNOWN {
             self.0.insert(tags);
         }
     }

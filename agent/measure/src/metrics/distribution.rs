@@ -10,11 +10,11 @@ use protocol::Metric;
 use protocol::measurements::FEW_SAMPLES;
 
 /// How many buckets of samples a metric can have. They take up about 200 kB.
-const MOST_BUCKETS_OF_METRIC: usize = 8192;
+const MAX_BUCKETS_OF_METRIC: usize = 8192;
 /// A row of a table has fewer, because there are hundreds of rows.
-const MOST_BUCKETS_OF_ROW: usize = 4096;
+const MAX_BUCKETS_OF_ROW: usize = 4096;
 /// How many new samples to collect before sorting them into the buckets, which takes a pass over all buckets.
-const MOST_UNSORTED: usize = 2048;
+const MAX_UNSORTED: usize = 2048;
 /// Samples share a bucket if they differ only in the lowest bits of their `f64`. At first, this many bits are ignored.
 /// That still leaves 11 decimal digits, and k6 rarely writes more.
 const IGNORED_BITS_AT_FIRST: u32 = 16;
@@ -50,7 +50,7 @@ impl Default for Distribution {
             sum: 0.0,
             buckets: Vec::new(),
             unsorted: Vec::new(),
-            most_buckets: MOST_BUCKETS_OF_ROW,
+            most_buckets: MAX_BUCKETS_OF_ROW,
             ignored_bits: IGNORED_BITS_AT_FIRST,
         }
     }
@@ -73,14 +73,14 @@ fn flip_if_negative(bits: i64) -> i64 {
 impl Distribution {
     /// For a metric, which thresholds may use.
     pub fn precise() -> Self {
-        Self { most_buckets: MOST_BUCKETS_OF_METRIC, ..Self::default() }
+        Self { most_buckets: MAX_BUCKETS_OF_METRIC, ..Self::default() }
     }
 
     pub fn add(&mut self, sample: f64) {
         self.count += 1;
         self.sum += sample;
         self.unsorted.push(sort_key(sample));
-        if self.unsorted.len() >= MOST_UNSORTED {
+        if self.unsorted.len() >= MAX_UNSORTED {
             self.sort_new_samples();
         }
     }
@@ -93,7 +93,7 @@ impl Distribution {
             self.merge(&other.buckets);
         }
         self.unsorted.extend(&other.unsorted);
-        if self.unsorted.len() >= MOST_UNSORTED {
+        if self.unsorted.len() >= MAX_UNSORTED {
             self.sort_new_samples();
         }
     }

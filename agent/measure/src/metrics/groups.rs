@@ -10,11 +10,11 @@ use serde_json::{Value, json};
 use crate::steady_time::SteadyTime;
 
 /// The checks of any further groups are in one group, [`OTHERS`]. A name with an ID makes any number of groups.
-const MOST_GROUPS: usize = 1000;
+const MAX_GROUPS: usize = 1000;
 /// Any further checks are added up as [`OTHERS`].
-const MOST_CHECKS: usize = 10_000;
+const MAX_CHECKS: usize = 10_000;
 /// How many characters of a check's name, and of a group's path, are kept. A script may put a whole response there.
-const LONGEST_NAME: usize = 200;
+const MAX_NAME_LEN: usize = 200;
 
 pub struct Groups {
     /// The paths of all groups, in the order in which the script reached them.
@@ -52,7 +52,7 @@ impl Groups {
     /// Adds the group of this tag, such as `::shop::pay`, if it is new and there is room. Returns whether it is known.
     pub fn add_group(&mut self, tag: &str) -> bool {
         let path = path_of_tag(tag);
-        let has_room = self.groups.len() <= MOST_GROUPS;
+        let has_room = self.groups.len() <= MAX_GROUPS;
         if has_room && self.known_groups.insert(path.clone()) {
             self.groups.push(path.clone());
         }
@@ -62,7 +62,7 @@ impl Groups {
     /// Adds a check unless it is already known, and returns its position for [`Self::count_check`]. That saves looking
     /// up the check's path for each of its results.
     pub fn find_or_add_check(&mut self, group: &str, full_name: &str) -> usize {
-        let name = &shortened(&name_without_secrets(full_name), LONGEST_NAME);
+        let name = &shortened(&name_without_secrets(full_name), MAX_NAME_LEN);
         let kept_group = if self.add_group(group) {
             path_of_tag(group)
         } else {
@@ -70,7 +70,7 @@ impl Groups {
         };
         if let Some(position) = self.position_of_check(&kept_group, name) {
             position
-        } else if self.checks.len() < MOST_CHECKS {
+        } else if self.checks.len() < MAX_CHECKS {
             self.add_check(&kept_group, name)
         } else {
             self.position_of_check("", OTHERS)
@@ -152,7 +152,7 @@ pub fn path_of_tag(tag: &str) -> String {
             path += &format!("::{}", name_without_secrets(name));
         }
     }
-    shortened(&path, LONGEST_NAME)
+    shortened(&path, MAX_NAME_LEN)
 }
 
 /// Returns the group with this path, such as `::shop::pay`, and adds it to the tree if it is missing.

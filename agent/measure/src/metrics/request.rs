@@ -13,7 +13,7 @@ use crate::health::shortage_of_error;
 use crate::steady_time::SteadyTime;
 
 /// How many characters of a name, and of a reason, are kept.
-const LONGEST_TEXT: usize = 200;
+const MAX_TEXT_LEN: usize = 200;
 /// The tags that tell which gRPC method the script called.
 const TAGS_OF_CALL: [&str; 3] = ["name", "url", "method"];
 
@@ -91,7 +91,7 @@ impl RequestTags {
 pub fn group_key(scenario: &str, tags: &impl Tags) -> Option<String> {
     let names = path_of_tag(tags.get("group"));
     let path = GroupPath::from_tag(scenario, &names)?;
-    Some(shortened(&path.key(), LONGEST_TEXT))
+    Some(shortened(&path.key(), MAX_TEXT_LEN))
 }
 
 /// k6 makes gRPC calls of its own, such as those for reflection. They have none of the tags of a call.
@@ -107,7 +107,7 @@ fn name(protocol: Protocol, tags: &impl Tags) -> String {
         ("", url) => without_ids(url),
         (name, _) => without_ids(name),
     };
-    shortened(&protocol.request_name(tags.get("method"), &name), LONGEST_TEXT)
+    shortened(&protocol.request_name(tags.get("method"), &name), MAX_TEXT_LEN)
 }
 
 fn shows_failure(protocol: Protocol, tags: &impl Tags) -> bool {
@@ -130,7 +130,7 @@ fn failure(tags: &impl Tags) -> RequestFailure {
         // word, because the local port changes each time, and would give every failure a different reason.
         let mut words: Vec<&str> = error.split_whitespace().collect();
         words.retain(|word| !word.contains("->"));
-        shortened(&without_url_secrets(&words.join(" ")), LONGEST_TEXT)
+        shortened(&without_url_secrets(&words.join(" ")), MAX_TEXT_LEN)
     } else if !status.is_empty() || tags.is_enabled("status") {
         // k6 has no tag for the error of a WebSocket.
         FailureCause::from_status(status).to_string()

@@ -7,14 +7,14 @@ use protocol::{
     Attempts, FollowedNames, Interval, LatencyHistogram, LiveMetrics, Metric, OTHERS, Protocol,
 };
 
-use super::by_name::{ByName, MOST_NAMES, Sums};
+use super::by_name::{ByName, MAX_NAMES, Sums};
 use super::request::Request;
 use super::{Distribution, TestTime};
 use crate::health::MissingConnections;
 use crate::steady_time::SteadyTime;
 
 /// How many failure reasons are kept for one name.
-const MOST_REASONS: usize = 20;
+const MAX_REASONS: usize = 20;
 /// The percentiles of the tables, which are reported without rounding.
 const SHOWN_PERCENTILES: [f64; 3] = [90.0, 95.0, 99.0];
 
@@ -156,7 +156,7 @@ impl Requests {
             }
         }
         live.keep_frequent_names();
-        live.keep_frequent_failures(MOST_NAMES);
+        live.keep_frequent_failures(MAX_NAMES);
         for (protocol, totals) in &self.by_protocol {
             let attempts = Attempts { requests: totals.count(), failed: totals.failed };
             live.protocols.add(*protocol, attempts);
@@ -247,7 +247,7 @@ impl NameTotals {
     }
 
     fn add_failures(&mut self, reason: &str, failures: FailuresWithReason) {
-        let has_room = self.failures.len() < MOST_REASONS || self.failures.contains_key(reason);
+        let has_room = self.failures.len() < MAX_REASONS || self.failures.contains_key(reason);
         let kept_reason = if has_room { reason } else { OTHERS };
         if let Some(sum) = self.failures.get_mut(kept_reason) {
             sum.count += failures.count;

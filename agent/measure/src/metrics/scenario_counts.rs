@@ -11,7 +11,7 @@ use super::stuck_iterations::Progress;
 use crate::steady_time::{Nanoseconds, SteadyTime};
 
 /// How many characters of a script's own tag `scenario` are kept.
-const LONGEST_NAME: usize = 100;
+const MAX_NAME_LEN: usize = 100;
 
 /// What the samples show about the parts of a test.
 #[derive(Debug, Default)]
@@ -105,7 +105,7 @@ impl ScenarioCounts {
             SampleSource::Scenario(position) => Some(self.name_at(position).to_owned()),
             // Two colons would end the name in the key of a group.
             SampleSource::UnnamedScenario => {
-                Some(shortened(&tags.get("scenario").replace(':', " "), LONGEST_NAME))
+                Some(shortened(&tags.get("scenario").replace(':', " "), MAX_NAME_LEN))
             }
             SampleSource::Setup | SampleSource::Teardown => None,
         }

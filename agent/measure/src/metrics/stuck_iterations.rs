@@ -22,7 +22,7 @@ const ENOUGH_COMPLETED: u64 = 5;
 const LONG_SHARE_OF_GRACE: f64 = 0.9;
 /// One long iteration explains this many interruptions.
 const INTERRUPTIONS_PER_LONG_ITERATION: u64 = 10;
-const SHORTEST_SILENCE_SECONDS: f64 = 3.0;
+const MIN_SILENCE_SECONDS: f64 = 3.0;
 /// "Far longer" and "far more" mean this many times as much.
 const MARGIN: f64 = 2.0;
 /// Once enough iterations have completed, hardly any takes this many times as long as the longest of them.
@@ -35,9 +35,9 @@ const ADDED_LONGEST: f64 = 3.0;
 const DEVIATIONS_BY_CHANCE: f64 = 3.0;
 const ITERATIONS_BY_CHANCE: f64 = 5.0;
 /// Only this many of the latest seconds with samples are kept.
-const MOST_SECONDS: usize = 1000;
+const MAX_SECONDS: usize = 1000;
 /// The same for the durations of completed iterations.
-const MOST_DURATIONS: usize = 500;
+const MAX_DURATIONS: usize = 500;
 
 /// How a scenario's iterations have been getting on.
 #[derive(Debug, Default)]
@@ -109,7 +109,7 @@ impl Progress {
             ScenarioEvent::MessageReceived => self.last_message_at = time,
             ScenarioEvent::Request | ScenarioEvent::IterationsDropped(_) => {}
         }
-        if self.seconds.len() > MOST_SECONDS {
+        if self.seconds.len() > MAX_SECONDS {
             self.seconds.pop_first();
         }
     }
@@ -119,7 +119,7 @@ impl Progress {
         self.long_iterations += u64::from(seconds > LONG_SHARE_OF_GRACE * self.grace_seconds);
         self.longest_iteration_seconds = self.longest_iteration_seconds.max(seconds);
         self.last_completed_at = time;
-        if self.latest_iteration_seconds.len() == MOST_DURATIONS {
+        if self.latest_iteration_seconds.len() == MAX_DURATIONS {
             self.latest_iteration_seconds.pop_front();
         }
         self.latest_iteration_seconds.push_back(seconds);
@@ -220,7 +220,7 @@ impl Progress {
         let ended_sessions = self.completed.saturating_sub(self.refused_sessions);
         let do_sessions_end = ended_sessions >= ENOUGH_COMPLETED.min(self.interrupted());
         let have_messages_flowed =
-            self.last_message_at.seconds_since(last_session_at) > SHORTEST_SILENCE_SECONDS;
+            self.last_message_at.seconds_since(last_session_at) > MIN_SILENCE_SECONDS;
         !do_sessions_end && !have_messages_flowed
     }
 
@@ -272,7 +272,7 @@ impl IterationEnd {
             .seconds_since(started_at);
         let longest_gap = life.longest_gap_seconds.max(first_gap);
         let silence = self.at.seconds_since(life.last_at.unwrap_or(started_at));
-        silence > SHORTEST_SILENCE_SECONDS && silence > MARGIN * longest_gap
+        silence > MIN_SILENCE_SECONDS && silence > MARGIN * longest_gap
     }
 }
 

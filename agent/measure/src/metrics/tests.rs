@@ -7,7 +7,7 @@ use protocol::measurements::{Breakdown, Scenarios};
 use protocol::{OTHERS, Protocol};
 use serde_json::{Value, json};
 
-use super::by_name::MOST_NAMES;
+use super::by_name::MAX_NAMES;
 use super::*;
 use crate::steady_time::MILLISECOND;
 
@@ -134,7 +134,7 @@ fn what_is_slow_keeps_its_name_among_any_number_of_requests_and_groups() {
 
     let Breakdown { groups, late_names, .. } = metrics.requests.breakdown(TIME);
     assert!(late_names.contains("checkout") && late_names.contains("a::checkout"));
-    assert_eq!(groups.len(), MOST_NAMES + 1);
+    assert_eq!(groups.len(), MAX_NAMES + 1);
     assert_eq!(groups["a::checkout"].first_at, 2.1);
     let durations = groups.values().flat_map(|group| &group.durations);
     assert_eq!(

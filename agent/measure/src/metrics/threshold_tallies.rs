@@ -5,7 +5,7 @@ use protocol::{Tallies, TalliesByThreshold, TallyRule};
 use super::{Selection, Tags};
 
 /// Each costs CPU time for each of its samples, and room in the result.
-const MOST_THRESHOLDS: usize = 50;
+const MAX_THRESHOLDS: usize = 50;
 
 #[derive(Default)]
 pub struct ThresholdTallies {
@@ -29,7 +29,7 @@ impl ThresholdTallies {
     pub fn new(mut thresholds: Vec<TalliedThreshold>) -> Self {
         // If there are too many, those without tags say the most about the test.
         thresholds.sort_by_key(|threshold| !threshold.selection.is_whole_metric());
-        thresholds.truncate(MOST_THRESHOLDS);
+        thresholds.truncate(MAX_THRESHOLDS);
         Self { thresholds }
     }
 
@@ -98,7 +98,7 @@ mod tests {
             tallies.add(&tallies.positions("took", &tags), 3, value);
         }
         let result = tallies.for_result();
-        assert_eq!(result.len(), MOST_THRESHOLDS);
+        assert_eq!(result.len(), MAX_THRESHOLDS);
         let in_fourth_second = |name: &str| result[name][expression].sum(&(3..4));
         assert_eq!(in_fourth_second("took"), Tally { samples: 3, sum: 900.0, misses: 1 });
         assert_eq!(in_fourth_second("took{page:7}"), Tally { samples: 1, sum: 600.0, misses: 1 });

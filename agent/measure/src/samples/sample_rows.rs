@@ -19,10 +19,10 @@ const METADATA_COLUMN: &str = "metadata";
 
 /// A [`Series`] lists the totals that samples with one metric and one set of tags count towards. It is cached, so that
 /// the same tags are not parsed again. The cache needs a maximum, because every request may have a different URL.
-const MOST_CACHED_SERIES: usize = 10_000;
+const MAX_CACHED_SERIES: usize = 10_000;
 /// k6 before 0.44 writes times in seconds since 1970, and later versions in nanoseconds. Today's times are below this
 /// number in seconds, and above it in nanoseconds.
-const LOWEST_TIMESTAMP_IN_NANOSECONDS: i64 = 100_000_000_000;
+const MIN_TIMESTAMP_IN_NANOSECONDS: i64 = 100_000_000_000;
 
 #[derive(Default)]
 pub struct RowReader {
@@ -85,7 +85,7 @@ impl RowReader {
         }
         let series = metrics.series(text(row.metric), &columns.tags(row.tags));
         metrics.add(&series, time, value);
-        if self.series_cache.len() == MOST_CACHED_SERIES {
+        if self.series_cache.len() == MAX_CACHED_SERIES {
             self.series_cache.clear();
         }
         self.series_cache
@@ -193,7 +193,7 @@ impl Columns {
 
 /// Converts k6's timestamp, which is in either seconds or nanoseconds since 1970.
 fn stamp_of(timestamp: i64) -> Stamp {
-    let is_precise = timestamp >= LOWEST_TIMESTAMP_IN_NANOSECONDS;
+    let is_precise = timestamp >= MIN_TIMESTAMP_IN_NANOSECONDS;
     let since_1970 = if is_precise { timestamp } else { timestamp.saturating_mul(SECOND) };
     Stamp { since_1970, is_precise }
 }

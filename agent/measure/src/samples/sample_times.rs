@@ -11,13 +11,13 @@ use protocol::ClockSteps;
 use crate::steady_time::{Nanoseconds, SECOND, SteadyTime};
 
 /// Smaller steps are ignored until they add up to this.
-const SMALLEST_STEP_IN_NANOSECONDS: u64 = 10_000_000;
+const MIN_STEP_IN_NANOSECONDS: u64 = 10_000_000;
 /// How far the time of a sample is at most from that of the samples that arrive with it.
 const USUAL_DISORDER_IN_NANOSECONDS: u64 = 500_000_000;
 /// A gap between two batches adds at most this to the lasting lag. A longer one may be a pause of the whole runner.
-const LONGEST_COUNTED_GAP: Nanoseconds = 500_000_000;
+const MAX_COUNTED_GAP: Nanoseconds = 500_000_000;
 /// Only this many periods are kept, in case the clock is set again and again.
-const MOST_PERIODS: usize = 32;
+const MAX_PERIODS: usize = 32;
 
 pub struct SampleTimes {
     /// The oldest first, and never empty.
@@ -90,17 +90,15 @@ impl SampleTimes {
         let period = self.periods.last_mut().expect("it is never empty");
         period.until = now;
         let size = ahead - period.ahead;
-        if size.unsigned_abs() >= SMALLEST_STEP_IN_NANOSECONDS {
+        if size.unsigned_abs() >= MIN_STEP_IN_NANOSECONDS {
             self.periods
                 .push(Period { ahead, from: self.now, until: now });
             self.count_step(ClockStep { size, noticed_at: now });
         }
-        if self.periods.len() > MOST_PERIODS {
+        if self.periods.len() > MAX_PERIODS {
             self.periods.remove(0);
         }
-        self.lasting_lag_limit += now
-            .nanoseconds_since(self.now)
-            .clamp(0, LONGEST_COUNTED_GAP);
+        self.lasting_lag_limit += now.nanoseconds_since(self.now).clamp(0, MAX_COUNTED_GAP);
         self.now = now;
         self.latest_before_batch = self.latest;
     }

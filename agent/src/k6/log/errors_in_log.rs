@@ -6,7 +6,7 @@ use measure::{NewestErrors, SteadyTime, TENTH_OF_SECOND};
 use program::k6_log::is_from_console;
 use program::lock;
 use protocol::{
-    ErrorCounter, ErrorSource, LoggedError, MOST_ERRORS_OF_RUNNER, NEWEST_PROBLEMS, exit,
+    ErrorCounter, ErrorSource, LoggedError, MAX_ERRORS_OF_RUNNER, NEWEST_PROBLEMS, exit,
 };
 
 use super::log_entry::{Entry, logged_message, start_of_fields};
@@ -32,7 +32,7 @@ const SUMMARY_ERROR_MARKS: [&str; 2] = ["at handleSummary (", "error while gener
 /// How many of the last lines are kept. Five messages fit into the 4 kB of a Kubernetes termination message.
 const KEPT_LINES: usize = 5;
 /// How many bytes of an entry on a terminal are kept, apart from its last line.
-const LONGEST_ENTRY: usize = 64 << 10;
+const MAX_ENTRY_LEN: usize = 64 << 10;
 
 #[derive(Debug, Default)]
 pub struct ErrorsInLog {
@@ -117,7 +117,7 @@ impl ErrorsInLog {
             return;
         };
         let is_last_line = start_of_fields(line).is_some();
-        if is_last_line || unfinished.text.len() < LONGEST_ENTRY {
+        if is_last_line || unfinished.text.len() < MAX_ENTRY_LEN {
             unfinished.text += line;
         }
         if is_last_line && let Some(finished) = self.unfinished.take() {
@@ -210,7 +210,7 @@ impl ErrorsInLog {
             is_marked_as_failed: self.mentions_test_fail,
             exceptions: Some(self.exceptions_by_time.values().sum()),
             exceptions_by_time: self.exceptions_by_time,
-            logged_errors: self.counter.most_frequent(MOST_ERRORS_OF_RUNNER),
+            logged_errors: self.counter.most_frequent(MAX_ERRORS_OF_RUNNER),
         }
     }
 }

@@ -21,7 +21,7 @@ use tokio::time::sleep;
 /// The user's terminal, whatever the agent's own input and output are.
 const TERMINAL_OF_USER: &str = "/dev/tty";
 /// k6 redraws its progress this often.
-const CHECK_SIZE_EVERY: Duration = Duration::from_millis(100);
+const SIZE_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The agent's end of the terminal.
 pub struct Terminal {
@@ -77,7 +77,7 @@ impl SizeCopier {
     /// usual SIGWINCH, because this is not k6's controlling terminal.
     pub async fn follow(&self, notify_k6: impl Fn()) -> Infallible {
         loop {
-            sleep(CHECK_SIZE_EVERY).await;
+            sleep(SIZE_CHECK_INTERVAL).await;
             let has_changed = self.copy_size().unwrap_or(false);
             if has_changed {
                 notify_k6();

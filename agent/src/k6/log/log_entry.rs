@@ -14,7 +14,7 @@ const FIELDS_AFTER_MESSAGE: [&str; 5] =
 /// Each frame of a stack trace begins with this.
 const BEFORE_FRAME: &str = "\n\tat ";
 /// How many characters of a message [`logged_message`] keeps.
-const LONGEST_MESSAGE: usize = 700;
+const MAX_MESSAGE_LEN: usize = 700;
 
 /// An entry in k6's log.
 pub struct Entry {
@@ -99,7 +99,7 @@ pub fn logged_message(line: &str) -> String {
         Some(entry) => entry.with_cause(entry.field("msg")),
         None => plain_line(line),
     };
-    message.chars().take(LONGEST_MESSAGE).collect()
+    message.chars().take(MAX_MESSAGE_LEN).collect()
 }
 
 /// Removes line breaks, the colours that a script can log, and the secrets in URLs.

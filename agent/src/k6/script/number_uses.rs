@@ -3,9 +3,9 @@
 //! This is no parser. It follows the number through variables, parameters and return values, by their names alone.
 
 /// Through how many names a number is followed.
-const MOST_NAMES: usize = 20;
+const MAX_NAMES: usize = 20;
 /// How many bytes before a name are searched for what is done with it.
-const LONGEST_EXPRESSION: usize = 200;
+const MAX_EXPRESSION_LEN: usize = 200;
 /// The methods of a list that take an index.
 const PICKING_METHODS: [&str; 2] = ["at", "slice"];
 /// What can stand before brackets whose value is still the number. Plain brackets have no word.
@@ -23,7 +23,7 @@ enum Use<'a> {
 /// Whether the number, or one that is calculated from it, is an index. `code` must have no comments.
 pub fn picks_by<'a>(code: &'a str, number: &'a str) -> bool {
     let mut names = vec![number];
-    for followed in 0..MOST_NAMES {
+    for followed in 0..MAX_NAMES {
         let Some(&name) = names.get(followed) else {
             break;
         };
@@ -57,7 +57,7 @@ fn use_at(code: &str, position: usize) -> Option<Use<'_>> {
     for (at, char) in code[..position]
         .char_indices()
         .rev()
-        .take(LONGEST_EXPRESSION)
+        .take(MAX_EXPRESSION_LEN)
     {
         let before = &code[..at];
         match char {

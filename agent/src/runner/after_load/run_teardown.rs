@@ -22,7 +22,7 @@ use crate::runner::Runner;
 /// load.
 const EXTRA_WAIT: Duration = Duration::from_secs(10);
 /// How long to wait for the others if they are probably being stopped, too. It takes k6 milliseconds to stop its load.
-pub const OTHERS_STOP_WITHIN: Duration = Duration::from_secs(3);
+pub const OTHERS_STOP_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The state of a teardown() that the agent runs.
 pub struct Teardown {
@@ -100,7 +100,7 @@ impl Runner<'_> {
         let is_announced = |messages: &Published| messages.tear_down || messages.is_over;
         let after_abort = async {
             self.wait_until(|messages| messages.abort.is_some()).await;
-            sleep(OTHERS_STOP_WITHIN).await;
+            sleep(OTHERS_STOP_TIMEOUT).await;
         };
         // The last two are for a scheduler that is gone.
         tokio::select! {

@@ -6,7 +6,7 @@ use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
-use protocol::MOST_TESTS;
+use protocol::MAX_TESTS;
 
 /// This agent's place among those of its container.
 pub struct Claim {
@@ -40,7 +40,7 @@ impl Claim {
         let count: usize = digits.parse().unwrap_or(0);
         let number = if owner == container {
             // All calls beyond the limit share one number, so that an endless loop cannot fill the store.
-            count.min(MOST_TESTS) + 1
+            count.min(MAX_TESTS) + 1
         } else if count > 1 || marker.exists() {
             return Ok(None);
         } else {

@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use program::{K6Command, Signals};
 use protocol::{
-    EndedK6, Phase, Published, RENEW_EVERY, Refusal, Report, ReportedEnd, StageName, StageSettings,
-    Store, exit,
+    EndedK6, Phase, Published, RENEW_INTERVAL, Refusal, Report, ReportedEnd, StageName,
+    StageSettings, Store, exit,
 };
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep, timeout};
@@ -162,7 +162,7 @@ async fn keep_reporting_wait(options: &RunOptions, store: &Store) -> Infallible 
     info!("{WAITING}");
     loop {
         try_to_publish(&report_with_reason(WAITING, options), store).await;
-        sleep(RENEW_EVERY).await;
+        sleep(RENEW_INTERVAL).await;
     }
 }
 

@@ -21,7 +21,7 @@ const LAST_MEASUREMENT_LEAD: Range<Duration> =
 /// That measurement ends at least this long before the start time, to leave time for connecting to k6.
 const TIME_TO_CONNECT: Duration = Duration::from_millis(300);
 /// The shortest time that this runner sleeps before it looks at the clock again.
-const SHORTEST_SLEEP: Duration = Duration::from_millis(250);
+const MIN_SLEEP: Duration = Duration::from_millis(250);
 
 impl Runner<'_> {
     /// Waits for the start plan, and applies this runner's own `--late` and `--late-tolerance` to it.
@@ -155,7 +155,7 @@ impl Runner<'_> {
                 return Ok(());
             }
             // Without the added minimum, the sleeps would get ever shorter, and never reach `time`.
-            sleep(left / 2 + SHORTEST_SLEEP).await;
+            sleep(left / 2 + MIN_SLEEP).await;
         }
     }
 

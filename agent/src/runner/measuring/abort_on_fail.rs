@@ -12,7 +12,7 @@ use crate::k6::script::script_thresholds::ScriptThreshold;
 use crate::reporter::Reporter;
 
 /// The same interval at which k6 checks its own thresholds.
-const CHECK_EVERY: Duration = Duration::from_secs(2);
+const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
 impl Measuring<'_> {
     /// Waits until a threshold with abortOnFail fails, and returns it, such as `checks rate>0.9`. Never returns if none
@@ -22,7 +22,7 @@ impl Measuring<'_> {
             // k6 evaluates them, and exits by itself.
             return pending().await;
         }
-        let mut checks = interval(CHECK_EVERY);
+        let mut checks = interval(CHECK_INTERVAL);
         // Skip the first tick, which comes immediately.
         checks.tick().await;
         loop {

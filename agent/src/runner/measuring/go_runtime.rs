@@ -21,7 +21,7 @@ const DEFAULT_HEAP_GROWTH_PERCENT: u64 = 100;
 /// How much more than plain k6 a k6 may take of memory that it shares with other programs.
 const EXTRA_MEGABYTES: f64 = 80.0;
 /// With this, the heap is a quarter larger than plain k6's, which any k6 may take.
-const LEAST_HEAP_GROWTH_PERCENT: u64 = 150;
+const MIN_HEAP_GROWTH_PERCENT: u64 = 150;
 /// How much live data k6 has without VUs, and for each VU of an empty script.
 const BASE_MEGABYTES: f64 = 5.0;
 const MEGABYTES_PER_VU: f64 = 0.1;
@@ -83,7 +83,7 @@ fn heap_growth_percent(limit: Option<MemoryLimit>, heap: HeapUse) -> u64 {
     let live_megabytes = BASE_MEGABYTES + megabytes_per_vu * vus + kept_megabytes;
     let extra_percent = (100.0 * EXTRA_MEGABYTES / live_megabytes) as u64;
     (DEFAULT_HEAP_GROWTH_PERCENT + extra_percent)
-        .clamp(LEAST_HEAP_GROWTH_PERCENT, HEAP_GROWTH_PERCENT)
+        .clamp(MIN_HEAP_GROWTH_PERCENT, HEAP_GROWTH_PERCENT)
 }
 
 /// The value for `GOMAXPROCS` in a container with a CPU limit: the limit rounded up, but at least 2, and at most the

@@ -12,10 +12,10 @@ use tokio::time::sleep;
 
 use super::Measuring;
 
-const CHECK_EVERY: Duration = Duration::from_millis(100);
-const CHECK_SAMPLES_EVERY: Duration = Duration::from_secs(1);
+const CHECK_INTERVAL: Duration = Duration::from_millis(100);
+const SAMPLE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// With a shorter lag, k6 keeps up, and whatever fills its memory is not unwritten samples.
-const SHORTEST_BACKLOG: Duration = Duration::from_secs(1);
+const MIN_BACKLOG: Duration = Duration::from_secs(1);
 
 impl Measuring<'_> {
     /// Waits until k6 is so far behind with its samples that the test must end. Call this when the test begins.
@@ -24,9 +24,9 @@ impl Measuring<'_> {
             return pending().await;
         };
         loop {
-            sleep(CHECK_EVERY).await;
+            sleep(CHECK_INTERVAL).await;
             let lag = self.samples.times().lasting_lag();
-            if lag >= SHORTEST_BACKLOG
+            if lag >= MIN_BACKLOG
                 && let Some(free) = free_memory()
                 && must_end(lag, free as f64 / usable_memory as f64)
             {
@@ -40,7 +40,7 @@ impl Measuring<'_> {
     pub async fn sleep_except_while_catching_up(&self, limit: Duration) {
         let mut left = limit;
         while !left.is_zero() {
-            let step = left.min(CHECK_SAMPLES_EVERY);
+            let step = left.min(SAMPLE_CHECK_INTERVAL);
             let latest_before = self.samples.times().latest();
             sleep(step).await;
             let times = self.samples.times();

@@ -21,7 +21,7 @@ use hidden_by_cut::add_what_cut_hides;
 /// contains about 250 others, which are rounded to keep it small.
 const EXACT_PERCENTILES: [f64; 4] = [90.0, 95.0, 99.0, 99.9];
 /// A test counts as lasting at least this long, so that calculating a rate never divides by zero.
-const SHORTEST_TEST_SECONDS: f64 = 1e-3;
+const MIN_TEST_SECONDS: f64 = 1e-3;
 
 /// Builds the runner's result after k6 exits.
 ///
@@ -69,8 +69,8 @@ fn result_of(
         .scenarios
         .scenarios(time, |tag| has_system_tag(options, tag));
     let ends = scenarios.values().map(|scenario| scenario.end);
-    let load_seconds = ends.fold(SHORTEST_TEST_SECONDS, f64::max);
-    let measured_seconds = (load_seconds - skipped_seconds).max(SHORTEST_TEST_SECONDS);
+    let load_seconds = ends.fold(MIN_TEST_SECONDS, f64::max);
+    let measured_seconds = (load_seconds - skipped_seconds).max(MIN_TEST_SECONDS);
     let chosen_stats = chosen_trend_stats(options);
     let exact_percentiles = percentiles_to_keep_exact(thresholds, chosen_stats.as_deref());
 
@@ -174,7 +174,7 @@ pub fn failed_thresholds<'a>(
     known_metrics: &KnownMetrics,
     load_took: Duration,
 ) -> Vec<String> {
-    let load_seconds = load_took.as_secs_f64().max(SHORTEST_TEST_SECONDS);
+    let load_seconds = load_took.as_secs_f64().max(MIN_TEST_SECONDS);
     let mut failed = Vec::new();
     for ScriptThreshold { selection, expression, .. } in thresholds {
         let mut totals = metrics.totals().iter();

@@ -7,7 +7,7 @@ use super::shell_words::{ShellCommand, split_commands};
 use crate::k6::k6_command::to_strings;
 
 /// A shorter sleep leaves no time to copy files. It is a step like any other, in which a sidecar may send its last data.
-const SHORTEST_SECONDS: f64 = 20.0;
+const MIN_SECONDS: f64 = 20.0;
 /// These run a command once for each file or line.
 const LOOPING_WORDS: [&str; 4] = ["xargs", "parallel", "-exec", "-execdir"];
 
@@ -81,7 +81,7 @@ fn is_step(command: &ShellCommand) -> bool {
 
 fn is_short(time: &str) -> bool {
     let seconds = time.trim_end_matches('s').parse::<f64>();
-    seconds.is_ok_and(|seconds| seconds < SHORTEST_SECONDS)
+    seconds.is_ok_and(|seconds| seconds < MIN_SECONDS)
 }
 
 #[cfg(test)]

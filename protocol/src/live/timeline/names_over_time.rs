@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{FEW_NAMES, Timeline};
 
 /// Only the end of a test shows which names are the most frequent. They are hardly ever missing from the first this many.
-pub(super) const MOST_FOLLOWED_NAMES: usize = 100;
+pub(super) const MAX_FOLLOWED_NAMES: usize = 100;
 
 /// The names that a runner counts over time. It never replaces one, because a gap would look like a pause.
 #[derive(Default)]
@@ -16,7 +16,7 @@ impl FollowedNames {
     /// Adds the name if there is room, and returns whether it is followed.
     pub fn follow(&mut self, name: &str) -> bool {
         self.0.contains(name)
-            || (self.0.len() < MOST_FOLLOWED_NAMES && self.0.insert(name.to_owned()))
+            || (self.0.len() < MAX_FOLLOWED_NAMES && self.0.insert(name.to_owned()))
     }
 }
 

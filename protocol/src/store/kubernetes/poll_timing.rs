@@ -8,8 +8,8 @@ use crate::store::jitter::with_jitter;
 
 /// This and the time limits of [`IDLE_CONNECTIONS`] polls must add up to less than the default `--lead`.
 const INTERVAL_BEFORE_PLAN: Duration = Duration::from_millis(2500);
-const LONGEST_PAUSE_AFTER_PLAN: Duration = Duration::from_secs(20);
-const SHORTEST_TIME_LIMIT: Duration = Duration::from_secs(1);
+const MAX_PAUSE_AFTER_PLAN: Duration = Duration::from_secs(20);
+const MIN_TIME_LIMIT: Duration = Duration::from_secs(1);
 /// A runner has at most one for its polls and one for its reports. They may have died together with the watch's, and
 /// each costs a poll before the client opens a new one.
 const IDLE_CONNECTIONS: u32 = 2;
@@ -41,7 +41,7 @@ impl PollHistory {
         if has_plan {
             // No message after the start time is as urgent. All runners learn that time at once, so only a random wait
             // keeps their later polls apart.
-            let after = with_jitter(LONGEST_PAUSE_AFTER_PLAN);
+            let after = with_jitter(MAX_PAUSE_AFTER_PLAN);
             return NextPoll { after, time_limit: SILENT_FOR };
         }
         let may_be_dead_connection = (1..=IDLE_CONNECTIONS).contains(&self.unanswered_in_a_row);
@@ -56,7 +56,7 @@ impl PollHistory {
     /// Each timeout forces a new connection, and with a thousand runners, those reconnects alone can overload the API
     /// server. So a slow server gets more time, which doubles once dead connections no longer explain the timeouts.
     fn time_limit(&self) -> Duration {
-        let usual = SHORTEST_TIME_LIMIT.max(self.last_response_took * 3);
+        let usual = MIN_TIME_LIMIT.max(self.last_response_took * 3);
         let doublings = self
             .unanswered_in_a_row
             .saturating_sub(IDLE_CONNECTIONS - 1);

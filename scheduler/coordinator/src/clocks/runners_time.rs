@@ -22,12 +22,12 @@ use protocol::{Phase, RunnerName};
 /// for delayed reports.
 const BASE_TOLERANCE: TimeDelta = TimeDelta::seconds(1);
 /// The longest time that the API server needs per report. Even a busy one stores a hundred per second.
-pub const LONGEST_WRITE: TimeDelta = TimeDelta::milliseconds(10);
+pub const MAX_WRITE_TIME: TimeDelta = TimeDelta::milliseconds(10);
 /// If two polls are further apart than this, this process was suspended. Normally they are a fifth of a second apart,
 /// or a few seconds if the API server is slow.
 const SUSPENDED_AFTER: TimeDelta = TimeDelta::seconds(5);
 /// If a runner moves its clock by more than this, its earlier reports no longer show its time.
-const LARGEST_CORRECTION_MILLISECONDS: u64 = 100;
+const MAX_CORRECTION_MILLISECONDS: u64 = 100;
 
 /// What is known about the runners' clocks.
 #[derive(Debug, Default)]
@@ -65,7 +65,7 @@ impl LastReport {
         let moved = self
             .clock_moved_milliseconds
             .abs_diff(other.clock_moved_milliseconds);
-        moved <= LARGEST_CORRECTION_MILLISECONDS
+        moved <= MAX_CORRECTION_MILLISECONDS
     }
 }
 
@@ -217,7 +217,7 @@ impl RunnersTime {
 
         // A busy API server delays the reports of hundreds of runners, which makes correct clocks seem to differ. So
         // also tolerate four times the typical difference, up to the longest delay that the server can cause.
-        let longest_delay = LONGEST_WRITE * clocks.len() as i32;
+        let longest_delay = MAX_WRITE_TIME * clocks.len() as i32;
         let extra_tolerance = (median_difference * 4).min(longest_delay);
         self.tolerance = BASE_TOLERANCE + extra_tolerance;
         self.median = Some(median);

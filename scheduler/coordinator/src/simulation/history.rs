@@ -11,7 +11,7 @@ use rand::seq::IndexedRandom;
 use rand::{Rng, SeedableRng};
 
 use super::Options;
-use crate::{CONTAINERS_END_WITHIN, StageOptions};
+use crate::{CONTAINER_EXIT_TIMEOUT, StageOptions};
 
 #[derive(Debug, Clone)]
 pub struct History {
@@ -200,7 +200,7 @@ impl History {
     fn add_long_waits(&mut self, random: &mut StdRng) {
         let script = self.script.as_mut().unwrap();
         if random.random_bool(0.15) {
-            script.pause += CONTAINERS_END_WITHIN;
+            script.pause += CONTAINER_EXIT_TIMEOUT;
         }
         if random.random_bool(0.4) {
             self.options += &format!(" --tests {} --max-wait 3m", script.tests);

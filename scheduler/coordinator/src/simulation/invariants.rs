@@ -155,7 +155,7 @@ fn is_harmless(history: &History) -> bool {
     let longest_pause = if options.tests.is_some() {
         options.max_wait
     } else {
-        crate::CONTAINERS_END_WITHIN
+        crate::CONTAINER_EXIT_TIMEOUT
     };
     let is_script_healthy = history.script.is_none_or(|script| {
         script.failing_test.is_none()

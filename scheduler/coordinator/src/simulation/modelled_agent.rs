@@ -7,7 +7,7 @@ use std::time::Duration;
 use chrono::{DateTime, Utc};
 use model::samples;
 use protocol::{
-    EndedK6, K6Return, LatePolicy, Phase, Plan, Published, RENEW_EVERY, Report, RunnerName,
+    EndedK6, K6Return, LatePolicy, Phase, Plan, Published, RENEW_INTERVAL, Report, RunnerName,
     StageName, Start, exit, report_interval_during_load,
 };
 
@@ -17,7 +17,7 @@ use super::history::{EntrypointScript, Fault, Life};
 pub const SETUP_TIMEOUT: Duration = Duration::from_secs(60);
 const RESTART_TAKES: Duration = Duration::from_secs(2);
 const DEADLINE: Duration = Duration::from_secs(200);
-const LAST_REPORT_WITHIN: Duration = Duration::from_secs(120);
+const LAST_REPORT_TIMEOUT: Duration = Duration::from_secs(120);
 
 static PACKED_RESULT: LazyLock<Option<String>> = LazyLock::new(|| {
     let finished = samples::finished("a", 0, serde_json::json!({}));
@@ -179,7 +179,7 @@ impl ModelledAgent {
     }
 
     fn wait_for_return(&mut self, now: Duration) -> Option<Returned> {
-        if self.has_news && now < self.finished_at + LAST_REPORT_WITHIN {
+        if self.has_news && now < self.finished_at + LAST_REPORT_TIMEOUT {
             return None;
         }
         let silence = now - *self.waits_since.get_or_insert(now);
@@ -324,7 +324,7 @@ impl ModelledAgent {
         let interval = match (self.report.phase, &messages.plan) {
             (Phase::Finished, _) => return false,
             (Phase::Running, Some(plan)) => report_interval_during_load(plan),
-            _ => RENEW_EVERY,
+            _ => RENEW_INTERVAL,
         };
         now >= self.stored_at + interval
     }

@@ -9,7 +9,7 @@ use super::history::{EntrypointScript, Fault, Life};
 use super::modelled_agent::ModelledAgent;
 use super::modelled_cluster::Test;
 
-const K6_STARTS_WITHIN: Duration = Duration::from_millis(500);
+const MAX_K6_START_DELAY: Duration = Duration::from_millis(500);
 
 #[derive(Clone)]
 pub struct Pod {
@@ -85,7 +85,7 @@ impl Pod {
                 .life
                 .fault
                 .filter(|(fault, at)| *at > now || *fault == Fault::CutOff);
-            self.begin_test(Life { ready_at: now + K6_STARTS_WITHIN, fault, ..self.life }, tests);
+            self.begin_test(Life { ready_at: now + MAX_K6_START_DELAY, fault, ..self.life }, tests);
         }
     }
 

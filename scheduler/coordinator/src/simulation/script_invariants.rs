@@ -13,8 +13,8 @@ use super::modelled_pod::Pod;
 use super::{SchedulerEnd, Simulation};
 
 /// No `k6` may take `tminus` for gone after a shorter absence.
-const SHORTEST_ABSENCE: Duration = Duration::from_secs(45);
-const ABORT_ENDS_WAIT_WITHIN: Duration = Duration::from_secs(10);
+const MIN_ABSENCE: Duration = Duration::from_secs(45);
+const MAX_WAIT_AFTER_ABORT: Duration = Duration::from_secs(10);
 
 /// Returns the first rule that is broken.
 pub fn check(history: &History, simulation: &Simulation) -> Result<(), &'static str> {
@@ -36,7 +36,7 @@ pub fn check(history: &History, simulation: &Simulation) -> Result<(), &'static 
                 )?;
             }
             require(
-                returned.silence_after_abort <= ABORT_ENDS_WAIT_WITHIN,
+                returned.silence_after_abort <= MAX_WAIT_AFTER_ABORT,
                 "an abort did not end the wait",
             )?;
         }
@@ -77,7 +77,7 @@ fn was_without_scheduler(history: &History, agent: &ModelledAgent, returned: Ret
         .all(|scheduler| scheduler.killed_at.is_some());
     let away = &history.store_is_away;
     let was_out_of_reach = agent.is_cut_off() || away.end - away.start > Duration::from_secs(10);
-    returned.silence >= SHORTEST_ABSENCE && (is_gone || was_out_of_reach)
+    returned.silence >= MIN_ABSENCE && (is_gone || was_out_of_reach)
 }
 
 /// A replacement may start together with its predecessor, which is extra load. It must not start after it.

@@ -11,7 +11,7 @@ use crate::start::start_decision::{Decision, Situation};
 use crate::{Backend, ConditionTimer, Others, Run};
 
 /// An agent cannot report before a scheduler is there, however long its pod has been running.
-const FIRST_REPORT_WITHIN: Duration = Duration::from_secs(10);
+const FIRST_REPORT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// What is kept from one poll to the next while the runners get ready.
 #[derive(Default)]
@@ -48,7 +48,7 @@ impl<P: Backend> Run<P> {
         gathering.is_time_up = gathering.waited > self.settings.options.max_wait;
         gathering.overtime = gathering.overtime_timer.update(gathering.is_time_up);
         gathering.queued_for = gathering.queue_timer.update(self.is_queued);
-        if gathering.waited < FIRST_REPORT_WITHIN {
+        if gathering.waited < FIRST_REPORT_TIMEOUT {
             excuse_missing_reports(&mut self.outcome.runners);
         }
         self.update_quorum_timers(gathering);

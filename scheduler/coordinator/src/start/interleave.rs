@@ -13,7 +13,7 @@ use protocol::measurements::Arrivals;
 use protocol::{MAX_OFFSET, Offsets, RunnerName};
 
 /// Fewer iterations at once are common in any real traffic.
-const SMALLEST_BURST: usize = 3;
+const MIN_BURST: usize = 3;
 /// How many steps are tried for each runner. It is a prime, so that the steps do not repeat in the beat of a rate that
 /// is a round multiple of another.
 const STEPS_PER_RUNNER: u64 = 307;
@@ -145,7 +145,7 @@ pub fn note_on_bursts(runners: &[RunnerState]) -> Option<String> {
         }
     }
     let size = burst_sizes.into_values().max()?;
-    (size >= SMALLEST_BURST).then(|| {
+    (size >= MIN_BURST).then(|| {
         format!(
             "the scenarios without a rate start together in all runners, so a rate under 100/s per runner arrives in \
              bursts of {size}: use --split, or move it to a separate script"

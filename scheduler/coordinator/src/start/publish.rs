@@ -7,7 +7,7 @@ use chrono::{DateTime, Utc};
 use model::{Error, RunnerState, Status};
 use program::warn_once;
 use protocol::{
-    LatePolicy, LiveReports, MOST_RUNNERS_FOR_EACH_SECOND, Message, Offsets, Plan, RunnerName,
+    LatePolicy, LiveReports, MAX_RUNNERS_FOR_EACH_SECOND, Message, Offsets, Plan, RunnerName,
     VERSION,
 };
 use tokio::time::timeout;
@@ -16,7 +16,7 @@ use tracing::info;
 use crate::handle_summary::choose_runner_for_summary;
 use crate::start::interleave;
 use crate::start::quorum::count_ready;
-use crate::start::start_time::LEAST_LEAD;
+use crate::start::start_time::MIN_LEAD;
 use crate::{Backend, Run, WaitFor, machine_now, setup_turns};
 
 /// The maximum time for copying the plan from the first cluster to the others.
@@ -36,7 +36,7 @@ impl<P: Backend> Run<P> {
             return Ok(None);
         };
         // The lead is the time from now until the start.
-        let lead = self.settings.options.lead.max(LEAST_LEAD);
+        let lead = self.settings.options.lead.max(MIN_LEAD);
         let start_at = self.choose_start_time(now, lead)?;
         let plan = self.make_plan(start_at, offsets);
         let stage = &self.outcome.stage;
@@ -100,7 +100,7 @@ impl<P: Backend> Run<P> {
             // Runners can compress the metrics in their reports. Schedulers before 0.5 could not read that.
             reads_packed_metrics: true,
             live_reports: Some(LiveReports {
-                each_second: self.settings.quorum.wanted <= MOST_RUNNERS_FOR_EACH_SECOND,
+                each_second: self.settings.quorum.wanted <= MAX_RUNNERS_FOR_EACH_SECOND,
             }),
             offsets,
         }

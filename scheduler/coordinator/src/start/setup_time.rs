@@ -10,7 +10,7 @@ use protocol::Message;
 use tracing::info;
 
 use crate::start::start_decision::TIME_AROUND_SETUP;
-use crate::start::start_time::LEAST_LEAD;
+use crate::start::start_time::MIN_LEAD;
 use crate::{Backend, Run, setup_turns};
 
 impl<P: Backend> Run<P> {
@@ -57,7 +57,7 @@ impl<P: Backend> Run<P> {
 
     /// None if setup() runs as soon as enough runners are ready.
     fn setup_at(&self) -> Option<DateTime<Utc>> {
-        let lead = self.settings.options.lead.max(LEAST_LEAD);
+        let lead = self.settings.options.lead.max(MIN_LEAD);
         time_for_setup(&self.outcome.runners, self.start.at?, lead)
     }
 }

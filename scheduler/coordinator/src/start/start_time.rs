@@ -9,7 +9,7 @@ use crate::{Backend, Run, machine_now};
 
 /// The start time is at least this far ahead. Runners receive it within milliseconds, and then measure their clocks
 /// again.
-pub const LEAST_LEAD: Duration = Duration::from_secs(1);
+pub const MIN_LEAD: Duration = Duration::from_secs(1);
 
 impl<P: Backend> Run<P> {
     /// The current time on the runners' clocks. `None` if it is not known yet.
@@ -29,8 +29,8 @@ impl<P: Backend> Run<P> {
         lead: Duration,
     ) -> Result<DateTime<Utc>, Error> {
         if let Some(at) = self.start.at {
-            if at < now + LEAST_LEAD {
-                return Err(Error::TooSoon(at, LEAST_LEAD));
+            if at < now + MIN_LEAD {
+                return Err(Error::TooSoon(at, MIN_LEAD));
             }
             return Ok(at);
         }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use model::{Error, Status};
-use protocol::{Plan, Published, RENEW_EVERY};
+use protocol::{Plan, Published, RENEW_INTERVAL};
 
 use crate::start::gathering::Gathering;
 use crate::start::start_decision::{Decision, Shortfall, decide};
@@ -48,7 +48,7 @@ impl<P: Backend> Run<P> {
                 sent = &mut greeting => {
                     sent?;
                     // Repeat it, in case the ConfigMap with the messages is deleted.
-                    greeting = self.greet_runners_after(RENEW_EVERY);
+                    greeting = self.greet_runners_after(RENEW_INTERVAL);
                 }
                 result = self.wait_for_next_poll() => result?,
             }

@@ -14,7 +14,7 @@ const SHOW_PROGRESS_AFTER: Duration = Duration::from_secs(1);
 /// After this time, the progress line also shows how much longer the wait can take.
 const SHOW_TIME_LEFT_AFTER: Duration = Duration::from_secs(10);
 /// How often the progress line is printed if the output is a log. On a terminal, it is redrawn in place.
-const LOG_EVERY: Duration = Duration::from_secs(10);
+const LOG_INTERVAL: Duration = Duration::from_secs(10);
 
 impl<P: Backend> Run<P> {
     /// Shows how many runners are ready, and what the others are waiting for.
@@ -54,7 +54,7 @@ impl<P: Backend> Run<P> {
         }
         // Log a new obstacle at once, because the user may have to fix it.
         let has_new_obstacle = gathering.note_obstacles(runners);
-        let log_every = if has_new_obstacle { Duration::ZERO } else { LOG_EVERY };
+        let log_every = if has_new_obstacle { Duration::ZERO } else { LOG_INTERVAL };
         self.show_progress(&line, log_every);
     }
 }

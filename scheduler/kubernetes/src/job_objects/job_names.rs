@@ -6,12 +6,12 @@
 
 use ring::digest::{SHA256, digest};
 
-const LONGEST_HOST_NAME: usize = 63;
+const MAX_HOST_NAME_LEN: usize = 63;
 /// A name that is too long is cut to this length. This leaves room for a hash, such as `-4f2a1c`, and for a pod's
 /// index, up to `-99999`.
 const KEPT_LENGTH: usize = 50;
 /// Kubernetes limits the `parallelism` of an Indexed Job to this number.
-const MOST_RUNNERS: usize = 100_000;
+const MAX_RUNNERS: usize = 100_000;
 
 /// Reads `NAME`, or the forms that kubectl accepts and prints, such as `job/NAME` and `job.batch/NAME`.
 pub fn parse_job_name(text: &str) -> Result<String, &'static str> {
@@ -34,7 +34,7 @@ pub fn name_of_run(name: &str, runners: usize) -> String {
     let without_dots = name.replace('.', "-");
     let last_index = runners.saturating_sub(1);
     let longest_host_name = format!("{without_dots}-{last_index}");
-    if longest_host_name.len() <= LONGEST_HOST_NAME {
+    if longest_host_name.len() <= MAX_HOST_NAME_LEN {
         without_dots
     } else {
         shorten(&without_dots)
@@ -47,7 +47,7 @@ pub fn name_of_run(name: &str, runners: usize) -> String {
 pub fn possible_names(name: &str) -> Vec<String> {
     let mut names = vec![name.to_owned()];
     // Whether the name was shortened depends on the number of runners, which is unknown here. Try both extremes.
-    for runners in [1, MOST_RUNNERS] {
+    for runners in [1, MAX_RUNNERS] {
         let candidate = name_of_run(name, runners);
         if !names.contains(&candidate) {
             names.push(candidate);

@@ -15,12 +15,12 @@ use super::{
 };
 
 /// How long runners may take to end after the test. They do so at once, but a busy node can be slow to say so.
-const RUNNERS_END_WITHIN: Duration = Duration::from_secs(40);
+const RUNNER_EXIT_TIMEOUT: Duration = Duration::from_secs(40);
 /// The same for other containers, which may never exit.
-const OTHER_CONTAINERS_END_WITHIN: Duration = Duration::from_secs(10);
+const OTHER_CONTAINER_EXIT_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long Kubernetes may take to mark a Job as finished after its last pod has ended. A Job that takes longer is
 /// about to create more pods.
-const JOB_ENDS_WITHIN: Duration = Duration::from_secs(3);
+const JOB_END_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The name of the init container that unpacks tminus-agent.
 pub const UNPACKING: &str = "tminus-agent";
@@ -104,7 +104,7 @@ pub fn remainder(
         // No container is running, so end the Job.
         return Remainder::MustBeEnded;
     }
-    if waited > JOB_ENDS_WITHIN {
+    if waited > JOB_END_TIMEOUT {
         // The Job is still not finished, so it is about to create more pods. End it.
         Remainder::MustBeEnded
     } else {
@@ -121,9 +121,9 @@ pub fn time_to_end(job: &Job, pods: &[Arc<Pod>], reporting_pods: &BTreeSet<Strin
         .filter(|pod| reporting_pods.contains(&pod.name_any()));
     let is_runner_left = runners.any(|pod| !has_runner_ended(pod));
     if is_runner_left || ends_with_its_load(job, pods) {
-        RUNNERS_END_WITHIN
+        RUNNER_EXIT_TIMEOUT
     } else {
-        OTHER_CONTAINERS_END_WITHIN
+        OTHER_CONTAINER_EXIT_TIMEOUT
     }
 }
 

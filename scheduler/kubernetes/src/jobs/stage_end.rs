@@ -11,7 +11,7 @@ use crate::runner_status::{after_k6, after_k6_without_pod};
 
 /// How long the commands before a final `sleep` may take. Nothing shows when that begins, and the pipeline wants to copy
 /// files meanwhile.
-const STEPS_BEFORE_SLEEP_WITHIN: Duration = Duration::from_secs(10);
+const STEPS_BEFORE_SLEEP_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Member {
     /// See [`coordinator::Backend::awaited_containers`].
@@ -20,7 +20,7 @@ impl Member {
         outcome: &Outcome,
         waited: Duration,
     ) -> Vec<(RunnerName, String)> {
-        if waited > STEPS_BEFORE_SLEEP_WITHIN && self.sleeps_after(outcome) {
+        if waited > STEPS_BEFORE_SLEEP_TIMEOUT && self.sleeps_after(outcome) {
             return Vec::new();
         }
         self.after_k6(outcome)

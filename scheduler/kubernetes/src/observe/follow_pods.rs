@@ -22,9 +22,9 @@ use crate::PodSelection;
 use crate::observe::SharedRecording;
 
 /// metrics-server keeps only the latest measurement, and may replace it after 10 s.
-const READ_METRICS_EVERY: Duration = Duration::from_secs(4);
+const METRICS_READ_INTERVAL: Duration = Duration::from_secs(4);
 /// A watch that cannot start reports an error at least this often. One that works may be silent for much longer.
-const WATCH_FAILS_WITHIN: Duration = Duration::from_secs(15);
+const MAX_WATCH_ERROR_INTERVAL: Duration = Duration::from_secs(15);
 
 /// Kubernetes gives this label to the pods of each Job.
 const JOB_LABEL: &str = "job-name";
@@ -79,7 +79,7 @@ impl PodFollower {
         let pods = Api::<Pod>::namespaced(self.cluster.client.clone(), &self.selection.namespace);
         let mut events = watcher(pods, watch_config().labels(&self.label_selector())).boxed();
         loop {
-            match timeout(WATCH_FAILS_WITHIN, events.next()).await {
+            match timeout(MAX_WATCH_ERROR_INTERVAL, events.next()).await {
                 Ok(Some(Ok(event))) => self.record(event),
                 Ok(Some(Err(error))) => {
                     // This returns no error if a running watch was only interrupted, which is normal.
@@ -141,7 +141,7 @@ impl PodFollower {
                     observed.metrics_problem = Some(problem);
                 }
             });
-            sleep(READ_METRICS_EVERY).await;
+            sleep(METRICS_READ_INTERVAL).await;
         }
     }
 

@@ -12,7 +12,7 @@ use serde::Deserialize;
 use crate::parse_quantity;
 
 /// A longer window is not believed.
-const LONGEST_WINDOW: Duration = Duration::from_secs(3600);
+const MAX_WINDOW: Duration = Duration::from_secs(3600);
 
 #[derive(Debug, Deserialize)]
 pub struct PodMetricsList {
@@ -88,7 +88,7 @@ impl PodMetrics {
 
     fn window_seconds(&self) -> Option<i64> {
         let window = humantime::parse_duration(&self.window).ok()?;
-        (window <= LONGEST_WINDOW).then_some(window.as_secs_f64().round() as i64)
+        (window <= MAX_WINDOW).then_some(window.as_secs_f64().round() as i64)
     }
 }
 

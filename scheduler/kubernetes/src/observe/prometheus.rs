@@ -19,7 +19,7 @@ use crate::ServicePort;
 use crate::observe::SharedRecording;
 
 /// The charts of the HTML report have no more values than this.
-const MOST_VALUES: i64 = 240;
+const MAX_VALUES: i64 = 240;
 /// Raw samples are read for this long before and after a test, to include the scrapes around its start and its end.
 const MARGIN_SECONDS: i64 = 60;
 
@@ -119,7 +119,7 @@ impl Prometheus {
         query: &str,
         test: &Range<i64>,
     ) -> Result<Vec<(String, Vec<Reading>)>, Problem> {
-        let step = 1 + (test.end - test.start) / MOST_VALUES;
+        let step = 1 + (test.end - test.start) / MAX_VALUES;
         // The value at a time is shown for the step before it.
         let first_time = test.start + step;
         let parameters = [

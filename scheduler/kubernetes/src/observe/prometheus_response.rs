@@ -10,7 +10,7 @@ use serde::Deserialize;
 pub const METRIC_NAME: &str = "__name__";
 
 /// Most names in Kubernetes are at most this long. Longer values are IDs or paths.
-const LONGEST_READABLE_VALUE: usize = 63;
+const MAX_READABLE_VALUE_LEN: usize = 63;
 
 pub type Labels = BTreeMap<String, String>;
 
@@ -51,7 +51,7 @@ pub fn distinct_names(all: &[TimeSeries]) -> Vec<String> {
     let mut chosen = Vec::new();
     let mut distinct = 1;
     for (label, length) in shortest_first {
-        if length > LONGEST_READABLE_VALUE && !chosen.is_empty() {
+        if length > MAX_READABLE_VALUE_LEN && !chosen.is_empty() {
             break;
         }
         chosen.push(label);

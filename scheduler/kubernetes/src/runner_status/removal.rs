@@ -24,9 +24,9 @@ const STORAGE_LIMITS: [&str; 3] = [
     "Usage of EmptyDir volume",
 ];
 const DEFAULT_GRACE_SECONDS: i64 = 30;
-const LONGEST_AWAITED_GRACE_SECONDS: i64 = 120;
+const MAX_AWAITED_GRACE_SECONDS: i64 = 120;
 /// How long the kubelet may take to publish a pod's end.
-const STATUS_ARRIVES_WITHIN: Duration = Duration::from_secs(10);
+const STATUS_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Why a pod is being removed. `None` if it stays.
 pub fn removal_reason(pod: &Pod, job: &Job) -> Option<String> {
@@ -85,10 +85,7 @@ pub fn time_until_reason(pod: &Pod, report: Option<&Report>) -> Option<Duration>
         .as_ref()?
         .termination_grace_period_seconds
         .unwrap_or(DEFAULT_GRACE_SECONDS);
-    Some(
-        Duration::from_secs(grace.min(LONGEST_AWAITED_GRACE_SECONDS).unsigned_abs())
-            + STATUS_ARRIVES_WITHIN,
-    )
+    Some(Duration::from_secs(grace.min(MAX_AWAITED_GRACE_SECONDS).unsigned_abs()) + STATUS_TIMEOUT)
 }
 
 /// Whether a stage's container has failed, and no removal explains that.

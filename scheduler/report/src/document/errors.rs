@@ -12,7 +12,7 @@ use crate::wording::marks::{FAILED, NOTE};
 /// How many errors the log and the Markdown summary show.
 const ERRORS_IN_LOG: usize = 5;
 /// How many characters of a message the Markdown summary shows.
-const LONGEST_PUBLIC_MESSAGE: usize = 80;
+const MAX_PUBLIC_MESSAGE_LEN: usize = 80;
 
 /// The most frequent errors come first.
 pub fn table(summary: &Summary) -> Table {
@@ -36,7 +36,7 @@ fn error_row(error: &LoggedError) -> Row {
         place_text(error).to_owned(),
     ];
     let without_secrets = without_tokens(&without_body(&error.message));
-    let public_name = Some(shortened(&without_secrets, LONGEST_PUBLIC_MESSAGE));
+    let public_name = Some(shortened(&without_secrets, MAX_PUBLIC_MESSAGE_LEN));
     Row { public_name, ..Row::new(mark, cells) }
 }
 

@@ -8,7 +8,7 @@ use crate::wording::event_lines::event_sentence;
 use crate::wording::marks::NOTE;
 use crate::wording::target_lines::{Change, timed_changes};
 
-const MOST_SENTENCES: usize = 5;
+const MAX_SENTENCES: usize = 5;
 
 /// The events and the target's changes, in the order of time. If there are too many, warnings and events stay.
 pub fn event_lines(summary: &Summary) -> Vec<MarkedLine> {
@@ -24,9 +24,9 @@ pub fn event_lines(summary: &Summary) -> Vec<MarkedLine> {
     for change in of_target {
         changes.push(Change { text: format!("{}.", change.text), ..change });
     }
-    let left_out = changes.len().saturating_sub(MOST_SENTENCES);
+    let left_out = changes.len().saturating_sub(MAX_SENTENCES);
     changes.sort_by_key(|change| !change.is_warning);
-    changes.truncate(MOST_SENTENCES);
+    changes.truncate(MAX_SENTENCES);
     changes.sort_by_key(|change| change.second);
 
     let mut lines: Vec<_> = changes

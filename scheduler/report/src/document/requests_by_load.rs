@@ -15,7 +15,7 @@ use crate::wording::step_text::{load_heading, load_unit};
 /// Each can take two rows.
 const REQUESTS_IN_LOG: usize = 6;
 const ROOM_FOR_NAMES: usize = 30;
-const WIDEST_CELL: usize = "100.00%".len();
+const MAX_CELL_WIDTH: usize = "100.00%".len();
 const GAP: usize = 2;
 
 pub struct RequestsByLoad<'a> {
@@ -95,7 +95,7 @@ impl<'a> RequestsByLoad<'a> {
         let mut used = ROOM_FOR_NAMES;
         for position in by_importance {
             let heading = load_heading(&steps[position], self.measure);
-            let needed = GAP + heading.chars().count().max(WIDEST_CELL);
+            let needed = GAP + heading.chars().count().max(MAX_CELL_WIDTH);
             // It takes two steps to show a change.
             let fits = used + needed <= width || kept.len() < 2;
             if fits && kept.insert(position) {

@@ -2,7 +2,7 @@
 
 use results::{State, Summary};
 
-use crate::PAGE_RENEWED_EVERY;
+use crate::PAGE_RELOAD_INTERVAL;
 use crate::document::compared_steps_table::compared_steps_table;
 use crate::document::events::event_lines;
 use crate::document::facts::{Fact, facts};
@@ -120,7 +120,7 @@ fn lines(summary: &Summary) -> Vec<MarkedLine> {
     if summary.state != State::Ended {
         // If tminus is killed, this time shows that the page is out of date.
         let written_at = date_text(summary.made_at);
-        let seconds = PAGE_RENEWED_EVERY.as_secs();
+        let seconds = PAGE_RELOAD_INTERVAL.as_secs();
         let text = format!(
             "This page was written at {written_at}, and is refreshed every {seconds} s. If that time is more than a \
              minute ago, tminus was stopped, and this is not the final result."

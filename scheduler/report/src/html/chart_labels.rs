@@ -5,7 +5,7 @@
 use std::ops::Range;
 
 /// In pixels.
-const NARROWEST_CHART: f64 = 240.0;
+const MIN_CHART_WIDTH: f64 = 240.0;
 const LETTER_WIDTH: f64 = 7.5;
 
 pub struct Label {
@@ -26,11 +26,11 @@ impl Label {
 
     /// Its anchor, and the pixels that it covers in the narrowest chart.
     fn placement(&self) -> (&'static str, Range<f64>) {
-        let x = self.at * NARROWEST_CHART;
+        let x = self.at * MIN_CHART_WIDTH;
         let width = LETTER_WIDTH * (self.text.chars().count() + 1) as f64;
         if x < width / 2.0 {
             ("start", x..x + width)
-        } else if x + width / 2.0 > NARROWEST_CHART {
+        } else if x + width / 2.0 > MIN_CHART_WIDTH {
             ("end", x - width..x)
         } else {
             ("middle", x - width / 2.0..x + width / 2.0)

@@ -5,7 +5,7 @@ use std::time::Duration;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
 /// How often a browser reloads the HTML report during the test.
-pub const PAGE_RENEWED_EVERY: Duration = Duration::from_secs(2);
+pub const PAGE_RELOAD_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The name of the file next to a page that contains a copy of [`STYLES`].
 pub const STYLES_FILE: &str = "report.css";
@@ -23,7 +23,7 @@ pub fn page(title: &str, is_unfinished: bool, body: &Markup) -> String {
                 meta charset="utf-8";
                 meta name="viewport" content="width=device-width";
                 @if is_unfinished {
-                    meta http-equiv="refresh" content=(PAGE_RENEWED_EVERY.as_secs());
+                    meta http-equiv="refresh" content=(PAGE_RELOAD_INTERVAL.as_secs());
                 }
                 title { (title) }
                 link rel="stylesheet" href=(STYLES_FILE);

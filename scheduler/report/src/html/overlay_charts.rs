@@ -11,7 +11,7 @@ use super::line_chart::{BLUE, Chart, ChartLine, GREY, VIOLET, YELLOW};
 use crate::wording::values::short_number_text;
 
 /// A chart has at most this many values, whatever the files say.
-const MOST_VALUES: usize = 1000;
+const MAX_VALUES: usize = 1000;
 /// More earlier runs are all grey.
 const COLOURS_OF_EARLIER_RUNS: [usize; 3] = [YELLOW, VIOLET, GREY];
 
@@ -58,7 +58,7 @@ fn chart(
     let seconds = timelines
         .map(|run| whole_intervals(run).len() * interval_seconds(run))
         .max()?;
-    let seconds_per_value = shortest_interval.max(seconds.div_ceil(MOST_VALUES));
+    let seconds_per_value = shortest_interval.max(seconds.div_ceil(MAX_VALUES));
     let number_of_values = seconds / seconds_per_value;
 
     let lines: Vec<_> = drawn

@@ -1,7 +1,7 @@
 //! Finds the few values of a chart that are so high that they would flatten all others.
 
 /// At most a tenth of the values are spikes, and at most this many. More are a part of the curve.
-const MOST_SPIKES: usize = 5;
+const MAX_SPIKES: usize = 5;
 /// Nothing is clipped unless the highest value is this many times as high as all that are no spikes.
 const SPIKE_FACTOR: f64 = 3.0;
 /// Spikes are cut off at this multiple of the highest other value.
@@ -15,7 +15,7 @@ pub fn highest_to_scale(values: &[f64]) -> f64 {
     descending.retain(|value| *value > 0.0);
     descending.sort_by(|one, other| other.total_cmp(one));
     let highest = descending.first().copied().unwrap_or(0.0);
-    let most_spikes = descending.len().div_ceil(10).min(MOST_SPIKES);
+    let most_spikes = descending.len().div_ceil(10).min(MAX_SPIKES);
     match descending.get(most_spikes) {
         Some(usual) if highest > SPIKE_FACTOR * usual => CUTOFF_FACTOR * usual,
         _ => highest,

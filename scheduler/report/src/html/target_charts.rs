@@ -11,10 +11,10 @@ use crate::wording::values::{
 };
 
 /// How many workloads have charts. The table lists all of them.
-const MOST_WORKLOADS: usize = 3;
+const MAX_WORKLOADS: usize = 3;
 /// More lines or marks in one chart would cover each other.
-const MOST_LINES: usize = 50;
-const MOST_MARKS: usize = 100;
+const MAX_LINES: usize = 50;
+const MAX_MARKS: usize = 100;
 
 /// The CPU and memory of the most notable workloads, their numbers of pods, and each `--query`.
 pub fn target_charts(target: &TargetActivity, timeline: &Timeline) -> Vec<Chart> {
@@ -59,7 +59,7 @@ pub fn marks(target: &TargetActivity) -> Vec<Mark> {
 }
 
 fn charted(target: &TargetActivity) -> impl Iterator<Item = &Workload> {
-    most_notable_first(target).into_iter().take(MOST_WORKLOADS)
+    most_notable_first(target).into_iter().take(MAX_WORKLOADS)
 }
 
 /// One of several containers has charts only if it reached a limit, which the sum of them would hide.
@@ -129,7 +129,7 @@ fn lines<'a>(
     unit: f64,
 ) -> Vec<ChartLine> {
     let mut lines = Vec::new();
-    for (number, (name, readings)) in all.take(MOST_LINES).enumerate() {
+    for (number, (name, readings)) in all.take(MAX_LINES).enumerate() {
         // The highest value in each interval. An interval without a reading stays a gap.
         let mut values = vec![None; timeline.intervals.len()];
         for reading in readings {
@@ -175,7 +175,7 @@ fn marks_of(workload: &Workload) -> Vec<Mark> {
             .collect();
         // If there are too many, keep the most serious ones.
         events.sort_by_key(|event| event.kind);
-        for event in events.into_iter().take(MOST_MARKS) {
+        for event in events.into_iter().take(MAX_MARKS) {
             let (symbol, meaning, class) = match event.kind {
                 EventKind::KilledForMemory => ("✕", "killed", "bad"),
                 EventKind::Exited(_) => ("✕", "exited", "bad"),

@@ -14,7 +14,7 @@ use crate::wording::obstacle_text::ruled_out_text;
 use crate::wording::runner_text::line_of_finding;
 
 /// How many of the target's shortages a sentence names.
-const MOST_TARGET_SHORTAGES: usize = 3;
+const MAX_TARGET_SHORTAGES: usize = 3;
 
 /// Whether the answer is good, bad or incomplete.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -169,7 +169,7 @@ pub(crate) fn target_text(search: &Search, trial: &Trial) -> String {
         return String::new();
     }
     // The trial's own report lists all of them.
-    texts.truncate(MOST_TARGET_SHORTAGES);
+    texts.truncate(MAX_TARGET_SHORTAGES);
     format!(", when {}", texts.join(" and "))
 }
 

@@ -31,26 +31,26 @@ use crate::wording::request_names::{shared_origin, without_origin};
 use crate::wording::values::rounded_text;
 
 /// With less room, there is only one line.
-const FEWEST_ROWS: usize = 4;
-const FEWEST_COLUMNS: usize = 40;
+const MIN_ROWS: usize = 4;
+const MIN_COLUMNS: usize = 40;
 /// A wider block is harder to read.
-const MOST_COLUMNS: usize = 120;
-const MOST_REQUESTS: usize = 5;
-const SHORTEST_BAR: usize = 10;
+const MAX_COLUMNS: usize = 120;
+const MAX_REQUESTS: usize = 5;
+const MIN_BAR_WIDTH: usize = 10;
 /// The room for the newest value of a chart, and for the text after it.
 const VALUE_WIDTH: usize = 8;
 const COUNTED_VALUE_WIDTH: usize = 10;
 const DETAILS_WIDTH: usize = 26;
-const SHORTEST_CHART: usize = 10;
+const MIN_CHART_WIDTH: usize = 10;
 const STOP_HINT: &str = "Ctrl-C stops the test";
 const LEAVE_HINT: &str = "Ctrl-C leaves the test running";
 
 /// `report`: the path of the HTML report, if there is one.
 pub fn block_lines(view: &LiveView, report: Option<&Path>, room: Window) -> Vec<Line> {
-    if room.rows < FEWEST_ROWS || room.columns < FEWEST_COLUMNS {
+    if room.rows < MIN_ROWS || room.columns < MIN_COLUMNS {
         return vec![single_line(view, room.columns)];
     }
-    let room = Window { columns: room.columns.min(MOST_COLUMNS), ..room };
+    let room = Window { columns: room.columns.min(MAX_COLUMNS), ..room };
     let mut lines = heading(view, room.columns);
     for alert in alerts(view) {
         lines.extend(marked_sentence(NOTE, &alert, room));
@@ -92,7 +92,7 @@ fn heading(view: &LiveView, columns: usize) -> Vec<Line> {
     let room = columns.saturating_sub(width(&figures));
     let mut lines = Vec::new();
     let mut line = Line::new(Tone::Strong, &title).and(Tone::Plain, "  ");
-    if line.width() + SHORTEST_BAR > room {
+    if line.width() + MIN_BAR_WIDTH > room {
         lines = screen::sentence(&Line::default(), Tone::Strong, &title, columns);
         line = Line::default();
     }
@@ -120,7 +120,7 @@ fn charts(view: &LiveView, columns: usize) -> Vec<Line> {
         return screen::sentence(&Line::default(), Tone::Faint, text, columns);
     };
     let room = columns - LABEL_WIDTH - VALUE_WIDTH;
-    let chart_width = room.saturating_sub(DETAILS_WIDTH + 2).max(SHORTEST_CHART);
+    let chart_width = room.saturating_sub(DETAILS_WIDTH + 2).max(MIN_CHART_WIDTH);
     let shown_seconds = (newest_second + 1).saturating_sub(chart_width as u32)..=newest_second;
     let points = |point_of: fn(&Interval) -> Point| -> Vec<_> {
         let intervals = shown_seconds
@@ -215,9 +215,9 @@ fn requests(view: &LiveView, room: Window) -> Vec<Line> {
     let mut runners = view.outcome.reported.all_runners();
     let are_all_known = runners.all(|(_runner, metrics)| !metrics.highlights.has_other_requests);
     // The heading needs a row, and so does the remark that there are more.
-    let fits_whole = are_all_known && all.len() <= MOST_REQUESTS && all.len() < room.rows;
+    let fits_whole = are_all_known && all.len() <= MAX_REQUESTS && all.len() < room.rows;
     let most = if fits_whole { all.len() } else { room.rows.saturating_sub(2) };
-    let shown = &all[..all.len().min(most).min(MOST_REQUESTS)];
+    let shown = &all[..all.len().min(most).min(MAX_REQUESTS)];
     if shown.is_empty() {
         return Vec::new();
     }
@@ -283,5 +283,5 @@ fn footer(report: Option<&Path>, columns: usize) -> Vec<Line> {
 
 /// Whether the block has room for this path. If not, print it once above the block.
 pub fn has_room_for_path(path: &Path, window: Window) -> bool {
-    width(&format!("Report: {}", path.display())) < window.columns.min(MOST_COLUMNS)
+    width(&format!("Report: {}", path.display())) < window.columns.min(MAX_COLUMNS)
 }

@@ -14,9 +14,9 @@ use crate::wording::marks::{FAILED, NOTE, mark_prefix};
 use crate::wording::request_names::{name_and_reason, shared_origin, without_origin};
 
 /// After this many kinds, more would only push the first ones out of view.
-const MOST_KINDS: usize = 30;
+const MAX_KINDS: usize = 30;
 /// The most rows that a terminal spends on one piece of news.
-const MOST_ROWS: usize = 3;
+const MAX_ROWS: usize = 3;
 /// If another request begins to fail for the same reason within this time, that is the same trouble spreading.
 const SAME_TROUBLE_SECONDS: f64 = 30.0;
 
@@ -37,7 +37,7 @@ impl News {
         }
         let room = window.columns.saturating_sub(prefix.width());
         // Wrapping leaves some room unused.
-        let text = shorten_end(&self.text, (MOST_ROWS - 1) * room + room / 2);
+        let text = shorten_end(&self.text, (MAX_ROWS - 1) * room + room / 2);
         sentence(&prefix, Tone::Plain, &text, window.columns)
     }
 
@@ -86,11 +86,11 @@ impl NewsDesk {
             if told_at.is_some_and(|told_at| problem.first_at < told_at + SAME_TROUBLE_SECONDS) {
                 continue;
             }
-            if self.kinds.len() > MOST_KINDS || !self.kinds.insert(kind(problem)) {
+            if self.kinds.len() > MAX_KINDS || !self.kinds.insert(kind(problem)) {
                 continue;
             }
             let second = problem.first_at as i64;
-            if self.kinds.len() > MOST_KINDS {
+            if self.kinds.len() > MAX_KINDS {
                 let text = "there are more kinds of errors, which the result will count".to_owned();
                 news.push(News { second, mark: NOTE, text });
             } else if let Some((name, reason)) = request {

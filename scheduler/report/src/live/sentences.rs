@@ -19,9 +19,9 @@ const SECONDS_BEFORE_SILENCE: u32 = 3;
 /// A silence is worth a line once this many responses are missing.
 const MISSING_RESPONSES: u64 = 5;
 /// A script that waits for each reply sends its last messages within this many seconds of a silence.
-const LAST_MESSAGES_WITHIN: usize = 2;
+const MAX_SECONDS_TO_LAST_MESSAGE: usize = 2;
 /// A test in which nothing has finished gets a line after this many seconds.
-const FIRST_RESPONSE_WITHIN: u32 = 5;
+const MAX_SECONDS_TO_FIRST_RESPONSE: u32 = 5;
 
 /// `shop.js`, `warm-up of shop.js at 10.0% of the load`, or `trial 3 of shop.js at 25.0% of the load`
 pub(super) fn title(view: &LiveView) -> String {
@@ -218,7 +218,7 @@ fn silence(view: &LiveView) -> Option<String> {
     }
     let has_had_response = view.requests_so_far().requests > 0 || has_received_messages(view);
     if !has_had_response && view.iterations_so_far() == 0 {
-        let is_overdue = end >= FIRST_RESPONSE_WITHIN;
+        let is_overdue = end >= MAX_SECONDS_TO_FIRST_RESPONSE;
         return is_overdue.then(|| "No response and no finished iteration yet.".to_owned());
     }
     let is_silent = |second: &u32| {
@@ -285,7 +285,7 @@ fn is_pause_of_chat(before: &[&Interval], during: &[&Interval]) -> bool {
     let has_only_handshakes = |second: &&Interval| second.requests <= second.messages.sessions;
     let is_chat = before.iter().any(has_sent) && before.iter().all(has_only_handshakes);
 
-    let (onset, later) = during.split_at(during.len().min(LAST_MESSAGES_WITHIN));
+    let (onset, later) = during.split_at(during.len().min(MAX_SECONDS_TO_LAST_MESSAGE));
     let messages = MessageCounts::sum(before.iter().chain(onset).map(|second| &second.messages));
     let has_stopped_sending = !later.is_empty() && !later.iter().any(has_sent);
     let awaits_reply = has_stopped_sending && messages.sent > messages.received;

@@ -12,7 +12,7 @@ use results::{MergedResult, Unit};
 use screen::{Line, Tone};
 
 /// Even the longest name is followed by this many dots.
-const FEWEST_DOTS: usize = 3;
+const MIN_DOTS: usize = 3;
 
 pub fn lines(merged: &MergedResult) -> Vec<Line> {
     let mut metrics: Vec<_> = merged.metrics().collect();
@@ -23,7 +23,7 @@ pub fn lines(merged: &MergedResult) -> Vec<Line> {
         lines.push((shown_name(name), values(merged, name, kind)));
     }
     let name_lengths = lines.iter().map(|(name, _values)| name.chars().count());
-    let width = name_lengths.max().unwrap_or(0) + FEWEST_DOTS;
+    let width = name_lengths.max().unwrap_or(0) + MIN_DOTS;
     let line = |(name, values)| Line::new(Tone::Plain, format!("    {name:.<width$}: {values}"));
     lines.into_iter().map(line).collect()
 }

@@ -25,7 +25,7 @@ pub(crate) const RECEIVED_LABEL: &str = "msgs in/s";
 /// The room for what follows a chart, such as `  up to 332ms, ↑ 4.71s`.
 const SCALE_WIDTH: usize = 24;
 /// A short test gets at most this many columns for each second.
-const WIDEST_INTERVAL: usize = 4;
+const MAX_INTERVAL_WIDTH: usize = 4;
 /// The times above the charts are at least this many columns apart.
 const TICK_DISTANCE: usize = 9;
 const ROUND_SECONDS: [usize; 12] = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800];
@@ -50,7 +50,7 @@ struct Zoom {
 impl Zoom {
     fn new(timeline: &Timeline, room: usize) -> Self {
         let per_column = timeline.intervals.len().div_ceil(room);
-        let repeats = (room / timeline.intervals.len()).clamp(1, WIDEST_INTERVAL);
+        let repeats = (room / timeline.intervals.len()).clamp(1, MAX_INTERVAL_WIDTH);
         let seconds_per_column = (per_column * timeline.step) as f64 / repeats as f64;
         Self { per_column, repeats, seconds_per_column }
     }

@@ -12,7 +12,7 @@ use crate::wording::threshold_limits::{self, exceeded_text};
 use crate::wording::values::{cpu_text, memory_text, short_number_text};
 
 /// How many changes get a line.
-const MOST_CHANGES: usize = 12;
+const MAX_CHANGES: usize = 12;
 /// In place of a time, so that these sentences come after all others.
 const THROUGHOUT: i64 = i64::MAX - 1;
 const BEFORE_TEST: i64 = i64::MAX;
@@ -49,7 +49,7 @@ pub fn target_lines(summary: &Summary) -> Vec<String> {
     let all = changes.len();
     // If there are too many, keep the warnings.
     changes.sort_by_key(|change| (!change.is_warning, change.second));
-    changes.truncate(shown_count(all, MOST_CHANGES));
+    changes.truncate(shown_count(all, MAX_CHANGES));
     changes.sort_by_key(|change| change.second);
 
     let mut lines: Vec<_> = changes.into_iter().map(|change| change.text).collect();

@@ -8,7 +8,7 @@ use crate::wording::phrases::shown_count;
 
 /// What takes the place of `--min-load`.
 pub const ADVICE_ON_DROPS: &str = "to fail a test that drops iterations, give the script the threshold dropped_iterations: ['count==0']";
-const MOST_NAMES: usize = 3;
+const MAX_NAMES: usize = 3;
 
 /// `k6 dropped 251 of 272 iterations, and load-1 was the weakest`
 pub fn many_dropped_text(counts: Counts, is_exact: bool, weakest: Option<&RunnerName>) -> String {
@@ -58,7 +58,7 @@ pub fn no_totals_text(runners: &[RunnerName], cause: MissingTotals) -> String {
 
 /// `load-0, load-1, load-2, and 5 others`
 pub fn names_text(runners: &[RunnerName]) -> String {
-    let (named, others) = runners.split_at(shown_count(runners.len(), MOST_NAMES));
+    let (named, others) = runners.split_at(shown_count(runners.len(), MAX_NAMES));
     let mut names: Vec<_> = named.iter().map(RunnerName::to_string).collect();
     if !others.is_empty() {
         names.push(format!("and {}", counted(others.len(), "other")));

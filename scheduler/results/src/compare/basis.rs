@@ -1,6 +1,6 @@
 //! Chooses what to compare. The totals of a run that overloads its target measure mostly the overshoot.
 
-use super::compared_value::SMALLEST_FACTOR;
+use super::compared_value::MIN_FACTOR;
 use super::same_plan::may_have_same_load;
 use crate::summary_file::SummaryFile;
 use crate::{LimitRange, LoadLimit, Step};
@@ -66,7 +66,7 @@ impl<'a> StressTest<'a> {
 
     /// An unchanged target gives way one step earlier or later, so ranges that touch are the same limit.
     pub fn lies_above(&self, other: &Self) -> bool {
-        self.low > SMALLEST_FACTOR * other.high
+        self.low > MIN_FACTOR * other.high
     }
 }
 

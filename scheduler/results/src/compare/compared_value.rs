@@ -7,7 +7,7 @@ use crate::events::{NOTICEABLE_MS, SLOW_FACTOR};
 // These were fitted to the runs in `tests/pairs`, whose test shows what another factor would do.
 
 /// For loads and failures, and for any number whose noise is known.
-pub const SMALLEST_FACTOR: f64 = 1.1;
+pub const MIN_FACTOR: f64 = 1.1;
 pub const MEDIAN_FACTOR: f64 = 1.15;
 /// For the good requests per second at the highest load.
 pub const CAPACITY_FACTOR: f64 = 1.15;
@@ -142,7 +142,7 @@ impl ComparedValue {
             now: numbers.next()??,
             before: EarlierValues::new(numbers.flatten().collect())?,
             samples: f64::INFINITY,
-            margin: Some(Margin::new(SMALLEST_FACTOR)),
+            margin: Some(Margin::new(MIN_FACTOR)),
             rank: Rank::OnlyShown,
             false_gain: None,
             false_loss: None,
@@ -195,7 +195,7 @@ impl ComparedValue {
         let nearest = self.before.nearest(self.now);
         // Known noise allows a smaller factor. But three runs often agree better than they should, so that one must
         // hold against each of them. Of many requests, one would always meet it.
-        let smallest = Margin { factor: SMALLEST_FACTOR, ..margin };
+        let smallest = Margin { factor: MIN_FACTOR, ..margin };
         let is_outside = margin.factor < Margin::JUMP.factor && self.exceeds(smallest, nearest);
         let is_large = is_outside || self.exceeds(margin, self.before.median);
         let is_unusual =

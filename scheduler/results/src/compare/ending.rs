@@ -1,6 +1,6 @@
 //! Whether the target was still serving when a run's steps ended. Capacities cannot show that it fell over afterwards.
 
-use crate::steps::FEWEST_MISSES;
+use crate::steps::MIN_MISSES;
 use crate::summary_file::SummaryFile;
 
 /// A target is down if it serves no more than this share of what it did in its best step.
@@ -51,7 +51,7 @@ impl RunEnding {
         }
         if failed >= FAILURES_WHILE_DOWN && end.saturating_sub(from) >= DOWN_SECONDS {
             Self::Down { from, to: end }
-        } else if failed < FEWEST_MISSES {
+        } else if failed < MIN_MISSES {
             // Its last seconds are quiet only if the test has ramped down.
             Self::ServingUntil(end)
         } else {

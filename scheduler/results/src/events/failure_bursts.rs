@@ -10,14 +10,14 @@ use super::{TestEvent, Trouble, seconds_of};
 
 /// The share of failures that is normal in any test, in addition to twice the share in its better intervals.
 const NORMAL_SHARE: f64 = 0.05;
-const HIGHEST_NORMAL_SHARE: f64 = 0.9;
-const LEAST_SCORE: f64 = 8.0;
+const MAX_NORMAL_SHARE: f64 = 0.9;
+const MIN_SCORE: f64 = 8.0;
 /// A burst is over after this long without failures, with this many requests, of which this many have a failing name.
 const PAUSE_SECONDS: usize = 3;
 const PAUSE_REQUESTS: f64 = 20.0;
 const PAUSE_REQUESTS_OF_FAILING_NAMES: f64 = 5.0;
 /// A burst has at least this many failures, and this many times as many as the rest of the test predicts.
-pub const FEWEST_FAILURES: f64 = 10.0;
+pub const MIN_FAILURES: f64 = 10.0;
 const BURST_FACTOR: f64 = 4.0;
 /// A name is a *reaction* to a burst if its part of the requests is this many times as large there as elsewhere.
 const REACTION_FACTOR: f64 = 2.0;
@@ -34,10 +34,10 @@ struct BurstFailures {
 pub fn find_failure_bursts(requests: &Requests) -> Vec<TestEvent> {
     let normal_share = normal_share(&requests.all);
     let scores = scores(requests, normal_share);
-    let candidates: Vec<_> = stretches(&scores, 0..scores.len(), LEAST_SCORE)
+    let candidates: Vec<_> = stretches(&scores, 0..scores.len(), MIN_SCORE)
         .into_iter()
         .flat_map(|stretch| split_at_pauses(requests, stretch, normal_share))
-        .filter(|candidate| requests.all.failed_in(candidate) >= FEWEST_FAILURES)
+        .filter(|candidate| requests.all.failed_in(candidate) >= MIN_FAILURES)
         .collect();
     // One burst must not make another look normal.
     let mut is_elsewhere: Vec<_> = requests
@@ -66,7 +66,7 @@ fn normal_share(all: &RequestSeries) -> f64 {
         .collect();
     shares.sort_by(f64::total_cmp);
     let of_better_intervals = shares.get(shares.len() / 5).unwrap_or(&0.0);
-    HIGHEST_NORMAL_SHARE.min(NORMAL_SHARE + 2.0 * of_better_intervals)
+    MAX_NORMAL_SHARE.min(NORMAL_SHARE + 2.0 * of_better_intervals)
 }
 
 fn scores(requests: &Requests, normal_share: f64) -> Vec<f64> {
@@ -141,7 +141,7 @@ fn is_unusual(requests: &Requests, burst: &Range<usize>, is_elsewhere: &[bool]) 
     } else {
         failures_without_names(requests, burst, is_elsewhere)
     };
-    failures.seen >= FEWEST_FAILURES && failures.are_far_too_many()
+    failures.seen >= MIN_FAILURES && failures.are_far_too_many()
 }
 
 /// The requests with which a script reacts to an outage, such as a new login, are too rare elsewhere to predict
@@ -247,7 +247,7 @@ fn exact_seconds(
             *score = attempts.failed as f64 - stray_share * attempts.requests as f64;
         }
     }
-    let mut parts = stretches(&scores, first..after_last, LEAST_SCORE);
+    let mut parts = stretches(&scores, first..after_last, MIN_SCORE);
     parts.retain(|part| {
         part.start < burst.end * timeline.step && burst.start * timeline.step < part.end
     });

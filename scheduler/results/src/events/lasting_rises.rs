@@ -7,7 +7,7 @@ use protocol::measurements::Scenario;
 
 use super::load_growth::{has_load_grown, times_of_equal_load};
 use super::named_latencies::{
-    FEWEST_FOR_MEDIAN, MOST, Name, VISIBLE_FACTOR, are_all_raised, concerned_names, count,
+    CLEAR_MAJORITY, MIN_FOR_MEDIAN, Name, VISIBLE_FACTOR, are_all_raised, concerned_names, count,
     far_above, medians, scores,
 };
 use super::request_series::Requests;
@@ -86,7 +86,7 @@ fn have_medians_risen(names: &[Name], intervals: &Range<usize>) -> bool {
             risen += latency.count() as f64;
         }
     }
-    risen >= MOST * count(names, intervals) as f64
+    risen >= CLEAR_MAJORITY * count(names, intervals) as f64
 }
 
 /// Where a rise began that had made most requests slow by the interval `slow_at`.
@@ -107,7 +107,7 @@ fn first_rise(names: &[Name], slow_at: usize) -> usize {
 
 /// The last intervals that have a tenth of the requests in these, and enough for a median.
 fn last_part(names: &[Name], intervals: &Range<usize>) -> Range<usize> {
-    let wanted = (count(names, intervals) / 10).max(FEWEST_FOR_MEDIAN);
+    let wanted = (count(names, intervals) / 10).max(MIN_FOR_MEDIAN);
     let start = intervals
         .clone()
         .rfind(|start| count(names, &(*start..intervals.end)) >= wanted);

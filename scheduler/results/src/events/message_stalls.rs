@@ -19,11 +19,11 @@ use super::{TestEvent, Trouble, seconds_of};
 /// Before a silence, messages were sent and answered in this many intervals.
 const ANSWERED_INTERVALS: usize = 5;
 /// In the silence, this many messages were sent, in this many different seconds.
-const FEWEST_UNANSWERED: u64 = 5;
-const FEWEST_SENDING_SECONDS: usize = 3;
+const MIN_UNANSWERED: u64 = 5;
+const MIN_SENDING_SECONDS: usize = 3;
 /// The script *goes on* if it keeps this share of its rate of messages, or opens this many new sessions.
 const SHARE_OF_RATE: f64 = 0.5;
-const FEWEST_NEW_SESSIONS: u64 = 3;
+const MIN_NEW_SESSIONS: u64 = 3;
 /// A scenario may take its replies with it if it ends within this time after the first unanswered message.
 const END_OF_SCENARIO_SECONDS: f64 = 3.0;
 
@@ -141,9 +141,9 @@ fn unanswered_in(
     // Idle sessions may send heartbeats, which only seemed answered while other sessions got their greetings.
     let keeps_rate = rate >= SHARE_OF_RATE * rate_before && before.has_more_than_greetings();
     // A script that waits for each reply sends only once in each new session.
-    let keeps_connecting = during.sessions >= FEWEST_NEW_SESSIONS;
+    let keeps_connecting = during.sessions >= MIN_NEW_SESSIONS;
     let has_sent_enough =
-        overdue.len() * step >= FEWEST_SENDING_SECONDS && during.sent >= FEWEST_UNANSWERED;
+        overdue.len() * step >= MIN_SENDING_SECONDS && during.sent >= MIN_UNANSWERED;
     if !has_sent_enough || !(keeps_rate || keeps_connecting) {
         return None;
     }

@@ -14,10 +14,10 @@ pub const NOTICEABLE_MS: f64 = 100.0;
 /// A smaller rise does not show.
 pub const VISIBLE_FACTOR: f64 = 1.2;
 /// The share of the requests that counts as most of them.
-pub const MOST: f64 = 0.7;
-pub const FEWEST_FOR_MEDIAN: u64 = 10;
+pub const CLEAR_MAJORITY: f64 = 0.7;
+pub const MIN_FOR_MEDIAN: u64 = 10;
 /// Fewer requests say nothing about a name.
-const FEWEST_REQUESTS_OF_NAME: u64 = 3;
+const MIN_REQUESTS_OF_NAME: u64 = 3;
 /// Of this many names, one may look normal by chance while all are slow.
 const NAMES_PER_EXCEPTION: usize = 10;
 
@@ -155,7 +155,7 @@ pub fn are_all_raised(names: &[Name], intervals: &Range<usize>) -> bool {
     let mut exceptions = 0;
     for name in &telling {
         let latency = name.latency_in(intervals);
-        if (latency.count_above(name.usual) as f64) < MOST * latency.count() as f64 {
+        if (latency.count_above(name.usual) as f64) < CLEAR_MAJORITY * latency.count() as f64 {
             exceptions += 1;
         }
     }
@@ -182,7 +182,7 @@ fn telling_names<'a>(names: &'a [Name], intervals: &Range<usize>) -> Vec<&'a Nam
         .unwrap_or_default();
     names
         .iter()
-        .filter(|name| name.latency_in(intervals).count() >= FEWEST_REQUESTS_OF_NAME)
+        .filter(|name| name.latency_in(intervals).count() >= MIN_REQUESTS_OF_NAME)
         .filter(|name| name.lowest_median <= 2.0 * median)
         .collect()
 }
@@ -192,7 +192,8 @@ pub fn scores(names: &[Name], bad_from: impl Fn(&Name) -> f64) -> Vec<f64> {
     let mut scores = vec![0.0; names.first().map_or(0, |name| name.latencies.len())];
     for name in names {
         for (score, latency) in scores.iter_mut().zip(&name.latencies) {
-            *score += latency.count_above(bad_from(name)) as f64 - MOST * latency.count() as f64;
+            *score += latency.count_above(bad_from(name)) as f64
+                - CLEAR_MAJORITY * latency.count() as f64;
         }
     }
     scores

@@ -13,7 +13,7 @@ const NAMED_SHARE: f64 = 0.99;
 const PARTS: u64 = 5;
 /// A median needs fewer requests, and a shorter part has less of a gradual rise in it.
 const PARTS_FOR_MEDIAN: u64 = 10;
-const FEWEST_REQUESTS_OF_PART: u64 = 10;
+const MIN_REQUESTS_OF_PART: u64 = 10;
 /// If this share of an interval's requests failed, its latencies say little, because failures are often quick.
 const MANY_FAILURES: f64 = 0.2;
 
@@ -165,7 +165,7 @@ pub fn lowest_median(latencies: &[LatencyHistogram]) -> Option<f64> {
 /// The lowest value that a percentile has in any of this many consecutive parts of the requests.
 fn lowest_percentile(latencies: &[LatencyHistogram], percent: f64, parts: u64) -> Option<f64> {
     let all = sum_of(latencies);
-    let part_size = (all.count() / parts).max(FEWEST_REQUESTS_OF_PART);
+    let part_size = (all.count() / parts).max(MIN_REQUESTS_OF_PART);
     let mut lowest = all.percentile(percent)?;
     // Parts end with an interval, so the last one is too small. Going backwards too gives the end a part of its own.
     let forwards: Vec<_> = latencies

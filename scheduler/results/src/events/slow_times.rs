@@ -4,14 +4,14 @@ use std::ops::Range;
 use std::slice;
 
 use super::named_latencies::{
-    FEWEST_FOR_MEDIAN, Name, are_all_raised, concerned_names, count, far_above, medians, scores,
+    MIN_FOR_MEDIAN, Name, are_all_raised, concerned_names, count, far_above, medians, scores,
 };
 use super::request_series::Requests;
 use super::scored_stretches::stretches;
 use super::{TestEvent, Trouble, intervals_around, seconds_of};
 
-const LEAST_SCORE: f64 = 4.0;
-const SHORTEST_SECONDS: usize = 4;
+const MIN_SCORE: f64 = 4.0;
+const MIN_SECONDS: usize = 4;
 /// A slow time has ended if less than this share of the requests after it are slow, and there are enough of those.
 const FEW: f64 = 0.25;
 const NEARLY_ALL: f64 = 0.9;
@@ -49,7 +49,7 @@ pub fn find_slow_times(names: &[Name], requests: &Requests) -> Vec<TestEvent> {
 /// The times in which most requests of these names together were slow.
 pub fn slow_times(names: &[Name], step: usize, slow_from: SlowFrom) -> Vec<SlowTime> {
     let scores = scores(names, slow_from);
-    let found = stretches(&scores, 0..scores.len(), LEAST_SCORE);
+    let found = stretches(&scores, 0..scores.len(), MIN_SCORE);
     let mut times = Vec::new();
     let mut unended_start = None;
     for (position, stretch) in found.iter().enumerate() {
@@ -66,7 +66,7 @@ pub fn slow_times(names: &[Name], step: usize, slow_from: SlowFrom) -> Vec<SlowT
         let last = (start..scores.len()).rfind(|index| count(names, &(*index..index + 1)) > 0);
         times.push(SlowTime { intervals: start..last.unwrap_or(start) + 1, has_ended: false });
     }
-    times.retain(|time| time.intervals.len() * step >= SHORTEST_SECONDS);
+    times.retain(|time| time.intervals.len() * step >= MIN_SECONDS);
     times.retain(|time| !are_only_timeouts(names, &time.intervals, slow_from));
     times
 }
@@ -78,7 +78,7 @@ fn has_recovered(names: &[Name], after: &Range<usize>, slow_from: SlowFrom) -> b
         slow += name.latency_in(after).count_above(slow_from(name)) as f64;
     }
     let are_few_slow = slow < FEW * requests as f64;
-    requests >= FEWEST_FOR_MEDIAN && (are_few_slow || !are_all_raised(names, after))
+    requests >= MIN_FOR_MEDIAN && (are_few_slow || !are_all_raised(names, after))
 }
 
 /// Whether the slow requests may nearly all have failed. A burst of failures then says all that there is to say.

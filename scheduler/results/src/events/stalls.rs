@@ -11,7 +11,7 @@ use super::request_series::{RequestSeries, Requests, usual_latency};
 use super::{TestEvent, Trouble, intervals_of, seconds_of};
 use crate::median;
 
-const SHORTEST_GAP_SECONDS: usize = 3;
+const MIN_GAP_SECONDS: usize = 3;
 /// In a gap, successes stay below this share of a typical second's.
 const QUIET_SHARE: f64 = 0.1;
 /// Responses must have flowed for this long around a gap, before and after it together.
@@ -20,7 +20,7 @@ const NORMAL_SECONDS: usize = 5;
 const CERTAINLY_HELD_MS: f64 = 20_000.0;
 const HELD_FACTOR: f64 = 10.0;
 /// At least this many requests were held, or iterations hung.
-const FEWEST_WAITING: f64 = 3.0;
+const MIN_WAITING: f64 = 3.0;
 /// Held requests end within this time after a gap.
 const RELEASE_SECONDS: i64 = 2;
 /// A gap must hold twice as many requests as take that long elsewhere in this much time.
@@ -64,7 +64,7 @@ pub fn find_stalls(requests: &Requests, scenarios: &[Scenario]) -> Vec<TestEvent
     // One stall must not make another look normal.
     let mut is_elsewhere = vec![true; timeline.intervals.len()];
     for gap in &gaps {
-        if count_held(&watched, gap, gap.intervals_with_release(timeline)) >= FEWEST_WAITING {
+        if count_held(&watched, gap, gap.intervals_with_release(timeline)) >= MIN_WAITING {
             is_elsewhere[gap.intervals_with_release(timeline)].fill(false);
         }
     }
@@ -113,7 +113,7 @@ fn has_held_requests(
     let test_seconds = (timeline.intervals.len() * timeline.step) as f64;
     let compared_share = f64::min(COMPARED_SECONDS / test_seconds, 1.0);
     let held_elsewhere = compared_share * count_held(watched, gap, other_intervals);
-    held >= FEWEST_WAITING && held > 2.0 * held_elsewhere
+    held >= MIN_WAITING && held > 2.0 * held_elsewhere
 }
 
 /// How many of the requests that ended in these intervals took as long as if the gap had held them.
@@ -144,7 +144,7 @@ fn count_always_slow(requests: &Requests, gap: &Gap) -> f64 {
 /// Whether the scenario should have started further iterations in the gap.
 fn had_more_to_do(scenario: &Scenario, gap: &Gap) -> bool {
     match scenario.planned_end() {
-        Some(end) => end >= gap.time.start as f64 + SHORTEST_GAP_SECONDS as f64,
+        Some(end) => end >= gap.time.start as f64 + MIN_GAP_SECONDS as f64,
         None => scenario.dropped > 0,
     }
 }
@@ -158,7 +158,7 @@ fn has_hung_iterations(scenarios: &[Scenario], gap: &Gap) -> bool {
             hung += scenario.stuck_iterations() as f64;
         }
     }
-    hung >= FEWEST_WAITING
+    hung >= MIN_WAITING
 }
 
 impl Successes {
@@ -197,7 +197,7 @@ impl Successes {
                 .chain(runs.get(position + 1));
             let normal_counts: usize = neighbours.map(|neighbour| neighbour.len()).sum();
             let is_next_to_flow = lasts(normal_counts, NORMAL_SECONDS);
-            if is_quiet(&run[0]) && lasts(run.len(), SHORTEST_GAP_SECONDS) && is_next_to_flow {
+            if is_quiet(&run[0]) && lasts(run.len(), MIN_GAP_SECONDS) && is_next_to_flow {
                 gaps.push(Gap {
                     time: seconds_of(&(start..start + run.len()), self.seconds_per_count),
                     has_successes: run.iter().any(|count| *count > 0.0),

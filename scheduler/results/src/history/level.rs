@@ -5,7 +5,7 @@
 
 use std::ops::Range;
 
-use crate::compare::compared_value::{Margin, SMALLEST_FACTOR};
+use crate::compare::compared_value::{MIN_FACTOR, Margin};
 use crate::median;
 
 /// A level needs at least this many runs, so that one bad run does not count as a change.
@@ -54,7 +54,7 @@ impl Level {
     pub fn is_unusual(&self, value: f64) -> bool {
         let distance = (value - self.median).abs();
         distance > UNUSUAL_DISTANCE_FACTOR * self.typical_distance
-            && Margin::new(SMALLEST_FACTOR).separates(value, self.median)
+            && Margin::new(MIN_FACTOR).separates(value, self.median)
     }
 }
 

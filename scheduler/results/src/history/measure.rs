@@ -5,13 +5,13 @@ use super::level::MIN_CHANGE;
 use crate::LoadMeasure;
 use crate::compare::basis::StressTest;
 use crate::compare::compared_value::{
-    CAPACITY_FACTOR, Margin, ROUGH_MEDIAN_FACTOR, SMALLEST_FACTOR, THROUGHPUT_FACTOR, fewest,
+    CAPACITY_FACTOR, MIN_FACTOR, Margin, ROUGH_MEDIAN_FACTOR, THROUGHPUT_FACTOR, fewest,
 };
 use crate::compare::values::limit_values::light_requests;
 use crate::failures::outage::are_most;
 
 /// A share must change by a tenth of a percentage point, or a stray failure would be news.
-const SMALLEST_SHARE: f64 = 0.001;
+const MIN_SHARE: f64 = 0.001;
 
 /// In the order of importance.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -44,11 +44,11 @@ impl Measure {
     pub(super) fn separates(&self, one: Reading, other: Reading) -> bool {
         let margin = match self {
             Self::HeldLoad(_) => return one.lies_above(other) || other.lies_above(one),
-            Self::Limit(_) | Self::Capacity => Margin::new(SMALLEST_FACTOR),
+            Self::Limit(_) | Self::Capacity => Margin::new(MIN_FACTOR),
             Self::MedianAtLightLoad => Margin::for_time(ROUGH_MEDIAN_FACTOR),
             Self::Median | Self::P95 | Self::P95OfIterations => Margin::for_time(1.0 + MIN_CHANGE),
             Self::RequestRate | Self::CompletedShare => Margin::new(1.0 + MIN_CHANGE),
-            Self::FailedShare => Margin { factor: SMALLEST_FACTOR, distance: SMALLEST_SHARE },
+            Self::FailedShare => Margin { factor: MIN_FACTOR, distance: MIN_SHARE },
         };
         margin.separates(one.value, other.value)
     }
@@ -69,7 +69,7 @@ impl Reading {
     fn lies_above(self, other: Self) -> bool {
         other
             .up_to
-            .is_some_and(|high| self.value > SMALLEST_FACTOR * high)
+            .is_some_and(|high| self.value > MIN_FACTOR * high)
     }
 }
 

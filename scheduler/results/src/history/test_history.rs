@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use super::level::MIN_RUNS_PER_LEVEL;
 use super::measure::readings;
 use super::{Measure, PastRun, Reading, Series, Shift};
-use crate::compare::compared_value::{Margin, SMALLEST_FACTOR};
+use crate::compare::compared_value::{MIN_FACTOR, Margin};
 use crate::compare::same_plan::may_have_same_load;
 use crate::summary_file::{LimitFields, SummaryFile};
 
@@ -216,7 +216,7 @@ fn is_capped_below(search: &LimitFields, other: &LimitFields) -> bool {
     else {
         return false;
     };
-    full_load < others && Margin::new(SMALLEST_FACTOR).separates(full_load, others)
+    full_load < others && Margin::new(MIN_FACTOR).separates(full_load, others)
 }
 
 #[cfg(test)]

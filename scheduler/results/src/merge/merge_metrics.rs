@@ -15,7 +15,7 @@ use crate::merge::percentile::{Estimate, max, min, percentile};
 /// instance if their names contain an order number.
 const MAX_NAMED_CHECKS: usize = 2000;
 /// The lower bound for a test's duration, in seconds. It is not 0, because counts are divided by the duration.
-const SHORTEST_TIME: f64 = 1e-6;
+const MIN_TIME: f64 = 1e-6;
 
 /// A statistic of a metric over all runners, such as `p(95)` of `http_req_duration`. None if no runner has the metric,
 /// or if metrics of its type have no such statistic.
@@ -204,7 +204,7 @@ pub fn common_setting<T: Clone + PartialEq>(
 /// How long the test took, from the start of the first runner to the end of the last one.
 pub fn load_seconds(runners: &[&RunnerResult]) -> f64 {
     let by_runner = runners.iter().map(|runner| runner.load_seconds());
-    by_runner.fold(SHORTEST_TIME, f64::max)
+    by_runner.fold(MIN_TIME, f64::max)
 }
 
 /// The time by which a Counter's count is divided to get its rate. As in k6, it includes setup() and teardown().
@@ -213,7 +213,7 @@ pub fn seconds_of_counters(runners: &[&RunnerResult]) -> f64 {
         let judged_seconds = (runner.load_seconds() - runner.skipped().as_secs_f64()).max(0.0);
         judged_seconds + runner.setup_seconds
     });
-    by_runner.fold(SHORTEST_TIME, f64::max)
+    by_runner.fold(MIN_TIME, f64::max)
 }
 
 /// Adds up the live metrics of all runners: the metrics over time and by request, which k6 streams during the test.

@@ -5,7 +5,7 @@ use std::ops::Range;
 use crate::{ObservedPods, Recording};
 
 /// By default, metrics-server measures once a minute, so a much longer time without any reading is worth a note.
-const LONGEST_USUAL_GAP_SECONDS: i64 = 90;
+const MAX_USUAL_GAP_SECONDS: i64 = 90;
 
 /// Something that could not be observed. `pods` names an `--observe`, and times are in seconds after the start.
 #[derive(Debug, Clone)]
@@ -82,7 +82,7 @@ fn missing_metrics_note(observed: &ObservedPods, test: &Range<i64>) -> Option<Ta
         return observed.metrics_problem.clone().map(TargetNote::Problem);
     }
     let gap = longest_gap(observed, test);
-    if gap.end - gap.start > LONGEST_USUAL_GAP_SECONDS {
+    if gap.end - gap.start > MAX_USUAL_GAP_SECONDS {
         let time = gap.start - test.start..gap.end - test.start;
         return Some(TargetNote::MetricsGap { pods, time });
     }

@@ -12,7 +12,7 @@ pub const WHOLE_LOAD: f64 = 800.0;
 /// How long a trial takes, in seconds.
 const TRIAL: f64 = 12.0;
 /// A search that needs more trials than this would never finish.
-const MOST_TRIALS: usize = 40;
+const MAX_TRIALS: usize = 40;
 
 /// What a trial measures. The arguments are its load in requests per second, and how many seconds after the start of
 /// the search it begins.
@@ -34,7 +34,7 @@ pub fn search_on(target: Target) -> Search {
         has_short_history: false,
         history_ruled_out: Vec::new(),
     };
-    while search.trials.len() < MOST_TRIALS {
+    while search.trials.len() < MAX_TRIALS {
         let (SearchStep::Try(part) | SearchStep::TryAgain(part)) = next_step(&search, PRECISION)
         else {
             search.ending = Some(SearchEnding::Complete);

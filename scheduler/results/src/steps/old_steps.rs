@@ -3,7 +3,7 @@
 use protocol::Attempts;
 
 use super::step::StepDoubt;
-use super::step_marks::{MOST_DROPPED_SHARE, are_too_many_failed};
+use super::step_marks::{MAX_DROPPED_SHARE, are_too_many_failed};
 use crate::failures::allowed_failures::FailureAllowance;
 use crate::summary_file::SummaryFile;
 
@@ -31,7 +31,7 @@ pub fn add_doubts_to_old_steps(file: &mut SummaryFile) {
             .iter()
             .filter(|event| event.is_stall_of_all());
         let has_stalled = stalls.any(|stall| stall.from < step.to && step.from < stall.to);
-        let has_dropped = step.dropped as f64 > MOST_DROPPED_SHARE * step.requests as f64;
+        let has_dropped = step.dropped as f64 > MAX_DROPPED_SHARE * step.requests as f64;
         if step.holds != Some(false) && is_failing && !has_limit {
             step.holds = None;
             step.doubt = Some(StepDoubt::Failures);

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::{Finding, Summary};
 
 /// One or two iterations can hang on a healthy target.
-const FEWEST_HUNG: u64 = 3;
+const MIN_HUNG: u64 = 3;
 /// Regular responses have stopped once there was none for this long, and for two intervals.
 const SILENT_SECONDS: usize = 5;
 
@@ -13,7 +13,7 @@ const SILENT_SECONDS: usize = 5;
 /// None unless iterations hung, and no stall explains that.
 pub fn hung_from(summary: &Summary) -> Option<usize> {
     let has_hung =
-        |finding: &Finding| matches!(finding, Finding::Stuck(count) if *count >= FEWEST_HUNG);
+        |finding: &Finding| matches!(finding, Finding::Stuck(count) if *count >= MIN_HUNG);
     if !summary.findings.iter().any(has_hung) || summary.events().any(|event| event.is_stall()) {
         return None;
     }

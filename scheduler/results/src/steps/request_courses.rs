@@ -9,7 +9,7 @@ use super::step_marks::are_too_many_failed;
 use crate::events::far_above;
 
 /// The median of fewer requests shows no change.
-pub const FEWEST_SAMPLES_OF_NAME: u64 = 5;
+pub const MIN_SAMPLES_OF_NAME: u64 = 5;
 
 /// The requests of one name, step by step.
 #[derive(Debug)]
@@ -84,7 +84,7 @@ impl CoursePoint {
     /// `lowest_median`: infinite if no earlier step has set one.
     fn new(measured: StepRequests, lowest_median: f64) -> Self {
         let StepRequests { requests, failed, median } = measured;
-        let has_enough_samples = requests >= FEWEST_SAMPLES_OF_NAME;
+        let has_enough_samples = requests >= MIN_SAMPLES_OF_NAME;
         Self {
             measured,
             has_enough_samples,

@@ -15,11 +15,11 @@ use crate::load_phase::LoadPhase;
 use crate::{Summary, TestLoad, Threshold, ThresholdCourse};
 
 /// With fewer samples, a threshold that holds does not show that the target can take a load.
-pub const FEWEST_SAMPLES: u64 = 20;
+pub const MIN_SAMPLES: u64 = 20;
 /// One or two stray samples, or failed requests, do not show that it cannot.
-pub const FEWEST_MISSES: u64 = 3;
+pub const MIN_MISSES: u64 = 3;
 /// If a larger share of its iterations was dropped, a step's load was not sent.
-pub const MOST_DROPPED_SHARE: f64 = 0.05;
+pub const MAX_DROPPED_SHARE: f64 = 0.05;
 
 pub struct StepJudge<'a> {
     load: &'a TestLoad,
@@ -48,7 +48,7 @@ impl<'a> StepJudge<'a> {
             .iter()
             .filter_map(|threshold| {
                 let course = threshold.course.as_ref()?;
-                Some(WatchedThreshold { threshold, course, fewest_misses: FEWEST_MISSES })
+                Some(WatchedThreshold { threshold, course, fewest_misses: MIN_MISSES })
             })
             .collect();
         let stalls = summary.events().filter(|event| event.is_stall());
@@ -71,7 +71,7 @@ impl<'a> StepJudge<'a> {
     pub fn adapt_to(&mut self, parts: &[LoadPhase]) {
         let periods: Vec<_> = parts.iter().map(|part| self.judged_seconds(part)).collect();
         for watched in &mut self.thresholds {
-            watched.fewest_misses = FEWEST_MISSES;
+            watched.fewest_misses = MIN_MISSES;
             let is_missed_anywhere = periods.iter().any(|seconds| watched.is_missed_in(seconds));
             if watched.threshold.has_failed() && !is_missed_anywhere {
                 watched.fewest_misses = 1;
@@ -108,7 +108,7 @@ impl<'a> StepJudge<'a> {
             };
             if holds {
                 step.held.push(watched.threshold.name());
-                has_enough_samples |= tally.samples >= FEWEST_SAMPLES;
+                has_enough_samples |= tally.samples >= MIN_SAMPLES;
             } else if watched.is_missed_in(&judged) {
                 missed.push(watched);
             } else {
@@ -193,7 +193,7 @@ impl<'a> StepJudge<'a> {
             Some(StepDoubt::Stall)
         } else if self.hung_from.is_some_and(|second| second < seconds.end) {
             Some(StepDoubt::Hang)
-        } else if due > 0.0 && total.dropped as f64 > MOST_DROPPED_SHARE * due {
+        } else if due > 0.0 && total.dropped as f64 > MAX_DROPPED_SHARE * due {
             Some(StepDoubt::Dropped)
         } else if self.has_unplaced_failure {
             Some(StepDoubt::UnplacedFailure)
@@ -273,12 +273,12 @@ fn are_checks_known(summary: &Summary) -> bool {
 
 /// A script may check more than it demands, so only half of its checks or iterations show a broken target.
 fn are_most_wrong(wrong: u64, all: u64) -> bool {
-    wrong >= FEWEST_MISSES && are_most(wrong as f64 / all as f64)
+    wrong >= MIN_MISSES && are_most(wrong as f64 / all as f64)
 }
 
 /// Whether a step with these failures holds only if a threshold allows them.
 pub fn are_too_many_failed(attempts: Attempts) -> bool {
-    attempts.failed >= FEWEST_MISSES && (attempts.requests == 0 || are_many_failed(attempts))
+    attempts.failed >= MIN_MISSES && (attempts.requests == 0 || are_many_failed(attempts))
 }
 
 /// The HTTP requests whose failures are limited, by the thresholds of the whole test or by those of each script.

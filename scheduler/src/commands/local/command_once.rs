@@ -24,7 +24,7 @@ use super::command_signals::{pass_on, pause_after_tests};
 use crate::cli::{LocalOptions, name_of_test};
 
 /// How often to look whether the tests that outlive the command have ended.
-const POLL_EVERY: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Runs the command, and shows the result of its tests. Returns the reason for the command's verdict.
 pub async fn run_command_once(
@@ -130,7 +130,7 @@ async fn wait_for_command_and_tests(process: &mut Child, shared: &CommandDirecto
     let status = process.wait().await.expect("it is a child process");
     // A test may run in the background, or still be stopping after a signal has killed its shell.
     while !shared.running_tests().is_empty() {
-        sleep(POLL_EVERY).await;
+        sleep(POLL_INTERVAL).await;
     }
     exit::code_of(status)
 }

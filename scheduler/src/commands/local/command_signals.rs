@@ -15,8 +15,8 @@ use super::command_directory::CommandDirectory;
 use crate::machine::child_processes;
 
 /// How long the tests may take to pause after Ctrl-Z.
-const PAUSED_WITHIN: Duration = Duration::from_secs(3);
-const POLL_EVERY: Duration = Duration::from_millis(20);
+const PAUSE_TIMEOUT: Duration = Duration::from_secs(3);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Passes a signal on, unless the terminal has done that.
 ///
@@ -64,11 +64,11 @@ pub async fn pause_after_tests(shared: &CommandDirectory) -> Infallible {
         ctrl_z_presses.recv().await;
         let tests_pause = async {
             while !running_tests(shared).into_iter().all(is_paused) {
-                sleep(POLL_EVERY).await;
+                sleep(POLL_INTERVAL).await;
             }
         };
         // They do not pause if the signal was sent to this process alone.
-        let _ = timeout(PAUSED_WITHIN, tests_pause).await;
+        let _ = timeout(PAUSE_TIMEOUT, tests_pause).await;
         let _ = raise(Signal::SIGSTOP);
     }
 }

@@ -29,7 +29,7 @@ use super::{TestResult, prepare_directories, run_test};
 use crate::cli::{InCommand, LocalOptions, name_in_command, name_of_test};
 
 /// How often to look whether `tminus local` was stopped.
-const POLL_EVERY: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// A `k6 run` in the user's command.
 pub struct K6Call {
@@ -211,10 +211,10 @@ async fn stop_with_tminus_local(shared: &CommandDirectory) -> Infallible {
     let mut signals = Signals::listen();
     let tminus_local_stops = async {
         while shared.allows_tests() {
-            sleep(POLL_EVERY).await;
+            sleep(POLL_INTERVAL).await;
         }
         // The same signal may be on its way to this process, and a second one would kill the runners.
-        sleep(POLL_EVERY).await;
+        sleep(POLL_INTERVAL).await;
     };
     tokio::select! {
         biased;

@@ -23,7 +23,7 @@ const SCRIPTS_OF_PROGRAMS: [(&str, &[&str]); 4] = [
 const EXTENSIONS_WITH_SLASHES: [&str; 9] =
     ["js", "mjs", "cjs", "ts", "mts", "go", "java", "groovy", "kts"];
 /// A larger file is a binary or data.
-const LARGEST_SCRIPT: u64 = 1 << 20;
+const MAX_SCRIPT_BYTES: u64 = 1 << 20;
 
 /// How often a command runs: as the user has `chosen`, or else as its code suggests.
 pub fn how_often(command: &[OsString], chosen: Option<CommandRuns>) -> CommandRuns {
@@ -66,7 +66,7 @@ fn mentioned_runner_variable(command: &[OsString]) -> Option<&'static str> {
 /// A script's code. None if there is no such script, or if it is one for k6, which gets the variables in any case.
 fn read_script(file: &Path) -> Option<String> {
     let metadata = fs::metadata(file).ok()?;
-    if !metadata.is_file() || metadata.len() > LARGEST_SCRIPT {
+    if !metadata.is_file() || metadata.len() > MAX_SCRIPT_BYTES {
         return None;
     }
     let text = fs::read_to_string(file).ok()?;

@@ -16,7 +16,7 @@ use super::{REQUESTS, RUNNERS};
 const DEADLINE: &str = "40s";
 /// The time limit of the iterations, even if k6 is stopped twice. Without a scheduler, an agent waits that long before
 /// teardown(), and k6's default of 10 minutes would outlast the round.
-const LONGEST_LOAD: &str = "60s";
+const MAX_LOAD_DURATION: &str = "60s";
 
 /// The clock of each agent, and then that of the scheduler.
 type Clocks = [SkewedClock; RUNNERS + 1];
@@ -33,7 +33,7 @@ impl Place {
     pub fn pods(name: &str) -> Self {
         let variables = format!(
             "- {{name: K6_ITERATIONS, value: '{REQUESTS}'}}\n            \
-             - {{name: K6_DURATION, value: {LONGEST_LOAD}}}\n            \
+             - {{name: K6_DURATION, value: {MAX_LOAD_DURATION}}}\n            \
              - {{name: TMINUS_DEADLINE, value: {DEADLINE}}}\n            - {{name: DURATION"
         );
         let job = Job::new(name, 0)
@@ -147,7 +147,7 @@ impl Drop for Place {
 
 fn start_agent(run: &Run, clocks: &Clocks, number: usize) -> Process {
     let requests = format!("K6_ITERATIONS={REQUESTS}");
-    let duration = format!("K6_DURATION={LONGEST_LOAD}");
+    let duration = format!("K6_DURATION={MAX_LOAD_DURATION}");
     // The cluster's node has a time server.
     let options = ["--ntp", "10.89.0.1", "--deadline", DEADLINE, &requests, &duration];
     run.agent_with_clock(&clocks[number], &script("load.js"), &number.to_string(), &options)

@@ -27,7 +27,7 @@ use crate::parse_errors::describe_type_error;
 use crate::{ClusterOptions, job_objects};
 
 /// How long this program tries to delete one object that it created. It stays if the API server is unreachable.
-pub const DELETED_WITHIN: Duration = Duration::from_secs(10);
+pub const DELETE_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Manifest {
     /// Fails if an object names a different namespace than `-n`, like `kubectl apply`. Cluster-scoped objects are
@@ -172,7 +172,7 @@ impl Manifest {
         let options = DeleteParams::background();
         let deletion = retry_while_busy(|| jobs.delete(self.name(), &options));
         // If this fails, the user can replace the Job with `run --replace`.
-        let _ = timeout(DELETED_WITHIN, deletion).await;
+        let _ = timeout(DELETE_TIMEOUT, deletion).await;
     }
 }
 

@@ -20,13 +20,13 @@ use crate::{ClusterOptions, job_objects};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// How long Kubernetes may take to mark a Job as complete after its last pod finished.
-const MARKED_COMPLETE_WITHIN: Duration = Duration::from_secs(5);
+const COMPLETION_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a deleted Job may take to disappear. It stays until its pods have stopped.
-const GONE_WITHIN: Duration = Duration::from_secs(120);
+const REMOVAL_TIMEOUT: Duration = Duration::from_secs(120);
 /// How often to look at the pods of a deleted Job that is still there.
-const CHECK_PODS_EVERY: Duration = Duration::from_secs(2);
+const POD_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// How long after a pod's grace period a working node has killed it, and has said so.
-const KILLED_WITHIN: Duration = Duration::from_secs(10);
+const KILL_TIMEOUT: Duration = Duration::from_secs(10);
 /// A message only counts the pods beyond these.
 const MAX_LISTED_PODS: usize = 3;
 
@@ -71,7 +71,7 @@ impl Manifest {
             let is_being_deleted = job.metadata.deletion_timestamp.is_some();
             if is_being_deleted {
                 let waited = deletion_seen_at.get_or_insert_with(Instant::now).elapsed();
-                if pods_checked_at.elapsed() > CHECK_PODS_EVERY {
+                if pods_checked_at.elapsed() > POD_CHECK_INTERVAL {
                     pods_checked_at = Instant::now();
                     check_remaining_pods(&job, waited, client).await?;
                 }
@@ -80,7 +80,7 @@ impl Manifest {
                     replace || job_objects::is_over(&job) || is_run_over(&job, client).await?;
                 if may_be_deleted {
                     delete(&job, DeleteParams::foreground(), client).await?;
-                } else if found_at.elapsed() > MARKED_COMPLETE_WITHIN {
+                } else if found_at.elapsed() > COMPLETION_TIMEOUT {
                     // The Job really is running. Had it only just finished, it would be marked as complete by now.
                     return Err(still_runs(&job, cluster));
                 }
@@ -100,7 +100,7 @@ async fn check_remaining_pods(job: &Job, waited: Duration, client: &Client) -> R
     let of_job = ListParams::default().labels(&job_objects::pod_selector(job));
     let pods = retry_while_busy(|| api.list(&of_job)).await?.items;
     let name = job.name_any();
-    if waited > GONE_WITHIN {
+    if waited > REMOVAL_TIMEOUT {
         let cause = if pods.is_empty() {
             "a finalizer holds it".to_owned()
         } else {
@@ -133,7 +133,7 @@ fn is_overdue(pod: &Pod, job: &Job, waited: Duration) -> bool {
         return false;
     };
     let now = job_deleted_at.0.as_second() + waited.as_secs().cast_signed();
-    now > killed_at.0.as_second() + KILLED_WITHIN.as_secs().cast_signed()
+    now > killed_at.0.as_second() + KILL_TIMEOUT.as_secs().cast_signed()
 }
 
 /// `load-0-x7k2p on node2, load-1-b5m9q on node2`

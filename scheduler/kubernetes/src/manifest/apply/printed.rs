@@ -13,7 +13,7 @@ use crate::manifest::{Manifest, pod_spec_mut};
 /// The pod's directory for the script's files, if they are in a ConfigMap of the manifest.
 pub const DIRECTORY_OF_CONFIG_MAP: &str = "/scripts";
 /// The maximum size of a ConfigMap in bytes.
-const LARGEST_CONFIG_MAP: usize = 1 << 20;
+const MAX_CONFIG_MAP_BYTES: usize = 1 << 20;
 
 impl Manifest {
     /// The manifest in YAML, with the files of the script.
@@ -64,7 +64,7 @@ impl Manifest {
             size / 1000,
             self.largest_files()
         );
-        check(size <= LARGEST_CONFIG_MAP, error_message)?;
+        check(size <= MAX_CONFIG_MAP_BYTES, error_message)?;
 
         let pod = pod_spec_mut(job);
         let volume = json!({"name": "scripts", "configMap": {"name": name, "items": volume_items}});

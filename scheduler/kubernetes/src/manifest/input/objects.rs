@@ -16,7 +16,7 @@ use crate::parse_errors::describe_yaml_error;
 
 /// The names that a kustomization can have.
 const KUSTOMIZATIONS: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
-const LONGEST_FIRST_LINE: u64 = 64 << 10;
+const MAX_FIRST_LINE: u64 = 64 << 10;
 
 /// Whether an object must name its `kind`. A manifest must, but a patch has only the fields to change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -93,7 +93,7 @@ fn parse_documents(path: &Path, text: &str, kind: KindField) -> Result<Vec<Value
 /// k6's samples have an object in each line, and can be larger than the memory. A pipe can be read only once.
 fn object_in_first_line(path: &Path) -> Option<Value> {
     let file = path.is_file().then(|| File::open(path))?.ok()?;
-    let line = BufReader::new(file.take(LONGEST_FIRST_LINE))
+    let line = BufReader::new(file.take(MAX_FIRST_LINE))
         .lines()
         .next()?
         .ok()?;

@@ -19,7 +19,7 @@ const MAX_PARTS: usize = 40;
 pub const MAX_MEGABYTES: usize = MAX_PARTS * PART_SIZE / 1_000_000;
 
 /// An agent binary that is larger than this must be a debug build, because a release build is much smaller.
-const LARGEST_RELEASE_AGENT: usize = 20_000_000;
+const MAX_RELEASE_AGENT_BYTES: usize = 20_000_000;
 
 /// The archive's directory for the agents. Each is named after the output of `uname -m` on its nodes.
 pub const AGENTS: &str = "agents";
@@ -86,7 +86,7 @@ impl Package {
 /// The error for an archive that is too large. It blames an agent if one is a debug build, and otherwise the script.
 fn too_large_error(agents: &[AgentBinary], manifest: &Manifest, archive_size: usize) -> Error {
     for agent in agents {
-        if agent.content.len() > LARGEST_RELEASE_AGENT {
+        if agent.content.len() > MAX_RELEASE_AGENT_BYTES {
             return Error::Usage(format!(
                 "{} is too large to send ({} MB), probably because it is a debug build: build it with `make build`, \
                  and set its path with --agent",

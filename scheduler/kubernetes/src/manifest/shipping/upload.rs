@@ -14,7 +14,7 @@ use protocol::store::retry::retry_while_busy;
 use tokio::time::timeout;
 
 use crate::manifest::Package;
-use crate::manifest::apply::create_objects::DELETED_WITHIN;
+use crate::manifest::apply::create_objects::DELETE_TIMEOUT;
 
 impl Package {
     /// Creates the ConfigMaps.
@@ -58,7 +58,7 @@ async fn delete_config_maps(client: &Client, names: &[String]) {
     let options = DeleteParams::default();
     for name in names {
         let deletion = retry_while_busy(|| maps.delete(name, &options));
-        let Ok(result) = timeout(DELETED_WITHIN, deletion).await else {
+        let Ok(result) = timeout(DELETE_TIMEOUT, deletion).await else {
             return;
         };
         // A refusal is an answer too: the ConfigMap is gone already, or the user may not delete it.

@@ -13,7 +13,7 @@ use crate::compare::compared_value::{
     SAMPLES_FOR_MEDIAN, Topic,
 };
 use crate::compare::ending::RunEnding;
-use crate::steps::FEWEST_SAMPLES;
+use crate::steps::MIN_SAMPLES;
 use crate::summary_file::RequestFields;
 use crate::{LoadMeasure, Step, StepRequests};
 
@@ -169,7 +169,7 @@ fn good_rate(tests: &[StressTest]) -> Option<ComparedValue> {
         Quantity::Throughput,
         rates,
     )?;
-    let has_enough = peaks.any(|peak| peak.requests.saturating_sub(peak.failed) >= FEWEST_SAMPLES);
+    let has_enough = peaks.any(|peak| peak.requests.saturating_sub(peak.failed) >= MIN_SAMPLES);
     let margin = has_enough.then_some(Margin::new(CAPACITY_FACTOR));
     Some(ComparedValue { topic: Topic::HighestLoad, rank: Rank::Throughput, margin, ..value })
 }

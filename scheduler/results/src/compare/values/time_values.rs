@@ -10,7 +10,7 @@ use crate::compare::compared_value::{
     ROUGH_MEDIAN_FACTOR, Rank, SAMPLES_FOR_MEDIAN, SAMPLES_FOR_PERCENTILE, fewest,
 };
 use crate::failures::outage::are_most;
-use crate::steps::request_courses::FEWEST_SAMPLES_OF_NAME;
+use crate::steps::request_courses::MIN_SAMPLES_OF_NAME;
 use crate::summary_file::{Metrics, RequestFields};
 
 /// These times include the script's own `sleep()`, which is often random.
@@ -136,7 +136,7 @@ fn with_margin(value: ComparedValue) -> ComparedValue {
 }
 
 fn deciding_by_jump(median: ComparedValue) -> ComparedValue {
-    ComparedValue { rank: Rank::Time, ..with_jump(median, FEWEST_SAMPLES_OF_NAME as f64) }
+    ComparedValue { rank: Rank::Time, ..with_jump(median, MIN_SAMPLES_OF_NAME as f64) }
 }
 
 fn with_jump(value: ComparedValue, samples_needed: f64) -> ComparedValue {

@@ -8,7 +8,7 @@ use protocol::Attempts;
 use crate::{Finding, MeasuredByRunner, RunnerFinding, Summary};
 
 /// Fewer failures can be in one runner by chance.
-const FEWEST_FAILURES: u64 = 10;
+const MIN_FAILURES: u64 = 10;
 /// "Nearly all" are this many times as many as the rest, both as a number and as a share of the requests.
 const MARGIN: f64 = 10.0;
 
@@ -48,7 +48,7 @@ fn outliers(runners: &[&MeasuredByRunner]) -> Option<Outliers> {
         .reduce(f64::max)?;
     let mut outliers = Outliers::default();
     for (position, MeasuredByRunner { attempts, kept_out, .. }) in runners.iter().enumerate() {
-        let is_kept_out = *kept_out >= FEWEST_FAILURES && *kept_out > attempts.failed / 2;
+        let is_kept_out = *kept_out >= MIN_FAILURES && *kept_out > attempts.failed / 2;
         if is_kept_out && MARGIN * share(attempts) > highest_share {
             outliers.positions.push(position);
             outliers.here.add(*attempts);

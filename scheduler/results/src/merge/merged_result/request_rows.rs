@@ -13,7 +13,7 @@ use crate::merge::merge_metrics::trend_value;
 use crate::merge::percentile::exact_percentile;
 
 /// How many scenarios, and how many groups, are kept for all runners together. Each runner may have others.
-const MOST_ROWS: usize = 500;
+const MAX_ROWS: usize = 500;
 /// With fewer requests than this, a high p(95) may be chance.
 const ENOUGH_REQUESTS: u64 = 5;
 
@@ -179,7 +179,7 @@ pub fn rows_by_scenario(runners: &[&RunnerResult]) -> Vec<RequestRow> {
         .collect()
 }
 
-/// Collects what the runners report under each name. Beyond [`MOST_ROWS`], the unimportant names become [`OTHERS`].
+/// Collects what the runners report under each name. Beyond [`MAX_ROWS`], the unimportant names become [`OTHERS`].
 ///
 /// `trend_of`: the samples that show how frequent and how slow a name is.
 pub(super) fn parts_by_name<'a, T>(
@@ -196,7 +196,7 @@ pub(super) fn parts_by_name<'a, T>(
     let slowness = |parts: &Vec<&'a T>| {
         trend_value(&trends(parts), "avg").map_or(0.0, |average| average.value)
     };
-    for parts in take_unimportant_names(&mut by_name, MOST_ROWS, count, slowness) {
+    for parts in take_unimportant_names(&mut by_name, MAX_ROWS, count, slowness) {
         by_name.entry(OTHERS.to_owned()).or_default().extend(parts);
     }
     by_name
