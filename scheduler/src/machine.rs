@@ -331,10 +331,8 @@ impl Backend for Machine {
         }
         let with_samples = self.agents.iter().filter(|agent| agent.has_samples);
         let runners: Vec<_> = with_samples.map(|agent| &*agent.runner).collect();
-        if let Some(local) = &self.local {
-            for file in &self.runner_files {
-                file.join_or_name(&runners, local.directory_of_k6());
-            }
+        for file in &self.runner_files {
+            file.join_or_name(&runners);
         }
         let unshown_logs: Vec<_> = self
             .agents

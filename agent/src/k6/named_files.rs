@@ -2,7 +2,6 @@
 //! runner's name: `rows.runner-1.csv` for `rows.csv`.
 
 use std::env;
-use std::path::PathBuf;
 
 use program::k6_command::{
     WRITING_FLAGS, WRITING_SETTINGS_WITHOUT_FLAG, path_of_runner, rewrite_path_in_value,
@@ -15,11 +14,6 @@ const NAME_IN_FILES: &str = "TMINUS_NAME_IN_FILES";
 /// The name to add to file names. None if they stay unchanged.
 pub fn name_in_files() -> Option<String> {
     env::var(NAME_IN_FILES).ok().filter(|name| !name.is_empty())
-}
-
-/// Where k6 runs. Empty if that directory has been deleted.
-pub fn working_directory() -> PathBuf {
-    env::current_dir().unwrap_or_default()
 }
 
 /// Returns a flag's value with a runner's name in its file names: `csv=rows.runner-1.csv` for `csv=rows.csv`. None if
@@ -46,9 +40,7 @@ fn dashboard_port_setting(value: &str) -> Option<&str> {
 /// Adds the runner's name to the file names in a flag's value. None if the value stays unchanged.
 fn with_named_files(flag: &str, value: &str, runner: &str) -> Option<String> {
     let value = with_default_path(flag, value);
-    let directory = working_directory();
-    let changed =
-        rewrite_path_in_value(flag, &value, |path| path_of_runner(path, runner, &directory))?;
+    let changed = rewrite_path_in_value(flag, &value, |path| path_of_runner(path, runner))?;
     Some(changed.to_string_lossy().into_owned())
 }
 

@@ -16,7 +16,7 @@ use tokio::process::Command;
 use tokio::time::timeout;
 
 use super::log::log_entry::logged_message;
-use super::named_files::{name_in_files, working_directory};
+use super::named_files::name_in_files;
 use super::script::archive::{Archive, command_for_module, literal};
 use crate::agent_options::Variables;
 
@@ -113,7 +113,6 @@ pub async fn summarize(
         ("'WRITES_FILES'", test.writes_files.to_string()),
         ("'LOG_MARKER'", literal(&format!("{BEFORE_HANDLE_SUMMARY} {runners}"))),
         ("'RUNNER'", json!(name_in_files).to_string()),
-        ("'WORKING_DIRECTORY'", literal(&working_directory().to_string_lossy())),
         ("'WRITES_USERS_NAMES'", test.writes_users_names.to_string()),
         ("'NO_LOAD'", literal(NO_LOAD)),
         ("'SUMMARY_EXPORT'", json!(test.summary_export).to_string()),

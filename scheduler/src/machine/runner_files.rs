@@ -1,7 +1,6 @@
 //! The files that each runner's k6 writes for itself, such as `samples.runner-2.json` for `--out json=samples.json`.
 //! After the test, they are joined at the path that the user named, if their format allows it.
 
-use std::env;
 use std::ffi::OsString;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader};
@@ -111,9 +110,7 @@ impl RunnerFile {
     }
 
     /// Joins the files of these runners if that is possible, and says where they are.
-    ///
-    /// `directory`: where k6 has run.
-    pub fn join_or_name(&self, runners: &[&str], directory: &Path) {
+    pub fn join_or_name(&self, runners: &[&str]) {
         if self.is_standard_output() {
             warn!(
                 "the samples are in the runners' logs, not on standard output. To get them in one file: --out \
@@ -121,17 +118,10 @@ impl RunnerFile {
             );
             return;
         }
-        let working_directory = env::current_dir().unwrap_or_default().join(directory);
-        let own_paths: Vec<_> = runners
+        let own_paths = runners
             .iter()
-            .filter_map(|runner| path_of_runner(&self.path, runner, &working_directory))
-            .collect();
-        // A path can contain one runner's name by chance. That runner has then written the user's file itself.
-        let is_begun = own_paths.len() < runners.len();
-        let parts: Vec<_> = own_paths
-            .into_iter()
-            .filter(|path| path.is_file())
-            .collect();
+            .filter_map(|runner| path_of_runner(&self.path, runner));
+        let parts: Vec<_> = own_paths.filter(|path| path.is_file()).collect();
         let Some(first) = parts.first() else {
             return;
         };
@@ -142,20 +132,16 @@ impl RunnerFile {
             print_error_line(format_args!("the test's summary: {path}"));
         } else if !self.format.has_samples() {
             print_error_line(format_args!("each runner has written its own file, such as {first}"));
-        } else if let Err(error) = self.join(&parts, is_begun) {
+        } else if let Err(error) = self.join(&parts) {
             warn!("the runners' files, such as {first}, cannot be joined in {path}: {error}");
         } else {
             print_error_line(format_args!("the samples of all runners: {path}"));
         }
     }
 
-    fn join(&self, parts: &[PathBuf], is_begun: bool) -> io::Result<()> {
-        let mut joined = if is_begun {
-            File::options().append(true).open(&self.path)?
-        } else {
-            File::create(&self.path)?
-        };
-        let mut written = joined.metadata()?.len();
+    fn join(&self, parts: &[PathBuf]) -> io::Result<()> {
+        let mut joined = File::create(&self.path)?;
+        let mut written = 0;
         for part in parts {
             let mut part = BufReader::new(File::open(part)?);
             let has_header_already = self.format == Format::Csv && written > 0;
@@ -175,25 +161,7 @@ fn modified(path: &Path) -> Option<SystemTime> {
 
 #[cfg(test)]
 mod tests {
-    use std::fs;
-
     use super::*;
-
-    #[test]
-    fn the_joined_file_has_the_samples_of_each_runner() {
-        for (name, of_first, of_second) in [
-            ("a.csv", "a.runner-1.csv", "a.runner-2.csv"),
-            ("runner-1.csv", "runner-1.csv", "runner-1.runner-2.csv"),
-        ] {
-            let directory = tempfile::tempdir().unwrap();
-            for (own_name, text) in [(name, "old\n"), (of_first, "n\n1\n"), (of_second, "n\n2\n")] {
-                fs::write(directory.path().join(own_name), text).unwrap();
-            }
-            let file = RunnerFile { path: directory.path().join(name), format: Format::Csv };
-            file.join_or_name(&["runner-1", "runner-2"], directory.path());
-            assert_eq!(fs::read_to_string(file.path).unwrap(), "n\n1\n2\n", "{name}");
-        }
-    }
 
     #[test]
     fn only_samples_are_joined() {

@@ -46,7 +46,7 @@ pub struct LocalRun {
 
 impl LocalRun {
     /// Where k6 runs. Empty for this program's own directory.
-    pub(super) fn directory_of_k6(&self) -> &Path {
+    fn directory_of_k6(&self) -> &Path {
         match &self.options.in_command {
             Some(in_command) => &in_command.working_directory,
             None => Path::new(""),

@@ -198,10 +198,7 @@ fn a_summary_that_is_turned_off_is_not_made_for_all_runners_either() {
 #[test]
 fn without_a_merged_summary_the_users_files_get_that_of_a_first_runner() {
     let code = "export default () => {};
-        export const handleSummary = () => ({
-            [`${__ENV.WORKSPACE}/own.txt`]: __ENV.TMINUS_RUNNER,
-            [`out-${__ENV.TMINUS_RUNNER}/kept.txt`]: 'kept',
-        });";
+        export const handleSummary = () => ({'ci-runner-1/own.txt': __ENV.TMINUS_RUNNER});";
     for (options, first, second) in [
         ("shop.js --start-only", "runner-1", "runner-2"),
         ("shop.js --start-only --warm-up 100%", "runner-1", "runner-2"),
@@ -209,27 +206,20 @@ fn without_a_merged_summary_the_users_files_get_that_of_a_first_runner() {
     ] {
         let local = Local::default();
         let directory = local.directory.path();
-        let workspace = directory.canonicalize().unwrap().join("ci-runner-1");
-        for runner in [first, second] {
-            fs::create_dir_all(workspace.join(format!("out-{runner}"))).unwrap();
-        }
-        fs::write(workspace.join("shop.js"), code).unwrap();
-        fs::write(workspace.join("pay.js"), "export default () => {};").unwrap();
+        let workspace = directory.join("ci-runner-1");
+        fs::create_dir(&workspace).unwrap();
+        fs::write(directory.join("shop.js"), code).unwrap();
+        fs::write(directory.join("pay.js"), "export default () => {};").unwrap();
         for name in ["own.txt", "export.json"] {
             fs::write(workspace.join(name), "yesterday").unwrap();
         }
-        let mut command = local.command(&[], &format!("{options} --runners 2 -- --summary-export"));
-        command
-            .arg(workspace.join("export.json"))
-            .env("WORKSPACE", &workspace)
-            .current_dir(&workspace);
-        let output = Process::start(&mut command).ends_with(0);
+        let options = format!("{options} --runners 2 -- --summary-export ci-runner-1/export.json");
+        let output = local.start(&[], &options).ends_with(0);
 
         let read = |name: &str| fs::read_to_string(workspace.join(name)).unwrap();
         assert_eq!(read("own.txt"), first, "{output}");
         assert!(read("export.json").contains("iterations"), "{output}");
         for runner in [first, second] {
-            assert_eq!(read(&format!("out-{runner}/kept.txt")), "kept", "{output}");
             assert_eq!(read(&format!("own.{runner}.txt")), runner, "{output}");
             assert!(read(&format!("export.{runner}.json")).contains("iterations"), "{output}");
         }

@@ -15,7 +15,6 @@ use tracing::warn;
 
 use super::LoadTest;
 use crate::agent_options::RunOptions;
-use crate::k6::named_files::working_directory;
 use crate::k6::script::archive::literal;
 use crate::k6::summary_export::{SummaryExport, users_export};
 
@@ -41,7 +40,6 @@ impl LoadTest {
             let placeholders = [
                 ("'RUNNER'", literal(name)),
                 ("'LOG_MARKER'", json!(marker).to_string()),
-                ("'WORKING_DIRECTORY'", literal(&working_directory().to_string_lossy())),
                 ("'WRITES_USERS_NAMES'", self.writes_users_names(options).to_string()),
             ];
             self.standard_input = archive.with_module(RENAME_FILES_MODULE, &placeholders)?;
@@ -75,8 +73,7 @@ impl LoadTest {
     pub(super) fn path_of_export(&self) -> Option<PathBuf> {
         let users_path = PathBuf::from(users_export(&self.command)?);
         let runner = self.name_in_files.as_deref();
-        let own_path =
-            runner.and_then(|runner| path_of_runner(&users_path, runner, &working_directory()));
+        let own_path = runner.and_then(|runner| path_of_runner(&users_path, runner));
         Some(own_path.unwrap_or(users_path))
     }
 

@@ -136,25 +136,14 @@ fn strip_path_prefix(text: &str) -> Option<&str> {
         .find_map(|prefix| text.strip_prefix(prefix))
 }
 
-/// `results/rows.runner-1.csv` for `results/rows.csv`. None if the user has already named the file or a directory after
-/// the runner, or if the path leads to standard output or a device.
-///
-/// `working_directory`: the absolute path of k6's. `with_name.js` in the agent has the same rule.
-pub fn path_of_runner(path: &Path, runner: &str, working_directory: &Path) -> Option<PathBuf> {
+/// `results/rows.runner-1.csv` for `results/rows.csv`. None if the user has already named the file after the runner, or
+/// gave it a directory such as `runner-1/`, or if the path leads to standard output or a device.
+pub fn path_of_runner(path: &Path, runner: &str) -> Option<PathBuf> {
     let is_not_a_file =
         path == Path::new("-") || path.as_os_str().is_empty() || path.starts_with("/dev");
-    // A build machine's workspace may be below a directory such as `actions-runner-1`.
-    let shared = path
-        .iter()
-        .zip(working_directory)
-        .take_while(|(own, other)| own == other)
-        .count();
-    let has_name = path
-        .iter()
-        .skip(shared)
-        .any(|name| name.to_string_lossy().contains(runner));
+    let file_name = path.file_name().unwrap_or_default().to_string_lossy();
     let is_in_own_directory = path.parent().is_some_and(|parent| parent.ends_with(runner));
-    if is_not_a_file || has_name || is_in_own_directory {
+    if is_not_a_file || file_name.contains(runner) || is_in_own_directory {
         return None;
     }
     // Replace the extension with the runner's name, then append the original extension again.
@@ -179,18 +168,13 @@ mod tests {
             ("/tmp/rows", Some("/tmp/rows.runner-1")),
             ("rows.runner-1.csv", None),
             ("results/runner-1/rows.csv", None),
-            ("out-runner-1/rows.csv", None),
-            ("out/runner-1/k6/rows.csv", None),
-            ("/tmp/out-runner-1/rows.csv", None),
-            ("/ci-runner-1/out-runner-1/rows.csv", None),
-            ("/ci-runner-1/runner-1/rows.csv", None),
-            ("/ci-runner-1/rows.csv", Some("/ci-runner-1/rows.runner-1.csv")),
-            ("/ci-runner-1/runner-1/a/rows", Some("/ci-runner-1/runner-1/a/rows.runner-1")),
+            ("/actions-runner-1/rows.csv", Some("/actions-runner-1/rows.runner-1.csv")),
+            ("/home/runner-1/shop/rows.csv", Some("/home/runner-1/shop/rows.runner-1.csv")),
             ("/dev/stderr", None),
             ("-", None),
         ] {
             assert_eq!(
-                path_of_runner(Path::new(path), "runner-1", Path::new("/ci-runner-1/runner-1")),
+                path_of_runner(Path::new(path), "runner-1"),
                 name.map(PathBuf::from),
                 "{path}"
             );
