@@ -93,7 +93,7 @@ pub fn runner_files(command: &[OsString], directory: &Path) -> Vec<RunnerFile> {
 /// `writers`: the first runner of each script.
 pub fn name_summary_writers(writers: &[String]) {
     warn!(
-        "any summary file has only the numbers of {}. A check of that file can pass wrongly, so check each \
+        "a summary file that the runners share has only the numbers of {}. A check of that file can pass wrongly, so check each \
          runner's own, as in NAME.{}.json",
         writers.join(" or "),
         writers[0]
