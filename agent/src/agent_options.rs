@@ -201,13 +201,10 @@ impl RunOptions {
     /// The directory for a link named `k6` that points to the agent. With this directory on the `PATH`, a command such
     /// as `npm run load` starts the agent instead of k6.
     pub fn directory_for_links(&self) -> PathBuf {
-        let parent = if let Some(private) = &self.private_directory {
-            private.clone()
-        } else if let Some(store) = self.directory() {
-            store.join(&self.run)
-        } else {
+        let parent = match self.directory() {
+            Some(path) => path.join(&self.run),
             // Every container has this directory, and any user can write there.
-            "/dev/shm".into()
+            None => "/dev/shm".into(),
         };
         let runner: &str = &self.runner;
         parent.join(format!("{LINKS_PREFIX}{runner}"))

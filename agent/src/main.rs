@@ -10,13 +10,14 @@ mod end;
 mod in_place_of_k6;
 mod k6;
 mod pod;
-mod private_directory;
 mod reporter;
 mod runner;
 mod show_clock;
 mod trigger;
 
 use std::ffi::OsString;
+use std::fs::{self, Permissions};
+use std::os::unix::fs::PermissionsExt;
 use std::os::unix::process::CommandExt;
 use std::{process, thread};
 
@@ -26,6 +27,7 @@ use program::terminal::print_error_line;
 use program::{Output, Signals};
 use protocol::Store;
 use protocol::store::directory;
+use tempfile::TempDir;
 
 use agent_options::{Cli, Command, OPTIONS_WITHOUT_EFFECT, RunOptions};
 use end::{EndReason, end_without_k6};
@@ -85,29 +87,17 @@ async fn run(mut options: RunOptions) -> u8 {
             .exec();
         return end_without_k6(&cannot_run(error), &options);
     }
-    // If this machine has no writable temporary directory, the store has to do.
-    let private = if options.is_store_shared() {
-        private_directory::create().ok()
-    } else {
-        None
-    };
-    options.private_directory = private
-        .as_ref()
-        .map(|directory| directory.path().to_owned());
     // The next two calls may put a link named `k6` into this directory, which points to the agent.
     let link_directory = options.directory_for_links();
     // If the program is not named k6, this may run it with `run --help` to find out whether it is k6.
     let found = find_k6(&command_line, &link_directory).await;
     options.repeated_script = found.repeated_script.or(options.repeated_script);
     let Some(command) = found.command else {
-        // If the store's directory cannot be written, say so instead of blaming the command.
+        // The link would be in the store's directory. If that cannot be written, say so instead of blaming the command.
         if options.is_local()
             && let Err(reason) = open_store(&options)
         {
             return end_without_k6(&reason, &options);
-        }
-        if let Some(directory) = &options.private_directory {
-            private_directory::remove_after_exit(directory);
         }
         // The command is not k6, but may start it, as `npm run load` does. Run it with the agent on the `PATH` under
         // the name `k6`. The command replaces this process, so this call returns only if that fails.
@@ -127,10 +117,26 @@ async fn run(mut options: RunOptions) -> u8 {
             Err(error) => return end_without_k6(&EndReason::NoPod(error), &options),
         }
     }
+    let private = create_private_directory(&options);
+    options.private_directory = private
+        .as_ref()
+        .map(|directory| directory.path().to_owned());
     match open_store(&options) {
         Ok(store) => runner::run(&options, command, store, signals).await,
         Err(reason) => end_without_k6(&reason, &options),
     }
+}
+
+/// A place on this machine for the files that only the agent and its k6 need, because a network share can refuse named
+/// pipes. None if the store is not shared, or if it has to do because there is no writable temporary directory.
+fn create_private_directory(options: &RunOptions) -> Option<TempDir> {
+    if !options.is_store_shared() {
+        return None;
+    }
+    let directory = TempDir::with_prefix("tminus-").ok()?;
+    // k6 may run as another user, as in `sudo -u load k6 run`.
+    fs::set_permissions(&directory, Permissions::from_mode(0o711)).ok()?;
+    Some(directory)
 }
 
 /// Whether nobody expects this agent to wait for a start time, as in `docker run` on a laptop.

@@ -1,21 +1,22 @@
 //! With `--store`, the directory may be a network share.
 
 use std::fs;
+use std::os::unix::fs::FileTypeExt;
 use std::path::Path;
 use std::process::Command;
 
-use tminus_tests::{Local, Mode, Process, Run, script, test_in_both_modes, until};
+use tminus_tests::{Local, Mode, Process, Run, script, test_in_both_modes};
 
-test_in_both_modes!(a_share_needs_no_pipes_or_links_and_a_script_is_warned_of);
+test_in_both_modes!(a_share_needs_no_pipe_and_a_script_is_warned_of);
 
-fn has_only_plain_files(directory: &Path) -> bool {
-    fs::read_dir(directory).unwrap().flatten().all(|entry| {
+fn has_pipe(directory: &Path) -> bool {
+    fs::read_dir(directory).unwrap().flatten().any(|entry| {
         let kind = entry.file_type().unwrap();
-        kind.is_file() || (kind.is_dir() && has_only_plain_files(&entry.path()))
+        kind.is_fifo() || (kind.is_dir() && has_pipe(&entry.path()))
     })
 }
 
-fn a_share_needs_no_pipes_or_links_and_a_script_is_warned_of(mode: Mode) {
+fn a_share_needs_no_pipe_and_a_script_is_warned_of(mode: Mode) {
     for (words, warnings) in [(&["k6", "run"][..], 0), (&["sh", "-c", "k6 run \"$0\""], 1)] {
         let run = Run::default();
         let machine = Local::default();
@@ -36,10 +37,10 @@ fn a_share_needs_no_pipes_or_links_and_a_script_is_warned_of(mode: Mode) {
         let mut scheduler = run.start(&options);
 
         run.wait_for("a", "ready");
-        assert!(has_only_plain_files(run.directory.path()), "{words:?}");
+        assert!(!has_pipe(run.directory.path()), "{words:?}");
         agent.ends_with(0);
         let output = scheduler.ends_with(0);
         assert_eq!(output.matches("only its first test is judged").count(), warnings, "{output}");
-        until("the agent's files to be removed", || fs::remove_dir(&temporary).ok());
+        assert_eq!(fs::read_dir(&temporary).unwrap().count(), 0);
     }
 }
