@@ -223,7 +223,13 @@ fn without_a_merged_summary_the_users_files_get_that_of_a_first_runner() {
             assert_eq!(read(&format!("own.{runner}.txt")), runner, "{output}");
             assert!(read(&format!("export.{runner}.json")).contains("iterations"), "{output}");
         }
-        assert_eq!(output.matches("warning: any summary file has only").count(), 1, "{output}");
+        assert_eq!(
+            output
+                .matches("warning: a summary file that the runners share has only")
+                .count(),
+            1,
+            "{output}"
+        );
         assert!(!output.contains("the test's summary"), "{output}");
     }
 }
