@@ -135,7 +135,7 @@ impl Runner<'_> {
                     | EndReason::LeftOut => {
                         self.k6.signal(Signal::SIGKILL);
                     }
-                    _ => self.end_load(process).await,
+                    _ => self.end_load(end, process).await,
                 }
             }
             process.wait_for_end().await
@@ -166,11 +166,16 @@ impl Runner<'_> {
     }
 
     /// Makes k6 stop the test, write its summary, and exit.
-    async fn end_load(&self, process: &mut Process) {
+    async fn end_load(&self, end: &EndReason, process: &mut Process) {
         let has_answered = self.k6.api().stop().await;
         if !has_answered {
-            // k6's API is not up while k6 still reads the script, so use a signal instead.
-            self.k6.signal(Signal::SIGTERM);
+            // A k6 that has just finished by itself would die of a signal, and fail a healthy test.
+            let has_finished_in_time =
+                matches!(end, EndReason::TimeOver) && self.k6.api().is_closed().await;
+            if !has_finished_in_time {
+                // k6's API is not up while k6 still reads the script, so use a signal instead.
+                self.k6.signal(Signal::SIGTERM);
+            }
             return;
         }
         tokio::select! {

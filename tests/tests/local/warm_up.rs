@@ -175,3 +175,11 @@ fn a_search_warms_up_once_and_the_warm_up_ends_on_time() {
     assert!((1..12).contains(&warm_up.len()), "{}", warm_up.len());
     assert!(warm_up.iter().max() < main.iter().min());
 }
+
+#[test]
+fn a_warm_up_may_be_exactly_as_long_as_the_script() {
+    let local = Local::default();
+    let options = "--runners 2 --start-only --warm-up 100%,2s --no-interleave STARVED=none";
+    local.start(&[&script("totals.js")], options).ends_with(0);
+    assert!(!local.target.requests("/main/good").is_empty());
+}
