@@ -151,7 +151,13 @@ impl Sender<'_> {
     }
 
     fn has_finished_nothing(&self) -> bool {
-        let has_no_requests = match self.runner.counters() {
+        // If k6 runs setup() itself, the counters lack the load's first second too.
+        let k6_runs_setup = self
+            .runner
+            .report
+            .as_ref()
+            .is_some_and(|report| report.script.k6_runs_setup);
+        let has_no_requests = match self.runner.counters().filter(|_| !k6_runs_setup) {
             // Unlike the totals, they leave out setup().
             Some(counters) => counters.seconds() > 0 && counters.total().requests == 0,
             None => self.at_least().requests == 0,

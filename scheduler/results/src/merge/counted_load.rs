@@ -75,19 +75,23 @@ impl CountedLoad {
     pub fn peak(&self) -> Option<Peak> {
         let Timeline { step, intervals, .. } = &self.timeline;
         let width = ((PEAK_SECONDS + step / 2) / step).max(1);
+        // The time before the first counted request may have had load that was left out with setup().
+        let idle = intervals
+            .iter()
+            .position(|interval| interval.requests > 0)?;
         let rates = intervals
             .windows(width)
             .map(|window| self.rate(window, |interval| interval.requests));
         let (first, rate) = rates
             .enumerate()
+            .skip(idle)
             .rev()
             .max_by(|(_, a), (_, b)| a.total_cmp(b))?;
-        let peak = Peak {
+        Some(Peak {
             requests_per_second: rate,
             from: first * step,
             to: (first + width) * step,
-        };
-        (rate > 0.0).then_some(peak)
+        })
     }
 
     /// For each interval, the rate over the few seconds around it.
@@ -148,7 +152,8 @@ mod tests {
             ("too short", load(&[&[(9, 5)]]), None),
             ("just long enough", load(&[&[(10, 5)]]), Some((5.0, 0, 10))),
             ("no requests", load(&[&[(30, 0)]]), None),
-            ("a spike", load(&[&[(20, 0), (1, 90), (9, 0)]]), Some((9.0, 11, 21))),
+            ("a spike", load(&[&[(20, 0), (1, 90), (9, 0)]]), Some((9.0, 20, 30))),
+            ("nine counted seconds", load(&[&[(1, 0), (9, 5)]]), None),
             ("a pack", load(&[&[(2, 0), (45, 48)], &[(250, 24)]]), Some((72.0, 2, 12))),
             ("in turn", load(&[&[(10, 7)], &[(10, 0), (10, 8)]]), Some((8.0, 10, 20))),
             ("intervals of 4 s", load(&[&[(900, 5)]]), Some((5.0, 0, 12))),
