@@ -65,7 +65,8 @@ pub struct FailureThreshold {
     /// With any tags.
     pub metric: String,
     pub expression: String,
-    /// How many of the requests with these tags have failed. 0 without tags.
+    /// At most this many of the requests with these tags have failed: any number, if the export lacks them. 0 without
+    /// tags.
     pub failed: u64,
 }
 

@@ -44,7 +44,7 @@
 //! | | `k6_runs_setup`, `service_variable_copies` | no note |
 //! | 0.16 | [`Feature::Totals`] | a note |
 //! | 0.17 | `counters` | the rate and the peak say how many runners they cover |
-//! | | `failure_thresholds` | many failures are amber even if a threshold allows them |
+//! | | [`Feature::FailureThresholds`] | with `--start-only`, failures are amber only if nothing succeeded |
 
 use std::mem;
 
@@ -88,6 +88,8 @@ pub enum Feature {
     TalliesWithoutTeardown,
     /// Reporting the totals of k6's summary.
     Totals,
+    /// Reporting which failures its thresholds judge, with `--start-only`.
+    FailureThresholds,
 }
 
 impl Feature {
@@ -105,6 +107,7 @@ impl Feature {
             Self::StartOnly => 14,
             Self::TalliesWithoutTeardown => 15,
             Self::Totals => 16,
+            Self::FailureThresholds => 17,
         };
         let mut numbers = version.split('.').map(str::parse::<u32>);
         match (numbers.next(), numbers.next()) {

@@ -95,7 +95,7 @@ impl CountedEnd {
     }
 }
 
-/// None unless the threshold is on all requests, on all checks, or on requests of which some have failed.
+/// None unless the threshold is on all requests, on all checks, or on requests of which some may have failed.
 fn failure_threshold(
     threshold: &ScriptThreshold,
     exported: Option<&ExportedMetrics>,
@@ -104,9 +104,11 @@ fn failure_threshold(
     let failed = if matches!(selection.name.as_str(), "http_req_failed" | "checks") {
         0
     } else if selection.metric == "http_req_failed" {
-        exported?
-            .failed_requests_of(&selection.name)
-            .filter(|failed| *failed > 0)?
+        match exported.and_then(|metrics| metrics.failed_requests_of(&selection.name)) {
+            Some(0) => return None,
+            Some(failed) => failed,
+            None => u64::MAX,
+        }
     } else {
         return None;
     };

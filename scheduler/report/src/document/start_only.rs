@@ -337,6 +337,14 @@ mod tests {
     }
 
     #[test]
+    fn an_older_agent_may_have_a_threshold_unless_everything_failed() {
+        for (failed, expected) in [(199, ""), (200, "200 of 200 requests failed")] {
+            let totals = json!({"requests": 200, "failedRequests": failed, "iterations": 200});
+            assert_eq!(doubts(&json!({"version": "0.16.0", "totals": totals})), expected);
+        }
+    }
+
+    #[test]
     fn the_counters_tell_what_the_totals_lack() {
         let nothing = "no iteration and no request finished";
         // The counts are requests, failures, iterations and dropped iterations.

@@ -183,12 +183,19 @@ impl Sender<'_> {
             Attempted::Requests => "http_req_failed",
             Attempted::Checks => CHECKS,
         };
-        let reported = self
+        let attempts = self.attempts(attempted);
+        let Some(report) = self
             .runner
             .report
+            .as_ref()
+            .filter(|report| !report.lacks(Feature::FailureThresholds))
+        else {
+            // An unknown threshold may allow any share but the whole.
+            return if attempts.failed < attempts.requests { 0 } else { attempts.failed };
+        };
+        let allowing: Vec<_> = report
+            .failure_thresholds
             .iter()
-            .flat_map(|report| &report.failure_thresholds);
-        let allowing: Vec<_> = reported
             .filter(|threshold| without_tags(&threshold.metric) == metric)
             .filter(|threshold| {
                 FailureAllowance::from_threshold(&threshold.metric, &threshold.expression)
@@ -201,7 +208,7 @@ impl Sender<'_> {
         if allowing.iter().any(|(name, _)| *name == metric) {
             return 0;
         }
-        self.attempts(attempted)
+        attempts
             .failed
             .saturating_sub(covered_attempts(&allowing).failed)
     }
