@@ -3,19 +3,24 @@
 
 /// Whether code seems to replace a metric, or to remove more than single metrics. This only looks at words.
 pub fn changes_summary(code: &str) -> bool {
-    deleted_operands(code).any(|operand| part_of_summary(operand) == Some(Part::Structure))
-        || assigned_operands(code).any(|operand| part_of_summary(operand).is_some())
+    let is_needed =
+        |operand| matches!(part_of_summary(operand), Some(Part::Structure | Part::Values));
+    let is_irreplaceable =
+        |operand| matches!(part_of_summary(operand), Some(Part::Structure | Part::Metric));
+    deleted_operands(code).any(is_needed)
+        || assigned_operands(code).any(is_irreplaceable)
         || code
             .match_indices("handleSummary")
             .any(|(start, _)| deletes_computed_key(&code[start..]))
 }
 
-#[derive(PartialEq, Eq)]
 enum Part {
     /// `data.root_group` or `data.metrics`
     Structure,
-    /// `data.metrics[name]`, but not a value inside it.
+    /// `data.metrics[name]`
     Metric,
+    /// `metric.values`
+    Values,
 }
 
 fn deleted_operands(code: &str) -> impl Iterator<Item = &str> {
@@ -43,6 +48,7 @@ fn part_of_summary(operand: &str) -> Option<Part> {
         ["this" | "exports", ..] => None,
         [_, "root_group", ..] | [_, "metrics"] => Some(Part::Structure),
         [_, "metrics", _] => Some(Part::Metric),
+        [_, .., "values"] => Some(Part::Values),
         _ => None,
     }
 }
@@ -87,6 +93,8 @@ mod tests {
             ("d.metrics={a:d.metrics.http_reqs}", true),
             ("{ data.metrics[name] = null }", true),
             ("delete data.metrics", true),
+            ("delete metric.values", true),
+            ("row.values = []; delete metric.values.min", false),
             ("delete data.metrics.iterations; delete copy.metrics[name]", false),
             ("function handleSummary(data) { if (a) { b() } delete data[key] }", true),
             ("const handleSummary = async (all: Data) => { delete all[keys[0]] }", true),
