@@ -55,7 +55,7 @@ impl CountedRates {
     /// `72,000 requests/s`
     pub fn rate_text(&self) -> Option<String> {
         let rate = rough_rate_text(self.rate(self.newest_second()?)?);
-        let noun = if self.is_about_iterations() { "iterations" } else { "requests" };
+        let noun = self.noun();
         Some(format!("{rate} {noun}/s{}", partial_suffix(self.coverage)))
     }
 
@@ -71,6 +71,10 @@ impl CountedRates {
         text
     }
 
+    fn noun(&self) -> &'static str {
+        if self.is_about_iterations() { "iterations" } else { "requests" }
+    }
+
     fn work(&self, counts: Counts) -> u64 {
         if self.is_about_iterations() {
             counts.iterations
@@ -82,12 +86,22 @@ impl CountedRates {
 
 /// `at 0:23, 72,000 requests/s, 1,656,000 so far, 3 failed`. None unless runners are counting their load.
 pub fn counted_status(runners: &[RunnerState]) -> Option<String> {
-    if !CountingRunners::new(runners)?.is_any_in_load() {
+    let counting = CountingRunners::new(runners)?;
+    if !counting.is_any_in_load() || counting.complete_seconds() == 0 {
         return None;
     }
     let unknown_elapsed = Duration::MAX;
     let rates = CountedRates::new(None, runners, unknown_elapsed)?;
-    let time = clock_text(i64::from(rates.newest_second()?) + 1);
+    let Some(second) = rates.newest_second() else {
+        // A runner is so far behind that the reports have no second in common.
+        return Some(format!(
+            "{}{}: {}",
+            rates.noun(),
+            partial_suffix(rates.coverage),
+            rates.so_far_text()
+        ));
+    };
+    let time = clock_text(i64::from(second) + 1);
     Some(format!("at {time}, {}, {}", rates.rate_text()?, rates.so_far_text()))
 }
 
