@@ -216,7 +216,7 @@ pub struct Runner<'a> {
     teardown: Teardown,
     /// None if the test is not measured.
     measuring: Option<&'a Measuring<'a>>,
-    /// None if it is.
+    /// None if the test is measured.
     counting: Option<&'a Counting>,
 
     /// The messages that the scheduler has published so far.
@@ -311,7 +311,7 @@ impl Runner<'_> {
     async fn get_ready_and_resume(&self) -> Result<(), EndReason> {
         self.wait_until_k6_is_paused().await?;
         if self.options.is_only_runner() {
-            // `run_k6` has already waited for the start time, before it started k6.
+            // `start_paused_k6` has already waited for the start time, before it started k6.
             return self.resume_k6_at_start_time(self.plan_for_now()?).await;
         }
         self.get_ready().await?;
@@ -321,6 +321,7 @@ impl Runner<'_> {
         };
         tokio::select! {
             resumed = starting => resumed,
+            // With `--start-only`, this notes how many of the requests that k6 counts are from setup().
             never = self.leave_setup_uncounted() => match never {},
         }
     }
