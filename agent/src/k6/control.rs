@@ -1,4 +1,4 @@
-//! Controls a k6 that was started, and keeps what is known about it. Only k6's own status changes that knowledge.
+//! Controls the k6 process and tracks its state, which changes only with the status that k6 reports.
 
 use std::cell::{Cell, OnceCell};
 use std::convert::Infallible;
@@ -134,7 +134,7 @@ impl K6 {
         }
     }
 
-    /// Follows a k6 that is being stopped, and runs teardown() by itself.
+    /// Reports whether k6 is in its own teardown() while it shuts down.
     pub async fn follow_teardown(&self, report: impl Fn(K6News)) -> Infallible {
         loop {
             if let Some(status) = self.api.status().await {

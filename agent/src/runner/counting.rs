@@ -39,7 +39,7 @@ pub struct Counting {
     is_off: Cell<bool>,
 }
 
-/// Times are in seconds since the start time.
+/// Times are in seconds since the start time. The clock runs [`READING_LEAD`] ahead, so readings fall on whole seconds.
 struct Schedule {
     made_at: Instant,
     time_when_made: f64,
