@@ -4,6 +4,7 @@ mod choose_export;
 mod function_timeouts;
 mod own_files;
 mod own_load;
+mod read_totals;
 mod setup_and_teardown;
 mod start_k6;
 mod users_variables;

@@ -65,9 +65,8 @@ pub struct FailureThreshold {
     /// With any tags.
     pub metric: String,
     pub expression: String,
-    /// At most this many of the requests with these tags have failed: any number, if the export lacks them. 0 without
-    /// tags.
-    pub failed: u64,
+    /// How many requests with these tags have failed. None without tags, or if the export lacks them.
+    pub failed: Option<u64>,
 }
 
 impl RunnerTotals {

@@ -4,12 +4,11 @@
 use std::env;
 
 use program::wrapper_mentions;
-use protocol::{FailureThreshold, MAX_FAILURE_THRESHOLDS, MissingTotals, Report, RunnerTotals};
+use protocol::MissingTotals;
 
 use super::LoadTest;
 use crate::agent_options::RunOptions;
-use crate::k6::script::script_thresholds::ScriptThreshold;
-use crate::k6::summary_export::{EXPORT_VARIABLE, ExportedMetrics, SummaryExport};
+use crate::k6::summary_export::{EXPORT_VARIABLE, SummaryExport};
 use crate::runner::after_load::wait_for_verdict::is_behind_script;
 
 impl LoadTest {
@@ -58,63 +57,4 @@ impl LoadTest {
         (self.script.sees_export_variable && !is_variable_known)
             || wrapper_mentions(&self.command, &["summary-export", EXPORT_VARIABLE])
     }
-
-    /// None if the test is measured. Call this after k6 exits.
-    pub fn read_totals(&self) -> Option<CountedEnd> {
-        if self.is_measured {
-            return None;
-        }
-        let exported = match &self.export {
-            Ok(_) if self.is_summary_off() => Err(MissingTotals::SummaryOff),
-            Ok(export) => export.read(),
-            Err(cause) => Err(*cause),
-        };
-        let failure_thresholds = self
-            .thresholds
-            .iter()
-            .filter_map(|threshold| failure_threshold(threshold, exported.as_ref().ok()))
-            .take(MAX_FAILURE_THRESHOLDS)
-            .collect();
-        Some(CountedEnd { totals: exported.map(ExportedMetrics::into_totals), failure_thresholds })
-    }
-}
-
-/// What the last report has in place of a result.
-pub struct CountedEnd {
-    totals: Result<RunnerTotals, MissingTotals>,
-    failure_thresholds: Vec<FailureThreshold>,
-}
-
-impl CountedEnd {
-    pub fn add_to_report(self, report: &mut Report) {
-        match self.totals {
-            Ok(totals) => report.totals = Some(totals),
-            Err(cause) => report.missing_totals = Some(cause),
-        }
-        report.failure_thresholds = self.failure_thresholds;
-    }
-}
-
-/// None unless the threshold is on all requests, on all checks, or on requests of which some may have failed.
-fn failure_threshold(
-    threshold: &ScriptThreshold,
-    exported: Option<&ExportedMetrics>,
-) -> Option<FailureThreshold> {
-    let ScriptThreshold { selection, expression, .. } = threshold;
-    let failed = if matches!(selection.name.as_str(), "http_req_failed" | "checks") {
-        0
-    } else if selection.metric == "http_req_failed" {
-        match exported.and_then(|metrics| metrics.failed_requests_of(&selection.name)) {
-            Some(0) => return None,
-            Some(failed) => failed,
-            None => u64::MAX,
-        }
-    } else {
-        return None;
-    };
-    Some(FailureThreshold {
-        metric: selection.name.clone(),
-        expression: expression.clone(),
-        failed,
-    })
 }

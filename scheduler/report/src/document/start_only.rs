@@ -345,6 +345,23 @@ mod tests {
     }
 
     #[test]
+    fn without_the_export_a_tagged_threshold_may_allow_any_share_but_the_whole() {
+        for (metric, expression, failed, expected) in [
+            ("http_req_failed{name:a}", "rate<0.9", 8, ""),
+            ("http_req_failed{name:a}", "rate<0.9", 9, "at least 9 of the requests failed"),
+            ("http_req_failed{name:a}", "rate>=0", 8, "at least 8 of the requests failed"),
+            ("http_req_failed", "rate>=0", 9, ""),
+        ] {
+            let fields = json!({
+                "counters": {"seconds": 1, "intervals": [[9, failed, 9, 0]]},
+                "totals": null,
+                "failureThresholds": [{"metric": metric, "expression": expression}],
+            });
+            assert_eq!(doubts(&fields), expected, "{fields}");
+        }
+    }
+
+    #[test]
     fn the_counters_tell_what_the_totals_lack() {
         let nothing = "no iteration and no request finished";
         // The counts are requests, failures, iterations and dropped iterations.

@@ -48,6 +48,12 @@ pub fn are_many_failed(attempts: Attempts) -> bool {
         .is_some_and(|share| share >= MANY_FAILED_REQUESTS)
 }
 
+/// Whether a threshold on `selection`, which may have tags, allows any failures in this metric.
+pub fn allows_failures(selection: &str, expression: &str, metric: &str) -> bool {
+    without_tags(selection) == metric
+        && FailureAllowance::from_threshold(selection, expression) != FailureAllowance::Nothing
+}
+
 /// The thresholds that allow any of a script's failures in this metric, whatever their tags.
 pub fn allowing_thresholds<'a>(
     summary: &'a Summary,
@@ -56,8 +62,8 @@ pub fn allowing_thresholds<'a>(
 ) -> Vec<&'a Threshold> {
     let mut thresholds = summary.thresholds_of(None);
     thresholds.extend(summary.thresholds_of(script));
-    thresholds.retain(|threshold| without_tags(&threshold.metric) == metric);
-    thresholds.retain(|threshold| threshold.allowance() != FailureAllowance::Nothing);
+    thresholds
+        .retain(|threshold| allows_failures(&threshold.metric, &threshold.expression, metric));
     thresholds
 }
 

@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use model::{Outcome, RunnerState, StageKind};
 use protocol::{
     Attempts, Counters, Counts, Feature, MissingTotals, Phase, RunnerName, RunnerTotals,
-    TotalCounts, without_tags,
+    TotalCounts,
 };
 
 use super::runner_checks::is_armed;
 use crate::failures::allowed_failures::{
-    CHECKS, FailureAllowance, are_many_failed, covered_attempts,
+    CHECKS, allows_failures, are_many_failed, covered_attempts,
 };
 use crate::{Assessment, Finding, StageTotals};
 
@@ -179,38 +179,39 @@ impl Sender<'_> {
 
     /// How many of its failures are under no threshold that sets how many there may be.
     fn unjudged_failures(&self, attempted: Attempted) -> u64 {
+        let Attempts { requests, failed } = self.attempts(attempted);
+        match self.judged_failures(attempted) {
+            Some(judged) => failed.saturating_sub(judged),
+            // The script may allow any share but the whole.
+            None if failed < requests => 0,
+            None => failed,
+        }
+    }
+
+    /// None if the runner does not report its thresholds, or how many failures one of them covers.
+    fn judged_failures(&self, attempted: Attempted) -> Option<u64> {
+        let report = self.runner.report.as_ref()?;
+        if report.lacks(Feature::FailureThresholds) {
+            return None;
+        }
         let metric = match attempted {
             Attempted::Requests => "http_req_failed",
             Attempted::Checks => CHECKS,
         };
-        let attempts = self.attempts(attempted);
-        let Some(report) = self
-            .runner
-            .report
-            .as_ref()
-            .filter(|report| !report.lacks(Feature::FailureThresholds))
-        else {
-            // An unknown threshold may allow any share but the whole.
-            return if attempts.failed < attempts.requests { 0 } else { attempts.failed };
-        };
         let allowing: Vec<_> = report
             .failure_thresholds
             .iter()
-            .filter(|threshold| without_tags(&threshold.metric) == metric)
-            .filter(|threshold| {
-                FailureAllowance::from_threshold(&threshold.metric, &threshold.expression)
-                    != FailureAllowance::Nothing
-            })
-            .map(|threshold| {
-                (threshold.metric.as_str(), Attempts { requests: 0, failed: threshold.failed })
-            })
+            .filter(|threshold| allows_failures(&threshold.metric, &threshold.expression, metric))
             .collect();
-        if allowing.iter().any(|(name, _)| *name == metric) {
-            return 0;
+        if allowing.iter().any(|threshold| threshold.metric == metric) {
+            return Some(self.attempts(attempted).failed);
         }
-        attempts
-            .failed
-            .saturating_sub(covered_attempts(&allowing).failed)
+        let mut tagged = Vec::new();
+        for threshold in allowing {
+            let failed = threshold.failed?;
+            tagged.push((threshold.metric.as_str(), Attempts { requests: 0, failed }));
+        }
+        Some(covered_attempts(&tagged).failed)
     }
 }
 
