@@ -1,4 +1,4 @@
-//! Controls the k6 process and tracks its state, which changes only with the status that k6 reports.
+//! Controls the k6 process and tracks its state.
 
 use std::cell::{Cell, OnceCell};
 use std::convert::Infallible;

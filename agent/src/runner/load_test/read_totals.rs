@@ -43,7 +43,8 @@ impl CountedEnd {
     }
 }
 
-/// None unless the threshold is on all requests, on all checks, or on requests of which some may have failed.
+/// Keeps untagged thresholds on `http_req_failed` and `checks`. A tagged one on `http_req_failed` is kept too, unless
+/// the export shows no failures for its tags.
 fn failure_threshold(
     threshold: &ScriptThreshold,
     exported: Option<&ExportedMetrics>,

@@ -188,7 +188,8 @@ impl Sender<'_> {
         }
     }
 
-    /// None if the runner does not report its thresholds, or how many failures one of them covers.
+    /// How many failures its thresholds cover. None if that is unknown: the agent is too old, or a tagged threshold has
+    /// no count.
     fn judged_failures(&self, attempted: Attempted) -> Option<u64> {
         let report = self.runner.report.as_ref()?;
         if report.lacks(Feature::FailureThresholds) {
