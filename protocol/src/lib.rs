@@ -48,7 +48,7 @@ pub use names::{RunnerName, StageName};
 pub use plan::{LatePolicy, LiveReports, MAX_OFFSET, Offsets, Plan, SharedSetup, WrongClock};
 pub use report::clean;
 pub use report::clock_steps::ClockSteps;
-pub use report::k6_counters::{Counters, Counts};
+pub use report::k6_counters::{Work, WorkOverTime};
 pub use report::k6_totals::{
     FailureThreshold, MAX_FAILURE_THRESHOLDS, MissingTotals, RunnerTotals, TotalCounts,
 };

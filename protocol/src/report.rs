@@ -22,9 +22,9 @@ use crate::measurements::{deflate, inflate};
 use crate::report::clean::{clean_count, clean_texts, first_clean_line};
 use crate::store::{MAX_PARTS, decode};
 use crate::{
-    ClockSteps, Counters, FailureThreshold, Highlights, Interval, MAX_FAILURE_THRESHOLDS,
-    MAX_OFFSET, MissingTotals, Plan, ReportedEnd, RunnerName, RunnerTotals, ScriptPlan, StageName,
-    StoreError, VERSION, exit, is_plausible,
+    ClockSteps, FailureThreshold, Highlights, Interval, MAX_FAILURE_THRESHOLDS, MAX_OFFSET,
+    MissingTotals, Plan, ReportedEnd, RunnerName, RunnerTotals, ScriptPlan, StageName, StoreError,
+    VERSION, WorkOverTime, exit, is_plausible,
 };
 
 /// How many seconds of live metrics are kept when a report is read. A real agent sends at most the last 12.
@@ -164,7 +164,7 @@ pub struct Report {
     pub failure_thresholds: Vec<FailureThreshold>,
     /// In place of `recent`, with `--start-only`. None before 0.17, or if k6 counts nothing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub counters: Option<Counters>,
+    pub counters: Option<WorkOverTime>,
 }
 
 /// For `skip_serializing_if`, which needs a function.
@@ -321,7 +321,7 @@ impl Report {
             totals.clean();
         }
         self.failure_thresholds.truncate(MAX_FAILURE_THRESHOLDS);
-        self.counters = self.counters.take().filter(Counters::is_sound);
+        self.counters = self.counters.take().filter(WorkOverTime::is_sound);
         self.recent.retain(|second, _| *second < IMPOSSIBLE_SECOND);
         // Drop the oldest seconds.
         while self.recent.len() > MAX_RECENT_SECONDS {

@@ -10,7 +10,7 @@ use program::lock;
 use program::terminal::print_error_line;
 use report::HTML_REPORT_FILE;
 use report::live::{
-    LiveTest, LiveView, News, NewsDesk, alerts, block_lines, has_room_for_path, log_line,
+    LiveTest, LiveView, News, ToldNews, alerts, block_lines, has_room_for_path, log_line,
 };
 use results::OutputDirectory;
 use screen::{Progress, Stream};
@@ -22,13 +22,13 @@ const LOG_INTERVAL: Duration = Duration::from_secs(30);
 const LOG_ALERT_INTERVAL: Duration = Duration::from_secs(10);
 
 /// A search repeats the same failures in each of its trials, and tells of them only once.
-static NEWS_OF_SEARCH: LazyLock<Mutex<NewsDesk>> = LazyLock::new(Mutex::default);
+static NEWS_OF_SEARCH: LazyLock<Mutex<ToldNews>> = LazyLock::new(Mutex::default);
 
 #[derive(Default)]
 struct Screens {
     page: Option<LivePage>,
     progress: Progress,
-    news_desk: NewsDesk,
+    told_news: ToldNews,
     /// Such as `trial 3`. None outside a search.
     trial: Option<String>,
     /// Whether the user's command gets k6's log, which has the failures and errors.
@@ -53,7 +53,7 @@ pub fn progress_hook(
     let screens = Screens {
         page: directory.map(|directory| LivePage::new(directory, target.clone())),
         progress: Progress::after_a_line(),
-        news_desk: NewsDesk::default(),
+        told_news: ToldNews::default(),
         trial,
         is_in_command,
         has_printed_path: false,
@@ -80,8 +80,8 @@ fn hook_of(mut screens: Screens, mut test: LiveTest) -> ProgressHook {
 impl Screens {
     fn show(&mut self, view: &LiveView) {
         let problems = self.new_problems(view.outcome);
-        let mut about_runners = self.news_desk.new_returns(view);
-        about_runners.extend(self.news_desk.new_losses(view));
+        let mut about_runners = self.told_news.new_returns(view);
+        about_runners.extend(self.told_news.new_losses(view));
         let alerts = alerts(view);
         if let Some(page) = &mut self.page {
             page.add_news(problems.iter().chain(&about_runners));
@@ -99,10 +99,10 @@ impl Screens {
 
     fn new_problems(&mut self, outcome: &Outcome) -> Vec<News> {
         if self.trial.is_none() {
-            return self.news_desk.new_problems(outcome);
+            return self.told_news.new_problems(outcome);
         }
-        let mut desk = lock(&NEWS_OF_SEARCH);
-        desk.new_problems(outcome)
+        let mut told = lock(&NEWS_OF_SEARCH);
+        told.new_problems(outcome)
     }
 
     fn show_progress(&mut self, view: &LiveView, alerts: &[String]) {

@@ -10,7 +10,7 @@ use std::future::pending;
 use std::time::Duration;
 
 use chrono::TimeDelta;
-use protocol::{Counts, Plan, Report};
+use protocol::{Plan, Report, Work};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::clock::Bounds;
@@ -49,7 +49,7 @@ struct Schedule {
 impl Counting {
     /// `has_setup`: whether k6 may count requests before the load.
     pub fn new(has_setup: bool) -> Self {
-        let before_load = (!has_setup).then(Counts::default);
+        let before_load = (!has_setup).then(Work::default);
         Self {
             readings: RefCell::new(Readings::new(before_load)),
             schedule: OnceCell::new(),
@@ -93,7 +93,7 @@ impl Counting {
     async fn read(&self, api: &Api, time: f64) -> Result<(), NoAnswer> {
         let counts = read_counts(api).await?;
         // If k6 counts at all, it has this Gauge, even while no request finishes.
-        let is_off = counts == Counts::default() && api.metric("vus", "value").await?.is_none();
+        let is_off = counts == Work::default() && api.metric("vus", "value").await?.is_none();
         self.is_off.set(is_off);
         // Only a status from after the reading shows that it has nothing of teardown().
         if api.status().await == Some(ExecutionStatus::Running) {
@@ -116,7 +116,7 @@ impl Schedule {
 }
 
 /// What k6 has counted since it was started.
-async fn read_counts(api: &Api) -> Result<Counts, NoAnswer> {
+async fn read_counts(api: &Api) -> Result<Work, NoAnswer> {
     let requests = api.metric("http_reqs", "count").await?.unwrap_or(0.0);
     let failed_share = api.metric("http_req_failed", "rate").await?.unwrap_or(0.0);
     let iterations = api.metric("iterations", "count").await?.unwrap_or(0.0);
@@ -124,7 +124,7 @@ async fn read_counts(api: &Api) -> Result<Counts, NoAnswer> {
         .metric("dropped_iterations", "count")
         .await?
         .unwrap_or(0.0);
-    Ok(Counts {
+    Ok(Work {
         requests: requests as u64,
         failed: (failed_share * requests).round() as u64,
         iterations: iterations as u64,

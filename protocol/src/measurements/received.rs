@@ -15,7 +15,7 @@ use crate::report::clean::{
     clean_count, clean_map, clean_metric_name, clean_names, clean_number, clean_text, clean_texts,
     is_statistic_of_trend,
 };
-use crate::{Counters, Interval, LatencyHistogram, LiveMetrics, Report, Tallies};
+use crate::{Interval, LatencyHistogram, LiveMetrics, Report, Tallies, WorkOverTime};
 
 /// How many of a runner's warnings, such as `was short of memory`, are kept. A real runner sends only a few.
 const MAX_REMARKS: usize = 10;
@@ -220,7 +220,7 @@ impl Report {
     /// Roughly how many bytes of memory a status report takes up: its packed result, and its recent metrics.
     pub fn memory(&self) -> usize {
         let mut sum = self.result.as_ref().map_or(0, String::len);
-        sum += self.counters.as_ref().map_or(0, Counters::memory);
+        sum += self.counters.as_ref().map_or(0, WorkOverTime::memory);
         for interval in self.recent.values() {
             sum += size_of::<Interval>() + interval.memory();
         }

@@ -17,7 +17,7 @@ const RECENT_SECONDS: usize = 20;
 /// What has finished or was dropped in some time. In JSON, it is an array, because a report has hundreds of them.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "[u64; 4]", into = "[u64; 4]")]
-pub struct Counts {
+pub struct Work {
     pub requests: u64,
     pub failed: u64,
     pub iterations: u64,
@@ -27,19 +27,19 @@ pub struct Counts {
 /// One runner's counts since the start time, without setup() and teardown().
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-pub struct Counters {
+pub struct WorkOverTime {
     seconds: u32,
     /// They grow longer with the test, as those of a [`Timeline`] do.
-    intervals: Vec<Counts>,
+    intervals: Vec<Work>,
     /// Each of the last seconds.
-    recent: Vec<Counts>,
+    recent: Vec<Work>,
     /// A request had succeeded within this many seconds of the start time. A failed one may have had no response.
     pub responded_within: Option<u32>,
 }
 
-impl Counters {
+impl WorkOverTime {
     /// Adds the next second.
-    pub fn push(&mut self, second: Counts) {
+    pub fn push(&mut self, second: Work) {
         let step_before = self.step();
         self.seconds += 1;
         if self.step() > step_before {
@@ -47,7 +47,7 @@ impl Counters {
             self.intervals = pairs.map(|pair| pair.iter().copied().sum()).collect();
         }
         let count = self.interval_count();
-        self.intervals.resize(count, Counts::default());
+        self.intervals.resize(count, Work::default());
         self.intervals[count - 1] = self.intervals[count - 1].plus(second);
 
         self.recent.push(second);
@@ -62,15 +62,15 @@ impl Counters {
     }
 
     /// Zero after the last counted second, and None if it is too long before that. The first second has the number 0.
-    pub fn second(&self, number: u32) -> Option<Counts> {
+    pub fn second(&self, number: u32) -> Option<Work> {
         if number >= self.seconds {
-            return Some(Counts::default());
+            return Some(Work::default());
         }
         let later_seconds = (self.seconds - 1 - number) as usize;
         self.recent.iter().rev().nth(later_seconds).copied()
     }
 
-    pub fn total(&self) -> Counts {
+    pub fn total(&self) -> Work {
         self.intervals.iter().copied().sum()
     }
 
@@ -81,7 +81,7 @@ impl Counters {
 
     /// In bytes.
     pub(crate) fn memory(&self) -> usize {
-        (self.intervals.len() + self.recent.len()) * size_of::<Counts>()
+        (self.intervals.len() + self.recent.len()) * size_of::<Work>()
     }
 
     /// Whether counters that a runner has reported are small, and safe to calculate with.
@@ -102,15 +102,15 @@ impl Counters {
     }
 }
 
-impl FromIterator<Counts> for Counters {
-    fn from_iter<T: IntoIterator<Item = Counts>>(seconds: T) -> Self {
+impl FromIterator<Work> for WorkOverTime {
+    fn from_iter<T: IntoIterator<Item = Work>>(seconds: T) -> Self {
         let mut counters = Self::default();
         seconds.into_iter().for_each(|second| counters.push(second));
         counters
     }
 }
 
-impl Counts {
+impl Work {
     /// Combines each count with the same one of `other`.
     pub fn combine(self, other: Self, combine: impl Fn(u64, u64) -> u64) -> Self {
         Self {
@@ -140,27 +140,27 @@ impl Counts {
     }
 }
 
-impl Sum for Counts {
+impl Sum for Work {
     fn sum<I: Iterator<Item = Self>>(all: I) -> Self {
         all.fold(Self::default(), Self::plus)
     }
 }
 
-impl From<[u64; 4]> for Counts {
+impl From<[u64; 4]> for Work {
     fn from(reported: [u64; 4]) -> Self {
         let [requests, failed, iterations, dropped] = reported.map(clean_count);
         Self { requests, failed, iterations, dropped }
     }
 }
 
-impl From<Counts> for [u64; 4] {
-    fn from(Counts { requests, failed, iterations, dropped }: Counts) -> Self {
+impl From<Work> for [u64; 4] {
+    fn from(Work { requests, failed, iterations, dropped }: Work) -> Self {
         [requests, failed, iterations, dropped]
     }
 }
 
-impl From<Counts> for Interval {
-    fn from(Counts { requests, failed, iterations, dropped }: Counts) -> Self {
+impl From<Work> for Interval {
+    fn from(Work { requests, failed, iterations, dropped }: Work) -> Self {
         Self { requests, failed, iterations, dropped, ..Self::default() }
     }
 }
@@ -171,15 +171,15 @@ mod tests {
 
     use super::*;
 
-    fn second(number: u32) -> Counts {
+    fn second(number: u32) -> Work {
         let requests = 20_000 + u64::from(number);
-        Counts { requests, failed: 3, iterations: requests, dropped: 0 }
+        Work { requests, failed: 3, iterations: requests, dropped: 0 }
     }
 
     #[test]
     fn a_test_of_any_length_has_the_intervals_of_a_timeline_and_a_small_report() {
         for seconds in [0, 1, 240, 241, 480, 481, 1000, 30_000] {
-            let counters: Counters = (0..seconds).map(second).collect();
+            let counters: WorkOverTime = (0..seconds).map(second).collect();
             let mut timeline = Timeline::default();
             for number in 0..seconds {
                 timeline.add(number as usize, &second(number).into());
@@ -193,11 +193,11 @@ mod tests {
 
     #[test]
     fn only_the_last_seconds_are_known_one_by_one() {
-        let counters: Counters = (0..300).map(second).collect();
+        let counters: WorkOverTime = (0..300).map(second).collect();
         assert_eq!(counters.second(279), None);
         assert_eq!(counters.second(280), Some(second(280)));
         assert_eq!(counters.second(299), Some(second(299)));
-        assert_eq!(counters.second(300), Some(Counts::default()));
+        assert_eq!(counters.second(300), Some(Work::default()));
     }
 
     #[test]
@@ -208,7 +208,7 @@ mod tests {
             json!({"seconds": 900, "intervals": vec![[1; 4]; 900]}),
             json!({"recent": vec![[1; 4]; 900]}),
         ] {
-            let counters: Counters = serde_json::from_value(forged).unwrap();
+            let counters: WorkOverTime = serde_json::from_value(forged).unwrap();
             assert!(!counters.is_sound(), "{}", counters.seconds);
         }
     }

@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::clean::{clean_count, clean_number, is_statistic_of_trend};
-use super::k6_counters::Counts;
+use super::k6_counters::Work;
 
 /// k6 has six by default.
 const MAX_STATISTICS: usize = 20;
@@ -95,8 +95,8 @@ impl RunnerTotals {
 
 impl TotalCounts {
     /// Takes each count that is missing here from `other`.
-    pub fn or(&self, other: Counts) -> Counts {
-        Counts {
+    pub fn or(&self, other: Work) -> Work {
+        Work {
             requests: self.requests.unwrap_or(other.requests),
             failed: self.failed_requests.unwrap_or(other.failed),
             iterations: self.iterations.unwrap_or(other.iterations),

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use protocol::{Counters, Counts, Phase, Timeline};
+use protocol::{Phase, Timeline, Work, WorkOverTime};
 
 use crate::{RunnerState, Status};
 
@@ -11,7 +11,7 @@ pub const SMOOTHED_SECONDS: u32 = 5;
 
 /// The runners of a stage that send load, are about to, or have done so.
 pub struct CountingRunners<'a> {
-    pub with_counters: Vec<(&'a RunnerState, &'a Counters)>,
+    pub with_counters: Vec<(&'a RunnerState, &'a WorkOverTime)>,
     pub coverage: Coverage,
 }
 
@@ -52,7 +52,7 @@ impl<'a> CountingRunners<'a> {
             .iter()
             .filter(|(runner, _)| is_in_load(runner));
         let of_slowest = in_load.map(|(_, counters)| counters.seconds()).min();
-        let of_longest = self.counters().map(Counters::seconds).max();
+        let of_longest = self.counters().map(WorkOverTime::seconds).max();
         of_slowest.or(of_longest).unwrap_or(0)
     }
 
@@ -63,19 +63,19 @@ impl<'a> CountingRunners<'a> {
     }
 
     /// None if one of these seconds is no longer in a runner's report.
-    pub fn sum_of(&self, seconds: Range<u32>) -> Option<Counts> {
+    pub fn sum_of(&self, seconds: Range<u32>) -> Option<Work> {
         seconds
             .flat_map(|second| self.counters().map(move |counters| counters.second(second)))
             .sum()
     }
 
-    pub fn total(&self) -> Counts {
-        self.counters().map(Counters::total).sum()
+    pub fn total(&self) -> Work {
+        self.counters().map(WorkOverTime::total).sum()
     }
 
     /// Only the complete intervals, because a partial one would look like less load.
     pub fn timeline(&self) -> Timeline {
-        let timelines: Vec<_> = self.counters().map(Counters::timeline).collect();
+        let timelines: Vec<_> = self.counters().map(WorkOverTime::timeline).collect();
         let borrowed: Vec<_> = timelines.iter().collect();
         let mut sum = Timeline::from_runners(&borrowed);
         sum.intervals
@@ -83,7 +83,7 @@ impl<'a> CountingRunners<'a> {
         sum
     }
 
-    fn counters(&self) -> impl Iterator<Item = &Counters> {
+    fn counters(&self) -> impl Iterator<Item = &WorkOverTime> {
         self.with_counters
             .iter()
             .map(|(_runner, counters)| *counters)

@@ -11,8 +11,8 @@ use std::time::Duration;
 use chrono::{DateTime, TimeDelta, Utc};
 use protocol::clean::{clean_text, first_clean_line};
 use protocol::{
-    Counters, ExitMeaning, Feature, OVERLOADED_FROM_LAG, Phase, Plan, RENEW_INTERVAL, Refusal,
-    Report, RunnerName, Start, exit,
+    ExitMeaning, Feature, OVERLOADED_FROM_LAG, Phase, Plan, RENEW_INTERVAL, Refusal, Report,
+    RunnerName, Start, WorkOverTime, exit,
 };
 
 /// An agent renews its report every few seconds, even if nothing changed. A runner that misses this many renewals is
@@ -212,7 +212,7 @@ impl RunnerState {
     }
 
     /// Only with `--start-only`.
-    pub fn counters(&self) -> Option<&Counters> {
+    pub fn counters(&self) -> Option<&WorkOverTime> {
         self.report.as_ref()?.counters.as_ref()
     }
 

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use chrono::{DateTime, TimeDelta, Utc};
 use protocol::{
-    Counters, Counts, LatePolicy, Offsets, Phase, Plan, Report, RunnerResult, StageName, Start,
-    VERSION,
+    LatePolicy, Offsets, Phase, Plan, Report, RunnerResult, StageName, Start, VERSION, Work,
+    WorkOverTime,
 };
 use serde_json::Value;
 
@@ -121,9 +121,9 @@ pub fn counting(name: &str, phase: Phase, load: &[(usize, u64)]) -> RunnerState 
         .iter()
         .flat_map(|(seconds, requests)| vec![*requests; *seconds])
         .collect();
-    let mut counters: Counters = seconds
+    let mut counters: WorkOverTime = seconds
         .iter()
-        .map(|&requests| Counts { requests, iterations: requests, ..Counts::default() })
+        .map(|&requests| Work { requests, iterations: requests, ..Work::default() })
         .collect();
     let first_with_requests = seconds.iter().position(|requests| *requests > 0);
     counters.responded_within = first_with_requests.map(|second| second as u32 + 1);

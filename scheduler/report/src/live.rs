@@ -19,7 +19,7 @@ use protocol::{Attempts, Interval, Report};
 pub use block::{block_lines, has_room_for_path};
 use counted_rates::CountedRates;
 pub use counted_rates::counted_status;
-pub use news::{News, NewsDesk};
+pub use news::{News, ToldNews};
 pub use request_totals::RequestTotals;
 pub use sentences::{alerts, log_line};
 

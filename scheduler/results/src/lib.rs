@@ -39,7 +39,7 @@ pub use findings::finding::{Demand, Finding, Obstacle, StageProblem, Unexcused};
 pub use findings::runner_checks::{Assessment, assess_runners};
 pub use findings::runner_finding::{AbortingThreshold, Loss, RunnerFinding};
 pub use findings::totals_checks::Attempted;
-pub use merge::counted_load::{CountedLoad, CountedRunner, CountedSeries, Peak};
+pub use merge::counted_load::{CountedRunner, CountedSeries, LoadOverTime, Peak};
 pub use merge::dropped_iterations::DroppedIterations;
 pub use merge::group::RunnerGroup;
 pub use merge::merged_result::{MergedResult, RequestRow, TREND_STATISTICS};

@@ -24,10 +24,10 @@ use crate::summary::run_metadata::unreachable_localhost;
 use crate::threshold_course::add_courses;
 use crate::thresholds::judge_own_thresholds;
 use crate::{
-    Assessment, Baselines, ComparedSteps, CompletedIterations, CountedLoad, Difference, ExitReason,
-    Finding, MeasuredByRunner, MergedResult, Pipeline, RunMetadata, RunnerFinding, RunnerGroup,
-    RunnerRow, ScenarioRow, StageProblem, StageTotals, Step, TargetActivity, TestEvent, TestLoad,
-    Threshold, Verdict,
+    Assessment, Baselines, ComparedSteps, CompletedIterations, Difference, ExitReason, Finding,
+    LoadOverTime, MeasuredByRunner, MergedResult, Pipeline, RunMetadata, RunnerFinding,
+    RunnerGroup, RunnerRow, ScenarioRow, StageProblem, StageTotals, Step, TargetActivity,
+    TestEvent, TestLoad, Threshold, Verdict,
 };
 use run_metadata::EarlierTest;
 
@@ -106,14 +106,14 @@ pub struct StartOnly {
     /// How many others may have sent load.
     pub runners_without_totals: usize,
     /// None if k6 has counted nothing over time.
-    pub load: Option<CountedLoad>,
+    pub load: Option<LoadOverTime>,
 }
 
 impl StartOnly {
     pub(crate) fn new(outcome: &Outcome) -> Self {
         Self {
             is_log_in_cluster: outcome.is_in_cluster,
-            load: CountedLoad::new(&outcome.runners),
+            load: LoadOverTime::new(&outcome.runners),
             ..Self::default()
         }
     }
@@ -241,12 +241,12 @@ impl Summary {
     }
 
     /// The load over time with `--start-only`, which may lack runners.
-    pub fn counted_load(&self) -> Option<&CountedLoad> {
+    pub fn counted_load(&self) -> Option<&LoadOverTime> {
         self.start_only.as_ref()?.load.as_ref()
     }
 
     /// The same if it lacks none.
-    pub fn whole_counted_load(&self) -> Option<&CountedLoad> {
+    pub fn whole_counted_load(&self) -> Option<&LoadOverTime> {
         self.counted_load().filter(|load| load.coverage.is_whole())
     }
 

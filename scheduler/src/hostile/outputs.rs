@@ -4,7 +4,7 @@ use chrono::TimeDelta;
 use coordinator::progress;
 use model::{Outcome, RunnerState};
 use program::terminal::harmless;
-use report::live::{self, LiveTest, NewsDesk};
+use report::live::{self, LiveTest, ToldNews};
 use report::run_document;
 use report::text::MetricForm;
 use results::{Verdict, samples, summarize_so_far};
@@ -70,11 +70,11 @@ fn show_live(outcome: &Outcome, since_start: TimeDelta) {
     let block = live::block_lines(&view, None, room);
     assert!(block.iter().all(|line| line.width() <= room.columns), "{}", plain_text(&block));
     check_lines(&plain_text(&block), room.rows);
-    let mut desk = NewsDesk::default();
-    for news in desk
+    let mut told = ToldNews::default();
+    for news in told
         .new_problems(outcome)
         .into_iter()
-        .chain(desk.new_losses(&view))
+        .chain(told.new_losses(&view))
     {
         check_lines(&plain_text(&news.lines(Window::LOG)), 1);
     }

@@ -2,7 +2,7 @@
 //!
 //! Times are in seconds since the start time.
 
-use protocol::{Counters, Counts};
+use protocol::{Work, WorkOverTime};
 
 /// A reading that is at most this late still tells what had happened within its second.
 const USUAL_LATENESS: f64 = 0.1;
@@ -10,23 +10,23 @@ const USUAL_LATENESS: f64 = 0.1;
 #[derive(Default)]
 pub struct Readings {
     /// What k6 counted in setup(). If that is unknown, the first reading takes its place.
-    before_load: Option<Counts>,
+    before_load: Option<Work>,
     /// The last reading, without `before_load`.
-    last: Counts,
+    last: Work,
     last_time: f64,
-    counters: Counters,
+    counters: WorkOverTime,
 }
 
 impl Readings {
-    pub fn new(before_load: Option<Counts>) -> Self {
+    pub fn new(before_load: Option<Work>) -> Self {
         Self { before_load, ..Self::default() }
     }
 
-    pub fn counters(&self) -> &Counters {
+    pub fn counters(&self) -> &WorkOverTime {
         &self.counters
     }
 
-    pub fn leave_out(&mut self, before_load: Counts) {
+    pub fn leave_out(&mut self, before_load: Work) {
         self.before_load = Some(before_load);
     }
 
@@ -36,7 +36,7 @@ impl Readings {
     }
 
     /// Spreads what is new evenly over the time since the last reading.
-    pub fn add(&mut self, time: f64, counts: Counts) {
+    pub fn add(&mut self, time: f64, counts: Work) {
         let of_load = counts.minus(*self.before_load.get_or_insert(counts));
         let mut counted = self.counters.total();
         for end_of_second in self.counters.seconds() + 1..=time as u32 {
@@ -65,8 +65,8 @@ fn interpolate(from: u64, to: u64, share: f64) -> u64 {
 mod tests {
     use super::*;
 
-    fn requests(requests: u64) -> Counts {
-        Counts { requests, ..Counts::default() }
+    fn requests(requests: u64) -> Work {
+        Work { requests, ..Work::default() }
     }
 
     #[test]
@@ -94,8 +94,8 @@ mod tests {
 
     #[test]
     fn a_refused_connection_is_no_response() {
-        let mut readings = Readings::new(Some(Counts::default()));
-        readings.add(1.0, Counts { failed: 9, ..requests(9) });
+        let mut readings = Readings::new(Some(Work::default()));
+        readings.add(1.0, Work { failed: 9, ..requests(9) });
         assert_eq!(readings.counters.responded_within, None);
     }
 }

@@ -3,7 +3,7 @@
 
 use program::units::{percent_text, short_duration_text};
 use protocol::{Attempts, TotalCounts};
-use results::{CountedLoad, RunnerRow, StageTotals, Summary};
+use results::{LoadOverTime, RunnerRow, StageTotals, Summary};
 
 use super::key_metrics::KeyMetric;
 use super::{Row, Table};
@@ -16,7 +16,7 @@ const RUNNERS_IN_LOG: usize = 10;
 
 /// The key numbers that are known of all runners.
 pub fn counted_metrics(summary: &Summary) -> Vec<KeyMetric> {
-    let peak = summary.whole_counted_load().and_then(CountedLoad::peak);
+    let peak = summary.whole_counted_load().and_then(LoadOverTime::peak);
     let sum = summary.whole_totals();
     let counts = sum.map(|sum| sum.counts).unwrap_or_default();
     let numbers = [

@@ -6,15 +6,15 @@ use std::time::Duration;
 
 use model::{CountingRunners, Coverage, KEPT_SECONDS, RunnerState, SMOOTHED_SECONDS};
 use program::units::clock_text;
-use protocol::Counts;
+use protocol::Work;
 
 use crate::wording::counted_text::{partial_suffix, rough_rate_text};
 use crate::wording::totals_text::count_text;
 
 pub struct CountedRates {
     /// For each of the last seconds, the sum of its [`smoothed_seconds`].
-    sums: BTreeMap<u32, Counts>,
-    pub so_far: Counts,
+    sums: BTreeMap<u32, Work>,
+    pub so_far: Work,
     pub coverage: Coverage,
 }
 
@@ -75,7 +75,7 @@ impl CountedRates {
         if self.is_about_iterations() { "iterations" } else { "requests" }
     }
 
-    fn work(&self, counts: Counts) -> u64 {
+    fn work(&self, counts: Work) -> u64 {
         if self.is_about_iterations() {
             counts.iterations
         } else {

@@ -48,7 +48,7 @@ impl News {
 
 /// Remembers what has been told.
 #[derive(Default)]
-pub struct NewsDesk {
+pub struct ToldNews {
     kinds: HashSet<(ProblemSource, String)>,
     /// For each reason, when a request was last told to have failed for it.
     reasons: HashMap<String, f64>,
@@ -57,7 +57,7 @@ pub struct NewsDesk {
     returns: HashMap<RunnerName, usize>,
 }
 
-impl NewsDesk {
+impl ToldNews {
     /// The kinds of failures and errors that are new since the last call, in the order of time.
     pub fn new_problems(&mut self, outcome: &Outcome) -> Vec<News> {
         let highlights = || {
@@ -224,13 +224,13 @@ mod tests {
             let outcome = Outcome { wanted, ..samples::outcome(runners) };
             let mut test = LiveTest::default();
             let view = test.update(&outcome, None, TimeDelta::zero(), are_reports_current);
-            assert_eq!(NewsDesk::default().new_losses(&view).len(), losses, "{case}");
+            assert_eq!(ToldNews::default().new_losses(&view).len(), losses, "{case}");
         }
     }
 
     #[test]
     fn a_reason_that_many_requests_share_is_told_once() {
-        let mut desk = NewsDesk::default();
+        let mut told = ToldNews::default();
         for (first_at, texts, expected) in [
             (1.0, "a: 503, b: 503, b: 429", "0:01 a and others: 503, 0:01 b: 429"),
             (5.0, "c: 503", ""),
@@ -243,7 +243,7 @@ mod tests {
             };
             let problems: Vec<_> = texts.split(", ").map(problem).collect();
             let borrowed: Vec<_> = problems.iter().collect();
-            let news = desk.tell(&borrowed, &HashSet::new());
+            let news = told.tell(&borrowed, &HashSet::new());
             let texts: Vec<_> = news.iter().map(News::text).collect();
             assert_eq!(texts.join(", "), expected);
         }

@@ -10,7 +10,7 @@ use std::iter::repeat_n;
 use model::SMOOTHED_SECONDS;
 use program::units::{clock_text, short_duration_text};
 use protocol::{Interval, Timeline};
-use results::{CountedLoad, Summary};
+use results::{LoadOverTime, Summary};
 use screen::fit::width;
 use screen::{Line, Point, Sparkline, Tone};
 
@@ -57,7 +57,7 @@ impl Zoom {
 }
 
 /// The one chart of `--start-only`. Empty if the test is too short for it, or if nothing has finished.
-pub fn counted_lines(load: &CountedLoad, columns: usize) -> Vec<Line> {
+pub fn counted_lines(load: &LoadOverTime, columns: usize) -> Vec<Line> {
     let total = load.timeline.total();
     let (label, rates) = if total.requests > 0 {
         ("requests/s", load.smoothed_rates(|interval| interval.requests))

@@ -3,12 +3,12 @@
 use model::Coverage;
 use program::units::{clock_text, number_text};
 use protocol::RunnerName;
-use results::{CountedLoad, CountedRunner};
+use results::{CountedRunner, LoadOverTime};
 
 use crate::wording::totals_text::{count_text, names_text};
 
 /// The peak, what it lacks, and how soon the runners had responses.
-pub fn counted_sentences(load: &CountedLoad) -> Vec<String> {
+pub fn counted_sentences(load: &LoadOverTime) -> Vec<String> {
     let sentences = [peak_sentence(load), cut_short_sentence(load), responses_sentence(load)];
     sentences.into_iter().flatten().collect()
 }
@@ -31,7 +31,7 @@ pub fn rough_rate_text(rate: f64) -> String {
 }
 
 /// `peak: about 72,000 requests/s, from 0:02 to 0:12`
-fn peak_sentence(load: &CountedLoad) -> Option<String> {
+fn peak_sentence(load: &LoadOverTime) -> Option<String> {
     let partial = partial_suffix(load.coverage);
     let Some(peak) = load.peak() else {
         return (!load.coverage.is_whole()).then(|| format!("the rate is that{partial}"));
@@ -42,7 +42,7 @@ fn peak_sentence(load: &CountedLoad) -> Option<String> {
     Some(format!("peak{partial}: about {rate} requests/s, from {from} to {to}"))
 }
 
-fn cut_short_sentence(load: &CountedLoad) -> Option<String> {
+fn cut_short_sentence(load: &LoadOverTime) -> Option<String> {
     let cut_short = load.runners.iter().filter(|runner| runner.is_cut_short);
     let since = clock_text(cut_short.map(|runner| runner.seconds).min()?.into());
     let names = names_text(&names_where(load, |runner| runner.is_cut_short));
@@ -50,7 +50,7 @@ fn cut_short_sentence(load: &CountedLoad) -> Option<String> {
 }
 
 /// `all 4 runners had responses within 1 s of the start`. None if no runner had any, or if that is unknown of one.
-fn responses_sentence(load: &CountedLoad) -> Option<String> {
+fn responses_sentence(load: &LoadOverTime) -> Option<String> {
     let is_known = load.coverage.is_whole() && load.runners.iter().all(|runner| runner.seconds > 0);
     if !is_known {
         return None;
@@ -79,7 +79,7 @@ fn responses_sentence(load: &CountedLoad) -> Option<String> {
     Some(text)
 }
 
-fn names_where(load: &CountedLoad, is_meant: impl Fn(&CountedRunner) -> bool) -> Vec<RunnerName> {
+fn names_where(load: &LoadOverTime, is_meant: impl Fn(&CountedRunner) -> bool) -> Vec<RunnerName> {
     let meant = load.runners.iter().filter(|runner| is_meant(runner));
     meant.map(|runner| runner.name.clone()).collect()
 }

@@ -1,7 +1,7 @@
 //! The words and numbers for the totals of `--start-only`.
 
 use program::units::{counted, number_text, short_duration_text};
-use protocol::{Attempts, Counts, MissingTotals, RunnerName};
+use protocol::{Attempts, MissingTotals, RunnerName, Work};
 use results::{Attempted, RangeOfRunners};
 
 use crate::wording::phrases::shown_count;
@@ -11,7 +11,7 @@ pub const ADVICE_ON_DROPS: &str = "to fail a test that drops iterations, give th
 const MAX_NAMES: usize = 3;
 
 /// `k6 dropped 251 of 272 iterations, and load-1 was the weakest`
-pub fn many_dropped_text(counts: Counts, is_exact: bool, weakest: Option<&RunnerName>) -> String {
+pub fn many_dropped_text(counts: Work, is_exact: bool, weakest: Option<&RunnerName>) -> String {
     let dropped = count_text(counts.dropped);
     let mut text = if is_exact && counts.iterations > 0 {
         format!("k6 dropped {dropped} of {} iterations", count_text(counts.due_iterations()))

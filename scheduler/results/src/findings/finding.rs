@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use chrono::{DateTime, Utc};
 use model::StageKind;
-use protocol::{Attempts, Counts, MissingTotals, Protocol, RunnerName, StageName, Stop};
+use protocol::{Attempts, MissingTotals, Protocol, RunnerName, StageName, Stop, Work};
 
 use crate::{
     Attempted, ComparisonFinding, ExitReason, Mismatch, PartOfLoad, RunnerFinding, Severity,
@@ -130,7 +130,7 @@ pub enum Finding {
     // The totals of `--start-only`.
     /// `weakest` has dropped a clearly larger share of its iterations than another runner.
     ManyDropped {
-        counts: Counts,
+        counts: Work,
         /// False if totals are missing, so that the true counts may be higher.
         is_exact: bool,
         weakest: Option<RunnerName>,

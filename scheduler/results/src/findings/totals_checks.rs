@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use model::{Outcome, RunnerState, StageKind};
 use protocol::{
-    Attempts, Counters, Counts, Feature, MissingTotals, Phase, RunnerName, RunnerTotals,
-    TotalCounts,
+    Attempts, Feature, MissingTotals, Phase, RunnerName, RunnerTotals, TotalCounts, Work,
+    WorkOverTime,
 };
 
 use super::runner_checks::is_armed;
@@ -103,8 +103,11 @@ fn reported_totals(runner: &RunnerState) -> Result<&RunnerTotals, MissingTotals>
 }
 
 /// What k6's counters had reached in the last whole second of the load.
-fn counted(runner: &RunnerState) -> Counts {
-    runner.counters().map(Counters::total).unwrap_or_default()
+fn counted(runner: &RunnerState) -> Work {
+    runner
+        .counters()
+        .map(WorkOverTime::total)
+        .unwrap_or_default()
 }
 
 fn add_up(senders: &[Sender]) -> Option<StageTotals> {
@@ -116,7 +119,7 @@ fn add_up(senders: &[Sender]) -> Option<StageTotals> {
 }
 
 /// A total that is below its counter lacks a metric that a handleSummary() has deleted.
-fn without_deleted(totals: TotalCounts, counted: Counts) -> TotalCounts {
+fn without_deleted(totals: TotalCounts, counted: Work) -> TotalCounts {
     let requests = totals.requests.filter(|total| *total >= counted.requests);
     let iterations = totals
         .iterations
@@ -142,12 +145,12 @@ impl Sender<'_> {
     }
 
     /// Each count from the totals, or else from the counters.
-    fn at_least(&self) -> Counts {
+    fn at_least(&self) -> Work {
         self.exported().or(counted(self.runner))
     }
 
     fn has_exact_counts(&self) -> bool {
-        self.totals.is_ok() && self.at_least() == self.exported().or(Counts::default())
+        self.totals.is_ok() && self.at_least() == self.exported().or(Work::default())
     }
 
     fn has_finished_nothing(&self) -> bool {
@@ -167,7 +170,7 @@ impl Sender<'_> {
     }
 
     fn attempts(&self, attempted: Attempted) -> Attempts {
-        let Counts { requests, failed, .. } = self.at_least();
+        let Work { requests, failed, .. } = self.at_least();
         let TotalCounts { checks, failed_checks, .. } = self.exported();
         match attempted {
             Attempted::Requests => Attempts { requests, failed },
@@ -234,7 +237,7 @@ fn many_failed(senders: &[Sender], script: Option<&str>, attempted: Attempted) -
 }
 
 fn many_dropped(senders: &[Sender]) -> Option<Finding> {
-    let counts: Counts = senders.iter().map(Sender::at_least).sum();
+    let counts: Work = senders.iter().map(Sender::at_least).sum();
     if counts.dropped_share() < MANY_DROPPED {
         return None;
     }

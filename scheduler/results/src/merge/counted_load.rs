@@ -9,7 +9,7 @@ use serde::Serialize;
 const PEAK_SECONDS: usize = 10;
 
 #[derive(Debug)]
-pub struct CountedLoad {
+pub struct LoadOverTime {
     /// Has only requests, failures, iterations and dropped iterations.
     pub timeline: Timeline,
     pub coverage: Coverage,
@@ -23,7 +23,7 @@ pub struct CountedRunner {
     pub seconds: u32,
     /// Whether its reports ended before its load did.
     pub is_cut_short: bool,
-    /// See [`protocol::Counters::responded_within`].
+    /// See [`protocol::WorkOverTime::responded_within`].
     pub responded_within: Option<u32>,
 }
 
@@ -49,7 +49,7 @@ pub struct CountedSeries {
     dropped_iterations: Vec<u64>,
 }
 
-impl CountedLoad {
+impl LoadOverTime {
     /// None until the runners have counted a second.
     pub fn new(runners: &[RunnerState]) -> Option<Self> {
         let counting = CountingRunners::new(runners)?;
@@ -138,12 +138,12 @@ mod tests {
     use super::*;
 
     /// Each runner has phases with a number of seconds, and the requests in each of them.
-    fn load(runners: &[&[(usize, u64)]]) -> CountedLoad {
+    fn load(runners: &[&[(usize, u64)]]) -> LoadOverTime {
         let runners: Vec<_> = runners
             .iter()
             .map(|phases| counting("a", Phase::Finished, phases))
             .collect();
-        CountedLoad::new(&runners).unwrap()
+        LoadOverTime::new(&runners).unwrap()
     }
 
     #[test]

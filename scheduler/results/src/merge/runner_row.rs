@@ -5,8 +5,8 @@ use std::cmp::Ordering;
 use chrono::{DateTime, TimeDelta, Utc};
 use model::{Outcome, RunnerState, Status};
 use protocol::{
-    Attempts, Counts, ExitMeaning, FailureCause, Feature, Plan, RunnerName, RunnerResult,
-    RunnerTotals, Shortage,
+    Attempts, ExitMeaning, FailureCause, Feature, Plan, RunnerName, RunnerResult, RunnerTotals,
+    Shortage, Work,
 };
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -181,13 +181,13 @@ impl RunnerRow {
     /// Puts the weaker runner first, by its totals: it has dropped a larger share, or else has done less.
     pub fn compare_load(&self, other: &Self) -> Ordering {
         let (own, other) = (self.counts(), other.counts());
-        let work = |counts: Counts| (counts.requests, counts.iterations);
+        let work = |counts: Work| (counts.requests, counts.iterations);
         let by_dropped_share = other.dropped_share().total_cmp(&own.dropped_share());
         by_dropped_share.then(work(own).cmp(&work(other)))
     }
 
-    fn counts(&self) -> Counts {
-        let zeros = Counts::default();
+    fn counts(&self) -> Work {
+        let zeros = Work::default();
         self.totals
             .as_ref()
             .map_or(zeros, |totals| totals.counts.or(zeros))

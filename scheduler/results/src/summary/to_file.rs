@@ -12,7 +12,7 @@ use crate::summary_file::{
     ScriptFields, SummaryFile, TminusFields, to_json,
 };
 use crate::{
-    CountedLoad, Finding, MergedResult, RequestRow, RunnerFinding, RunnerGroup, ScenarioRow,
+    Finding, LoadOverTime, MergedResult, RequestRow, RunnerFinding, RunnerGroup, ScenarioRow,
     Summary, TREND_STATISTICS, Threshold, Unit, Verdict,
 };
 
@@ -92,7 +92,7 @@ fn run_fields(summary: &Summary) -> RunFields {
         totals: summary.whole_totals().map(to_json),
         series: counted.map(|load| to_json(&load.series())),
         peak: counted
-            .and_then(CountedLoad::peak)
+            .and_then(LoadOverTime::peak)
             .map(|peak| to_json(&peak)),
         wanted: Some(summary.wanted),
         started: summary.started,
