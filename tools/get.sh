@@ -34,6 +34,7 @@ readonly RELEASED=(
     0.14.0=9a391c296fc0b080f65b0482785814efa75c4fc6
     0.15.0=ebe33e67fbc9c166ed08c24798dfd4332a720cbe
     0.16.0=b2c01a286f29c53821da725d2157b05c92d0d7d9
+    0.17.0=a1fefafe1c481f6609b6e78b05724fbe9b5b47e0
 )
 
 # get DIRECTORY RECIPE [ARG]…: calls the function RECIPE to fill .tools/DIRECTORY, if there is no such directory yet.
