@@ -128,10 +128,10 @@ fn a_received_message_is_a_response() {
 
 #[test]
 fn a_kind_of_failure_is_news_once_for_all_runners() {
-    let mut told = ToldNews::default();
+    let mut told_news = ToldNews::default();
     let mut told = Vec::new();
     for seconds in 1..45 {
-        let news = told.new_problems(&Shop::Troubled.after(seconds));
+        let news = told_news.new_problems(&Shop::Troubled.after(seconds));
         told.extend(news.iter().map(|news| (seconds, news.text())));
     }
     assert_eq!(told, [(13, "0:12 POST /checkout: status 500".to_owned())]);
