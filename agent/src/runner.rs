@@ -9,6 +9,7 @@ mod after_load;
 mod before_load;
 mod counting;
 mod during_load;
+mod final_numbers;
 mod load_test;
 mod measuring;
 mod numbers;
@@ -39,10 +40,8 @@ use after_load::wait_for_verdict::wait_for_return;
 use before_load::claim_test::Claim;
 use before_load::read_test::{end_without_test, read_test};
 use before_load::single_runner::wait_for_start_time;
-use counting::Counting;
 use load_test::LoadTest;
-use measuring::{Measuring, MeasuringPlan};
-use numbers::Numbers;
+use numbers::{Numbers, NumbersPlan};
 use read_messages::{read_messages, wait_for_error};
 
 /// How long to try to report why k6 cannot run.
@@ -83,7 +82,7 @@ pub async fn run(
 
     let options = &test.options_with_some_load(&all_options);
     loop {
-        match run_k6(options, &test, plan.as_ref(), &store, &mut signals).await {
+        match run_k6(options, &test, &plan, &store, &mut signals).await {
             ExitOrRestart::ExitWith(exit_code) => return exit_code,
             // With `Setup::K6`, k6 runs setup() itself after the start time. The agent then no longer runs it early, so
             // this loop repeats at most once.
@@ -111,7 +110,7 @@ enum ExitOrRestart {
 async fn run_k6(
     options: &RunOptions,
     test: &LoadTest,
-    plan: Option<&MeasuringPlan>,
+    plan: &NumbersPlan,
     store: &Store,
     signals: &mut Signals,
 ) -> ExitOrRestart {
@@ -155,8 +154,7 @@ async fn start_paused_k6<'a>(
 ) -> Result<(Runner<'a>, Process), u8> {
     // Clones of this clock share its measurements.
     let clock = Clock::new(&options.clock);
-    let measuring = numbers.measuring();
-    let reporter = Reporter::new(options, store.clone(), clock.clone(), numbers.for_reports());
+    let reporter = Reporter::new(options, store.clone(), clock.clone(), numbers);
     reporter.change(|report| {
         report.script = test.script_plan(options);
         report.is_quiet = test.command.switch("quiet") == Some(true);
@@ -168,8 +166,7 @@ async fn start_paused_k6<'a>(
     {
         return Err(report_end_without_k6(&end, options, &reporter).await);
     }
-    let changes = measuring.map(Measuring::k6_changes).unwrap_or_default();
-    let (process, api) = match test.start_k6(options, changes, &reporter.resumed_at) {
+    let (process, api) = match test.start_k6(options, numbers.k6_changes(), &reporter.resumed_at) {
         Ok(started) => started,
         Err(end) => return Err(report_end_without_k6(&end, options, &reporter).await),
     };
@@ -181,8 +178,7 @@ async fn start_paused_k6<'a>(
         setup: SetupFunction::new(api.clone()),
         teardown: Teardown::new(api.clone()),
         k6: K6::new(api, process.group),
-        measuring,
-        counting: numbers.counting(),
+        numbers,
         messages,
         reporter,
         store,
@@ -214,10 +210,7 @@ pub struct Runner<'a> {
     k6: K6,
     setup: SetupFunction,
     teardown: Teardown,
-    /// None if the test is not measured.
-    measuring: Option<&'a Measuring<'a>>,
-    /// None if the test is measured.
-    counting: Option<&'a Counting>,
+    numbers: &'a Numbers<'a>,
 
     /// The messages that the scheduler has published so far.
     messages: watch::Receiver<Published>,
@@ -274,18 +267,16 @@ impl Runner<'_> {
         let ended = self
             .report_end(trigger, k6_exit, has_k6_died, signals)
             .await;
-        let Some(measuring) = self.measuring else {
-            self.wait_for_summary_files(ended, signals).await;
-            return wait_for_return(ended, self.messages.clone()).await;
-        };
-        let do_others_start = self.messages.borrow().plan.is_some();
-        if has_setup_failed && !do_others_start {
-            tokio::select! {
-                () = measuring.summarize_failed_setup() => {}
-                _signal = signals.next() => {}
+        match self.numbers {
+            Numbers::Measured(measuring) => {
+                self.summarize_and_return(measuring, ended, has_setup_failed, signals)
+                    .await
+            }
+            Numbers::Counted(_) => {
+                self.wait_for_summary_files(ended, signals).await;
+                wait_for_return(ended, self.messages.clone()).await
             }
         }
-        self.summarize_and_return(measuring, ended, signals).await
     }
 
     /// Gets k6 ready, resumes it at the start time, and tells it to exit after the test. Returns only if something goes
@@ -321,7 +312,6 @@ impl Runner<'_> {
         };
         tokio::select! {
             resumed = starting => resumed,
-            // With `--start-only`, this notes how many of the requests that k6 counts are from setup().
             never = self.leave_setup_uncounted() => match never {},
         }
     }

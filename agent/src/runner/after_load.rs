@@ -2,7 +2,6 @@
 //!
 //! In: a k6 whose load is over. Out: the last status report, with the result.
 
-pub mod custom_summaries;
 pub mod end_of_load;
 pub mod last_report;
 pub mod run_teardown;

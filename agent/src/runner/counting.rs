@@ -10,13 +10,11 @@ use std::future::pending;
 use std::time::Duration;
 
 use chrono::TimeDelta;
-use protocol::{Plan, Report, Work};
+use protocol::{Report, Work};
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::clock::Bounds;
 use crate::k6::api::NoAnswer;
 use crate::k6::{Api, ExecutionStatus};
-use crate::reporter::LiveNumbers;
 use readings::Readings;
 
 /// Each second is read this long before its end, because k6 closes its API as soon as the test's last second is over.
@@ -30,8 +28,8 @@ const SETUP_READING_TIMEOUT: Duration = Duration::from_millis(300);
 /// How long after a reading the next report is due.
 const REPORT_DELAY: Duration = Duration::from_millis(200);
 
-/// The counting of one k6 process.
-pub struct Counting {
+/// The counters of one k6 process, as far as they have been read.
+pub struct K6Counters {
     readings: RefCell<Readings>,
     /// Empty until the start time is near.
     schedule: OnceCell<Schedule>,
@@ -46,7 +44,7 @@ struct Schedule {
     resume: f64,
 }
 
-impl Counting {
+impl K6Counters {
     /// `has_setup`: whether k6 may count requests before the load.
     pub fn new(has_setup: bool) -> Self {
         let before_load = (!has_setup).then(Work::default);
@@ -101,6 +99,17 @@ impl Counting {
         }
         Ok(())
     }
+
+    pub fn add_to_report(&self, report: &mut Report) {
+        if !self.is_off.get() {
+            report.counters = Some(self.readings.borrow().counters().clone());
+        }
+    }
+
+    pub fn time_until_next_second(&self) -> Duration {
+        let until_reading = self.schedule.get().map(Schedule::time_until_reading);
+        until_reading.unwrap_or_default() + REPORT_DELAY
+    }
 }
 
 impl Schedule {
@@ -130,23 +139,4 @@ async fn read_counts(api: &Api) -> Result<Work, NoAnswer> {
         iterations: iterations as u64,
         dropped: dropped as u64,
     })
-}
-
-impl LiveNumbers for Counting {
-    fn add_to_report(
-        &self,
-        report: &mut Report,
-        _resumed_at: Option<Bounds>,
-        _plan: Option<&Plan>,
-        _reported_seconds: u32,
-    ) {
-        if !self.is_off.get() {
-            report.counters = Some(self.readings.borrow().counters().clone());
-        }
-    }
-
-    fn time_until_next_second(&self) -> Duration {
-        let until_reading = self.schedule.get().map(Schedule::time_until_reading);
-        until_reading.unwrap_or_default() + REPORT_DELAY
-    }
 }

@@ -28,6 +28,7 @@ use crate::k6::script::script_thresholds::{
 };
 use crate::k6::summary_export::SummaryExport;
 pub use function_timeouts::TOLERANCE;
+pub use read_totals::CountedEnd;
 use setup_and_teardown::when_setup_runs;
 pub use start_k6::K6Changes;
 use users_variables::with_users_variables;
@@ -48,7 +49,7 @@ pub struct LoadTest {
     is_only_runner: bool,
     /// Whether k6 does everything by itself once it is resumed: `--start-only --setup k6`.
     is_left_to_k6: bool,
-    pub is_measured: bool,
+    pub is_start_only: bool,
     /// The file that this runner creates right before the test. If the container is restarted, the agent finds it, and
     /// does not repeat the test.
     pub marker: PathBuf,
@@ -95,7 +96,7 @@ impl LoadTest {
             is_only_runner: options.is_only_runner(),
             is_left_to_k6: options.settings.start_only && options.settings.setup == Some(Setup::K6),
             thresholds: thresholds(&script.options),
-            is_measured: !options.settings.start_only,
+            is_start_only: options.settings.start_only,
             name_in_files: name_in_files(),
             export: Err(MissingTotals::ExportOff),
             directory: directory.to_owned(),
@@ -122,7 +123,7 @@ impl LoadTest {
         }
         self.add_runner_name_to_summary_files(options)
             .map_err(|error| self.cannot_run(error))?;
-        if !self.is_measured && self.name_in_files.is_none() {
+        if self.is_start_only && self.name_in_files.is_none() {
             // Nothing needs it any more, and in a pod it takes up memory.
             self.script.archive = None;
         }

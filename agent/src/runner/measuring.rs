@@ -5,6 +5,7 @@
 
 mod abort_on_fail;
 mod call_handle_summary;
+mod custom_summaries;
 mod go_runtime;
 mod k6_for_measuring;
 mod kept_samples;
@@ -33,7 +34,6 @@ use crate::k6::Api;
 use crate::k6::known_metrics::KnownMetrics;
 use crate::k6::script::script_thresholds::selections;
 use crate::reporter::Reporter;
-pub use measured_end::{EndedLoad, MeasuredEnd};
 pub use measuring_plan::MeasuringPlan;
 
 /// The measuring of one k6 process.

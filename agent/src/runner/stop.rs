@@ -67,7 +67,7 @@ impl Runner<'_> {
         };
         let after_teardown = async {
             tokio::select! {
-                () = self.wait_out(grace) => return,
+                () = self.numbers.wait_out(grace) => return,
                 // A hung k6 has had the time for teardown() already.
                 () = self.reporter.wait_until(|report| report.end.is_in_teardown), if !end.is_hang() => {}
             }
@@ -75,7 +75,7 @@ impl Runner<'_> {
                 .reporter
                 .wait_until(|report| !report.end.is_in_teardown);
             let _ = timeout(self.test.longest_teardown(), torn_down).await;
-            self.wait_out(grace).await;
+            self.numbers.wait_out(grace).await;
         };
         tokio::select! {
             () = after_signal => {}

@@ -61,9 +61,7 @@ impl Runner<'_> {
     /// resume. A measuring agent keeps such thresholds from k6.
     pub async fn wait_for_abort_while_paused(&self) -> EndReason {
         let mut thresholds = self.test.thresholds.iter();
-        if self.options.settings.start_only
-            && thresholds.any(|threshold| threshold.may_fail_before_load())
-        {
+        if self.test.is_start_only && thresholds.any(|threshold| threshold.may_fail_before_load()) {
             let status = self.k6.wait_for_status(ExecutionStatus::has_started).await;
             // A setup() that is under way still needs its teardown().
             self.setup.wait_while_running().await;
@@ -96,10 +94,8 @@ impl Runner<'_> {
         }
         // The agent may have no samples, and they may lag behind k6's, or already pass again.
         let best_guess = aborting.join(" or ");
-        let measured = self
-            .measuring
-            .and_then(|measuring| measuring.failed_aborting_thresholds(&self.reporter));
-        Some(EndReason::Threshold(measured.unwrap_or(best_guess)))
+        let known = self.numbers.failed_aborting_thresholds(&self.reporter);
+        Some(EndReason::Threshold(known.unwrap_or(best_guess)))
     }
 
     /// Why the scheduler wants this runner to stop. None if it does not.

@@ -3,8 +3,10 @@
 
 use std::time::Duration;
 
+use nix::sys::signal::Signal;
 use program::Signals;
 use protocol::{EndedK6, ExitMeaning, Report, RunnerResult, exit};
+use tokio::time::sleep;
 use tracing::{info, warn};
 
 use super::wait_for_verdict::is_behind_script;
@@ -12,7 +14,7 @@ use crate::end::EndReason;
 use crate::end::decision::{End, EndFacts, decide_end};
 use crate::k6::K6Exit;
 use crate::runner::Runner;
-use crate::runner::measuring::{EndedLoad, MeasuredEnd, Measuring};
+use crate::runner::final_numbers::{EndedLoad, FinalNumbers};
 
 /// How long to try to publish the last report after the test. The API server may be unreachable at that moment.
 const TIMEOUT_AFTER_TEST: Duration = Duration::from_secs(120);
@@ -36,11 +38,7 @@ impl Runner<'_> {
             let has_export = self.test.copy_export_to_users_name();
             has_written_users_names = has_export || self.test.script.has_handle_summary;
         }
-        let counted = self.test.read_totals();
-        let measured = match self.measuring {
-            Some(measuring) => self.finish_measuring(measuring, &k6_exit, signals).await,
-            None => MeasuredEnd::default(),
-        };
+        let numbers = self.finish_numbers(&k6_exit, signals).await;
         let is_aborted_by_k6 = k6_exit.code == exit::THRESHOLDS && k6_exit.ended_by_threshold;
         let End { reason: end, exit_code, mut reason_in_report, k6_errors } =
             decide_end(EndFacts {
@@ -51,17 +49,16 @@ impl Runner<'_> {
                 teardown: self.teardown.end(),
                 is_warm_up: self.options.settings.is_warm_up,
                 reads_log: self.test.reads_log(),
-                failed_aborting_thresholds: measured.failed_aborting_thresholds,
-                agent_finds_failed_threshold: measured.agent_finds_failed_threshold,
+                failed_aborting_thresholds: numbers.failed_aborting_thresholds,
+                agent_finds_failed_threshold: numbers.agent_finds_failed_threshold,
             });
         let meaning = ExitMeaning::from_code(exit_code);
         end.log_reason(&k6_errors, &self.options.termination_log);
         info!("exit code {exit_code}");
-        let signal = match (&end, self.measuring) {
+        let signal = match &end {
             // The pod is about to be killed, so the result comes first.
-            (EndReason::Signal(signal), _) => Some(*signal),
-            (_, Some(measuring)) => self.summarize_before_report(measuring, &end, signals).await,
-            (_, None) => None,
+            EndReason::Signal(signal) => Some(*signal),
+            _ => self.summarize_before_report(&end, signals).await,
         };
         let ended = EndedK6 {
             own_code: exit_code,
@@ -76,7 +73,7 @@ impl Runner<'_> {
 
         // Compress the result, so that it fits into the report.
         let mut packed_result = None;
-        match measured.result.map(RunnerResult::pack) {
+        match numbers.result.map(RunnerResult::pack) {
             Some(Ok(packed)) => packed_result = Some(packed),
             Some(Err(error)) => {
                 warn!("{error:#}");
@@ -89,18 +86,18 @@ impl Runner<'_> {
         }
 
         // One runner calls the script's handleSummary() for the whole test, and needs the metrics of all for that.
-        let awaits_merged_metrics = packed_result.is_some() && measured.is_chosen_for_summary;
+        let awaits_merged_metrics = packed_result.is_some() && numbers.is_chosen_for_summary;
         let add_end = |report: &mut Report| {
             report.end.exit_code = Some(exit_code);
             report.reason = reason_in_report;
             report.end.ended_by_threshold =
                 Some(is_aborted_by_k6 || matches!(end, EndReason::Threshold(_)));
-            report.end.has_setup_failed = self.has_setup_failed(&end, measured.has_iterations);
+            report.end.has_setup_failed = self.has_setup_failed(&end, numbers.has_iterations);
             report.end.awaits_metrics = awaits_merged_metrics;
             report.end.awaits_verdict = awaits_verdict;
             report.end.has_written_users_names = has_written_users_names;
             report.result = packed_result;
-            if let Some(counted) = counted {
+            if let Some(counted) = numbers.counted {
                 counted.add_to_report(report);
             }
         };
@@ -121,24 +118,17 @@ impl Runner<'_> {
         EndedK6 { has_sent_result, ..ended }
     }
 
-    async fn finish_measuring(
-        &self,
-        measuring: &Measuring<'_>,
-        k6_exit: &K6Exit,
-        signals: &mut Signals,
-    ) -> MeasuredEnd {
-        let Some(resumed_at) = self.reporter.resumed_at.get() else {
-            measuring.finish_without_load();
-            return MeasuredEnd::default();
-        };
-        // The result needs each metric's type, such as Counter or Trend, and k6 may not have reported all of them.
-        tokio::select! {
-            () = measuring.read_metric_types_from_script() => {}
-            // Keep reporting meanwhile: the script may take long to load, and a silent runner counts as lost.
-            _error = self.reporter.keep_publishing(self.messages.clone()) => {}
-            _signal = signals.next() => {}
+    async fn finish_numbers(&self, k6_exit: &K6Exit, signals: &mut Signals) -> FinalNumbers {
+        if self.has_started() {
+            tokio::select! {
+                biased;
+                () = self.numbers.learn_from_script() => {}
+                // Keep reporting meanwhile: the script may take long to load, and a silent runner counts as lost.
+                _error = self.reporter.keep_publishing(self.messages.clone()) => {}
+                _signal = signals.next() => {}
+            }
         }
-        let load = EndedLoad {
+        let load = self.reporter.resumed_at.get().map(|resumed_at| EndedLoad {
             k6_exit,
             resumed_at: resumed_at.steady_time,
             ended_at: self.k6.load_ended_at(),
@@ -146,11 +136,31 @@ impl Runner<'_> {
             setup_took: self.setup.took().unwrap_or_default(),
             teardown_took: self.teardown.took(),
             thresholds_unknown: self.reporter.thresholds_unknown(),
-        };
-        measuring.finish(&load, self.messages.borrow().plan.as_ref())
+        });
+        let messages = self.messages.borrow();
+        self.numbers
+            .finish(self.test, load.as_ref(), messages.plan.as_ref())
     }
 
-    /// `has_iterations`: None without measurements.
+    /// Writes this runner's own summary before its last report, as k6 does in a short test, because a pipeline may fetch
+    /// the files as soon as it has the result. Returns a signal that has cut this short.
+    async fn summarize_before_report(
+        &self,
+        end: &EndReason,
+        signals: &mut Signals,
+    ) -> Option<Signal> {
+        let setup_data = self.setup.data();
+        tokio::select! {
+            biased;
+            () = self.numbers.summarize_own_metrics(&setup_data) => None,
+            never = self.keep_reporting() => match never {},
+            () = sleep(self.options.grace), if matches!(end, EndReason::Aborted(_)) => None,
+            () = self.wait_until(|messages| messages.kill) => None,
+            signal = signals.next() => Some(signal),
+        }
+    }
+
+    /// `has_iterations`: None if that is unknown.
     fn has_setup_failed(&self, end: &EndReason, has_iterations: Option<bool>) -> bool {
         let EndReason::K6Exited(K6Exit { code, .. }) = end else {
             return matches!(end, EndReason::Setup(_));

@@ -23,10 +23,8 @@ impl Runner<'_> {
 
     /// Run this beside the wait for the start, which must not depend on it.
     pub async fn leave_setup_uncounted(&self) -> Infallible {
-        if let Some(counting) = self.counting
-            && self.test.setup != Setup::K6
-        {
-            counting.leave_out_setup(self.k6.api()).await;
+        if self.test.setup != Setup::K6 {
+            self.numbers.leave_out_setup(self.k6.api()).await;
         }
         pending().await
     }
@@ -51,11 +49,9 @@ impl Runner<'_> {
         if timeout(limit, until_paused).await.is_err() {
             return Err(EndReason::NotReady(limit));
         }
-        if let Some(measuring) = self.measuring {
-            measuring
-                .learn_from_paused_k6(self.k6.api(), &self.reporter)
-                .await;
-        }
+        self.numbers
+            .learn_from_paused_k6(self.k6.api(), &self.reporter)
+            .await;
         Ok(())
     }
 }

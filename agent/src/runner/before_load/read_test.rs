@@ -24,7 +24,7 @@ use crate::pod;
 use crate::runner::REPORT_TIMEOUT;
 use crate::runner::after_load::wait_for_verdict::{is_behind_script, wait_for_return};
 use crate::runner::load_test::LoadTest;
-use crate::runner::measuring::MeasuringPlan;
+use crate::runner::numbers::NumbersPlan;
 use crate::runner::read_messages::{read_messages, wait_for_error};
 
 /// A shorter wait is not worth a report.
@@ -32,14 +32,14 @@ const REPORT_WAIT_AFTER: Duration = Duration::from_secs(1);
 const READING: &str = "k6 is reading the script";
 const WAITING: &str = "ready for `tminus start`";
 
-/// Returns the test, how to measure it, and the runner's options with the settings from `tminus`.
+/// Returns the test, where its numbers come from, and the runner's options with the settings from `tminus`.
 pub async fn read_test(
     command: K6Command,
     own_options: &RunOptions,
     store: &Store,
     claim: &Claim,
     marker: PathBuf,
-) -> Result<(LoadTest, Option<MeasuringPlan>, RunOptions), EndReason> {
+) -> Result<(LoadTest, NumbersPlan, RunOptions), EndReason> {
     if claim.number > 1 {
         ask_for_further_test(claim, own_options, store).await?;
     }
@@ -70,12 +70,9 @@ fn read_and_plan(
     command: K6Command,
     options: &RunOptions,
     marker: PathBuf,
-) -> Result<(LoadTest, Option<MeasuringPlan>), EndReason> {
+) -> Result<(LoadTest, NumbersPlan), EndReason> {
     let mut test = LoadTest::read(command, options, marker)?;
-    let mut plan = None;
-    if test.is_measured {
-        plan = Some(MeasuringPlan::new(&mut test, options)?);
-    }
+    let plan = NumbersPlan::new(&mut test, options)?;
     test.adapt_to_runner(options)?;
     Ok((test, plan))
 }

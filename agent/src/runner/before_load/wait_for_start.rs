@@ -121,14 +121,10 @@ impl Runner<'_> {
             // If no NTP server responds in time, the earlier measurements still count.
             self.clock.measure_exactly(time_left).await;
         }
-        if let Some(measuring) = self.measuring {
-            measuring.count_metrics_from(plan.start_at, &self.clock.now()?);
-        }
-        if let Some(counting) = self.counting {
-            let until_start = plan.start_at - self.clock.now()?.best_guess();
-            counting.set_start(until_start, self.reporter.offset());
-        }
-        let resume_at = plan.start_at + self.reporter.offset();
+        let offset = self.reporter.offset();
+        self.numbers
+            .set_start(plan.start_at, &self.clock.now()?, offset);
+        let resume_at = plan.start_at + offset;
         let trigger = Trigger {
             k6: self.k6.api().address,
             clock: self.clock.measurement()?,

@@ -1,7 +1,5 @@
 //! Follows k6 from the request to resume until its load has ended.
 
-use std::convert::Infallible;
-use std::future::pending;
 use std::time::Duration;
 
 use tokio::time::{sleep, timeout};
@@ -31,31 +29,12 @@ impl Runner<'_> {
         let limit = self.options.max_run.unwrap_or(Duration::MAX);
         tokio::select! {
             () = self.k6.follow_load(|news| self.reporter.add_news(news)) => Ok(()),
-            end = self.wait_for_measured_reason() => Err(end),
-            never = self.keep_counting() => match never {},
+            end = self.numbers.follow_load(self.k6.api(), &self.reporter) => Err(end),
             () = sleep(limit) => Err(EndReason::RanTooLong(limit)),
             () = sleep(self.options.settings.stop_after.unwrap_or(Duration::MAX)) => Err(EndReason::TimeOver),
             hung = self.wait_for_hung_load() => Err(hung),
             // A runner that started late (`--late join`) stops when the others do.
             () = self.wait_for_end_of_joined_test() => Err(EndReason::TimeOver),
-        }
-    }
-
-    async fn keep_counting(&self) -> Infallible {
-        match self.counting {
-            Some(counting) => counting.keep_reading(self.k6.api()).await,
-            None => pending().await,
-        }
-    }
-
-    async fn wait_for_measured_reason(&self) -> EndReason {
-        match self.measuring {
-            Some(measuring) => {
-                measuring
-                    .wait_for_reason_to_stop(self.k6.api(), &self.reporter)
-                    .await
-            }
-            None => pending().await,
         }
     }
 }

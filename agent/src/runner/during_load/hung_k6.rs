@@ -5,7 +5,6 @@ use std::future::pending;
 use std::time::Duration;
 
 use protocol::Setup;
-use tokio::time::sleep;
 
 use crate::end::EndReason;
 use crate::runner::Runner;
@@ -28,7 +27,7 @@ impl Runner<'_> {
         if self.test.setup == Setup::K6 {
             limit += self.test.longest_setup();
         }
-        self.wait_out(limit).await;
+        self.numbers.wait_out(limit).await;
         EndReason::Hung(limit)
     }
 
@@ -39,16 +38,8 @@ impl Runner<'_> {
             return pending().await;
         }
         let limit = self.test.longest_summary() + TOLERANCE;
-        self.wait_out(limit).await;
+        self.numbers.wait_out(limit).await;
         EndReason::HungAfterTest(limit)
-    }
-
-    /// Sleeps for `limit`, plus any time that k6 needs only because it is measured.
-    pub async fn wait_out(&self, limit: Duration) {
-        match self.measuring {
-            Some(measuring) => measuring.sleep_except_while_catching_up(limit).await,
-            None => sleep(limit).await,
-        }
     }
 
     /// The longest time that this runner's test can take. None if that is unknown, or if the test never ends by itself.

@@ -25,7 +25,7 @@ impl LoadTest {
         }
         // An empty variable does not count, because templates often leave one.
         let has_empty_flag = self.command.values("summary-export").last() == Some(&"");
-        if self.is_measured || has_empty_flag {
+        if !self.is_start_only || has_empty_flag {
             Err(MissingTotals::ExportOff)
         } else if self.is_summary_off() {
             Err(MissingTotals::SummaryOff)

@@ -34,8 +34,7 @@ impl LoadTest {
         {
             // A file with the script's lines may be data, and must get no other line.
             let console_output = self.command.setting("console-output").unwrap_or_default();
-            let needs_marker =
-                console_output.is_empty() && self.reads_log() && !options.settings.start_only;
+            let needs_marker = console_output.is_empty() && self.reads_log() && !self.is_start_only;
             let marker = needs_marker.then(|| format!("{BEFORE_HANDLE_SUMMARY} only {name}"));
             let placeholders = [
                 ("'RUNNER'", literal(name)),
@@ -65,7 +64,7 @@ impl LoadTest {
 
     fn first_runner_writes_users_names(&self, options: &RunOptions) -> bool {
         let settings = &options.settings;
-        let has_merged_summary = self.is_measured && settings.script.is_none();
+        let has_merged_summary = !self.is_start_only && settings.script.is_none();
         self.name_in_files.is_some() && !has_merged_summary && !settings.is_warm_up
     }
 

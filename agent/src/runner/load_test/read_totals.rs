@@ -7,11 +7,8 @@ use crate::k6::script::script_thresholds::ScriptThreshold;
 use crate::k6::summary_export::ExportedMetrics;
 
 impl LoadTest {
-    /// None if the test is measured. Call this after k6 exits.
-    pub fn read_totals(&self) -> Option<CountedEnd> {
-        if self.is_measured {
-            return None;
-        }
+    /// Call this after k6 exits.
+    pub fn read_totals(&self) -> CountedEnd {
         let exported = match &self.export {
             Ok(_) if self.is_summary_off() => Err(MissingTotals::SummaryOff),
             Ok(export) => export.read(),
@@ -23,7 +20,7 @@ impl LoadTest {
             .filter_map(|threshold| failure_threshold(threshold, exported.as_ref().ok()))
             .take(MAX_FAILURE_THRESHOLDS)
             .collect();
-        Some(CountedEnd { totals: exported.map(ExportedMetrics::into_totals), failure_thresholds })
+        CountedEnd { totals: exported.map(ExportedMetrics::into_totals), failure_thresholds }
     }
 }
 

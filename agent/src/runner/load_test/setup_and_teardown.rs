@@ -63,7 +63,7 @@ impl LoadTest {
     /// Whether k6 runs setup() itself, and its data is needed afterwards, for the handleSummary() of the whole test.
     pub fn keeps_data_of_late_setup(&self) -> bool {
         let has_merged_summary =
-            self.script.has_handle_summary && self.is_measured && !self.is_only_runner;
+            self.script.has_handle_summary && !self.is_start_only && !self.is_only_runner;
         self.k6_runs_setup() && has_merged_summary
     }
 

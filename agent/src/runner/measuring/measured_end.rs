@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use chrono::{DateTime, Utc};
 use measure::health::{Cgroup, cpu_use_of_k6};
 use measure::metrics::TestTime;
 use measure::{SteadyTime, TENTH_OF_SECOND};
@@ -14,23 +13,7 @@ use tokio::time::Instant;
 use super::Measuring;
 use super::abort_on_fail::remove_thresholds_that_cannot_abort;
 use super::results::{failed_thresholds, runner_result};
-use crate::k6::K6Exit;
-
-/// What the result needs to know about the load, besides its samples.
-pub struct EndedLoad<'a> {
-    pub k6_exit: &'a K6Exit,
-    /// In the steady time.
-    pub resumed_at: DateTime<Utc>,
-    /// When the agent saw that it was over. None if k6 exited before that.
-    pub ended_at: Option<Instant>,
-    /// The share of the test's time in which this runner took part.
-    pub share_of_time: f64,
-    /// Each is zero unless the agent ran that function.
-    pub setup_took: Duration,
-    pub teardown_took: Duration,
-    /// See [`protocol::Report::thresholds_unknown`].
-    pub thresholds_unknown: Option<String>,
-}
+use crate::runner::final_numbers::{EndedLoad, FinalNumbers};
 
 impl EndedLoad<'_> {
     fn time_since_start(&self) -> Option<Duration> {
@@ -49,29 +32,13 @@ impl EndedLoad<'_> {
     }
 }
 
-/// The default is for a runner that has measured no test.
-#[derive(Default)]
-pub struct MeasuredEnd {
-    pub result: Option<RunnerResult>,
-    /// The thresholds with abortOnFail that fail for this runner's samples, such as `checks rate>0.9`.
-    pub failed_aborting_thresholds: Vec<String>,
-    /// Whether the agent evaluates the thresholds instead of k6, and one failed or cannot be evaluated.
-    pub agent_finds_failed_threshold: bool,
-    /// Whether k6 began an iteration. None unless it was resumed, and measured.
-    pub has_iterations: Option<bool>,
-    /// Whether this runner should call handleSummary() for the whole test.
-    pub is_chosen_for_summary: bool,
-}
-
 impl Measuring<'_> {
-    /// Call this after k6 exits, if it was never resumed.
-    pub fn finish_without_load(&self) {
-        self.samples.finish();
-    }
-
-    /// Call this once, after k6 exits.
-    pub fn finish(&self, load: &EndedLoad, plan: Option<&Plan>) -> MeasuredEnd {
+    /// Call this once, after k6 exits. `load`: None if k6 was never resumed.
+    pub fn finish(&self, load: Option<&EndedLoad>, plan: Option<&Plan>) -> FinalNumbers {
         let last_sample_at = self.samples.finish();
+        let Some(load) = load else {
+            return FinalNumbers::default();
+        };
         let result = self.result(load, last_sample_at);
         self.keep_metrics_for_own_summary(&result);
         let iterations = self.samples.metrics().iterations;
@@ -80,12 +47,13 @@ impl Measuring<'_> {
             .metrics()
             .scenarios
             .has_interrupted_iterations();
-        MeasuredEnd {
+        FinalNumbers {
             failed_aborting_thresholds: failed_aborting_thresholds(&result),
             agent_finds_failed_threshold: self.agent_finds_failed_threshold(&result),
             has_iterations: Some(iterations > 0 || was_any_interrupted),
             is_chosen_for_summary: self.is_chosen_for_summary(plan),
             result: Some(result),
+            counted: None,
         }
     }
 

@@ -7,10 +7,9 @@ use protocol::{Phase, Plan, Report, Start};
 
 use super::Measuring;
 use crate::clock::{Bounds, largest_drift};
-use crate::reporter::LiveNumbers;
 
-impl LiveNumbers for Measuring<'_> {
-    fn add_to_report(
+impl Measuring<'_> {
+    pub fn add_to_report(
         &self,
         report: &mut Report,
         resumed_at: Option<Bounds>,
@@ -31,12 +30,10 @@ impl LiveNumbers for Measuring<'_> {
         }
     }
 
-    fn time_until_next_second(&self) -> Duration {
+    pub fn time_until_next_second(&self) -> Duration {
         time_until_next_second(&self.samples)
     }
-}
 
-impl Measuring<'_> {
     /// Adds when k6 sent its first request, and got its first response.
     fn with_first_load(&self, start: Start, resumed_at: Bounds) -> Start {
         let at = start.at;

@@ -7,17 +7,15 @@ use std::pin::pin;
 use std::time::Duration;
 
 use anyhow::Result;
-use nix::sys::signal::Signal;
 use program::Signals;
 use protocol::store::{DataKey, DataOf};
 use protocol::{EndedK6, Published, Report, ScriptSummary};
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 use tracing::{info, warn};
 
-use super::wait_for_verdict::wait_for_return;
-use crate::end::EndReason;
+use super::Measuring;
 use crate::runner::Runner;
-use crate::runner::measuring::Measuring;
+use crate::runner::after_load::wait_for_verdict::wait_for_return;
 
 /// How long to wait for the other runners' work after the test, such as teardown(). Without this timeout, the Job would
 /// never end if the scheduler was killed.
@@ -36,8 +34,16 @@ impl Runner<'_> {
         &self,
         measuring: &Measuring<'_>,
         ended: EndedK6,
+        has_setup_failed: bool,
         signals: &mut Signals,
     ) -> u8 {
+        let do_others_start = self.messages.borrow().plan.is_some();
+        if has_setup_failed && !do_others_start {
+            tokio::select! {
+                () = measuring.summarize_failed_setup() => {}
+                _signal = signals.next() => {}
+            }
+        }
         let exit_code = tokio::select! {
             exit_code = self.summarize_until_return(measuring, ended) => exit_code,
             // Kubernetes kills the pod soon after a signal.
@@ -63,25 +69,6 @@ impl Runner<'_> {
             self.summarize_whole_test(measuring, metrics).await;
         }
         returning.await
-    }
-
-    /// Writes this runner's own summary before its last report, as k6 does in a short test, because a pipeline may fetch
-    /// the files as soon as it has the result. Returns a signal that has cut this short.
-    pub async fn summarize_before_report(
-        &self,
-        measuring: &Measuring<'_>,
-        end: &EndReason,
-        signals: &mut Signals,
-    ) -> Option<Signal> {
-        let setup_data = self.setup.data();
-        tokio::select! {
-            biased;
-            () = measuring.summarize_own_metrics(&setup_data) => None,
-            never = self.keep_reporting() => match never {},
-            () = sleep(self.options.grace), if matches!(end, EndReason::Aborted(_)) => None,
-            () = self.wait_until(|messages| messages.kill) => None,
-            signal = signals.next() => Some(signal),
-        }
     }
 
     /// Keeps the scheduler from waiting for a summary that will not come. It cannot see an agent exit behind a script.
