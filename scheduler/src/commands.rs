@@ -7,7 +7,6 @@ mod find_limit;
 mod job;
 mod job_end;
 mod local;
-mod rules;
 mod run;
 mod run_so_far;
 mod setup;
@@ -15,6 +14,7 @@ mod stage_result;
 mod stages;
 mod start;
 mod status;
+mod stored_run;
 mod suite;
 mod without_wait;
 

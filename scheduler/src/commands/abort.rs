@@ -12,8 +12,8 @@ use protocol::{RunMessage, StageName};
 use results::ExitReason;
 use tokio::time::timeout;
 
-use super::rules::Rules;
 use super::status::complete_snapshot;
+use super::stored_run::StoredRun;
 use crate::cli::BackendOptions;
 use crate::machine::Machine;
 
@@ -68,15 +68,15 @@ async fn print_running_jobs(named: &[JobAddress]) {
 }
 
 async fn other_jobs_of_run(named: &[JobAddress]) -> Result<Vec<JobAddress>, Error> {
-    let Some(rules) = Rules::from_job(&named[0]).await else {
+    let Some(stored_run) = StoredRun::from_job(&named[0]).await else {
         return Ok(Vec::new());
     };
     let mut others = Vec::new();
-    for job in rules.other_jobs(named)? {
+    for job in stored_run.other_jobs(named)? {
         // By now, a Job of this name may belong to another run.
-        if Rules::from_job(&job)
+        if StoredRun::from_job(&job)
             .await
-            .is_some_and(|its_rules| its_rules.are_of_same_run(&rules))
+            .is_some_and(|its_run| its_run.are_of_same_run(&stored_run))
         {
             others.push(job);
         }

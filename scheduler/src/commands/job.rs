@@ -18,9 +18,9 @@ use protocol::StageName;
 use tokio::time::timeout;
 
 use super::job_end::{END_JOB_TIMEOUT, end_jobs, findings_of_pods};
-use super::rules::Rules;
 use super::run_so_far::RunSoFar;
 use super::stages::{RunEnd, start_stages};
+use super::stored_run::StoredRun;
 use super::without_wait::check_without_wait;
 use crate::cli::{SharingOptions, TestOptions};
 
@@ -90,7 +90,7 @@ pub async fn start_jobs(mut start: JobStart, mut signals: Signals) -> Result<Run
     }
     let clusters = observed_clusters(&jobs).await?;
     let target = Observation::start(&start.target, &clusters).await;
-    let rules = Rules::from_jobs(&jobs, start.runners, &start.options, start.sharing);
+    let stored_run = StoredRun::from_jobs(&jobs, start.runners, &start.options, start.sharing);
     jobs.keep_finished_jobs();
     let longest_pause = if start.options.given.has("max-wait") {
         CONTAINER_EXIT_TIMEOUT.max(start.options.stage.max_wait)
@@ -101,7 +101,7 @@ pub async fn start_jobs(mut start: JobStart, mut signals: Signals) -> Result<Run
         options: start.options.stage,
         quorum,
         supervisor: start.supervisor,
-        rules: Some(rules.to_json()),
+        rules: Some(stored_run.to_json()),
         for_runners: Some(settings),
         reason_after_signal: start.reason_after_signal,
         longest_pause,
@@ -168,47 +168,49 @@ async fn connect_to_whole_run(start: &mut JobStart) -> Result<Jobs, Error> {
             return Err(mistake.in_cluster(address.cluster.name.as_deref()));
         }
     }
-    let mut stored = stored_rules(&members, start.stages.first()).await?;
+    let mut stored = read_stored_run(&members, start.stages.first()).await?;
     if stored.is_none() && !start.stages.is_empty() {
-        stored = stored_rules(&members, None)
+        stored = read_stored_run(&members, None)
             .await?
-            .map(Rules::for_later_stage);
+            .map(StoredRun::for_later_stage);
     }
-    let Some(rules) = stored else {
+    let Some(stored_run) = stored else {
         return Jobs::new(members);
     };
-    rules.check_clusters(&start.jobs)?;
-    start.sharing.add_stored(rules.sharing);
+    stored_run.check_clusters(&start.jobs)?;
+    start.sharing.add_stored(stored_run.sharing);
     // Without `--wait`, there is no verdict.
     if start.wait {
-        let all_options = start.options.given.with_stored(&rules.options)?;
+        let all_options = start.options.given.with_stored(&stored_run.options)?;
         start.options = all_options.test;
         start.target = all_options.target;
     }
-    rules.pass_on_start_only(&mut start.options)?;
-    let other_jobs = rules.other_jobs(&start.jobs)?;
+    stored_run.pass_on_start_only(&mut start.options)?;
+    let other_jobs = stored_run.other_jobs(&start.jobs)?;
     // A `--runners` covers only the Jobs that the user named.
     if start.runners.is_none() || !other_jobs.is_empty() {
-        start.runners = rules.runners.map(|runners| runners as usize);
+        start.runners = stored_run.runners.map(|runners| runners as usize);
     }
     for member in connect(&other_jobs, start).await? {
-        rules.check_member(&member)?;
+        stored_run.check_member(&member)?;
         members.push(member);
     }
     Jobs::new(members)
 }
 
 /// `stage`: the first one to start. None for the Jobs' first one.
-async fn stored_rules(
+async fn read_stored_run(
     members: &[Member],
     stage: Option<&StageName>,
-) -> Result<Option<Rules>, Error> {
+) -> Result<Option<StoredRun>, Error> {
     for Member { address, watched } in members {
         let stages_of_job = job_objects::stages(&watched.job)?;
-        let rules = Rules::read(&watched.messages, stage.unwrap_or(&stages_of_job[0])).await;
-        let rules = rules.map_err(|error| error.in_cluster(address.cluster.name.as_deref()))?;
-        if rules.is_some() {
-            return Ok(rules);
+        let stored_run =
+            StoredRun::read(&watched.messages, stage.unwrap_or(&stages_of_job[0])).await;
+        let stored_run =
+            stored_run.map_err(|error| error.in_cluster(address.cluster.name.as_deref()))?;
+        if stored_run.is_some() {
+            return Ok(stored_run);
         }
     }
     Ok(None)

@@ -11,13 +11,13 @@ use results::{OutputDirectory, ResultOptions, Summary};
 
 pub struct StageResult {
     pub summary: Summary,
-    pub course: Course,
+    pub ending: StageEnding,
     /// Whether its containers have come to another test.
     pub has_further_test: bool,
 }
 
 /// How far a stage got, which decides what there is to show.
-pub enum Course {
+pub enum StageEnding {
     /// An earlier stage has failed.
     NotStarted,
     /// `--find-limit` writes and prints the results of its trials itself.
@@ -61,14 +61,14 @@ impl StageResult {
         options: &ResultOptions,
         is_last: bool,
     ) -> Summary {
-        let Self { summary, course, .. } = self;
-        match course {
-            Course::Trial | Course::Shown => {}
-            Course::NotStarted => {
+        let Self { summary, ending, .. } = self;
+        match ending {
+            StageEnding::Trial | StageEnding::Shown => {}
+            StageEnding::NotStarted => {
                 write_files(&summary, options).print();
                 report::print_verdict(&summary);
             }
-            Course::Followed(extras) => {
+            StageEnding::Followed(extras) => {
                 show_followed(&summary, *extras, directory, options, is_last)
             }
         }

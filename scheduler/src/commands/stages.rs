@@ -15,7 +15,7 @@ use results::{
 };
 
 use super::before_load::{check_gates, requirements};
-use super::stage_result::{Course, Extras, StageResult, results_directory, write_files};
+use super::stage_result::{Extras, StageEnding, StageResult, results_directory, write_files};
 use super::suite::Suite;
 use crate::live_view;
 
@@ -218,7 +218,7 @@ async fn run_further_tests(
     }
     let summary = suite.show_test(test, run, options);
     Ok((
-        StageResult { summary, course: Course::Shown, has_further_test: false },
+        StageResult { summary, ending: StageEnding::Shown, has_further_test: false },
         Some(suite),
     ))
 }
@@ -332,14 +332,18 @@ async fn run_stage(
         summary.add_ends_of_commands(run.after_k6());
     }
     if run.is_trial() {
-        return Ok(StageResult { summary, course: Course::Trial, has_further_test });
+        return Ok(StageResult { summary, ending: StageEnding::Trial, has_further_test });
     }
     let extras = Extras {
         history: (summary.has_results() && !is_in_history).then_some(history),
         script_summaries,
         logs: run.backend_mut().finish_output(),
     };
-    Ok(StageResult { summary, course: Course::Followed(Box::new(extras)), has_further_test })
+    Ok(StageResult {
+        summary,
+        ending: StageEnding::Followed(Box::new(extras)),
+        has_further_test,
+    })
 }
 
 /// Evaluates a stage whose runners are no longer followed.
@@ -499,10 +503,14 @@ fn context<'a>(
 /// The result of a stage that did not start because the last of the `earlier` ones failed.
 fn not_started(run: &Run<impl Backend>, stage: &Stage, earlier: &[Rc<Summary>]) -> StageResult {
     let outcome = outcome_before_start(run.backend(), stage, run.settings());
-    let course = if run.is_trial() { Course::Trial } else { Course::NotStarted };
+    let ending = if run.is_trial() {
+        StageEnding::Trial
+    } else {
+        StageEnding::NotStarted
+    };
     StageResult {
         summary: summarize_not_started(&outcome, earlier),
-        course,
+        ending,
         has_further_test: false,
     }
 }

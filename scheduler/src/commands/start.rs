@@ -11,8 +11,8 @@ use results::ExitReason;
 
 use super::before_load::check_directories;
 use super::job::{JobStart, end_unstarted_jobs, start_jobs};
-use super::rules::Rules;
 use super::stages::{prepare_results, start_stages};
+use super::stored_run::StoredRun;
 use super::without_wait::check_without_wait;
 use crate::cli::StartOptions;
 use crate::machine::Machine;
@@ -48,17 +48,17 @@ pub async fn start(options: StartOptions) -> Result<ExitReason, Error> {
         }
         let mut test = options.test;
         let mut sharing = options.sharing;
-        if let Some(rules) = Rules::read(&machine.messages, &stages[0]).await? {
-            sharing.add_stored(rules.sharing);
+        if let Some(stored_run) = StoredRun::read(&machine.messages, &stages[0]).await? {
+            sharing.add_stored(stored_run.sharing);
             if options.wait {
-                test = test.given.with_stored(&rules.options)?.test;
+                test = test.given.with_stored(&stored_run.options)?.test;
             }
-            rules.pass_on_start_only(&mut test)?;
+            stored_run.pass_on_start_only(&mut test)?;
         }
-        let rules = Rules::without_jobs(&test, sharing);
+        let stored_run = StoredRun::without_jobs(&test, sharing);
         let quorum = Quorum::new(&test.stage, runners)?;
         let settings = RunSettings {
-            rules: Some(rules.to_json()),
+            rules: Some(stored_run.to_json()),
             for_runners: Some(test.settings_to_hand_over(sharing, runners)),
             reason_after_signal: reason_after_signal(),
             ..RunSettings::new(test.stage, quorum)

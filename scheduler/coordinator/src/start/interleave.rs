@@ -27,49 +27,52 @@ const NEARLY_EVEN: f64 = 0.9;
 /// Chooses the offsets of the ready runners that have an arrival rate.
 pub fn choose_offsets(runners: &[RunnerState]) -> Offsets {
     let mut offsets = Offsets::default();
-    for (beat, with_this_beat) in group_by_beat(ready(runners)) {
+    for (pattern, with_this_pattern) in group_by_pattern(ready(runners)) {
         // Old agents start without an offset, so leave the first turn, which is at 0, to them.
-        let is_old_agent =
-            |runner: &RunnerState| runner.script == *beat.script && arrivals_of(runner).is_none();
+        let is_old_agent = |runner: &RunnerState| {
+            runner.script == *pattern.script && arrivals_of(runner).is_none()
+        };
         let taken = usize::from(ready(runners).any(is_old_agent));
-        let turns = interleave(beat.intervals, taken + with_this_beat.len());
-        let start_times = with_this_beat.iter().map(|(_name, start_time)| *start_time);
+        let turns = interleave(pattern.intervals, taken + with_this_pattern.len());
+        let start_times = with_this_pattern
+            .iter()
+            .map(|(_name, start_time)| *start_time);
         let first_start_time = start_times.min().unwrap_or_default();
-        for ((name, start_time), turn) in with_this_beat.into_iter().zip(&turns[taken..]) {
+        for ((name, start_time), turn) in with_this_pattern.into_iter().zip(&turns[taken..]) {
             let own_delay = start_time - first_start_time;
-            offsets.set(name.clone(), wait_for_turn(*turn, own_delay, beat.range));
+            offsets.set(name.clone(), wait_for_turn(*turn, own_delay, pattern.range));
         }
     }
     offsets
 }
 
 /// The runners that have an arrival rate, each with the `startTime` of that rate.
-fn group_by_beat<'a>(
+fn group_by_pattern<'a>(
     runners: impl Iterator<Item = &'a RunnerState>,
-) -> BTreeMap<Beat<'a>, Vec<(&'a RunnerName, Duration)>> {
-    let mut runners_by_beat: BTreeMap<_, Vec<_>> = BTreeMap::new();
+) -> BTreeMap<ArrivalPattern<'a>, Vec<(&'a RunnerName, Duration)>> {
+    let mut runners_by_pattern: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for runner in runners {
         if let Some(arrivals) = arrivals_of(runner)
             && let Some(range) = arrivals.offset_range()
         {
-            let beat = Beat {
+            let pattern = ArrivalPattern {
                 script: &runner.script,
                 segment: &arrivals.segment,
                 intervals: &arrivals.intervals,
                 range,
             };
-            runners_by_beat
-                .entry(beat)
+            runners_by_pattern
+                .entry(pattern)
                 .or_default()
                 .push((&runner.name, arrivals.start_time));
         }
     }
-    runners_by_beat
+    runners_by_pattern
 }
 
 /// What runners have in common if they must take turns.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-struct Beat<'a> {
+struct ArrivalPattern<'a> {
     script: &'a Option<String>,
     segment: &'a Option<String>,
     intervals: &'a [Duration],
@@ -113,9 +116,9 @@ fn is_like_one_k6(offsets: &Offsets, runners: &[RunnerState]) -> bool {
         .iter()
         .filter(|runner| offsets.get(&runner.name).is_some());
     let mut scripts = BTreeSet::new();
-    for (beat, with_this_beat) in group_by_beat(with_offset) {
-        let is_only_beat_of_script = scripts.insert(beat.script);
-        let first_arrivals: Vec<_> = with_this_beat
+    for (pattern, with_this_pattern) in group_by_pattern(with_offset) {
+        let is_only_pattern_of_script = scripts.insert(pattern.script);
+        let first_arrivals: Vec<_> = with_this_pattern
             .into_iter()
             .map(|(name, start_time)| {
                 start_time.saturating_add(offsets.get(name).unwrap_or_default())
@@ -125,7 +128,7 @@ fn is_like_one_k6(offsets: &Offsets, runners: &[RunnerState]) -> bool {
         let is_even = |interval: &Duration| {
             evenness(&first_arrivals, interval.as_nanos() as u64) >= NEARLY_EVEN
         };
-        if !is_only_beat_of_script || !beat.intervals.iter().all(is_even) {
+        if !is_only_pattern_of_script || !pattern.intervals.iter().all(is_even) {
             return false;
         }
     }
@@ -167,7 +170,7 @@ pub fn notes_on_old_agents(runners: &[RunnerState]) -> Vec<String> {
             }
             Some(_) => continue,
         };
-        if may_share_a_beat(runner, runners) {
+        if may_share_a_pattern(runner, runners) {
             old_agents.add(runner, format!("tminus-agent {} {flaw}", report.version));
         }
     }
@@ -175,7 +178,7 @@ pub fn notes_on_old_agents(runners: &[RunnerState]) -> Vec<String> {
 }
 
 /// Whether another runner has the same script, and that script may have an arrival rate. Old agents do not say so.
-fn may_share_a_beat(runner: &RunnerState, runners: &[RunnerState]) -> bool {
+fn may_share_a_pattern(runner: &RunnerState, runners: &[RunnerState]) -> bool {
     let mut with_same_script = 0;
     for other in ready(runners).filter(|other| other.script == runner.script) {
         if arrivals_of(other).is_some_and(|arrivals| arrivals.intervals.is_empty()) {

@@ -1,5 +1,5 @@
-//! The rules of a run: which Jobs belong to it, and its options. The command that starts a test stage stores them with
-//! it, so that a later `tminus start` gives the same verdict.
+//! Which Jobs belong to a run, and its options. The command that starts a test stage stores this under the key `rules`,
+//! so that a later `tminus start` gives the same verdict.
 
 use std::collections::BTreeSet;
 
@@ -14,12 +14,12 @@ use serde::{Deserialize, Serialize};
 
 use crate::cli::{SharingOptions, StoredOptions, TestOptions};
 
-/// The largest number of Jobs that stored rules may add to a command.
+/// The largest number of Jobs that a stored run may add to a command.
 const MAX_JOBS: usize = 1000;
 
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-pub struct Rules {
+pub struct StoredRun {
     pub options: StoredOptions,
     /// These apply to the later stages too, even if another command starts them.
     pub sharing: SharingOptions,
@@ -35,7 +35,7 @@ pub struct Rules {
     options_to_find: String,
 }
 
-impl Rules {
+impl StoredRun {
     pub fn without_jobs(options: &TestOptions, sharing: SharingOptions) -> Self {
         Self {
             options: options.given.to_store(),
@@ -76,7 +76,7 @@ impl Rules {
         Ok(serde_json::from_str(&json).map_err(StoreError::from)?)
     }
 
-    /// None if the Job has no rules, or cannot be reached.
+    /// None if the Job has none, or cannot be reached.
     pub async fn from_job(job: &JobAddress) -> Option<Self> {
         let json = kubernetes::stored_rules(job).await.ok()??;
         serde_json::from_str(&json).ok()
