@@ -18,6 +18,7 @@ mod conclusion;
 pub(crate) mod difference;
 mod ending;
 mod gaps;
+pub(crate) mod gate_obstacle;
 pub(crate) mod noise;
 #[cfg(test)]
 mod pair_tests;

@@ -24,13 +24,14 @@ mod threshold_course;
 mod thresholds;
 mod verdict;
 
-pub use compare::baseline::{Baseline, Baselines, ENOUGH_RUNS, LeftOut, Mismatch, runs_needed};
+pub use compare::baseline::{Baseline, Baselines, LeftOut, Mismatch, runs_needed};
 pub use compare::compare_limit::compare_limit;
 pub use compare::compare_steps::{ComparedSteps, StepPair};
 pub use compare::compared_value::{Distortion, Meaning, Quantity, Topic};
-pub use compare::comparison_finding::{ComparisonFinding, GateObstacle};
+pub use compare::comparison_finding::ComparisonFinding;
 pub use compare::difference::{Difference, main_latency};
-pub use compare::noise::median;
+pub use compare::gate_obstacle::GateObstacle;
+pub use compare::noise::{ENOUGH_RUNS, median};
 pub use compare::runs::finished_runs::FinishedRuns;
 pub use events::{Medians, TestEvent, Trouble, Unanswered, unanswered_times};
 pub use failures::allowed_failures::MANY_FAILED_REQUESTS;

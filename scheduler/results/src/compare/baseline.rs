@@ -7,13 +7,11 @@ use std::time::Duration;
 
 use protocol::clean::clean_text;
 
-use super::comparison_finding::GateObstacle;
+use super::gate_obstacle::GateObstacle;
+use super::noise::ENOUGH_RUNS;
 use super::runs::run_files::{FoundRun, read_path};
 use crate::history::test_id::{TestId, add_missing_orders};
 use crate::summary_file::SummaryFile;
-
-/// How many earlier runs it takes to know how much results usually vary.
-pub const ENOUGH_RUNS: usize = 3;
 
 #[derive(Debug, Clone)]
 pub struct Baseline {

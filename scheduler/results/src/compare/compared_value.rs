@@ -1,7 +1,6 @@
 //! One number of the new run and of the earlier ones, and what it takes for it to have changed.
 
-use super::baseline::ENOUGH_RUNS;
-use super::noise::{EarlierValues, is_chance};
+use super::noise::{ENOUGH_RUNS, EarlierValues, is_chance};
 use crate::events::{NOTICEABLE_MS, SLOW_FACTOR};
 
 // These were fitted to the runs in `tests/pairs`, whose test shows what another factor would do.

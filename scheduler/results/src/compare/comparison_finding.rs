@@ -2,6 +2,7 @@
 
 use super::baseline::{LeftOut, Mismatch};
 use super::difference::Difference;
+use super::gate_obstacle::GateObstacle;
 use crate::{ExitReason, Severity};
 
 /// `has_gate` says whether `--baseline-fail` is given.
@@ -68,20 +69,6 @@ pub enum ComparisonFinding {
         path: String,
         exit_code: u8,
     },
-}
-
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum GateObstacle {
-    NoUsableBaseline,
-    /// The test has no counterpart. But tminus has not written the file with this path, so it may be of any test.
-    ForeignBaseline(String),
-    /// The test has no counterpart. But the run with this path has failed, and may have ended before it.
-    NewestBaselineFailed(String),
-    NoCommonMetric,
-    /// The earlier runs have no percentile, median or average of these times that this run has too.
-    NoCommonStatistic(Vec<String>),
-    /// All earlier runs have these metrics, and this one has no samples of them.
-    LostMetrics(Vec<String>),
 }
 
 impl ComparisonFinding {

@@ -3,7 +3,8 @@
 use protocol::clean::clean_text;
 
 use super::compared_runs::{ComparedRuns, Part, SHARES, THROUGHPUTS, main_trends};
-use super::comparison_finding::{ComparisonFinding, GateObstacle};
+use super::comparison_finding::ComparisonFinding;
+use super::gate_obstacle::GateObstacle;
 use crate::Unit;
 
 pub fn gaps(runs: &ComparedRuns, has_values: bool) -> Vec<ComparisonFinding> {

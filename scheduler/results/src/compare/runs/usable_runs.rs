@@ -1,7 +1,8 @@
 //! Which of the earlier runs a result is compared with.
 
 use crate::compare::baseline::{Baseline, Baselines, LeftOut};
-use crate::compare::comparison_finding::{ComparisonFinding, GateObstacle};
+use crate::compare::comparison_finding::ComparisonFinding;
+use crate::compare::gate_obstacle::GateObstacle;
 use crate::compare::same_plan::may_have_same_load;
 use crate::summary_file::SummaryFile;
 
