@@ -6,26 +6,24 @@ use std::time::Duration;
 
 use model::{AfterK6, Error, GroupedRunners, NextK6, Outcome, RunnerState, Status};
 use program::terminal::erase_block;
-use protocol::{Feature, FurtherTests, MAX_TESTS, Message, Phase, Refusal, RunMessage, RunnerName};
-use tokio::time::{Instant, sleep, timeout};
+use protocol::{Feature, FurtherTests, MAX_TESTS, Message, Phase, Refusal, RunnerName};
+use tokio::time::{Instant, sleep};
 
 use crate::follow::MAX_SILENCE;
-use crate::{Backend, ConditionTimer, POLL_INTERVAL, Run, WaitFor, progress};
+use crate::{Backend, ConditionTimer, POLL_INTERVAL, StageRun, WaitFor, progress};
 
 /// How long the commands after k6 may take, such as an upload.
 pub const CONTAINER_EXIT_TIMEOUT: Duration = Duration::from_secs(120);
-/// How long to try to tell waiting runners that they will not start. The API server may be unreachable.
-const ABORT_TIMEOUT: Duration = Duration::from_secs(10);
 const SAY_WAIT_AFTER: Duration = Duration::from_secs(5);
 const SAY_WAIT_INTERVAL: Duration = Duration::from_secs(60);
 
-impl<P: Backend> Run<P> {
+impl<P: Backend> StageRun<'_, P> {
     /// Ends a test whose runners were followed to their end. Returns whether their containers have come to a further
     /// test. If not, this sets `after_k6`. A signal ends the wait for them.
     ///
     /// `code_for_scripts`: the verdict.
     pub async fn end_test(&mut self, code_for_scripts: u8) -> bool {
-        let longest_pause = self.settings.longest_pause;
+        let longest_pause = self.run.settings.longest_pause;
         if self.has_only_k6_failed_to_start() {
             // Abort this test now, and the run only if the scripts come to no other.
             self.publish_patiently(Message::Abort("k6 failed in another runner".to_owned()))
@@ -46,7 +44,7 @@ impl<P: Backend> Run<P> {
         if self.outcome.error.is_none() && code_for_scripts == 0 {
             self.wait_for_reasons_of_nodes().await;
         }
-        self.read_ends_of_commands(self.is_cancelled).await;
+        self.read_ends_of_commands(self.run.is_cancelled).await;
         self.close().await;
         false
     }
@@ -54,6 +52,7 @@ impl<P: Backend> Run<P> {
     /// Sets `after_k6`. `has_waited`: whether there is no reason to wait for the commands any longer.
     pub async fn read_ends_of_commands(&mut self, has_waited: bool) {
         self.after_k6 = self
+            .run
             .backend
             .ends_of_commands(&self.outcome, has_waited)
             .await;
@@ -64,13 +63,13 @@ impl<P: Backend> Run<P> {
         }
     }
 
-    /// What this program tells the containers of the current stage.
+    /// What this program tells the containers of this stage.
     pub(super) fn rule_for_further_tests(&self) -> FurtherTests {
         FurtherTests::Refused(if !self.outcome.is_main_test() {
             Refusal::BeforeMainTest
-        } else if self.is_trial() {
+        } else if self.run.is_trial() {
             Refusal::InSearch
-        } else if !self.backend.is_single_job() {
+        } else if !self.run.backend.is_single_job() {
             Refusal::SeveralJobs
         } else if self.start.wait_for == WaitFor::AllStarted {
             Refusal::WithoutWait
@@ -115,7 +114,7 @@ impl<P: Backend> Run<P> {
             return false;
         }
         let limit = if self.outcome.expects_further_test {
-            self.settings.options.max_wait
+            self.run.settings.options.max_wait
         } else if self.accepts_further_tests() {
             longest_pause
         } else {
@@ -125,7 +124,7 @@ impl<P: Backend> Run<P> {
         let mut timer = ConditionTimer::default();
         let mut say_after = SAY_WAIT_AFTER;
         // This fails only if a Job was deleted.
-        while self.read_what_follows_k6().await.is_ok() && !self.is_cancelled {
+        while self.read_what_follows_k6().await.is_ok() && !self.run.is_cancelled {
             if self.has_further_test() {
                 return true;
             }
@@ -133,7 +132,7 @@ impl<P: Backend> Run<P> {
             let waited = timer
                 .update(self.are_reports_current)
                 .max(began.elapsed().saturating_sub(MAX_SILENCE));
-            let awaited = self.backend.awaited_containers(&self.outcome, waited);
+            let awaited = self.run.backend.awaited_containers(&self.outcome, waited);
             // After a single test, an abort changes nothing unless another one comes.
             let is_suite_aborted = self.published.is_cancelled() && self.outcome.is_in_suite();
             if awaited.is_empty() || waited > limit || is_suite_aborted {
@@ -146,7 +145,8 @@ impl<P: Backend> Run<P> {
                 self.say(&line_of_wait(&awaited, limit, &self.outcome));
                 say_after += SAY_WAIT_INTERVAL;
             }
-            self.unless_cancelled(async |_backend, _outcome| sleep(POLL_INTERVAL).await)
+            self.run
+                .unless_cancelled(&self.outcome, async |_backend| sleep(POLL_INTERVAL).await)
                 .await;
         }
         false
@@ -161,14 +161,15 @@ impl<P: Backend> Run<P> {
                 .is_some_and(|limit| limit > began.elapsed())
         };
         while self.outcome.runners.iter().any(is_awaited)
-            && !self.is_cancelled
+            && !self.run.is_cancelled
             && !self.published.is_cancelled()
         {
             self.show_progress(
                 "a runner was stopped: waiting for its node to say why",
                 SAY_WAIT_AFTER,
             );
-            self.unless_cancelled(async |_backend, _outcome| sleep(POLL_INTERVAL).await)
+            self.run
+                .unless_cancelled(&self.outcome, async |_backend| sleep(POLL_INTERVAL).await)
                 .await;
             if self.read_what_follows_k6().await.is_err() {
                 break;
@@ -179,7 +180,7 @@ impl<P: Backend> Run<P> {
 
     /// The test is over, so its runners and their exit codes stay as they are.
     async fn read_what_follows_k6(&mut self) -> Result<(), Error> {
-        let snapshot = self.backend.poll(&self.outcome.stage).await?;
+        let snapshot = self.run.backend.poll(&self.outcome.stage).await?;
         let by_name: HashMap<_, _> = snapshot
             .runners
             .iter()
@@ -221,9 +222,8 @@ impl<P: Backend> Run<P> {
         }
     }
 
-    /// Whether a signal or `tminus abort` has ended the run while a further test could still have come.
-    pub fn was_stopped_after_test(&self) -> bool {
-        let was_stopped = self.is_cancelled || self.published.is_cancelled();
+    pub(super) fn was_stopped_after_test(&self) -> bool {
+        let was_stopped = self.run.is_cancelled || self.published.is_cancelled();
         was_stopped && self.outcome.error.is_none() && self.leaves_running_container()
     }
 
@@ -242,13 +242,8 @@ impl<P: Backend> Run<P> {
             Some(Error::JobDeleted(_)) if self.outcome.scripts.is_empty() => {}
             // No reports arrive, but the runners may still be running the test, and the user can follow it again.
             Some(Error::Silent(_) | Error::LoginExpired) => {}
-            Some(error) => self.abort(error.to_string()).await,
+            Some(error) => self.run.abort(error.to_string()).await,
         }
-    }
-
-    pub async fn abort(&self, why: String) {
-        // If this fails, the runners exit by themselves later.
-        let _ = timeout(ABORT_TIMEOUT, self.backend.publish_to_run(RunMessage::Abort(why))).await;
     }
 }
 

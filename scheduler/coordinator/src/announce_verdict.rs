@@ -5,12 +5,12 @@ use program::warn_once;
 use protocol::Message;
 use tokio::time::{Instant, timeout};
 
-use crate::{ANSWER_TIMEOUT, Backend, Run};
+use crate::{ANSWER_TIMEOUT, Backend, StageRun};
 
 /// How often to try to publish the verdict. The result must not wait long for an API server that is unreachable.
 const ATTEMPTS: usize = 5;
 
-impl<P: Backend> Run<P> {
+impl<P: Backend> StageRun<'_, P> {
     /// Call this after each poll. Without heartbeats, runners that finish early take this program for gone.
     ///
     /// `sent_at`: None if a heartbeat may be overdue, because another scheduler sent the last one.
@@ -50,10 +50,13 @@ impl<P: Backend> Run<P> {
 
     /// Returns whether the message has arrived.
     pub(super) async fn publish_patiently(&self, message: Message) -> bool {
-        let is_user_waiting = self.is_cancelled || self.stopped_at.is_some();
+        let is_user_waiting = self.run.is_cancelled || self.run.stopped_at.is_some();
         let attempts = if is_user_waiting { 1 } else { ATTEMPTS };
         for _ in 0..attempts {
-            let publishing = self.backend.publish(&self.outcome.stage, message.clone());
+            let publishing = self
+                .run
+                .backend
+                .publish(&self.outcome.stage, message.clone());
             if let Ok(Ok(_published)) = timeout(ANSWER_TIMEOUT, publishing).await {
                 return true;
             }

@@ -18,10 +18,10 @@ use program::warn_once;
 
 use crate::start::interleave;
 use crate::start::start_decision::Decision;
-use crate::{Backend, Run, setup_turns};
+use crate::{Backend, StageRun, setup_turns};
 use service_links::note_on_service_links;
 
-impl<P: Backend> Run<P> {
+impl<P: Backend> StageRun<'_, P> {
     /// Fails if the stage must not start, and warns of what may surprise the user. The closer `decision` is to the start,
     /// the more can be checked.
     pub(crate) fn check_before_start(
@@ -64,12 +64,15 @@ impl<P: Backend> Run<P> {
     fn check_settings(&self) -> Result<Vec<String>, Error> {
         let outcome = &self.outcome;
         let mut warnings = Vec::new();
-        if let Some(settings) = &self.settings.for_runners {
+        if let Some(settings) = &self.run.settings.for_runners {
             if let Some(handed) = self.published.settings.clone() {
                 unheard_settings::check_earlier_settings(outcome.kind.settings(settings), handed)?;
             }
-            let settings_of =
-                |runner: &RunnerState| self.backend.settings_of(&runner.name, outcome, settings);
+            let settings_of = |runner: &RunnerState| {
+                self.run
+                    .backend
+                    .settings_of(&runner.name, outcome, settings)
+            };
             warnings = unheard_settings::check_old_agents(&outcome.runners, settings_of)?;
         }
         if let Some(skipped) = self.start.requirements.skip_first {
@@ -80,7 +83,7 @@ impl<P: Backend> Run<P> {
 
     /// Fails if the runners would generate another load than `--find-limit` has asked for.
     fn check_load_of_trial(&self) -> Result<(), Error> {
-        match &self.settings.supervisor {
+        match &self.run.settings.supervisor {
             Some(supervisor) => supervisor.check_runners(&self.outcome),
             None => Ok(()),
         }
@@ -101,12 +104,12 @@ impl<P: Backend> Run<P> {
         for note in setup_turns::notes_on_old_agents(&self.outcome.runners, &self.published) {
             self.say(&note);
         }
-        if let Some(run) = self.outcome.kind.added_run(self.is_trial())
+        if let Some(run) = self.outcome.kind.added_run(self.run.is_trial())
             && self
                 .outcome
                 .runners
                 .iter()
-                .any(|runner| self.backend.has_hidden_script(runner))
+                .any(|runner| self.run.backend.has_hidden_script(runner))
         {
             warn_once(run.warning_of_later_steps());
         }
@@ -125,7 +128,7 @@ impl<P: Backend> Run<P> {
                 warn_once(note);
             }
         }
-        if !self.settings.options.no_interleave {
+        if !self.run.settings.options.no_interleave {
             let runners = &self.outcome.runners;
             let mut notes = interleave::notes_on_old_agents(runners);
             notes.extend(interleave::note_on_bursts(runners));
@@ -137,7 +140,7 @@ impl<P: Backend> Run<P> {
     }
 
     fn warn_of_memory(&mut self) {
-        if self.settings.options.start_only {
+        if self.run.settings.options.start_only {
             memory_notes::warnings_of_measuring(&self.outcome.runners)
                 .into_iter()
                 .for_each(warn_once);
@@ -148,7 +151,7 @@ impl<P: Backend> Run<P> {
         }
         if let Some(note) =
             memory_notes::note_on_missing_summaries(&self.outcome.runners, self.start.wait_for)
-            && !self.is_trial()
+            && !self.run.is_trial()
             && self.outcome.is_main_test()
         {
             self.say(&note);

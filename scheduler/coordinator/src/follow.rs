@@ -15,9 +15,10 @@ use crate::brake::Brake;
 use crate::brake::stop_condition::StopCondition;
 use crate::early_warnings::memory_notes;
 use crate::start::interleave::line_about_offsets;
+use crate::whole_run::stop_in_background;
 use crate::{
-    Activity, Backend, ConditionTimer, Others, Run, WaitFor, machine_now, progress, setup_turns,
-    stop_in_background,
+    Activity, Backend, ConditionTimer, Others, StageRun, WaitFor, machine_now, progress,
+    setup_turns,
 };
 
 /// How often to print a new progress line if the output goes to a log instead of a terminal.
@@ -33,7 +34,7 @@ pub(super) const MAX_SILENCE: Duration = Duration::from_secs(15 * 60);
 /// A runner's last report may come this long after Kubernetes reports that its container has ended.
 pub(super) const LAST_REPORT_TIMEOUT: Duration = Duration::from_secs(2);
 
-impl<P: Backend> Run<P> {
+impl<P: Backend> StageRun<'_, P> {
     /// Shows the runners' progress until all have started or ended, as `wait_for` specifies. If there is no plan, the
     /// run was aborted before its start, and this waits for the runners to stop.
     pub(super) async fn follow(&mut self, wait_for: WaitFor) -> Result<(), Error> {
@@ -46,7 +47,7 @@ impl<P: Backend> Run<P> {
         let mut heartbeat_sent_at = None;
         let mut report_times_before = Vec::new();
         let mut seconds = SummedSeconds::default();
-        let mut brake = Brake::new(&self.settings.options.stop_if_missed);
+        let mut brake = Brake::new(&self.run.settings.options.stop_if_missed);
         self.warn_of_unguarded_runners();
         loop {
             self.update_runners_and_messages().await?;
@@ -76,7 +77,7 @@ impl<P: Backend> Run<P> {
                 }
                 if over_for > LAST_REPORT_TIMEOUT {
                     // A last report is overdue. Try once more over a new connection, in case the current one is dead.
-                    self.backend.refresh().await;
+                    self.run.backend.refresh().await;
                     self.update_runners_and_messages().await?;
                     break;
                 }
@@ -98,7 +99,7 @@ impl<P: Backend> Run<P> {
             // Runners hold teardown() back until a message says that the load of all is over.
             let only_teardown_is_left = setup_turns::only_teardown_is_left(&awaited);
 
-            if runners.iter().any(RunnerState::is_overloaded) && !self.is_trial() {
+            if runners.iter().any(RunnerState::is_overloaded) && !self.run.is_trial() {
                 warn_once(progress::OVERLOAD_WARNING);
             }
             if let Some(warning) = memory_notes::warning_of_many_series(runners) {
@@ -120,7 +121,7 @@ impl<P: Backend> Run<P> {
         if wait_for == WaitFor::AllEnded && self.outcome.plan.is_some() {
             // Tell runners that come later not to start. Ignore an error, because it does not affect the result.
             let _ = self.publish(Message::Over).await;
-            if self.stopped_at.is_none() {
+            if self.run.stopped_at.is_none() {
                 self.wait_for_reasons_of_nodes().await;
             }
         }
@@ -129,7 +130,7 @@ impl<P: Backend> Run<P> {
 
     /// `since_start`: None if there is no start time, or if the runners' time is not known yet.
     pub(super) fn show_activity(&mut self, since_start: Option<TimeDelta>) {
-        let Some(since_start) = since_start.filter(|_| self.stopped_at.is_none()) else {
+        let Some(since_start) = since_start.filter(|_| self.run.stopped_at.is_none()) else {
             self.show_progress(&progress::status_of_all(&self.outcome.runners), LOG_INTERVAL);
             return;
         };
@@ -152,7 +153,7 @@ impl<P: Backend> Run<P> {
             || self.published.tear_down
             || self.outcome.aborted_for.is_some();
         if !is_ending
-            && !self.settings.options.stop_if_missed.is_empty()
+            && !self.run.settings.options.stop_if_missed.is_empty()
             && let Some(elapsed) = self.since_start().and_then(|time| time.to_std().ok())
             && !self.outcome.is_load_over(elapsed)
         {
@@ -168,7 +169,8 @@ impl<P: Backend> Run<P> {
             let reason = stop.to_string();
             if self.published.abort.is_none() {
                 self.say(&format!("aborting the runners (--stop-if-missed): {reason}"));
-                self.notify_in_background(RunMessage::Abort(reason.clone()));
+                self.run
+                    .notify_in_background(RunMessage::Abort(reason.clone()));
             }
             self.outcome.aborted_for = Some(reason);
             self.outcome.stop = Some(stop);
@@ -177,7 +179,7 @@ impl<P: Backend> Run<P> {
     }
 
     fn warn_of_unguarded_runners(&self) {
-        let conditions = &self.settings.options.stop_if_missed;
+        let conditions = &self.run.settings.options.stop_if_missed;
         if conditions.is_empty() {
             return;
         }
@@ -198,17 +200,17 @@ impl<P: Backend> Run<P> {
 
     /// Aborts this run if its `supervisor` asks for that. The supervisor is the `--find-limit` search that started it.
     fn abort_if_search_has_seen_enough(&self) {
-        if let Some(supervisor) = &self.settings.supervisor
+        if let Some(supervisor) = &self.run.settings.supervisor
             && let Some(reason) = supervisor.reason_to_stop(&self.outcome.runners)
         {
-            self.notify_in_background(RunMessage::Abort(reason));
+            self.run.notify_in_background(RunMessage::Abort(reason));
         }
     }
 
     /// Prints the start time, except with `--find-limit`, which would repeat the line for each of its runs.
     pub(super) fn say_start_time(&mut self) {
         if let Some(plan) = &self.outcome.plan
-            && !self.is_trial()
+            && !self.run.is_trial()
         {
             let start_at = plan.start_at.to_rfc3339_opts(SecondsFormat::Millis, true);
             let ready = plan.runners;
@@ -292,11 +294,13 @@ impl<P: Backend> Run<P> {
             self.say(&format!("aborting the others: {reason}"));
             if self.can_abort_single_test() {
                 stop_in_background(
-                    self.backend
+                    self.run
+                        .backend
                         .publish(&self.outcome.stage, Message::Abort(reason.clone())),
                 );
             } else {
-                self.notify_in_background(RunMessage::Abort(reason.clone()));
+                self.run
+                    .notify_in_background(RunMessage::Abort(reason.clone()));
             }
             // This marks the abort as caused by a runner, so that `check_for_abort` does not treat it as an error.
             self.outcome.aborted_for = Some(reason);
@@ -306,7 +310,7 @@ impl<P: Backend> Run<P> {
     /// Whether the others must stop because of what happened to this runner.
     fn must_end_the_others(&self, runner: &RunnerState) -> bool {
         if runner.status.is_lost() {
-            return self.settings.options.on_lost == Others::Abort;
+            return self.run.settings.options.on_lost == Others::Abort;
         }
         // One big k6 would end in these cases. The runner itself may still be alive, waiting to run teardown().
         if runner.ended_by_threshold()

@@ -6,7 +6,7 @@
 use std::fmt::Display;
 use std::time::Duration;
 
-use model::{Error, NextK6, Outcome, RunnerState, Status};
+use model::{Error, NextK6, RunnerState, Status};
 use protocol::measurements::deflate;
 use protocol::store::{DataKey, DataOf};
 use protocol::{Message, RunnerName, ScriptSummary, StageName};
@@ -14,7 +14,7 @@ use serde_json::Value;
 use tokio::time::{sleep, timeout};
 
 use crate::follow::LAST_REPORT_TIMEOUT;
-use crate::{Backend, ConditionTimer, POLL_INTERVAL, Run, STOPPED_BY_SIGNAL};
+use crate::{Backend, ConditionTimer, POLL_INTERVAL, STOPPED_BY_SIGNAL, StageRun};
 
 /// How long to wait for the runner's answer. The runner gives handleSummary() 120 s, as k6 does, and the rest is for
 /// the messages.
@@ -37,7 +37,7 @@ pub fn choose_runner_for_summary(
     None
 }
 
-impl<P: Backend> Run<P> {
+impl<P: Backend> StageRun<'_, P> {
     /// Makes a runner call handleSummary(), and returns the result. `None` if no runner is waiting for that, for
     /// example if the script has no such function. A failure is returned as `ScriptSummary::Failed`, not as an error,
     /// because only the custom summary is lost.
@@ -63,11 +63,12 @@ impl<P: Backend> Run<P> {
             Some(_) => Message::MetricsOfScript { runner: runner.clone(), metrics },
             None => Message::MetricsOfAll(metrics),
         };
-        let ask = async |backend: &mut P, outcome: &Outcome| {
+        let outcome = &self.outcome;
+        let ask = async |backend: &mut P| {
             // Without a timeout, this would wait for as long as the API server is unreachable.
             timeout(SUMMARY_TIMEOUT, ask_runner(backend, &outcome.stage, &runner, message)).await
         };
-        let answer = match self.unless_cancelled(ask).await {
+        let answer = match self.run.unless_cancelled(outcome, ask).await {
             Some(Ok(answer)) => answer,
             Some(Err(_too_late)) => return failed(format!("{runner} did not respond")),
             None => return failed(STOPPED_BY_SIGNAL),

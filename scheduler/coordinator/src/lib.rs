@@ -26,15 +26,16 @@ mod setup_turns;
 mod simulation;
 mod stage_options;
 mod start;
+mod whole_run;
 
 use std::mem;
 use std::time::Duration;
 
 use chrono::TimeDelta;
-use model::{AfterK6, Error, Outcome, ReportedMetrics, Results, RunnerState, Stage, Status};
+use model::{AfterK6, Error, Outcome, Results};
 use program::terminal::erase_block;
-use program::{Signals, warn_once};
-use protocol::{Message, Published, RunMessage, RunnerName};
+use program::warn_once;
+use protocol::{Message, Published, RunnerName};
 #[cfg(not(test))]
 use screen::Progress;
 use tokio::time::{Instant, timeout};
@@ -49,10 +50,11 @@ pub use after_test::CONTAINER_EXIT_TIMEOUT;
 pub use backend::{Backend, Messages, Publishing, Snapshot};
 pub use clocks::machine_time::machine_now;
 pub use early_warnings::unheard_settings::RunnerSettings;
-pub use onlooker::{Onlooker, WatchEnd};
+pub use onlooker::{Onlooker, WatchEnd, WatchedStage};
 pub use run_settings::{Requirements, RunSettings, StageStart, Supervisor, WaitFor};
 pub use stage_options::{Others, StageOptions};
 pub use start::quorum::Quorum;
+pub use whole_run::{EndedStage, Run};
 
 /// The reason that the runners get when a signal stops this program.
 pub const STOPPED_BY_SIGNAL: &str = "tminus was stopped";
@@ -78,30 +80,20 @@ pub enum Activity<'a> {
     },
 }
 
-/// A run whose stages are started one after another.
-pub struct Run<P> {
-    backend: P,
-    settings: RunSettings,
-    /// The current stage, or the last one.
+/// One stage of a [`Run`], while it is started and followed.
+pub struct StageRun<'a, P> {
+    run: &'a mut Run<P>,
     start: StageStart,
-    signals: Signals,
-    /// When this program received the first signal to stop, or since then last saw a runner in teardown().
-    stopped_at: Option<Instant>,
-    /// Whether a signal has arrived after the load, so that nothing may delay the result any longer.
-    is_cancelled: bool,
-    progress: Progress,
     outcome: Outcome,
     after_k6: Vec<(RunnerName, AfterK6)>,
     progress_hook: ProgressHook,
-    /// The messages for the current stage's runners. Some may come from `tminus abort`, or from an earlier scheduler of
-    /// the same run.
+    /// The messages for this stage's runners. Some may come from `tminus abort`, or from an earlier scheduler of the
+    /// same run.
     published: Published,
     /// Whether a Job queue such as Kueue is holding the runners back, perhaps for hours.
     is_queued: bool,
     /// See [`Snapshot::is_current`].
     are_reports_current: bool,
-    /// Whether an abort was already forwarded to the runners of all clusters, which is needed only once.
-    has_forwarded_abort: bool,
     /// The time on the runners' clocks.
     time: RunnersTime,
     /// Limits how many runners are accepted on one machine.
@@ -109,87 +101,63 @@ pub struct Run<P> {
     absences: Absences,
 }
 
-impl<P: Backend> Run<P> {
-    pub fn new(backend: P, settings: RunSettings, signals: Signals) -> Self {
-        // `start_and_follow` replaces these two with those of a real stage.
-        let start = StageStart::new(Stage::main());
-        let outcome = outcome_before_start(&backend, &start.stage, &settings);
+impl<'a, P: Backend> StageRun<'a, P> {
+    pub fn new(run: &'a mut Run<P>, start: StageStart, progress_hook: ProgressHook) -> Self {
+        let mut outcome = run.outcome_before_start(&start.stage);
+        let number = start.stage.name.test_number();
+        let wanted_tests = run.settings.options.tests;
+        outcome.expects_further_test =
+            outcome.is_main_test() && wanted_tests.is_some_and(|tests| number < tests);
         Self {
-            backend,
-            settings,
+            run,
             start,
-            signals,
-            stopped_at: None,
-            is_cancelled: false,
-            progress: Progress::default(),
             outcome,
             after_k6: Vec::new(),
-            progress_hook: Box::new(|_outcome, _activity| {}),
+            progress_hook,
             published: Published::default(),
             is_queued: false,
             are_reports_current: true,
-            has_forwarded_abort: false,
             time: RunnersTime::default(),
             slots: RunnerSlots::default(),
             absences: Absences::default(),
         }
     }
 
-    /// Where the runners are: in Kubernetes Jobs, or on this machine.
-    pub fn backend(&self) -> &P {
-        &self.backend
+    pub fn run(&self) -> &Run<P> {
+        self.run
     }
 
-    pub fn backend_mut(&mut self) -> &mut P {
-        &mut self.backend
-    }
-
-    pub fn settings(&self) -> &RunSettings {
-        &self.settings
-    }
-
-    /// How the current stage is going, or how the last one went.
     pub fn outcome(&self) -> &Outcome {
         &self.outcome
     }
 
-    /// The runners of the last stage whose commands did not end as their k6 did.
-    pub fn after_k6(&self) -> &[(RunnerName, AfterK6)] {
-        &self.after_k6
-    }
-
-    /// Moves the last stage's results out, because those of many runners may need a gigabyte.
+    /// Moves the results out, because those of many runners may need a gigabyte.
     pub fn take_results(&mut self) -> Results {
         mem::take(&mut self.outcome.reported.results)
     }
 
-    /// Records that the last stage is part of this run, even if it had ended before this command began.
+    /// Records that this stage is part of this run, even if it had ended before this command began.
     pub fn mark_as_current(&mut self) {
         self.outcome.is_old = false;
     }
 
-    /// Whether this run is one of the trials of `--find-limit`.
-    pub fn is_trial(&self) -> bool {
-        self.settings.supervisor.is_some()
-    }
-
     /// Whether this program evaluates the thresholds over all runners. Only measured runners that have ended have a result.
     fn merges_results(&self) -> bool {
-        self.start.wait_for == WaitFor::AllEnded && !self.settings.options.start_only
+        self.start.wait_for == WaitFor::AllEnded && !self.run.settings.options.start_only
     }
 
-    /// `--on-failure`, as it applies to the current stage.
+    /// `--on-failure`, as it applies to this stage.
     fn on_failure(&self) -> Option<Others> {
         if self.start.stage.may_miss_thresholds {
             // Otherwise, a threshold with abortOnFail would abort the whole run.
             return Some(Others::Continue);
         }
-        self.settings.options.on_failure
+        self.run.settings.options.on_failure
     }
 
-    /// Whether the runners of the last stage share the script's load.
+    /// Whether the runners share the script's load.
     pub fn is_split(&self) -> bool {
-        let handed = self.settings.for_runners.clone().unwrap_or_default();
+        let handed = self.run.settings.for_runners.clone().unwrap_or_default();
         let mut runners = self.outcome.runners.iter();
         let started = runners.find(|runner| runner.reported_start().is_some());
         started.is_some_and(|runner| {
@@ -198,6 +166,7 @@ impl<P: Backend> Run<P> {
                 .as_ref()
                 .is_some_and(|report| report.script.is_split);
             let of_stages = self
+                .run
                 .backend
                 .settings_of(&runner.name, &self.outcome, &handed);
             let own = of_stages.first().and_then(|settings| settings.own.as_ref());
@@ -205,10 +174,9 @@ impl<P: Backend> Run<P> {
         })
     }
 
-    /// Starts a stage and follows its runners. `outcome` then contains the result.
-    pub async fn start_and_follow(&mut self, start: &StageStart, progress_hook: ProgressHook) {
-        self.begin_stage(start.clone(), progress_hook);
-        for condition in &self.settings.options.stop_if_missed {
+    /// Starts the stage and follows its runners. `outcome` then contains the result.
+    pub async fn start_and_follow(&mut self) {
+        for condition in &self.run.settings.options.stop_if_missed {
             condition
                 .warning_if_reversed()
                 .into_iter()
@@ -224,7 +192,7 @@ impl<P: Backend> Run<P> {
             Ok(plan) => {
                 self.outcome.plan = Some(plan);
                 self.time.keep_reference(&self.outcome.runners);
-                self.follow(start.wait_for).await
+                self.follow(self.start.wait_for).await
             }
             Err(Error::Aborted(reason)) => {
                 // Wait for the runners to stop. If some of them do not, report that instead of the abort.
@@ -240,92 +208,27 @@ impl<P: Backend> Run<P> {
             other => other.err(),
         };
         // A signal that came too late to abort anything still means that the user is waiting.
-        self.is_cancelled |= self.stopped_at.is_some() && self.outcome.error.is_none();
+        self.run.is_cancelled |= self.run.stopped_at.is_some() && self.outcome.error.is_none();
         erase_block();
     }
 
-    /// Forgets the stage before.
-    fn begin_stage(&mut self, start: StageStart, progress_hook: ProgressHook) {
-        self.outcome = outcome_before_start(&self.backend, &start.stage, &self.settings);
-        let number = start.stage.name.test_number();
-        let wanted_tests = self.settings.options.tests;
-        self.outcome.expects_further_test =
-            self.outcome.is_main_test() && wanted_tests.is_some_and(|tests| number < tests);
-        self.start = start;
-        self.after_k6.clear();
-        self.progress_hook = progress_hook;
-        self.published = Published::default();
-        self.time = RunnersTime::default();
-        self.slots = RunnerSlots::default();
-        self.absences = Absences::default();
-    }
-
-    /// Whether more runners have failed or were lost in the last stage than `--min-runners` can spare. Those that
-    /// Kubernetes may replace do not count: the next stage finds out whether it does.
-    pub fn have_too_many_failed(&self) -> bool {
-        let mut failed = 0;
-        for runner in &self.outcome.runners {
-            let has_failed =
-                runner.has_failed() || runner.status.is_lost() || self.has_failed_after_k6(runner);
-            if has_failed && !self.was_taken_away(runner) && !self.backend.may_replace(&runner.name)
-            {
-                failed += 1;
-            }
-        }
-        failed > self.settings.quorum.wanted - self.settings.quorum.minimum
-    }
-
-    /// The runners of the last stage that were taken away, and that Kubernetes may replace.
+    /// The runners that were taken away, and that Kubernetes may replace.
     pub fn replaced_runners(&self) -> Vec<RunnerName> {
         let replaced = self
             .outcome
             .runners
             .iter()
-            .filter(|runner| self.was_taken_away(runner));
+            .filter(|runner| self.run.was_taken_away(runner));
         replaced.map(|runner| runner.name.clone()).collect()
     }
 
-    fn was_taken_away(&self, runner: &RunnerState) -> bool {
-        // The pod of a node that is gone seems to run for some minutes more.
-        let has_lost_node =
-            matches!(runner.status, Status::Lost(_)) && self.backend.may_replace(&runner.name);
-        has_lost_node || (runner.was_removed && runner.status.is_lost())
-    }
-
-    fn has_failed_after_k6(&self, runner: &RunnerState) -> bool {
-        self.after_k6
-            .iter()
-            .any(|(name, after)| *name == runner.name && matches!(after, AfterK6::Failed(_)))
-    }
-
-    /// Whether a scheduler has followed the main test's containers to the end.
-    pub fn is_closed(&self) -> bool {
-        self.published.is_closed
-    }
-
-    pub fn is_cancelled(&self) -> bool {
-        self.is_cancelled
-    }
-
-    /// Awaits what follows a stage's load. Returns None after a signal, which ends all later waits too.
-    pub async fn unless_cancelled<T>(
-        &mut self,
-        waiting: impl AsyncFnOnce(&mut P, &Outcome) -> T,
-    ) -> Option<T> {
-        if self.is_cancelled {
-            return None;
+    pub fn end(self) -> EndedStage {
+        EndedStage {
+            was_stopped_after_test: self.was_stopped_after_test(),
+            is_closed: self.published.is_closed,
+            outcome: self.outcome,
+            after_k6: self.after_k6,
         }
-        tokio::select! {
-            done = waiting(&mut self.backend, &self.outcome) => return Some(done),
-            _signal = self.signals.next() => self.is_cancelled = true,
-        }
-        if !self.outcome.is_main_test() {
-            // The next stage must not start.
-            self.stopped_at.get_or_insert_with(Instant::now);
-            let abort = RunMessage::Abort(self.settings.reason_after_signal.clone());
-            self.notify_in_background(abort);
-        }
-        None
     }
 
     /// Awaits `waiting`, unless a signal such as Ctrl-C arrives.
@@ -335,9 +238,10 @@ impl<P: Backend> Run<P> {
         if !self.hides_progress() {
             let line_of_stage = self.outcome.with_stage(line);
             let log_every = Duration::ZERO;
-            self.progress.show(&line_of_stage, log_every);
+            self.run.progress.show(&line_of_stage, log_every);
         }
-        self.unless_cancelled(async |_backend, _outcome| waiting.await)
+        self.run
+            .unless_cancelled(&self.outcome, async |_backend| waiting.await)
             .await;
         erase_block();
     }
@@ -347,13 +251,13 @@ impl<P: Backend> Run<P> {
     fn show_progress(&mut self, line: &str, log_every: Duration) {
         let line_of_stage = self.outcome.with_stage(line);
         if !self.hides_progress() {
-            self.progress.show(&line_of_stage, log_every);
+            self.run.progress.show(&line_of_stage, log_every);
         }
         (self.progress_hook)(&self.outcome, Activity::Waiting(line));
     }
 
     fn hides_progress(&self) -> bool {
-        hides_progress(&self.outcome, self.is_trial())
+        hides_progress(&self.outcome, self.run.is_trial())
     }
 
     /// Prints a line that stays on the terminal, unless the terminal shows the output of a single local runner's k6.
@@ -361,31 +265,18 @@ impl<P: Backend> Run<P> {
         if self.outcome.shows_k6 {
             return;
         }
-        self.progress.say(&self.outcome.with_stage(line));
+        self.run.progress.say(&self.outcome.with_stage(line));
     }
 
     /// Publishes a message for this stage. A timeout is not an error: the caller sees at the next poll that the message
     /// is missing, and publishes it again.
     async fn publish(&mut self, message: Message) -> Result<(), Error> {
-        let publishing = self.backend.publish(&self.outcome.stage, message);
+        let publishing = self.run.backend.publish(&self.outcome.stage, message);
         if let Ok(published) = timeout(ANSWER_TIMEOUT, publishing).await {
             self.published = published?;
         }
         Ok(())
     }
-
-    /// Publishes a message for the runners of all stages, without waiting, because the API server may be unreachable.
-    fn notify_in_background(&self, message: RunMessage) {
-        stop_in_background(self.backend.publish_to_run(message));
-    }
-}
-
-fn stop_in_background<T: 'static>(publishing: Publishing<T>) {
-    tokio::spawn(async move {
-        if let Err(error) = publishing.await {
-            warn_once(format!("the runners cannot be told to stop: {error}"));
-        }
-    });
 }
 
 /// Whether standard error gets no progress of this stage.
@@ -394,37 +285,6 @@ pub fn hides_progress(outcome: &Outcome, is_trial: bool) -> bool {
     let is_trial_in_log = is_trial && !screen::can_draw_block();
     // With a single local runner, the terminal shows k6's own progress.
     is_trial_in_log || outcome.shows_k6
-}
-
-/// What is known about a stage before it begins.
-pub fn outcome_before_start<P: Backend>(
-    backend: &P,
-    stage: &Stage,
-    settings: &RunSettings,
-) -> Outcome {
-    Outcome {
-        test_name: backend.test_name(),
-        stage: stage.name.clone(),
-        kind: stage.kind,
-        is_old: false,
-        expects_further_test: false,
-        was_under_way: false,
-        shows_stage: backend.names(stage),
-        wanted: settings.quorum.wanted,
-        scripts: backend.scripts(),
-        wants_start_only: settings.options.start_only,
-        plan: None,
-        error: None,
-        aborted_for: None,
-        stop: None,
-        runners: Vec::new(),
-        reported: ReportedMetrics::default(),
-        is_in_cluster: !P::IS_ONE_MACHINE,
-        is_login_rejected: false,
-        // The user may start agents on any machine that can reach their directory.
-        share_a_clock: backend.starts_agents(),
-        shows_k6: backend.has_single_runner(),
-    }
 }
 
 /// Measures how long a condition has been true without interruption.

@@ -12,12 +12,17 @@ use crate::follow::LAST_REPORT_TIMEOUT;
 use crate::poll_runners::sleep_until_next_poll;
 use crate::{
     Backend, CONTAINER_EXIT_TIMEOUT, ConditionTimer, ProgressHook, Quorum, Run, RunSettings,
-    StageOptions, StageStart, progress,
+    StageOptions, StageRun, StageStart, progress,
 };
 
 pub struct Onlooker<P> {
     run: Run<P>,
     /// None if that is unknown.
+    wanted: Option<usize>,
+}
+
+pub struct WatchedStage<'a, P> {
+    stage: StageRun<'a, P>,
     wanted: Option<usize>,
 }
 
@@ -41,46 +46,56 @@ impl<P: Backend> Onlooker<P> {
         }
     }
 
-    pub async fn watch(&mut self, stage: &Stage, hook: ProgressHook) -> Result<WatchEnd, Error> {
-        self.run.begin_stage(StageStart::new(stage.clone()), hook);
+    pub fn turn_to(&mut self, stage: &Stage, hook: ProgressHook) -> WatchedStage<'_, P> {
+        let stage = StageRun::new(&mut self.run, StageStart::new(stage.clone()), hook);
+        WatchedStage { stage, wanted: self.wanted }
+    }
+}
+
+impl<P: Backend> WatchedStage<'_, P> {
+    pub async fn watch(&mut self) -> Result<WatchEnd, Error> {
         let end = self.follow().await;
         erase_block();
         end
     }
 
-    /// Waits until the containers of the stage that was just watched end, or come to a further test.
+    /// Call this after `watch`. Waits until the containers end, or come to a further test.
     pub async fn wait_for_further_test(&mut self) -> bool {
-        let run = &mut self.run;
-        run.outcome.plan.clone_from(&run.published.plan);
-        let has_ended = run.published.is_closed || run.published.is_run_aborted;
+        let stage = &mut self.stage;
+        stage.outcome.plan.clone_from(&stage.published.plan);
+        let has_ended = stage.published.is_closed || stage.published.is_run_aborted;
         let longest_pause = if has_ended { Duration::ZERO } else { CONTAINER_EXIT_TIMEOUT };
-        run.accepts_further_tests() && run.wait_for_further_test(longest_pause).await
+        stage.accepts_further_tests() && stage.wait_for_further_test(longest_pause).await
     }
 
     async fn follow(&mut self) -> Result<WatchEnd, Error> {
-        let run = &mut self.run;
+        let stage = &mut self.stage;
         let mut over_timer = ConditionTimer::default();
         loop {
-            run.read_runners_and_messages().await?;
-            let runners = &run.outcome.runners;
-            run.outcome.wanted = self.wanted.unwrap_or(runners.len());
-            let is_over = !run.is_queued && is_stage_over(&run.published, runners);
-            if over_timer.update(is_over) > LAST_REPORT_TIMEOUT || run.published.verdict.is_some() {
-                let line =
-                    progress::status_of_stage(&run.outcome.stage.label(), &run.published, runners);
+            stage.read_runners_and_messages().await?;
+            let runners = &stage.outcome.runners;
+            stage.outcome.wanted = self.wanted.unwrap_or(runners.len());
+            let is_over = !stage.is_queued && is_stage_over(&stage.published, runners);
+            if over_timer.update(is_over) > LAST_REPORT_TIMEOUT || stage.published.verdict.is_some()
+            {
+                let line = progress::status_of_stage(
+                    &stage.outcome.stage.label(),
+                    &stage.published,
+                    runners,
+                );
                 return Ok(WatchEnd::StageIsOver(line));
             }
             if !is_over {
-                if run.outcome.plan.is_none() && run.published.plan.is_some() {
-                    run.outcome.plan = run.published.plan.clone();
-                    run.time.keep_reference(runners);
-                    run.say_start_time();
+                if stage.outcome.plan.is_none() && stage.published.plan.is_some() {
+                    stage.outcome.plan = stage.published.plan.clone();
+                    stage.time.keep_reference(runners);
+                    stage.say_start_time();
                 }
-                run.show_activity(run.since_start());
+                stage.show_activity(stage.since_start());
             }
             tokio::select! {
                 () = sleep_until_next_poll() => {}
-                _signal = run.signals.next() => return Ok(WatchEnd::UserLeft),
+                _signal = stage.run.signals.next() => return Ok(WatchEnd::UserLeft),
             }
         }
     }

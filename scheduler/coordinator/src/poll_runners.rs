@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep};
 use tracing::info;
 
 use crate::clocks::runners_time::MAX_WRITE_TIME;
-use crate::{Backend, POLL_INTERVAL, Run, STOP_TIMEOUT, machine_now};
+use crate::{Backend, POLL_INTERVAL, STOP_TIMEOUT, StageRun, machine_now};
 
 /// If waiting for `POLL_INTERVAL` takes longer than this, this process was suspended, for example on a sleeping laptop.
 const SUSPENDED_AFTER: Duration = Duration::from_secs(3);
@@ -19,25 +19,26 @@ const SUSPENDED_AFTER: Duration = Duration::from_secs(3);
 /// them may be dead, and takes 2 s to be replaced.
 const CATCH_UP_DELAY: Duration = Duration::from_secs(3);
 
-impl<P: Backend> Run<P> {
+impl<P: Backend> StageRun<'_, P> {
     /// Checks all runners and messages, and passes an abort on.
     pub(super) async fn update_runners_and_messages(&mut self) -> Result<(), Error> {
         self.read_runners_and_messages().await?;
         if let Some(reason) = &self.published.abort
             && self.published.is_run_aborted
-            && !self.has_forwarded_abort
+            && !self.run.has_forwarded_abort
             && !P::IS_ONE_MACHINE
         {
             // Publish the abort everywhere, because it may have reached only one of several clusters.
-            self.has_forwarded_abort = true;
-            self.notify_in_background(RunMessage::Abort(reason.clone()));
+            self.run.has_forwarded_abort = true;
+            self.run
+                .notify_in_background(RunMessage::Abort(reason.clone()));
         }
         Ok(())
     }
 
     /// Updates `outcome.runners`, `published` and `time`.
     pub(super) async fn read_runners_and_messages(&mut self) -> Result<(), Error> {
-        let snapshot = self.backend.poll(&self.outcome.stage).await?;
+        let snapshot = self.run.backend.poll(&self.outcome.stage).await?;
         let mut runners = snapshot.runners;
         // Learn from the timestamps of new reports what time it is on the runners' clocks.
         if snapshot.is_current {
@@ -69,11 +70,12 @@ impl<P: Backend> Run<P> {
         self.absences.update(&mut runners);
         if P::IS_ONE_MACHINE {
             // Mark any runners beyond the wanted number as `Unexpected`. A forged report file could pose as one.
-            self.slots.assign(&mut runners, self.settings.quorum.wanted);
+            self.slots
+                .assign(&mut runners, self.run.settings.quorum.wanted);
         }
         if let [only_runner] = &runners[..]
             && let Some(plan) = &mut self.outcome.plan
-            && self.backend.has_single_runner()
+            && self.run.backend.has_single_runner()
             && let Some(start) = only_runner.reported_start()
         {
             // A single local runner does not wait for the planned start time, so record when it really started.
@@ -94,7 +96,7 @@ impl<P: Backend> Run<P> {
             self.outcome.reported.collect(&runners);
         }
         self.outcome.runners = runners;
-        self.outcome.is_login_rejected = self.backend.is_login_rejected();
+        self.outcome.is_login_rejected = self.run.backend.is_login_rejected();
         self.published = snapshot.published;
         self.is_queued = snapshot.is_queued;
         self.are_reports_current = snapshot.is_current;
@@ -125,19 +127,19 @@ impl<P: Backend> Run<P> {
     /// Waits until the next poll of the runners. After a signal such as Ctrl-C, tells the runners to stop, and fails if
     /// they do not stop in time.
     pub(super) async fn wait_for_next_poll(&mut self) -> Result<(), Error> {
-        if self.stopped_at.is_some() && self.is_teardown_under_way() {
-            self.stopped_at = Some(Instant::now());
+        if self.run.stopped_at.is_some() && self.is_teardown_under_way() {
+            self.run.stopped_at = Some(Instant::now());
         }
-        if let Some(stopped_at) = self.stopped_at
+        if let Some(stopped_at) = self.run.stopped_at
             && stopped_at.elapsed() > STOP_TIMEOUT
         {
             return Err(Error::NotStopped);
         }
         tokio::select! {
             () = sleep_until_next_poll() => {}
-            _signal = self.signals.next() => {
-                if self.stopped_at.is_none() {
-                    self.stopped_at = Some(Instant::now());
+            _signal = self.run.signals.next() => {
+                if self.run.stopped_at.is_none() {
+                    self.run.stopped_at = Some(Instant::now());
                     self.stop_runners();
                 } else {
                     self.kill_runners();
@@ -165,17 +167,18 @@ impl<P: Backend> Run<P> {
         }
         if stopping > 0 {
             let runners = counted(stopping, "runner");
-            self.progress.say(&format!(
+            self.run.progress.say(&format!(
                 "stopping {runners}, then teardown(); press Ctrl-C again to stop immediately"
             ));
         }
-        self.notify_in_background(RunMessage::Abort(self.settings.reason_after_signal.clone()));
+        self.run
+            .notify_in_background(RunMessage::Abort(self.run.settings.reason_after_signal.clone()));
     }
 
     /// Makes each runner kill k6, after another signal.
     fn kill_runners(&mut self) {
-        self.progress.say("killing them now");
-        self.notify_in_background(RunMessage::Kill);
+        self.run.progress.say("killing them now");
+        self.run.notify_in_background(RunMessage::Kill);
     }
 }
 

@@ -23,7 +23,7 @@ use results::{Finding, Verdict};
 use tokio::runtime;
 use tokio::time::{sleep, sleep_until, timeout};
 
-use crate::{Quorum, Run, RunSettings, StageOptions, StageStart, machine_now};
+use crate::{Quorum, Run, RunSettings, StageOptions, StageRun, StageStart, machine_now};
 use history::{History, Scheduler};
 use modelled_cluster::{Cluster, Connection, Test};
 
@@ -148,35 +148,36 @@ async fn run_scheduler(
 async fn run_tests(run: &mut Run<Connection>, mut stage: Stage) -> (Vec<SeenTest>, Verdict) {
     let mut tests = Vec::new();
     let mut fixed_start = run.settings.options.at;
-    let mut last = loop {
+    let (mut last, ended) = loop {
         let start = StageStart { at: fixed_start.take(), ..StageStart::new(stage.clone()) };
-        run.start_and_follow(&start, Box::new(|_, _| {})).await;
-        let summary = results::samples::summary(&run.outcome);
+        let mut test = StageRun::new(run, start, Box::new(|_, _| {}));
+        test.start_and_follow().await;
+        let summary = results::samples::summary(&test.outcome);
         tests.push(SeenTest {
-            plan: run.outcome.plan.clone(),
-            runners: run.outcome.runners.clone(),
+            plan: test.outcome.plan.clone(),
+            runners: test.outcome.runners.clone(),
             verdict: summary.verdict(),
             warns_of_extra_load: summary
                 .findings
                 .iter()
                 .any(|finding| matches!(finding, Finding::TooManyRunners(_))),
         });
-        if !run
+        if !test
             .end_test(Verdict::for_scripts(&summary.findings).exit_code())
             .await
         {
-            break summary;
+            break (summary, test.end());
         }
         stage = stage.next_test();
     };
-    if !run.outcome.is_in_suite() {
-        last.add_ends_of_commands(&run.after_k6);
+    if !ended.outcome.is_in_suite() {
+        last.add_ends_of_commands(&ended.after_k6);
         return (tests, last.verdict());
     }
     let end = SuiteEnd {
         started: last.started,
-        after_k6: run.after_k6.clone(),
-        was_stopped: run.was_stopped_after_test(),
+        after_k6: ended.after_k6,
+        was_stopped: ended.was_stopped_after_test,
         wanted_tests: run.settings.options.tests,
     };
     let judged: Vec<_> = tests

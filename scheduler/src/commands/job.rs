@@ -108,10 +108,11 @@ pub async fn start_jobs(mut start: JobStart, mut signals: Signals) -> Result<Run
     };
     let mut run = Run::new(jobs, run_settings, signals);
     let options = &start.options.result;
-    let mut ended =
+    let (mut ended, last_followed) =
         start_stages(&mut run, options, &started_by_others, &stages, start.wait, &target).await?;
+    let outcome = &last_followed.outcome;
 
-    if let Some(Error::Silent(_) | Error::LoginExpired | Error::NotStopped) = &run.outcome().error {
+    if let Some(Error::Silent(_) | Error::LoginExpired | Error::NotStopped) = &outcome.error {
         // The runners stopped reporting (`Silent`), or did not confirm an abort (`NotStopped`). They may still be
         // generating load, so leave the Job running.
         let to_find = run.backend().options_to_find();
@@ -127,15 +128,15 @@ pub async fn start_jobs(mut start: JobStart, mut signals: Signals) -> Result<Run
     if !has_followed_main_test && !ended.was_cut_short {
         return Ok(ended.show(options));
     }
-    if run.outcome().error.is_some() {
+    if outcome.error.is_some() {
         // The error alone decides the verdict, and a pipeline that was cancelled has no time to wait for the pods.
         let end = ended.show(options);
         run.backend_mut().let_jobs_expire().await;
-        end_jobs(&mut run).await;
+        end_jobs(&mut run, outcome).await;
         return Ok(end);
     }
-    end_jobs(&mut run).await;
-    ended.add_ends_of_commands(findings_of_pods(&run));
+    end_jobs(&mut run, outcome).await;
+    ended.add_ends_of_commands(findings_of_pods(run.backend(), &last_followed));
     let end = ended.show(options);
     run.backend_mut().let_jobs_expire().await;
     Ok(end)

@@ -5,7 +5,7 @@ use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use coordinator::{CONTAINER_EXIT_TIMEOUT, Run};
+use coordinator::{CONTAINER_EXIT_TIMEOUT, EndedStage, Run};
 use futures_util::future::join_all;
 use kube::ResourceExt;
 use kubernetes::WatchedJob;
@@ -26,17 +26,17 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 pub const END_JOB_TIMEOUT: Duration = Duration::from_secs(25);
 
 /// Waits for the pods of all Jobs together, and ends each Job that does not end by itself. A signal ends the wait.
-pub async fn end_jobs(run: &mut Run<Jobs>) {
+pub async fn end_jobs(run: &mut Run<Jobs>, outcome: &Outcome) {
     if run
         .backend()
         .members()
         .iter()
-        .any(|member| was_ended_by_deadline(run.outcome(), &member.watched))
+        .any(|member| was_ended_by_deadline(outcome, &member.watched))
     {
         print_error_line("the Job's `activeDeadlineSeconds` ended its pods: raise it");
     }
     let has_announced_wait = Cell::new(false);
-    let end_all = async |jobs: &mut Jobs, outcome: &Outcome| {
+    let end_all = async |jobs: &mut Jobs| {
         join_all(
             jobs.members()
                 .iter()
@@ -44,11 +44,11 @@ pub async fn end_jobs(run: &mut Run<Jobs>) {
         )
         .await;
     };
-    if run.unless_cancelled(end_all).await.is_some() {
+    if run.unless_cancelled(outcome, end_all).await.is_some() {
         return;
     }
     for member in run.backend().members() {
-        if !ends_by_itself(run.outcome(), member) {
+        if !ends_by_itself(outcome, member) {
             print_error_line(format_args!(
                 "not waiting for the pods. To stop them: {}",
                 command_to_delete(member)
@@ -136,16 +136,16 @@ pub fn command_to_delete(member: &Member) -> String {
 }
 
 /// What only the pods show after the test. Skips runners that are already in `after_k6`.
-pub fn findings_of_pods(run: &Run<Jobs>) -> Vec<(RunnerName, AfterK6)> {
-    let known: BTreeSet<_> = run.after_k6().iter().map(|(name, _)| name).collect();
-    let outcome = run.outcome();
+pub fn findings_of_pods(jobs: &Jobs, stage: &EndedStage) -> Vec<(RunnerName, AfterK6)> {
+    let known: BTreeSet<_> = stage.after_k6.iter().map(|(name, _)| name).collect();
+    let outcome = &stage.outcome;
     let runners: Vec<_> = outcome
         .runners
         .iter()
         .filter(|runner| outcome.has_taken_part(runner) && !known.contains(&runner.name))
         .collect();
     let mut findings = Vec::new();
-    for member in run.backend().members() {
+    for member in jobs.members() {
         let Ok((job, pods)) = member.watched.job_and_pods() else { continue };
         for pod in pods {
             let finding = if containers_with_second_load(&pod).is_empty() {

@@ -131,7 +131,7 @@ async fn run_stages(
     // `--observe` needs a cluster.
     let no_target = Observation::default();
     let result_options = &options.test.result;
-    let ended =
+    let (ended, _last_followed) =
         start_stages(&mut run, result_options, &[], &stages, wait_for_end, &no_target).await?;
     Ok(ended.show(result_options))
 }

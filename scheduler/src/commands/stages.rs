@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use coordinator::{Backend, Others, Run, StageStart, WaitFor, outcome_before_start};
+use coordinator::{Backend, EndedStage, Others, Run, StageRun, StageStart, WaitFor};
 use kubernetes::observe::Observation;
 use model::{AfterK6, Error, Outcome, Stage, StageKind, Status, on_file};
 use program::terminal::print_error_line;
@@ -109,6 +109,7 @@ impl UnshownRun {
 }
 
 /// Starts stages one after another, and stops after the first one that goes wrong. Shows the results of all but the last.
+/// Also returns the last stage that was followed.
 ///
 /// `wait`: whether to follow the main test's runners to their end. Those of earlier stages are always followed.
 ///
@@ -120,7 +121,7 @@ pub async fn start_stages(
     stages: &[Stage],
     wait: bool,
     target: &Observation,
-) -> Result<UnshownRun, Error> {
+) -> Result<(UnshownRun, EndedStage), Error> {
     let wanted_tests = options.wanted_tests.or(run.settings().options.tests);
     let options = &ResultOptions { wanted_tests, ..options.clone() };
     check_gates(run, options, stages, target)?;
@@ -138,16 +139,17 @@ pub async fn start_stages(
         ..StageStart::new(stage.clone())
     };
     let mut earlier = Vec::new();
-    let mut goes_on = true;
+    // The stage after which no other can start.
+    let mut stopped_by = None;
     for StartedStage { stage, was_judged, has_ended_run } in started_by_others {
         let start = start_of(stage);
         if *was_judged {
-            let summary = judge_again(run, options, &start).await;
+            let (summary, ended) = judge_again(run, options, &start).await;
             // The other command has decided whether the run goes on after a failure.
-            goes_on = !(summary.verdict().has_failed() && *has_ended_run);
+            stopped_by = (summary.verdict().has_failed() && *has_ended_run).then_some(ended);
             earlier.push(Rc::new(summary));
         } else {
-            goes_on = run_earlier_stage(run, options, &start, target, &mut earlier).await?;
+            stopped_by = run_earlier_stage(run, options, &start, target, &mut earlier).await?;
         }
     }
 
@@ -155,22 +157,23 @@ pub async fn start_stages(
     let mut fixed_start = run.settings().options.at;
     let (last_stage, earlier_stages) = stages.split_last().expect("a run has a stage");
     for stage in earlier_stages {
-        if goes_on {
+        if stopped_by.is_none() {
             let start = StageStart { at: fixed_start.take(), ..start_of(stage) };
-            goes_on = run_earlier_stage(run, options, &start, target, &mut earlier).await?;
+            stopped_by = run_earlier_stage(run, options, &start, target, &mut earlier).await?;
         } else if !run.is_trial() {
             write_files(&not_started(run, stage, &earlier).summary, options).print();
         }
     }
-    if !goes_on {
+    if let Some(ended) = stopped_by {
         let last = not_started(run, last_stage, &earlier);
-        return Ok(UnshownRun {
+        let unshown = UnshownRun {
             earlier,
             last,
             suite: None,
             was_cut_short: true,
             is_failure_accepted: false,
-        });
+        };
+        return Ok((unshown, ended));
     }
 
     let is_main_test = last_stage.kind == StageKind::Main;
@@ -180,16 +183,17 @@ pub async fn start_stages(
         WaitFor::AllStarted
     };
     let start = StageStart { at: fixed_start, wait_for, ..start_of(last_stage) };
-    let first_test = run_stage(run, options, &start, &earlier, target).await?;
-    let (last, suite) = run_further_tests(run, options, last_stage, first_test, target).await?;
+    let (first_test, ended) = run_stage(run, options, &start, &earlier, target).await?;
+    let (last, ended, suite) =
+        run_further_tests(run, options, last_stage, first_test, ended, target).await?;
     let was_cut_short = if is_main_test {
-        were_runners_stopped(run.outcome())
+        were_runners_stopped(&ended.outcome)
     } else {
-        !can_go_on(run, &last.summary).await
+        !can_go_on(run, &ended, &last.summary).await
     };
     let is_failure_accepted =
         !is_main_test && run.settings().options.on_failure == Some(Others::Continue);
-    Ok(UnshownRun { earlier, last, suite, was_cut_short, is_failure_accepted })
+    Ok((UnshownRun { earlier, last, suite, was_cut_short, is_failure_accepted }, ended))
 }
 
 /// Runs the tests that follow `test` in its container. Returns the last one, with its suite if there were several.
@@ -198,15 +202,17 @@ async fn run_further_tests(
     options: &ResultOptions,
     first_stage: &Stage,
     mut test: StageResult,
+    mut ended: EndedStage,
     target: &Observation,
-) -> Result<(StageResult, Option<Suite>), Error> {
-    if !test.has_further_test && !run.outcome().is_in_suite() {
-        return Ok((test, None));
+) -> Result<(StageResult, EndedStage, Option<Suite>), Error> {
+    if !test.has_further_test && !ended.outcome.is_in_suite() {
+        return Ok((test, ended, None));
     }
+    let wanted_tests = run.settings().options.tests;
     let mut suite = Suite::new(run.backend().test_name());
     let mut stage = first_stage.clone();
     while test.has_further_test {
-        suite.show_test(test, run, options);
+        suite.show_test(test, &ended, wanted_tests, options);
         stage = stage.next_test();
         let options_of_test = suite.options_of_next_test(options);
         let wait = true;
@@ -214,31 +220,30 @@ async fn run_further_tests(
             requirements: requirements(&options_of_test, wait),
             ..StageStart::new(stage.clone())
         };
-        test = run_stage(run, &options_of_test, &start, &[], target).await?;
+        (test, ended) = run_stage(run, &options_of_test, &start, &[], target).await?;
     }
-    let summary = suite.show_test(test, run, options);
+    let summary = suite.show_test(test, &ended, wanted_tests, options);
     Ok((
         StageResult { summary, ending: StageEnding::Shown, has_further_test: false },
+        ended,
         Some(suite),
     ))
 }
 
-/// Follows a stage to its end, shows its result, and adds that to `earlier`. Returns whether the next one can start.
+/// Follows a stage to its end, shows its result, and adds that to `earlier`. Returns it if no other can start.
 async fn run_earlier_stage(
     run: &mut Run<impl Backend>,
     options: &ResultOptions,
     start: &StageStart,
     target: &Observation,
     earlier: &mut Vec<Rc<Summary>>,
-) -> Result<bool, Error> {
+) -> Result<Option<EndedStage>, Error> {
     let is_last = false;
-    let summary = Rc::new(
-        run_stage(run, options, start, &[], target)
-            .await?
-            .show(options, is_last),
-    );
+    let (result, ended) = run_stage(run, options, start, &[], target).await?;
+    let summary = Rc::new(result.show(options, is_last));
     earlier.push(summary.clone());
-    Ok(can_go_on(run, &summary).await)
+    let goes_on = can_go_on(run, &ended, &summary).await;
+    Ok((!goes_on).then_some(ended))
 }
 
 /// Evaluates the stored reports of a stage that is over, without showing or writing its result.
@@ -246,17 +251,19 @@ async fn judge_again(
     run: &mut Run<impl Backend>,
     options: &ResultOptions,
     start: &StageStart,
-) -> Summary {
-    run.start_and_follow(start, Box::new(|_outcome, _activity| {}))
-        .await;
-    run.mark_as_current();
+) -> (Summary, EndedStage) {
+    let mut stage = StageRun::new(run, start.clone(), Box::new(|_outcome, _activity| {}));
+    stage.start_and_follow().await;
+    stage.mark_as_current();
     let mut summary =
-        judge_stage(run, options, start, &[], &Observation::default(), &History::default()).await;
+        judge_stage(&mut stage, options, start, &[], &Observation::default(), &History::default())
+            .await;
     // The other command has already waited for the containers.
     let has_waited = true;
-    run.read_ends_of_commands(has_waited).await;
-    summary.add_ends_of_commands(run.after_k6());
-    summary
+    stage.read_ends_of_commands(has_waited).await;
+    let ended = stage.end();
+    summary.add_ends_of_commands(&ended.after_k6);
+    (summary, ended)
 }
 
 fn were_runners_stopped(outcome: &Outcome) -> bool {
@@ -264,12 +271,12 @@ fn were_runners_stopped(outcome: &Outcome) -> bool {
 }
 
 /// Whether the next stage can start after this one. If not, the runners learn that here, unless they know it.
-async fn can_go_on(run: &Run<impl Backend>, summary: &Summary) -> bool {
+async fn can_go_on(run: &Run<impl Backend>, ended: &EndedStage, summary: &Summary) -> bool {
     let has_failed = summary.verdict() == Verdict::Failed(ExitReason::ThresholdFailed)
-        || run.have_too_many_failed()
-        || !run.outcome().refusals().is_empty();
+        || run.have_too_many_failed(ended)
+        || !ended.outcome.refusals().is_empty();
     let is_failure_accepted = run.settings().options.on_failure == Some(Others::Continue);
-    if were_runners_stopped(run.outcome()) {
+    if were_runners_stopped(&ended.outcome) {
         return false;
     }
     if run.is_cancelled() {
@@ -281,12 +288,12 @@ async fn can_go_on(run: &Run<impl Backend>, summary: &Summary) -> bool {
     }
     let why = format!("stage {} failed, so no other stage starts", summary.stage);
     // No option lets a pod go on after a failed init container.
-    let has_command_failed = run
-        .after_k6()
+    let has_command_failed = ended
+        .after_k6
         .iter()
         .any(|(_runner, after)| matches!(after, AfterK6::Failed(_) | AfterK6::Refused(_)));
     let have_pods_failed =
-        run.outcome().is_in_cluster && (has_command_failed || run.outcome().is_start_only());
+        ended.outcome.is_in_cluster && (has_command_failed || ended.outcome.is_start_only());
     let advice = if have_pods_failed {
         ""
     } else {
@@ -306,87 +313,88 @@ async fn run_stage(
     start: &StageStart,
     earlier: &[Rc<Summary>],
     target: &Observation,
-) -> Result<StageResult, Error> {
+) -> Result<(StageResult, EndedStage), Error> {
     run.backend_mut().start_agents(&start.stage)?;
     let directory =
         results_directory(options, &start.stage.name, run.backend().names(&start.stage));
     let hook = live_view::progress_hook(run, directory, target, options.is_output_of_k6);
-    run.start_and_follow(start, hook).await;
+    let mut stage = StageRun::new(run, start.clone(), hook);
+    stage.start_and_follow().await;
 
     let mut history = History::from_options(options);
     // An earlier command may have saved this very result, which must not be compared with itself, or count twice.
-    let is_in_history = remove_from_history(&mut history, run.outcome());
-    let mut summary = judge_stage(run, options, start, earlier, target, &history).await;
-    let script_summaries = call_handle_summaries(run, &summary).await;
+    let is_in_history = remove_from_history(&mut history, stage.outcome());
+    let mut summary = judge_stage(&mut stage, options, start, earlier, target, &history).await;
+    let script_summaries = call_handle_summaries(&mut stage, &summary).await;
     let mut has_further_test = false;
     match start.wait_for {
         WaitFor::AllEnded => {
-            has_further_test = run
+            has_further_test = stage
                 .end_test(Verdict::for_scripts(&summary.findings).exit_code())
                 .await
         }
-        WaitFor::AllStarted => run.abort_after_error().await,
+        WaitFor::AllStarted => stage.abort_after_error().await,
     }
+    let ended = stage.end();
     // How a suite's script ends says nothing about its last test.
-    if !run.outcome().is_in_suite() {
-        summary.add_ends_of_commands(run.after_k6());
+    if !ended.outcome.is_in_suite() {
+        summary.add_ends_of_commands(&ended.after_k6);
     }
     if run.is_trial() {
-        return Ok(StageResult { summary, ending: StageEnding::Trial, has_further_test });
+        return Ok((StageResult { summary, ending: StageEnding::Trial, has_further_test }, ended));
     }
     let extras = Extras {
         history: (summary.has_results() && !is_in_history).then_some(history),
         script_summaries,
         logs: run.backend_mut().finish_output(),
     };
-    Ok(StageResult {
-        summary,
-        ending: StageEnding::Followed(Box::new(extras)),
-        has_further_test,
-    })
+    let ending = StageEnding::Followed(Box::new(extras));
+    Ok((StageResult { summary, ending, has_further_test }, ended))
 }
 
 /// Evaluates a stage whose runners are no longer followed.
 async fn judge_stage(
-    run: &mut Run<impl Backend>,
+    stage: &mut StageRun<'_, impl Backend>,
     options: &ResultOptions,
     start: &StageStart,
     earlier: &[Rc<Summary>],
     target: &Observation,
     history: &History,
 ) -> Summary {
-    let mut assessment = assess(run, start.wait_for);
+    let mut assessment = assess(stage, start.wait_for);
     if target.is_wanted() && start.wait_for == WaitFor::AllEnded {
-        assessment.target = target_activity(run, &assessment, target).await;
+        assessment.target = target_activity(stage, &assessment, target).await;
     }
-    let mut context = context(run.outcome(), &assessment, options, history, earlier);
-    context.is_split = run.is_split();
-    let mut summary = judge(run.outcome(), assessment, &context);
+    let mut context = context(stage.outcome(), &assessment, options, history, earlier);
+    context.is_split = stage.is_split();
+    let mut summary = judge(stage.outcome(), assessment, &context);
     summary.excuse_allowed_failures(
         &start.stage,
-        run.outcome(),
-        run.settings().options.min_runners,
+        stage.outcome(),
+        stage.run().settings().options.min_runners,
     );
-    summary.excuse_replaced_runners(&run.replaced_runners());
+    summary.excuse_replaced_runners(&stage.replaced_runners());
     if let Some(start_only) = &mut summary.start_only {
-        start_only.command_for_log = command_for_log(run);
+        start_only.command_for_log = command_for_log(stage);
     }
     summary
 }
 
 /// Shows the log of a runner that has failed, or else of any other.
-fn command_for_log(run: &Run<impl Backend>) -> Option<String> {
-    let mut runners: Vec<_> = run.outcome().runners.iter().collect();
+fn command_for_log(stage: &StageRun<'_, impl Backend>) -> Option<String> {
+    let mut runners: Vec<_> = stage.outcome().runners.iter().collect();
     // Without a report, its container may never have started.
     runners.retain(|runner| runner.report.is_some() && !runner.was_removed);
     runners.sort_by_key(|runner| {
         let has_failed =
             matches!(&runner.status, Status::Ended(end) if ![0, exit::ABORTED].contains(&end.code));
-        (!run.outcome().has_taken_part(runner), !has_failed)
+        (!stage.outcome().has_taken_part(runner), !has_failed)
     });
     runners.iter().find_map(|runner| {
-        run.backend()
-            .command_for_log(&runner.name, &run.outcome().stage)
+        stage
+            .run()
+            .backend()
+            .command_for_log(&runner.name, &stage.outcome().stage)
     })
 }
 
@@ -405,27 +413,28 @@ fn remove_from_history(history: &mut History, outcome: &Outcome) -> bool {
 
 /// What the target did during a finished stage. None if no runner started.
 async fn target_activity(
-    run: &mut Run<impl Backend>,
+    stage: &mut StageRun<'_, impl Backend>,
     assessment: &Assessment,
     target: &Observation,
 ) -> Option<TargetActivity> {
-    let test_period = assessment.time_of_test(run.outcome())?;
+    let test_period = assessment.time_of_test(stage.outcome())?;
     // Metrics lag behind. Waiting for them after a warm-up would delay the main test.
-    if run.outcome().is_main_test() {
+    if stage.outcome().is_main_test() {
         // After an abort, the user wants the result at once.
-        let ran_to_end = run.outcome().error.is_none();
+        let ran_to_end = stage.outcome().error.is_none();
         let fetch_last_metrics = async {
             if ran_to_end {
                 target.wait_for_last_metrics(&test_period).await;
             }
             target.query_prometheus(&test_period).await;
         };
-        run.wait_unless_stopped("waiting for the target's last metrics", fetch_last_metrics)
+        stage
+            .wait_unless_stopped("waiting for the target's last metrics", fetch_last_metrics)
             .await;
     }
-    target.recording().has_missed_start = run.outcome().was_under_way;
+    target.recording().has_missed_start = stage.outcome().was_under_way;
     let activity = TargetActivity::new(&target.recording(), &test_period);
-    if run.is_trial() {
+    if stage.run().is_trial() {
         // The log does not show a trial's result, so its notes would go unseen.
         for note in &activity.notes {
             warn_once(report::target_note_text(note));
@@ -437,14 +446,14 @@ async fn target_activity(
 /// Asks a runner to call the script's handleSummary() with the merged metrics, and returns what it returns. If there
 /// are several scripts, each one gets the metrics of its own runners.
 async fn call_handle_summaries(
-    run: &mut Run<impl Backend>,
+    stage: &mut StageRun<'_, impl Backend>,
     summary: &Summary,
 ) -> Vec<(Option<String>, ScriptSummary)> {
     let mut script_summaries = Vec::new();
     for (script, merged) in summary.merged_by_script() {
         let metrics = || metrics_for_script(merged, &summary.thresholds_of(script));
         // This returns `None` if no runner is waiting to call handleSummary() for this script.
-        if let Some(returned) = run.call_handle_summary(script, metrics).await {
+        if let Some(returned) = stage.call_handle_summary(script, metrics).await {
             script_summaries.push((script.map(str::to_owned), returned));
         }
     }
@@ -452,14 +461,14 @@ async fn call_handle_summaries(
 }
 
 /// Evaluates the runners of a finished stage.
-fn assess(run: &mut Run<impl Backend>, wait_for: WaitFor) -> Assessment {
-    let mut results = run.take_results();
+fn assess(stage: &mut StageRun<'_, impl Backend>, wait_for: WaitFor) -> Assessment {
+    let mut results = stage.take_results();
     let were_followed_to_end = wait_for == WaitFor::AllEnded;
     if !were_followed_to_end {
         // A short test's results may have arrived already. Ignore them, so that the outcome does not depend on timing.
         results.clear();
     }
-    assess_runners(run.outcome(), results, were_followed_to_end)
+    assess_runners(stage.outcome(), results, were_followed_to_end)
 }
 
 /// What the options demand of a stage, and the earlier runs to compare it with.
@@ -502,7 +511,7 @@ fn context<'a>(
 
 /// The result of a stage that did not start because the last of the `earlier` ones failed.
 fn not_started(run: &Run<impl Backend>, stage: &Stage, earlier: &[Rc<Summary>]) -> StageResult {
-    let outcome = outcome_before_start(run.backend(), stage, run.settings());
+    let outcome = run.outcome_before_start(stage);
     let ending = if run.is_trial() {
         StageEnding::Trial
     } else {

@@ -67,7 +67,7 @@ pub async fn start(options: StartOptions) -> Result<ExitReason, Error> {
         let no_target = Observation::default();
         // There is no Job that lists the runners' stages, so assume that they have none besides these.
         let stages = Stage::named(&stages);
-        let end =
+        let (end, _last_followed) =
             start_stages(&mut run, &test.result, &[], &stages, options.wait, &no_target).await?;
         return Ok(end.show(&test.result).exit_reason());
     }

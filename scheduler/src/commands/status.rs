@@ -90,11 +90,12 @@ async fn watch(
     let mut onlooker = Onlooker::new(backend, wanted_runners, Signals::listen());
     for mut stage in stages.iter().cloned() {
         loop {
-            match onlooker.watch(&stage, live_view::onlooker_hook()).await? {
+            let mut watched = onlooker.turn_to(&stage, live_view::onlooker_hook());
+            match watched.watch().await? {
                 WatchEnd::StageIsOver(line) => terminal::print_text(&format!("{line}\n")),
                 WatchEnd::UserLeft => return Ok(()),
             }
-            if !onlooker.wait_for_further_test().await {
+            if !watched.wait_for_further_test().await {
                 break;
             }
             stage = stage.next_test();

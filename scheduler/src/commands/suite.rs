@@ -1,6 +1,6 @@
 //! A container that runs several tests. Each has a result of its own, as in a command of `tminus local`.
 
-use coordinator::{Backend, Run};
+use coordinator::EndedStage;
 use model::test_label;
 use report::command_result::{CommandResult, show_suite};
 use report::test_of_command::{TestEnd, TestOfCommand};
@@ -31,13 +31,14 @@ impl Suite {
     pub fn show_test(
         &mut self,
         mut test: StageResult,
-        run: &Run<impl Backend>,
+        ended: &EndedStage,
+        wanted_tests: Option<usize>,
         options: &ResultOptions,
     ) -> Summary {
         let number = self.tests.len() + 1;
-        let script = run.outcome().name_of_script();
+        let script = ended.outcome.name_of_script();
         test.summary.stage_label = test_label(number, &script);
-        if !run.is_closed() {
+        if !ended.is_closed {
             test.summary.mark_as_current();
         }
         if let Some(directory) = results_directory(options, &test.summary.stage, true) {
@@ -50,9 +51,9 @@ impl Suite {
             .push(TestOfCommand::new(number, script, has_gates, TestEnd::Run(&summary)));
         self.end = SuiteEnd {
             started: summary.started,
-            after_k6: run.after_k6().to_vec(),
-            was_stopped: run.was_stopped_after_test(),
-            wanted_tests: run.settings().options.tests,
+            after_k6: ended.after_k6.clone(),
+            was_stopped: ended.was_stopped_after_test,
+            wanted_tests,
         };
         summary
     }

@@ -5,9 +5,9 @@ use model::{Error, RunnerState, Status, Stuck};
 use program::units::ahead_or_behind;
 use protocol::{Message, Published, WrongClock};
 
-use crate::{Backend, Run};
+use crate::{Backend, StageRun};
 
-impl<P: Backend> Run<P> {
+impl<P: Backend> StageRun<'_, P> {
     /// Records in a runner that its clock is wrong, if it is. One that has not started then does not count as ready,
     /// and is not waited for.
     pub fn mark_wrong_clock(&self, runner: &mut RunnerState, published: &Published) {

@@ -8,7 +8,7 @@ use tracing::info;
 
 use crate::start::quorum::{QuorumDecision, count_awaiting_setup, count_ready};
 use crate::start::start_decision::{Decision, Situation};
-use crate::{Backend, ConditionTimer, Others, Run};
+use crate::{Backend, ConditionTimer, Others, StageRun};
 
 /// An agent cannot report before a scheduler is there, however long its pod has been running.
 const FIRST_REPORT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -37,7 +37,7 @@ pub struct Gathering {
     logged_verdict: QuorumDecision,
 }
 
-impl<P: Backend> Run<P> {
+impl<P: Backend> StageRun<'_, P> {
     /// Advances all timers. Call this once after each poll.
     pub(super) fn record_poll(&mut self, gathering: &mut Gathering) {
         // Every scheduler sends `MaxWait`. Remember having seen it, because the ConfigMap may be deleted.
@@ -45,7 +45,7 @@ impl<P: Backend> Run<P> {
         let is_held_back =
             self.is_queued || gathering.last_decision == Some(Decision::WaitForSetupTime);
         gathering.waited = gathering.waiting_timer.update(!is_held_back);
-        gathering.is_time_up = gathering.waited > self.settings.options.max_wait;
+        gathering.is_time_up = gathering.waited > self.run.settings.options.max_wait;
         gathering.overtime = gathering.overtime_timer.update(gathering.is_time_up);
         gathering.queued_for = gathering.queue_timer.update(self.is_queued);
         if gathering.waited < FIRST_REPORT_TIMEOUT {
@@ -55,7 +55,7 @@ impl<P: Backend> Run<P> {
     }
 
     fn update_quorum_timers(&self, gathering: &mut Gathering) {
-        let quorum = &self.settings.quorum;
+        let quorum = &self.run.settings.quorum;
         let ready = self.count_ready_except_for_setup();
         gathering.minimum_ready_for = gathering
             .minimum_ready_timer
@@ -75,7 +75,7 @@ impl<P: Backend> Run<P> {
         let runners = &self.outcome.runners;
         Situation {
             runners,
-            quorum: &self.settings.quorum,
+            quorum: &self.run.settings.quorum,
             minimum_ready_for: gathering.minimum_ready_for,
             hopeless_for: gathering.hopeless_for,
             is_time_up: gathering.is_time_up,
@@ -97,7 +97,7 @@ impl<P: Backend> Run<P> {
         let ready = self.count_ready_except_for_setup();
         let runners = &self.outcome.runners;
         let is_gone = |runner: &&RunnerState| {
-            matches!(runner.status, Status::Ended(_)) && !self.backend.may_replace(&runner.name)
+            matches!(runner.status, Status::Ended(_)) && !self.run.backend.may_replace(&runner.name)
         };
         self.outcome.stage.is_further_test()
             && ready + runners.iter().filter(is_gone).count() == runners.len()
@@ -109,7 +109,7 @@ impl<P: Backend> Run<P> {
             .iter()
             .filter(|runner| has_vanished(runner))
             .any(|runner| {
-                runner.reason_comes_within.is_some() || self.backend.may_replace(&runner.name)
+                runner.reason_comes_within.is_some() || self.run.backend.may_replace(&runner.name)
             })
     }
 }

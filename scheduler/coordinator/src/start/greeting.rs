@@ -5,37 +5,40 @@ use std::time::Duration;
 use protocol::{Message, Published};
 use tokio::time::sleep;
 
-use crate::{Backend, Publishing, Run, machine_now};
+use crate::{Backend, Publishing, StageRun, machine_now};
 
-impl<P: Backend> Run<P> {
+impl<P: Backend> StageRun<'_, P> {
     /// Returns a future that first waits for `delay`. Then it tells the runners how long this scheduler waits for them,
     /// and that it will announce when to run setup(). Before that, it stores the run's rules and the runners' settings.
     pub(super) fn greet_runners_after(&self, delay: Duration) -> Publishing<Published> {
         let stage = &self.outcome.stage;
         let send_further_tests = self
+            .run
             .backend
             .publish(stage, Message::FurtherTests(self.rule_for_further_tests()));
-        let rules = self.settings.rules.clone();
-        let send_rules = rules.map(|rules| self.backend.publish(stage, Message::Rules(rules)));
+        let rules = self.run.settings.rules.clone();
+        let send_rules = rules.map(|rules| self.run.backend.publish(stage, Message::Rules(rules)));
         let settings = self
+            .run
             .settings
             .for_runners
             .as_ref()
             .map(|settings| self.outcome.kind.settings(settings));
         let send_settings =
-            settings.map(|settings| self.backend.publish(stage, Message::Settings(settings)));
-        let send_setup_follows = self.backend.publish(stage, Message::SetupFollows);
+            settings.map(|settings| self.run.backend.publish(stage, Message::Settings(settings)));
+        let send_setup_follows = self.run.backend.publish(stage, Message::SetupFollows);
         // The runners may also have to wait until it is time for setup().
         let until_fixed_start = self
             .start
             .at
             .and_then(|at| (at - machine_now()).to_std().ok());
         let max_wait = self
+            .run
             .settings
             .options
             .max_wait
             .saturating_add(until_fixed_start.unwrap_or_default());
-        let send_max_wait = self.backend.publish(stage, Message::MaxWait(max_wait));
+        let send_max_wait = self.run.backend.publish(stage, Message::MaxWait(max_wait));
         Box::pin(async move {
             sleep(delay).await;
             if let Some(send_rules) = send_rules {

@@ -17,17 +17,17 @@ use crate::handle_summary::choose_runner_for_summary;
 use crate::start::interleave;
 use crate::start::quorum::count_ready;
 use crate::start::start_time::MIN_LEAD;
-use crate::{Backend, Run, WaitFor, machine_now, setup_turns};
+use crate::{Backend, StageRun, WaitFor, machine_now, setup_turns};
 
 /// The maximum time for copying the plan from the first cluster to the others.
 const SHARE_PLAN_TIMEOUT: Duration = Duration::from_secs(30);
 
-impl<P: Backend> Run<P> {
+impl<P: Backend> StageRun<'_, P> {
     /// Publishes the plan. Returns the plan that applies, which may be another scheduler's. `None` if the caller must
     /// try again, because the runners' time is not known yet or the API server does not answer in time.
     pub async fn publish_plan(&mut self) -> Result<Option<Plan>, Error> {
         // Do this before reading the time, so that it does not shorten the lead.
-        let offsets = if self.settings.options.no_interleave {
+        let offsets = if self.run.settings.options.no_interleave {
             Offsets::default()
         } else {
             interleave::choose_offsets(&self.outcome.runners)
@@ -36,7 +36,7 @@ impl<P: Backend> Run<P> {
             return Ok(None);
         };
         // The lead is the time from now until the start.
-        let lead = self.settings.options.lead.max(MIN_LEAD);
+        let lead = self.run.settings.options.lead.max(MIN_LEAD);
         let start_at = self.choose_start_time(now, lead)?;
         let plan = self.make_plan(start_at, offsets);
         let stage = &self.outcome.stage;
@@ -45,7 +45,7 @@ impl<P: Backend> Run<P> {
         // If publishing takes longer than this, the plan might not reach all runners before the start time. The caller
         // then tries again with a later one.
         let longest_wait = lead / 2;
-        let publishing = self.backend.publish(stage, Message::Plan(plan));
+        let publishing = self.run.backend.publish(stage, Message::Plan(plan));
         let Ok(published) = timeout(longest_wait, publishing).await else {
             return Ok(None);
         };
@@ -84,13 +84,13 @@ impl<P: Backend> Run<P> {
             start_at,
             runners: count_ready(runners),
             late: self.late_policy(),
-            late_tolerance: self.settings.options.late_tolerance,
+            late_tolerance: self.run.settings.options.late_tolerance,
             scheduler_judges_thresholds,
             wrong_clocks,
             runner_for_teardown: setup_turns::choose_runner_for_teardown(runners),
             announces_teardown: self.start.wait_for == WaitFor::AllEnded,
             announces_verdict: scheduler_judges_thresholds && self.outcome.is_main_test(),
-            is_start_only: self.settings.options.start_only,
+            is_start_only: self.run.settings.options.start_only,
             // Only the backend knows this.
             precedes_container: false,
             left_out: left_out(runners),
@@ -100,7 +100,7 @@ impl<P: Backend> Run<P> {
             // Runners can compress the metrics in their reports. Schedulers before 0.5 could not read that.
             reads_packed_metrics: true,
             live_reports: Some(LiveReports {
-                each_second: self.settings.quorum.wanted <= MAX_RUNNERS_FOR_EACH_SECOND,
+                each_second: self.run.settings.quorum.wanted <= MAX_RUNNERS_FOR_EACH_SECOND,
             }),
             offsets,
         }
@@ -109,11 +109,11 @@ impl<P: Backend> Run<P> {
     /// Whether a runner should call the script's handleSummary() after the test, with the metrics of all runners.
     fn wants_merged_summary(&self, waits_for_results: bool) -> bool {
         // A single runner's own summary already is that of the test, unless `tminus local` skips its beginning.
-        let is_started_by_user = !self.backend.starts_agents();
-        let is_single_local_runner = self.backend.has_single_runner()
+        let is_started_by_user = !self.run.backend.starts_agents();
+        let is_single_local_runner = self.run.backend.has_single_runner()
             || (P::IS_ONE_MACHINE && is_started_by_user && self.outcome.runners.len() == 1);
         // The runs of `--find-limit` do not show custom summaries.
-        waits_for_results && !self.is_trial() && !is_single_local_runner
+        waits_for_results && !self.run.is_trial() && !is_single_local_runner
     }
 
     /// Sends the plan to the runners of all clusters, and returns it. If some of them cannot be reached, it fails early
@@ -126,6 +126,7 @@ impl<P: Backend> Run<P> {
         let deadline = time_to_share(&plan, &self.outcome.runners, until_start);
         let longest_wait = deadline.unwrap_or(SHARE_PLAN_TIMEOUT);
         let shared = self
+            .run
             .backend
             .share_plan(&self.outcome.stage, &plan, longest_wait)
             .await;
@@ -141,7 +142,7 @@ impl<P: Backend> Run<P> {
 
     /// What a runner does if it is not ready at the start time.
     fn late_policy(&self) -> LatePolicy {
-        match self.settings.options.late {
+        match self.run.settings.options.late {
             Some(late) => late,
             // A runner that is too late for a warm-up can still take part in the next stage.
             None if !self.outcome.is_main_test() => LatePolicy::Skip,

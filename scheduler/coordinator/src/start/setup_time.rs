@@ -11,9 +11,9 @@ use tracing::info;
 
 use crate::start::start_decision::TIME_AROUND_SETUP;
 use crate::start::start_time::MIN_LEAD;
-use crate::{Backend, Run, setup_turns};
+use crate::{Backend, StageRun, setup_turns};
 
-impl<P: Backend> Run<P> {
+impl<P: Backend> StageRun<'_, P> {
     /// Sends the next messages that the runners need for setup(). Call this after each poll until they have run it.
     pub(super) async fn run_setup(&mut self) -> Result<(), Error> {
         if !self.published.set_up_now {
@@ -57,7 +57,7 @@ impl<P: Backend> Run<P> {
 
     /// None if setup() runs as soon as enough runners are ready.
     fn setup_at(&self) -> Option<DateTime<Utc>> {
-        let lead = self.settings.options.lead.max(MIN_LEAD);
+        let lead = self.run.settings.options.lead.max(MIN_LEAD);
         time_for_setup(&self.outcome.runners, self.start.at?, lead)
     }
 }

@@ -5,17 +5,17 @@ use std::time::Duration;
 use chrono::{DateTime, SubsecRound, Utc};
 use model::Error;
 
-use crate::{Backend, Run, machine_now};
+use crate::{Backend, StageRun, machine_now};
 
 /// The start time is at least this far ahead. Runners receive it within milliseconds, and then measure their clocks
 /// again.
 pub const MIN_LEAD: Duration = Duration::from_secs(1);
 
-impl<P: Backend> Run<P> {
+impl<P: Backend> StageRun<'_, P> {
     /// The current time on the runners' clocks. `None` if it is not known yet.
     pub fn now_for_runners(&self) -> Option<DateTime<Utc>> {
         let by_reports = self.time.runners_now(machine_now());
-        if by_reports.is_none() && P::IS_ONE_MACHINE && self.settings.quorum.wanted == 1 {
+        if by_reports.is_none() && P::IS_ONE_MACHINE && self.run.settings.quorum.wanted == 1 {
             // A runner that is alone on this machine waits for its start time without having measured its clock.
             return Some(machine_now());
         }
@@ -34,7 +34,7 @@ impl<P: Backend> Run<P> {
             }
             return Ok(at);
         }
-        if self.backend.has_single_runner() {
+        if self.run.backend.has_single_runner() {
             // There are no other runners to start together with.
             return Ok(now);
         }

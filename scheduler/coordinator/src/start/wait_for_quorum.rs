@@ -7,9 +7,9 @@ use protocol::{Plan, Published, RENEW_INTERVAL};
 
 use crate::start::gathering::Gathering;
 use crate::start::start_decision::{Decision, Shortfall, decide};
-use crate::{Backend, Run, machine_now};
+use crate::{Backend, StageRun, machine_now};
 
-impl<P: Backend> Run<P> {
+impl<P: Backend> StageRun<'_, P> {
     /// Waits until enough runners are ready, and publishes the plan with their start time. Returns the plan that applies,
     /// which may be another scheduler's.
     pub(crate) async fn wait_for_plan(&mut self) -> Result<Plan, Error> {
@@ -41,7 +41,9 @@ impl<P: Backend> Run<P> {
                     }
                 }
                 Decision::GiveUp(shortfall) => return Err(self.error_for(shortfall)),
-                Decision::TimeOut => return Err(Error::TimedOut(self.settings.options.max_wait)),
+                Decision::TimeOut => {
+                    return Err(Error::TimedOut(self.run.settings.options.max_wait));
+                }
             }
 
             tokio::select! {
@@ -67,7 +69,7 @@ impl<P: Backend> Run<P> {
             .iter()
             .any(|runner| matches!(runner.status, Status::Armed | Status::Running));
         // The single runner of a `tminus local` does not wait for this program, so it may have ended already.
-        self.outcome.was_under_way = has_begun && !self.backend.has_single_runner();
+        self.outcome.was_under_way = has_begun && !self.run.backend.has_single_runner();
         self.outcome.is_old = self.outcome.was_under_way && !is_active;
         Ok(())
     }
@@ -102,14 +104,14 @@ mod tests {
     use std::path::Path;
 
     use clap::Parser;
-    use model::samples;
+    use model::{Stage, samples};
     use program::Signals;
     use protocol::{Message, RunMessage, RunnerName, StageName, Store, exit, store};
     use tokio::time::Instant;
 
     use super::*;
     use crate::start::quorum::Quorum;
-    use crate::{Messages, Publishing, RunSettings, Snapshot};
+    use crate::{Messages, Publishing, Run, RunSettings, Snapshot, StageStart};
 
     #[derive(Parser)]
     struct Options {
@@ -172,7 +174,9 @@ mod tests {
         let quorum = Quorum::new(&options.stage, 1).unwrap();
         let mut run = Run::new(job, RunSettings::new(options.stage, quorum), Signals::listen());
         let began = Instant::now();
-        let error = run.wait_for_plan().await.unwrap_err();
+        let mut stage =
+            StageRun::new(&mut run, StageStart::new(Stage::main()), Box::new(|_, _| {}));
+        let error = stage.wait_for_plan().await.unwrap_err();
         assert!(matches!(error, Error::Impossible), "{error}");
         assert!(began.elapsed() > in_queue);
     }

@@ -7,7 +7,7 @@ use model::{RunnerState, Status, Waiting};
 
 use crate::start::gathering::Gathering;
 use crate::start::quorum::QuorumDecision;
-use crate::{Backend, Run, progress};
+use crate::{Backend, StageRun, progress};
 
 /// The progress line appears only after this time, because it is not needed if all runners are ready at once.
 const SHOW_PROGRESS_AFTER: Duration = Duration::from_secs(1);
@@ -16,7 +16,7 @@ const SHOW_TIME_LEFT_AFTER: Duration = Duration::from_secs(10);
 /// How often the progress line is printed if the output is a log. On a terminal, it is redrawn in place.
 const LOG_INTERVAL: Duration = Duration::from_secs(10);
 
-impl<P: Backend> Run<P> {
+impl<P: Backend> StageRun<'_, P> {
     /// Shows how many runners are ready, and what the others are waiting for.
     pub(super) fn show_waiting_progress(&mut self, gathering: &mut Gathering) {
         if gathering.waited <= SHOW_PROGRESS_AFTER && !self.is_queued {
@@ -29,10 +29,10 @@ impl<P: Backend> Run<P> {
         } else {
             &gathering.shown_obstacles
         };
-        let mut line = progress::line_before_plan(runners, self.settings.quorum.wanted, said);
+        let mut line = progress::line_before_plan(runners, self.run.settings.quorum.wanted, said);
         // Ask as if the wait for the last runners had just begun, so that `Wait` means that more may become ready.
         let minimum_ready_for = Duration::ZERO;
-        let verdict = self.settings.quorum.verdict(runners, minimum_ready_for);
+        let verdict = self.run.settings.quorum.verdict(runners, minimum_ready_for);
         // The result then says why.
         let gives_up_soon = verdict == QuorumDecision::Impossible && !self.may_get_replacement();
         if gives_up_soon {
@@ -43,6 +43,7 @@ impl<P: Backend> Run<P> {
         // servers end a job that prints nothing for ten minutes.
         if gathering.waited > SHOW_TIME_LEFT_AFTER && may_become_ready {
             let left = self
+                .run
                 .settings
                 .options
                 .max_wait
