@@ -6,6 +6,7 @@
 use std::cell::Cell;
 use std::time::Duration;
 
+use measure::health::ResourceWatch;
 use program::steady_clock::steady_now;
 use program::warn_once;
 use protocol::store::jitter::with_jitter;
@@ -56,6 +57,7 @@ pub struct Reporter<'a> {
     pub resumed_at: ResumedAt,
     pub confirmed_at: ConfirmedAt,
     live_numbers: &'a dyn LiveNumbers,
+    resources: &'a ResourceWatch,
     /// The report without its timestamp and the latest metrics, which `publish` adds. It is kept in a channel, so that
     /// each change wakes up `keep_publishing`.
     report: watch::Sender<Report>,
@@ -69,6 +71,7 @@ impl<'a> Reporter<'a> {
         store: Store,
         clock: Clock,
         live_numbers: &'a dyn LiveNumbers,
+        resources: &'a ResourceWatch,
     ) -> Self {
         let report = Report {
             is_main_process: pod::is_main_process(),
@@ -83,6 +86,7 @@ impl<'a> Reporter<'a> {
             resumed_at: ResumedAt::default(),
             confirmed_at: ConfirmedAt::default(),
             live_numbers,
+            resources,
             report,
             reported_seconds: Cell::new(0),
         }
@@ -336,6 +340,7 @@ impl<'a> Reporter<'a> {
             confirmed_at: self.confirmed_at.get().copied(),
             ..Start::default()
         });
+        report.health = resumed_at.is_some().then(|| self.resources.health());
         self.live_numbers
             .add_to_report(&mut report, resumed_at, plan, self.reported_seconds.get());
         let newest_second = report.recent.keys().next_back().copied();

@@ -21,6 +21,7 @@ use std::future::pending;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use measure::health::{ResourceWatch, Scope};
 use nix::sys::signal::Signal;
 use program::{K6Command, Signals};
 use protocol::{Phase, Published, Report, Setup, Store, StoreError};
@@ -115,13 +116,19 @@ async fn run_k6(
     signals: &mut Signals,
 ) -> ExitOrRestart {
     let (messages, mut message_reader) = read_messages(store.clone(), options.stage.clone());
-    let numbers = match Numbers::begin(plan, test, options) {
+    let scope = if options.is_started_by_tminus_local() {
+        Scope::Machine
+    } else {
+        Scope::Container
+    };
+    let resources = ResourceWatch::new(scope);
+    let numbers = match Numbers::begin(plan, test, options, &resources) {
         Ok(numbers) => numbers,
         Err(error) => {
             return ExitOrRestart::ExitWith(end_without_k6(&test.cannot_run(error), options));
         }
     };
-    let starting = start_paused_k6(options, test, &numbers, store, messages, signals);
+    let starting = start_paused_k6(options, test, &numbers, &resources, store, messages, signals);
     let (runner, mut process) = match starting.await {
         Ok(started) => started,
         Err(exit_code) => return ExitOrRestart::ExitWith(exit_code),
@@ -148,13 +155,14 @@ async fn start_paused_k6<'a>(
     options: &'a RunOptions,
     test: &'a LoadTest,
     numbers: &'a Numbers<'a>,
+    resources: &'a ResourceWatch,
     store: &'a Store,
     messages: watch::Receiver<Published>,
     signals: &mut Signals,
 ) -> Result<(Runner<'a>, Process), u8> {
     // Clones of this clock share its measurements.
     let clock = Clock::new(&options.clock);
-    let reporter = Reporter::new(options, store.clone(), clock.clone(), numbers);
+    let reporter = Reporter::new(options, store.clone(), clock.clone(), numbers, resources);
     reporter.change(|report| {
         report.script = test.script_plan(options);
         report.is_quiet = test.command.switch("quiet") == Some(true);
@@ -179,6 +187,7 @@ async fn start_paused_k6<'a>(
         teardown: Teardown::new(api.clone()),
         k6: K6::new(api, process.group),
         numbers,
+        resources,
         messages,
         reporter,
         store,
@@ -211,6 +220,7 @@ pub struct Runner<'a> {
     setup: SetupFunction,
     teardown: Teardown,
     numbers: &'a Numbers<'a>,
+    resources: &'a ResourceWatch,
 
     /// The messages that the scheduler has published so far.
     messages: watch::Receiver<Published>,
@@ -245,6 +255,7 @@ impl Runner<'_> {
 
     /// Stops k6 if it still runs, reports the end, and returns the agent's exit code.
     async fn finish(&self, trigger: EndReason, process: &mut Process, signals: &mut Signals) -> u8 {
+        self.resources.end_load();
         // A failed request to k6 can mean that k6 has just died.
         let has_request_failed = matches!(trigger, EndReason::Setup(_) | EndReason::NotResumed(_));
         let exit_after_request = if has_request_failed {

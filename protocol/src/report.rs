@@ -8,6 +8,7 @@ pub mod k6_totals;
 pub mod old_agents;
 pub mod repeated_number;
 pub mod reported_end;
+pub mod runner_health;
 pub mod script_plan;
 pub mod script_summary;
 pub mod shortage;
@@ -22,7 +23,7 @@ use crate::measurements::{deflate, inflate};
 use crate::report::clean::{clean_count, clean_texts, first_clean_line};
 use crate::store::{MAX_PARTS, decode};
 use crate::{
-    ClockSteps, FailureThreshold, Highlights, Interval, MAX_FAILURE_THRESHOLDS, MAX_OFFSET,
+    ClockSteps, FailureThreshold, Health, Highlights, Interval, MAX_FAILURE_THRESHOLDS, MAX_OFFSET,
     MissingTotals, Plan, ReportedEnd, RunnerName, RunnerTotals, ScriptPlan, StageName, StoreError,
     VERSION, WorkOverTime, exit, is_plausible,
 };
@@ -106,6 +107,9 @@ pub struct Report {
     /// The longest such lag since the start time.
     #[serde(default, skip_serializing_if = "Duration::is_zero")]
     pub longest_lag: Duration,
+    /// None until the test starts, and before 0.18.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub health: Option<Health>,
     /// See [`K6_IS_SILENT_AFTER`].
     #[serde(default, skip_serializing_if = "is_false")]
     pub is_k6_silent: bool,
@@ -314,6 +318,9 @@ impl Report {
         self.requests = clean_count(self.requests);
         self.failed_requests = clean_count(self.failed_requests);
         self.iterations = self.iterations.map(clean_count);
+        if let Some(health) = &mut self.health {
+            health.clean();
+        }
         if let Some(highlights) = &mut self.highlights {
             highlights.clean();
         }

@@ -336,10 +336,11 @@ impl Metrics {
     /// Returns the numbers by request and over time, and forgets the timeline. Call this after k6 exits.
     pub fn take_requests_and_timeline(&mut self) -> LiveMetrics {
         let timeline = self.over_time.take();
-        // Sentences for the user about what the runner ran short of: CPU, memory or connections.
+        // tminus up to 0.17 looks for the shortages here, and not in the report.
         let mut remarks = Vec::new();
-        if let Some(cpu_and_memory) = &self.over_time.resource_watch {
-            remarks = cpu_and_memory.shortages(&timeline);
+        if let Some(watch) = &self.over_time.resource_watch {
+            let shortages = watch.health().shortages.into_iter();
+            remarks.extend(shortages.map(|shortage| shortage.sentence));
         }
         let mut live = LiveMetrics { timeline, remarks, ..LiveMetrics::default() };
         self.requests.merge_unimportant_names();

@@ -23,6 +23,7 @@ use std::cell::{Cell, RefCell};
 use std::io;
 
 use chrono::{DateTime, Utc};
+use measure::health::ResourceWatch;
 use measure::metrics::{FirstLoad, JudgedPart, Metrics};
 use measure::{Nanoseconds, Samples, SteadyTime};
 
@@ -54,12 +55,15 @@ impl<'a> Measuring<'a> {
         plan: &'a MeasuringPlan,
         test: &'a LoadTest,
         options: &'a RunOptions,
+        resources: &ResourceWatch,
     ) -> io::Result<Self> {
+        let samples = receive_samples(test, plan, options)?;
+        samples.metrics().over_time.resource_watch = Some(resources.clone());
         Ok(Self {
             options,
             test,
             plan,
-            samples: receive_samples(test, plan, options)?,
+            samples,
             known_metrics: RefCell::new(plan.known_metrics.clone()),
             own_metrics: Cell::default(),
         })

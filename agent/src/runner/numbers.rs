@@ -4,6 +4,7 @@ use std::io;
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
+use measure::health::ResourceWatch;
 use protocol::{Plan, Report};
 use tokio::time::sleep;
 
@@ -46,9 +47,12 @@ impl<'a> Numbers<'a> {
         plan: &'a NumbersPlan,
         test: &'a LoadTest,
         options: &'a RunOptions,
+        resources: &ResourceWatch,
     ) -> io::Result<Self> {
         match plan {
-            NumbersPlan::Measure(plan) => Measuring::begin(plan, test, options).map(Self::Measured),
+            NumbersPlan::Measure(plan) => {
+                Measuring::begin(plan, test, options, resources).map(Self::Measured)
+            }
             NumbersPlan::Count => Ok(Self::Counted(K6Counters::new(test.script.wants_setup()))),
         }
     }

@@ -221,6 +221,9 @@ impl Report {
     pub fn memory(&self) -> usize {
         let mut sum = self.result.as_ref().map_or(0, String::len);
         sum += self.counters.as_ref().map_or(0, WorkOverTime::memory);
+        for shortage in self.health.iter().flat_map(|health| &health.shortages) {
+            sum += shortage.sentence.len();
+        }
         for interval in self.recent.values() {
             sum += size_of::<Interval>() + interval.memory();
         }

@@ -45,6 +45,7 @@
 //! | 0.16 | [`Feature::Totals`] | a note |
 //! | 0.17 | `counters` | the rate and the peak say how many runners they cover |
 //! | | [`Feature::FailureThresholds`] | with `--start-only`, failures are amber only if nothing succeeded |
+//! | 0.18 | [`Feature::Health`] | CPU and memory are left out; only a measured result tells of a shortage |
 
 use std::mem;
 
@@ -90,6 +91,8 @@ pub enum Feature {
     Totals,
     /// Reporting which failures its thresholds judge, with `--start-only`.
     FailureThresholds,
+    /// Reporting its CPU, its memory and its shortages in each report.
+    Health,
 }
 
 impl Feature {
@@ -108,6 +111,7 @@ impl Feature {
             Self::TalliesWithoutTeardown => 15,
             Self::Totals => 16,
             Self::FailureThresholds => 17,
+            Self::Health => 18,
         };
         let mut numbers = version.split('.').map(str::parse::<u32>);
         match (numbers.next(), numbers.next()) {

@@ -3,10 +3,31 @@
 use std::fmt;
 
 use clap::ValueEnum;
+use serde::{Deserialize, Serialize};
 
-/// A runner reports a shortage as a sentence for the user, such as `was short of memory: raise its limit`.
+use crate::report::clean::clean_texts;
+
+/// A shortage that a runner has noticed.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct RunnerShortage {
+    pub kind: Shortage,
+    /// For how much of the load it lasted. Only a shortage of CPU has this.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub percent_of_time: Option<u32>,
+    /// For the user, such as `was short of memory: raise its limit`. It follows the runner's name.
+    pub sentence: String,
+}
+
+impl RunnerShortage {
+    pub(super) fn clean(&mut self) {
+        clean_texts([&mut self.sentence]);
+    }
+}
+
 // clap's `ValueEnum` is derived to get `value_variants()`, the list of all variants.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ValueEnum)]
+#[serde(rename_all = "camelCase")]
 pub enum Shortage {
     /// The runner used all the CPU time that it could get.
     NoCpuLeft,

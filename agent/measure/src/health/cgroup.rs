@@ -1,4 +1,4 @@
-//! Reads this container's CPU and memory limits from its cgroup files, and how often it reached them.
+//! Reads this container's CPU and memory limits from its cgroup files, what it uses, and how often it reached them.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -12,13 +12,13 @@ pub struct Cgroup {
     pub directory: PathBuf,
 }
 
-/// How often a container has reached its limits since it was created.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct LimitsReached {
-    /// The number of scheduling periods (usually 100 ms each) in which the kernel throttled it.
-    pub cpu: u64,
-    /// How often it needed more memory than the kernel could free for it.
-    pub memory: u64,
+/// Whose CPU time and memory a runner reports if it has no limit.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Scope {
+    /// Its container's, or without cgroups the machine's.
+    Container,
+    /// The machine's, because all runners and any other programs share it.
+    Machine,
 }
 
 impl Cgroup {
@@ -80,22 +80,26 @@ impl Cgroup {
         limits.into_iter().flatten().min()
     }
 
-    /// How many bytes are left below the memory limit. Cached files count as free, because the kernel drops them when
-    /// it needs the room. None if there is no limit.
+    /// How many bytes are left below the memory limit. None if there is no limit.
     pub fn free_memory(&self) -> Option<u64> {
         let limit = self.inherited_memory_limit()?;
+        Some(limit.saturating_sub(self.needed_memory()?))
+    }
+
+    /// In bytes. Cached files do not count, because the kernel drops them when it needs the room.
+    pub fn needed_memory(&self) -> Option<u64> {
         let memory = self.memory_controller();
         let used_v2 = memory.read_number("memory.current");
         let used = used_v2.or_else(|| memory.read_number("memory.usage_in_bytes"))?;
+        let statistics = memory.read("memory.stat").unwrap_or_default();
         let mut cached = 0;
         for name in ["active_file", "inactive_file"] {
             // Cgroups v1 has both fields, and only this one includes the cgroups below.
-            let cached_v1 = memory.read_field("memory.stat", &format!("total_{name}"));
-            let cached_v2 = memory.read_field("memory.stat", name);
+            let cached_v1 = field(&statistics, &format!("total_{name}"));
+            let cached_v2 = field(&statistics, name);
             cached += cached_v1.or(cached_v2).unwrap_or(0);
         }
-        let needed = used.saturating_sub(cached);
-        Some(limit.saturating_sub(needed))
+        Some(used.saturating_sub(cached))
     }
 
     /// A process's memory cgroup and all above it, up to this one.
@@ -112,29 +116,27 @@ impl Cgroup {
             .collect()
     }
 
-    /// How much CPU time the container has used since it was created. Zero if the kernel does not report it.
-    pub fn cpu_time_used(&self) -> Duration {
+    /// How much CPU time the container has used since it was created. None if the kernel does not report it.
+    pub fn cpu_time_used(&self) -> Option<Duration> {
         if let Some(microseconds_v2) = self.read_field("cpu.stat", "usage_usec") {
-            return Duration::from_micros(microseconds_v2);
+            return Some(Duration::from_micros(microseconds_v2));
         }
         let nanoseconds_v1 = self.read_number("cpuacct/cpuacct.usage");
-        Duration::from_nanos(nanoseconds_v1.unwrap_or(0))
+        nanoseconds_v1.map(Duration::from_nanos)
     }
 
-    pub fn limits_reached(&self) -> LimitsReached {
-        let cpu_v2 = self.read_field("cpu.stat", "nr_throttled");
-        let cpu_v1 = self.read_field("cpu/cpu.stat", "nr_throttled");
-        LimitsReached {
-            cpu: cpu_v2.or(cpu_v1).unwrap_or(0),
-            memory: self.out_of_memory_count(),
-        }
+    /// In how many scheduling periods (usually 100 ms each) the kernel has paused the container at its limit.
+    pub fn throttled_periods(&self) -> u64 {
+        let periods_v2 = self.read_field("cpu.stat", "nr_throttled");
+        let periods = periods_v2.or_else(|| self.read_field("cpu/cpu.stat", "nr_throttled"));
+        periods.unwrap_or(0)
     }
 
     /// How often the container needed more memory than the kernel could free for it.
     ///
     /// The counter `max` in `memory.events` is of no use here, because it also grows whenever the kernel only drops
     /// cached files.
-    fn out_of_memory_count(&self) -> u64 {
+    pub fn out_of_memory_count(&self) -> u64 {
         // The kernel counts under `oom` that memory ran out, and under `oom_kill` that it killed a process because of
         // that. These are mostly the same events, so take the largest count instead of the sum.
         let ran_out_v2 = self.read_field("memory.events", "oom");
@@ -149,22 +151,26 @@ impl Cgroup {
         self.read(file)?.trim().parse().ok()
     }
 
-    /// Reads a file with lines such as `nr_throttled 12`. Returns the number after `name`.
     fn read_field(&self, file: &str, name: &str) -> Option<u64> {
-        for line in self.read(file)?.lines() {
-            if let Some((found_name, number)) = line.split_once(' ')
-                && found_name == name
-            {
-                return number.parse().ok();
-            }
-        }
-        None
+        field(&self.read(file)?, name)
     }
 
     /// None if there is no such file, because the other cgroups version is in use.
     fn read(&self, file: &str) -> Option<String> {
         fs::read_to_string(self.directory.join(file)).ok()
     }
+}
+
+/// The number after `name`, in a text with lines such as `nr_throttled 12`.
+fn field(text: &str, name: &str) -> Option<u64> {
+    for line in text.lines() {
+        if let Some((found_name, number)) = line.split_once(' ')
+            && found_name == name
+        {
+            return number.parse().ok();
+        }
+    }
+    None
 }
 
 /// The path in a line such as `4:memory:/a/b` (cgroups v1), or else in `0::/a/b` (v2).
@@ -273,9 +279,9 @@ mod tests {
             ("memory/memory.oom_control", "under_oom 0\noom_kill 1\n", 1),
         ] {
             let cgroup = cgroup_with(file, content);
-            let reached = cgroup.limits_reached();
+            let count = cgroup.out_of_memory_count();
             fs::remove_dir_all(cgroup.directory).unwrap();
-            assert_eq!(reached.memory, expected, "{file}: {content}");
+            assert_eq!(count, expected, "{file}: {content}");
         }
     }
 }

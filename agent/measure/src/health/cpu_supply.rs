@@ -1,10 +1,12 @@
-//! Finds out for each second whether k6 had enough CPU time. If not, requests wait inside k6, and their latencies are
-//! too high.
+//! Finds out for each second how much CPU time the runner used, and whether k6 had enough. If not, requests wait inside
+//! k6, and their latencies are too high.
 
 use std::fs;
 use std::time::{Duration, Instant};
 
-use super::cgroup::Cgroup;
+use protocol::CpuUse;
+
+use super::cgroup::{Cgroup, Scope};
 
 /// CPU time counts as used up if less than this share of it is left. Some is always left, because a CPU is idle for a
 /// moment whenever it switches threads.
@@ -25,58 +27,107 @@ pub enum CpuSupply {
     LimitIsUsedUp,
 }
 
+/// What happened between two readings.
+pub struct CpuSecond {
+    /// A second, or more if the reading was late.
+    pub duration: Duration,
+    pub supply: CpuSupply,
+    /// None if the kernel does not tell.
+    pub used: Option<CpuUse>,
+    /// Whether the kernel paused the container because of its limit.
+    pub was_throttled: bool,
+    /// In thousandths of a CPU. None if the container has no limit.
+    pub limit: Option<u64>,
+}
+
 /// Compares the CPU time used in each second with the CPU time available.
 pub struct CpuMeter {
+    scope: Scope,
     container: Cgroup,
-    last_read_at: Instant,
-    next_read_at: Instant,
-    /// The idle and total times of the machine's CPUs at `last_read_at`.
-    last_machine_times: CpuTimes,
-    /// How much CPU time the container had used at `last_read_at`.
-    last_container_time: Duration,
+    last: Reading,
+}
+
+struct Reading {
+    at: Instant,
+    machine: CpuTimes,
+    /// None without cgroups.
+    used_by_container: Option<Duration>,
+    throttled_periods: u64,
+    limit: Option<u64>,
 }
 
 impl CpuMeter {
-    pub fn start() -> Self {
+    pub fn start(scope: Scope) -> Self {
         let container = Cgroup::for_this_container();
-        let now = Instant::now();
+        Self { scope, last: Reading::now(&container), container }
+    }
+
+    /// Call this several times a second. It returns None until another second has passed.
+    pub fn read_each_second(&mut self) -> Option<CpuSecond> {
+        if self.last.at.elapsed() < SECOND {
+            return None;
+        }
+        let reading = Reading::now(&self.container);
+        let second = reading.since(&self.last, self.scope);
+        self.last = reading;
+        Some(second)
+    }
+}
+
+impl Reading {
+    fn now(container: &Cgroup) -> Self {
         Self {
-            last_read_at: now,
-            next_read_at: now + SECOND,
-            last_machine_times: CpuTimes::now(),
-            last_container_time: container.cpu_time_used(),
-            container,
+            at: Instant::now(),
+            used_by_container: container.cpu_time_used(),
+            machine: CpuTimes::now(),
+            throttled_periods: container.throttled_periods(),
+            limit: container.cpu_limit(),
         }
     }
 
-    /// Call this several times a second. Whenever another second has passed, it returns whether there was enough CPU
-    /// time in that second. All other calls return None.
-    pub fn read_each_second(&mut self) -> Option<CpuSupply> {
-        let now = Instant::now();
-        if now < self.next_read_at {
-            return None;
-        }
-        let passed = now - self.last_read_at;
-        let machine_times = CpuTimes::now();
-        let container_time = self.container.cpu_time_used();
-        let newly_used = container_time.saturating_sub(self.last_container_time);
-
-        let supply = if machine_times.had_no_idle_cpu_since(self.last_machine_times) {
+    fn since(&self, earlier: &Self, scope: Scope) -> CpuSecond {
+        let duration = self.at - earlier.at;
+        let container_times = self.used_by_container.zip(earlier.used_by_container);
+        let container_time = container_times.map(|(now, before)| now.saturating_sub(before));
+        let supply = if self.machine.had_no_idle_cpu_since(earlier.machine) {
             CpuSupply::MachineIsBusy
-        } else if let Some(limit) = self.container.cpu_limit()
-            && is_used_up(limit, newly_used, passed)
+        } else if let (Some(limit), Some(used)) = (self.limit, container_time)
+            && is_used_up(limit, used, duration)
         {
             CpuSupply::LimitIsUsedUp
         } else {
             CpuSupply::Enough
         };
+        let cpus_of_container = container_time.map(|time| time.div_duration_f64(duration));
+        CpuSecond {
+            duration,
+            supply,
+            used: self.use_since(earlier, cpus_of_container, scope),
+            was_throttled: self.throttled_periods > earlier.throttled_periods,
+            limit: self.limit,
+        }
+    }
 
-        self.last_read_at = now;
-        // Each call is a bit late. With `now + SECOND`, the delays would add up, and some seconds would be skipped.
-        self.next_read_at += SECOND;
-        self.last_machine_times = machine_times;
-        self.last_container_time = container_time;
-        Some(supply)
+    /// `cpus_of_container`: how many CPUs the container has kept busy, such as 0.3.
+    fn use_since(
+        &self,
+        earlier: &Self,
+        cpus_of_container: Option<f64>,
+        scope: Scope,
+    ) -> Option<CpuUse> {
+        // This is None if the kernel does not count the machine's times, so that its CPUs are unknown.
+        let busy_share = self.machine.busy_share_since(earlier.machine)?;
+        let machine_cpus = f64::from(self.machine.cpus);
+        let limit = self.limit.map(|millicores| millicores as f64 / 1000.0);
+        let reachable_limit = limit.filter(|limit| *limit <= machine_cpus);
+        let is_limit = reachable_limit.is_some();
+        if let Some(used) = cpus_of_container
+            && (is_limit || scope == Scope::Container)
+        {
+            let cpus = reachable_limit.unwrap_or(machine_cpus);
+            return Some(CpuUse { share: used / cpus, cpus, is_limit });
+        }
+        Some(CpuUse { share: busy_share, cpus: machine_cpus, is_limit: false })
     }
 }
 
@@ -95,10 +146,12 @@ struct CpuTimes {
     idle: u64,
     /// Their idle time plus their busy time.
     total: u64,
+    /// How many they are.
+    cpus: u32,
 }
 
 impl CpuTimes {
-    /// Both times are 0 if the kernel does not report them.
+    /// All numbers are 0 if the kernel does not report them.
     fn now() -> Self {
         // k6 may use the same CPUs as this process, which started it.
         let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
@@ -123,6 +176,7 @@ impl CpuTimes {
             {
                 sum.idle += times.idle;
                 sum.total += times.total;
+                sum.cpus += times.cpus;
             }
         }
         sum
@@ -141,15 +195,20 @@ impl CpuTimes {
         // A CPU that only waits for a disk is free for k6, too.
         let free = idle + io_wait;
         let busy = user + nice + system + irq + soft_irq + steal;
-        Some(Self { idle: free, total: free + busy })
+        Some(Self { idle: free, total: free + busy, cpus: 1 })
+    }
+
+    /// None if the kernel does not report the times.
+    fn busy_share_since(self, earlier: Self) -> Option<f64> {
+        let idle = self.idle.saturating_sub(earlier.idle);
+        let total = self.total.saturating_sub(earlier.total);
+        (total > 0).then(|| total.saturating_sub(idle) as f64 / total as f64)
     }
 
     /// Whether the CPUs were idle for only a negligible share of the time since `earlier`.
     fn had_no_idle_cpu_since(self, earlier: Self) -> bool {
-        let idle = self.idle.saturating_sub(earlier.idle);
-        let total = self.total.saturating_sub(earlier.total);
-        // If the kernel does not report the times, both are 0, and this is false.
-        (idle as f64) < NEGLIGIBLE_SHARE * total as f64
+        self.busy_share_since(earlier)
+            .is_some_and(|share| share > 1.0 - NEGLIGIBLE_SHARE)
     }
 }
 
@@ -220,6 +279,42 @@ mod tests {
     }
 
     #[test]
+    fn the_use_is_a_share_of_the_limit_or_else_of_the_machine() {
+        use Scope::{Container, Machine};
+        // The machine has 4 CPUs, and 3 of them are busy.
+        for (case, scope, limit, used_milliseconds, expected) in [
+            ("a limit", Container, Some(500), Some(250), (0.5, 0.5, true)),
+            ("no limit", Container, None, Some(1000), (0.25, 4.0, false)),
+            (
+                "a limit above the node",
+                Container,
+                Some(16_000),
+                Some(1000),
+                (0.25, 4.0, false),
+            ),
+            ("no cgroup", Container, None, None, (0.75, 4.0, false)),
+            ("local", Machine, None, Some(1000), (0.75, 4.0, false)),
+            ("local in a container", Machine, Some(2000), Some(1000), (0.5, 2.0, true)),
+        ] {
+            let before = Reading {
+                at: Instant::now(),
+                machine: CpuTimes::default(),
+                used_by_container: used_milliseconds.map(|_| Duration::ZERO),
+                throttled_periods: 0,
+                limit,
+            };
+            let after = Reading {
+                at: before.at + SECOND,
+                machine: CpuTimes { idle: 100, total: 400, cpus: 4 },
+                used_by_container: used_milliseconds.map(Duration::from_millis),
+                ..before
+            };
+            let used = after.since(&before, scope).used.unwrap();
+            assert_eq!((used.share, used.cpus, used.is_limit), expected, "{case}");
+        }
+    }
+
+    #[test]
     fn a_list_of_cpus_has_numbers_and_ranges() {
         for (cpu, expected) in [(0, true), (2, true), (3, false), (8, true), (10, false)] {
             assert_eq!(is_in_list(cpu, "\t0-2,8"), expected, "{cpu}");
@@ -235,8 +330,6 @@ mod tests {
             // The time was read late.
             (2000, 1980, 1500, false),
             (80, 80, 1000, true),
-            // Without cgroups, the CPU time used is unknown.
-            (2000, 0, 1000, false),
         ] {
             let [used, passed] = [used, passed].map(Duration::from_millis);
             assert_eq!(is_used_up(limit, used, passed), expected, "{limit}m, {used:?}");

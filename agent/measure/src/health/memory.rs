@@ -1,8 +1,10 @@
-//! How much memory the runners on this machine, or the one in this container, can use.
+//! How much memory the runners on this machine, or the one in this container, can use, and how much they need.
 
 use std::fs;
 
-use super::Cgroup;
+use protocol::MemoryUse;
+
+use super::{Cgroup, Scope};
 
 /// A cgroup's limit for k6's memory, in bytes.
 #[derive(Debug, Clone, Copy)]
@@ -48,9 +50,44 @@ fn memory_cgroups() -> Vec<Cgroup> {
 }
 
 fn free_on_machine() -> Option<u64> {
-    let information = fs::read_to_string("/proc/meminfo").ok()?;
+    bytes_of("MemAvailable:", &fs::read_to_string("/proc/meminfo").ok()?)
+}
+
+/// How much memory is needed now. None if the kernel does not tell.
+pub fn memory_use(scope: Scope) -> Option<MemoryUse> {
+    let container = Cgroup::for_this_container();
+    let limit = container.memory_limit();
+    if (limit.is_some() || scope == Scope::Container)
+        && let Some(bytes) = container.needed_memory()
+    {
+        return Some(MemoryUse { bytes, limit });
+    }
+    use_of_machine(&fs::read_to_string("/proc/meminfo").ok()?)
+}
+
+fn use_of_machine(information: &str) -> Option<MemoryUse> {
+    let total = bytes_of("MemTotal:", information)?;
+    let available = bytes_of("MemAvailable:", information)?;
+    Some(MemoryUse { bytes: total.saturating_sub(available), limit: Some(total) })
+}
+
+/// `information`: has lines such as `MemTotal:   16384 kB`.
+fn bytes_of(label: &str, information: &str) -> Option<u64> {
     let mut lines = information.lines();
-    let available = lines.find_map(|line| line.strip_prefix("MemAvailable:"))?;
-    let kilobytes: u64 = available.trim().strip_suffix(" kB")?.parse().ok()?;
+    let amount = lines.find_map(|line| line.strip_prefix(label))?;
+    let kilobytes: u64 = amount.trim().strip_suffix(" kB")?.parse().ok()?;
     Some(1024 * kilobytes)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_machine_needs_what_is_not_available() {
+        let information = "MemTotal:   8 kB\nMemFree:   1 kB\nMemAvailable:   5 kB\n";
+        let expected = MemoryUse { bytes: 3 << 10, limit: Some(8 << 10) };
+        assert_eq!(use_of_machine(information), Some(expected));
+        assert_eq!(use_of_machine(""), None);
+    }
 }

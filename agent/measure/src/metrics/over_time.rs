@@ -23,7 +23,7 @@ pub struct OverTime {
     recent: BTreeMap<u32, Interval>,
     /// The latest value of the metric `vus`. Each new second starts with it.
     vus: u64,
-    /// Checks whether the runner has enough CPU and memory. None before the test starts.
+    /// Tells how long the runner waits for a CPU.
     pub resource_watch: Option<ResourceWatch>,
 }
 
@@ -66,12 +66,11 @@ impl OverTime {
 
     /// Finds out how long the runner waited for a CPU since the last call, and adds that to the latest second.
     fn record_cpu_wait(&mut self) {
-        // The first call starts the watch. Starting it before the test would waste CPU time, which adds up if many
-        // runners wait on one machine.
-        let watch = self.resource_watch.get_or_insert_with(ResourceWatch::start);
-        let waited_milliseconds = watch.take_waited_milliseconds();
-        if let Some(mut latest_second) = self.open_seconds.last_entry() {
-            latest_second.get_mut().milliseconds_without_cpu += waited_milliseconds;
+        if let Some(watch) = &self.resource_watch
+            && let Some(mut latest_second) = self.open_seconds.last_entry()
+        {
+            let waited = watch.take_waiting_time();
+            latest_second.get_mut().milliseconds_without_cpu += waited.as_millis() as u64;
         }
     }
 
@@ -132,10 +131,7 @@ impl OverTime {
 
     /// Completes all remaining seconds. Call this when k6 has written its last samples.
     pub fn end(&mut self) {
-        let has_test_begun = !self.open_seconds.is_empty();
-        if has_test_begun {
-            self.record_cpu_wait();
-        }
+        self.record_cpu_wait();
         self.complete_seconds_before(u32::MAX);
     }
 

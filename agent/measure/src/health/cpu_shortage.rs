@@ -1,0 +1,201 @@
+//! Decides whether a runner was short of CPU during its load, and what would help.
+
+use std::time::Duration;
+
+use protocol::{RunnerShortage, Shortage};
+
+use super::cpu_supply::{CpuSecond, CpuSupply};
+
+/// The runner is short of CPU time if it spent more than this share of the test waiting for a CPU. Above this share,
+/// latencies are clearly too high.
+const MAX_WAITING_SHARE: f64 = 0.05;
+/// The runner is also short of CPU time if it had none to spare for more than this share of the test. Smaller shares
+/// hardly affect latencies: in a measurement at 20%, the 95th percentile of a light load did not change.
+const MAX_SHARE_WITHOUT_CPU: f64 = 0.3;
+
+/// The sums of the load's seconds so far.
+#[derive(Default)]
+pub struct CpuHistory {
+    watched: Duration,
+    waited: Duration,
+    with_busy_machine: Duration,
+    with_used_up_limit: Duration,
+    was_throttled: bool,
+    limit: Option<u64>,
+}
+
+impl CpuHistory {
+    /// `waited`: how long the runner waited for a CPU in this second.
+    pub fn add(&mut self, second: &CpuSecond, waited: Duration) {
+        self.watched += second.duration;
+        self.waited += waited;
+        match second.supply {
+            CpuSupply::Enough => {}
+            CpuSupply::MachineIsBusy => self.with_busy_machine += second.duration,
+            CpuSupply::LimitIsUsedUp => self.with_used_up_limit += second.duration,
+        }
+        self.was_throttled |= second.was_throttled;
+        self.limit = second.limit;
+    }
+
+    pub fn shortage(&self) -> Option<RunnerShortage> {
+        if self.watched.is_zero() {
+            return None;
+        }
+        let findings = CpuFindings {
+            waiting_share: self.waited.div_duration_f64(self.watched),
+            busy_machine_share: self.with_busy_machine.div_duration_f64(self.watched),
+            used_up_limit_share: self.with_used_up_limit.div_duration_f64(self.watched),
+            was_throttled: self.was_throttled,
+            limit: self.limit,
+        };
+        findings.shortage()
+    }
+}
+
+/// The runner's CPU time during the test. Shares are between 0 and 1.
+struct CpuFindings {
+    /// Share of the test time that the runner spent waiting for a CPU.
+    waiting_share: f64,
+    /// Share of the test time in which all CPUs that the runner may use on its machine were busy.
+    busy_machine_share: f64,
+    /// Share of the test time in which the container used all the CPU time that its limit allows.
+    used_up_limit_share: f64,
+    /// Whether the kernel paused the container at times because of its CPU limit.
+    was_throttled: bool,
+    /// The container's CPU limit in thousandths of a CPU. None if it has no limit.
+    limit: Option<u64>,
+}
+
+impl CpuFindings {
+    /// Explains in one sentence what the runner was short of, and what to do about it. None if it had enough CPU time.
+    fn shortage(&self) -> Option<RunnerShortage> {
+        let had_to_wait = self.waiting_share > MAX_WAITING_SHARE;
+        let had_busy_machine = self.busy_machine_share > MAX_SHARE_WITHOUT_CPU;
+        let has_used_up_limit = self.used_up_limit_share > MAX_SHARE_WITHOUT_CPU;
+
+        // Check this first, because a larger machine does not help a runner that is throttled.
+        if let Some(limit) = self.limit
+            && self.was_throttled
+            && had_to_wait
+        {
+            let advice = advice_to_raise(limit);
+            return Some(cpu_shortage(Shortage::WaitedForCpu, self.waiting_share, &advice));
+        }
+        // A runner on a busy machine may also have had to wait. Report whichever lasted longer.
+        if had_busy_machine && self.busy_machine_share > self.waiting_share {
+            let advice = "Use larger machines, or run less on each";
+            return Some(cpu_shortage(Shortage::NoCpuLeft, self.busy_machine_share, advice));
+        }
+        if had_to_wait {
+            // The runner was not throttled, so other programs must have used the CPUs.
+            let advice = "Run fewer other programs on its machine";
+            return Some(cpu_shortage(Shortage::WaitedForCpu, self.waiting_share, advice));
+        }
+        // The runner hardly had to wait, but its CPU limit left it no time to spare.
+        if let Some(limit) = self.limit
+            && has_used_up_limit
+        {
+            let share = self.used_up_limit_share;
+            return Some(cpu_shortage(Shortage::NoCpuLeft, share, &advice_to_raise(limit)));
+        }
+        None
+    }
+}
+
+fn advice_to_raise(limit: u64) -> String {
+    format!("Raise its CPU limit of {limit}m")
+}
+
+fn cpu_shortage(kind: Shortage, share: f64, advice: &str) -> RunnerShortage {
+    // Round to a multiple of 5%, so that similar runners report the same sentence, which `tminus` shows only once.
+    let percent = (share * 100.0 / 5.0).round() as u32 * 5;
+    let sentence = format!(
+        "{kind} for about {percent}% of the time, so it may be the bottleneck, and \
+         latencies may be too high. {advice}"
+    );
+    RunnerShortage { kind, percent_of_time: Some(percent), sentence }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_shortage_of_cpu_time_is_told_with_its_cause() {
+        let enough = CpuFindings {
+            waiting_share: 0.04,
+            busy_machine_share: 0.3,
+            used_up_limit_share: 0.3,
+            was_throttled: false,
+            limit: None,
+        };
+        let limited = CpuFindings { was_throttled: true, limit: Some(80), ..enough };
+        for (findings, expected) in [
+            (&enough, None),
+            (&limited, None),
+            // k6 needs more CPU time than its machine has.
+            (
+                &CpuFindings { busy_machine_share: 0.96, ..enough },
+                Some(("had no CPU left for about 95%", "Use larger machines")),
+            ),
+            (
+                &CpuFindings { busy_machine_share: 0.96, waiting_share: 0.15, ..enough },
+                Some(("had no CPU left for about 95%", "Use larger machines")),
+            ),
+            // Other programs need the CPUs now and then.
+            (
+                &CpuFindings { waiting_share: 0.15, ..enough },
+                Some(("had to wait for a CPU for about 15%", "Run fewer other programs")),
+            ),
+            // The kernel pauses k6 at its limit. Other programs may need the machine as well.
+            (
+                &CpuFindings { waiting_share: 0.62, used_up_limit_share: 1.0, ..limited },
+                Some(("had to wait for a CPU for about 60%", "Raise its CPU limit of 80m")),
+            ),
+            (
+                &CpuFindings { waiting_share: 0.15, busy_machine_share: 1.0, ..limited },
+                Some(("had to wait for a CPU for about 15%", "Raise its CPU limit of 80m")),
+            ),
+            // k6 v2 computes on only two threads, so the kernel need not pause it.
+            (
+                &CpuFindings { used_up_limit_share: 1.0, limit: Some(2000), ..enough },
+                Some(("had no CPU left for about 100%", "Raise its CPU limit of 2000m")),
+            ),
+        ] {
+            let shortage = findings.shortage();
+            let Some((what_happened, advice)) = expected else {
+                assert_eq!(shortage, None);
+                continue;
+            };
+            let shortage = shortage.unwrap().sentence;
+            assert!(shortage.starts_with(what_happened) && shortage.contains(advice), "{shortage}");
+        }
+    }
+
+    #[test]
+    fn a_shortage_must_last_for_a_share_of_the_load() {
+        let (enough, busy) = (CpuSupply::Enough, CpuSupply::MachineIsBusy);
+        for (supplies, waited_milliseconds, expected) in [
+            (&[][..], 0, None),
+            (&[busy, enough, enough, enough], 40, None),
+            (&[enough, busy, busy, busy], 0, Some((Shortage::NoCpuLeft, Some(75)))),
+            (&[enough, enough], 200, Some((Shortage::WaitedForCpu, Some(20)))),
+        ] {
+            let mut history = CpuHistory::default();
+            for supply in supplies {
+                let second = CpuSecond {
+                    duration: Duration::from_secs(1),
+                    supply: *supply,
+                    used: None,
+                    was_throttled: false,
+                    limit: None,
+                };
+                history.add(&second, Duration::from_millis(waited_milliseconds));
+            }
+            let shortage = history.shortage();
+            let found = shortage.map(|shortage| (shortage.kind, shortage.percent_of_time));
+            assert_eq!(found, expected, "{supplies:?}");
+        }
+    }
+}
