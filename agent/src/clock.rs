@@ -1,7 +1,8 @@
 //! Finds the current time in UTC, and its possible error: the earliest and the latest time that it can be now.
 //!
 //! The clock is measured regularly, by asking NTP servers or the kernel, which also report their possible error. All
-//! measurements are combined: the true time is in the range where they overlap.
+//! measurements are combined: the true time is in the range where they overlap. If the NTP servers have no majority
+//! before the start, the range that spans their answers replaces all earlier measurements.
 //!
 //! If chronyd or a PTP daemon sets this machine's own clock, that clock is more exact than any NTP server's answer.
 //! Runners then use it unless the servers contradict it, so all pods on a node use the same clock.
@@ -82,7 +83,7 @@ pub struct Clock<H = RealHost> {
     error_bound: ErrorBound,
     /// The measurement in use, or why there is none.
     measurement: Arc<Mutex<Result<Measurement, ClockError>>>,
-    /// Set from when the NTP servers have no majority until they give the time again. No runner starts meanwhile.
+    /// Set while the NTP servers have no majority, and are too far apart. No runner starts meanwhile.
     tie: Arc<Mutex<Option<ClockError>>>,
     /// See [`Clock::follow_steps`].
     followed_steps: Arc<Mutex<TimeDelta>>,
@@ -153,7 +154,13 @@ impl<H: Host + Clone> Clock<H> {
                 pacing::time_until_stale(headroom, &mut self.host.random())
             };
             sleep(pause).await;
-            is_fresh = self.measure_roughly().await.is_ok();
+            let latest = self.ask_source(self.rough_effort()).await;
+            let is_tie = matches!(latest, Err(ClockError::NoMajority { .. }));
+            if is_tie && resumed_at.get().is_some() {
+                // It must not move the time of a running test.
+                continue;
+            }
+            is_fresh = self.take_in(latest).is_ok();
         }
     }
 
@@ -198,7 +205,7 @@ impl<H: Host + Clone> Clock<H> {
             useful_gain: USEFUL_GAIN_AT_START,
             timeout: SERVER_TIMEOUT.min(time_left),
         };
-        self.measure(effort).await.ok();
+        self.take_in(self.ask_source(effort).await).ok();
     }
 
     /// Measures the clock for a caller that will not keep measuring, and so would never get past a silent address.
@@ -210,21 +217,31 @@ impl<H: Host + Clone> Clock<H> {
     }
 
     async fn measure_roughly(&self) -> Result<(), ClockError> {
-        let effort = Effort {
+        self.take_in(self.ask_source(self.rough_effort()).await)
+    }
+
+    fn rough_effort(&self) -> Effort {
+        Effort {
             occasion: Occasion::Regular,
             useful_gain: self.max_error / 2,
             timeout: SERVER_TIMEOUT,
-        };
-        self.measure(effort).await
+        }
     }
 
     /// Fails if the source has not given the time. An earlier measurement then stays in use.
-    async fn measure(&self, effort: Effort) -> Result<(), ClockError> {
-        let latest = self.ask_source(effort).await;
+    fn take_in(&self, latest: Result<Measurement, ClockError>) -> Result<(), ClockError> {
         debug!(?latest, "clock");
+        if let Err(ClockError::NoMajority { span, .. }) = &latest
+            && self.now_by(span).within(self.max_error).is_ok()
+        {
+            *lock(&self.tie) = None;
+            // An earlier measurement may be from a wrong server alone, so it must not narrow the span.
+            *lock(&self.measurement) = Ok(Measurement::clone(span));
+            return Ok(());
+        }
         match &latest {
             Ok(_) => *lock(&self.tie) = None,
-            Err(tie @ ClockError::NoMajority(_)) => *lock(&self.tie) = Some(tie.clone()),
+            Err(tie @ ClockError::NoMajority { .. }) => *lock(&self.tie) = Some(tie.clone()),
             Err(_) => {}
         }
         let mut measurement = lock(&self.measurement);
@@ -315,7 +332,7 @@ impl<H: Host + Clone> Clock<H> {
         sleep(MAX_PLAN_DELAY).await;
     }
 
-    /// The measurement to start by. There is none while the NTP servers have no majority.
+    /// The measurement to start by. There is none while the NTP servers are too far apart.
     pub fn measurement(&self) -> Result<Measurement, ClockError> {
         if let Some(tie) = lock(&self.tie).clone() {
             return Err(tie);
@@ -323,8 +340,8 @@ impl<H: Host + Clone> Clock<H> {
         lock(&self.measurement).clone()
     }
 
-    /// The earliest and the latest time that it can be now, for reports and waits. A tie among the NTP servers does not
-    /// affect it, because that may end before the start, or begin after it.
+    /// The earliest and the latest time that it can be now, for reports and waits. NTP servers that are too far apart
+    /// do not affect it, because they may have a majority again before the start.
     pub fn now(&self) -> Result<Bounds, ClockError> {
         let measurement = lock(&self.measurement).clone()?;
         Ok(self.now_by(&measurement))

@@ -21,6 +21,8 @@ pub struct ErrorParts {
     pub drift: TimeDelta,
     /// How far this machine's clock is from the middle of the measured range, if the runner starts by that clock.
     pub machine_offset: TimeDelta,
+    /// How far apart the NTP servers are, if they have no majority. Half of it counts.
+    pub server_distance: TimeDelta,
 }
 
 /// One of the [`ErrorParts`], as it is shown to the user.
@@ -40,6 +42,7 @@ pub enum Cause {
     PendingCorrection,
     Drift,
     MachineOffset,
+    ServerDistance,
 }
 
 impl ErrorParts {
@@ -54,6 +57,7 @@ impl ErrorParts {
             (self.pending_correction, Cause::PendingCorrection),
             (self.drift, Cause::Drift),
             (self.machine_offset, Cause::MachineOffset),
+            (self.server_distance / 2, Cause::ServerDistance),
         ] {
             let size = signed_size.to_std().unwrap_or_default();
             if size > largest.size {
@@ -99,6 +103,9 @@ impl Display for Cause {
             Self::MachineOffset => {
                 "the difference between this machine's clock and the NTP servers: set the servers that its time \
                  daemon uses with --ntp"
+            }
+            Self::ServerDistance => {
+                "NTP servers that are twice as far apart, and have no majority: set others, or more, with --ntp"
             }
         })
     }

@@ -1,8 +1,9 @@
 //! Finds the time that NTP servers agree on, even if some of them are wrong.
 
-use chrono::TimeDelta;
+use chrono::{DateTime, TimeDelta, Utc};
 
-use super::measurement::{ZeroTime, widened_by_drift};
+use super::error_parts::ErrorParts;
+use super::measurement::{Measurement, ZeroTime, widened_by_drift};
 
 /// A server's last answer. It keeps counting while the server is silent, so that a lost packet changes no majority.
 #[derive(Debug, Clone)]
@@ -15,11 +16,36 @@ pub struct Vote {
 /// The range that a majority covers, as of the newest vote.
 pub fn majority_of_votes(votes: &[Vote]) -> Option<ZeroTime> {
     let newest = votes.iter().map(|vote| vote.made_at).max()?;
-    let ranges: Vec<_> = votes
+    majority(&ranges_at(votes, newest))
+}
+
+/// The range that spans all votes, as of the newest one. It contains the true time if any server is right.
+pub fn span_of_votes(votes: &[Vote]) -> Option<Measurement> {
+    let newest = votes.iter().map(|vote| vote.made_at).max()?;
+    let ranges = ranges_at(votes, newest);
+    let earliest = ranges.iter().map(|range| *range.start()).min()?;
+    let latest = ranges.iter().map(|range| *range.end()).max()?;
+    let server_distance = ranges.iter().map(middle).max()? - ranges.iter().map(middle).min()?;
+    Some(Measurement {
+        made_at: newest,
+        zero_time: earliest..=latest,
+        is_error_known: true,
+        // Whatever this machine's clock shows, at least half of the servers contradict it.
+        is_machine_exact: false,
+        error_parts: ErrorParts { server_distance, ..ErrorParts::default() },
+    })
+}
+
+/// What each vote still says at the moment when the raw clock shows `raw`.
+fn ranges_at(votes: &[Vote], raw: TimeDelta) -> Vec<ZeroTime> {
+    votes
         .iter()
-        .map(|vote| widened_by_drift(&vote.zero_time, newest - vote.made_at))
-        .collect();
-    majority(&ranges)
+        .map(|vote| widened_by_drift(&vote.zero_time, raw - vote.made_at))
+        .collect()
+}
+
+fn middle(range: &ZeroTime) -> DateTime<Utc> {
+    *range.start() + (*range.end() - *range.start()) / 2
 }
 
 pub fn overlaps(one: &ZeroTime, other: &ZeroTime) -> bool {
@@ -50,8 +76,6 @@ pub fn majority(ranges: &[ZeroTime]) -> Option<ZeroTime> {
 
 #[cfg(test)]
 mod tests {
-    use chrono::DateTime;
-
     use super::*;
 
     fn range(from: i64, to: i64) -> ZeroTime {
@@ -77,5 +101,14 @@ mod tests {
             let votes = [vote(0, range(-1, 1)), vote(second, range(10, 12))];
             assert_eq!(majority_of_votes(&votes), expected, "{second}");
         }
+    }
+
+    #[test]
+    fn the_span_covers_old_votes_with_their_drift() {
+        let vote = |second, zero_time| Vote { made_at: TimeDelta::seconds(second), zero_time };
+        let span = span_of_votes(&[vote(0, range(-1, 1)), vote(10, range(11, 13))]).unwrap();
+        assert_eq!(span.zero_time, range(-6, 13));
+        assert_eq!(span.made_at, TimeDelta::seconds(10));
+        assert_eq!(span.error_parts.server_distance, TimeDelta::milliseconds(12));
     }
 }

@@ -32,8 +32,16 @@ pub enum ClockError {
     /// A server says that it gets too many requests, or drops them.
     #[error("no NTP server responds with the time yet: {0}")]
     Busy(String),
-    #[error("there is no majority among the NTP servers: {0} disagree")]
-    NoMajority(String),
+    #[error(
+        "there is no majority among the NTP servers: {servers} are {:.1?} apart, which is too much for \
+         --max-clock-error",
+        span.error_parts.server_distance.to_std().unwrap_or_default()
+    )]
+    NoMajority {
+        servers: String,
+        /// The range that spans their last answers.
+        span: Box<Measurement>,
+    },
     /// The servers' last answers have a majority, but the new ones give no time that it supports.
     #[error("the NTP servers that still respond contradict the others")]
     Outvoted,

@@ -19,7 +19,7 @@ use super::error_parts::ErrorParts;
 use super::host::Host;
 use super::ntp_answer::Answer;
 use super::pacing::NoTime;
-use super::{Clock, ClockError, ResumedAt};
+use super::{Bounds, Clock, ClockError, DEFAULT_MAX_ERROR, ResumedAt};
 use crate::agent_options::{ClockSource, TimeSource};
 
 const STARTS: u64 = 500;
@@ -48,6 +48,8 @@ enum Says {
     Right,
     /// A time that is 0.6 s ahead.
     Wrong,
+    /// A time that is this many milliseconds ahead.
+    Ahead(u32),
     Nothing,
 }
 
@@ -57,6 +59,10 @@ type Server = (Says, Says);
 const RIGHT: Server = (Says::Right, Says::Right);
 const WRONG: Server = (Says::Wrong, Says::Wrong);
 const DEAD: Server = (Says::Nothing, Says::Nothing);
+const AHEAD_12: Server = (Says::Ahead(12), Says::Ahead(12));
+const AHEAD_40: Server = (Says::Ahead(40), Says::Ahead(40));
+const AHEAD_70: Server = (Says::Ahead(70), Says::Ahead(70));
+const AHEAD_120: Server = (Says::Ahead(120), Says::Ahead(120));
 
 /// What the runners of one start share. All times are true seconds since `origin`.
 struct World {
@@ -199,6 +205,7 @@ impl Host for SimulatedHost<'_> {
         let ahead = match world.what_server_says(address) {
             Says::Right => world.server_offset,
             Says::Wrong => 0.6,
+            Says::Ahead(milliseconds) => world.server_offset + f64::from(milliseconds) / 1000.0,
             Says::Nothing => pending().await,
         };
         let middle = world.now() * (1.0 - self.speed) + ahead;
@@ -219,8 +226,19 @@ fn utc(time: f64) -> DateTime<Utc> {
     DateTime::UNIX_EPOCH + seconds(time)
 }
 
-/// Uses a clock as a runner does, and fails if that would refuse to start.
+/// Fails if a runner would refuse to start, and panics if its bounds miss the true time.
 async fn wait_for_start(world: &World) -> Result<(), ClockError> {
+    let bounds = read_clock_at_start(world).await?;
+    let true_time = utc(world.now());
+    assert!(
+        (bounds.earliest..=bounds.latest).contains(&true_time),
+        "{bounds:?} at {true_time}"
+    );
+    bounds.within(DEFAULT_MAX_ERROR).map(drop)
+}
+
+/// Uses a clock as a runner does.
+async fn read_clock_at_start(world: &World) -> Result<Bounds, ClockError> {
     let clock = world.new_clock();
     world.sleep_until(world.pick(0.0..5.0)).await;
     clock.measure_for_first_time().await;
@@ -238,13 +256,7 @@ async fn wait_for_start(world: &World) -> Result<(), ClockError> {
     }
     // The trigger keeps the last measurement.
     world.sleep_until(world.start_at).await;
-    let bounds = clock.now_by(&clock.measurement()?);
-    let true_time = utc(world.now());
-    assert!(
-        (bounds.earliest..=bounds.latest).contains(&true_time),
-        "{bounds:?} at {true_time}"
-    );
-    clock.check().map(drop)
+    Ok(clock.now_by(&clock.measurement()?))
 }
 
 async fn does_start_fail(runners: usize, world: &World) -> bool {
@@ -319,8 +331,8 @@ async fn a_busy_server_gets_no_more_requests_for_having_more_addresses() {
 
 /// `wait_for_start` checks that each start is by the right time.
 #[tokio::test(start_paused = true)]
-async fn a_runner_starts_only_with_a_majority_of_the_last_answers() {
-    use Says::{Nothing, Right, Wrong};
+async fn a_runner_starts_only_if_the_last_answers_have_a_majority_or_are_close() {
+    use Says::{Ahead, Nothing, Right, Wrong};
     for (servers, starts) in [
         (&[RIGHT, RIGHT, WRONG][..], true),
         (&[RIGHT, DEAD, DEAD], true),
@@ -331,6 +343,16 @@ async fn a_runner_starts_only_with_a_majority_of_the_last_answers() {
         (&[RIGHT, WRONG, (Nothing, Right)], true),
         (&[(Wrong, Right), DEAD], true),
         (&[(Wrong, Nothing), (Nothing, Right), (Nothing, Right)], true),
+        (&[RIGHT, AHEAD_12], true),
+        (&[RIGHT, AHEAD_70], true),
+        (&[RIGHT, AHEAD_12, AHEAD_40], true),
+        (&[RIGHT, RIGHT, AHEAD_12, AHEAD_12], true),
+        (&[RIGHT, AHEAD_12, DEAD], true),
+        (&[RIGHT, (Right, Ahead(12))], true),
+        (&[RIGHT, (Nothing, Ahead(12))], true),
+        (&[AHEAD_70, (Nothing, Right)], true),
+        (&[RIGHT, AHEAD_120], false),
+        (&[RIGHT, AHEAD_12, WRONG], false),
         (&[RIGHT, WRONG, DEAD], false),
         (&[RIGHT, (Right, Wrong)], false),
         (&[(Right, Nothing), (Nothing, Wrong), DEAD], false),
@@ -344,21 +366,70 @@ async fn a_runner_starts_only_with_a_majority_of_the_last_answers() {
     }
 }
 
+/// A runner that has never heard the right server cannot know that the other one is wrong.
+#[tokio::test(start_paused = true)]
+async fn lost_packets_rarely_change_what_servers_without_a_majority_decide() {
+    use Says::{Nothing, Right};
+    // The servers, and at most how many percent of the starts are refused, and are too far off.
+    for (servers, max_refused, max_wrong) in [
+        (&[RIGHT, AHEAD_12][..], 0, 0),
+        (&[RIGHT, AHEAD_40], 1, 0),
+        (&[RIGHT, RIGHT, AHEAD_12, AHEAD_12], 0, 0),
+        (&[RIGHT, AHEAD_70], 10, 1),
+        (&[AHEAD_70, (Nothing, Right)], 10, 4),
+        (&[RIGHT, AHEAD_120], 100, 1),
+    ] {
+        let mut refused = 0;
+        let mut wrong = 0;
+        for seed in 0..STARTS {
+            let world = World { servers, ..World::new(Network::LosesOneInTen, 0.001, seed) };
+            let reading = read_clock_at_start(&world).await;
+            let Ok(bounds) = reading.and_then(|bounds| bounds.within(DEFAULT_MAX_ERROR)) else {
+                refused += 1;
+                continue;
+            };
+            let error = (bounds.best_guess() - utc(world.now())).abs();
+            if error.to_std().unwrap() > DEFAULT_MAX_ERROR {
+                wrong += 1;
+            }
+        }
+        let row = format!("{servers:?}: {refused} refused and {wrong} wrong of {STARTS}");
+        println!("{row}");
+        assert!(refused * 100 <= max_refused * STARTS, "{row}");
+        assert!(wrong * 100 <= max_wrong * STARTS, "{row}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_refusal_says_how_far_apart_the_servers_are() {
+    let world = World {
+        servers: &[RIGHT, WRONG],
+        server_offset: 0.0,
+        ..World::new(Network::Works, 0.001, 0)
+    };
+    let refusal = wait_for_start(&world).await.unwrap_err().to_string();
+    assert!(refusal.contains("127.0.0.0, 127.0.0.1 are 600.0ms apart"), "{refusal}");
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_wrong_answer_never_moves_the_time_of_a_running_test() {
-    use Says::{Nothing, Right, Wrong};
-    let tie = ClockError::NoMajority("127.0.0.0, 127.0.0.2".to_owned());
-    for (servers, obstacle_to_start) in [
-        (&[(Right, Nothing), (Right, Nothing), WRONG], None),
-        (&[(Right, Nothing), DEAD, (Nothing, Wrong)], Some(tie)),
+    use Says::{Ahead, Nothing, Right, Wrong};
+    for servers in [
+        &[(Right, Nothing), (Right, Nothing), WRONG][..],
+        &[(Right, Nothing), DEAD, (Nothing, Wrong)],
+        &[RIGHT, (Right, Ahead(12))],
     ] {
         let world = World { servers, change_at: 10.0, ..World::new(Network::Works, 0.001, 0) };
         let clock = world.new_clock();
         clock.measure_for_first_time().await;
-        world.sleep_until(world.change_at).await;
-        clock.measure_exactly(Duration::MAX).await;
-        let now = clock.now().unwrap();
-        assert!((now.earliest..=now.latest).contains(&utc(world.now())), "{servers:?}");
-        assert_eq!(clock.check().err(), obstacle_to_start, "{servers:?}");
+        let at_start = clock.measurement();
+        let resumed_at = ResumedAt::default();
+        *resumed_at.lock() = clock.now().ok();
+        tokio::select! {
+            () = world.sleep_until(600.0) => {}
+            never = clock.keep_measuring(&resumed_at) => match never {},
+        }
+        assert!(world.requests.take().count > servers.len(), "{servers:?}");
+        assert_eq!(clock.measurement(), at_start, "{servers:?}");
     }
 }
