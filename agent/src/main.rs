@@ -10,14 +10,13 @@ mod end;
 mod in_place_of_k6;
 mod k6;
 mod pod;
+mod private_directory;
 mod reporter;
 mod runner;
 mod show_clock;
 mod trigger;
 
 use std::ffi::OsString;
-use std::fs::{self, Permissions};
-use std::os::unix::fs::PermissionsExt;
 use std::os::unix::process::CommandExt;
 use std::{process, thread};
 
@@ -27,7 +26,6 @@ use program::terminal::print_error_line;
 use program::{Output, Signals};
 use protocol::Store;
 use protocol::store::directory;
-use tempfile::TempDir;
 
 use agent_options::{Cli, Command, OPTIONS_WITHOUT_EFFECT, RunOptions};
 use end::{EndReason, end_without_k6};
@@ -117,26 +115,19 @@ async fn run(mut options: RunOptions) -> u8 {
             Err(error) => return end_without_k6(&EndReason::NoPod(error), &options),
         }
     }
-    let private = create_private_directory(&options);
+    let store = match open_store(&options) {
+        Ok(store) => store,
+        Err(reason) => return end_without_k6(&reason, &options),
+    };
+    let private = if options.is_store_shared() {
+        private_directory::create_if_needed(&store.runner_directory())
+    } else {
+        None
+    };
     options.private_directory = private
         .as_ref()
         .map(|directory| directory.path().to_owned());
-    match open_store(&options) {
-        Ok(store) => runner::run(&options, command, store, signals).await,
-        Err(reason) => end_without_k6(&reason, &options),
-    }
-}
-
-/// A place on this machine for the files that only the agent and its k6 need, because a network share can refuse named
-/// pipes. None if the store is not shared, or if it has to do because there is no writable temporary directory.
-fn create_private_directory(options: &RunOptions) -> Option<TempDir> {
-    if !options.is_store_shared() {
-        return None;
-    }
-    let directory = TempDir::with_prefix("tminus-").ok()?;
-    // k6 may run as another user, as in `sudo -u load k6 run`.
-    fs::set_permissions(&directory, Permissions::from_mode(0o711)).ok()?;
-    Some(directory)
+    runner::run(&options, command, store, signals).await
 }
 
 /// Whether nobody expects this agent to wait for a start time, as in `docker run` on a laptop.

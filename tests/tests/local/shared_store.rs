@@ -1,22 +1,13 @@
 //! With `--store`, the directory may be a network share.
 
 use std::fs;
-use std::os::unix::fs::FileTypeExt;
-use std::path::Path;
 use std::process::Command;
 
 use tminus_tests::{Local, Mode, Process, Run, script, test_in_both_modes};
 
-test_in_both_modes!(a_share_needs_no_pipe_and_a_script_is_warned_of);
+test_in_both_modes!(k6_needs_no_temporary_file_of_the_agent_and_a_script_is_warned_of);
 
-fn has_pipe(directory: &Path) -> bool {
-    fs::read_dir(directory).unwrap().flatten().any(|entry| {
-        let kind = entry.file_type().unwrap();
-        kind.is_fifo() || (kind.is_dir() && has_pipe(&entry.path()))
-    })
-}
-
-fn a_share_needs_no_pipe_and_a_script_is_warned_of(mode: Mode) {
+fn k6_needs_no_temporary_file_of_the_agent_and_a_script_is_warned_of(mode: Mode) {
     for (words, warnings) in [(&["k6", "run"][..], 0), (&["sh", "-c", "k6 run \"$0\""], 1)] {
         let run = Run::default();
         let machine = Local::default();
@@ -37,10 +28,10 @@ fn a_share_needs_no_pipe_and_a_script_is_warned_of(mode: Mode) {
         let mut scheduler = run.start(&options);
 
         run.wait_for("a", "ready");
-        assert!(!has_pipe(run.directory.path()), "{words:?}");
+        // A k6 in a snap or a sandbox would not see it.
+        assert_eq!(fs::read_dir(&temporary).unwrap().count(), 0, "{words:?}");
         agent.ends_with(0);
         let output = scheduler.ends_with(0);
         assert_eq!(output.matches("only its first test is judged").count(), warnings, "{output}");
-        assert_eq!(fs::read_dir(&temporary).unwrap().count(), 0);
     }
 }
