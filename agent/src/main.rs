@@ -18,12 +18,12 @@ mod trigger;
 
 use std::ffi::OsString;
 use std::os::unix::process::CommandExt;
-use std::{process, thread};
+use std::process;
 
 use program::find_k6::{find_k6, is_other_command_of_k6};
 use program::posing::mistake_with_container;
 use program::terminal::print_error_line;
-use program::{Output, Signals};
+use program::{Output, Signals, check_threads};
 use protocol::Store;
 use protocol::store::directory;
 
@@ -61,9 +61,8 @@ async fn main() {
 
 /// Runs the command after `--`, which should start k6, and returns the agent's exit code.
 async fn run(mut options: RunOptions) -> u8 {
-    // tokio panics if it cannot start a thread. Try one first, to fail with a helpful message instead.
-    if let Err(error) = thread::Builder::new().spawn(|| ()) {
-        return end_without_k6(&EndReason::NoThreads(error), &options);
+    if let Err(advice) = check_threads() {
+        return end_without_k6(&EndReason::NoThreads(advice), &options);
     }
     let command_line = options.k6.clone();
     if let Some(mistake) = mistake_in_command(&command_line) {

@@ -16,6 +16,7 @@ pub mod signs_of_life;
 pub mod steady_clock;
 pub mod terminal;
 pub mod terminal_text;
+mod threads;
 pub mod units;
 pub mod url_text;
 
@@ -31,3 +32,4 @@ pub use log_commands::without_commands;
 pub use logging::{Output, log, warn_if_it_lasts, warn_of_runner, warn_once};
 pub use shell_quoting::shell_quoted;
 pub use signals::Signals;
+pub use threads::check_threads;

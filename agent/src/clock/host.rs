@@ -4,6 +4,7 @@ use std::io;
 use std::net::SocketAddr;
 
 use chrono::{DateTime, TimeDelta, Utc};
+use program::check_threads;
 use rand::Rng;
 use tokio::net::{UdpSocket, lookup_host};
 
@@ -43,6 +44,10 @@ impl Host for RealHost {
     }
 
     async fn resolve(&self, server: &str) -> io::Result<Vec<SocketAddr>> {
+        if let Ok(address) = server.parse() {
+            return Ok(vec![address]);
+        }
+        check_threads().map_err(io::Error::other)?;
         Ok(lookup_host(server).await?.collect())
     }
 

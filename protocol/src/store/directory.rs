@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use program::check_threads;
 use tempfile::{NamedTempFile, PathPersistError, TempPath};
 use tokio::sync::Mutex;
 use tokio::task::spawn_blocking;
@@ -189,6 +190,10 @@ where
 
 /// A slow share must not block the agent's only async thread, which also measures the clock and prepares the start.
 async fn on_other_thread<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
+    if check_threads().is_err() {
+        // Only `tminus` gets this far without threads, and it can wait.
+        return work();
+    }
     spawn_blocking(work)
         .await
         .expect("reading or writing a file does not panic")

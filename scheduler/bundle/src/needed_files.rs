@@ -8,7 +8,7 @@ use std::{env, thread};
 
 use clap::Args;
 use model::{Error, check};
-use program::{K6Command, warn_once};
+use program::{K6Command, check_threads, warn_once};
 use tracing::info;
 
 use crate::advised_command::{archive_command, inspect_command};
@@ -190,7 +190,8 @@ fn warn_of_extensions(extensions: &BTreeSet<String>) {
 
 /// Runs `work` on a thread with a large stack. Searching a script's code is recursive, and generated code may be deeply
 /// nested.
-fn with_large_stack<T: Send>(work: impl FnOnce() -> T + Send) -> T {
+fn with_large_stack<T: Send>(work: impl FnOnce() -> Result<T, Error> + Send) -> Result<T, Error> {
+    check_threads().map_err(Error::Usage)?;
     thread::scope(|scope| {
         let builder = thread::Builder::new().stack_size(STACK_SIZE);
         let worker = builder.spawn_scoped(scope, work).expect("there is memory");

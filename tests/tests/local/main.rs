@@ -43,6 +43,7 @@ mod manual_lines;
 mod manual_reader;
 mod merged_result;
 mod metric_types;
+mod old_container;
 mod once_per_test;
 mod over_time;
 mod plain_k6_answers;

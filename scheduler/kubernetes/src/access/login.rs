@@ -8,6 +8,7 @@ mod plugin;
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
@@ -19,7 +20,7 @@ use kube::client::Body;
 use kube::config::AuthInfo;
 use kube::{Client, Config};
 use model::Error;
-use program::{lock, warn_once};
+use program::{check_threads, lock, warn_once};
 use protocol::store::kubernetes;
 use secrecy::ExposeSecret;
 use tokio::time::{Instant, timeout};
@@ -65,6 +66,13 @@ pub async fn client(cluster: &ClusterOptions) -> Result<Client, Error> {
     Ok(Client::new(service, namespace))
 }
 
+/// Whether the API server, or the proxy before it, has a name instead of an IP address.
+fn needs_lookup(config: &Config) -> bool {
+    let url = config.proxy_url.as_ref().unwrap_or(&config.cluster_url);
+    let host = url.host().unwrap_or_default().trim_matches(['[', ']']);
+    host.parse::<IpAddr>().is_err()
+}
+
 /// A connection to an API server that logs in again when its login expires.
 struct Connection {
     /// The API server's address and the user's credentials, as they were when the connection was opened.
@@ -89,6 +97,9 @@ struct Login {
 impl Connection {
     async fn open(context: Option<&str>) -> Result<Self, Error> {
         let access = find_access(context)?;
+        if needs_lookup(&access.config) {
+            check_threads().map_err(Error::Cluster)?;
+        }
         let login = Mutex::new(log_in(access.config.clone()).await?);
         Ok(Self { access, login, renewal: tokio::sync::Mutex::default() })
     }
