@@ -9,6 +9,7 @@ use k8s_openapi::api::coordination::v1::Lease;
 use kube::Api;
 use kube::api::ListParams;
 use kube::runtime::{WatchStreamExt, watcher};
+use model::Error;
 use program::{lock, warn_if_it_lasts, warn_of_runner};
 use protocol::store::kubernetes;
 use protocol::store::kubernetes::{RUN_LABEL, pause_after_watch_error, watch_config};
@@ -89,7 +90,7 @@ impl Reports {
                     // This returns `None` if the watch was only interrupted, which is normal. kube restarts it in any
                     // case.
                     if let Some(error) = pause_after_watch_error(watch_error).await {
-                        warn_if_it_lasts(error);
+                        warn_if_it_lasts(Error::from(error));
                     }
                 }
             }

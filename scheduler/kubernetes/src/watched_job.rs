@@ -409,7 +409,7 @@ where
             // This returns `None` if the watch was only interrupted, which is normal. kube restarts it in any case.
             if let Some(error) = pause_after_watch_error(watch_error).await {
                 last_outage.set_to_now(&error);
-                warn_if_it_lasts(error);
+                warn_if_it_lasts(Error::from(error));
             }
         }
     });

@@ -27,7 +27,7 @@ pub enum Error {
     )]
     UnknownKind { kind: String, name: String, api: String },
     /// The messages to or from the runners could not be read or written.
-    #[error("{0}")]
+    #[error("{}", with_advice_on_rights(.0.to_string()))]
     Store(#[from] StoreError),
     /// An error in one of several clusters.
     #[error("{cluster}: {error}")]
@@ -36,7 +36,7 @@ pub enum Error {
     #[error("{0}")]
     InvalidObject(String),
     /// The API server rejected a request with 403 Forbidden and this message.
-    #[error("{0}")]
+    #[error("{}", with_advice_on_rights(.0.clone()))]
     Refused(String),
     #[error(
         "the runners need permissions that you cannot grant ({why}): ask an administrator to run\n  \
@@ -112,6 +112,20 @@ impl From<kube::Error> for Error {
     }
 }
 
+/// The API server names one missing right at a time, so this points to all of them.
+fn with_advice_on_rights(message: String) -> String {
+    const RESOURCES_OF_ROLES: [&str; 5] = ["jobs", "pods", "events", "configmaps", "leases"];
+    // Only its message tells a missing right from other refusals, such as an exceeded quota.
+    let is_denied = |resource| message.contains(&format!(" resource \"{resource}\" in API group"));
+    if !RESOURCES_OF_ROLES.into_iter().any(is_denied) {
+        return message;
+    }
+    format!(
+        "{message}. The Role tminus-scheduler, which `tminus setup` prints, has all rights for `tminus start`, and \
+         tminus-scheduler-run adds those for `tminus run`"
+    )
+}
+
 /// Returns a usage error with the text `mistake` if `condition` is false.
 pub fn check(condition: bool, mistake: impl Into<String>) -> Result<(), Error> {
     if condition { Ok(()) } else { Err(Error::Usage(mistake.into())) }
@@ -121,4 +135,28 @@ pub fn check(condition: bool, mistake: impl Into<String>) -> Result<(), Error> {
 pub fn on_file(path: impl Into<PathBuf>) -> impl FnOnce(io::Error) -> Error {
     let path = path.into();
     move |error| Error::Usage(format!("{}: {error}", path.display()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_right_that_the_roles_have_points_to_them() {
+        for (message, names_role) in [
+            (r#"User "ci" cannot list resource "events" in API group """#, true),
+            (r#"User "ci" cannot patch resource "jobs" in API group "batch""#, true),
+            (r#"User "ci" cannot patch resource "secrets" in API group """#, false),
+            (r#"configmaps "a" is forbidden: exceeded quota: tminus"#, false),
+        ] {
+            let of_store = StoreError::MayNotWrite(message.to_owned());
+            for error in [Error::Store(of_store), Error::Refused(message.to_owned())] {
+                assert_eq!(
+                    error.to_string().contains("Role tminus-scheduler"),
+                    names_role,
+                    "{error}"
+                );
+            }
+        }
+    }
 }
