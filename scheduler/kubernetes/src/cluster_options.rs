@@ -9,7 +9,7 @@ use model::{Error, check};
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "Cluster")]
 pub struct ClustersOptions {
-    /// The Job's namespace [default: from the kubeconfig]
+    /// The Job's namespace [default: from the kubeconfig; if that names none, `default`, also in a pod]
     #[arg(value_name = "NAME", short, long)]
     pub namespace: Option<String>,
     /// The kubeconfig context [default: the current one]. Repeat it to run one load test across several clusters
