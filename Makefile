@@ -56,6 +56,18 @@ test: ## Runs the unit tests, and both programs with the real k6 and chronyd; wi
 	$(CARGO_TEST) --tests -- --test-threads $(TEST_THREADS) --skip alone::
 	$(CARGO_TEST) --test local -- --test-threads 1 alone::
 
+.PHONY: test-programs
+test-programs: ## Runs the black-box tests of `make test` on programs that are already built: TMINUS_PROGRAMS=DIRECTORY
+	@# The tests would take a debug build in place of a program that is missing.
+	@for program in tminus tminus-scheduler tminus-agent; do \
+		"$${TMINUS_PROGRAMS:?name the directory of the programs}/$$program" --version || exit; \
+	done
+	@tools/get.sh chronyd tmux >/dev/null
+	@k6=$$(tools/get.sh k6) && "$$k6" version
+	cargo build $(LOCKED) --workspace --bins --test local
+	$(CARGO_TEST) --test local -- --test-threads $(TEST_THREADS) --skip alone::
+	$(CARGO_TEST) --test local -- --test-threads 1 alone::
+
 .PHONY: test-slow
 test-slow: ## Runs the few tests that are too slow for `make test`: whole searches for a limit, the manual's examples to their end, and the largest tables
 	@tools/get.sh k6 >/dev/null

@@ -111,7 +111,7 @@ pub fn project() -> PathBuf {
 /// # Panics
 /// If it was not built before the tests.
 pub fn program(name: &str) -> PathBuf {
-    // In a cluster the tests use the programs of its images, which are in this directory.
+    // The programs of a test cluster's images, or of a release.
     if let Some(directory) = env::var_os("TMINUS_PROGRAMS") {
         let program = project().join(directory).join(name);
         if program.is_file() {
