@@ -153,12 +153,18 @@ impl ExitReason {
                 }
             }
         }
+        // A threshold with abortOnFail can fail during setup(). To repeat the run would not help.
+        if runners.iter().any(RunnerState::ended_by_threshold) {
+            return Self::ThresholdFailed;
+        }
         Self::NoQuorum
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+
     use super::*;
 
     #[test]
@@ -176,6 +182,19 @@ mod tests {
     #[test]
     fn of_two_reasons_that_are_equally_bad_the_first_stays() {
         assert_eq!(ExitReason::Runner(107).or_worse(ExitReason::NoQuorum), ExitReason::Runner(107));
+    }
+
+    #[test]
+    fn a_threshold_that_ends_a_runner_before_the_start_hides_no_other_failure() {
+        let mut by_threshold = model::samples::not_started("a", exit::THRESHOLDS, "abortOnFail");
+        let report = Arc::make_mut(by_threshold.report.as_mut().unwrap());
+        report.end.ended_by_threshold = Some(true);
+        for (code_of_other, expected) in [(exit::ABORTED, 99), (107, 107)] {
+            let runners =
+                [by_threshold.clone(), model::samples::not_started("b", code_of_other, "")];
+            let reason = ExitReason::for_stage(&Error::Impossible, false, &runners);
+            assert_eq!(reason.exit_code(), expected);
+        }
     }
 
     #[test]
