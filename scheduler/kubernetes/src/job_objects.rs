@@ -63,9 +63,25 @@ pub fn replaces_failed_pods(job: &Job) -> bool {
             }
         }
     }
-    let backoff_limit = spec.backoff_limit_per_index.or(spec.backoff_limit);
-    // Without a limit, Kubernetes retries by default.
-    backoff_limit != Some(0)
+    retries_pods(job)
+}
+
+/// Whether the Job replaces a pod that was evicted or preempted. Jobs that `tminus run` creates do.
+pub(crate) fn replaces_disrupted_pods(job: &Job) -> bool {
+    let policy = job
+        .spec
+        .as_ref()
+        .and_then(|spec| spec.pod_failure_policy.as_ref());
+    let mut rules = policy.iter().flat_map(|policy| &policy.rules);
+    let ignores_disruption =
+        rules.any(|rule| rule.on_pod_conditions.is_some() && rule.action == "Ignore");
+    ignores_disruption || retries_pods(job)
+}
+
+/// Without a backoff limit, Kubernetes retries by default.
+fn retries_pods(job: &Job) -> bool {
+    let spec = job.spec.as_ref();
+    spec.and_then(|spec| spec.backoff_limit_per_index.or(spec.backoff_limit)) != Some(0)
 }
 
 /// Whether the pod is being evicted or deleted. The Job replaces such a pod even if it does not replace failed ones.
@@ -172,14 +188,19 @@ fn failure_condition(job: &Job) -> Option<&JobCondition> {
     true_condition(job, ["FailureTarget", "Failed"])
 }
 
-/// Describes the failure that stops the Job from creating its missing pods. `None` if there is no such failure.
-pub fn failure_reason(job: &Job) -> Option<String> {
+/// Describes the failure for which the Job deletes all its pods. `None` if there is no such failure.
+pub(crate) fn reason_to_delete_pods(job: &Job) -> Option<String> {
     if was_ended_by_tminus(job) {
         return Some("tminus has ended the Job".to_owned());
     }
-    if let Some(failure) = failure_condition(job) {
-        let message = failure.message.clone();
-        return Some(message.unwrap_or("the Job has failed".to_owned()));
+    let message = failure_condition(job)?.message.clone();
+    Some(message.unwrap_or("the Job has failed".to_owned()))
+}
+
+/// Describes the failure that stops the Job from creating its missing pods. `None` if there is no such failure.
+pub fn failure_reason(job: &Job) -> Option<String> {
+    if let Some(reason) = reason_to_delete_pods(job) {
+        return Some(reason);
     }
     // An Indexed Job may continue after a pod failed, but does not replace that pod.
     let failed_indexes = job.status.as_ref()?.failed_indexes.as_ref()?;

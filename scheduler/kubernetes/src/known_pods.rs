@@ -5,7 +5,7 @@
 //!   anyone who can write Leases can invent one.
 //! - To show a pod's node, how it ended, and why it was removed during the test, even after it is gone.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
 use k8s_openapi::api::batch::v1::Job;
@@ -15,7 +15,9 @@ use model::{RunnerState, Status};
 use protocol::{Report, RunnerName, StageName};
 
 use crate::job_objects::{has_finished, node_of};
-use crate::runner_status::{has_failed_by_itself, removal_reason, time_until_reason};
+use crate::runner_status::{
+    has_failed_by_itself, reason_of_gap, removal_reason, time_until_reason,
+};
 
 /// A pod annotation from Kubernetes: how many earlier pods with the same completion index failed without being counted
 /// by the Job, for example because they were evicted.
@@ -33,6 +35,8 @@ struct KnownPod {
     node: Option<String>,
     /// `None` if no removal was seen.
     removal_reason: Option<String>,
+    /// Takes the place of `removal_reason` in a stage that its runner has not started.
+    reason_of_gap: Option<String>,
     /// Whether it had failed before any removal was seen.
     has_failed_by_itself: bool,
     /// `None` if it was gone before `tminus` started.
@@ -82,10 +86,22 @@ impl KnownPods {
             known.last_seen = Some(pod.clone());
             known.exists = true;
         }
+        // The Job may give up on a pod only after that is gone.
+        for known in self.pods.values_mut() {
+            if let (Some(pod), Some(removal)) = (&known.last_seen, &known.removal_reason) {
+                known.reason_of_gap = reason_of_gap(pod, job, removal);
+            }
+        }
     }
 
     pub fn last_seen(&self, name: &RunnerName) -> Option<&Arc<Pod>> {
         self.pods.get(name)?.last_seen.as_ref()
+    }
+
+    /// The names of the pods that no longer exist.
+    pub fn gone(&self) -> BTreeSet<RunnerName> {
+        let gone = self.pods.iter().filter(|(_name, pod)| !pod.exists);
+        gone.map(|(name, _pod)| name.clone()).collect()
     }
 
     pub fn exists(&self, name: &RunnerName) -> bool {
@@ -100,6 +116,12 @@ impl KnownPods {
                 (pod.removal_reason.is_some() || !pod.exists) && !pod.has_failed_by_itself;
             if pod.removal_reason.is_some() {
                 runner.removal_reason.clone_from(&pod.removal_reason);
+            }
+            if runner.was_removed
+                && runner.reported_start().is_none()
+                && pod.reason_of_gap.is_some()
+            {
+                runner.removal_reason.clone_from(&pod.reason_of_gap);
             }
             if let Some(last_seen) = &pod.last_seen
                 && pod.exists

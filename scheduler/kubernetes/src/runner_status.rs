@@ -22,19 +22,23 @@ use kube::{Resource, ResourceExt};
 use model::{NextK6, RunnerEnd, RunnerState, Status, Stuck, Waiting};
 use protocol::{Phase, Refusal, Report, RunnerName, StageName};
 
-use crate::job_objects::{failure_reason, is_suspended, pods_at_once, queue};
+use crate::job_objects::{failure_reason, has_index_failed, is_suspended, pods_at_once, queue};
 use container::{container_status, failed_probe};
 use events::{Events, is_warning};
 pub use exit_message::see_log;
 use later_steps::status_before_further_test;
 pub use later_steps::{after_k6, after_k6_without_pod};
 use refused_pod::refused_pod_status;
-pub use removal::{failure_by_storage, has_failed_by_itself, removal_reason, time_until_reason};
+pub use removal::{
+    failure_by_storage, has_failed_by_itself, reason_of_gap, removal_reason, time_until_reason,
+};
 
 /// The state of the cluster at one moment.
 pub struct ClusterState {
     pub job: Arc<Job>,
     pub pods: Vec<Arc<Pod>>,
+    /// The names of the Job's pods that no longer exist.
+    pub gone_pods: BTreeSet<RunnerName>,
     pub events: Vec<Arc<Event>>,
     /// The reports of all runners. Each runner has one for every stage that it has reached.
     pub reports: Vec<Arc<Report>>,
@@ -126,14 +130,28 @@ pub fn runners(stage: &StageName, cluster: &ClusterState) -> Vec<RunnerState> {
     // Shorter names come first, so that `load-9` is before `load-10`.
     runners.sort_by_cached_key(|runner| (runner.name.len(), runner.name.clone()));
 
-    // A pod that the Job has not created yet counts as a runner too.
+    // A pod that the Job has not created counts as a runner too. If the Job does not replace a pod, the name is that one's.
+    let mut not_replaced = pods_not_replaced(cluster, &runners).into_iter();
     let first_missing = runners.len() + 1;
     for number in first_missing..=pods_at_once(&cluster.job) {
-        let name = RunnerName::new(format!("pod {number}"));
+        let name = not_replaced
+            .next()
+            .unwrap_or(RunnerName::new(format!("pod {number}")));
         let status = missing_pod_status(&cluster.job, number, &events);
         runners.push(RunnerState::new(&name, None, status));
     }
     runners
+}
+
+/// The pods that are gone for good, and are not among `runners`.
+fn pods_not_replaced(cluster: &ClusterState, runners: &[RunnerState]) -> Vec<RunnerName> {
+    let is_listed = |name: &RunnerName| runners.iter().any(|runner| runner.name == *name);
+    cluster
+        .gone_pods
+        .iter()
+        .filter(|name| has_index_failed(&cluster.job, name) && !is_listed(name))
+        .cloned()
+        .collect()
 }
 
 fn reports_by_runner<'a>(
@@ -251,6 +269,7 @@ mod tests {
         let seen = ClusterState {
             job: Arc::default(),
             pods: vec![Arc::new(serde_json::from_value(pod).unwrap())],
+            gone_pods: BTreeSet::new(),
             events: vec![Arc::new(serde_json::from_value(event).unwrap())],
             reports: reports.iter().cloned().map(Arc::new).collect(),
             now: DateTime::UNIX_EPOCH + TimeDelta::minutes(1),
@@ -371,6 +390,7 @@ mod tests {
             let seen = ClusterState {
                 job: Arc::default(),
                 pods: vec![Arc::new(serde_json::from_value(pod.clone()).unwrap())],
+                gone_pods: BTreeSet::new(),
                 events: Vec::new(),
                 reports: vec![Arc::new(report)],
                 now: DateTime::UNIX_EPOCH,
@@ -401,6 +421,7 @@ mod tests {
         let seen = ClusterState {
             job: Arc::new(serde_json::from_value(job).unwrap()),
             pods: Vec::new(),
+            gone_pods: BTreeSet::new(),
             events: parsed,
             reports: Vec::new(),
             now: DateTime::UNIX_EPOCH,
@@ -415,6 +436,7 @@ mod tests {
         let mut seen = ClusterState {
             job: Arc::new(serde_json::from_value(job).unwrap()),
             pods: Vec::new(),
+            gone_pods: BTreeSet::new(),
             events: Vec::new(),
             reports: vec![Arc::new(Report::new(&StageName::main(), &"load-1".into()))],
             now: DateTime::UNIX_EPOCH,
@@ -429,5 +451,11 @@ mod tests {
         assert_eq!(names(&seen), ["load-1", "pod 2"]);
         seen.reports.clear();
         assert_eq!(names(&seen), ["pod 1", "pod 2"]);
+        seen.gone_pods = ["load-0-abcde".into(), "load-1-abcde".into()].into();
+        assert_eq!(names(&seen), ["pod 1", "pod 2"]);
+        let job =
+            json!({"spec": {"parallelism": 2, "template": {}}, "status": {"failedIndexes": "1"}});
+        seen.job = Arc::new(serde_json::from_value(job).unwrap());
+        assert_eq!(names(&seen), ["load-1-abcde", "pod 2"]);
     }
 }

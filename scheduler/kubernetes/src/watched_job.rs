@@ -211,7 +211,8 @@ impl WatchedJob {
         // with the runners, so that the user sees them.
         let unknown_senders = self.known_pods.take_invented(&mut reports, stage);
         let events = self.events.state();
-        let state = ClusterState { job, pods, events, reports, now: machine_now() };
+        let gone_pods = self.known_pods.gone();
+        let state = ClusterState { job, pods, gone_pods, events, reports, now: machine_now() };
         let published = self.messages.for_stage(stage);
         let mut runners = runner_status::runners(stage, &state);
         for runner in &mut runners {

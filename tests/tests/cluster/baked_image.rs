@@ -80,8 +80,10 @@ impl Reader {
 
     /// The page's first Job with only the changes that the start needs.
     fn smallest_job(&self, runners: usize, variables: &str) -> String {
-        self.first_job(runners, variables)
-            .replace("completionMode: Indexed\n  backoffLimitPerIndex", "backoffLimit")
+        let mut job = self.first_job(runners, variables);
+        let find = |text| job.find(text).unwrap();
+        job.replace_range(find("  completionMode:")..find("  template:"), "  backoffLimit: 0\n");
+        job
     }
 
     fn first_job(&self, runners: usize, variables: &str) -> String {

@@ -333,7 +333,7 @@ fn a_pod_that_is_not_replaced_is_not_waited_for() {
     let output = output_without_a_pod("deleted", &[75, 78], |job, pod| {
         kubectl(&["-n", &job.name, "delete", "pod", pod]);
     });
-    assert!(output.contains("does not replace it"), "{output}");
+    assert!(output.contains("pod deleted, and the Job does not replace it"), "{output}");
 }
 
 #[test]

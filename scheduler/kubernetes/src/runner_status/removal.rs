@@ -7,12 +7,14 @@ use std::time::Duration;
 
 use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::{ContainerStateTerminated, ContainerStatus, Pod, PodCondition};
+use kube::ResourceExt;
 use model::{AfterK6, RunnerEnd};
 use protocol::clean::first_clean_line;
 use protocol::{ExitMeaning, Report, exit};
 
 use crate::job_objects::{
-    agent_container_statuses, disruption, failure_reason, has_finished, is_suspended, termination,
+    agent_container_statuses, disruption, has_finished, has_index_failed, is_suspended,
+    reason_to_delete_pods, replaces_disrupted_pods, termination,
 };
 
 /// The kubelet makes up an end with this reason if it cannot find a container, and may count that as a restart.
@@ -23,6 +25,9 @@ const STORAGE_LIMITS: [&str; 3] = [
     "exceeded its local ephemeral storage limit",
     "Usage of EmptyDir volume",
 ];
+/// Two reasons of the condition `DisruptionTarget`.
+const EVICTED: &str = "EvictionByEvictionAPI";
+const PREEMPTED: &str = "PreemptionByScheduler";
 const DEFAULT_GRACE_SECONDS: i64 = 30;
 const MAX_AWAITED_GRACE_SECONDS: i64 = 120;
 /// How long the kubelet may take to publish a pod's end.
@@ -44,6 +49,22 @@ pub fn removal_reason(pod: &Pod, job: &Job) -> Option<String> {
     };
     // The reason can quote a message from the cluster, which may have several lines or control characters.
     Some(first_clean_line(&reason))
+}
+
+/// Why a pod that is being removed leaves a gap in a stage that it has not started. `None` if it may get a replacement.
+///
+/// `removal`: its [`removal_reason`] when it was last seen.
+pub fn reason_of_gap(pod: &Pod, job: &Job, removal: &str) -> Option<String> {
+    if let Some(condition) = disruption(pod)
+        && !replaces_disrupted_pods(job)
+    {
+        let cause = first_clean_line(cause_of_disruption(condition));
+        return Some(format!(
+            "{cause}, and the Job does not replace it: add a podFailurePolicy that ignores DisruptionTarget"
+        ));
+    }
+    has_index_failed(job, &pod.name_any())
+        .then(|| format!("{removal}, and the Job does not replace it"))
 }
 
 fn reason_of_kubelet(pod: &Pod) -> Option<String> {
@@ -135,7 +156,7 @@ fn reason_of_deletion(job: &Job) -> String {
     if is_suspended(job) {
         "pod deleted because the Job was suspended, for example by a queue, to make room for a higher-priority Job"
             .to_owned()
-    } else if let Some(why) = failure_reason(job) {
+    } else if let Some(why) = reason_to_delete_pods(job) {
         format!("pod deleted by its Job: {why}")
     } else {
         "pod deleted".to_owned()
@@ -144,27 +165,30 @@ fn reason_of_deletion(job: &Job) -> String {
 
 /// `disruption`: the pod's condition `DisruptionTarget`.
 fn reason_of_disruption(disruption: &PodCondition, pod: &Pod) -> String {
-    let reason = match disruption.reason.as_deref() {
-        Some("EvictionByEvictionAPI") => {
-            let about_budget = if has_been_running(pod) {
-                "a PodDisruptionBudget prevents that"
-            } else {
-                "no PodDisruptionBudget protects a pod before its main container starts, as in a warm-up"
-            };
-            return format!(
-                "pod evicted from its node, for example by `kubectl drain` or an autoscaler: {about_budget}"
-            );
+    let cause = cause_of_disruption(disruption);
+    let prevention = match disruption.reason.as_deref() {
+        Some(EVICTED) if has_been_running(pod) => "a PodDisruptionBudget prevents that",
+        Some(EVICTED) => {
+            "no PodDisruptionBudget protects a pod before its main container starts, as in a warm-up"
         }
-        Some("PreemptionByScheduler") => {
-            "pod preempted by one with a higher priority: a priorityClassName prevents that"
+        Some(PREEMPTED) => "a priorityClassName prevents that",
+        _ => return cause.to_owned(),
+    };
+    format!("{cause}: {prevention}")
+}
+
+fn cause_of_disruption(disruption: &PodCondition) -> &str {
+    match disruption.reason.as_deref() {
+        Some(EVICTED) => {
+            "pod evicted from its node, for example by `kubectl drain` or an autoscaler"
         }
+        Some(PREEMPTED) => "pod preempted by one with a higher priority",
         Some("DeletionByTaintManager" | "DeletionByPodGC") => {
             "pod deleted because its node failed or was shut down, as can happen to spot nodes"
         }
         // Otherwise, use Kubernetes' own message, such as `The node was low on resource: memory`.
         _ => disruption.message.as_deref().unwrap_or("pod disrupted"),
-    };
-    reason.to_owned()
+    }
 }
 
 /// Whether the pod got beyond the phase `Pending`, in which Kubernetes ignores a PodDisruptionBudget. A pod is pending
@@ -189,6 +213,44 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
+
+    #[test]
+    fn a_gap_names_its_cause_and_the_policy_that_would_fill_it() {
+        let evicted = json!([{"type": "DisruptionTarget", "status": "True", "reason": EVICTED}]);
+        let rule = json!({"action": "Ignore", "onPodConditions": [{"type": "DisruptionTarget", "status": "True"}]});
+        let policy = json!({"rules": [rule]});
+        let advice = "autoscaler, and the Job does not replace it: add a podFailurePolicy that ignores DisruptionTarget";
+        for (conditions, limit, policy, failed_indexes, expected) in [
+            (&evicted, 0, Value::Null, "", Some(advice)),
+            (&evicted, 0, policy.clone(), "", None),
+            (&evicted, 2, Value::Null, "", None),
+            (
+                &json!([]),
+                0,
+                policy.clone(),
+                "1",
+                Some("pod deleted, and the Job does not replace it"),
+            ),
+            (&json!([]), 0, policy, "0", None),
+        ] {
+            let metadata =
+                json!({"name": "load-1-abcde", "deletionTimestamp": "2026-01-01T00:00:00Z"});
+            let pod = json!({"metadata": metadata, "status": {"conditions": conditions}});
+            let spec =
+                json!({"template": {}, "backoffLimitPerIndex": limit, "podFailurePolicy": policy});
+            let job = json!({"spec": spec, "status": {"failedIndexes": failed_indexes}});
+            let pod = serde_json::from_value(pod).unwrap();
+            let job = serde_json::from_value(job).unwrap();
+            let reason = reason_of_gap(&pod, &job, &removal_reason(&pod, &job).unwrap());
+            assert_eq!(reason.is_some(), expected.is_some(), "{spec}: {reason:?}");
+            assert!(
+                reason
+                    .unwrap_or_default()
+                    .ends_with(expected.unwrap_or_default()),
+                "{spec}"
+            );
+        }
+    }
 
     #[test]
     fn a_pod_that_is_taken_away_tells_why() {

@@ -104,8 +104,7 @@ fn text(finding: &RunnerFinding, known_code: Option<u8>) -> Option<String> {
             "did not start: it was ready, but never received the start time".to_owned()
         }
         RunnerFinding::DidNotStart { status, .. } => {
-            let why = reason_alone(status, known_code).unwrap_or(status.text_if_not_started());
-            format!("did not start: {why}{}", advice(status))
+            format!("did not start: {}{}", why_not_started(status, known_code), advice(status))
         }
         RunnerFinding::Lost(loss) => loss_text(loss, known_code),
         RunnerFinding::Absent { times } => absence_text(times),
@@ -198,6 +197,16 @@ fn advice(status: &Status) -> &'static str {
         }
         _ => "",
     }
+}
+
+fn why_not_started(status: &Status, known_code: Option<u8>) -> String {
+    // No process has exited with this code, which would read as a lack of memory: the runner's pod is gone.
+    if let Status::Ended(RunnerEnd { code: exit::SIGKILLED, reason: Some(reason), at: None }) =
+        status
+    {
+        return reason.clone();
+    }
+    reason_alone(status, known_code).unwrap_or(status.text_if_not_started())
 }
 
 /// Whether k6 could not download a module that the script imports by URL. Only k6's message shows that.
