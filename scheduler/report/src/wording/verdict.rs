@@ -164,13 +164,26 @@ pub(crate) fn problem_in_verdict(summary: &Summary) -> Option<String> {
 fn earlier_stage_text(summary: &Summary, earlier: &Summary) -> String {
     let mut text = format!("stage {} failed", earlier.stage);
     if summary.start_at.is_none() {
-        text += &format!(", so {} did not run", stage_name(summary));
+        let stage = stage_name(summary);
+        if earlier.findings.iter().any(may_lack_agent) {
+            text += &format!(", so tminus did not start {stage}");
+        } else {
+            text += &format!(", so {stage} did not run");
+        }
     }
     if let Some(why) = explanation(earlier) {
         format!("{text}: {why}")
     } else {
         text
     }
+}
+
+/// A pod without an agent goes through its stages by itself, and may send their whole load.
+fn may_lack_agent(finding: &Finding) -> bool {
+    let Finding::Runner(_, RunnerFinding::DidNotStart { status, .. }) = finding else {
+        return false;
+    };
+    matches!(status, Status::Waiting(_) | Status::Stuck(_))
 }
 
 fn stage_name(summary: &Summary) -> &str {
@@ -301,6 +314,7 @@ fn failed_threshold_text(summary: &Summary, threshold: &Threshold) -> String {
 
 #[cfg(test)]
 mod tests {
+    use model::RunnerEnd;
     use results::samples;
     use serde_json::{Value, json};
 
@@ -363,6 +377,33 @@ mod tests {
             verdict(&samples::summary(&outcome)),
             "failed with exit code 107: b: did not start: no such file"
         );
+    }
+
+    #[test]
+    fn a_pod_that_is_gone_has_no_exit_code() {
+        let end = RunnerEnd::killed(Some("pod evicted".to_owned()));
+        let mut outcome = samples::outcome(vec![samples::with_status("a", Status::Ended(end))]);
+        outcome.plan = None;
+        outcome.error = Some(model::Error::Impossible);
+        let text = verdict(&samples::summary(&outcome));
+        assert!(text.ends_with("a: did not start: pod evicted"), "{text}");
+    }
+
+    #[test]
+    fn only_pods_with_an_agent_are_known_not_to_have_run_the_main_test() {
+        let exited = Status::Ended(RunnerEnd { code: 0, reason: None, at: None });
+        let mut without_agent = samples::with_status("a", exited);
+        without_agent.update_status(None);
+        for (runner, is_known) in
+            [(samples::not_started("a", 107, "no file"), true), (without_agent, false)]
+        {
+            let mut outcome = samples::outcome(vec![runner]);
+            outcome.plan = None;
+            outcome.error = Some(model::Error::Stuck);
+            let summary = samples::summary(&outcome);
+            let text = earlier_stage_text(&summary, &summary);
+            assert_eq!(text.contains("did not run"), is_known, "{text}");
+        }
     }
 
     #[test]
