@@ -19,6 +19,9 @@ use super::stage_result::{Extras, StageEnding, StageResult, results_directory, w
 use super::suite::Suite;
 use crate::live_view;
 
+const ADVICE_ON_THRESHOLDS: &str = "To let a warm-up miss its thresholds, give its k6 --no-thresholds, or see \
+    docs/baked-image.md#a-warm-up-that-may-miss-its-thresholds";
+
 /// Creates the directory for `--results`, so that the user learns before the test if this fails. Also removes an
 /// earlier run's results, which would look like this run's results if it fails early.
 ///
@@ -272,10 +275,16 @@ fn were_runners_stopped(outcome: &Outcome) -> bool {
 
 /// Whether the next stage can start after this one. If not, the runners learn that here, unless they know it.
 async fn can_go_on(run: &Run<impl Backend>, ended: &EndedStage, summary: &Summary) -> bool {
-    let has_failed = summary.verdict() == Verdict::Failed(ExitReason::ThresholdFailed)
+    let has_missed_threshold = summary.verdict() == Verdict::Failed(ExitReason::ThresholdFailed);
+    let has_failed = has_missed_threshold
         || run.have_too_many_failed(ended)
         || !ended.outcome.refusals().is_empty();
     let is_failure_accepted = run.settings().options.on_failure == Some(Others::Continue);
+    // The stage of `--warm-up` has no command of its own, and ignores ordinary thresholds anyway.
+    let is_users_stage = ended.outcome.kind != StageKind::AddedWarmUp;
+    if has_missed_threshold && is_users_stage && !is_failure_accepted {
+        print_error_line(ADVICE_ON_THRESHOLDS);
+    }
     if were_runners_stopped(&ended.outcome) {
         return false;
     }

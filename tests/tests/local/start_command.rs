@@ -129,7 +129,8 @@ fn a_failed_warm_up_leaves_a_result_of_the_main_load() {
     let mut scheduler = run.start(&options);
     run.agent("a", &["--stage", "warmup", "ENOUGH=100000"])
         .ends_with(0);
-    scheduler.ends_with(99);
+    let output = scheduler.ends_with(99);
+    assert!(output.contains("--no-thresholds"), "{output}");
     let text = fs::read_to_string(results.join("main/summary.md")).unwrap();
     assert!(text.contains("main did not start: stage warmup failed"), "{text}");
 }
