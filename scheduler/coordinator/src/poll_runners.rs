@@ -167,9 +167,11 @@ impl<P: Backend> StageRun<'_, P> {
         }
         if stopping > 0 {
             let runners = counted(stopping, "runner");
-            self.run.progress.say(&format!(
-                "stopping {runners}, then teardown(); press Ctrl-C again to stop immediately"
-            ));
+            let mut line = format!("stopping {runners}, then teardown()");
+            if screen::is_interactive() {
+                line += "; press Ctrl-C again to stop immediately";
+            }
+            self.run.progress.say(&line);
         }
         self.run
             .notify_in_background(RunMessage::Abort(self.run.settings.reason_after_signal.clone()));

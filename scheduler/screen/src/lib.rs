@@ -15,6 +15,8 @@ mod stream;
 pub use grid::{Column, Grid, GridRow, LongNames, Need};
 pub use line::{Line, Tone, plain_text, sentence};
 pub use messages::set_up;
-pub use progress_block::{Progress, can_draw_block, forbid_block, pause, pause_on_ctrl_z};
+pub use progress_block::{
+    Progress, can_draw_block, forbid_block, is_interactive, pause, pause_on_ctrl_z,
+};
 pub use sparkline::{Point, Sparkline};
 pub use stream::{Stream, Window};

@@ -5,7 +5,7 @@
 //! rewrapped the block after a resize, and never touches the lines that were printed before.
 
 use std::env;
-use std::io::stderr;
+use std::io::{IsTerminal, stderr};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
@@ -35,6 +35,11 @@ pub fn forbid_block() {
 fn is_on_build_server() -> bool {
     let value = env::var("CI").unwrap_or_default().to_lowercase();
     !matches!(value.as_str(), "" | "false" | "0")
+}
+
+/// Whether somebody may be there to press a key.
+pub fn is_interactive() -> bool {
+    stderr().is_terminal() && !is_on_build_server()
 }
 
 pub fn can_draw_block() -> bool {

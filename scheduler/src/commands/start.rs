@@ -29,10 +29,12 @@ pub async fn start(options: StartOptions) -> Result<ExitReason, Error> {
         check(is_in_cluster, "--observe and --prometheus need --job")?;
     }
 
-    print_error_line(format_args!(
-        "Ctrl-C aborts the test for everyone. To only look: tminus status{} --watch",
-        options.backend.options_to_find()
-    ));
+    if screen::is_interactive() {
+        print_error_line(format_args!(
+            "Ctrl-C aborts the test for everyone. To only look: tminus status{} --watch",
+            options.backend.options_to_find()
+        ));
+    }
     let signals = Signals::listen();
     let runners = match &options.runners {
         Some(counts) => Some(options.backend.count_runners(counts)?),

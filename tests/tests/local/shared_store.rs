@@ -33,5 +33,6 @@ fn k6_needs_no_temporary_file_of_the_agent_and_a_script_is_warned_of(mode: Mode)
         agent.ends_with(0);
         let output = scheduler.ends_with(0);
         assert_eq!(output.matches("only its first test is judged").count(), warnings, "{output}");
+        assert!(!output.contains("Ctrl-C"), "{output}");
     }
 }
