@@ -25,6 +25,11 @@ pub(crate) const IMPOSSIBLE_STEP: usize = 1 << 20;
 /// With longer intervals, which a test gets after 8.5 hours, a number for each second would make the result too large.
 const MAX_STEP_WITH_SECONDS: usize = 128;
 
+/// The shortest length of intervals with which this second falls within the first [`MAX_INTERVALS`] of them.
+pub(crate) fn step_to_hold(second: usize) -> usize {
+    (second / MAX_INTERVALS + 1).next_power_of_two()
+}
+
 /// What happened in one interval of a timeline.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -220,9 +225,8 @@ impl Default for Timeline {
 impl Timeline {
     /// Adds what the runner did in one second. The first second after the start has the number 0.
     pub fn add(&mut self, second: usize, interval: &Interval) {
-        // Double the length of the intervals until this second falls within the first `MAX_INTERVALS` of them.
-        while second / self.step >= MAX_INTERVALS {
-            *self = self.with_step(2 * self.step);
+        if step_to_hold(second) > self.step {
+            *self = self.with_step(step_to_hold(second));
         }
         let index = second / self.step;
         self.extend_to(index + 1);
@@ -296,6 +300,15 @@ impl Timeline {
         all.successes_by_second = successes.unwrap_or_default();
         all.failures_by_second = failures.unwrap_or_default();
         all
+    }
+
+    /// How many there were per second in some of this timeline's intervals.
+    pub fn rate(&self, intervals: &[Interval], count: fn(&Interval) -> u64) -> f64 {
+        let sum: f64 = intervals
+            .iter()
+            .map(|interval| count(interval) as f64)
+            .sum();
+        sum / (intervals.len() * self.step) as f64
     }
 
     /// All intervals as one.

@@ -8,7 +8,7 @@ use std::iter::Sum;
 use serde::{Deserialize, Serialize};
 
 use super::clean::clean_count;
-use crate::live::timeline::{IMPOSSIBLE_STEP, MAX_INTERVALS};
+use crate::live::timeline::{IMPOSSIBLE_STEP, step_to_hold};
 use crate::{Interval, Timeline};
 
 /// Runners report up to 12 s apart, and a rate needs a few seconds that all of their reports have.
@@ -92,9 +92,7 @@ impl WorkOverTime {
     }
 
     fn step(&self) -> usize {
-        (self.seconds as usize)
-            .div_ceil(MAX_INTERVALS)
-            .next_power_of_two()
+        step_to_hold(self.seconds.saturating_sub(1) as usize)
     }
 
     fn interval_count(&self) -> usize {

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::Tally;
 use crate::clean::{clean_count, clean_number};
-use crate::live::timeline::{IMPOSSIBLE_STEP, MAX_INTERVALS};
+use crate::live::timeline::{IMPOSSIBLE_STEP, MAX_INTERVALS, step_to_hold};
 
 /// By the threshold's metric, and then by its expression.
 pub type TalliesByThreshold = BTreeMap<String, BTreeMap<String, Tallies>>;
@@ -29,8 +29,8 @@ impl Default for Tallies {
 impl Tallies {
     /// The first second after the start has the number 0.
     pub fn add(&mut self, second: usize, tally: Tally) {
-        while second >= MAX_INTERVALS * self.step {
-            self.lengthen_to(2 * self.step);
+        if second >= MAX_INTERVALS * self.step {
+            self.lengthen_to(step_to_hold(second));
         }
         // This runs for each sample, and a shift is much faster than a division.
         let index = second >> self.step.trailing_zeros();
