@@ -58,7 +58,8 @@ impl LivePage {
 
 /// Each runner's metrics over time, up to the last second that all have reported, and the requests that all list.
 fn results_so_far(outcome: &Outcome) -> Vec<RunnerResult> {
-    let complete_seconds = seconds_reported_by_all(outcome).unwrap_or(u32::MAX);
+    let complete_seconds =
+        seconds_reported_by_all(&outcome.runners, &outcome.reported).unwrap_or(u32::MAX);
     let mut listed_by_all = RequestTotals::for_all_runners(outcome);
     listed_by_all.retain(|row| row.is_complete);
     let mut results = Vec::new();

@@ -157,7 +157,7 @@ impl<P: Backend> StageRun<'_, P> {
             && let Some(elapsed) = self.since_start().and_then(|time| time.to_std().ok())
             && !self.outcome.is_load_over(elapsed)
         {
-            seconds.update(&self.outcome, elapsed);
+            seconds.update(&self.outcome.runners, &self.outcome.reported, elapsed);
             if let Some(stop) = brake.update(seconds, elapsed.as_secs() as u32) {
                 // This comes before the abort, so that any scheduler that sees the abort knows its reason.
                 self.publish(Message::Stop(stop)).await?;

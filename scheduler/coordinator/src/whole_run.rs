@@ -85,7 +85,7 @@ impl<P: Backend> Run<P> {
             shows_stage: backend.names(stage),
             wanted: settings.quorum.wanted,
             scripts: backend.scripts(),
-            wants_start_only: settings.options.start_only,
+            start_only: settings.options.start_only,
             plan: None,
             error: None,
             aborted_for: None,

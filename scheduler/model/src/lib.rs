@@ -1,7 +1,7 @@
 //! The types that all crates of the scheduler share: a [`RunnerState`] and its [`Status`], the [`Outcome`] of a test stage,
 //! and [`Error`].
 
-mod counting_runners;
+mod counted_runners;
 mod error;
 mod grouped_runners;
 mod outcome;
@@ -15,7 +15,7 @@ mod stage;
 mod summed_seconds;
 mod test_name;
 
-pub use counting_runners::{CountingRunners, Coverage, SMOOTHED_SECONDS};
+pub use counted_runners::{CountedRunners, Coverage, SMOOTHED_SECONDS};
 pub use error::{Error, check, on_file};
 pub use grouped_runners::{GroupedRunners, name_with_node};
 pub use outcome::{Outcome, ScriptRunners};
@@ -26,5 +26,5 @@ pub use runner_state::{
 };
 pub use script_names::script_names;
 pub use stage::{Stage, StageKind, is_named_as_warm_up};
-pub use summed_seconds::{KEPT_SECONDS, SummedSeconds, reporting_runners, seconds_reported_by_all};
+pub use summed_seconds::{SummedSeconds, reporting_runners, seconds_reported_by_all};
 pub use test_name::{name_in_suite, test_label};

@@ -25,7 +25,7 @@ pub struct Outcome {
     /// The scripts of the load test. Empty if all runners have the same one.
     pub scripts: Vec<ScriptRunners>,
     /// Whether this command has `--start-only`. See [`Outcome::is_start_only`].
-    pub wants_start_only: bool,
+    pub start_only: bool,
     /// The start plan, which tells the runners when to start. `None` until tminus has published it.
     pub plan: Option<Plan>,
     /// Why the stage did not start, or why tminus stopped waiting for its end.
@@ -64,7 +64,7 @@ impl Outcome {
     pub fn is_start_only(&self) -> bool {
         self.plan
             .as_ref()
-            .map_or(self.wants_start_only, |plan| plan.is_start_only)
+            .map_or(self.start_only, |plan| plan.is_start_only)
     }
 
     /// How many runners started the test.

@@ -5,9 +5,11 @@
 
 use std::collections::{BTreeMap, HashSet};
 
-use protocol::{Highlights, Interval, Phase, Report, RunnerName, RunnerResult, Timeline};
+use protocol::{
+    Highlights, Interval, Phase, Report, RunnerName, RunnerResult, Timeline, Work, WorkOverTime,
+};
 
-use crate::RunnerState;
+use crate::{CountedRunners, RunnerState};
 
 /// The maximum memory for the results of all runners, in bytes: 1 MB each for a thousand runners.
 const MEMORY_FOR_RESULTS: usize = 1 << 30;
@@ -52,11 +54,26 @@ pub struct MetricsOfRunner {
     pub failed_requests: u64,
     /// `None` if the runner's agent does not count iterations.
     pub iterations: Option<u64>,
+    /// `None` unless they are from k6's counters.
+    pub dropped_iterations: Option<u64>,
     /// How long the runner had been running at its last report, in seconds.
     pub load_seconds: f64,
 }
 
 impl ReportedMetrics {
+    /// Each report has all that its k6 has counted, so nothing needs to be collected.
+    pub fn from_counters(counted: &CountedRunners) -> Self {
+        let seconds = counted.complete_seconds();
+        let by_runner = counted
+            .runners
+            .iter()
+            .map(|(runner, work)| {
+                (runner.name.clone(), MetricsOfRunner::from_counters(work, seconds))
+            })
+            .collect();
+        Self { by_runner, ..Self::default() }
+    }
+
     /// Adds whatever is new in the runners' reports.
     pub fn collect(&mut self, runners: &[RunnerState]) {
         for runner in runners {
@@ -101,6 +118,33 @@ impl ReportedMetrics {
 }
 
 impl MetricsOfRunner {
+    /// `seconds`: how many all runners have counted, unless their load has ended.
+    fn from_counters(work: &WorkOverTime, seconds: u32) -> Self {
+        let total = work.total();
+        let recent = (seconds.saturating_sub(SEPARATE_SECONDS as u32)..seconds)
+            .filter_map(|second| Some((second, work.second(second)?.into())))
+            .collect();
+        Self {
+            recent,
+            seconds,
+            requests: total.requests,
+            failed_requests: total.failed,
+            iterations: Some(total.iterations),
+            dropped_iterations: Some(total.dropped),
+            ..Self::default()
+        }
+    }
+
+    /// What is unknown adds nothing.
+    pub fn so_far(&self) -> Work {
+        Work {
+            requests: self.requests,
+            failed: self.failed_requests,
+            iterations: self.iterations.unwrap_or(0),
+            dropped: self.dropped_iterations.unwrap_or(0),
+        }
+    }
+
     /// What the runner measured in each second since the start time, pieced together from its reports. The seconds just
     /// before its end are missing, because only its result contains them.
     pub fn timeline(&self) -> Timeline {

@@ -211,6 +211,22 @@ impl RunnerState {
         plan.is_some_and(|plan| self.was_killed_at_its_start(plan))
     }
 
+    /// Whether the runner last reported that it has the start time. It then starts even if it can no longer report that.
+    pub fn is_armed(&self) -> bool {
+        let last_phase = self.report.as_ref().map(|report| report.phase);
+        matches!(self.status, Status::Armed | Status::Lost(_)) && last_phase == Some(Phase::Armed)
+    }
+
+    /// Whether one of the test's runners sends load, is about to, or may have done so.
+    pub fn may_send_load(&self, plan: Option<&Plan>) -> bool {
+        self.status != Status::Unexpected && (self.has_started(plan) || self.is_armed())
+    }
+
+    /// Whether its load has yet to end.
+    pub fn is_in_load(&self) -> bool {
+        matches!(self.status, Status::Armed | Status::Running) && !self.has_reported_end_of_load()
+    }
+
     /// Only with `--start-only`.
     pub fn counters(&self) -> Option<&WorkOverTime> {
         self.report.as_ref()?.counters.as_ref()

@@ -55,7 +55,7 @@ pub fn outcome(runners: Vec<RunnerState>) -> Outcome {
         shows_stage: true,
         wanted: runners.len(),
         scripts: Vec::new(),
-        wants_start_only: false,
+        start_only: false,
         plan: Some(plan()),
         error: None,
         aborted_for: None,

@@ -152,9 +152,6 @@ fn covers_finding(finding: &Finding) -> Vec<Excuse> {
         | Finding::Stuck(_)
         | Finding::Exceptions { .. }
         | Finding::UnreadableLogs { .. }
-        | Finding::FailedChecks { .. }
-        | Finding::FailedCheck { .. }
-        | Finding::FailedRequests { .. }
         | Finding::UnlistedStatus(_)
         | Finding::Event(_)
         | Finding::PartialRows(_)
@@ -163,7 +160,7 @@ fn covers_finding(finding: &Finding) -> Vec<Excuse> {
         | Finding::SkippedScenarios(_)
         | Finding::MixedTypes(_)
         | Finding::ManyDropped { .. }
-        | Finding::ManyFailed { .. }
+        | Finding::ManyFailed(_)
         | Finding::NothingFinished
         | Finding::NoTotals(..)
         | Finding::TargetDisrupted

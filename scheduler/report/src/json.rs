@@ -5,8 +5,8 @@
 mod key_tests;
 pub mod target_json;
 
-use results::Summary;
 use results::summary_file::{EventFields, SummaryFile, to_json};
+use results::{Measured, Summary};
 use serde_json::Value;
 
 use crate::document::key_metrics::{KeyMetric, key_metrics};
@@ -28,7 +28,9 @@ pub fn summary_file(summary: &Summary) -> SummaryFile {
     for KeyMetric { name, text, .. } in key_metrics(summary) {
         run.figures.insert(name.to_owned(), text);
     }
-    run.events = events(summary);
+    if let Some(measured) = summary.measured() {
+        run.events = events(summary, measured);
+    }
     run.target = summary
         .target
         .as_ref()
@@ -37,7 +39,7 @@ pub fn summary_file(summary: &Summary) -> SummaryFile {
 }
 
 /// What happened during the test, in the order of time.
-fn events(summary: &Summary) -> Vec<EventFields> {
+fn events(summary: &Summary, measured: &Measured) -> Vec<EventFields> {
     summary
         .events()
         .map(|event| EventFields {
@@ -45,7 +47,7 @@ fn events(summary: &Summary) -> Vec<EventFields> {
             from: event.time.start,
             to: event.time.end,
             request: event.request.clone(),
-            text: event_sentence(summary, event),
+            text: event_sentence(measured, event),
         })
         .collect()
 }

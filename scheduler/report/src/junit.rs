@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use protocol::checks;
 use quick_junit::SerializeError;
-use results::{Difference, Finding, Summary, Threshold, ThresholdVerdict};
+use results::{Difference, Finding, Measured, Summary, Threshold, ThresholdVerdict};
 
 use crate::document::errors;
 use crate::document::facts::{Fact, facts};
@@ -21,7 +21,7 @@ use crate::wording::obstacle_text::target_note_text;
 use crate::wording::runners_line::runners_line_with_stage;
 use crate::wording::target_lines::target_warning;
 use crate::wording::values::{
-    compared_value_text, comparison_text, measured_text, missing_runners_text,
+    MeasuredText, compared_value_text, comparison_text, measured_text, missing_runners_text,
 };
 use crate::wording::verdict::verdict;
 use crate::wording::warnings::{old_result_text, warning_text};
@@ -33,9 +33,6 @@ pub fn render(summary: &Summary) -> Result<String, SerializeError> {
 pub(crate) fn suites(summary: &Summary) -> Vec<Suite> {
     // The first suite also carries what applies to the whole load test: its duration, verdict and key metrics.
     let mut runners = build_suite(summary, "runners", runners_cases(summary));
-    // A damaged result may have a time that is too long for a `Duration`.
-    runners.time =
-        Some(Duration::try_from_secs_f64(summary.merged.load_seconds).unwrap_or_default());
     runners.add_property("verdict", verdict(summary));
     for KeyMetric { name, text, .. } in key_metrics(summary) {
         runners.add_property(name, text);
@@ -45,14 +42,17 @@ pub(crate) fn suites(summary: &Summary) -> Vec<Suite> {
             runners.add_property("old result", old_result_text(*start_at));
         }
     }
-    if summary.start_only.is_some() {
+    let Some(measured) = summary.measured() else {
         return vec![Suite { time: None, ..runners }];
-    }
+    };
+    // A damaged result may have a time that is too long for a `Duration`.
+    runners.time =
+        Some(Duration::try_from_secs_f64(measured.merged.load_seconds).unwrap_or_default());
     vec![
         runners,
-        build_suite(summary, "thresholds", threshold_cases(summary)),
-        build_suite(summary, "checks", check_cases(summary)),
-        build_suite(summary, "compared with earlier runs", comparison_cases(summary)),
+        build_suite(summary, "thresholds", threshold_cases(summary, measured)),
+        build_suite(summary, "checks", check_cases(summary, measured)),
+        build_suite(summary, "compared with earlier runs", comparison_cases(summary, measured)),
     ]
 }
 
@@ -95,7 +95,7 @@ fn runners_cases(summary: &Summary) -> Vec<Case> {
 
 /// None if the scripts plan no number of iterations.
 fn load_case(summary: &Summary) -> Option<Case> {
-    let load = summary.completed_iterations?;
+    let load = summary.measured()?.completed_iterations?;
     let mut status = Passed;
     let mut text = format!("{} of {} planned iterations", load.made, load.planned);
     for finding in &summary.findings {
@@ -124,13 +124,13 @@ fn exceptions_case(summary: &Summary) -> Option<Case> {
             return Some(Case { name, status: Warning, text });
         }
     }
-    let count = summary.iterations_that_threw?;
+    let count = summary.measured()?.iterations_that_threw?;
     Some(Case { name, status: Passed, text: format!("{count} threw an exception") })
 }
 
 /// The test that lists the errors in k6's log. None if there are none, because then the log may not have been read.
 fn errors_case(summary: &Summary) -> Option<Case> {
-    let lines = errors::lines(summary);
+    let lines = errors::lines(summary.measured()?);
     let name = "no error was logged".to_owned();
     (!lines.is_empty()).then(|| Case { name, status: Warning, text: lines.join("\n") })
 }
@@ -149,20 +149,20 @@ fn problems_case(summary: &Summary) -> Case {
     }
 }
 
-fn threshold_cases(summary: &Summary) -> Vec<Case> {
-    summary
+fn threshold_cases(summary: &Summary, measured: &Measured) -> Vec<Case> {
+    measured
         .thresholds
         .iter()
-        .map(|threshold| threshold_case(summary, threshold))
+        .map(|threshold| threshold_case(summary, measured, threshold))
         .collect()
 }
 
-fn threshold_case(summary: &Summary, threshold: &Threshold) -> Case {
-    let measured = measured_text(summary, threshold);
+fn threshold_case(summary: &Summary, measured: &Measured, threshold: &Threshold) -> Case {
+    let MeasuredText { value, bounds } = measured_text(measured, threshold);
     // If the merged value is not exact, `bounds` is the range that contains the exact one.
-    let text = match measured.bounds {
-        Some(bounds) => format!("{} ({bounds})", measured.value),
-        None => measured.value,
+    let text = match bounds {
+        Some(bounds) => format!("{value} ({bounds})"),
+        None => value,
     };
     let is_excused = summary
         .findings
@@ -179,14 +179,19 @@ fn threshold_case(summary: &Summary, threshold: &Threshold) -> Case {
         },
         text,
     };
-    case.note_missing_runners(summary, &threshold.metric)
+    case.note_missing_runners(summary, measured, &threshold.metric)
 }
 
 impl Case {
     /// If the metric lacks the samples of some runners, adds that to the text. A passed test then becomes a warning,
     /// because it might have failed with these samples.
-    fn note_missing_runners(mut self, summary: &Summary, metric: &str) -> Self {
-        if let Some(missing) = missing_runners_text(summary, metric) {
+    fn note_missing_runners(
+        mut self,
+        summary: &Summary,
+        measured: &Measured,
+        metric: &str,
+    ) -> Self {
+        if let Some(missing) = missing_runners_text(summary, measured, metric) {
             self.text += &format!(" ({missing})");
             if self.status == Passed {
                 self.status = Warning;
@@ -196,26 +201,26 @@ impl Case {
     }
 }
 
-fn check_cases(summary: &Summary) -> Vec<Case> {
-    checks(&summary.merged.root_group)
+fn check_cases(summary: &Summary, measured: &Measured) -> Vec<Case> {
+    checks(&measured.merged.root_group)
         .into_iter()
         .map(|check| Case {
             name: check.name(),
             status: if check.fails == 0 { Passed } else { Warning },
             text: format!("{} of {} failed", check.fails, check.total()),
         })
-        .map(|case| case.note_missing_runners(summary, "checks"))
+        .map(|case| case.note_missing_runners(summary, measured, "checks"))
         .collect()
 }
 
-fn comparison_cases(summary: &Summary) -> Vec<Case> {
-    by_name(&summary.differences)
+fn comparison_cases(summary: &Summary, measured: &Measured) -> Vec<Case> {
+    by_name(&measured.differences)
         .into_iter()
         .map(|difference| {
             let case = difference_case(difference, |value| {
-                compared_value_text(summary, difference, value)
+                compared_value_text(measured, difference, value)
             });
-            case.note_missing_runners(summary, &difference.metric)
+            case.note_missing_runners(summary, measured, &difference.metric)
         })
         .collect()
 }
@@ -255,7 +260,7 @@ mod tests {
         let outcome = samples::outcome(vec![samples::finished("a", 0, metrics)]);
         let mut summary = samples::summary(&outcome);
         let check = json!({"path": "::pay::is < \u{7}1 s", "passes": 1, "fails": 2});
-        summary.merged.root_group = json!({"checks": {"it": check}});
+        samples::measured_mut(&mut summary).merged.root_group = json!({"checks": {"it": check}});
         insta::assert_snapshot!(render(&summary).unwrap());
     }
 
@@ -270,7 +275,7 @@ mod tests {
             (ThresholdVerdict::NotEvaluated, 1, 0),
             (ThresholdVerdict::NoSamples, 0, 1),
         ] {
-            summary.thresholds[0].verdict = verdict;
+            samples::measured_mut(&mut summary).thresholds[0].verdict = verdict;
             let file = render(&summary).unwrap();
             assert!(file.contains("orders count&gt;1"), "{verdict:?}: {file}");
             assert_eq!(file.matches("<failure").count(), failures, "{verdict:?}: {file}");

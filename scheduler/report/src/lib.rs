@@ -15,11 +15,11 @@ pub mod markdown;
 pub mod text;
 
 // Their content.
-mod complete_intervals;
 mod document;
 mod wording;
 
 mod command;
+mod drawn_series;
 #[cfg(test)]
 mod excuse_tests;
 mod files;

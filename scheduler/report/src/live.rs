@@ -2,7 +2,7 @@
 //! which is then laid out for a terminal or a log.
 
 mod block;
-mod counted_rates;
+mod live_numbers;
 mod news;
 mod request_totals;
 mod sentences;
@@ -13,22 +13,19 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use chrono::TimeDelta;
-use model::{Outcome, Status, SummedSeconds};
-use protocol::{Attempts, Interval, Report};
+use model::{Outcome, Status};
+use protocol::{Interval, Report};
 
 pub use block::{block_lines, has_room_for_path};
-use counted_rates::CountedRates;
-pub use counted_rates::counted_status;
+use live_numbers::LiveNumbers;
 pub use news::{News, ToldNews};
 pub use request_totals::RequestTotals;
-pub use sentences::{alerts, log_line};
+pub use sentences::{alerts, counted_status, log_line};
 
-/// What the runners of a stage have measured together in each of the last seconds.
+/// What the runners of a stage have done together in each of the last seconds.
 #[derive(Default)]
 pub struct LiveTest {
-    seconds: SummedSeconds,
-    /// In place of `seconds`, with `--start-only`.
-    counted: Option<CountedRates>,
+    numbers: LiveNumbers,
     /// Whether the test goes on if this program is stopped.
     is_for_onlooker: bool,
 }
@@ -42,7 +39,7 @@ pub struct LiveView<'a> {
     /// False while the API server is unreachable.
     pub are_reports_current: bool,
     seconds: &'a BTreeMap<u32, Interval>,
-    counted: Option<&'a CountedRates>,
+    numbers: &'a LiveNumbers,
     is_for_onlooker: bool,
 }
 
@@ -59,35 +56,23 @@ impl LiveTest {
         are_reports_current: bool,
     ) -> LiveView<'a> {
         let elapsed = since_start.to_std().unwrap_or_default();
-        self.seconds.update(outcome, elapsed);
-        if outcome.is_start_only() {
-            self.counted = CountedRates::new(self.counted.take(), &outcome.runners, elapsed);
-        }
+        self.numbers.update(outcome, elapsed);
         LiveView {
             outcome,
             trial,
             elapsed,
             are_reports_current,
-            seconds: &self.seconds.by_second,
-            counted: self.counted.as_ref(),
+            seconds: &self.numbers.seconds.by_second,
+            numbers: &self.numbers,
             is_for_onlooker: self.is_for_onlooker,
         }
     }
 }
 
 impl LiveView<'_> {
-    /// The newest second that all runners have reported, with its number.
-    fn newest(&self) -> Option<(u32, &Interval)> {
-        let (second, interval) = self.seconds.last_key_value()?;
-        Some((*second, interval))
-    }
-
     /// How long ago the newest second ended. None until there is one.
     fn age(&self) -> Option<Duration> {
-        let newest_second = match self.counted {
-            Some(counted) => counted.newest_second()?,
-            None => self.newest()?.0,
-        };
+        let (newest_second, _) = self.numbers.newest()?;
         let end = Duration::from_secs(u64::from(newest_second) + 1);
         Some(self.elapsed.saturating_sub(end))
     }
@@ -104,20 +89,6 @@ impl LiveView<'_> {
             .count()
     }
 
-    fn requests_so_far(&self) -> Attempts {
-        let mut sum = Attempts::default();
-        for (_runner, metrics) in self.outcome.reported.all_runners() {
-            sum.add(Attempts { requests: metrics.requests, failed: metrics.failed_requests });
-        }
-        sum
-    }
-
-    fn iterations_so_far(&self) -> u64 {
-        let runners = self.outcome.reported.all_runners();
-        let counts = runners.filter_map(|(_runner, metrics)| metrics.iterations);
-        counts.fold(0, u64::saturating_add)
-    }
-
     /// For how long the longest script starts iterations. None if that is unknown of any script.
     fn planned_duration(&self) -> Option<Duration> {
         let durations = self.reports().map(|report| report.script.planned_duration);
@@ -130,9 +101,8 @@ impl LiveView<'_> {
         for report in self.reports() {
             planned = planned.saturating_add(report.script.planned_iterations?);
         }
-        let are_counted = !self.outcome.is_start_only();
-        (are_counted && planned > 0)
-            .then(|| (self.iterations_so_far() as f64 / planned as f64).min(1.0))
+        let is_known = planned > 0 && self.numbers.covers_all_runners();
+        is_known.then(|| (self.numbers.so_far.iterations as f64 / planned as f64).min(1.0))
     }
 
     /// The share of the script's load that a warm-up or a trial generates.

@@ -10,14 +10,14 @@ mod totals;
 mod trends;
 
 use program::units::{counted, duration_text, short_duration_text};
-use results::Summary;
+use results::{Counted, Measured, Numbers, Summary};
 use screen::{Line, Tone, Window, sentence};
 
 use crate::document::compared_steps_table::compared_steps_table;
 use crate::document::errors;
 use crate::document::requests_by_load::RequestsByLoad;
 use crate::document::run_document::document;
-use crate::document::start_only::{command_for_log, runners_table};
+use crate::document::start_only::runners_table;
 use crate::document::steps_table::steps_table;
 use crate::document::tables;
 use crate::document::tables::load_parts;
@@ -55,16 +55,9 @@ impl ResultText {
 pub fn render(summary: &Summary, form: MetricForm, window: Window) -> ResultText {
     // The document is the content that the log shares with the Markdown summary and the HTML report.
     let document = document(summary);
-    let mut sections = if summary.shows_k6 {
-        additions_to_k6(summary, window)
-    } else if summary.start_only.is_some() {
-        start_only_sections(summary, window)
-    } else if !summary.has_results() {
-        vec![heading(summary, window)]
-    } else if summary.kind.is_warm_up() {
-        warm_up_sections(summary, window)
-    } else {
-        all_sections(summary, form, window)
+    let mut sections = match &summary.numbers {
+        Numbers::Measured(measured) => measured_sections(summary, measured, form, window),
+        Numbers::Counted(counted) => counted_sections(summary, counted, window),
     };
     if let Some(target) = &document.target {
         sections.push(target_section(target, window));
@@ -82,48 +75,71 @@ pub fn render(summary: &Summary, form: MetricForm, window: Window) -> ResultText
     }
 }
 
-fn all_sections(summary: &Summary, form: MetricForm, window: Window) -> Vec<Vec<Line>> {
+fn measured_sections(
+    summary: &Summary,
+    measured: &Measured,
+    form: MetricForm,
+    window: Window,
+) -> Vec<Vec<Line>> {
+    if summary.shows_k6 {
+        additions_to_k6(measured, window)
+    } else if !measured.has_results() {
+        vec![heading(summary, window)]
+    } else if summary.kind.is_warm_up() {
+        warm_up_sections(summary, measured, window)
+    } else {
+        all_sections(summary, measured, form, window)
+    }
+}
+
+fn all_sections(
+    summary: &Summary,
+    measured: &Measured,
+    form: MetricForm,
+    window: Window,
+) -> Vec<Vec<Line>> {
     let table = |table: Table| table_section(&table, window);
     vec![
         heading(summary, window),
-        over_time::lines(summary, window.columns),
-        totals::lines(summary, form, window),
-        table(tables::runner_groups("Scripts", &summary.scripts)),
-        table(tables::runner_groups("Clusters", &summary.clusters)),
-        table(load_parts::scenarios(summary)),
-        table(load_parts::groups(summary)),
-        table(tables::requests(summary)),
-        table(tables::failures(summary)),
-        table(errors::table(summary)),
-        table(tables::checks_table(summary)),
-        table(steps_table(summary)),
-        table(requests_by_load(summary, window)),
-        table(tables::thresholds(summary)),
-        table(compared_steps_table(summary.compared_steps.as_ref())),
-        table(tables::comparison(summary)),
+        over_time::measured_lines(&measured.merged, summary.state, window.columns),
+        totals::lines(summary, measured, form, window),
+        table(tables::runner_groups("Scripts", &measured.scripts)),
+        table(tables::runner_groups("Clusters", &measured.clusters)),
+        table(load_parts::scenarios(measured)),
+        table(load_parts::groups(measured)),
+        table(tables::requests(measured)),
+        table(tables::failures(measured)),
+        table(errors::table(measured)),
+        table(tables::checks_table(measured)),
+        table(steps_table(measured)),
+        table(requests_by_load(measured, window)),
+        table(tables::thresholds(summary, measured)),
+        table(compared_steps_table(measured.compared_steps.as_ref())),
+        table(tables::comparison(measured)),
     ]
 }
 
-fn start_only_sections(summary: &Summary, window: Window) -> Vec<Vec<Line>> {
+fn counted_sections(summary: &Summary, counted: &Counted, window: Window) -> Vec<Vec<Line>> {
+    if summary.shows_k6 {
+        return vec![load_section(counted, window)];
+    }
+    let table = runners_table(summary, counted);
     if summary.kind.is_warm_up() && !summary.verdict().has_failed() {
-        let table = runners_table(summary);
         let totals = table
             .total
             .is_some()
             .then(|| table_lines(&table, window.columns));
         return vec![heading(summary, window), totals.unwrap_or_default()];
     }
-    let mut runners = table_section(&runners_table(summary), window);
+    let mut runners = table_section(&table, window);
     // A command is copied, so it must not be wrapped.
-    runners.extend(
-        command_for_log(summary).map(|command| Line::new(Tone::Plain, format!("  {command}"))),
-    );
-    vec![heading(summary, window), counted_section(summary, window), runners]
+    let command = counted.command_for_log.as_ref();
+    runners.extend(command.map(|command| Line::new(Tone::Plain, format!("  {command}"))));
+    vec![heading(summary, window), load_section(counted, window), runners]
 }
 
-/// The load over time with `--start-only`. Empty for a measured test.
-fn counted_section(summary: &Summary, window: Window) -> Vec<Line> {
-    let Some(load) = summary.counted_load() else {
+fn load_section(counted: &Counted, window: Window) -> Vec<Line> {
+    let Some(load) = &counted.load else {
         return Vec::new();
     };
     let mut lines = over_time::counted_lines(load, window.columns);
@@ -134,24 +150,22 @@ fn counted_section(summary: &Summary, window: Window) -> Vec<Line> {
 }
 
 /// What k6's own summary lacks.
-fn additions_to_k6(summary: &Summary, window: Window) -> Vec<Vec<Line>> {
+fn additions_to_k6(measured: &Measured, window: Window) -> Vec<Vec<Line>> {
     let tables = [
-        load_parts::scenarios(summary),
-        load_parts::groups(summary),
-        tables::failures(summary),
-        errors::table(summary),
-        steps_table(summary),
-        requests_by_load(summary, window),
-        compared_steps_table(summary.compared_steps.as_ref()),
-        tables::comparison(summary),
+        load_parts::scenarios(measured),
+        load_parts::groups(measured),
+        tables::failures(measured),
+        errors::table(measured),
+        steps_table(measured),
+        requests_by_load(measured, window),
+        compared_steps_table(measured.compared_steps.as_ref()),
+        tables::comparison(measured),
     ];
-    let mut sections = vec![counted_section(summary, window)];
-    sections.extend(tables.map(|table| table_section(&table, window)));
-    sections
+    tables.map(|table| table_section(&table, window)).into()
 }
 
-fn requests_by_load(summary: &Summary, window: Window) -> Table {
-    match RequestsByLoad::new(summary) {
+fn requests_by_load(measured: &Measured, window: Window) -> Table {
+    match RequestsByLoad::new(measured) {
         Some(requests) => requests.short_table(window.columns),
         None => Table::new("", &[], Vec::new()),
     }
@@ -166,21 +180,21 @@ pub(crate) fn table_section(table: &Table, window: Window) -> Vec<Line> {
 }
 
 /// A warm-up's numbers matter only if something went wrong, and must not be mistaken for those of the test.
-fn warm_up_sections(summary: &Summary, window: Window) -> Vec<Vec<Line>> {
-    let all = &summary.merged.all_requests;
+fn warm_up_sections(summary: &Summary, measured: &Measured, window: Window) -> Vec<Vec<Line>> {
+    let all = &measured.merged.all_requests;
     let mut text = format!(
         "{} of {} for {}, {}",
         summary.started,
         counted(summary.wanted, "runner"),
-        duration_text(1e3 * summary.merged.load_seconds),
+        duration_text(1e3 * measured.merged.load_seconds),
         counted(all.requests as usize, "request")
     );
     if let Some(p95) = all.p95() {
         text += &format!(", {} failed, p(95) {}", all.failed, short_duration_text(p95));
     }
-    let mut tables = vec![tables::failures(summary), errors::table(summary)];
+    let mut tables = vec![tables::failures(measured), errors::table(measured)];
     if summary.verdict().has_failed() {
-        tables.push(tables::thresholds(summary));
+        tables.push(tables::thresholds(summary, measured));
     }
     let label = Line::new(Tone::Strong, format!("{}: ", summary.stage));
     let mut sections = vec![sentence(&label, Tone::Plain, &text, window.sentence_columns())];

@@ -5,8 +5,10 @@
 mod at_limit;
 pub mod command;
 pub mod deciding;
+pub(crate) mod doubts;
 pub mod excuses;
 pub mod finding;
+pub(crate) mod load_checks;
 pub mod option_checks;
 pub mod quality_checks;
 pub mod runner_checks;

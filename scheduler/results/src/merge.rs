@@ -2,9 +2,9 @@
 //!
 //! In: each runner's result. Out: the metrics, percentiles and rows of the whole test.
 
-pub mod counted_load;
 pub mod dropped_iterations;
 pub mod group;
+pub mod load_over_time;
 pub mod merge_metrics;
 pub mod merged_result;
 pub mod percentile;

@@ -6,11 +6,11 @@ mod sample_steps;
 pub use model::samples::*;
 use model::{Outcome, RunnerState, ScriptRunners};
 use protocol::{Condition, Report, RunnerResult, TallyRule};
-pub use sample_findings::findings;
+pub use sample_findings::{findings, many_failed};
 pub use sample_steps::{steps, steps_with_requests};
 
 use crate::summary_file::SummaryFile;
-use crate::{Baseline, Context, Summary, assess_runners, judge};
+use crate::{Baseline, Context, Measured, Numbers, Summary, assess_runners, judge};
 
 /// The result of a stage whose runners were followed to their ends.
 pub fn summary(outcome: &Outcome) -> Summary {
@@ -21,6 +21,17 @@ pub fn summary_in(context: &Context, outcome: &Outcome) -> Summary {
     let results = outcome.reported.results.clone();
     let waited = true;
     judge(outcome, assess_runners(outcome, results, waited), context)
+}
+
+pub fn measured(summary: &Summary) -> &Measured {
+    summary.measured().expect("it was measured")
+}
+
+pub fn measured_mut(summary: &mut Summary) -> &mut Measured {
+    match &mut summary.numbers {
+        Numbers::Measured(measured) => measured,
+        Numbers::Counted(_) => panic!("it was not measured"),
+    }
 }
 
 /// A stage in which each runner has a script of its own, with the runner's name.

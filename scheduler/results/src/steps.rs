@@ -18,10 +18,11 @@ pub mod turning_points;
 
 use std::ops::Range;
 
+use model::StageKind;
 use protocol::measurements::LoadShape;
 
-use crate::Summary;
 use crate::load_phase::{LoadPhase, load_phases};
+use crate::{Finding, Measured};
 use load_limit::LoadLimit;
 use step::Step;
 use step_marks::StepJudge;
@@ -31,19 +32,23 @@ use step_times::StepTimes;
 /// A little more than a mark needs, because the target may give way below the average pace.
 const SAMPLES_OF_SHORTEST_STEP: f64 = 30.0;
 
-/// Returns the steps, and the [coarser steps](Summary::coarser_steps). Both are empty for a warm-up, and if the load is
+/// Returns the steps, and the [coarser steps](Measured::coarser_steps). Both are empty for a warm-up, and if the load is
 /// constant or unknown.
-pub(crate) fn find_steps(summary: &Summary) -> (Vec<Step>, Vec<Step>) {
-    let Some(load) = &summary.load else {
+pub(crate) fn find_steps(
+    measured: &Measured,
+    findings: &[Finding],
+    kind: StageKind,
+) -> (Vec<Step>, Vec<Step>) {
+    let Some(load) = &measured.load else {
         return (Vec::new(), Vec::new());
     };
-    if summary.kind.is_warm_up() || !has_anything_over_time(summary) {
+    if kind.is_warm_up() || !has_anything_over_time(measured) {
         return (Vec::new(), Vec::new());
     }
     let phases = load_phases(&load.shape);
-    let skipped = summary.merged.skipped().as_secs_f64();
-    let times = StepTimes::new(&phases, skipped..load.end, shortest_seconds(summary, load.end));
-    let mut judge = StepJudge::new(summary, load);
+    let skipped = measured.merged.skipped().as_secs_f64();
+    let times = StepTimes::new(&phases, skipped..load.end, shortest_seconds(measured, load.end));
+    let mut judge = StepJudge::new(measured, findings, load);
 
     let mut parts: Vec<_> = parts_at(&load.shape, times.usual())
         .into_iter()
@@ -63,16 +68,16 @@ pub(crate) fn find_steps(summary: &Summary) -> (Vec<Step>, Vec<Step>) {
 }
 
 /// How long a step must be to have enough samples for a mark, at the test's average pace.
-fn shortest_seconds(summary: &Summary, end_of_load: f64) -> f64 {
-    let total = summary.merged.live_metrics.timeline.total();
+fn shortest_seconds(measured: &Measured, end_of_load: f64) -> f64 {
+    let total = measured.merged.live_metrics.timeline.total();
     let samples = total.requests.max(total.iterations).max(1);
     SAMPLES_OF_SHORTEST_STEP * end_of_load / samples as f64
 }
 
-fn has_anything_over_time(summary: &Summary) -> bool {
-    let intervals = &summary.merged.live_metrics.timeline.intervals;
+fn has_anything_over_time(measured: &Measured) -> bool {
+    let intervals = &measured.merged.live_metrics.timeline.intervals;
     let has_requests = intervals.iter().any(|interval| interval.requests > 0);
-    let mut thresholds = summary.thresholds.iter();
+    let mut thresholds = measured.thresholds.iter();
     has_requests || thresholds.any(|threshold| threshold.course.is_some())
 }
 

@@ -1,6 +1,8 @@
 //! Evaluates a test stage (a warm-up or the main test), and collects everything that the reports show about it.
 
 pub(crate) mod by_script;
+pub mod counted;
+pub mod measured;
 pub mod pipeline;
 pub mod run_metadata;
 mod to_file;
@@ -14,9 +16,8 @@ use model::{AfterK6, Error, Outcome, StageKind};
 use protocol::{AddedThreshold, RunnerName, RunnerResult, StageName, Stop};
 
 use crate::findings::deciding::deciding_finding;
+use crate::findings::doubts::doubts;
 use crate::findings::option_checks::check_demands;
-use crate::findings::quality_checks::doubts;
-use crate::findings::unfinished::UnfinishedRunner;
 use crate::merge::group::{groups_by_cluster, groups_by_script};
 use crate::merge::start_spread::{Spread, spread};
 use crate::steps::find_steps;
@@ -24,10 +25,9 @@ use crate::summary::run_metadata::unreachable_localhost;
 use crate::threshold_course::add_courses;
 use crate::thresholds::judge_own_thresholds;
 use crate::{
-    Assessment, Baselines, ComparedSteps, CompletedIterations, Difference, ExitReason, Finding,
-    LoadOverTime, MeasuredByRunner, MergedResult, Pipeline, RunMetadata, RunnerFinding,
-    RunnerGroup, RunnerRow, ScenarioRow, StageProblem, StageTotals, Step, TargetActivity,
-    TestEvent, TestLoad, Threshold, Verdict,
+    Assessment, Baselines, CompletedIterations, Counted, ExitReason, Finding, Measured,
+    MeasuredByRunner, MergedResult, Pipeline, RunMetadata, RunnerFinding, RunnerRow, ScenarioRow,
+    StageProblem, Step, TargetActivity, TestEvent, TestLoad, Verdict,
 };
 use run_metadata::EarlierTest;
 
@@ -44,8 +44,7 @@ pub struct Summary {
     /// Whether to show the stage's name. `local` has only one stage, and the user did not name it.
     pub shows_stage: bool,
     pub state: State,
-    /// None unless nothing was measured, because of `--start-only`.
-    pub start_only: Option<StartOnly>,
+    pub numbers: Numbers,
     /// Whether the stage had ended before this command.
     pub is_old: bool,
     /// When this summary was made.
@@ -57,64 +56,34 @@ pub struct Summary {
     /// How many runners started.
     pub started: usize,
     pub runners: Vec<RunnerRow>,
-    /// What the runners of each cluster measured. Empty if there is only one cluster, or the stage is still running.
-    pub clusters: Vec<RunnerGroup>,
-    /// What the runners of each script measured. Empty if all have the same one.
-    pub scripts: Vec<RunnerGroup>,
     /// How far from their plans the runners started. None if no runner reported its start.
     pub spread: Option<Spread>,
     /// Whether offsets spread the runners' arrivals.
     pub is_interleaved: bool,
     /// What the user should know. The [`verdict`](Self::verdict) follows from these alone.
     pub findings: Vec<Finding>,
-    /// What all runners measured together.
-    pub merged: MergedResult,
-    /// The runners that started, but ended without reporting a result, for instance when killed.
-    pub unfinished: Vec<UnfinishedRunner>,
-    pub thresholds: Vec<Threshold>,
-    pub scenarios: Vec<ScenarioRow>,
-    /// The planned load over time. None if it is unknown.
-    pub load: Option<TestLoad>,
-    /// The result at each load. Empty unless the load varies.
-    pub steps: Vec<Step>,
-    /// The longer steps that an aborted ramp has in common with a run that got further.
-    pub coarser_steps: Vec<Step>,
-    /// How many iterations the scenarios plan, and how many completed. None if they plan no fixed number.
-    pub completed_iterations: Option<CompletedIterations>,
-    /// How many iterations ended with an exception. None if no runner counted them.
-    pub iterations_that_threw: Option<u64>,
-    /// The comparison with earlier runs.
-    pub differences: Vec<Difference>,
-    pub compared_steps: Option<ComparedSteps>,
     /// What was tested, and with what: the hosts, the versions of k6, and the pipeline.
     pub run_metadata: RunMetadata,
     /// What the target did during the test. `None` without `--observe` and `--prometheus`.
     pub target: Option<TargetActivity>,
 }
 
-/// What a result has in place of measurements.
-#[derive(Debug, Default)]
-pub struct StartOnly {
-    /// How many runners were followed to the end of their k6.
-    pub finished: usize,
-    /// Shows a runner's own summary.
-    pub command_for_log: Option<String>,
-    /// Whether that command reads the logs of pods.
-    pub is_log_in_cluster: bool,
-    /// The sum over the runners that have totals. None if none has.
-    pub totals: Option<StageTotals>,
-    /// How many others may have sent load.
-    pub runners_without_totals: usize,
-    /// None if k6 has counted nothing over time.
-    pub load: Option<LoadOverTime>,
+/// Where a result's numbers come from.
+#[derive(Debug)]
+pub enum Numbers {
+    /// From each of k6's samples.
+    Measured(Box<Measured>),
+    /// From k6's own counters and summary, with `--start-only`.
+    Counted(Box<Counted>),
 }
 
-impl StartOnly {
-    pub(crate) fn new(outcome: &Outcome) -> Self {
-        Self {
-            is_log_in_cluster: outcome.is_in_cluster,
-            load: LoadOverTime::new(&outcome.runners),
-            ..Self::default()
+impl Numbers {
+    /// `measured` is called only if the stage is measured.
+    fn new(outcome: &Outcome, followed_to_end: bool, measured: impl FnOnce() -> Measured) -> Self {
+        if outcome.is_start_only() {
+            Self::Counted(Box::new(Counted::new(outcome, followed_to_end)))
+        } else {
+            Self::Measured(Box::new(measured()))
         }
     }
 }
@@ -130,6 +99,20 @@ pub enum State {
 }
 
 impl Summary {
+    pub fn measured(&self) -> Option<&Measured> {
+        match &self.numbers {
+            Numbers::Measured(measured) => Some(measured),
+            Numbers::Counted(_) => None,
+        }
+    }
+
+    pub fn counted(&self) -> Option<&Counted> {
+        match &self.numbers {
+            Numbers::Measured(_) => None,
+            Numbers::Counted(counted) => Some(counted),
+        }
+    }
+
     /// For a run's last stage, this is the verdict of the whole run.
     pub fn verdict(&self) -> Verdict {
         Verdict::from_findings(&self.findings)
@@ -158,10 +141,7 @@ impl Summary {
 
     /// What happened during the test, in the order of time.
     pub fn events(&self) -> impl Iterator<Item = &TestEvent> {
-        self.findings.iter().filter_map(|finding| match finding {
-            Finding::Event(event) => Some(event),
-            _ => None,
-        })
+        self.findings.iter().filter_map(Finding::event)
     }
 
     /// Why `--stop-if-missed` has ended this stage, or one before it.
@@ -187,84 +167,36 @@ impl Summary {
         self.complete_results() >= self.wanted && !self.findings.iter().any(Finding::fails_gate)
     }
 
-    /// Whether thresholds limit this metric in all runners that measure it.
-    pub fn has_threshold_on(&self, metric: &str) -> bool {
-        let is_in = |script: Option<&str>| {
-            self.thresholds_of(script)
-                .iter()
-                .any(|it| it.metric == metric)
-        };
-        let is_covered = |script: &RunnerGroup| {
-            is_in(Some(script.name.as_str())) || script.merged.kind(metric).is_none()
-        };
-        is_in(None) || (!self.scripts.is_empty() && self.scripts.iter().all(is_covered))
-    }
-
     /// The time that a running test has covered so far, in Unix seconds. `None` if no runner started.
     pub fn time_so_far(&self) -> Option<Range<i64>> {
         let start_at = self.start_at.filter(|_| self.started > 0)?;
         // Runners report their test's duration only at its end. Until then, add up the timeline's intervals, each of
         // which is `step` seconds long.
-        let timeline = &self.merged.live_metrics.timeline;
+        let timeline = &self.measured()?.merged.live_metrics.timeline;
         Some(unix_seconds(start_at, (timeline.intervals.len() * timeline.step) as f64))
     }
 
-    /// Whether any runner has a result, which may be partial.
+    /// Whether any runner has measurements, which may be partial.
     pub fn has_results(&self) -> bool {
-        self.merged.runners > 0
+        self.measured().is_some_and(Measured::has_results)
     }
 
     /// How many runners reported all that they measured.
     pub fn complete_results(&self) -> usize {
-        let partial = self
-            .unfinished
-            .iter()
-            .filter(|runner| runner.has_partial_result);
-        self.merged.runners - partial.count()
+        self.measured().map_or(0, Measured::complete_results)
     }
 
     /// How many runners have reported their end, with a result unless nothing was measured.
     pub fn finished_runners(&self) -> usize {
-        match &self.start_only {
-            Some(start_only) => start_only.finished,
-            None => self.complete_results(),
+        match &self.numbers {
+            Numbers::Measured(measured) => measured.complete_results(),
+            Numbers::Counted(counted) => counted.finished,
         }
     }
 
-    /// The totals of `--start-only`. None if those of any runner are missing.
-    pub fn whole_totals(&self) -> Option<&StageTotals> {
-        let start_only = self.start_only.as_ref()?;
-        start_only
-            .totals
-            .as_ref()
-            .filter(|_| start_only.runners_without_totals == 0)
-    }
-
-    /// The load over time with `--start-only`, which may lack runners.
-    pub fn counted_load(&self) -> Option<&LoadOverTime> {
-        self.start_only.as_ref()?.load.as_ref()
-    }
-
-    /// The same if it lacks none.
-    pub fn whole_counted_load(&self) -> Option<&LoadOverTime> {
-        self.counted_load().filter(|load| load.coverage.is_whole())
-    }
-
-    /// The metrics that a threshold applies to: those of its own script if it has one, otherwise those of all runners.
-    pub fn merged_for(&self, threshold: &Threshold) -> &MergedResult {
-        let mut scripts = self.scripts.iter();
-        match scripts.find(|script| Some(&script.name) == threshold.script.as_ref()) {
-            Some(own_script) => &own_script.merged,
-            None => &self.merged,
-        }
-    }
-
-    /// The thresholds of one of several scripts. If `script` is `None`, the thresholds that apply to all runners.
-    pub fn thresholds_of(&self, script: Option<&str>) -> Vec<&Threshold> {
-        self.thresholds
-            .iter()
-            .filter(|threshold| threshold.script.as_deref() == script)
-            .collect()
+    /// The result at each load. Empty unless a load that varies was measured.
+    pub fn steps(&self) -> &[Step] {
+        self.measured().map_or(&[], |measured| &measured.steps)
     }
 }
 
@@ -293,6 +225,8 @@ pub struct Context<'a> {
     pub passes_at_limit: bool,
     /// The tests that the same container or command has run before this one.
     pub earlier_tests: &'a [EarlierTest],
+    /// Shows the log of one runner.
+    pub command_for_log: Option<String>,
 }
 
 /// Evaluates a stage after `tminus` stopped following its runners.
@@ -308,30 +242,35 @@ pub fn judge(outcome: &Outcome, assessment: Assessment, context: &Context) -> Su
         merged,
         findings,
         target,
-        start_only,
+        followed_to_end,
     } = assessment;
-    let seconds_per_interval = merged.live_metrics.timeline.step;
-    for runner in &mut runners {
-        let result = results.iter().find(|result| result.runner == runner.runner);
-        runner.measured = result.map(|result| MeasuredByRunner::new(result, seconds_per_interval));
-    }
-    let mut summary = Summary {
+    let run_metadata = RunMetadata::new(&results, &merged.live_metrics, context.pipeline.clone())
+        .with_identity(outcome, context.earlier_tests);
+    // In a cluster, failed requests to localhost suggest a wrong address. With `tminus local`, it is a valid target.
+    let unreachable = unreachable_localhost(&merged.live_metrics).filter(|_| outcome.is_in_cluster);
+    let mut numbers = Numbers::new(outcome, followed_to_end, || Measured {
+        merged,
         clusters: groups_by_cluster(&runners, &results),
         scripts: groups_by_script(&runners, &results),
-        findings: findings_of_run(outcome, findings, context.earlier_stages),
-        target,
-        start_only,
-        run_metadata: RunMetadata::new(&results, &merged.live_metrics, context.pipeline.clone())
-            .with_identity(outcome, context.earlier_tests),
-        iterations_that_threw: add_up_exceptions(&results),
-        merged,
         unfinished,
         thresholds,
         completed_iterations: completed_iterations(outcome, &scenarios, context.min_load),
         scenarios,
         load: TestLoad::new(outcome, &results),
-        // The names, the times and the runners are known without results.
-        ..summary_without_results(outcome, State::Ended, runners)
+        iterations_that_threw: add_up_exceptions(&results),
+        ..Measured::default()
+    });
+    if let Numbers::Counted(counted) = &mut numbers {
+        counted.command_for_log.clone_from(&context.command_for_log);
+    }
+    for runner in &mut runners {
+        add_numbers_of_runner(runner, &numbers, &results);
+    }
+    let mut summary = Summary {
+        findings: findings_of_run(outcome, findings, context.earlier_stages),
+        target,
+        run_metadata,
+        ..summary_without_findings(outcome, State::Ended, runners, numbers)
     };
     // The scripts must not be told that this run has passed.
     let refusals = outcome.refusals().into_iter();
@@ -341,22 +280,31 @@ pub fn judge(outcome: &Outcome, assessment: Assessment, context: &Context) -> Su
     summary.add_ends_of_commands(&refused);
     let all_results: Vec<_> = results.iter().collect();
     check_demands(&mut summary, &all_results, context);
-    // In a cluster, failed requests to localhost suggest a wrong address. With `tminus local`, it is a valid target.
-    if outcome.is_in_cluster
-        && let Some(address) = unreachable_localhost(&summary.merged.live_metrics)
-    {
-        summary
-            .findings
-            .push(Finding::UnreachableLocalhost(address));
-    }
+    summary
+        .findings
+        .extend(unreachable.map(Finding::UnreachableLocalhost));
     summary.findings.extend(doubts(&summary));
-    add_courses(&mut summary, &results);
-    (summary.steps, summary.coarser_steps) = find_steps(&summary);
+    if let Numbers::Measured(measured) = &mut summary.numbers {
+        add_courses(measured, &summary.runners, &results);
+        (measured.steps, measured.coarser_steps) =
+            find_steps(measured, &summary.findings, summary.kind);
+    }
     summary.compare_with_baselines(context);
     if context.passes_at_limit {
         summary.excuse_limit();
     }
     summary
+}
+
+fn add_numbers_of_runner(row: &mut RunnerRow, numbers: &Numbers, results: &[RunnerResult]) {
+    match numbers {
+        Numbers::Measured(measured) => {
+            let seconds_per_interval = measured.merged.live_metrics.timeline.step;
+            let result = results.iter().find(|result| result.runner == row.runner);
+            row.measured = result.map(|result| MeasuredByRunner::new(result, seconds_per_interval));
+        }
+        Numbers::Counted(counted) => row.totals = counted.totals_of(&row.runner),
+    }
 }
 
 /// None if no scenario plans a number of iterations, or if a script's plan is unknown because it has no result.
@@ -416,7 +364,12 @@ pub fn summarize_not_started(outcome: &Outcome, earlier_stages: &[Rc<Summary>]) 
     {
         findings.push(Finding::NotStarted { failed_stage: failed.stage.clone() });
     }
-    Summary { findings, ..summary_without_results(outcome, State::Ended, Vec::new()) }
+    let followed_to_end = false;
+    let numbers = Numbers::new(outcome, followed_to_end, Measured::default);
+    Summary {
+        findings,
+        ..summary_without_findings(outcome, State::Ended, Vec::new(), numbers)
+    }
 }
 
 /// The time of a test that lasted this many seconds.
@@ -436,16 +389,22 @@ pub fn summarize_so_far(outcome: &Outcome, results: &[RunnerResult]) -> Summary 
         .map(|runner| RunnerRow::new(runner, outcome))
         .collect();
     let all_results: Vec<_> = results.iter().collect();
-    Summary {
+    let followed_to_end = false;
+    let numbers = Numbers::new(outcome, followed_to_end, || Measured {
         merged: MergedResult::new(&all_results),
         scripts: groups_by_script(&runners, results),
-        // The names, the times and the runners are known without results.
-        ..summary_without_results(outcome, state, runners)
-    }
+        ..Measured::default()
+    });
+    summary_without_findings(outcome, state, runners, numbers)
 }
 
-/// A summary with only the fields that are known at any time. The fields that need the runners' results are empty.
-fn summary_without_results(outcome: &Outcome, state: State, runners: Vec<RunnerRow>) -> Summary {
+/// A summary with only the fields that are known at any time.
+fn summary_without_findings(
+    outcome: &Outcome,
+    state: State,
+    runners: Vec<RunnerRow>,
+    numbers: Numbers,
+) -> Summary {
     Summary {
         test_name: outcome.name_of_test(),
         stage: outcome.stage.for_container(),
@@ -455,7 +414,7 @@ fn summary_without_results(outcome: &Outcome, state: State, runners: Vec<RunnerR
         shows_stage: outcome.shows_stage,
         is_old: outcome.is_old,
         state,
-        start_only: outcome.is_start_only().then(|| StartOnly::new(outcome)),
+        numbers,
         made_at: Utc::now(),
         start_at: outcome.plan.as_ref().map(|plan| plan.start_at),
         wanted: outcome.wanted,
@@ -463,20 +422,7 @@ fn summary_without_results(outcome: &Outcome, state: State, runners: Vec<RunnerR
         spread: spread(&runners, outcome.share_a_clock),
         is_interleaved: outcome.is_interleaved(),
         runners,
-        clusters: Vec::new(),
-        scripts: Vec::new(),
         findings: Vec::new(),
-        merged: MergedResult::default(),
-        unfinished: Vec::new(),
-        thresholds: Vec::new(),
-        scenarios: Vec::new(),
-        load: None,
-        steps: Vec::new(),
-        coarser_steps: Vec::new(),
-        completed_iterations: None,
-        iterations_that_threw: None,
-        differences: Vec::new(),
-        compared_steps: None,
         run_metadata: RunMetadata::default(),
         target: None,
     }

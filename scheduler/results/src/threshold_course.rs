@@ -7,7 +7,7 @@ use std::ops::Range;
 use protocol::{Condition, Feature, Kind, Protocol, RunnerResult, Tallies, Tally, TallyRule};
 
 use crate::merge::group::results_of;
-use crate::{MergedResult, Step, Summary, Threshold, limit};
+use crate::{Measured, MergedResult, RunnerRow, Step, Threshold, limit};
 
 /// How a threshold's samples were spread over the test.
 #[derive(Debug, Clone)]
@@ -44,22 +44,22 @@ impl ThresholdCourse {
 }
 
 /// Gives each threshold its course, if it can be judged for a part of the test.
-pub(crate) fn add_courses(summary: &mut Summary, results: &[RunnerResult]) {
+pub(crate) fn add_courses(
+    measured: &mut Measured,
+    runners: &[RunnerRow],
+    results: &[RunnerResult],
+) {
     let mut runners_by_script = BTreeMap::from([(None, results.iter().collect())]);
-    for script in &summary.scripts {
+    for script in &measured.scripts {
         let name = Some(script.name.clone());
-        let rows: Vec<_> = summary
-            .runners
-            .iter()
-            .filter(|row| row.script == name)
-            .collect();
+        let rows: Vec<_> = runners.iter().filter(|row| row.script == name).collect();
         runners_by_script.insert(name, results_of(&rows, results));
     }
-    let mut thresholds = mem::take(&mut summary.thresholds);
+    let mut thresholds = mem::take(&mut measured.thresholds);
     for threshold in &mut thresholds {
         let own_runners = runners_by_script.get(&threshold.script);
         let runners = own_runners.unwrap_or(&runners_by_script[&None]);
-        let merged = summary.merged_for(threshold);
+        let merged = measured.merged_for(threshold);
         let Some(rule) = rule(threshold, merged) else {
             continue;
         };
@@ -81,7 +81,7 @@ pub(crate) fn add_courses(summary: &mut Summary, results: &[RunnerResult]) {
             }
         }
     }
-    summary.thresholds = thresholds;
+    measured.thresholds = thresholds;
 }
 
 /// None for a threshold that says nothing about a part of the test, such as a Counter's.

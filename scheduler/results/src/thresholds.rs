@@ -357,7 +357,7 @@ mod tests {
             let context = Context { thresholds: &[threshold], ..Context::default() };
             let summary = samples::summary_in(&context, &outcome);
             assert_eq!(summary.verdict().reason(), reason, "{added}");
-            assert_eq!(summary.thresholds.len(), thresholds, "{added}");
+            assert_eq!(samples::measured(&summary).thresholds.len(), thresholds, "{added}");
             assert_eq!(summary.findings.len(), problems, "{added}");
             assert_eq!(summary.has_passed_gates(), problems == 0, "{added}");
         }
@@ -377,7 +377,7 @@ mod tests {
         ]);
         let summary = samples::summary(&outcome);
         assert_eq!(summary.verdict().reason(), ExitReason::ThresholdFailed);
-        assert_eq!(summary.thresholds.len(), 1);
+        assert_eq!(samples::measured(&summary).thresholds.len(), 1);
     }
 
     #[test]
@@ -527,7 +527,7 @@ mod tests {
         let added = parse_threshold("orders: count>5").unwrap();
         let summary =
             samples::summary_in(&Context { thresholds: &[added], ..Context::default() }, &outcome);
-        let judged: Vec<_> = summary
+        let judged: Vec<_> = samples::measured(&summary)
             .thresholds
             .iter()
             .map(|threshold| (threshold.name(), threshold.has_failed()))

@@ -167,14 +167,13 @@ where
             }
             Err(error) => return Ok(Some(self.ending_of_error(&error))),
         };
-        let summary = match self.result_of(&end) {
-            Ok(summary) => summary,
+        let measured = match self.result_of(&end) {
+            Ok(measured) => measured,
             Err(ending) => return Ok(Some(ending)),
         };
         self.longest_trial = self.longest_trial.max(began.elapsed());
 
-        let measured = Measurements::from_summary(summary);
-        let directory = self.directory_of_trial(&name, summary);
+        let directory = self.directory_of_trial(&name, &end.last);
         self.search.most_vus = trial.most_vus.get();
         self.search.trials.push(Trial {
             number,
@@ -188,7 +187,7 @@ where
             verdict: TrialVerdict::NoLoad,
             began_after: (began - self.began).as_secs_f64(),
             directory: directory.map(|directory| directory.path()),
-            summary: report::json::summary_file(summary),
+            summary: report::json::summary_file(&end.last),
         });
         // The unit of the load is a rate per second if the script sets an arrival rate, and otherwise VUs.
         self.search.unit = LoadUnit::new(trial.has_arrival_rate.get(), &self.search.trials);
@@ -232,8 +231,7 @@ where
                 return Ok(());
             }
             // The runners may have sent no live metrics, so check the final result too.
-            let summary = self.result_of(&end)?;
-            let measured = Measurements::from_summary(summary);
+            let measured = self.result_of(&end)?;
             let failed_share = measured.failed.requests;
             if goal.is_reached(measured.median, failed_share) {
                 return Ok(());
@@ -295,14 +293,16 @@ where
 
     /// The result of a trial's main test. `Err` means that the search must end, because the trial was interrupted or
     /// failed for a reason other than its load, such as an error in the script.
-    fn result_of<'end>(&mut self, end: &'end RunEnd) -> Result<&'end Summary, SearchEnding> {
+    fn result_of(&mut self, end: &RunEnd) -> Result<Measurements, SearchEnding> {
         if self.was_interrupted() {
             return Err(SearchEnding::Interrupted);
         }
-        match failure_of_run(&end.last) {
-            Some(why) => Err(ending_of_failure(end.verdict().reason(), why)),
-            None => Ok(&end.last),
+        let ending = |why| ending_of_failure(end.verdict().reason(), why);
+        if let Some(why) = failure_of_run(&end.last) {
+            return Err(ending(why));
         }
+        Measurements::from_summary(&end.last)
+            .ok_or_else(|| ending("the trial was not measured".to_owned()))
     }
 
     /// Why the search ends if this error prevented a trial.

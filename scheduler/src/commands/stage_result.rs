@@ -112,7 +112,7 @@ fn show_followed(
         );
     }
     // As in `k6 run a.js | jq`, nothing may follow the summary that k6 or the script has printed.
-    let has_k6_printed = summary.shows_k6 || summary.start_only.is_some();
+    let has_k6_printed = summary.shows_k6 || summary.measured().is_none();
     let has_other_output = has_k6_printed || has_script_printed || !is_main_test;
     let destination = if !options.is_output_of_k6 {
         Destination::Output(options.output)

@@ -376,6 +376,7 @@ async fn judge_stage(
     }
     let mut context = context(stage.outcome(), &assessment, options, history, earlier);
     context.is_split = stage.is_split();
+    context.command_for_log = command_for_log(stage);
     let mut summary = judge(stage.outcome(), assessment, &context);
     summary.excuse_allowed_failures(
         &start.stage,
@@ -383,9 +384,6 @@ async fn judge_stage(
         stage.run().settings().options.min_runners,
     );
     summary.excuse_replaced_runners(&stage.replaced_runners());
-    if let Some(start_only) = &mut summary.start_only {
-        start_only.command_for_log = command_for_log(stage);
-    }
     summary
 }
 
@@ -459,8 +457,11 @@ async fn call_handle_summaries(
     summary: &Summary,
 ) -> Vec<(Option<String>, ScriptSummary)> {
     let mut script_summaries = Vec::new();
-    for (script, merged) in summary.merged_by_script() {
-        let metrics = || metrics_for_script(merged, &summary.thresholds_of(script));
+    let Some(measured) = summary.measured() else {
+        return script_summaries;
+    };
+    for (script, merged) in measured.merged_by_script() {
+        let metrics = || metrics_for_script(merged, &measured.thresholds_of(script));
         // This returns `None` if no runner is waiting to call handleSummary() for this script.
         if let Some(returned) = stage.call_handle_summary(script, metrics).await {
             script_summaries.push((script.map(str::to_owned), returned));

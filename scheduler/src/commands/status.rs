@@ -136,7 +136,7 @@ async fn status_lines(
             &snapshot.published,
             &snapshot.runners,
         );
-        if let Some(numbers) = counted_status(&snapshot.runners) {
+        if let Some(numbers) = counted_status(&snapshot.runners, snapshot.published.plan.as_ref()) {
             lines += &format!("; {numbers}");
         }
         lines.push('\n');

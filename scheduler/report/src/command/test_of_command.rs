@@ -10,7 +10,8 @@ use results::command::JudgedTest;
 use results::search::Search;
 use results::summary_file::SummaryFile;
 use results::{
-    EarlierTest, ExitReason, Finding, Mismatch, RunMetadata, ScenarioRow, Summary, Verdict,
+    EarlierTest, ExitReason, Finding, Measured, Mismatch, Numbers, RunMetadata, ScenarioRow,
+    Summary, Verdict,
 };
 use serde::{Deserialize, Serialize};
 
@@ -98,7 +99,7 @@ impl TestOfCommand {
                     summary.findings.iter().any(Finding::is_gate_on_new_test);
                 test.numbers = numbers(summary);
                 test.held_load =
-                    held_load_text(&summary.steps).filter(|_| summary.has_excuse_at_limit());
+                    held_load_text(summary.steps()).filter(|_| summary.has_excuse_at_limit());
                 test.judged.has_passed_gates &= summary.stop().is_none();
                 test.warnings = warnings_text(summary);
                 test.markdown = test.section(run_document::document(summary));
@@ -165,26 +166,25 @@ impl TestOfCommand {
 }
 
 fn numbers(summary: &Summary) -> [String; 3] {
-    if let Some(totals) = summary.whole_totals() {
-        let requests = totals.counts.requests.map(count_text);
-        return [String::new(), requests.unwrap_or_default(), p95_range_text(totals)];
+    match &summary.numbers {
+        Numbers::Counted(counted) if let Some(totals) = counted.whole_totals() => {
+            let requests = totals.counts.requests.map(count_text);
+            [String::new(), requests.unwrap_or_default(), p95_range_text(totals)]
+        }
+        Numbers::Measured(measured) if measured.has_results() => {
+            let all = &measured.merged.all_requests;
+            let p95 = all.p95().map(short_duration_text);
+            [highest_load_text(measured), all.requests.to_string(), p95.unwrap_or_default()]
+        }
+        _ => Default::default(),
     }
-    if !summary.has_results() {
-        return Default::default();
-    }
-    let all = &summary.merged.all_requests;
-    [
-        highest_load_text(summary),
-        all.requests.to_string(),
-        all.p95().map(short_duration_text).unwrap_or_default(),
-    ]
 }
 
 /// `40 VUs`, or `10 VUs + 50 iter./s`
-fn highest_load_text(summary: &Summary) -> String {
-    let shape = summary.load.as_ref().map(|load| &load.shape);
+fn highest_load_text(measured: &Measured) -> String {
+    let shape = measured.load.as_ref().map(|load| &load.shape);
     let rate = shape.map_or(0.0, |shape| shape.rate.highest());
-    let vus = most_vus(shape, &summary.scenarios);
+    let vus = most_vus(shape, &measured.scenarios);
     let mut parts = Vec::new();
     if vus > 0.0 {
         parts.push(counted(vus.round() as usize, "VU"));

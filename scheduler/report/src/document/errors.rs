@@ -3,7 +3,7 @@
 use program::units::{clock_text, counted};
 use protocol::error_message::{shortened, without_body, without_tokens};
 use protocol::{ErrorSource, LoggedError, OTHERS};
-use results::Summary;
+use results::Measured;
 use screen::LongNames;
 
 use crate::document::{Row, Table};
@@ -15,8 +15,8 @@ const ERRORS_IN_LOG: usize = 5;
 const MAX_PUBLIC_MESSAGE_LEN: usize = 80;
 
 /// The most frequent errors come first.
-pub fn table(summary: &Summary) -> Table {
-    let errors = &summary.merged.live_metrics.errors;
+pub fn table(measured: &Measured) -> Table {
+    let errors = &measured.merged.live_metrics.errors;
     let mut rows: Vec<_> = errors.most_frequent.iter().map(error_row).collect();
     if errors.others > 0 {
         let cells =
@@ -41,8 +41,8 @@ fn error_row(error: &LoggedError) -> Row {
 }
 
 /// A line for each error, such as `Error: no cart (6 times, first at 0:21, orders.js:12)`.
-pub fn lines(summary: &Summary) -> Vec<String> {
-    let errors = &summary.merged.live_metrics.errors.most_frequent;
+pub fn lines(measured: &Measured) -> Vec<String> {
+    let errors = &measured.merged.live_metrics.errors.most_frequent;
     errors.iter().map(error_line).collect()
 }
 

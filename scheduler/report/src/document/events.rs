@@ -1,6 +1,6 @@
 //! Chooses the events that a result lists.
 
-use results::{Summary, TestEvent, Trouble};
+use results::{Measured, Summary, TestEvent, Trouble};
 
 use crate::document::MarkedLine;
 use crate::document::requests_by_load::RequestsByLoad;
@@ -12,10 +12,13 @@ const MAX_SENTENCES: usize = 5;
 
 /// The events and the target's changes, in the order of time. If there are too many, warnings and events stay.
 pub fn event_lines(summary: &Summary) -> Vec<MarkedLine> {
-    let mut changes: Vec<_> = shown_events(summary)
+    let Some(measured) = summary.measured() else {
+        return Vec::new();
+    };
+    let mut changes: Vec<_> = shown_events(summary, measured)
         .map(|event| Change {
             second: event.time.start,
-            text: event_sentence(summary, event),
+            text: event_sentence(measured, event),
             is_warning: event.is_warning(),
         })
         .collect();
@@ -45,8 +48,11 @@ pub fn event_lines(summary: &Summary) -> Vec<MarkedLine> {
 }
 
 /// The table of requests by load replaces the rises of single requests, which often name only the victims.
-pub fn shown_events(summary: &Summary) -> impl Iterator<Item = &TestEvent> {
-    let has_table = RequestsByLoad::new(summary).is_some();
+pub fn shown_events<'a>(
+    summary: &'a Summary,
+    measured: &Measured,
+) -> impl Iterator<Item = &'a TestEvent> {
+    let has_table = RequestsByLoad::new(measured).is_some();
     summary.events().filter(move |event| {
         let is_rise_of_one =
             matches!(event.trouble, Trouble::Slowing(_)) && event.request.is_some();

@@ -2,7 +2,7 @@
 
 use program::units::{number_text, percent_text};
 use protocol::Protocol;
-use results::{Finding, MANY_FAILED_REQUESTS, ScenarioRow, State, Summary};
+use results::{Finding, MANY_FAILED_REQUESTS, Measured, ScenarioRow, State, Summary};
 
 use crate::wording::values::{GOOD_REQUESTS, failed_share};
 
@@ -27,20 +27,20 @@ const METRICS: [(&str, &str, &str); 7] = [
     ("Checks", "checks", "rate"),
 ];
 
-/// The key metrics of a test. Empty until it ends, because the runners report their results only then.
+/// The key metrics of a measured test. Empty until it ends, because the runners report their results only then.
 pub fn key_metrics(summary: &Summary) -> Vec<KeyMetric> {
     let mut key_metrics = Vec::new();
-    if summary.state != State::Ended {
+    let Some(measured) = summary.measured().filter(|_| summary.state == State::Ended) else {
         return key_metrics;
-    }
+    };
     for (name, metric, statistic) in METRICS {
-        let text = summary.merged.text(metric, statistic);
+        let text = measured.merged.text(metric, statistic);
         let was_measured = !text.is_empty();
-        let is_redundant = metric == GOOD_REQUESTS && failed_share(summary) < MANY_FAILED_REQUESTS;
+        let is_redundant = metric == GOOD_REQUESTS && failed_share(measured) < MANY_FAILED_REQUESTS;
         if !was_measured || is_redundant {
             continue;
         }
-        let has_failed = has_failed_threshold(summary, metric, statistic);
+        let has_failed = has_failed_threshold(measured, metric, statistic);
         key_metrics.push(KeyMetric { name, text, has_failed, is_in_k6: true });
     }
     for (name, protocol) in [
@@ -48,7 +48,7 @@ pub fn key_metrics(summary: &Summary) -> Vec<KeyMetric> {
         ("Failed gRPC calls", Protocol::Grpc),
         ("Failed browser requests", Protocol::Browser),
     ] {
-        if let Some(share) = summary
+        if let Some(share) = measured
             .merged
             .live_metrics
             .protocols
@@ -60,13 +60,13 @@ pub fn key_metrics(summary: &Summary) -> Vec<KeyMetric> {
         }
     }
     // If the script plans a fixed number of iterations, show how many of them completed.
-    if let Some(load) = summary.completed_iterations {
+    if let Some(load) = measured.completed_iterations {
         // Round down, because 99.6% must not look like 100%.
         let percent = (100.0 * load.made_share()).floor();
         let mut findings = summary.findings.iter();
         let misses_min_load = findings.any(|finding| matches!(finding, Finding::LoadTooSmall(_)));
         let mut text = format!("{percent}% of {}", number_text(load.planned));
-        let cuts = summary
+        let cuts = measured
             .scenarios
             .iter()
             .map(|row| row.load.cut_by_planned_end());
@@ -75,7 +75,7 @@ pub fn key_metrics(summary: &Summary) -> Vec<KeyMetric> {
             text += &format!(", counting {cut_off} cut off");
         }
         // k6 may start one more in each runner, just as the time ends.
-        let surplus: f64 = summary
+        let surplus: f64 = measured
             .scenarios
             .iter()
             .filter_map(ScenarioRow::unplanned_iterations)
@@ -90,7 +90,7 @@ pub fn key_metrics(summary: &Summary) -> Vec<KeyMetric> {
             is_in_k6: false,
         });
     }
-    let interruptions = summary.scenarios.iter().map(|row| row.load.interrupted);
+    let interruptions = measured.scenarios.iter().map(|row| row.load.interrupted);
     let interrupted = interruptions.fold(0, u64::saturating_add);
     if interrupted > 0 {
         key_metrics.push(KeyMetric {
@@ -104,8 +104,8 @@ pub fn key_metrics(summary: &Summary) -> Vec<KeyMetric> {
 }
 
 /// Whether a threshold on this statistic failed for all runners together.
-fn has_failed_threshold(summary: &Summary, metric: &str, statistic: &str) -> bool {
-    for threshold in &summary.thresholds {
+fn has_failed_threshold(measured: &Measured, metric: &str, statistic: &str) -> bool {
+    for threshold in &measured.thresholds {
         // With several scripts, a threshold that names one of them covers only the runners of that script.
         let covers_all_runners = threshold.script.is_none();
         let is_on_statistic = threshold.metric == metric && threshold.statistic == statistic;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use program::units::{counted, percent_text, short_duration_text};
 use protocol::FEW_NAMES;
-use results::{LoadLimit, LoadMeasure, RequestCourse, Summary, request_courses};
+use results::{LoadLimit, LoadMeasure, Measured, RequestCourse, request_courses};
 
 use crate::document::tables::origin_of_requests;
 use crate::document::{Row, Table};
@@ -19,7 +19,7 @@ const MAX_CELL_WIDTH: usize = "100.00%".len();
 const GAP: usize = 2;
 
 pub struct RequestsByLoad<'a> {
-    summary: &'a Summary,
+    measured: &'a Measured,
     /// Those that changed come first.
     courses: Vec<RequestCourse<'a>>,
     /// For each of those, the position of the step in which it did. Not empty.
@@ -30,8 +30,8 @@ pub struct RequestsByLoad<'a> {
 
 impl<'a> RequestsByLoad<'a> {
     /// None if no request changed, or if there is only one, whose numbers the steps already have.
-    pub fn new(summary: &'a Summary) -> Option<Self> {
-        let steps = &summary.steps;
+    pub fn new(measured: &'a Measured) -> Option<Self> {
+        let steps = &measured.steps;
         let courses = request_courses(steps);
         let first_changes: Vec<_> = courses
             .iter()
@@ -46,7 +46,7 @@ impl<'a> RequestsByLoad<'a> {
             .position(|step| Some(step) == peak_step)
             .unwrap_or(0);
         Some(Self {
-            summary,
+            measured,
             courses,
             first_changes,
             peak,
@@ -60,7 +60,7 @@ impl<'a> RequestsByLoad<'a> {
 
     /// All requests and steps.
     pub fn whole_table(&self) -> Table {
-        self.table(&self.courses, &(0..self.summary.steps.len()).collect())
+        self.table(&self.courses, &(0..self.measured.steps.len()).collect())
     }
 
     /// The first requests that changed, with as many steps as fit into this many characters.
@@ -83,7 +83,7 @@ impl<'a> RequestsByLoad<'a> {
     }
 
     fn positions_within(&self, width: usize) -> BTreeSet<usize> {
-        let steps = &self.summary.steps;
+        let steps = &self.measured.steps;
         let first_change = self.first_changes[0];
         let mut by_importance = vec![0, first_change, self.peak, first_change.saturating_sub(1)];
         by_importance.extend(&self.first_changes);
@@ -106,8 +106,8 @@ impl<'a> RequestsByLoad<'a> {
     }
 
     fn table(&self, courses: &[RequestCourse], positions: &BTreeSet<usize>) -> Table {
-        let steps = &self.summary.steps;
-        let origin = origin_of_requests(self.summary);
+        let steps = &self.measured.steps;
+        let origin = origin_of_requests(self.measured);
         let mut rows = Vec::new();
         for course in courses {
             rows.push(median_row(
@@ -122,7 +122,7 @@ impl<'a> RequestsByLoad<'a> {
             remarks.push(format!("These are {} of {} steps.", positions.len(), steps.len()));
         }
         remarks.extend(self.too_few_text(origin.as_deref()));
-        remarks.extend(missing_names_text(self.summary));
+        remarks.extend(missing_names_text(self.measured));
         let headings = positions
             .iter()
             .map(|position| load_heading(&steps[*position], self.measure));
@@ -179,10 +179,10 @@ fn failed_row(course: &RequestCourse, positions: &BTreeSet<usize>) -> Option<Row
 }
 
 /// None if the steps know the name of each request and each failure.
-pub fn missing_names_text(summary: &Summary) -> Option<String> {
+pub fn missing_names_text(measured: &Measured) -> Option<String> {
     let mut unnamed_requests = 0_u64;
     let mut unnamed_failures = 0_u64;
-    for step in &summary.steps {
+    for step in &measured.steps {
         unnamed_requests = unnamed_requests.saturating_add(step.requests);
         unnamed_failures = unnamed_failures.saturating_add(step.failed);
         for named in step.by_request.values() {
@@ -197,7 +197,7 @@ pub fn missing_names_text(summary: &Summary) -> Option<String> {
     } else {
         return None;
     };
-    let reason = if summary.merged.requests.len() > FEW_NAMES {
+    let reason = if measured.merged.requests.len() > FEW_NAMES {
         format!("only the {FEW_NAMES} most frequent names are followed, and no rarer ones")
     } else {
         "a runner has an old tminus-agent, or its result is incomplete".to_owned()
@@ -215,9 +215,9 @@ mod tests {
     use crate::document::run_document::document;
     use crate::text::table_lines::table_lines;
 
-    fn summary(marks: &str, rows: &[&str]) -> Summary {
+    fn summary(marks: &str, rows: &[&str]) -> results::Summary {
         let mut summary = samples::summary(&samples::outcome(Vec::new()));
-        summary.steps = steps_with_requests(marks, rows);
+        samples::measured_mut(&mut summary).steps = steps_with_requests(marks, rows);
         summary
     }
 
@@ -230,7 +230,9 @@ mod tests {
             "orders 500 500 600 1700 2500 3000 4000/20/1 5000 - 900",
         ];
         let summary = summary("✓1 ✓2 ✓3 ✓4 ✓5 ✓6 ✓7 ✗8 ✗9 ✓9→0", &rows);
-        let table = RequestsByLoad::new(&summary).unwrap().short_table(80);
+        let table = RequestsByLoad::new(samples::measured(&summary))
+            .unwrap()
+            .short_table(80);
         let text = plain_text(&table_lines(&table, 80));
         insta::assert_snapshot!("ten_steps", text + &table.conclusion.unwrap_or_default());
     }
@@ -265,9 +267,9 @@ mod tests {
             [(50, 0, ""), (70, 9, "20 requests"), (50, 9, "9 failures")]
         {
             let mut summary = summary("✓1", &["a 30"]);
-            summary.steps[0].requests = requests;
-            summary.steps[0].failed = failed;
-            let text = missing_names_text(&summary).unwrap_or_default();
+            samples::measured_mut(&mut summary).steps[0].requests = requests;
+            samples::measured_mut(&mut summary).steps[0].failed = failed;
+            let text = missing_names_text(samples::measured(&summary)).unwrap_or_default();
             assert!(text.contains(expected) && text.is_empty() == expected.is_empty(), "{text}");
         }
     }

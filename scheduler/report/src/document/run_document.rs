@@ -1,6 +1,6 @@
 //! Builds the content of a run's report, which is then rendered as HTML, Markdown or terminal text.
 
-use results::{State, Summary};
+use results::{Measured, Numbers, State, Summary};
 
 use crate::PAGE_RELOAD_INTERVAL;
 use crate::document::compared_steps_table::compared_steps_table;
@@ -8,7 +8,7 @@ use crate::document::events::event_lines;
 use crate::document::facts::{Fact, facts};
 use crate::document::key_metrics::key_metrics;
 use crate::document::requests_by_load::RequestsByLoad;
-use crate::document::start_only::{command_for_log, counted_metrics, runners_table};
+use crate::document::start_only::{counted_metrics, runners_table};
 use crate::document::steps_table::steps_table;
 use crate::document::target_table::target_table;
 use crate::document::{Document, MarkedLine, Part, Target, VerdictKind, errors, tables};
@@ -26,13 +26,13 @@ use crate::wording::verdict::{problem_in_verdict, verdict};
 const MARKDOWN_WIDTH: usize = 100;
 
 pub fn document(summary: &Summary) -> Document {
-    let parts = match summary.start_only {
-        Some(_) => vec![
-            Part::Metrics(counted_metrics(summary)),
-            Part::Charts(counted_charts(summary)),
-            Part::Table(runners_table(summary)),
+    let parts = match &summary.numbers {
+        Numbers::Measured(measured) => measured_parts(summary, measured),
+        Numbers::Counted(counted) => vec![
+            Part::Metrics(counted_metrics(counted)),
+            Part::Charts(counted_charts(summary, counted)),
+            Part::Table(runners_table(summary, counted)),
         ],
-        None => measured_parts(summary),
     };
     let events = event_lines(summary);
     Document {
@@ -47,25 +47,25 @@ pub fn document(summary: &Summary) -> Document {
     }
 }
 
-fn measured_parts(summary: &Summary) -> Vec<Part> {
-    let charts = all_charts(summary);
-    let mut parts = vec![Part::Charts(charts.first), Part::Table(steps_table(summary))];
-    parts.extend(steps_sentence(&summary.steps, &summary.thresholds).map(Part::Lead));
-    if let Some(requests) = RequestsByLoad::new(summary) {
+fn measured_parts(summary: &Summary, measured: &Measured) -> Vec<Part> {
+    let charts = all_charts(summary, measured);
+    let mut parts = vec![Part::Charts(charts.first), Part::Table(steps_table(measured))];
+    parts.extend(steps_sentence(&measured.steps, &measured.thresholds).map(Part::Lead));
+    if let Some(requests) = RequestsByLoad::new(measured) {
         let whole = Box::new(requests.whole_table());
         let short = Box::new(requests.short_table(MARKDOWN_WIDTH));
         parts.push(Part::WideTable { whole, short });
     }
     parts.extend([
         Part::Charts(charts.below_requests_by_load),
-        Part::Table(compared_steps_table(summary.compared_steps.as_ref())),
-        Part::Table(tables::thresholds(summary)),
+        Part::Table(compared_steps_table(measured.compared_steps.as_ref())),
+        Part::Table(tables::thresholds(summary, measured)),
         Part::Metrics(key_metrics(summary)),
-        Part::Table(tables::failures(summary)),
-        Part::Table(errors::table(summary)),
+        Part::Table(tables::failures(measured)),
+        Part::Table(errors::table(measured)),
         Part::Charts(charts.others),
     ]);
-    for table in tables::all_others(summary) {
+    for table in tables::all_others(summary, measured) {
         parts.push(Part::Table(table));
     }
     parts
@@ -113,7 +113,7 @@ fn lines(summary: &Summary) -> Vec<MarkedLine> {
         };
         lines.push(MarkedLine { mark: "", text });
     }
-    if let Some(load) = summary.counted_load() {
+    if let Some(load) = summary.counted().and_then(|counted| counted.load.as_ref()) {
         let sentences = counted_sentences(load).into_iter();
         lines.extend(sentences.map(|text| MarkedLine { mark: "", text }));
     }
@@ -138,7 +138,10 @@ fn facts_with_start(summary: &Summary) -> Vec<Fact> {
         all.push(Fact { name: "started", text, is_link: false });
     }
     all.extend(facts(&summary.run_metadata));
-    if let Some(command) = command_for_log(summary) {
+    if let Some(command) = summary
+        .counted()
+        .and_then(|counted| counted.command_for_log.as_ref())
+    {
         all.push(Fact { name: "log", text: command.to_owned(), is_link: false });
     }
     all

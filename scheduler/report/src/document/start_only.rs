@@ -3,7 +3,7 @@
 
 use program::units::{percent_text, short_duration_text};
 use protocol::{Attempts, TotalCounts};
-use results::{LoadOverTime, RunnerRow, StageTotals, Summary};
+use results::{Counted, LoadOverTime, RunnerRow, StageTotals, Summary};
 
 use super::key_metrics::KeyMetric;
 use super::{Row, Table};
@@ -15,9 +15,9 @@ use crate::wording::totals_text::{count_text, duration_range_text, per_second_te
 const RUNNERS_IN_LOG: usize = 10;
 
 /// The key numbers that are known of all runners.
-pub fn counted_metrics(summary: &Summary) -> Vec<KeyMetric> {
-    let peak = summary.whole_counted_load().and_then(LoadOverTime::peak);
-    let sum = summary.whole_totals();
+pub fn counted_metrics(counted: &Counted) -> Vec<KeyMetric> {
+    let peak = counted.whole_load().and_then(LoadOverTime::peak);
+    let sum = counted.whole_totals();
     let counts = sum.map(|sum| sum.counts).unwrap_or_default();
     let numbers = [
         ("Peak requests/s", peak.map(|peak| rough_rate_text(peak.requests_per_second))),
@@ -41,12 +41,12 @@ fn share_text(failed: Option<u64>, all: Option<u64>) -> Option<String> {
         .map(percent_text)
 }
 
-pub fn runners_table(summary: &Summary) -> Table {
-    let sum = summary
-        .start_only
+pub fn runners_table(summary: &Summary, counted: &Counted) -> Table {
+    let all = counted
+        .totals
         .as_ref()
-        .and_then(|start_only| start_only.totals.as_ref());
-    let all = sum.map(|sum| sum.counts).unwrap_or_default();
+        .map(|sum| sum.counts)
+        .unwrap_or_default();
     let mut runners: Vec<_> = summary.runners.iter().collect();
     if runners.len() > RUNNERS_IN_LOG {
         runners.sort_by(|a, b| a.compare_load(b));
@@ -56,11 +56,11 @@ pub fn runners_table(summary: &Summary) -> Table {
         .into_iter()
         .map(|runner| runner_row(runner, &all))
         .collect();
-    let counted = if all.requests.is_some() { "requests" } else { "iterations" };
+    let noun = if all.requests.is_some() { "requests" } else { "iterations" };
     let columns = [
         "resumed",
         "clock error",
-        counted,
+        noun,
         "avg/s",
         "failed",
         "iterations",
@@ -69,7 +69,7 @@ pub fn runners_table(summary: &Summary) -> Table {
         "exit",
     ];
     Table {
-        total: sum_row(summary).map(Box::new),
+        total: sum_row(counted).map(Box::new),
         spare_columns: &["clock error"],
         essential_columns: &[
             "requests",
@@ -80,7 +80,7 @@ pub fn runners_table(summary: &Summary) -> Table {
             "p(95)",
             "exit",
         ],
-        conclusion: (summary.started > 0).then(|| conclusion(summary, sum)),
+        conclusion: (summary.started > 0).then(|| conclusion(counted)),
         ..Table::new("Runners", &columns, rows)
     }
     .with_rows_in_log(RUNNERS_IN_LOG)
@@ -112,10 +112,9 @@ fn runner_row(runner: &RunnerRow, all: &TotalCounts) -> Row {
     Row::new(if runner.has_problem { FAILED } else { "" }, cells)
 }
 
-fn sum_row(summary: &Summary) -> Option<Row> {
-    let start_only = summary.start_only.as_ref()?;
-    let sum = start_only.totals.as_ref()?;
-    let name = match start_only.runners_without_totals {
+fn sum_row(counted: &Counted) -> Option<Row> {
+    let sum = counted.totals.as_ref()?;
+    let name = match counted.runners_without_totals() {
         0 => "all".to_owned(),
         lacking => format!("only {} of {}", sum.runners, sum.runners + lacking),
     };
@@ -159,29 +158,21 @@ pub fn p95_range_text(sum: &StageTotals) -> String {
         .unwrap_or_default()
 }
 
-fn conclusion(summary: &Summary, sum: Option<&StageTotals>) -> String {
-    let source = match sum {
-        None if summary.counted_load().is_some() => "Counted by each k6 (--start-only).",
+fn conclusion(counted: &Counted) -> String {
+    let source = match &counted.totals {
+        None if counted.load.is_some() => "Counted by each k6 (--start-only).",
         None => "Nothing is measured (--start-only).",
         Some(sum) if p95_range_text(sum).is_empty() => "Counted by each k6 (--start-only).",
         Some(_) => "Counted by each k6 (--start-only), so p(95) is the range of the runners.",
     };
-    let is_in_cluster = summary
-        .start_only
-        .as_ref()
-        .is_some_and(|start_only| start_only.is_log_in_cluster);
-    let logs = match command_for_log(summary) {
+    let logs = match counted.command_for_log {
         None => "",
-        Some(_) if is_in_cluster => {
+        Some(_) if counted.is_log_in_cluster => {
             " Each k6's output is in its log, which needs the permission pods/log."
         }
         Some(_) => " Each k6's output is in its log.",
     };
     format!("{source}{logs}")
-}
-
-pub fn command_for_log(summary: &Summary) -> Option<&str> {
-    summary.start_only.as_ref()?.command_for_log.as_deref()
 }
 
 #[cfg(test)]

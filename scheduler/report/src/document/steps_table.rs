@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use program::units::{percent_text, short_duration_text};
-use results::{Step, Summary, TurningPoints};
+use results::{Measured, Step, TurningPoints};
 use screen::LongNames;
 
 use crate::document::requests_by_load::{RequestsByLoad, missing_names_text};
@@ -14,16 +14,16 @@ use crate::wording::step_text::{step_load_text, step_time_text, steps_sentence};
 const STEPS_IN_LOG: usize = 12;
 const GOOD_PER_SECOND_CELL: usize = 2;
 
-pub fn steps_table(summary: &Summary) -> Table {
-    let in_log = positions_in_log(&summary.steps);
-    let mut rows: Vec<_> = summary
+pub fn steps_table(measured: &Measured) -> Table {
+    let in_log = positions_in_log(&measured.steps);
+    let mut rows: Vec<_> = measured
         .steps
         .iter()
         .enumerate()
         .map(|(position, step)| Row { is_minor: !in_log.contains(&position), ..row(step) })
         .collect();
     // A script may measure only metrics of its own.
-    if summary.steps.iter().all(|step| step.requests == 0) {
+    if measured.steps.iter().all(|step| step.requests == 0) {
         for row in &mut rows {
             row.cells[GOOD_PER_SECOND_CELL].clear();
         }
@@ -34,18 +34,18 @@ pub fn steps_table(summary: &Summary) -> Table {
         is_sequence: true,
         spare_columns: &["median"],
         long_names: LongNames::Wrap,
-        conclusion: conclusion(summary),
+        conclusion: conclusion(measured),
         ..Table::new("Steps", &columns, rows).without_idle_columns()
     }
 }
 
-fn conclusion(summary: &Summary) -> Option<String> {
-    let mut sentences: Vec<_> = steps_sentence(&summary.steps, &summary.thresholds)
+fn conclusion(measured: &Measured) -> Option<String> {
+    let mut sentences: Vec<_> = steps_sentence(&measured.steps, &measured.thresholds)
         .into_iter()
         .collect();
     // Otherwise, the lack of that table would say that no request changed.
-    if RequestsByLoad::new(summary).is_none() {
-        sentences.extend(missing_names_text(summary));
+    if RequestsByLoad::new(measured).is_none() {
+        sentences.extend(missing_names_text(measured));
     }
     (!sentences.is_empty()).then(|| sentences.join(" "))
 }
@@ -106,9 +106,11 @@ mod tests {
 
     #[test]
     fn the_log_marks_where_it_leaves_steps_out() {
-        let mut summary = results::samples::summary(&results::samples::outcome(Vec::new()));
-        summary.steps = steps("✓1 ✓2 ✓3 ✓4 ✗5 ✗6 ✗7 ✗6 ✗5 ✗4 ✓3 ✓2 ✓1");
-        let (rows, rest) = steps_table(&summary).shortened(STEPS_IN_LOG);
+        let measured = Measured {
+            steps: steps("✓1 ✓2 ✓3 ✓4 ✗5 ✗6 ✗7 ✗6 ✗5 ✗4 ✓3 ✓2 ✓1"),
+            ..Measured::default()
+        };
+        let (rows, rest) = steps_table(&measured).shortened(STEPS_IN_LOG);
         let names: Vec<_> = rows
             .iter()
             .map(|row| row.cells[0].replace(" iter./s", ""))

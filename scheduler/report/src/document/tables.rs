@@ -14,7 +14,7 @@ use std::ops::Range;
 
 use program::units::{duration_text, number_text, percent_text};
 use protocol::{Kind, checks};
-use results::{RequestRow, RunnerGroup, RunnerRow, Summary, Threshold, ThresholdVerdict};
+use results::{Measured, RequestRow, RunnerGroup, RunnerRow, Summary, Threshold, ThresholdVerdict};
 use screen::LongNames;
 
 pub use comparison_table::{comparison, differences_table};
@@ -39,20 +39,20 @@ const CHECKS_IN_LOG: usize = 8;
 const REQUESTS_IN_LOG: usize = 10;
 
 /// The tables that follow the charts.
-pub fn all_others(summary: &Summary) -> Vec<Table> {
+pub fn all_others(summary: &Summary, measured: &Measured) -> Vec<Table> {
     vec![
-        runner_groups("Scripts", &summary.scripts),
-        load_parts::scenarios(summary),
-        load_parts::groups(summary),
-        runner_groups("Clusters", &summary.clusters),
-        requests(summary),
-        comparison(summary),
-        checks_table(summary),
+        runner_groups("Scripts", &measured.scripts),
+        load_parts::scenarios(measured),
+        load_parts::groups(measured),
+        runner_groups("Clusters", &measured.clusters),
+        requests(measured),
+        comparison(measured),
+        checks_table(measured),
         runners(summary),
-        metrics_table(summary, "Trends", Kind::Trend, &TREND_STATISTICS),
-        metrics_table(summary, "Counters", Kind::Counter, &["count", "rate"]),
-        metrics_table(summary, "Rates", Kind::Rate, &["rate", "count"]),
-        metrics_table(summary, "Gauges", Kind::Gauge, &["value", "min", "max"]),
+        metrics_table(measured, "Trends", Kind::Trend, &TREND_STATISTICS),
+        metrics_table(measured, "Counters", Kind::Counter, &["count", "rate"]),
+        metrics_table(measured, "Rates", Kind::Rate, &["rate", "count"]),
+        metrics_table(measured, "Gauges", Kind::Gauge, &["value", "min", "max"]),
     ]
 }
 
@@ -72,14 +72,14 @@ fn group_row(group: &RunnerGroup) -> Row {
 }
 
 /// The host that all requests have in common, which their names can do without.
-pub(crate) fn origin_of_requests(summary: &Summary) -> Option<String> {
-    shared_origin(summary.merged.requests.iter().map(|row| row.name.as_str()))
+pub(crate) fn origin_of_requests(measured: &Measured) -> Option<String> {
+    shared_origin(measured.merged.requests.iter().map(|row| row.name.as_str()))
 }
 
 /// The requests by name, such as `GET /orders`. Failing ones come first, and then those that are usually slowest.
-pub fn requests(summary: &Summary) -> Table {
-    let origin = origin_of_requests(summary);
-    let mut requests: Vec<_> = summary.merged.requests.iter().collect();
+pub fn requests(measured: &Measured) -> Table {
+    let origin = origin_of_requests(measured);
+    let mut requests: Vec<_> = measured.merged.requests.iter().collect();
     // Unlike the p(95), the median does not depend on which request happened to meet a short stall.
     let median = |row: &RequestRow| row.median().unwrap_or(0.0);
     requests.sort_by(|one, other| median(other).total_cmp(&median(one)));
@@ -88,7 +88,7 @@ pub fn requests(summary: &Summary) -> Table {
         .into_iter()
         .map(|row| request_row(without_origin(&row.name, origin.as_deref()), row))
         .collect();
-    let all = &summary.merged.all_requests;
+    let all = &measured.merged.all_requests;
     let total = (rows.len() > 1 && all.requests > 0)
         .then(|| Box::new(Row { mark: "", ..request_row("all".to_owned(), all) }));
     let columns = ["count", "failed", "median", "p(95)", "p(99)", "max"];
@@ -109,11 +109,11 @@ fn request_row(name: String, row: &RequestRow) -> Row {
 }
 
 /// The thresholds. Failed ones come first, in the order in which they were missed.
-pub fn thresholds(summary: &Summary) -> Table {
-    let mut thresholds: Vec<_> = summary
+pub fn thresholds(summary: &Summary, measured: &Measured) -> Table {
+    let mut thresholds: Vec<_> = measured
         .thresholds
         .iter()
-        .map(|threshold| (threshold, threshold_limits::misses(threshold, summary)))
+        .map(|threshold| (threshold, threshold_limits::misses(threshold, summary, measured)))
         .collect();
     thresholds.sort_by_key(|(threshold, missed)| {
         let missed_from = missed.first().map_or(i64::MAX, |time| time.start);
@@ -123,39 +123,48 @@ pub fn thresholds(summary: &Summary) -> Table {
 
     let rows: Vec<_> = thresholds
         .iter()
-        .map(|(threshold, missed)| threshold_row(summary, threshold, missed))
+        .map(|(threshold, missed)| threshold_row(summary, measured, threshold, missed))
         .collect();
     // If there are several scripts, each threshold is evaluated over the runners of one of them.
-    let heading = if summary.scripts.is_empty() { "all runners" } else { "measured" };
+    let heading = if measured.scripts.is_empty() { "all runners" } else { "measured" };
     let table = Table::new("Thresholds", &[heading, REMARK_COLUMN], rows);
     Table { long_names: LongNames::Wrap, ..table }.with_rows_in_log(usize::MAX)
 }
 
-fn threshold_row(summary: &Summary, threshold: &Threshold, missed: &[Range<i64>]) -> Row {
-    let measured = measured_text(summary, threshold);
+fn threshold_row(
+    summary: &Summary,
+    measured: &Measured,
+    threshold: &Threshold,
+    missed: &[Range<i64>],
+) -> Row {
+    let text = measured_text(measured, threshold);
     let mut remarks = Vec::new();
     // A merged percentile is an estimate. Show its bounds if the exact value could change the verdict.
-    if let Some(bounds) = measured.bounds
+    if let Some(bounds) = text.bounds
         && threshold.is_close_to_limit()
     {
         remarks.push(format!("in the range {bounds}"));
     }
-    remarks.extend(missing_runners_text(summary, &threshold.metric));
-    remarks.extend(missed_text(summary, threshold, missed));
-    let cells = vec![threshold.name(), measured.value, remarks.join("; ")];
+    remarks.extend(missing_runners_text(summary, measured, &threshold.metric));
+    remarks.extend(missed_text(measured, threshold, missed));
+    let cells = vec![threshold.name(), text.value, remarks.join("; ")];
     let public_name = Some(public_metric(&threshold.name()));
     Row { public_name, ..Row::new(threshold_mark(threshold.verdict), cells) }
 }
 
 /// When or where a threshold was missed, such as `missed from 0:20 to 0:34`. None if there is nothing to add.
-fn missed_text(summary: &Summary, threshold: &Threshold, missed: &[Range<i64>]) -> Option<String> {
+fn missed_text(
+    measured: &Measured,
+    threshold: &Threshold,
+    missed: &[Range<i64>],
+) -> Option<String> {
     if !matches!(threshold.verdict, ThresholdVerdict::Passed | ThresholdVerdict::Failed) {
         // It has no samples, so it was never missed.
         return None;
     }
     // In these runners, k6 failed the threshold on that runner's samples alone.
     let failing = threshold.failing_runners;
-    let merged = summary.merged_for(threshold);
+    let merged = measured.merged_for(threshold);
     let runners = merged.runners;
     if let Some(when) = stretches_text(missed, &merged.live_metrics.timeline) {
         Some(format!("missed {when}"))
@@ -167,14 +176,14 @@ fn missed_text(summary: &Summary, threshold: &Threshold, missed: &[Range<i64>]) 
 }
 
 /// The checks that failed most often come first.
-pub fn checks_table(summary: &Summary) -> Table {
-    let mut checks = checks(&summary.merged.root_group);
+pub fn checks_table(measured: &Measured) -> Table {
+    let mut checks = checks(&measured.merged.root_group);
     checks.sort_by_key(|check| Reverse(check.fails));
     // Failed checks are not marked as a problem if the script has a threshold on `checks`, and it passed.
-    let mut thresholds = summary.thresholds.iter();
+    let mut thresholds = measured.thresholds.iter();
     let has_threshold_failed =
         thresholds.any(|threshold| threshold.metric == "checks" && threshold.has_failed());
-    let are_failures_tolerated = summary.has_threshold_on("checks") && !has_threshold_failed;
+    let are_failures_tolerated = measured.has_threshold_on("checks") && !has_threshold_failed;
     let rows: Vec<_> = checks
         .iter()
         .map(|check| check_row(check, are_failures_tolerated))
@@ -248,17 +257,22 @@ fn p95_latency(runner: &RunnerRow) -> f64 {
 }
 
 /// All metrics of a type, with a column for each of these statistics.
-fn metrics_table(summary: &Summary, title: &str, kind: Kind, statistics: &[&'static str]) -> Table {
+fn metrics_table(
+    measured: &Measured,
+    title: &str,
+    kind: Kind,
+    statistics: &[&'static str],
+) -> Table {
     let row = |name: &str| {
         let mut cells = vec![name.to_owned()];
         cells.extend(
             statistics
                 .iter()
-                .map(|statistic| summary.merged.text(name, statistic)),
+                .map(|statistic| measured.merged.text(name, statistic)),
         );
         Row::new("", cells)
     };
-    let rows: Vec<_> = summary
+    let rows: Vec<_> = measured
         .merged
         .metrics()
         .filter(|(_name, its_kind)| *its_kind == kind)

@@ -137,10 +137,12 @@ fn summary(excuse: Excuse, failure: Option<&Failure>) -> Summary {
         Some(Failure::AfterK6(after)) => after_k6.push(("b".into(), after.clone())),
         // These two findings come with numbers in the summary.
         Some(Failure::Other(Finding::LoadTooSmall(part))) => {
-            summary.completed_iterations = Some(part.iterations)
+            samples::measured_mut(&mut summary).completed_iterations = Some(part.iterations)
         }
         Some(Failure::Other(Finding::Comparison(ComparisonFinding::Regression(row)))) => {
-            summary.differences.push(row.clone())
+            samples::measured_mut(&mut summary)
+                .differences
+                .push(row.clone())
         }
         _ => {}
     }

@@ -8,17 +8,18 @@ use program::units::{duration_text, number_text};
 use protocol::measurements::Corners;
 use protocol::{Interval, Timeline};
 use results::{
-    LimitedMetric, RequestCourse, State, Summary, TargetActivity, TestEvent, is_named, limit,
+    Counted, LimitedMetric, Measured, RequestCourse, State, Summary, TargetActivity, TestEvent,
+    is_named, limit,
 };
 
 use super::line_chart::{
     BLUE, COLOURS, Chart, ChartLine, GREY, LimitLine, Mark, RED, Shade, VIOLET, YELLOW,
 };
 use super::target_charts::{marks, target_charts};
-use crate::complete_intervals::complete_intervals;
 use crate::document::events::shown_events;
 use crate::document::requests_by_load::RequestsByLoad;
 use crate::document::tables::origin_of_requests;
+use crate::drawn_series::DrawnSeries;
 use crate::wording::counted_text::partial_suffix;
 use crate::wording::request_names::without_origin;
 use crate::wording::threshold_limits::misses;
@@ -43,8 +44,9 @@ pub struct PageCharts {
     pub others: Markup,
 }
 
-pub fn all_charts(summary: &Summary) -> PageCharts {
-    let timeline = &complete_intervals(summary, &summary.merged);
+pub fn all_charts(summary: &Summary, measured: &Measured) -> PageCharts {
+    let series = DrawnSeries::from_samples(&measured.merged, summary.state);
+    let timeline = &series.timeline;
     let has_results = summary.state == State::Ended && summary.has_results();
     if timeline.intervals.is_empty() && has_results {
         let why = "There are no metrics over time: k6 generated no load, or the runners' tminus-agent is older than 0.5.";
@@ -52,67 +54,63 @@ pub fn all_charts(summary: &Summary) -> PageCharts {
     }
     let no_target = TargetActivity::default();
     let target = summary.target.as_ref().unwrap_or(&no_target);
-    let mut first = vec![latency_chart(summary, timeline, marks(target))];
-    let mut others = vec![requests(timeline, marks(target))];
-    others.extend(messages(timeline));
+    let mut first = vec![latency_chart(summary, measured, timeline, marks(target))];
+    let mut others =
+        vec![Chart { marks: marks(target), clips_spikes: true, ..requests(&series, "") }];
+    others.extend(messages(&series));
     others.extend(target_charts(target, timeline));
-    others.extend(charts_by_script(summary, timeline));
+    others.extend(charts_by_script(summary, measured, timeline));
     let mut below_table = Vec::new();
-    match RequestsByLoad::new(summary) {
-        Some(table) => below_table.extend(latency_by_request(summary, timeline, table.changed())),
-        None => others.extend(latency_by_request(summary, timeline, &[])),
+    match RequestsByLoad::new(measured) {
+        Some(table) => {
+            below_table.extend(latency_by_request(summary, measured, timeline, table.changed()))
+        }
+        None => others.extend(latency_by_request(summary, measured, timeline, &[])),
     }
 
-    let shape = summary.load.as_ref().map(|load| &load.shape);
+    let shape = measured.load.as_ref().map(|load| &load.shape);
     let planned_rate = shape.and_then(|shape| planned_line(&shape.rate, timeline));
     let planned_vus = shape.and_then(|shape| planned_line(&shape.vus, timeline));
     // Under an arrival rate, the VUs are an effect of the latency, and not the load.
     let has_only_rates = planned_rate.is_some() && planned_vus.is_none();
-    first.extend(iterations(timeline, planned_rate));
+    first.extend(iterations(&series, planned_rate));
     let place_of_vus = if has_only_rates { &mut others } else { &mut first };
     place_of_vus.push(vus(timeline, planned_vus));
 
     others.push(waits_for_cpu(summary, timeline));
+    let shades: Vec<_> = shown_events(summary, measured).map(shade).collect();
     PageCharts {
-        first: draw_section(summary, first),
-        below_requests_by_load: draw_section(summary, below_table),
-        others: draw_section(summary, others),
+        first: draw_section(summary, first, &shades),
+        below_requests_by_load: draw_section(summary, below_table, &shades),
+        others: draw_section(summary, others, &shades),
     }
 }
 
 /// The rates from k6's own counters, with `--start-only`.
-pub fn counted_charts(summary: &Summary) -> Markup {
-    let Some(load) = summary.counted_load() else {
+pub fn counted_charts(summary: &Summary, counted: &Counted) -> Markup {
+    let Some(load) = &counted.load else {
         return Markup::default();
     };
-    let line = |name: &str, colour, count| {
-        let values = load.smoothed_rates(count).into_iter().map(Some).collect();
-        ChartLine { name: name.to_owned(), colour, values }
-    };
-    let chart = |subject: &str, lines| {
-        let title = format!("{subject} per second{}, smoothed", partial_suffix(load.coverage));
-        Chart::new(&title, &load.timeline, lines, number_text)
-    };
-    let requests = vec![
-        line("failed", RED, |interval| interval.failed),
-        line("all", BLUE, |interval| interval.requests),
-    ];
-    let mut charts = vec![chart("Finished requests", requests)];
-    let total = load.timeline.total();
+    let series = DrawnSeries::from_counters(load);
+    let remark = format!("{}, smoothed", partial_suffix(load.coverage));
+    let mut charts = vec![requests(&series, &remark)];
+    let total = series.timeline.total();
     if total.requests == 0 || total.dropped > 0 {
-        let iterations = vec![
-            line("dropped", RED, |interval| interval.dropped),
-            line("completed", BLUE, |interval| interval.iterations),
-        ];
-        charts.push(chart("Iterations", iterations));
+        let lines = vec![dropped_line(&series), completed_line(&series)];
+        charts.push(Chart::new(
+            &format!("Iterations per second{remark}"),
+            &series.timeline,
+            lines,
+            number_text,
+        ));
     }
-    draw_section(summary, charts)
+    draw_section(summary, charts, &[])
 }
 
-fn draw_section(summary: &Summary, charts: Vec<Chart>) -> Markup {
+fn draw_section(summary: &Summary, charts: Vec<Chart>, shades: &[Shade]) -> Markup {
     let drawn: Vec<_> = charts
         .into_iter()
-        .map(|chart| Chart { shades: shown_events(summary).map(shade).collect(), ..chart })
+        .map(|chart| Chart { shades: shades.to_vec(), ..chart })
         .filter_map(|chart| chart.draw(summary.start_at))
         .collect();
     html! { @if !drawn.is_empty() { section.charts { @for chart in drawn { (chart) } } } }
@@ -136,7 +134,22 @@ fn line(
     ChartLine { name: name.to_owned(), colour, values }
 }
 
-fn latency_chart(summary: &Summary, timeline: &Timeline, marks: Vec<Mark>) -> Chart {
+fn rate_line(
+    name: &str,
+    colour: usize,
+    series: &DrawnSeries,
+    count: fn(&Interval) -> u64,
+) -> ChartLine {
+    let values = series.rates(count).into_iter().map(Some).collect();
+    ChartLine { name: name.to_owned(), colour, values }
+}
+
+fn latency_chart(
+    summary: &Summary,
+    measured: &Measured,
+    timeline: &Timeline,
+    marks: Vec<Mark>,
+) -> Chart {
     let percentiles = [
         ("median", BLUE, 50.0),
         ("95th percentile", YELLOW, 95.0),
@@ -148,7 +161,7 @@ fn latency_chart(summary: &Summary, timeline: &Timeline, marks: Vec<Mark>) -> Ch
             line(name, colour, timeline, |interval| interval.percentile(percent))
         })
         .collect();
-    let limits = limit_lines(summary, None, timeline, |metric| {
+    let limits = limit_lines(summary, measured, None, timeline, |metric| {
         // `request: None` means that the threshold covers all requests, not only those with a certain name.
         let LimitedMetric::Latency { percent, request: None } = metric else {
             return Placement::Elsewhere;
@@ -172,20 +185,22 @@ fn latency_chart(summary: &Summary, timeline: &Timeline, marks: Vec<Mark>) -> Ch
 ///
 /// All scripts' timelines are converted to the interval length of `whole_test`, because a script that ran for less time
 /// can have shorter intervals.
-fn charts_by_script(summary: &Summary, whole_test: &Timeline) -> [Chart; 2] {
+fn charts_by_script(summary: &Summary, measured: &Measured, whole_test: &Timeline) -> [Chart; 2] {
     let seconds_per_value = whole_test.step;
     let mut latency_lines = Vec::new();
     let mut request_lines = Vec::new();
     let mut limits_of_scripts = Vec::new();
     // A colour is a number below `COLOURS`, so a chart has room for only that many scripts.
-    for (colour, script) in summary.scripts.iter().take(COLOURS).enumerate() {
+    for (colour, script) in measured.scripts.iter().take(COLOURS).enumerate() {
         let name = &script.name;
-        let timeline = &complete_intervals(summary, &script.merged).with_step(seconds_per_value);
+        let timeline = &DrawnSeries::from_samples(&script.merged, summary.state)
+            .timeline
+            .with_step(seconds_per_value);
         latency_lines.push(line(name, colour, timeline, |interval| interval.percentile(95.0)));
         request_lines.push(line(name, colour, timeline, |interval| {
             Some(interval.requests as f64 / seconds_per_value as f64)
         }));
-        let limits = limit_lines(summary, Some(name), timeline, |metric| match metric {
+        let limits = limit_lines(summary, measured, Some(name), timeline, |metric| match metric {
             LimitedMetric::Latency { percent: 95.0, request: None } => Placement::WithLine(colour),
             LimitedMetric::Latency { request: None, .. } => Placement::WithoutLine,
             _ => Placement::Elsewhere,
@@ -205,6 +220,7 @@ fn charts_by_script(summary: &Summary, whole_test: &Timeline) -> [Chart; 2] {
 /// Draws the requests that `changed` with the load, and then the slowest.
 fn latency_by_request(
     summary: &Summary,
+    measured: &Measured,
     timeline: &Timeline,
     changed: &[RequestCourse],
 ) -> Option<Chart> {
@@ -215,7 +231,7 @@ fn latency_by_request(
         return None;
     }
     let mut names: Vec<_> = changed.iter().map(|course| course.name).collect();
-    for row in &summary.merged.requests {
+    for row in &measured.merged.requests {
         if known.contains_key(&row.name) && !names.contains(&row.name.as_str()) {
             names.push(&row.name);
         }
@@ -231,7 +247,7 @@ fn latency_by_request(
             })
         })
         .collect();
-    let limits = limit_lines(summary, None, timeline, |metric| {
+    let limits = limit_lines(summary, measured, None, timeline, |metric| {
         let LimitedMetric::Latency { percent: 95.0, request: Some(name) } = metric else {
             return Placement::Elsewhere;
         };
@@ -241,7 +257,7 @@ fn latency_by_request(
             None => Placement::Elsewhere,
         }
     });
-    let origin = origin_of_requests(summary);
+    let origin = origin_of_requests(measured);
     for line in &mut lines {
         line.name = without_origin(&line.name, origin.as_deref());
     }
@@ -255,12 +271,13 @@ fn latency_by_request(
 /// - `placement`: gets what a threshold measures, and returns whether and how this chart draws that threshold.
 fn limit_lines(
     summary: &Summary,
+    measured: &Measured,
     script: Option<&str>,
     timeline: &Timeline,
     placement: impl Fn(LimitedMetric) -> Placement,
 ) -> Vec<LimitLine> {
     let mut lines = Vec::new();
-    for threshold in summary.thresholds_of(script) {
+    for threshold in measured.thresholds_of(script) {
         let Some(limit) = limit(threshold) else {
             // No chart shows this threshold's metric.
             continue;
@@ -272,7 +289,7 @@ fn limit_lines(
         };
         // The chart may end before the test's last, incomplete interval.
         let end = (timeline.intervals.len() * timeline.step) as i64;
-        let mut missed = misses(threshold, summary);
+        let mut missed = misses(threshold, summary, measured);
         missed.retain(|time| time.start < end);
         if let Some(last) = missed.last_mut() {
             last.end = last.end.min(end);
@@ -289,29 +306,38 @@ fn limit_lines(
 }
 
 /// None without messages on WebSockets or gRPC streams.
-fn messages(timeline: &Timeline) -> Option<Chart> {
-    let total = timeline.total().messages;
+fn messages(series: &DrawnSeries) -> Option<Chart> {
+    let total = series.timeline.total().messages;
     if total.sent == 0 && total.received == 0 {
         return None;
     }
-    let seconds = timeline.step as f64;
     let lines = vec![
-        line("sent", GREY, timeline, |interval| Some(interval.messages.sent as f64 / seconds)),
-        line("received", BLUE, timeline, |interval| {
-            Some(interval.messages.received as f64 / seconds)
-        }),
+        rate_line("sent", GREY, series, |interval| interval.messages.sent),
+        rate_line("received", BLUE, series, |interval| interval.messages.received),
     ];
-    Some(Chart::for_requests("Messages per second", timeline, lines, number_text))
+    Some(Chart::for_requests("Messages per second", &series.timeline, lines, number_text))
 }
 
-fn requests(timeline: &Timeline, marks: Vec<Mark>) -> Chart {
-    let seconds = timeline.step as f64;
+/// `remark` follows the title.
+fn requests(series: &DrawnSeries, remark: &str) -> Chart {
     let lines = vec![
-        line("failed", RED, timeline, |interval| Some(interval.failed as f64 / seconds)),
-        line("all", BLUE, timeline, |interval| Some(interval.requests as f64 / seconds)),
+        rate_line("failed", RED, series, |interval| interval.failed),
+        rate_line("all", BLUE, series, |interval| interval.requests),
     ];
-    let title = "Finished requests per second";
-    Chart { marks, ..Chart::for_requests(title, timeline, lines, number_text) }
+    Chart::new(
+        &format!("Finished requests per second{remark}"),
+        &series.timeline,
+        lines,
+        number_text,
+    )
+}
+
+fn completed_line(series: &DrawnSeries) -> ChartLine {
+    rate_line("completed", BLUE, series, |interval| interval.iterations)
+}
+
+fn dropped_line(series: &DrawnSeries) -> ChartLine {
+    rate_line("dropped", RED, series, |interval| interval.dropped)
 }
 
 /// The planned load in the middle of each interval. None if no such load is planned.
@@ -339,7 +365,8 @@ fn vus(timeline: &Timeline, planned: Option<ChartLine>) -> Chart {
 }
 
 /// None if no rate is known to be planned, and no iteration was dropped.
-fn iterations(timeline: &Timeline, planned: Option<ChartLine>) -> Option<Chart> {
+fn iterations(series: &DrawnSeries, planned: Option<ChartLine>) -> Option<Chart> {
+    let timeline = &series.timeline;
     let has_dropped = timeline
         .intervals
         .iter()
@@ -347,12 +374,11 @@ fn iterations(timeline: &Timeline, planned: Option<ChartLine>) -> Option<Chart> 
     if planned.is_none() && !has_dropped {
         return None;
     }
-    let per_second = |count: u64| Some(count as f64 / timeline.step as f64);
     let mut lines: Vec<_> = planned.into_iter().collect();
-    lines.push(line("completed", BLUE, timeline, |interval| per_second(interval.iterations)));
+    lines.push(completed_line(series));
     let mut title = "Iterations per second";
     if has_dropped {
-        lines.push(line("dropped", RED, timeline, |interval| per_second(interval.dropped)));
+        lines.push(dropped_line(series));
         title = "Iterations per second: some were dropped, because no VU was free";
     }
     Some(Chart::new(title, timeline, lines, number_text))

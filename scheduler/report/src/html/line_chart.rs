@@ -81,6 +81,7 @@ pub struct Mark {
 }
 
 /// The time of an event, such as a stall.
+#[derive(Clone)]
 pub struct Shade {
     /// In seconds after the start time.
     pub seconds: Range<i64>,

@@ -56,13 +56,16 @@ fn run() -> Value {
     let mut summary = samples::summary_in(&context, &outcome);
     let error = json!({"source": "k6", "message": "a", "count": 1, "firstAt": 0});
     let errors = serde_json::from_value(json!({"mostFrequent": [error]}));
-    summary.merged.live_metrics.errors = errors.unwrap();
+    samples::measured_mut(&mut summary)
+        .merged
+        .live_metrics
+        .errors = errors.unwrap();
     let runner = &mut summary.runners[0];
     runner.cluster = Some("eu".to_owned());
     runner.node = Some("a".to_owned());
     runner.script = Some("a".to_owned());
     runner.first_answer = Some(1.0);
-    summary.thresholds[0].script = Some("a".to_owned());
+    samples::measured_mut(&mut summary).thresholds[0].script = Some("a".to_owned());
     render(&summary)
 }
 

@@ -11,6 +11,7 @@
 //! Report: results/report.html                          Ctrl-C stops the test
 //! ```
 
+use std::ops::RangeInclusive;
 use std::path::Path;
 
 use program::units::{counted, short_duration_text};
@@ -18,13 +19,16 @@ use protocol::Interval;
 use screen::fit::width;
 use screen::{Column, Grid, GridRow, Line, LongNames, Need, Point, Sparkline, Tone, Window};
 
+use super::live_numbers::Source;
 use super::sentences::{
-    alerts, has_received_messages, requests_text, runners_text, share_done, short_parts, shown_age,
-    time_text, title,
+    alerts, counted_so_far_text, has_received_messages, requests_text, runners_text, share_done,
+    short_parts, shown_age, time_text, title,
 };
 use super::{LiveView, RequestTotals};
 use crate::text::marked_sentence;
-use crate::text::over_time::{LABEL_WIDTH, RECEIVED_LABEL, p95_point, rate_point, scale_text};
+use crate::text::over_time::{
+    LABEL_WIDTH, RECEIVED_LABEL, p95_point, rate_point, scale_text, with_label,
+};
 use crate::wording::counted_text::{partial_suffix, rough_rate_text};
 use crate::wording::marks::{FAILED, NOTE, mark_prefix};
 use crate::wording::request_names::{shared_origin, without_origin};
@@ -55,11 +59,7 @@ pub fn block_lines(view: &LiveView, report: Option<&Path>, room: Window) -> Vec<
     for alert in alerts(view) {
         lines.extend(marked_sentence(NOTE, &alert, room));
     }
-    if view.outcome.is_start_only() {
-        lines.extend(counted_chart(view, room.columns).unwrap_or_default());
-    } else {
-        lines.extend(charts(view, room.columns));
-    }
+    lines.extend(charts(view, room.columns));
     let footer = if view.is_for_onlooker {
         vec![Line::new(Tone::Faint, LEAVE_HINT)]
     } else {
@@ -109,103 +109,126 @@ fn heading(view: &LiveView, columns: usize) -> Vec<Line> {
 
 /// Each chart has a column for each of the last seconds, and then the newest value.
 fn charts(view: &LiveView, columns: usize) -> Vec<Line> {
-    let Some((newest_second, newest)) = view.newest() else {
-        let so_far = requests_text(view, "requests so far");
-        let has_totals = view.requests_so_far().requests > 0;
-        let text = if has_totals {
-            so_far.as_str()
-        } else {
-            "waiting for the first numbers"
-        };
-        return screen::sentence(&Line::default(), Tone::Faint, text, columns);
+    let Some((newest_second, newest)) = view.numbers.newest() else {
+        return text_without_charts(view, columns);
     };
-    let room = columns - LABEL_WIDTH - VALUE_WIDTH;
-    let chart_width = room.saturating_sub(DETAILS_WIDTH + 2).max(MIN_CHART_WIDTH);
-    let shown_seconds = (newest_second + 1).saturating_sub(chart_width as u32)..=newest_second;
-    let points = |point_of: fn(&Interval) -> Point| -> Vec<_> {
-        let intervals = shown_seconds
-            .clone()
-            .map(|second| view.seconds.get(&second));
-        intervals
-            .map(|interval| interval.map_or(Point::Unknown, point_of))
-            .collect()
-    };
-    let line = |label: &str, chart: &Sparkline, value: String, details: String| {
-        let tone = if shown_age(view).is_some() { Tone::Faint } else { Tone::Strong };
-        let line = Line::new(Tone::Plain, label)
-            .padded_to(LABEL_WIDTH)
-            .and_line(&chart.line)
-            .and_at_right(tone, &value, LABEL_WIDTH + chart_width + VALUE_WIDTH);
-        let whole = line.clone().and(Tone::Faint, format!("  {details}"));
-        if whole.width() <= columns { whole } else { line }
-    };
-
+    let layout = ChartLayout::new(view, newest_second, columns);
     let mut lines = Vec::new();
     if let Some(age) = shown_age(view) {
-        let end_of_values = LABEL_WIDTH + chart_width + VALUE_WIDTH;
         lines.push(Line::default().and_at_right(
             Tone::Plain,
             &format!("{age} s ago"),
-            end_of_values,
+            layout.end_of_values,
         ));
     }
-    if view.requests_so_far().requests > 0 {
-        let rates = Sparkline::with_clipped_spikes(&points(|it| rate_point(it.requests as f64)));
-        let so_far = requests_text(view, "so far");
-        lines.push(line("requests/s", &rates, newest.requests.to_string(), so_far));
+    let is_about_iterations = view.numbers.is_about_iterations();
+    let label = if is_about_iterations { "iter./s" } else { "requests/s" };
+    let rates =
+        layout.points(|second, _sum| view.numbers.rate(second).map_or(Point::Unknown, rate_point));
+    let rate = view.numbers.rate(newest_second).unwrap_or_default();
+    if let Source::Counters(coverage) = view.numbers.source {
+        lines.push(layout.line(label, &Sparkline::new(&rates), &rough_rate_text(rate), ""));
+        let mut details = counted_so_far_text(view.numbers);
+        if !coverage.is_whole() {
+            details += &format!("; all numbers are{}", partial_suffix(coverage));
+        }
+        let indent = Line::default().padded_to(LABEL_WIDTH);
+        lines.extend(screen::sentence(&indent, Tone::Plain, &details, columns));
+        return lines;
+    }
 
-        let p95 = Sparkline::with_clipped_spikes(&points(p95_point));
+    if is_about_iterations {
+        let so_far = format!("{} so far", view.numbers.so_far.iterations);
+        lines.push(layout.line(label, &Sparkline::new(&rates), &rate.to_string(), &so_far));
+    } else {
+        let so_far = requests_text(view, "so far");
+        lines.push(layout.line(
+            label,
+            &Sparkline::with_clipped_spikes(&rates),
+            &rate.to_string(),
+            &so_far,
+        ));
+
+        let p95 = Sparkline::with_clipped_spikes(&layout.points(|_second, sum| p95_point(sum)));
         let value = newest
             .percentile(95.0)
             .map_or("-".to_owned(), short_duration_text);
-        lines.push(line("p(95)", &p95, value, scale_text(&p95, short_duration_text)));
-    } else {
-        let rates = Sparkline::new(&points(|it| rate_point(it.iterations as f64)));
-        let so_far = format!("{} so far", view.iterations_so_far());
-        lines.push(line("iter./s", &rates, newest.iterations.to_string(), so_far));
+        lines.push(layout.line("p(95)", &p95, &value, &scale_text(&p95, short_duration_text)));
     }
     if has_received_messages(view) {
-        let rates = Sparkline::new(&points(|it| rate_point(it.messages.received as f64)));
+        let received =
+            Sparkline::new(&layout.points(|_second, sum| rate_point(sum.messages.received as f64)));
         let value = newest.messages.received.to_string();
-        lines.push(line(RECEIVED_LABEL, &rates, value, scale_text(&rates, rounded_text)));
+        lines.push(layout.line(
+            RECEIVED_LABEL,
+            &received,
+            &value,
+            &scale_text(&received, rounded_text),
+        ));
     }
-    let vus = Sparkline::new(&points(|it| Point::Value(it.vus as f64)));
+    let vus = Sparkline::new(&layout.points(|_second, sum| Point::Value(sum.vus as f64)));
     let details = match newest.dropped {
         0 => scale_text(&vus, rounded_text),
         dropped => format!("dropping {}/s", counted(dropped as usize, "iteration")),
     };
-    lines.push(line("VUs", &vus, newest.vus.to_string(), details));
+    lines.push(layout.line("VUs", &vus, &newest.vus.to_string(), &details));
     lines
 }
 
-/// The rate from k6's counters, and below it the counts. None until a second is known.
-fn counted_chart(view: &LiveView, columns: usize) -> Option<Vec<Line>> {
-    let counted = view.counted?;
-    let newest_second = counted.newest_second()?;
-    let chart_width = columns - LABEL_WIDTH - COUNTED_VALUE_WIDTH;
-    let points: Vec<_> = ((newest_second + 1).saturating_sub(chart_width as u32)..=newest_second)
-        .map(|second| counted.rate(second).map_or(Point::Unknown, rate_point))
-        .collect();
-    let label = if counted.is_about_iterations() { "iter./s" } else { "requests/s" };
-    let mut lines = Vec::new();
-    let mut tone = Tone::Strong;
-    if let Some(age) = shown_age(view) {
-        lines.push(Line::default().and_at_right(Tone::Plain, &format!("{age} s ago"), columns));
-        tone = Tone::Faint;
+fn text_without_charts(view: &LiveView, columns: usize) -> Vec<Line> {
+    let text = match view.numbers.source {
+        // The runners may count nothing.
+        Source::Counters(_) => return Vec::new(),
+        Source::Samples if view.numbers.so_far.requests > 0 => {
+            requests_text(view, "requests so far")
+        }
+        Source::Samples => "waiting for the first numbers".to_owned(),
+    };
+    screen::sentence(&Line::default(), Tone::Faint, &text, columns)
+}
+
+struct ChartLayout<'a> {
+    view: &'a LiveView<'a>,
+    shown_seconds: RangeInclusive<u32>,
+    end_of_values: usize,
+    columns: usize,
+}
+
+impl<'a> ChartLayout<'a> {
+    fn new(view: &'a LiveView, newest_second: u32, columns: usize) -> Self {
+        let (value_width, details_width) = match view.numbers.source {
+            Source::Samples => (VALUE_WIDTH, DETAILS_WIDTH + 2),
+            Source::Counters(_) => (COUNTED_VALUE_WIDTH, 0),
+        };
+        let room = columns - LABEL_WIDTH - value_width;
+        let chart_width = room.saturating_sub(details_width).max(MIN_CHART_WIDTH);
+        Self {
+            view,
+            shown_seconds: (newest_second + 1).saturating_sub(chart_width as u32)..=newest_second,
+            end_of_values: LABEL_WIDTH + chart_width + value_width,
+            columns,
+        }
     }
-    lines.push(
-        Line::new(Tone::Plain, label)
-            .padded_to(LABEL_WIDTH)
-            .and_line(&Sparkline::new(&points).line)
-            .and_at_right(tone, &rough_rate_text(counted.rate(newest_second)?), columns),
-    );
-    let mut details = counted.so_far_text();
-    if !counted.coverage.is_whole() {
-        details += &format!("; all numbers are{}", partial_suffix(counted.coverage));
+
+    fn points(&self, point_of: impl Fn(u32, &Interval) -> Point) -> Vec<Point> {
+        let point = |second| Some(point_of(second, self.view.seconds.get(&second)?));
+        let seconds = self.shown_seconds.clone();
+        seconds
+            .map(|second| point(second).unwrap_or(Point::Unknown))
+            .collect()
     }
-    let indent = Line::default().padded_to(LABEL_WIDTH);
-    lines.extend(screen::sentence(&indent, Tone::Plain, &details, columns));
-    Some(lines)
+
+    /// Leaves out details that do not fit.
+    fn line(&self, label: &str, chart: &Sparkline, value: &str, details: &str) -> Line {
+        let tone = if shown_age(self.view).is_some() {
+            Tone::Faint
+        } else {
+            Tone::Strong
+        };
+        let line = with_label(label, &chart.line).and_at_right(tone, value, self.end_of_values);
+        let whole = line.clone().and(Tone::Faint, format!("  {details}"));
+        if whole.width() <= self.columns { whole } else { line }
+    }
 }
 
 /// The failing and the busiest requests. Empty if there is no room for any.

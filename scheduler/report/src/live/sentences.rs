@@ -2,13 +2,16 @@
 
 use std::time::Duration;
 
-use model::{GroupedRunners, reporting_runners};
+use model::{CountedRunners, Coverage, GroupedRunners, RunnerState, reporting_runners};
 use program::units::{clock_text, counted, short_duration_text};
-use protocol::{Interval, K6_IS_SILENT_AFTER, MessageCounts};
+use protocol::{Interval, K6_IS_SILENT_AFTER, MessageCounts, Plan, Work};
 use results::unanswered_times;
 
 use super::LiveView;
+use super::live_numbers::{LiveNumbers, Source};
 use crate::limit::answer_text::share_text;
+use crate::wording::counted_text::{partial_suffix, rough_rate_text};
+use crate::wording::totals_text::count_text;
 
 /// Numbers that are older than this show their age.
 const CURRENT_FOR: Duration = Duration::from_secs(2);
@@ -83,7 +86,7 @@ pub(super) fn runners_text(view: &LiveView) -> String {
 
 /// `589 so far, 1 failed`
 pub(super) fn requests_text(view: &LiveView, noun: &str) -> String {
-    let so_far = view.requests_so_far();
+    let so_far = view.numbers.so_far;
     format!("{} {noun}, {} failed", so_far.requests, so_far.failed)
 }
 
@@ -97,12 +100,22 @@ pub(super) fn shown_age(view: &LiveView) -> Option<u64> {
 pub(super) fn short_parts(view: &LiveView) -> Vec<String> {
     let mut parts = vec![time_text(view)];
     let when = shown_age(view).map_or("now".to_owned(), |age| format!("{age} s ago"));
-    if let Some(counted) = view.counted
-        && let Some(rate) = counted.rate_text()
-    {
-        parts.extend([format!("{when} {rate}"), counted.so_far_text()]);
+    match view.numbers.source {
+        Source::Samples => parts.extend(measured_parts(view, &when)),
+        Source::Counters(coverage) => {
+            if let Some(rate) = counted_rate_text(view.numbers, coverage) {
+                parts.extend([format!("{when} {rate}"), counted_so_far_text(view.numbers)]);
+            }
+        }
     }
-    if let Some((_second, newest)) = view.newest() {
+    parts.push(runners_text(view));
+    parts
+}
+
+/// `when`: `now`, or the age of the newest second.
+fn measured_parts(view: &LiveView, when: &str) -> Vec<String> {
+    let mut parts = Vec::new();
+    if let Some((_second, newest)) = view.numbers.newest() {
         parts.push(match newest.percentile(95.0) {
             Some(p95) => {
                 let p95 = short_duration_text(p95);
@@ -111,16 +124,61 @@ pub(super) fn short_parts(view: &LiveView) -> Vec<String> {
             None if newest.messages.received > 0 => {
                 format!("{when} {}/s", counted(newest.messages.received as usize, "message"))
             }
-            None if view.requests_so_far().requests > 0 => format!("{when} no response"),
+            None if view.numbers.so_far.requests > 0 => format!("{when} no response"),
             None => format!("{when} {}/s", counted(newest.iterations as usize, "iteration")),
         });
         parts.push(counted(newest.vus as usize, "VU"));
     }
-    if view.requests_so_far().requests > 0 {
+    if view.numbers.so_far.requests > 0 {
         parts.push(requests_text(view, "requests"));
     }
-    parts.push(runners_text(view));
     parts
+}
+
+/// `72,000 requests/s`
+fn counted_rate_text(numbers: &LiveNumbers, coverage: Coverage) -> Option<String> {
+    let (newest_second, _) = numbers.newest()?;
+    let rate = rough_rate_text(numbers.rate(newest_second)?);
+    Some(format!("{rate} {}/s{}", counted_noun(numbers), partial_suffix(coverage)))
+}
+
+fn counted_noun(numbers: &LiveNumbers) -> &'static str {
+    if numbers.is_about_iterations() { "iterations" } else { "requests" }
+}
+
+/// `1,656,000 so far, 3 failed, 40 dropped`
+pub(super) fn counted_so_far_text(numbers: &LiveNumbers) -> String {
+    let Work { requests, failed, iterations, dropped } = numbers.so_far;
+    let mut text = if numbers.is_about_iterations() {
+        format!("{} so far", count_text(iterations))
+    } else {
+        format!("{} so far, {} failed", count_text(requests), count_text(failed))
+    };
+    if dropped > 0 {
+        text += &format!(", {} dropped", count_text(dropped));
+    }
+    text
+}
+
+/// `at 0:23, 72,000 requests/s, 1,656,000 so far, 3 failed`. None unless runners are counting their load.
+pub fn counted_status(runners: &[RunnerState], plan: Option<&Plan>) -> Option<String> {
+    let counted = CountedRunners::new(runners, plan);
+    let is_any_in_load = counted
+        .runners
+        .iter()
+        .any(|(runner, _work)| runner.is_in_load());
+    if !is_any_in_load || counted.complete_seconds() == 0 {
+        return None;
+    }
+    let mut numbers = LiveNumbers::default();
+    let unknown_elapsed = Duration::MAX;
+    numbers.add_counters(runners, &counted, unknown_elapsed);
+    let so_far = counted_so_far_text(&numbers);
+    Some(match counted_rate_text(&numbers, counted.coverage) {
+        Some(rate) => format!("at {}, {rate}, {so_far}", clock_text(numbers.seconds.end().into())),
+        // A runner is so far behind that the reports have no second in common.
+        None => format!("{}{}: {so_far}", counted_noun(&numbers), partial_suffix(counted.coverage)),
+    })
 }
 
 /// `0:30 of 0:45, now 30/s with p(95) 118ms, 7 VUs, 916 requests, 1 failed, 3 runners`
@@ -134,6 +192,7 @@ pub fn log_line(view: &LiveView) -> String {
 
 /// What is wrong at the moment.
 pub fn alerts(view: &LiveView) -> Vec<String> {
+    // Neither is ever found in counters, which have no messages and no VUs.
     let stall = unanswered_messages(view).or_else(|| silence(view));
     [delay(view).or_else(|| silent_k6(view)), stall]
         .into_iter()
@@ -166,7 +225,7 @@ pub(super) fn has_received_messages(view: &LiveView) -> bool {
 
 /// `No reply to 40 messages, since 0:21.`
 fn unanswered_messages(view: &LiveView) -> Option<String> {
-    let (newest_second, _) = view.newest()?;
+    let (newest_second, _) = view.numbers.newest()?;
     let known = (0..=newest_second)
         .rev()
         .map_while(|second| view.seconds.get(&second));
@@ -201,7 +260,7 @@ fn delay(view: &LiveView) -> Option<String> {
         ));
     }
     let mut behind = GroupedRunners::default();
-    for (runner, metrics) in reporting_runners(view.outcome) {
+    for (runner, metrics) in reporting_runners(&view.outcome.runners, &view.outcome.reported) {
         if Duration::from_secs(metrics.seconds.into()) + USUAL_AGE < view.elapsed {
             behind.add(runner, format!("no numbers for over {} s.", USUAL_AGE.as_secs()));
         }
@@ -211,13 +270,13 @@ fn delay(view: &LiveView) -> Option<String> {
 
 /// `No response for 2 s, since 0:21. Active VUs rose from 7 to 22.` None if that may be the script's own pause.
 fn silence(view: &LiveView) -> Option<String> {
-    let (newest_second, newest) = view.newest()?;
+    let (newest_second, newest) = view.numbers.newest()?;
     let end = newest_second + 1;
     if newest.vus == 0 {
         return None;
     }
-    let has_had_response = view.requests_so_far().requests > 0 || has_received_messages(view);
-    if !has_had_response && view.iterations_so_far() == 0 {
+    let has_had_response = view.numbers.so_far.requests > 0 || has_received_messages(view);
+    if !has_had_response && view.numbers.so_far.iterations == 0 {
         let is_overdue = end >= MAX_SECONDS_TO_FIRST_RESPONSE;
         return is_overdue.then(|| "No response and no finished iteration yet.".to_owned());
     }

@@ -84,7 +84,7 @@ fn think_time_is_no_silence() {
         for (second, requests) in (0..).zip(requests) {
             let interval =
                 Interval { requests, vus: 2 + 3 * u64::from(second), ..Interval::default() };
-            test.seconds.by_second.insert(second, interval);
+            test.numbers.seconds.by_second.insert(second, interval);
         }
         let mut outcome = Shop::Healthy.after(5);
         for report in outcome
@@ -118,7 +118,7 @@ fn a_received_message_is_a_response() {
             let messages = MessageCounts { sessions, sent, received };
             let interval =
                 Interval { requests: sessions, messages, vus: 50, ..Interval::default() };
-            test.seconds.by_second.insert(second, interval);
+            test.numbers.seconds.by_second.insert(second, interval);
         }
         let view = test.update(&outcome, None, TimeDelta::seconds(16), true);
         assert_eq!(alerts(&view).concat(), expected);

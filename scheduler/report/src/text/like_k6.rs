@@ -105,7 +105,7 @@ mod tests {
             "size": trend,
         });
         let summary = samples::summary(&samples::outcome(vec![samples::finished("a", 0, metrics)]));
-        let text = screen::plain_text(&lines(&summary.merged));
+        let text = screen::plain_text(&lines(&samples::measured(&summary).merged));
         let expected = [
             "checks_total.......: 100000 25000/s",
             "checks_succeeded...: 99.99% 99999 out of 100000",

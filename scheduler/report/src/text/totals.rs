@@ -6,7 +6,7 @@
 
 use program::units::percent_text;
 use protocol::{Kind, checks};
-use results::Summary;
+use results::{Measured, Summary};
 use screen::{Line, Tone, Window};
 
 use super::metric_names::{INDENT, name_line, with_dots};
@@ -28,13 +28,18 @@ impl Total {
     }
 }
 
-pub fn lines(summary: &Summary, form: MetricForm, window: Window) -> Vec<Line> {
+pub fn lines(
+    summary: &Summary,
+    measured: &Measured,
+    form: MetricForm,
+    window: Window,
+) -> Vec<Line> {
     let mut lines = vec![Line::new(Tone::Strong, "TOTAL RESULTS")];
     let mut totals = Vec::new();
     match form {
-        MetricForm::LikeK6 => lines.extend(like_k6::lines(&summary.merged)),
+        MetricForm::LikeK6 => lines.extend(like_k6::lines(&measured.merged)),
         MetricForm::Table => {
-            totals.extend(checks_total(summary).into_iter().chain(metrics(summary)))
+            totals.extend(checks_total(measured).into_iter().chain(metrics(measured)))
         }
     }
     for key_metric in key_metrics(summary) {
@@ -51,16 +56,16 @@ pub fn lines(summary: &Summary, form: MetricForm, window: Window) -> Vec<Line> {
         }
     }
     if form == MetricForm::Table {
-        lines.extend(trends::lines(summary, window));
+        lines.extend(trends::lines(measured, window));
     }
     lines
 }
 
 /// All checks together.
-fn checks_total(summary: &Summary) -> Option<Total> {
+fn checks_total(measured: &Measured) -> Option<Total> {
     let mut passes: u64 = 0;
     let mut total: u64 = 0;
-    for check in checks(&summary.merged.root_group) {
+    for check in checks(&measured.merged.root_group) {
         passes = passes.saturating_add(check.passes);
         total = total.saturating_add(check.total());
     }
@@ -69,17 +74,17 @@ fn checks_total(summary: &Summary) -> Option<Total> {
 }
 
 /// Each Counter, Rate and Gauge, except for `checks`.
-fn metrics(summary: &Summary) -> Vec<Total> {
-    summary
+fn metrics(measured: &Measured) -> Vec<Total> {
+    measured
         .merged
         .metrics()
         .filter(|(name, _kind)| *name != "checks")
-        .filter_map(|(name, kind)| metric_total(summary, name, kind))
+        .filter_map(|(name, kind)| metric_total(measured, name, kind))
         .collect()
 }
 
-fn metric_total(summary: &Summary, name: &str, kind: Kind) -> Option<Total> {
-    let value = |statistic| summary.merged.text(name, statistic);
+fn metric_total(measured: &Measured, name: &str, kind: Kind) -> Option<Total> {
+    let value = |statistic| measured.merged.text(name, statistic);
     Some(match kind {
         Kind::Counter => Total::new(name, value("count"), value("rate")),
         Kind::Rate => {

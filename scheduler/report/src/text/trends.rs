@@ -6,7 +6,7 @@
 //! ```
 
 use protocol::Kind;
-use results::Summary;
+use results::Measured;
 use screen::fit::width;
 use screen::{Line, Tone, Window};
 
@@ -24,25 +24,26 @@ struct Column<'a> {
 }
 
 /// The user has chosen the statistics. So those that do not fit are not dropped, but continue in another table.
-pub fn lines(summary: &Summary, window: Window) -> Vec<Line> {
+pub fn lines(measured: &Measured, window: Window) -> Vec<Line> {
     let columns = window.columns;
     // A terminal has few rows, and its table of requests shows which have failed.
-    let is_spare =
-        |name: &str| window.is_terminal && name == GOOD_REQUESTS && !summary.has_threshold_on(name);
-    let trends: Vec<_> = summary
+    let is_spare = |name: &str| {
+        window.is_terminal && name == GOOD_REQUESTS && !measured.has_threshold_on(name)
+    };
+    let trends: Vec<_> = measured
         .merged
         .metrics()
         .filter(|(name, kind)| {
-            *kind == Kind::Trend && is_in_table(summary, name) && !is_spare(name)
+            *kind == Kind::Trend && is_in_table(measured, name) && !is_spare(name)
         })
         .map(|(name, _kind)| name)
         .collect();
     let mut lines = Vec::new();
     let mut table: Vec<Column> = Vec::new();
-    for heading in &summary.merged.chosen_statistics {
+    for heading in &measured.merged.chosen_statistics {
         let values: Vec<_> = trends
             .iter()
-            .map(|name| summary.merged.text(name, heading))
+            .map(|name| measured.merged.text(name, heading))
             .collect();
         let widest = values.iter().chain([heading]).map(|text| width(text)).max();
         let column = Column { heading, values, width: widest.unwrap_or(0).max(MIN_COLUMN_WIDTH) };
@@ -91,10 +92,10 @@ fn row<'a>(
 }
 
 /// Whether the table shows this Trend. The HTML report and `summary.json` show all.
-fn is_in_table(summary: &Summary, trend: &str) -> bool {
+fn is_in_table(measured: &Measured, trend: &str) -> bool {
     if trend == GOOD_REQUESTS {
         // k6 always has this Trend for the successful requests. Unless some failed, it repeats `http_req_duration`.
-        return summary.has_threshold_on(trend) || failed_share(summary) > 0.0;
+        return measured.has_threshold_on(trend) || failed_share(measured) > 0.0;
     }
     let has_tags = trend.contains('{');
     if has_tags {

@@ -5,15 +5,15 @@ use std::slice;
 
 use program::units::{clock_text, counted, short_duration_text};
 use protocol::{Attempts, Timeline};
-use results::{Medians, Summary, TestEvent, Trouble};
+use results::{Measured, Medians, Summary, TestEvent, Trouble};
 
 use crate::wording::phrases::first_and_count;
 use crate::wording::request_names::{shared_origin, without_origin};
 use crate::wording::stretches::stretches_text;
 
 /// `No response from 0:20 to 0:25.`
-pub fn event_sentence(summary: &Summary, event: &TestEvent) -> String {
-    let mut text = event_text(summary, event);
+pub fn event_sentence(measured: &Measured, event: &TestEvent) -> String {
+    let mut text = event_text(measured, event);
     // A request's name keeps its spelling.
     if event.request.is_none() || event.is_stall() {
         text[..1].make_ascii_uppercase();
@@ -23,19 +23,20 @@ pub fn event_sentence(summary: &Summary, event: &TestEvent) -> String {
 
 /// For the verdict: the first event that makes it amber, such as `there was no response from 0:20 to 0:25`.
 pub fn event_warning(summary: &Summary) -> Option<String> {
+    let measured = summary.measured()?;
     let texts: Vec<_> = summary
         .events()
         .filter(|event| event.is_warning())
         .map(|event| {
             let beginning = if event.is_stall() { "there was " } else { "" };
-            format!("{beginning}{}", event_text(summary, event))
+            format!("{beginning}{}", event_text(measured, event))
         })
         .collect();
     first_and_count(&texts, "more event")
 }
 
-fn event_text(summary: &Summary, event: &TestEvent) -> String {
-    let live = &summary.merged.live_metrics;
+fn event_text(measured: &Measured, event: &TestEvent) -> String {
+    let live = &measured.merged.live_metrics;
     let origin = shared_origin(live.requests.keys().map(String::as_str));
     let name = event
         .request
@@ -46,7 +47,7 @@ fn event_text(summary: &Summary, event: &TestEvent) -> String {
         (Trouble::Stall { has_successes, has_failures, script }, name) => {
             let almost = if has_successes { "almost " } else { "" };
             let successful = if has_failures { "successful " } else { "" };
-            let script_name = script.map(|position| summary.scripts[position].name.clone());
+            let script_name = script.map(|position| measured.scripts[position].name.clone());
             let to_part = name
                 .or(script_name)
                 .map(|part| format!(" to {part}"))
@@ -55,7 +56,7 @@ fn event_text(summary: &Summary, event: &TestEvent) -> String {
         }
         (Trouble::Unanswered { sent, script }, _) => {
             let of_script =
-                script.map(|position| format!(" of {}", summary.scripts[position].name));
+                script.map(|position| format!(" of {}", measured.scripts[position].name));
             format!("no reply to {sent} messages{} {when}", of_script.unwrap_or_default())
         }
         (Trouble::Failures { attempts, counts_all_names: false, .. }, Some(name)) => {
@@ -136,7 +137,7 @@ mod tests {
     fn summary(events: &[(Trouble, i64, Option<&str>)]) -> Summary {
         let mut summary =
             samples::summary(&samples::outcome(vec![samples::finished("a", 0, json!({}))]));
-        let live = &mut summary.merged.live_metrics;
+        let live = &mut samples::measured_mut(&mut summary).merged.live_metrics;
         live.timeline.intervals = vec![Interval { requests: 1, ..Interval::default() }; 60];
         live.requests.insert(SEARCH.to_owned(), Interval::default());
         for (trouble, second, request) in events.iter().copied() {

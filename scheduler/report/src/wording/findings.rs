@@ -141,12 +141,9 @@ pub(super) fn line(summary: &Summary, finding: &Finding, names_stage: bool) -> O
         | Finding::NoSamples(_)
         | Finding::LoadTooSmall(_)
         | Finding::ManyDropped { .. }
-        | Finding::ManyFailed { .. }
+        | Finding::ManyFailed(_)
         | Finding::NothingFinished
         | Finding::Exceptions { .. }
-        | Finding::FailedChecks { .. }
-        | Finding::FailedRequests { .. }
-        | Finding::FailedCheck { .. }
         | Finding::Event(_)
         | Finding::TargetDisrupted => return None,
     })

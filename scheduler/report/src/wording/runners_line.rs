@@ -7,10 +7,13 @@ use results::{State, Summary};
 pub fn runners_line(summary: &Summary) -> String {
     let mut line = format!("{} of {}", summary.started, counted(summary.wanted, "runner"));
     // The test's duration is known only after the runners have ended and reported their results.
-    if summary.state == State::Ended && summary.has_results() {
-        let milliseconds = 1e3 * summary.merged.load_seconds;
+    if summary.state == State::Ended
+        && let Some(measured) = summary.measured()
+        && measured.has_results()
+    {
+        let milliseconds = 1e3 * measured.merged.load_seconds;
         line += &format!(" for {}", duration_text(milliseconds));
-        let skipped_milliseconds = 1e3 * summary.merged.skipped().as_secs_f64();
+        let skipped_milliseconds = 1e3 * measured.merged.skipped().as_secs_f64();
         if skipped_milliseconds > 0.0 {
             line += &format!(", judged without the first {}", duration_text(skipped_milliseconds));
         }
@@ -44,7 +47,7 @@ fn timed_event(summary: &Summary) -> &'static str {
         .runners
         .iter()
         .filter(|runner| runner.behind_plan.is_some());
-    if summary.start_only.is_none() {
+    if summary.measured().is_some() {
         "started"
     } else if started.all(|runner| runner.resumed.is_some()) {
         "resumed"

@@ -307,7 +307,7 @@ mod tests {
             let runner = samples::with_tallies(runner, 1, |_metric, _second| vec![1.0]);
             let summary = samples::summary(&samples::outcome(vec![runner]));
             assert_eq!(
-                steps_sentence(&steps(marks), &summary.thresholds).as_deref(),
+                steps_sentence(&steps(marks), &samples::measured(&summary).thresholds).as_deref(),
                 Some(expected)
             );
         }
@@ -330,7 +330,8 @@ mod tests {
             let mut report = protocol::Report::clone(&runner.report.unwrap());
             report.version = "0.10.0".to_owned();
             let summary = samples::summary(&samples::outcome(vec![samples::from_report(report)]));
-            let sentence = steps_sentence(&steps("?1"), &summary.thresholds).unwrap_or_default();
+            let sentence = steps_sentence(&steps("?1"), &samples::measured(&summary).thresholds)
+                .unwrap_or_default();
             assert!(sentence.ends_with(expected), "{sentence}");
         }
     }

@@ -239,8 +239,11 @@ fn limit_change(
 
 /// `p(95) exceeded 200ms at 0:25`
 fn first_missed_threshold(summary: &Summary) -> Option<Change> {
-    let misses = summary.thresholds.iter().filter_map(|threshold| {
-        let start = threshold_limits::misses(threshold, summary).first()?.start;
+    let measured = summary.measured()?;
+    let misses = measured.thresholds.iter().filter_map(|threshold| {
+        let start = threshold_limits::misses(threshold, summary, measured)
+            .first()?
+            .start;
         let text = format!("{} at {}", exceeded_text(threshold), clock_text(start));
         Some(Change::new(start, text))
     });

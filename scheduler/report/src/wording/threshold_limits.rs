@@ -3,17 +3,17 @@
 use std::ops::Range;
 
 use program::units::{duration_text, number_text};
-use results::{LimitedMetric, Summary, Threshold, ThresholdCourse, limit};
+use results::{LimitedMetric, Measured, Summary, Threshold, ThresholdCourse, limit};
 
 use crate::wording::request_names::public_metric;
 
 /// The times at which the threshold was missed, in seconds after the start.
-pub fn misses(threshold: &Threshold, summary: &Summary) -> Vec<Range<i64>> {
+pub fn misses(threshold: &Threshold, summary: &Summary, measured: &Measured) -> Vec<Range<i64>> {
     // If a threshold passes for the whole test, an occasional slow second does not count.
     let Some(course) = threshold.course.as_ref().filter(|_| threshold.has_failed()) else {
         return Vec::new();
     };
-    let mut misses = missed_stretches(course, summary.merged.skipped().as_secs_f64());
+    let mut misses = missed_stretches(course, measured.merged.skipped().as_secs_f64());
     for stall in summary.events().filter(|event| event.is_stall()) {
         move_into_stall(&mut misses, &stall.time, course.tallies.step as i64);
     }
@@ -141,7 +141,14 @@ mod tests {
         report.result = Some(result.pack().unwrap());
         runner.report = Some(report.into());
         let summary = samples::summary(&samples::outcome(vec![runner]));
-        assert_eq!(misses(&summary.thresholds[0], &summary), []);
+        assert_eq!(
+            misses(
+                &samples::measured(&summary).thresholds[0],
+                &summary,
+                samples::measured(&summary)
+            ),
+            []
+        );
     }
 
     #[test]
@@ -197,8 +204,11 @@ mod tests {
         for (runner, of_max, of_errors) in [(old_agent, "", ""), (new_agent, slow, failing)] {
             let summary = samples::summary(&samples::outcome(vec![runner]));
             let mut missed = BTreeMap::new();
-            for threshold in &summary.thresholds {
-                let text = stretches_text(&misses(threshold, &summary), &timeline());
+            for threshold in &samples::measured(&summary).thresholds {
+                let text = stretches_text(
+                    &misses(threshold, &summary, samples::measured(&summary)),
+                    &timeline(),
+                );
                 missed.insert(threshold.expression.as_str(), text.unwrap_or_default());
             }
             let expected = [

@@ -1,8 +1,8 @@
 //! The words and numbers for the totals of `--start-only`.
 
 use program::units::{counted, number_text, short_duration_text};
-use protocol::{Attempts, MissingTotals, RunnerName, Work};
-use results::{Attempted, RangeOfRunners};
+use protocol::{MissingTotals, RunnerName, Work};
+use results::RangeOfRunners;
 
 use crate::wording::phrases::shown_count;
 
@@ -11,10 +11,10 @@ pub const ADVICE_ON_DROPS: &str = "to fail a test that drops iterations, give th
 const MAX_NAMES: usize = 3;
 
 /// `k6 dropped 251 of 272 iterations, and load-1 was the weakest`
-pub fn many_dropped_text(counts: Work, is_exact: bool, weakest: Option<&RunnerName>) -> String {
-    let dropped = count_text(counts.dropped);
-    let mut text = if is_exact && counts.iterations > 0 {
-        format!("k6 dropped {dropped} of {} iterations", count_text(counts.due_iterations()))
+pub fn many_dropped_text(work: Work, is_exact: bool, weakest: Option<&RunnerName>) -> String {
+    let dropped = count_text(work.dropped);
+    let mut text = if is_exact && work.iterations > 0 {
+        format!("k6 dropped {dropped} of {} iterations", count_text(work.due_iterations()))
     } else {
         format!("k6 dropped at least {dropped} of its iterations")
     };
@@ -22,20 +22,6 @@ pub fn many_dropped_text(counts: Work, is_exact: bool, weakest: Option<&RunnerNa
         text += &format!(", and {weakest} was the weakest");
     }
     text
-}
-
-/// `1,200 of 72,000 requests failed`
-pub fn many_failed_text(attempted: Attempted, attempts: Attempts, is_exact: bool) -> String {
-    let noun = match attempted {
-        Attempted::Requests => "requests",
-        Attempted::Checks => "checks",
-    };
-    let failed = count_text(attempts.failed);
-    if is_exact {
-        format!("{failed} of {} {noun} failed", count_text(attempts.requests))
-    } else {
-        format!("at least {failed} of the {noun} failed")
-    }
 }
 
 pub fn no_totals_text(runners: &[RunnerName], cause: MissingTotals) -> String {

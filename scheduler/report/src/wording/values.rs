@@ -4,27 +4,31 @@ use chrono::{DateTime, Utc};
 use program::units::{counted, duration_text, number_text, percent_text};
 use protocol::RunnerName;
 use results::{
-    Difference, Meaning, Quantity, Summary, Threshold, ThresholdVerdict, is_about_target,
+    Difference, Meaning, Measured, Quantity, Summary, Threshold, ThresholdVerdict, is_about_target,
 };
 
 /// k6's metric with the durations of the requests that did not fail.
 pub const GOOD_REQUESTS: &str = "http_req_duration{expected_response:true}";
 
 /// The share of requests that failed, from 0 to 1.
-pub fn failed_share(summary: &Summary) -> f64 {
-    let share = summary.merged.value("http_req_failed", "rate");
+pub fn failed_share(measured: &Measured) -> f64 {
+    let share = measured.merged.value("http_req_failed", "rate");
     share.unwrap_or_default()
 }
 
 /// Names the runners whose samples a metric lacks, as in `without runner-2`. None if the metric is complete.
-pub fn missing_runners_text(summary: &Summary, metric: &str) -> Option<String> {
+pub fn missing_runners_text(
+    summary: &Summary,
+    measured: &Measured,
+    metric: &str,
+) -> Option<String> {
     if is_about_target(metric) {
         return None;
     }
     let mut missing_entirely = Vec::new();
     let mut missing_last_samples = Vec::new();
     // An unfinished runner ended without a result, but it may have reported this metric while it ran.
-    for runner in &summary.unfinished {
+    for runner in &measured.unfinished {
         let has_reported_metric = runner.metrics.iter().any(|name| name == metric);
         if has_reported_metric {
             missing_last_samples.push(&runner.name);
@@ -34,10 +38,10 @@ pub fn missing_runners_text(summary: &Summary, metric: &str) -> Option<String> {
     }
     // A runner's result can also lack a metric, for instance if some of its samples were infinite.
     for row in &summary.runners {
-        let Some(measured) = &row.measured else {
+        let Some(own) = &row.measured else {
             continue;
         };
-        if measured.missing_metrics.iter().any(|name| name == metric) {
+        if own.missing_metrics.iter().any(|name| name == metric) {
             missing_entirely.push(&row.runner);
         }
     }
@@ -67,12 +71,12 @@ pub struct MeasuredText {
     pub bounds: Option<String>,
 }
 
-pub fn measured_text(summary: &Summary, threshold: &Threshold) -> MeasuredText {
+pub fn measured_text(measured: &Measured, threshold: &Threshold) -> MeasuredText {
     if matches!(threshold.verdict, ThresholdVerdict::NoSamples | ThresholdVerdict::NotEvaluated) {
         return MeasuredText { value: "no samples".to_owned(), bounds: None };
     }
     // With several scripts, a threshold may apply only to the metrics of its own script.
-    let merged = summary.merged_for(threshold);
+    let merged = measured.merged_for(threshold);
     let with_unit = |value| merged.format(&threshold.metric, &threshold.statistic, value);
     let low = with_unit(threshold.measured.low);
     let high = with_unit(threshold.measured.high);
@@ -92,9 +96,9 @@ pub fn quantity_text(difference: &Difference, value: f64) -> String {
 }
 
 /// The same in a run's own result, whose script may set the unit of times.
-pub fn compared_value_text(summary: &Summary, difference: &Difference, value: f64) -> String {
+pub fn compared_value_text(measured: &Measured, difference: &Difference, value: f64) -> String {
     if difference.value.quantity == Quantity::Time {
-        summary.merged.time_text(value)
+        measured.merged.time_text(value)
     } else {
         quantity_text(difference, value)
     }
@@ -196,7 +200,7 @@ mod tests {
         let metrics = json!({"orders": {"count": 9, "rate": 3, "thresholds": {"count>5": false}}});
         let outcome = samples::outcome(vec![samples::finished("a", 0, metrics)]);
         let mut summary = samples::summary(&outcome);
-        assert_eq!(missing_runners_text(&summary, "orders"), None);
+        assert_eq!(missing_runners_text(&summary, samples::measured(&summary), "orders"), None);
         let measured = MeasuredByRunner {
             missing_metrics: vec!["orders".to_owned()],
             ..MeasuredByRunner::default()
@@ -204,7 +208,10 @@ mod tests {
         let runner =
             RunnerRow { runner: "b".into(), measured: Some(measured), ..RunnerRow::default() };
         summary.runners.push(runner);
-        assert_eq!(missing_runners_text(&summary, "orders").as_deref(), Some("without b"));
-        assert_eq!(missing_runners_text(&summary, "http_reqs"), None);
+        assert_eq!(
+            missing_runners_text(&summary, samples::measured(&summary), "orders").as_deref(),
+            Some("without b")
+        );
+        assert_eq!(missing_runners_text(&summary, samples::measured(&summary), "http_reqs"), None);
     }
 }

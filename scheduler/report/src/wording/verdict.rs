@@ -7,7 +7,7 @@ use model::Status;
 use program::units::{counted, number_text};
 use protocol::exit;
 use results::{
-    ComparisonFinding, ExitReason, Finding, RunnerFinding, State, Summary, Threshold,
+    ComparisonFinding, ExitReason, Finding, Measured, RunnerFinding, State, Summary, Threshold,
     ThresholdVerdict,
 };
 
@@ -45,7 +45,7 @@ fn final_verdict(summary: &Summary) -> String {
     }
     if summary.verdict().has_failed()
         && is_stress_test(summary)
-        && let Some(held) = held_load_text(&summary.steps)
+        && let Some(held) = held_load_text(summary.steps())
     {
         verdict += &format!("; {held}");
     }
@@ -101,7 +101,7 @@ fn is_incomplete_with_results(summary: &Summary) -> bool {
 pub(crate) fn explanation(summary: &Summary) -> Option<String> {
     let Some(deciding) = summary.deciding_finding() else {
         if summary.has_excuse_at_limit() {
-            return held_load_text(&summary.steps);
+            return held_load_text(summary.steps());
         }
         return passed_thresholds_text(summary).or_else(|| passed_runners_text(summary));
     };
@@ -192,10 +192,7 @@ fn stage_name(summary: &Summary) -> &str {
 
 /// None unless the runners have ended, and their exit codes are all that is known.
 fn passed_runners_text(summary: &Summary) -> Option<String> {
-    summary
-        .start_only
-        .as_ref()
-        .filter(|start_only| start_only.finished > 0)?;
+    summary.counted().filter(|counted| counted.finished > 0)?;
     let passed = summary
         .runners
         .iter()
@@ -206,9 +203,10 @@ fn passed_runners_text(summary: &Summary) -> Option<String> {
 
 /// Returns a text such as `2 of 2 thresholds hold`. None if no threshold holds.
 fn passed_thresholds_text(summary: &Summary) -> Option<String> {
-    let all = summary.thresholds.len();
+    let thresholds = &summary.measured()?.thresholds;
+    let all = thresholds.len();
     let is_passed = |threshold: &&Threshold| threshold.verdict == ThresholdVerdict::Passed;
-    let passed = summary.thresholds.iter().filter(is_passed).count();
+    let passed = thresholds.iter().filter(is_passed).count();
     let hold = if passed == 1 { "holds" } else { "hold" };
     if passed == 0 {
         None
@@ -238,10 +236,10 @@ fn failed_metric_text(summary: &Summary) -> Option<String> {
             _ => {}
         }
     }
-    match thresholds[..] {
-        [] => {}
-        [only] => reasons.push(failed_threshold_text(summary, only)),
-        _ => reasons.push(failed_thresholds_text(summary, &thresholds)),
+    match (summary.measured(), &thresholds[..]) {
+        (None, _) | (_, []) => {}
+        (Some(measured), [only]) => reasons.push(failed_threshold_text(measured, only)),
+        (Some(measured), _) => reasons.push(failed_thresholds_text(measured, &thresholds)),
     }
     reasons.extend(failed_gate_text(&regressions));
     if let Some(part) = loads.first()
@@ -265,13 +263,13 @@ fn failed_metric_text(summary: &Summary) -> Option<String> {
 ///
 /// If the test has several scripts and only one of them failed, the text names that script and counts only its
 /// thresholds: `checkout: 2 of 3 thresholds failed`.
-fn failed_thresholds_text(summary: &Summary, failed: &[&Threshold]) -> String {
+fn failed_thresholds_text(measured: &Measured, failed: &[&Threshold]) -> String {
     let first = failed[0];
     let are_of_same_script = failed.iter().all(|other| other.script == first.script);
     let total = if are_of_same_script {
-        summary.thresholds_of(first.script.as_deref()).len()
+        measured.thresholds_of(first.script.as_deref()).len()
     } else {
-        summary.thresholds.len()
+        measured.thresholds.len()
     };
     let mut text = format!("{} of {} failed", failed.len(), counted(total, "threshold"));
     let metrics: BTreeSet<_> = failed
@@ -293,10 +291,10 @@ fn shortened(problem: String) -> String {
 
 /// Returns a text such as `p(95) of http_req_duration is 612ms, not <500ms`. With several scripts, it starts with the
 /// script's name.
-fn failed_threshold_text(summary: &Summary, threshold: &Threshold) -> String {
+fn failed_threshold_text(measured: &Measured, threshold: &Threshold) -> String {
     let Threshold { metric, statistic, condition, limit, .. } = threshold;
     // With several scripts, these are the metrics of the threshold's own script.
-    let merged = summary.merged_for(threshold);
+    let merged = measured.merged_for(threshold);
     let value_text = merged.format(metric, statistic, threshold.judged_value);
     let limit_text = merged.format(metric, statistic, *limit);
     let name = public_metric(metric);
@@ -418,10 +416,10 @@ mod tests {
         ] {
             let runner = samples::finished("a", 0, metrics(json!({threshold: false})));
             let mut summary = samples::summary(&samples::outcome(vec![runner]));
-            summary.steps = samples::steps(marks);
+            samples::measured_mut(&mut summary).steps = samples::steps(marks);
             summary
                 .findings
-                .push(Finding::FailedChecks { failed: 5, all: 9 });
+                .push(samples::many_failed(results::Attempted::Checks, 5, 9));
             assert!(verdict(&summary).ends_with(ending), "{}", verdict(&summary));
         }
     }

@@ -3,14 +3,16 @@
 use chrono::{DateTime, Utc};
 use program::units::counted;
 use protocol::checks;
-use results::{ExitReason, Finding, RunnerFinding, Severity, Summary, Trouble};
+use results::{
+    Attempted, ExitReason, Failures, Finding, Numbers, RunnerFinding, Severity, Summary, Trouble,
+};
 
 use crate::wording::comparison_lines::comparison_warning;
 use crate::wording::event_lines::event_warning;
 use crate::wording::phrases::{first_and_count, load_text, options_not_applied_text, with_name};
 use crate::wording::request_names::{public_metric, public_name};
 use crate::wording::target_lines::target_warning;
-use crate::wording::totals_text::{many_dropped_text, many_failed_text};
+use crate::wording::totals_text::{count_text, many_dropped_text};
 use crate::wording::values::date_text;
 
 const SHORT_OF_CPU: &str = "a runner was short of CPU";
@@ -53,7 +55,7 @@ fn is_failed_stress_test(summary: &Summary) -> bool {
     };
     summary.verdict().reason() == ExitReason::ThresholdFailed
         && summary.findings.iter().any(is_own_failure)
-        && summary.steps.iter().any(|step| step.holds == Some(false))
+        && summary.steps().iter().any(|step| step.holds == Some(false))
 }
 
 /// Whether a finding counts the same failures as the burst that the verdict names: the requests themselves, or the
@@ -66,13 +68,15 @@ fn repeats_burst(summary: &Summary, finding: &Finding) -> bool {
     };
     let is_same = |count: u64| count.abs_diff(burst.failed) <= count / SAME_WITHIN_ONE_IN;
     match finding {
-        Finding::FailedRequests { failed, .. } => is_same(*failed),
+        Finding::ManyFailed(Failures { attempted: Attempted::Requests(_), attempts, .. }) => {
+            is_same(attempts.failed)
+        }
         Finding::Exceptions { count, .. } => is_same(*count),
-        Finding::FailedChecks { failed, .. } | Finding::FailedCheck { failed, .. } => {
+        Finding::ManyFailed(of_checks) if let Some(measured) = summary.measured() => {
             // A response often has several checks.
-            let mut failing = checks(&summary.merged.root_group);
+            let mut failing = checks(&measured.merged.root_group);
             failing.retain(|check| check.fails > 0);
-            is_same(*failed) || failing.iter().all(|check| is_same(check.fails))
+            is_same(of_checks.attempts.failed) || failing.iter().all(|check| is_same(check.fails))
         }
         _ => false,
     }
@@ -113,28 +117,22 @@ pub fn warning_text(summary: &Summary, finding: &Finding) -> Option<String> {
         }
         Finding::Exceptions { count, are_all_counted } => {
             let at_least = if *are_all_counted { "" } else { "at least " };
-            let all = summary.merged.text("iterations", "count");
+            let all = summary.measured()?.merged.text("iterations", "count");
             format!("{at_least}{count} of {all} iterations threw an exception")
         }
-        Finding::UnreadableLogs { .. } if summary.iterations_that_threw.unwrap_or(0) == 0 => {
+        Finding::UnreadableLogs { .. }
+            if summary.measured()?.iterations_that_threw.unwrap_or(0) == 0 =>
+        {
             "exceptions could not be counted".to_owned()
         }
-        Finding::FailedChecks { failed, all } => format!("{failed} of {all} checks failed"),
-        Finding::FailedRequests { part, protocol, failed, all } => {
-            let requests = protocol.requests_noun();
-            with_name(part.as_deref(), format!("{failed} of {all} {requests} failed"))
-        }
-        Finding::FailedCheck { .. } => failed_check_text(summary)?,
+        Finding::ManyFailed(failures) => many_failed_text(summary, failures)?,
         Finding::Event(_) => event_warning(summary)?,
         Finding::Runner(_, finding) => runner_warning(summary, finding)?,
         Finding::SkippedScenarios(names) => {
             format!("--skip-first left out all of {}", names.join(", "))
         }
-        Finding::ManyDropped { counts, is_exact, weakest } => {
-            many_dropped_text(*counts, *is_exact, weakest.as_ref())
-        }
-        Finding::ManyFailed { script, attempted, attempts, is_exact } => {
-            with_name(script.as_deref(), many_failed_text(*attempted, *attempts, *is_exact))
+        Finding::ManyDropped { work, is_exact, weakest } => {
+            many_dropped_text(*work, *is_exact, weakest.as_ref())
         }
         Finding::NothingFinished if !summary.verdict().has_failed() => {
             "no iteration and no request finished".to_owned()
@@ -243,6 +241,32 @@ fn late_resume_text(summary: &Summary) -> Option<String> {
     first_and_count(&texts, "more runner")
 }
 
+/// `12 of 720 requests failed`
+fn many_failed_text(summary: &Summary, failures: &Failures) -> Option<String> {
+    let noun = match failures.attempted {
+        Attempted::Requests(protocol) => protocol.requests_noun(),
+        Attempted::Checks => "checks",
+        Attempted::Check(_) => return failed_check_text(summary),
+    };
+    let failed = count_as_in_tables(summary, failures.attempts.failed);
+    let text = if failures.is_exact {
+        format!(
+            "{failed} of {} {noun} failed",
+            count_as_in_tables(summary, failures.attempts.requests)
+        )
+    } else {
+        format!("at least {failed} of the {noun} failed")
+    };
+    Some(with_name(failures.part.as_deref(), text))
+}
+
+fn count_as_in_tables(summary: &Summary, count: u64) -> String {
+    match summary.numbers {
+        Numbers::Measured(_) => count.to_string(),
+        Numbers::Counted(_) => count_text(count),
+    }
+}
+
 /// `the check "paid" failed 3 of 3 times`, about the first of the checks that failed often.
 fn failed_check_text(summary: &Summary) -> Option<String> {
     let texts: Vec<_> = summary.findings.iter().filter_map(one_check_text).collect();
@@ -250,15 +274,18 @@ fn failed_check_text(summary: &Summary) -> Option<String> {
 }
 
 fn one_check_text(finding: &Finding) -> Option<String> {
-    let Finding::FailedCheck { script, name, failed, all } = finding else {
+    let Finding::ManyFailed(Failures { part, attempted: Attempted::Check(name), attempts, .. }) =
+        finding
+    else {
         return None;
     };
     let text = format!(
-        "the check \"{}\" failed {failed} of {}",
+        "the check \"{}\" failed {} of {}",
         public_name(name),
-        counted(*all as usize, "time")
+        attempts.failed,
+        counted(attempts.requests as usize, "time")
     );
-    Some(with_name(script.as_deref(), text))
+    Some(with_name(part.as_deref(), text))
 }
 
 pub fn old_result_text(start_at: DateTime<Utc>) -> String {
@@ -295,17 +322,13 @@ mod tests {
         for (failed, parts) in [(60, 1), (65, 1), (90, 4)] {
             let mut summary = samples::summary(&samples::outcome(Vec::new()));
             let check = serde_json::json!({"path": "::ok", "passes": 9, "fails": failed});
-            summary.merged.root_group = serde_json::json!({"checks": {"a": check, "b": check}});
+            samples::measured_mut(&mut summary).merged.root_group =
+                serde_json::json!({"checks": {"a": check, "b": check}});
             summary.findings = vec![
                 Finding::Event(TestEvent { trouble, time: 9..12, request: None }),
                 Finding::Exceptions { count: failed, are_all_counted: true },
-                Finding::FailedChecks { failed: 2 * failed, all: 480 },
-                Finding::FailedRequests {
-                    part: None,
-                    protocol: protocol::Protocol::Http,
-                    failed,
-                    all: 240,
-                },
+                samples::many_failed(Attempted::Checks, 2 * failed, 480),
+                samples::many_failed(Attempted::Requests(protocol::Protocol::Http), failed, 240),
             ];
             let text = warnings_text(&summary).unwrap_or_default();
             assert_eq!(text.split(", and ").count(), parts, "{text}");

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use protocol::{Attempts, Condition, tags_of_metric, without_tags};
 
-use crate::{Summary, Threshold};
+use crate::{Measured, Threshold};
 
 /// A few failures are normal. From this share on, they need a threshold that allows them.
 pub const MANY_FAILED_REQUESTS: f64 = 0.01;
@@ -56,12 +56,12 @@ pub fn allows_failures(selection: &str, expression: &str, metric: &str) -> bool 
 
 /// The thresholds that allow any of a script's failures in this metric, whatever their tags.
 pub fn allowing_thresholds<'a>(
-    summary: &'a Summary,
+    measured: &'a Measured,
     script: Option<&str>,
     metric: &str,
 ) -> Vec<&'a Threshold> {
-    let mut thresholds = summary.thresholds_of(None);
-    thresholds.extend(summary.thresholds_of(script));
+    let mut thresholds = measured.thresholds_of(None);
+    thresholds.extend(measured.thresholds_of(script));
     thresholds
         .retain(|threshold| allows_failures(&threshold.metric, &threshold.expression, metric));
     thresholds
@@ -69,12 +69,12 @@ pub fn allowing_thresholds<'a>(
 
 /// Whether a script has such a threshold on the whole metric, or on all its samples from this scenario.
 pub fn is_limited(
-    summary: &Summary,
+    measured: &Measured,
     script: Option<&str>,
     metric: &str,
     scenario: Option<&str>,
 ) -> bool {
-    let thresholds = allowing_thresholds(summary, script, metric);
+    let thresholds = allowing_thresholds(measured, script, metric);
     thresholds.iter().any(|threshold| {
         let tags = tags_of_metric(&threshold.metric);
         tags.iter()

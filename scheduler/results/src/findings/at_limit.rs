@@ -7,23 +7,25 @@
 use protocol::{Kind, Stop};
 
 use crate::{
-    Finding, LimitRange, LoadLimit, RunnerFinding, Step, Summary, Threshold, ThresholdCourse,
-    ThresholdVerdict, Unexcused,
+    Finding, LimitRange, LoadLimit, Measured, Numbers, RunnerFinding, Step, Summary, Threshold,
+    ThresholdCourse, ThresholdVerdict, Unexcused,
 };
 
 impl Summary {
     /// Applies `--pass-at-limit`. Call this when all else is judged.
     pub(crate) fn excuse_limit(&mut self) {
-        for position in 0..self.findings.len() {
-            let finding = &self.findings[position];
-            if self.is_due_to_overload(finding) {
-                self.findings[position] = Finding::AtLimit(Box::new(finding.clone()));
+        let Numbers::Measured(measured) = &self.numbers else {
+            return;
+        };
+        for finding in &mut self.findings {
+            if measured.is_due_to_overload(finding) {
+                *finding = Finding::AtLimit(Box::new(finding.clone()));
             }
         }
         let unexcused = self
             .findings
             .iter()
-            .filter_map(|finding| self.why_unexcused(finding));
+            .filter_map(|finding| measured.why_unexcused(finding));
         if let Some((why, threshold)) = unexcused.min() {
             self.findings.push(Finding::NotAtLimit { threshold, why });
         }
@@ -32,24 +34,12 @@ impl Summary {
             .iter()
             .filter(|finding| matches!(finding, Finding::AtLimit(_)))
             .filter_map(Finding::excused_threshold)
-            .filter(|threshold| self.has_held_through_peak(threshold))
+            .filter(|threshold| measured.has_held_through_peak(threshold))
             .map(Threshold::name)
             .collect();
         if !missed_late.is_empty() {
             self.findings.push(Finding::MissedAfterPeak(missed_late));
         }
-    }
-
-    /// What misses such a threshold may be the peak's timeouts, but also a failed recovery or final check.
-    fn has_held_through_peak(&self, threshold: &Threshold) -> bool {
-        let overload = overload(&self.steps).unwrap_or_default();
-        let (Some(peak), Ok(course)) = (overload.last(), self.course_of(threshold)) else {
-            return false;
-        };
-        let name = threshold.name();
-        let mut steps_so_far = self.steps.iter().filter(|step| step.from <= peak.from);
-        let is_missed_in_step = steps_so_far.any(|step| step.missed.contains(&name));
-        !is_missed_in_step && !course.is_missed_through(peak)
     }
 
     /// Whether `--pass-at-limit` has excused anything. Another failure may still have failed the run.
@@ -63,7 +53,24 @@ impl Summary {
     pub(crate) fn has_failed_only_at_limit(&self) -> bool {
         let mut failures = self.findings.iter().filter(|finding| finding.is_failure());
         let has_missed = self.has_excuse_at_limit() || self.verdict().has_failed();
-        has_missed && failures.all(|finding| self.is_due_to_overload(finding))
+        has_missed
+            && self.measured().is_some_and(|measured| {
+                failures.all(|finding| measured.is_due_to_overload(finding))
+            })
+    }
+}
+
+impl Measured {
+    /// What misses such a threshold may be the peak's timeouts, but also a failed recovery or final check.
+    fn has_held_through_peak(&self, threshold: &Threshold) -> bool {
+        let overload = overload(&self.steps).unwrap_or_default();
+        let (Some(peak), Ok(course)) = (overload.last(), self.course_of(threshold)) else {
+            return false;
+        };
+        let name = threshold.name();
+        let mut steps_so_far = self.steps.iter().filter(|step| step.from <= peak.from);
+        let is_missed_in_step = steps_so_far.any(|step| step.missed.contains(&name));
+        !is_missed_in_step && !course.is_missed_through(peak)
     }
 
     /// False for any finding that is not about a missed threshold.
@@ -193,10 +200,11 @@ mod tests {
             result.load_seconds = Some(55.0);
         }
         let mut summary = samples::summary(&outcome);
-        summary.steps = samples::steps(marks);
-        for (step, outcome) in summary.steps.iter_mut().zip(outcomes) {
+        let measured = samples::measured_mut(&mut summary);
+        measured.steps = samples::steps(marks);
+        for (step, outcome) in measured.steps.iter_mut().zip(outcomes) {
             if *outcome == b'x' {
-                step.missed.push(summary.thresholds[0].name());
+                step.missed.push(measured.thresholds[0].name());
             }
         }
         summary
@@ -204,7 +212,8 @@ mod tests {
 
     fn check(marks: &str, outcomes: &str, agent_version: &str) -> Result<(), Unexcused> {
         let summary = stress_test(marks, outcomes, agent_version);
-        summary.check_threshold(&summary.thresholds[0])
+        let measured = samples::measured(&summary);
+        measured.check_threshold(&measured.thresholds[0])
     }
 
     #[test]

@@ -5,10 +5,10 @@ use std::rc::Rc;
 
 use chrono::{DateTime, Utc};
 use model::StageKind;
-use protocol::{Attempts, MissingTotals, Protocol, RunnerName, StageName, Stop, Work};
+use protocol::{MissingTotals, RunnerName, StageName, Stop, Work};
 
 use crate::{
-    Attempted, ComparisonFinding, ExitReason, Mismatch, PartOfLoad, RunnerFinding, Severity,
+    ComparisonFinding, ExitReason, Failures, Mismatch, PartOfLoad, RunnerFinding, Severity,
     Summary, TargetNote, TestEvent, Threshold, Verdict,
 };
 
@@ -81,7 +81,7 @@ pub enum Finding {
     /// About the comparison with earlier runs.
     Comparison(ComparisonFinding),
 
-    // What was measured.
+    // The load.
     LoadIncomplete(PartOfLoad),
     /// This many interrupted iterations are missing load only because an old agent cannot show that none hung.
     UnjudgedInterruptions(u64),
@@ -95,24 +95,7 @@ pub enum Finding {
     UnreadableLogs {
         runners: usize,
     },
-    FailedChecks {
-        failed: u64,
-        all: u64,
-    },
-    /// One check failed often, although all checks together did not.
-    FailedCheck {
-        script: Option<String>,
-        name: String,
-        failed: u64,
-        all: u64,
-    },
-    /// `part`: the name of a script or a scenario. None for all runners together.
-    FailedRequests {
-        part: Option<String>,
-        protocol: Protocol,
-        failed: u64,
-        all: u64,
-    },
+    ManyFailed(Failures),
     /// Most failed requests have a status of 4xx, which the script could list as expected. This is the most frequent.
     UnlistedStatus(u16),
     Event(TestEvent),
@@ -130,16 +113,10 @@ pub enum Finding {
     // The totals of `--start-only`.
     /// `weakest` has dropped a clearly larger share of its iterations than another runner.
     ManyDropped {
-        counts: Work,
+        work: Work,
         /// False if totals are missing, so that the true counts may be higher.
         is_exact: bool,
         weakest: Option<RunnerName>,
-    },
-    ManyFailed {
-        script: Option<String>,
-        attempted: Attempted,
-        attempts: Attempts,
-        is_exact: bool,
     },
     /// No iteration and no request has finished.
     NothingFinished,
@@ -210,6 +187,13 @@ pub enum Obstacle {
 }
 
 impl Finding {
+    pub fn event(&self) -> Option<&TestEvent> {
+        match self {
+            Self::Event(event) => Some(event),
+            _ => None,
+        }
+    }
+
     /// The threshold that this finding lets fail.
     pub fn excused_threshold(&self) -> Option<&Threshold> {
         match self {
@@ -254,12 +238,9 @@ impl Finding {
             | Self::Stuck(_)
             | Self::Exceptions { .. }
             | Self::UnreadableLogs { .. }
-            | Self::FailedChecks { .. }
-            | Self::FailedCheck { .. }
-            | Self::FailedRequests { .. }
             | Self::SkippedScenarios(_)
             | Self::ManyDropped { .. }
-            | Self::ManyFailed { .. }
+            | Self::ManyFailed(_)
             | Self::NothingFinished
             | Self::TargetDisrupted => Severity::Warning,
 
@@ -293,9 +274,7 @@ impl Finding {
             self,
             Self::Event(_)
                 | Self::Stuck(_)
-                | Self::FailedRequests { .. }
-                | Self::FailedChecks { .. }
-                | Self::FailedCheck { .. }
+                | Self::ManyFailed(_)
                 | Self::Exceptions { .. }
                 | Self::LoadIncomplete(_)
         )

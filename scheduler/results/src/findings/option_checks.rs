@@ -13,25 +13,15 @@ use crate::merge::scenario_rows::too_small_parts;
 use crate::observed::target_threshold::judge_target_threshold;
 use crate::thresholds::judge_added_threshold;
 use crate::{
-    CompletedIterations, Context, Demand, Finding, Obstacle, RunnerFinding, Summary, Threshold,
-    ThresholdVerdict, is_about_target,
+    CompletedIterations, Context, Demand, Finding, Measured, Numbers, Obstacle, RunnerFinding,
+    RunnerRow, Summary, TargetActivity, Threshold, ThresholdVerdict, is_about_target,
 };
 use exceptions_threshold::judge_exceptions_threshold;
 
 /// Evaluates `--threshold`, `--min-load` and `--skip-first`, and adds a finding for each threshold that has failed.
 pub(crate) fn check_demands(summary: &mut Summary, results: &[&RunnerResult], context: &Context) {
-    if summary.complete_results() > 0 {
-        summary.check_added_thresholds(results, context);
-        summary.check_min_load(results, context);
-        summary.check_cut(results, context.skip_first);
-        if !context.options_not_applied.is_empty() {
-            summary.findings.push(Finding::OptionsNotApplied {
-                options: context.options_not_applied.clone(),
-                kind: summary.kind,
-            });
-        }
-    } else if !summary.verdict().has_failed() {
-        // A run passes without results only if `--wait` is not set, because `tminus` then exits before the test ends.
+    // A run passes without results only if `--wait` is not set, because `tminus` then exits before the test ends.
+    if summary.complete_results() == 0 && !summary.verdict().has_failed() {
         for (option, is_given) in [
             ("--min-load", context.min_load.is_some()),
             ("--threshold", !context.thresholds.is_empty()),
@@ -42,28 +32,57 @@ pub(crate) fn check_demands(summary: &mut Summary, results: &[&RunnerResult], co
             }
         }
     }
-    if summary.has_results() {
-        // The target's restarts are known even if all runners were killed.
-        summary.check_target_thresholds(context);
+    let Numbers::Measured(measured) = &mut summary.numbers else {
+        return;
+    };
+    let mut check = DemandCheck {
+        has_all_results: measured.complete_results() >= summary.wanted,
+        measured,
+        runners: &summary.runners,
+        findings: &mut summary.findings,
+    };
+    if check.measured.complete_results() > 0 {
+        check.check_added_thresholds(results, context);
+        check.check_min_load(results, context);
+        check.check_cut(results, context.skip_first);
+        if !context.options_not_applied.is_empty() {
+            check.findings.push(Finding::OptionsNotApplied {
+                options: context.options_not_applied.clone(),
+                kind: summary.kind,
+            });
+        }
     }
-    for threshold in &summary.thresholds {
+    if check.measured.has_results() {
+        // The target's restarts are known even if all runners were killed.
+        check.check_target_thresholds(summary.target.as_ref(), context);
+    }
+    for threshold in &check.measured.thresholds {
         if threshold.verdict == ThresholdVerdict::Failed {
-            summary
+            check
                 .findings
                 .push(Finding::ThresholdFailed(threshold.clone()));
         }
-        if !context.is_split && is_decided_by_sum(threshold, summary) {
-            summary
+        if !context.is_split && is_decided_by_sum(threshold, check.measured) {
+            check
                 .findings
                 .push(Finding::DecidedBySum(threshold.clone()));
         }
     }
-    summary.findings.extend(aborted_by_one_runner(summary));
+    check.findings.extend(aborted_by_one_runner(&check));
+}
+
+/// The parts of a [`Summary`] that the checks read and add to.
+struct DemandCheck<'a> {
+    measured: &'a mut Measured,
+    runners: &'a [RunnerRow],
+    findings: &'a mut Vec<Finding>,
+    /// Missing results fail the run anyway, and fewer runners send fewer requests, however fast the target is.
+    has_all_results: bool,
 }
 
 /// Whether a script's threshold on a Counter has the opposite verdict in each single runner.
-fn is_decided_by_sum(threshold: &Threshold, summary: &Summary) -> bool {
-    let merged = summary.merged_for(threshold);
+fn is_decided_by_sum(threshold: &Threshold, measured: &Measured) -> bool {
+    let merged = measured.merged_for(threshold);
     let is_sum = merged.runners > 1 && merged.kind(&threshold.metric) == Some(Kind::Counter);
     let is_opposite = match threshold.verdict {
         ThresholdVerdict::Passed => threshold.failing_runners == merged.runners,
@@ -74,16 +93,16 @@ fn is_decided_by_sum(threshold: &Threshold, summary: &Summary) -> bool {
 }
 
 /// None unless abortOnFail has stopped the test only for thresholds that hold over all runners.
-fn aborted_by_one_runner(summary: &Summary) -> Option<Finding> {
+fn aborted_by_one_runner(check: &DemandCheck) -> Option<Finding> {
     let mut holding = None;
-    for finding in &summary.findings {
+    for finding in check.findings.iter() {
         let Finding::Runner(runner, RunnerFinding::EndedByThreshold { thresholds, .. }) = finding
         else {
             continue;
         };
-        let row = summary.runners.iter().find(|row| row.runner == *runner)?;
+        let row = check.runners.iter().find(|row| row.runner == *runner)?;
         for aborting in thresholds {
-            let of_all = summary.thresholds.iter().find(|threshold| {
+            let of_all = check.measured.thresholds.iter().find(|threshold| {
                 let is_of_runner = threshold.script.is_none() || threshold.script == row.script;
                 is_of_runner && aborting.is(threshold)
             })?;
@@ -96,17 +115,14 @@ fn aborted_by_one_runner(summary: &Summary) -> Option<Finding> {
     holding.cloned().map(Finding::AbortedByOneRunner)
 }
 
-impl Summary {
-    /// Missing results fail the run anyway, and fewer runners send fewer requests, however fast the target is.
-    fn has_all_results(&self) -> bool {
-        self.complete_results() >= self.wanted
-    }
-
+impl Measured {
     /// None if nothing was compared.
     pub fn conclusion(&self) -> Option<Conclusion> {
         conclude(&self.differences)
     }
+}
 
+impl Summary {
     /// Evaluates `--baseline-fail`. Call this last, because it compares everything that `summary.json` has.
     pub(crate) fn compare_with_baselines(&mut self, context: &Context) {
         // Only the test itself says why its history has nothing to compare with.
@@ -115,24 +131,32 @@ impl Summary {
         if !is_wanted || self.complete_results() == 0 {
             return;
         }
-        let allowed_change = context.allowed_change.filter(|_| self.has_all_results());
+        // Fewer runners send fewer requests, however fast the target is.
+        let allowed_change = context
+            .allowed_change
+            .filter(|_| self.complete_results() >= self.wanted);
         let comparison = compare(&self.file_without_words(), &context.baselines, allowed_change);
-        self.differences = comparison.differences;
-        self.compared_steps = comparison.steps;
+        if let Numbers::Measured(measured) = &mut self.numbers {
+            measured.differences = comparison.differences;
+            measured.compared_steps = comparison.steps;
+        }
         self.findings
             .extend(comparison.findings.into_iter().map(Finding::Comparison));
     }
+}
 
+impl DemandCheck<'_> {
     fn check_added_thresholds(&mut self, results: &[&RunnerResult], context: &Context) {
         for added in context.thresholds {
-            if self.means_exceptions(&added.metric) {
+            if self.measured.means_exceptions(&added.metric) {
                 let counting_runners = results
                     .iter()
                     .filter(|result| result.exceptions.is_some())
                     .count();
                 let exceptions = self
+                    .measured
                     .iterations_that_threw
-                    .filter(|_| counting_runners >= self.complete_results());
+                    .filter(|_| counting_runners >= self.measured.complete_results());
                 let (threshold, obstacle) = judge_exceptions_threshold(exceptions, added);
                 self.record_added_threshold(added, threshold, obstacle);
             } else if !is_about_target(&added.metric) {
@@ -143,10 +167,10 @@ impl Summary {
         }
     }
 
-    fn check_target_thresholds(&mut self, context: &Context) {
+    fn check_target_thresholds(&mut self, target: Option<&TargetActivity>, context: &Context) {
         for added in context.thresholds {
             if is_about_target(&added.metric) {
-                let (threshold, obstacle) = judge_target_threshold(self.target.as_ref(), added);
+                let (threshold, obstacle) = judge_target_threshold(target, added);
                 self.record_added_threshold(added, threshold, obstacle);
             }
         }
@@ -159,7 +183,8 @@ impl Summary {
         obstacle: Option<Obstacle>,
     ) {
         if let Some(threshold) = threshold {
-            self.thresholds
+            self.measured
+                .thresholds
                 .push(Threshold { is_added: true, ..threshold });
         }
         if let Some(obstacle) = obstacle {
@@ -184,13 +209,17 @@ impl Summary {
 
     /// A test's only script has no name, and may set the tag `script` itself.
     fn may_have_script(&self, name: &str) -> bool {
-        let mut scripts = self.scenarios.iter().map(|row| row.script.as_deref());
+        let mut scripts = self
+            .measured
+            .scenarios
+            .iter()
+            .map(|row| row.script.as_deref());
         scripts.any(|script| script.is_none() || script == Some(name))
     }
 
     /// Runners that cannot tell scenarios apart report them as `ALL_SCENARIOS`.
     fn may_have_scenario(&self, name: &str) -> bool {
-        let mut rows = self.scenarios.iter();
+        let mut rows = self.measured.scenarios.iter();
         rows.any(|row| row.name == name || row.name == ALL_SCENARIOS)
     }
 
@@ -199,13 +228,14 @@ impl Summary {
         if context.min_load.is_none() {
             return;
         }
-        let too_small = too_small_parts(&self.scenarios, self.completed_iterations);
+        let too_small =
+            too_small_parts(&self.measured.scenarios, self.measured.completed_iterations);
         self.findings
             .extend(too_small.into_iter().map(Finding::LoadTooSmall));
-        if !self.has_all_results() {
+        if !self.has_all_results {
             return;
         }
-        if self.completed_iterations.is_none() {
+        if self.measured.completed_iterations.is_none() {
             let has_old_agent = results
                 .iter()
                 .any(|result| result.lacks(Feature::PlannedLoad));
@@ -218,8 +248,9 @@ impl Summary {
                 .push(Finding::NotEvaluated(Demand::MinLoad, obstacle));
             return;
         }
-        for script in &self.scripts {
+        for script in &self.measured.scripts {
             let rows = self
+                .measured
                 .scenarios
                 .iter()
                 .filter(|row| row.script.as_ref() == Some(&script.name));

@@ -1,4 +1,4 @@
-//! Finds what k6 lets pass, but what can make a result worthless: events, missing load, exceptions and failures.
+//! What measurements say about the load: its events, missing iterations, exceptions and failures.
 
 mod expected_answers;
 mod expected_statuses;
@@ -8,45 +8,34 @@ mod stalls_of_parts;
 
 use model::StageKind;
 
+use super::load_checks::{Levels, LoadFacts, MissingIterations, check_load};
 use crate::events::find_events;
-use crate::merge::scenario_rows::incomplete_parts;
-use crate::{Finding, RunnerFinding, Summary, ThresholdVerdict, Workload};
+use crate::merge::scenario_rows::parts_of_load;
+use crate::{
+    CompletedIterations, Finding, Measured, PartOfLoad, RunnerFinding, RunnerRow, ScenarioRow,
+    Summary, ThresholdVerdict,
+};
 use expected_statuses::{advice_on_statuses, mark_expected_bursts};
 use failing_runners::failing_runners;
 use many_failures::{failed_checks, failed_requests};
 use stalls_of_parts::add_stalls_of_parts;
 
-/// In the order in which a verdict names them.
-pub(crate) fn doubts(summary: &Summary) -> Vec<Finding> {
-    let mut findings = Vec::new();
-    if let Some(start_at) = summary.start_at.filter(|_| summary.is_old) {
-        findings.push(Finding::OldResult(start_at));
-    }
-    if let Some(target) = &summary.target {
-        findings.extend(target.notes.iter().cloned().map(Finding::TargetNotObserved));
-        let mut workloads = target.workloads_and_containers();
-        if workloads.any(Workload::was_disrupted) {
-            findings.push(Finding::TargetDisrupted);
-        }
-    }
-    let scenarios: Vec<_> = summary.scenarios.iter().map(|row| row.load).collect();
+pub(super) fn measured_doubts(summary: &Summary, measured: &Measured) -> Vec<Finding> {
+    let scenarios: Vec<_> = measured.scenarios.iter().map(|row| row.load).collect();
     let mut events = find_events(
-        &summary.merged.live_metrics,
+        &measured.merged.live_metrics,
         &scenarios,
-        summary.load.as_ref(),
-        summary.merged.runners,
+        measured.load.as_ref(),
+        measured.merged.runners,
     );
-    mark_expected_bursts(summary, &mut events);
-    add_stalls_of_parts(summary, &mut events);
-    findings.extend(events.into_iter().map(Finding::Event));
-    findings.extend(missing_load(summary));
-    findings.extend(exceptions(summary));
-    findings.extend(failed_checks(summary));
-    findings.extend(failed_requests(summary));
-    findings.extend(advice_on_statuses(summary, &findings));
-    findings.extend(failing_runners(summary));
-    findings.extend(partial_rows(summary));
-    let mut without_samples = summary.thresholds.clone();
+    mark_expected_bursts(measured, &mut events);
+    add_stalls_of_parts(measured, &mut events);
+    let mut findings: Vec<_> = events.into_iter().map(Finding::Event).collect();
+    findings.extend(check_load(load_facts(summary, measured)));
+    findings.extend(advice_on_statuses(measured, &findings));
+    findings.extend(failing_runners(measured, &summary.runners));
+    findings.extend(partial_rows(measured));
+    let mut without_samples = measured.thresholds.clone();
     without_samples.retain(|threshold| threshold.verdict == ThresholdVerdict::NoSamples);
     if !without_samples.is_empty() {
         findings.push(Finding::NoSamples(without_samples));
@@ -54,38 +43,54 @@ pub(crate) fn doubts(summary: &Summary) -> Vec<Finding> {
     findings
 }
 
-fn missing_load(summary: &Summary) -> Vec<Finding> {
-    let parts = incomplete_parts(&summary.scenarios, summary.completed_iterations);
-    let mut findings: Vec<_> = parts.into_iter().map(Finding::LoadIncomplete).collect();
-    if !findings.is_empty() {
-        findings.extend(unjudged_interruptions(summary));
-    }
-    let mut stuck: u64 = 0;
-    for row in &summary.scenarios {
-        // tminus itself ends a warm-up, often in the middle of the first iteration.
-        let is_too_short_to_tell =
-            summary.kind == StageKind::AddedWarmUp && row.load.completed == 0;
-        if !is_too_short_to_tell {
-            stuck = stuck.saturating_add(row.load.stuck_iterations());
-        }
-    }
-    // An abort cuts off all iterations, however young they are.
-    if stuck > 0 && !was_aborted(summary) {
-        findings.push(Finding::Stuck(stuck));
-    }
-    findings
-}
-
-fn unjudged_interruptions(summary: &Summary) -> Option<Finding> {
-    let mut count: u64 = 0;
-    for row in summary
+fn load_facts(summary: &Summary, measured: &Measured) -> LoadFacts {
+    let are_exceptions_allowed = measured.thresholds.iter().any(|threshold| {
+        measured.means_exceptions(&threshold.metric)
+            && threshold.verdict == ThresholdVerdict::Passed
+    });
+    let of_old_agents = measured
         .scenarios
         .iter()
-        .filter(|row| row.load.may_hide_hangs)
-    {
-        count = count.saturating_add(row.load.seemingly_cut_by_planned_end());
+        .filter(|row| row.load.may_hide_hangs);
+    let interruptions = of_old_agents.map(|row| row.load.seemingly_cut_by_planned_end());
+    let mut failures = vec![failed_checks(measured)];
+    failures.extend(failed_requests(measured));
+    LoadFacts {
+        iterations: missing_iterations(&measured.scenarios, measured.completed_iterations),
+        unjudged_interruptions: interruptions.reduce(u64::saturating_add),
+        // An abort cuts off all iterations, however young they are.
+        stuck_iterations: stuck_iterations(measured, summary.kind)
+            .filter(|_| !was_aborted(summary)),
+        exceptions: measured
+            .iterations_that_threw
+            .filter(|_| !are_exceptions_allowed),
+        unreadable_logs: unreadable_logs(summary, measured),
+        failures,
     }
-    (count > 0).then_some(Finding::UnjudgedInterruptions(count))
+}
+
+pub(crate) fn missing_iterations(
+    rows: &[ScenarioRow],
+    total: Option<CompletedIterations>,
+) -> Levels<MissingIterations> {
+    let missing_in = |part: PartOfLoad| MissingIterations {
+        // k6 may start one more just as the time ends.
+        due: (part.iterations.planned + 1.0) as u64,
+        missing: (part.iterations.planned - part.iterations.made) as u64,
+        finding: Finding::LoadIncomplete(part),
+    };
+    let levels = parts_of_load(rows, total).into_iter();
+    levels
+        .map(|parts| parts.into_iter().map(missing_in).collect())
+        .collect()
+}
+
+fn stuck_iterations(measured: &Measured, kind: StageKind) -> Option<u64> {
+    // tminus itself ends a warm-up, often in the middle of the first iteration.
+    let can_tell = |row: &&ScenarioRow| kind != StageKind::AddedWarmUp || row.load.completed > 0;
+    let rows = measured.scenarios.iter().filter(can_tell);
+    rows.map(|row| row.load.stuck_iterations())
+        .reduce(u64::saturating_add)
 }
 
 /// Whether the user or a runner ended the load before its time.
@@ -102,43 +107,30 @@ fn was_aborted(summary: &Summary) -> bool {
     summary.findings.iter().any(is_abort)
 }
 
-fn exceptions(summary: &Summary) -> Vec<Finding> {
-    let mut runners = 0;
-    for row in &summary.runners {
+fn unreadable_logs(summary: &Summary, measured: &Measured) -> usize {
+    let is_unreadable = |row: &&RunnerRow| {
         // The result says anyway what a runner without a complete result lacks.
-        let is_unfinished = summary
+        let is_unfinished = measured
             .unfinished
             .iter()
             .any(|runner| runner.name == row.runner);
-        if let Some(measured) = &row.measured
-            && measured.has_unreadable_log
-            && !is_unfinished
-        {
-            runners += 1;
-        }
-    }
-    let mut findings = Vec::new();
-    let count = summary.iterations_that_threw.unwrap_or_default();
-    let are_allowed = summary.thresholds.iter().any(|threshold| {
-        summary.means_exceptions(&threshold.metric) && threshold.verdict == ThresholdVerdict::Passed
-    });
-    if count > 0 && !are_allowed {
-        findings.push(Finding::Exceptions { count, are_all_counted: runners == 0 });
-    }
-    if runners > 0 {
-        findings.push(Finding::UnreadableLogs { runners });
-    }
-    findings
+        !is_unfinished
+            && row
+                .measured
+                .as_ref()
+                .is_some_and(|own| own.has_unreadable_log)
+    };
+    summary.runners.iter().filter(is_unreadable).count()
 }
 
-fn partial_rows(summary: &Summary) -> Option<Finding> {
-    let mut count = summary
+fn partial_rows(measured: &Measured) -> Option<Finding> {
+    let mut count = measured
         .merged
         .requests
         .iter()
         .filter(|row| row.is_partial)
         .count();
-    for (_script, merged) in summary.merged_by_script() {
+    for (_script, merged) in measured.merged_by_script() {
         count += merged
             .groups
             .iter()

@@ -9,7 +9,7 @@ use std::collections::HashMap;
 use std::ops::Range;
 
 use model::{Outcome, Results, RunnerState, Status};
-use protocol::{ExitMeaning, Phase, RunnerName, RunnerResult};
+use protocol::{ExitMeaning, RunnerName, RunnerResult};
 
 use crate::findings::runner_timing::{
     correct_times, finding_about_absences, findings_about_timing,
@@ -20,7 +20,7 @@ use crate::merge::group::results_of;
 use crate::merge::merge_metrics::metrics_of_mixed_types;
 use crate::merge::runner_row::{lateness, was_aborted_because_of_another};
 use crate::merge::scenario_rows::{idle_scenarios, scenario_rows};
-use crate::summary::{StartOnly, unix_seconds};
+use crate::summary::unix_seconds;
 use crate::{Finding, MergedResult, RunnerFinding, RunnerRow, ScenarioRow, TargetActivity};
 use runner_end::{assess_end, late_resume};
 
@@ -38,8 +38,8 @@ pub struct Assessment {
     pub findings: Vec<Finding>,
     /// What the target did meanwhile. The caller adds this, if it was observed.
     pub target: Option<TargetActivity>,
-    /// None if the runners were measured.
-    pub start_only: Option<StartOnly>,
+    /// Whether `tminus` waited until the runners ended.
+    pub followed_to_end: bool,
 }
 
 /// Evaluates a stage's runners.
@@ -52,8 +52,7 @@ pub fn assess_runners(
     mut results: Results,
     followed_to_end: bool,
 ) -> Assessment {
-    let start_only = outcome.is_start_only().then(|| StartOnly::new(outcome));
-    let mut assessment = Assessment { start_only, ..Assessment::default() };
+    let mut assessment = Assessment { followed_to_end, ..Assessment::default() };
     let mut runners_without_result = Vec::new();
     let have_enough_started = outcome.count_started() >= outcome.wanted;
     for runner in &outcome.runners {
@@ -94,10 +93,8 @@ pub fn assess_runners(
         };
         // If a runner started but there is no start plan, the plan was deleted during the test. The whole stage has
         // then failed, and its results do not count.
-        if has_started && outcome.plan.is_some() {
-            if let Some(start_only) = &mut assessment.start_only {
-                start_only.finished += usize::from(followed_to_end && !runner.status.is_lost());
-            } else if let Ok(result) = result {
+        if has_started && outcome.plan.is_some() && !outcome.is_start_only() {
+            if let Ok(result) = result {
                 assessment.add_result(runner, result, outcome);
             } else if followed_to_end {
                 runners_without_result.push(runner.name.clone());
@@ -113,9 +110,6 @@ pub fn assess_runners(
     assessment.findings.extend(setup_failed_in_some(outcome));
     assessment.findings.extend(setup_after_start(outcome));
     assessment.findings.extend(aborted_before_load(outcome));
-    if followed_to_end {
-        assessment.add_totals(outcome);
-    }
     assessment.add_unfinished(&runners_without_result, outcome);
     // The remaining steps must come after `add_unfinished`, because it adds partial results.
     assessment.align_times(outcome);
@@ -204,7 +198,7 @@ impl Assessment {
     fn check_extra_load(&mut self, outcome: &Outcome) {
         let is_healthy = |row: &&RunnerRow| row.has_started && !row.has_problem;
         let healthy = self.runners.iter().filter(is_healthy).count();
-        let armed = outcome.runners.iter().filter(|runner| is_armed(runner));
+        let armed = outcome.runners.iter().filter(|runner| runner.is_armed());
         let with_load = healthy + armed.count();
         // With fewer healthy runners, the result lacks load, and the findings about the others say so.
         if healthy >= outcome.wanted && with_load > outcome.wanted {
@@ -332,12 +326,6 @@ fn has_stage_failed(outcome: &Outcome) -> bool {
     outcome.plan.is_none() || outcome.error.is_some()
 }
 
-/// Whether a runner last reported that it has the start time. It then starts even if it can no longer report that.
-pub(super) fn is_armed(runner: &RunnerState) -> bool {
-    let last_phase = runner.report.as_ref().map(|report| report.phase);
-    matches!(runner.status, Status::Armed | Status::Lost(_)) && last_phase == Some(Phase::Armed)
-}
-
 /// Why thresholds cannot be evaluated over all runners. Empty if they can.
 fn why_thresholds_cannot_be_merged(result: &RunnerResult) -> Vec<RunnerFinding> {
     let mut reasons = Vec::new();
@@ -423,7 +411,7 @@ mod tests {
         plan.start_at -= TimeDelta::seconds(5);
         let summary = samples::summary(&outcome);
         assert!(summary.findings.is_empty());
-        assert_eq!(summary.merged.load_seconds, 5.0);
+        assert_eq!(samples::measured(&summary).merged.load_seconds, 5.0);
     }
 
     #[test]
@@ -435,8 +423,8 @@ mod tests {
         let plan = outcome.plan.as_mut().unwrap();
         plan.start_at -= TimeDelta::seconds(5);
         let summary = samples::summary(&outcome);
-        assert_eq!(summary.merged.load_seconds, 10.0);
-        assert_eq!(summary.merged.value("orders", "rate"), Some(5.0));
+        assert_eq!(samples::measured(&summary).merged.load_seconds, 10.0);
+        assert_eq!(samples::measured(&summary).merged.value("orders", "rate"), Some(5.0));
     }
 
     #[test]

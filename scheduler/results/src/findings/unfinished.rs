@@ -128,7 +128,7 @@ mod tests {
         let mut killed = samples::from_report(report);
         killed.status = Status::Ended(RunnerEnd::killed(None));
         let summary = samples::summary(&samples::outcome(vec![killed]));
-        let value = |metric: &str| summary.merged.value(metric, "count");
+        let value = |metric: &str| samples::measured(&summary).merged.value(metric, "count");
         assert_eq!(value("iterations"), Some(50.0));
         assert_eq!(value("http_reqs"), None);
     }

@@ -86,7 +86,7 @@ mod tests {
         }
         let summary = samples::summary(&samples::outcome(runners.clone()));
         let mut groups = Vec::new();
-        for group in &summary.clusters {
+        for group in &samples::measured(&summary).clusters {
             let requests = group.merged.value("http_reqs", "count");
             groups.push((group.name.as_str(), group.started, requests));
         }
@@ -102,12 +102,12 @@ mod tests {
         let with_killed =
             samples::summary(&samples::outcome([runners.clone(), vec![killed]].concat()));
         assert_eq!(with_killed.started, 4);
-        assert_eq!(with_killed.clusters[1].started, 2);
+        assert_eq!(samples::measured(&with_killed).clusters[1].started, 2);
 
         for runner in &mut runners {
             runner.cluster = None;
         }
         let summary = samples::summary(&samples::outcome(runners));
-        assert!(summary.clusters.is_empty());
+        assert!(samples::measured(&summary).clusters.is_empty());
     }
 }

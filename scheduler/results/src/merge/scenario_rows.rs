@@ -197,34 +197,30 @@ pub fn too_small_parts(
     scripts
 }
 
-/// What falls short of its plan: the whole test, or else single scripts, or else single scenarios.
-pub fn incomplete_parts(
+/// The whole test, each script, and each scenario that has lost iterations. `total`: the sum of all `rows`.
+pub fn parts_of_load(
     rows: &[ScenarioRow],
     total: Option<CompletedIterations>,
-) -> Vec<PartOfLoad> {
+) -> Vec<Vec<PartOfLoad>> {
     let Some(iterations) = total else {
         return Vec::new();
     };
-    if !iterations.is_complete() {
-        return vec![PartOfLoad::new(None, iterations, rows)];
-    }
-    let mut parts = load_by_script(rows, iterations.required_share);
-    parts.retain(|script| !script.iterations.is_complete());
-    if !parts.is_empty() {
-        return parts;
-    }
+    let mut scenarios = Vec::new();
     for row in rows {
         // A small scenario can also miss its plan by rounding.
         let has_lost_iterations =
             row.load.dropped > 0 || row.load.interrupted > row.load.cut_by_planned_end();
-        if let Some(iterations) = CompletedIterations::from_scenarios([row], None)
-            && !iterations.is_complete()
-            && has_lost_iterations
+        if has_lost_iterations
+            && let Some(iterations) = CompletedIterations::from_scenarios([row], None)
         {
-            parts.push(PartOfLoad::new(Some(row.full_name()), iterations, [row]));
+            scenarios.push(PartOfLoad::new(Some(row.full_name()), iterations, [row]));
         }
     }
-    parts
+    vec![
+        vec![PartOfLoad::new(None, iterations, rows)],
+        load_by_script(rows, iterations.required_share),
+        scenarios,
+    ]
 }
 
 /// The scripts that plan iterations. Empty if all runners have the same script.
@@ -247,6 +243,22 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
+    use crate::Finding;
+    use crate::findings::load_checks::{LoadFacts, check_load};
+    use crate::findings::quality_checks::missing_iterations;
+
+    fn incomplete_parts(
+        rows: &[ScenarioRow],
+        total: Option<CompletedIterations>,
+    ) -> Vec<PartOfLoad> {
+        let facts =
+            LoadFacts { iterations: missing_iterations(rows, total), ..LoadFacts::default() };
+        let part_of = |finding| match finding {
+            Finding::LoadIncomplete(part) => part,
+            other => panic!("{other:?}"),
+        };
+        check_load(facts).into_iter().map(part_of).collect()
+    }
 
     fn result(json: Value) -> RunnerResult {
         serde_json::from_value(json).unwrap()
@@ -273,6 +285,8 @@ mod tests {
         for (small, incomplete, too_small) in [
             (row("pay", "b", 5, 5), vec![], vec![]),
             (row("pay", "b", 5, 0), vec!["pay"], vec!["pay"]),
+            (row("pay", "b", 100, 99), vec![], vec![]),
+            (row("pay", "b", 99, 98), vec!["pay"], vec![]),
             (row("pay", "b", 100, 97), vec!["pay"], vec![]),
             (row("pay", "b", 500, 0), vec!["all"], vec!["all"]),
             (row("browse", "b", 5, 0), vec!["browse b"], vec![]),

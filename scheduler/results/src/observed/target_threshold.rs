@@ -100,7 +100,7 @@ mod tests {
             let thresholds = &[parse_threshold(text).unwrap()];
             let summary =
                 judge(&outcome, assessment, &Context { thresholds, ..Context::default() });
-            assert_eq!(summary.thresholds[0].verdict, verdict, "{text}");
+            assert_eq!(samples::measured(&summary).thresholds[0].verdict, verdict, "{text}");
             assert_eq!(
                 summary.verdict().exit_code(),
                 if verdict == Passed { 0 } else { 99 },

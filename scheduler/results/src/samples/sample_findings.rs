@@ -9,9 +9,9 @@ use crate::compare::compared_value::{ComparedValue, Quantity};
 use crate::compare::difference::{Gate, classify};
 use crate::merge::percentile::Estimate;
 use crate::{
-    ComparisonFinding, CompletedIterations, Demand, Difference, Finding, Loss, Medians, Obstacle,
-    PartOfLoad, RunnerFinding, Severity, StageProblem, TargetNote, TestEvent, Threshold,
-    ThresholdVerdict, Trouble, samples,
+    Attempted, ComparisonFinding, CompletedIterations, Demand, Difference, Failures, Finding, Loss,
+    Medians, Obstacle, PartOfLoad, RunnerFinding, Severity, StageProblem, TargetNote, TestEvent,
+    Threshold, ThresholdVerdict, Trouble, samples,
 };
 
 /// All but `EarlierStage`, whose severity is that stage's verdict.
@@ -33,7 +33,6 @@ fn stage_findings() -> Vec<(Finding, Severity)> {
     let not_applied = |kind| Finding::OptionsNotApplied { options: vec!["--threshold"], kind };
     let event = |trouble| Finding::Event(TestEvent { trouble, time: 1..3, request: None });
     let medians = Medians { usual: 1.0, raised: 9.0 };
-    let protocol = Protocol::Http;
     vec![
         (Finding::StageFailed(problem), Failure(NoQuorum)),
         (Finding::NotStarted { failed_stage: "a".into() }, Failure(Incomplete)),
@@ -66,18 +65,9 @@ fn stage_findings() -> Vec<(Finding, Severity)> {
         (Finding::Stuck(1), Warning),
         (
             Finding::ManyDropped {
-                counts: Default::default(),
+                work: Default::default(),
                 is_exact: true,
                 weakest: Some("a".into()),
-            },
-            Warning,
-        ),
-        (
-            Finding::ManyFailed {
-                script: None,
-                attempted: crate::Attempted::Requests,
-                attempts: protocol::Attempts { requests: 2, failed: 1 },
-                is_exact: true,
             },
             Warning,
         ),
@@ -86,9 +76,9 @@ fn stage_findings() -> Vec<(Finding, Severity)> {
         (Finding::Exceptions { count: 1, are_all_counted: true }, Warning),
         (Finding::UnreadableLogs { runners: 1 }, Warning),
         (Finding::TooManyRunners(3), Warning),
-        (Finding::FailedChecks { failed: 1, all: 2 }, Warning),
-        (Finding::FailedCheck { script: None, name: text(), failed: 1, all: 2 }, Warning),
-        (Finding::FailedRequests { part: None, protocol, failed: 1, all: 2 }, Warning),
+        (many_failed(Attempted::Checks, 1, 2), Warning),
+        (many_failed(Attempted::Check(text()), 1, 2), Warning),
+        (many_failed(Attempted::Requests(Protocol::Http), 1, 2), Warning),
         (
             event(Trouble::Stall { has_successes: false, has_failures: false, script: None }),
             Warning,
@@ -176,6 +166,10 @@ fn runner_findings() -> Vec<(RunnerFinding, Severity)> {
         (RunnerFinding::ManySeries, Note),
         (RunnerFinding::Remark(text()), Note),
     ]
+}
+
+pub fn many_failed(attempted: Attempted, failed: u64, all: u64) -> Finding {
+    Finding::ManyFailed(Failures::new(None, attempted, Attempts { requests: all, failed }))
 }
 
 fn text() -> String {

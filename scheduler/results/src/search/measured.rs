@@ -6,8 +6,8 @@ use protocol::{Attempts, ExitMeaning, Kind, Protocol, RunnerName, Shortage, exit
 use super::failures::{FailedShares, TrialFailure};
 use crate::merge::scenario_rows::idle_scenarios;
 use crate::{
-    EventKind, Finding, MeasuredByRunner, RunnerFinding, RunnerRow, Summary, TargetActivity,
-    Threshold, ThresholdVerdict, is_about_target,
+    EventKind, Finding, Measured, MeasuredByRunner, RunnerFinding, RunnerRow, Summary,
+    TargetActivity, Threshold, ThresholdVerdict, is_about_target,
 };
 
 /// If k6 uses more than this share of the CPU time, a CPU shortage is blamed on the load, not on other programs.
@@ -101,43 +101,47 @@ pub enum MissingRunner {
 }
 
 impl Measurements {
-    pub fn from_summary(summary: &Summary) -> Self {
-        let value = |metric: &str, statistic: &str| summary.merged.value(metric, statistic);
-        let scenarios: Vec<_> = summary.scenarios.iter().map(|row| row.load).collect();
+    /// None if the test was not measured.
+    pub fn from_summary(summary: &Summary) -> Option<Self> {
+        let measured = summary.measured()?;
+        let value = |metric: &str, statistic: &str| measured.merged.value(metric, statistic);
+        let scenarios: Vec<_> = measured.scenarios.iter().map(|row| row.load).collect();
         let sum =
             |count: fn(&Scenario) -> u64| scenarios.iter().map(|it| count(it) as f64).sum::<f64>();
         let highest =
             |number: fn(&Scenario) -> f64| scenarios.iter().map(number).fold(0.0, f64::max);
         let iterations = value("iterations", "count").unwrap_or_default();
         let interrupted = sum(|scenario| scenario.interrupted);
-        let requests = requests_of_load(summary);
+        let requests = requests_of_load(measured);
         let checks = value("checks", "count").unwrap_or_default();
         let failed_checks = value("checks", "fails").unwrap_or_default();
-        let exceptions = summary.iterations_that_threw.unwrap_or_default() as f64;
+        let exceptions = measured.iterations_that_threw.unwrap_or_default() as f64;
         let dropped = value("dropped_iterations", "count").unwrap_or_default();
         let dropped_for_new_vus = sum(|scenario| scenario.dropped_for_new_vus);
         let due = (iterations + interrupted + dropped).max(1.0);
         // The count by protocol includes the requests of setup().
-        let http = summary.merged.live_metrics.protocols.get(Protocol::Http);
+        let http = measured.merged.live_metrics.protocols.get(Protocol::Http);
         let has_requests = requests.requests > 0 && http.requests > 0;
         let served = |scenario: &Scenario| served(scenario, has_requests);
-        let senders = with_tagged_requests(&scenarios, summary);
-        let all_requests = &summary.merged.all_requests;
+        let senders = with_tagged_requests(&scenarios, measured);
+        let all_requests = &measured.merged.all_requests;
         let latency = |of_requests: Option<f64>, statistic| {
             let of_iterations = value("iteration_duration", statistic).filter(|_| !has_requests);
             of_iterations.or(of_requests)
         };
         let (due_to_load, due_to_others) = shortages(summary);
-        let planned = summary.completed_iterations.map(|load| load.planned);
+        let planned = measured.completed_iterations.map(|load| load.planned);
         // k6 counts its active VUs once a second, which a very short trial can miss.
         let active_vus = value("vus", "max").filter(|vus| *vus > 0.0);
         let lacks_samples = |threshold: &Threshold| {
             !is_about_target(&threshold.metric)
-                && !summary.means_exceptions(&threshold.metric)
-                && !summary.merged_for(threshold).has_samples(&threshold.metric)
+                && !measured.means_exceptions(&threshold.metric)
+                && !measured
+                    .merged_for(threshold)
+                    .has_samples(&threshold.metric)
         };
         let is_unchecked = |threshold: &Threshold| threshold.verdict == ThresholdVerdict::NoSamples;
-        Self {
+        Some(Self {
             iterations,
             planned_iterations: planned.map(|planned| planned / summary.wanted as f64),
             sent_rate: peak_rate(&senders, |it| served(it) + it.stuck_iterations() as f64),
@@ -145,7 +149,7 @@ impl Measurements {
             has_requests,
             // k6 measures a gRPC stream only when it ends.
             has_responses: requests.requests > 0
-                || summary.merged.has_samples("grpc_streams_msgs_received"),
+                || measured.merged.has_samples("grpc_streams_msgs_received"),
             // `max(1.0)` prevents a division by 0.
             failed: FailedShares {
                 requests: requests.failed_share().unwrap_or_default(),
@@ -155,11 +159,11 @@ impl Measurements {
             users: active_vus.or(value("vus_max", "max")).unwrap_or_default(),
             median: latency(all_requests.median(), "med"),
             p95: latency(all_requests.p95(), "p(95)"),
-            failed_test: failed_test(summary),
-            missed_minimums: missed_minimums(summary),
-            idle_scenarios: idle_scenarios(&summary.scenarios),
-            has_threshold_without_samples: summary.thresholds.iter().any(lacks_samples),
-            has_checked_nothing: summary.thresholds.iter().all(is_unchecked),
+            failed_test: failed_test(measured, &summary.findings),
+            missed_minimums: missed_minimums(measured),
+            idle_scenarios: idle_scenarios(&measured.scenarios),
+            has_threshold_without_samples: measured.thresholds.iter().any(lacks_samples),
+            has_checked_nothing: measured.thresholds.iter().all(is_unchecked),
             left_out_share: (dropped - dropped_for_new_vus) / due,
             share_lost_to_new_vus: (dropped_for_new_vus - sum(|it| it.added_vus)) / due,
             interrupted_share: interrupted / (iterations + interrupted).max(1.0),
@@ -181,7 +185,7 @@ impl Measurements {
                 .as_ref()
                 .map(target_shortages)
                 .unwrap_or_default(),
-        }
+        })
     }
 
     /// How many requests per second succeeded.
@@ -228,8 +232,8 @@ fn shortages(summary: &Summary) -> (Vec<Shortage>, Vec<Shortage>) {
 }
 
 /// The requests of all protocols, without those of setup().
-fn requests_of_load(summary: &Summary) -> Attempts {
-    let merged = &summary.merged;
+fn requests_of_load(measured: &Measured) -> Attempts {
+    let merged = &measured.merged;
     if merged.runners_with_breakdown == merged.runners {
         let mut sum = Attempts::default();
         merged
@@ -248,14 +252,14 @@ fn requests_of_load(summary: &Summary) -> Attempts {
 }
 
 /// Adds a scenario for the requests whose own tag `scenario` hides which one sent them. It lasts as long as all.
-fn with_tagged_requests(scenarios: &[Scenario], summary: &Summary) -> Vec<Scenario> {
+fn with_tagged_requests(scenarios: &[Scenario], measured: &Measured) -> Vec<Scenario> {
     let mut senders = scenarios.to_vec();
     let Some((first, others)) = scenarios.split_first() else {
         return senders;
     };
     let mut all = *first;
     others.iter().for_each(|other| all.add(other));
-    let sent = summary
+    let sent = measured
         .merged
         .scenarios
         .iter()
@@ -285,11 +289,11 @@ fn served(scenario: &Scenario, has_requests: bool) -> f64 {
 
 /// Why the test failed: the thresholds that failed because of the target, or else runners that were stopped by a
 /// threshold or whose script marked the test as failed. `None` if there are neither.
-fn failed_test(summary: &Summary) -> Option<TrialFailure> {
-    let failed: Vec<_> = summary
+fn failed_test(measured: &Measured, findings: &[Finding]) -> Option<TrialFailure> {
+    let failed: Vec<_> = measured
         .thresholds
         .iter()
-        .filter(|threshold| threshold.has_failed() && !needs_full_load(summary, threshold))
+        .filter(|threshold| threshold.has_failed() && !needs_full_load(measured, threshold))
         .map(Threshold::name)
         .collect();
     if !failed.is_empty() {
@@ -297,8 +301,7 @@ fn failed_test(summary: &Summary) -> Option<TrialFailure> {
     }
     // The thresholds pass over all runners together, but the test may have failed in a single runner. Any other
     // problem, such as a late start, says nothing about the target.
-    let failed_runners: Vec<_> = summary
-        .findings
+    let failed_runners: Vec<_> = findings
         .iter()
         .filter_map(|finding| match finding {
             Finding::Runner(runner, finding) if finding.blames_target() => {
@@ -310,22 +313,24 @@ fn failed_test(summary: &Summary) -> Option<TrialFailure> {
     (!failed_runners.is_empty()).then_some(TrialFailure::Runners(failed_runners))
 }
 
-fn missed_minimums(summary: &Summary) -> Vec<Minimum> {
-    summary
+fn missed_minimums(measured: &Measured) -> Vec<Minimum> {
+    measured
         .thresholds
         .iter()
-        .filter(|threshold| threshold.has_failed() && needs_full_load(summary, threshold))
+        .filter(|threshold| threshold.has_failed() && needs_full_load(measured, threshold))
         .map(|threshold| Minimum {
             threshold: threshold.name(),
-            has_counted_nothing: !summary.merged_for(threshold).has_samples(&threshold.metric),
+            has_counted_nothing: !measured
+                .merged_for(threshold)
+                .has_samples(&threshold.metric),
         })
         .collect()
 }
 
 /// Whether a threshold requires a high load, such as `http_reqs: count>5000`. With a part of the load, it fails however
 /// fast the target is.
-fn needs_full_load(summary: &Summary, threshold: &Threshold) -> bool {
-    let is_counter = summary.merged_for(threshold).kind(&threshold.metric) == Some(Kind::Counter);
+fn needs_full_load(measured: &Measured, threshold: &Threshold) -> bool {
+    let is_counter = measured.merged_for(threshold).kind(&threshold.metric) == Some(Kind::Counter);
     is_counter && threshold.condition.starts_with('>')
 }
 
@@ -394,7 +399,7 @@ mod tests {
     fn an_overloaded_runner_is_the_limit_even_if_a_threshold_failed() {
         let orders = json!({"orders": {"count": 9, "rate": 3, "thresholds": {"count<5": true}}});
         let outcome = samples::outcome(vec![samples::finished("a", exit::OVERLOADED, orders)]);
-        let measured = Measurements::from_summary(&samples::summary(&outcome));
+        let measured = Measurements::from_summary(&samples::summary(&outcome)).unwrap();
         assert!(measured.failed_test.is_some());
         assert_eq!(measured.missing_runner, Some(MissingRunner::Overloaded));
     }
@@ -413,7 +418,7 @@ mod tests {
             let measured = measured.unwrap();
             measured.cpu_use = Some(0.1);
             measured.shortages = shortages;
-            let measured = Measurements::from_summary(&summary);
+            let measured = Measurements::from_summary(&summary).unwrap();
             assert_eq!(measured.shortage, shortage);
             assert_eq!(measured.had_busy_neighbours, had_busy_neighbours);
         }
@@ -432,9 +437,9 @@ mod tests {
             (40.0, 300, 100, (40.0, 30.0)),
         ] {
             let planned_seconds = Some(10.0);
-            summary.scenarios[0].load =
+            samples::measured_mut(&mut summary).scenarios[0].load =
                 Scenario { planned_seconds, end, requests, interrupted, ..Scenario::default() };
-            let measured = Measurements::from_summary(&summary);
+            let measured = Measurements::from_summary(&summary).unwrap();
             assert_eq!((measured.sent_rate, measured.rate), sent_and_served);
         }
     }

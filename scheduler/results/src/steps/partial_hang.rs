@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::{Finding, Summary};
+use crate::{Finding, Measured};
 
 /// One or two iterations can hang on a healthy target.
 const MIN_HUNG: u64 = 3;
@@ -11,13 +11,14 @@ const SILENT_SECONDS: usize = 5;
 
 /// The first second at which a request name or a threshold that had regular samples has plainly lost them for good.
 /// None unless iterations hung, and no stall explains that.
-pub fn hung_from(summary: &Summary) -> Option<usize> {
+pub fn hung_from(measured: &Measured, findings: &[Finding]) -> Option<usize> {
     let has_hung =
         |finding: &Finding| matches!(finding, Finding::Stuck(count) if *count >= MIN_HUNG);
-    if !summary.findings.iter().any(has_hung) || summary.events().any(|event| event.is_stall()) {
+    let mut events = findings.iter().filter_map(Finding::event);
+    if !findings.iter().any(has_hung) || events.any(|event| event.is_stall()) {
         return None;
     }
-    let timeline = &summary.merged.live_metrics.timeline;
+    let timeline = &measured.merged.live_metrics.timeline;
     let mut intervals_by_name: BTreeMap<&String, Vec<usize>> = BTreeMap::new();
     for (index, interval) in timeline.intervals.iter().enumerate() {
         for name in interval.by_name.keys() {
@@ -28,7 +29,7 @@ pub fn hung_from(summary: &Summary) -> Option<usize> {
         .values()
         .filter_map(|with_samples| silent_from(with_samples, timeline.step))
         .collect();
-    for course in summary
+    for course in measured
         .thresholds
         .iter()
         .flat_map(|threshold| &threshold.course)

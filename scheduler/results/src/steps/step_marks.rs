@@ -12,7 +12,7 @@ use crate::failures::allowed_failures::{
 };
 use crate::failures::outage::are_most;
 use crate::load_phase::LoadPhase;
-use crate::{Summary, TestLoad, Threshold, ThresholdCourse};
+use crate::{Finding, Measured, TestLoad, Threshold, ThresholdCourse};
 
 /// With fewer samples, a threshold that holds does not show that the target can take a load.
 pub const MIN_SAMPLES: u64 = 20;
@@ -42,8 +42,8 @@ struct WatchedThreshold<'a> {
 }
 
 impl<'a> StepJudge<'a> {
-    pub fn new(summary: &'a Summary, load: &'a TestLoad) -> Self {
-        let thresholds: Vec<_> = summary
+    pub fn new(measured: &'a Measured, findings: &[Finding], load: &'a TestLoad) -> Self {
+        let thresholds: Vec<_> = measured
             .thresholds
             .iter()
             .filter_map(|threshold| {
@@ -51,18 +51,21 @@ impl<'a> StepJudge<'a> {
                 Some(WatchedThreshold { threshold, course, fewest_misses: MIN_MISSES })
             })
             .collect();
-        let stalls = summary.events().filter(|event| event.is_stall());
+        let stalls = findings
+            .iter()
+            .filter_map(Finding::event)
+            .filter(|event| event.is_stall());
         Self {
             load,
-            timeline: &summary.merged.live_metrics.timeline,
+            timeline: &measured.merged.live_metrics.timeline,
             thresholds,
-            has_unplaced_failure: summary
+            has_unplaced_failure: measured
                 .thresholds
                 .iter()
                 .any(Threshold::has_failed_at_unknown_time),
             stalls: stalls.map(|stall| stall.time.clone()).collect(),
-            hung_from: hung_from(summary),
-            are_checks_known: are_checks_known(summary),
+            hung_from: hung_from(measured, findings),
+            are_checks_known: are_checks_known(measured),
         }
     }
 
@@ -265,9 +268,9 @@ impl WatchedThreshold<'_> {
 }
 
 /// Agents up to version 0.10 do not count them over time.
-fn are_checks_known(summary: &Summary) -> bool {
-    let has_checks = summary.merged.value("checks", "passes").is_some();
-    let intervals = &summary.merged.live_metrics.timeline.intervals;
+fn are_checks_known(measured: &Measured) -> bool {
+    let has_checks = measured.merged.value("checks", "passes").is_some();
+    let intervals = &measured.merged.live_metrics.timeline.intervals;
     !has_checks || intervals.iter().any(|interval| interval.checks > 0)
 }
 

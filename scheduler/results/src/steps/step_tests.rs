@@ -121,7 +121,7 @@ fn text(steps: &[Step]) -> String {
 }
 
 fn steps_of(outcome: &Outcome) -> String {
-    text(&samples::summary(outcome).steps)
+    text(samples::summary(outcome).steps())
 }
 
 #[test]
@@ -295,7 +295,9 @@ fn each_threshold_on_a_trend_or_a_rate_judges_the_steps() {
         ),
     ] {
         let runner = runner_with_tallies(stairs, &thresholds);
-        let steps = samples::summary(&samples::outcome(vec![runner])).steps;
+        let steps = samples::summary(&samples::outcome(vec![runner]))
+            .steps()
+            .to_vec();
         assert_eq!(text(&steps), expected, "{thresholds:?}");
         assert_eq!(steps[1].missed.join(", "), missed, "{thresholds:?}");
     }
@@ -345,7 +347,7 @@ fn the_steps_end_at_an_abort_even_if_its_threshold_holds_again() {
     let ended_early = Sample { seconds: 33, exit_code: exit::THRESHOLDS, ..sample(STAIRS, 0..0) };
     for (aborts_on_fail, end) in [(true, 33), (false, 40)] {
         let runner = Sample { aborts_on_fail, ..ended_early.clone() }.runner("a");
-        assert_eq!(samples::summary(&samples::outcome(vec![runner])).steps[1].to, end);
+        assert_eq!(samples::summary(&samples::outcome(vec![runner])).steps()[1].to, end);
     }
 }
 
@@ -373,12 +375,20 @@ fn errors_that_no_threshold_is_about_withhold_the_mark() {
     ] {
         let mut summary =
             samples::summary(&samples::outcome(vec![sample(STAIRS, 0..0).runner("a")]));
-        let intervals = &mut summary.merged.live_metrics.timeline.intervals;
+        let intervals = &mut samples::measured_mut(&mut summary)
+            .merged
+            .live_metrics
+            .timeline
+            .intervals;
         intervals[25..].iter_mut().for_each(change);
         summary.findings.push(Finding::Stuck(stuck));
-        let (steps, _coarser) = find_steps(&summary);
+        let (steps, _coarser) = found_steps(&summary);
         assert_eq!([steps[0].doubt, steps[1].doubt], [None, expected]);
     }
+}
+
+fn found_steps(summary: &crate::Summary) -> (Vec<Step>, Vec<Step>) {
+    find_steps(samples::measured(summary), &summary.findings, summary.kind)
 }
 
 #[test]
@@ -388,7 +398,7 @@ fn a_stall_withholds_the_mark_and_a_warm_up_has_no_steps() {
     summary
         .findings
         .push(Finding::Event(TestEvent { trouble, time: 20..30, request: None }));
-    assert_eq!(text(&find_steps(&summary).0), "✓10 5-20, 20 25-40");
+    assert_eq!(text(&found_steps(&summary).0), "✓10 5-20, 20 25-40");
     summary.kind = StageKind::OwnWarmUp;
-    assert_eq!(find_steps(&summary).0, []);
+    assert_eq!(found_steps(&summary).0, []);
 }

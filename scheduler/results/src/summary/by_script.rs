@@ -2,7 +2,7 @@
 
 use protocol::measurements::Scenario;
 
-use crate::{MergedResult, RequestRow, Summary};
+use crate::{Measured, MergedResult, RequestRow};
 
 pub struct ScenarioWithRequests<'a> {
     /// None if all runners have the same script.
@@ -14,7 +14,7 @@ pub struct ScenarioWithRequests<'a> {
     pub requests: Option<&'a RequestRow>,
 }
 
-impl Summary {
+impl Measured {
     /// What the runners of each script measured. The only script of a test has no name.
     pub fn merged_by_script(&self) -> Vec<(Option<&str>, &MergedResult)> {
         if self.scripts.is_empty() {

@@ -3,43 +3,93 @@
 use super::by_script::ScenarioWithRequests;
 use std::collections::BTreeMap;
 
-use protocol::{Kind, Timeline, built_in_kind};
+use protocol::{Interval, Kind, Timeline, built_in_kind};
+use serde_json::Value;
 
 use crate::merge::merged_result::Latency;
 use crate::summary_file::{
     ClusterFields, FileKind, GroupFields, IntervalFields, LatencyFields, MetricFields, Metrics,
     NamedRequests, RequestCounts, RequestFields, RunFields, RunnersFields, ScenarioFields,
-    ScriptFields, SummaryFile, TminusFields, to_json,
+    ScriptFields, SeriesFields, SummaryFile, TminusFields, to_json,
 };
 use crate::{
-    Finding, LoadOverTime, MergedResult, RequestRow, RunnerFinding, RunnerGroup, ScenarioRow,
-    Summary, TREND_STATISTICS, Threshold, Unit, Verdict,
+    Counted, Finding, LoadOverTime, Measured, MergedResult, Numbers, RequestRow, RunnerFinding,
+    RunnerGroup, ScenarioRow, Summary, TREND_STATISTICS, Threshold, Unit, Verdict,
 };
 
 impl Summary {
     pub fn file_without_words(&self) -> SummaryFile {
-        let thresholds: Vec<_> = self.thresholds.iter().collect();
-        SummaryFile {
-            root_group: self.merged.root_group.clone(),
-            metrics: metrics(&self.merged, &thresholds),
-            tminus: TminusFields {
-                subject: Some(self.test_name.clone()),
-                stage: Some(self.stage.to_string()),
-                start_at: self.start_at,
-                interleaved: Some(self.is_interleaved),
-                skipped_seconds: Some(self.merged.skipped().as_secs_f64()),
-                tested: Some(self.run_metadata.clone()),
-                exit_code: Some(self.verdict().exit_code()),
-                amber: self.verdict() == Verdict::Doubtful,
-                failed_at_limit: Some(self.has_failed_only_at_limit()),
-                stop: self.stop().cloned(),
-                change: self.conclusion().map(|conclusion| conclusion.change),
-                baseline: to_json(&self.differences),
-                baseline_steps: to_json(&self.compared_steps),
-                run: run_fields(self),
-                ..TminusFields::new(FileKind::Run)
-            },
-        }
+        let mut file = match &self.numbers {
+            Numbers::Measured(measured) => measured_file(measured, &self.findings),
+            Numbers::Counted(counted) => counted_file(counted),
+        };
+        file.tminus.run = RunFields {
+            wanted: Some(self.wanted),
+            started: self.started,
+            runners: to_json(&self.runners),
+            spread: to_json(&self.spread),
+            old_result: self.is_old,
+            ..file.tminus.run
+        };
+        file.tminus = TminusFields {
+            subject: Some(self.test_name.clone()),
+            stage: Some(self.stage.to_string()),
+            start_at: self.start_at,
+            interleaved: Some(self.is_interleaved),
+            tested: Some(self.run_metadata.clone()),
+            exit_code: Some(self.verdict().exit_code()),
+            amber: self.verdict() == Verdict::Doubtful,
+            failed_at_limit: Some(self.has_failed_only_at_limit()),
+            stop: self.stop().cloned(),
+            ..file.tminus
+        };
+        file
+    }
+}
+
+fn measured_file(measured: &Measured, findings: &[Finding]) -> SummaryFile {
+    let thresholds: Vec<_> = measured.thresholds.iter().collect();
+    SummaryFile {
+        root_group: measured.merged.root_group.clone(),
+        metrics: metrics(&measured.merged, &thresholds),
+        tminus: TminusFields {
+            skipped_seconds: Some(measured.merged.skipped().as_secs_f64()),
+            change: measured.conclusion().map(|conclusion| conclusion.change),
+            baseline: to_json(&measured.differences),
+            baseline_steps: to_json(&measured.compared_steps),
+            run: measured_fields(measured, findings),
+            ..TminusFields::new(FileKind::Run)
+        },
+    }
+}
+
+/// Has the keys of a measured file too, because programs may expect them.
+fn counted_file(counted: &Counted) -> SummaryFile {
+    let load = counted.whole_load();
+    let mut file = measured_file(&Measured::default(), &[]);
+    file.tminus.run = RunFields {
+        start_only: true,
+        totals: counted.whole_totals().map(to_json),
+        series: load.map(|load| to_json(&series_fields(&load.timeline))),
+        peak: load.and_then(LoadOverTime::peak).map(|peak| to_json(&peak)),
+        // Here, empty values would read as if there had been none.
+        errors: Value::Null,
+        short_of_cpu: None,
+        protocols: None,
+        requests: None,
+        ..file.tminus.run
+    };
+    file
+}
+
+fn series_fields(timeline: &Timeline) -> SeriesFields {
+    let each = |count: fn(&Interval) -> u64| timeline.intervals.iter().map(count).collect();
+    SeriesFields {
+        step: timeline.step,
+        requests: each(|interval| interval.requests),
+        failed_requests: each(|interval| interval.failed),
+        iterations: each(|interval| interval.iterations),
+        dropped_iterations: each(|interval| interval.dropped),
     }
 }
 
@@ -65,7 +115,7 @@ fn metric_fields(merged: &MergedResult, name: &str, kind: Kind) -> MetricFields 
         Kind::Gauge => vec!["value", "min", "max"],
     };
     if kind == Kind::Trend {
-        // Add the statistics that the user chose with k6's `--summary-trend-stats`.
+        // Add the statistics that the user chose with k6's `--measured-trend-stats`.
         statistics.extend(merged.chosen_statistics.iter().map(String::as_str));
     }
     let mut fields = MetricFields::default();
@@ -77,51 +127,37 @@ fn metric_fields(merged: &MergedResult, name: &str, kind: Kind) -> MetricFields 
     fields
 }
 
-fn run_fields(summary: &Summary) -> RunFields {
-    let live = &summary.merged.live_metrics;
+fn measured_fields(measured: &Measured, findings: &[Finding]) -> RunFields {
+    let live = &measured.merged.live_metrics;
     let counts = live
         .timeline
         .intervals
         .iter()
         .map(|interval| interval.requests);
-    let requests = summary.merged.requests.iter();
-    let is_measured = summary.start_only.is_none();
-    let counted = summary.whole_counted_load();
+    let requests = measured.merged.requests.iter();
     RunFields {
-        start_only: !is_measured,
-        totals: summary.whole_totals().map(to_json),
-        series: counted.map(|load| to_json(&load.series())),
-        peak: counted
-            .and_then(LoadOverTime::peak)
-            .map(|peak| to_json(&peak)),
-        wanted: Some(summary.wanted),
-        started: summary.started,
-        runners: to_json(&summary.runners),
-        unfinished: to_json(&summary.unfinished),
-        spread: to_json(&summary.spread),
-        thresholds: to_json(&summary.thresholds),
-        errors: to_json(&is_measured.then_some(&live.errors)),
-        short_of_cpu: is_measured.then(|| summary.findings.iter().any(is_shortage_of_cpu)),
-        old_result: summary.is_old,
-        units: units_of_own_trends(&summary.merged),
-        steps: summary.steps.clone(),
-        coarser_steps: summary.coarser_steps.clone(),
-        load: summary.completed_iterations,
-        iterations_that_threw: summary.iterations_that_threw,
-        scenarios: scenarios(summary),
-        scenario_tags: scenario_tags(summary),
-        groups: groups(summary),
+        unfinished: to_json(&measured.unfinished),
+        thresholds: to_json(&measured.thresholds),
+        errors: to_json(&live.errors),
+        short_of_cpu: Some(findings.iter().any(is_shortage_of_cpu)),
+        units: units_of_own_trends(&measured.merged),
+        steps: measured.steps.clone(),
+        coarser_steps: measured.coarser_steps.clone(),
+        load: measured.completed_iterations,
+        iterations_that_threw: measured.iterations_that_threw,
+        scenarios: scenarios(measured),
+        scenario_tags: scenario_tags(measured),
+        groups: groups(measured),
         by_request: requests
             .map(|row| (row.name.clone(), request_fields(row)))
             .collect(),
-        protocols: is_measured.then_some(live.protocols),
-        requests: is_measured
-            .then(|| RequestCounts { step: live.timeline.step, counts: counts.collect() }),
+        protocols: Some(live.protocols),
+        requests: Some(RequestCounts { step: live.timeline.step, counts: counts.collect() }),
         over_time: over_time(&live.timeline),
         failures: live.failures.clone(),
         first_failures: live.first_failures.clone(),
-        clusters: summary.clusters.iter().map(cluster_fields).collect(),
-        scripts: scripts(summary),
+        clusters: measured.clusters.iter().map(cluster_fields).collect(),
+        scripts: scripts(measured),
         ..RunFields::default()
     }
 }
@@ -142,14 +178,14 @@ fn cluster_fields(cluster: &RunnerGroup) -> ClusterFields {
     ClusterFields { cluster: cluster.name.clone(), runners: runners_fields(cluster) }
 }
 
-fn scripts(summary: &Summary) -> Vec<ScriptFields> {
-    summary
+fn scripts(measured: &Measured) -> Vec<ScriptFields> {
+    measured
         .scripts
         .iter()
         .map(|script| ScriptFields {
             script: script.name.clone(),
             runners: runners_fields(script),
-            metrics: metrics(&script.merged, &summary.thresholds_of(Some(&script.name))),
+            metrics: metrics(&script.merged, &measured.thresholds_of(Some(&script.name))),
             over_time: over_time(&script.merged.live_metrics.timeline),
         })
         .collect()
@@ -168,18 +204,21 @@ fn runners_fields(group: &RunnerGroup) -> RunnersFields {
     }
 }
 
-fn scenarios(summary: &Summary) -> Vec<ScenarioFields> {
-    summary
+fn scenarios(measured: &Measured) -> Vec<ScenarioFields> {
+    measured
         .scenarios_with_requests()
         .iter()
-        .filter_map(|scenario| planned_scenario(summary, scenario))
+        .filter_map(|scenario| planned_scenario(measured, scenario))
         .collect()
 }
 
-fn planned_scenario(summary: &Summary, scenario: &ScenarioWithRequests) -> Option<ScenarioFields> {
+fn planned_scenario(
+    measured: &Measured,
+    scenario: &ScenarioWithRequests,
+) -> Option<ScenarioFields> {
     let is_own =
         |row: &&ScenarioRow| row.script.as_deref() == scenario.script && row.name == scenario.name;
-    let row = summary.scenarios.iter().find(is_own)?;
+    let row = measured.scenarios.iter().find(is_own)?;
     let requests = scenario.requests.map(request_fields).unwrap_or_default();
     Some(ScenarioFields {
         // The load's own count of requests includes those of old agents.
@@ -190,8 +229,8 @@ fn planned_scenario(summary: &Summary, scenario: &ScenarioWithRequests) -> Optio
     })
 }
 
-fn scenario_tags(summary: &Summary) -> Vec<NamedRequests> {
-    summary
+fn scenario_tags(measured: &Measured) -> Vec<NamedRequests> {
+    measured
         .scenarios_with_requests()
         .into_iter()
         .filter(|scenario| scenario.load.is_none())
@@ -202,9 +241,9 @@ fn scenario_tags(summary: &Summary) -> Vec<NamedRequests> {
 }
 
 /// The script's groups, in its order.
-fn groups(summary: &Summary) -> Vec<GroupFields> {
+fn groups(measured: &Measured) -> Vec<GroupFields> {
     let mut all = Vec::new();
-    for (script, merged) in summary.merged_by_script() {
+    for (script, merged) in measured.merged_by_script() {
         for group in &merged.groups {
             all.push(GroupFields {
                 requests: named_requests(script, &group.names, &group.requests),

@@ -39,7 +39,7 @@ pub struct RunFields {
     pub totals: Option<Value>,
     /// Only with `--start-only`, and if k6's counters are known of each runner that sent load.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "Option<crate::CountedSeries>")]
+    #[schemars(with = "Option<SeriesFields>")]
     pub series: Option<Value>,
     /// Only with a `series` that has requests, and at least 10 s.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -241,4 +241,17 @@ pub struct ScriptFields {
     pub runners: RunnersFields,
     pub metrics: Metrics,
     pub over_time: Vec<IntervalFields>,
+}
+
+/// What k6's counters gained in each interval, without setup(), teardown() and the last, incomplete interval.
+#[derive(Debug, Serialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+#[schemars(rename = "CountedSeries")]
+pub struct SeriesFields {
+    /// How many seconds an interval lasts.
+    pub step: usize,
+    pub requests: Vec<u64>,
+    pub failed_requests: Vec<u64>,
+    pub iterations: Vec<u64>,
+    pub dropped_iterations: Vec<u64>,
 }

@@ -1,6 +1,6 @@
 //! The table of this run's numbers next to those of earlier runs.
 
-use results::{Difference, Meaning, Quantity, Summary, Topic, main_latency};
+use results::{Difference, Meaning, Measured, Quantity, Topic, main_latency};
 
 use crate::document::{Row, Table};
 use crate::wording::comparison_lines::{conclusion_text, load_unit};
@@ -11,12 +11,12 @@ use crate::wording::values::{compared_value_text, comparison_text};
 /// Beyond this, the log only counts the values that changed.
 const CHANGES_IN_LOG: usize = 50;
 
-pub fn comparison(summary: &Summary) -> Table {
+pub fn comparison(measured: &Measured) -> Table {
     let with_unit =
-        |difference: &Difference, value| compared_value_text(summary, difference, value);
+        |difference: &Difference, value| compared_value_text(measured, difference, value);
     Table {
-        conclusion: summary.conclusion().map(conclusion_text),
-        ..differences_table(&summary.differences, with_unit)
+        conclusion: measured.conclusion().map(conclusion_text),
+        ..differences_table(&measured.differences, with_unit)
     }
 }
 

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use protocol::LiveMetrics;
-use results::Summary;
+use results::Measured;
 use screen::LongNames;
 
 use crate::document::{Row, Table, errors};
@@ -23,8 +23,8 @@ struct Failure {
     first_at: Option<f64>,
 }
 
-pub fn failures(summary: &Summary) -> Table {
-    let rows = rows(&summary.merged.live_metrics);
+pub fn failures(measured: &Measured) -> Table {
+    let rows = rows(&measured.merged.live_metrics);
     let table = Table::new("Why requests failed", &["times", "first at"], rows);
     Table { long_names: LongNames::Wrap, ..table }.with_rows_in_log(FAILURES_IN_LOG)
 }

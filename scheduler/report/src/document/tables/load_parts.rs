@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use program::units::{clock_text, counted, number_text, percent_text, short_duration_text};
 use protocol::measurements::{ALL_SCENARIOS, Scenario};
-use results::{RequestRow, ScenarioWithRequests, Summary};
+use results::{Measured, RequestRow, ScenarioWithRequests};
 
 use crate::document::{REMARK_COLUMN, Row, Table};
 
@@ -34,8 +34,8 @@ pub fn time_cell(milliseconds: Option<f64>) -> String {
 
 /// What became of each scenario's iterations and requests. They are in the order of time. Empty if the
 /// test has only one.
-pub fn scenarios(summary: &Summary) -> Table {
-    let mut scenarios = summary.scenarios_with_requests();
+pub fn scenarios(measured: &Measured) -> Table {
+    let mut scenarios = measured.scenarios_with_requests();
     // Names that are only tags have no time, and come last. A scenario that was skipped ends where the others begin.
     scenarios.sort_by_key(|scenario| {
         let order = |load: &Scenario| (!is_skipped(load), (1e3 * load.start) as u64);
@@ -46,7 +46,7 @@ pub fn scenarios(summary: &Summary) -> Table {
         rows.clear();
     }
     let columns = [&ITERATION_COLUMNS[..], &REQUEST_COLUMNS, &[REMARK_COLUMN]].concat();
-    let table = Table::new(&title(summary, "Scenarios"), &columns, rows);
+    let table = Table::new(&title(measured, "Scenarios"), &columns, rows);
     let table = Table {
         spare_columns: &["median"],
         essential_columns: &["time", "dropped", "failed", "p(95)"],
@@ -91,9 +91,9 @@ fn iteration_cells(load: &Scenario) -> [String; 5] {
 }
 
 /// The script's groups, in its order: how often each ran, how long it took, and its own requests.
-pub fn groups(summary: &Summary) -> Table {
+pub fn groups(measured: &Measured) -> Table {
     let mut rows = Vec::new();
-    for (script, merged) in summary.merged_by_script() {
+    for (script, merged) in measured.merged_by_script() {
         let mut scenarios: BTreeSet<_> = merged
             .groups
             .iter()
@@ -120,7 +120,7 @@ pub fn groups(summary: &Summary) -> Table {
     }
     let rows_in_log = if rows.len() > 1 { GROUPS_IN_LOG } else { 0 };
     let columns = ["times", "median", "p(95)", "requests", "failed", "their p(95)"];
-    Table::new(&title(summary, "Groups"), &columns, rows).with_rows_in_log(rows_in_log)
+    Table::new(&title(measured, "Groups"), &columns, rows).with_rows_in_log(rows_in_log)
 }
 
 fn with_prefix(prefix: Option<&str>, name: &str) -> String {
@@ -128,9 +128,9 @@ fn with_prefix(prefix: Option<&str>, name: &str) -> String {
 }
 
 /// Old agents and killed runners do not report their requests by scenario and group.
-fn title(summary: &Summary, name: &str) -> String {
-    let known = summary.merged.runners_with_breakdown;
-    let all = summary.merged.runners;
+fn title(measured: &Measured, name: &str) -> String {
+    let known = measured.merged.runners_with_breakdown;
+    let all = measured.merged.runners;
     if known == all {
         name.to_owned()
     } else if known == 0 {

@@ -7,19 +7,18 @@ use model::is_named_as_warm_up;
 use protocol::measurements::SETUP;
 use protocol::{Kind, RunnerResult};
 
+use super::DemandCheck;
 use crate::merge::merge_metrics::metric_kind;
-use crate::{
-    Demand, Finding, Obstacle, RunnerFinding, ScenarioRow, Summary, Threshold, ThresholdVerdict,
-};
+use crate::{Demand, Finding, Obstacle, RunnerFinding, ScenarioRow, Threshold, ThresholdVerdict};
 
-impl Summary {
+impl DemandCheck<'_> {
     /// `wanted`: the user's `--skip-first`. The runners may have a cut without it.
     pub(super) fn check_cut(&mut self, results: &[&RunnerResult], wanted: Option<Duration>) {
-        let skipped = wanted.unwrap_or(self.merged.skipped());
-        let mut left_out = self.scenarios.clone();
+        let skipped = wanted.unwrap_or(self.measured.merged.skipped());
+        let mut left_out = self.measured.scenarios.clone();
         left_out.retain(|row| is_left_out(row, skipped) && !is_named_as_warm_up(&row.name));
-        for position in 0..self.thresholds.len() {
-            let threshold = &self.thresholds[position];
+        for position in 0..self.measured.thresholds.len() {
+            let threshold = &self.measured.thresholds[position];
             if let Some(obstacle) = self.obstacle_of_threshold(threshold, results, &left_out) {
                 let demand = if threshold.is_added {
                     Demand::AddedThreshold(threshold.name())
@@ -27,10 +26,10 @@ impl Summary {
                     Demand::Threshold(threshold.name())
                 };
                 self.findings.push(Finding::NotEvaluated(demand, obstacle));
-                self.thresholds[position].verdict = ThresholdVerdict::NotEvaluated;
+                self.measured.thresholds[position].verdict = ThresholdVerdict::NotEvaluated;
             }
         }
-        if !self.has_all_results() {
+        if !self.has_all_results {
             return;
         }
         if let Some(obstacle) = self.obstacle_of_test(results, skipped) {
@@ -107,10 +106,17 @@ impl Summary {
 
     fn has_script_without_load(&self) -> bool {
         let has_load = |script: &Option<String>| {
-            let mut rows = self.scenarios.iter().filter(|row| row.script == *script);
+            let mut rows = self
+                .measured
+                .scenarios
+                .iter()
+                .filter(|row| row.script == *script);
             rows.any(|row| row.load.completed > 0 || row.load.requests > 0)
         };
-        self.scenarios.iter().any(|row| !has_load(&row.script))
+        self.measured
+            .scenarios
+            .iter()
+            .any(|row| !has_load(&row.script))
     }
 }
 

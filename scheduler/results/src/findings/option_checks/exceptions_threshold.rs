@@ -3,9 +3,9 @@
 use protocol::{AddedThreshold, Condition, SCRIPT_EXCEPTIONS};
 
 use crate::merge::percentile::Estimate;
-use crate::{Obstacle, Summary, Threshold, ThresholdVerdict};
+use crate::{Measured, Obstacle, Threshold, ThresholdVerdict};
 
-impl Summary {
+impl Measured {
     /// Whether a threshold's metric stands for the exceptions that the runners count. A script's own metric wins.
     pub(crate) fn means_exceptions(&self, metric: &str) -> bool {
         metric == SCRIPT_EXCEPTIONS && self.merged.kind(metric).is_none()
@@ -67,7 +67,10 @@ mod tests {
                 samples::summary_in(&Context { thresholds, ..Context::default() }, &outcome);
             assert_eq!(summary.verdict(), expected, "{condition} {counts:?}");
             if condition == "count==0" {
-                let fails_trial = Measurements::from_summary(&summary).failed_test.is_some();
+                let fails_trial = Measurements::from_summary(&summary)
+                    .unwrap()
+                    .failed_test
+                    .is_some();
                 assert_eq!(fails_trial, expected.has_failed(), "{counts:?}");
             }
         }

@@ -6,14 +6,14 @@
 use protocol::{FailureCause, Protocol, checks};
 
 use crate::failures::allowed_failures::{CHECKS, are_many_failed, is_limited};
-use crate::{MergedResult, Summary};
+use crate::{Measured, MergedResult};
 
 const GRPC_NOT_FOUND: u16 = 5;
 const GRPC_ALREADY_EXISTS: u16 = 6;
 
 /// Whether a script's gRPC calls fail rarely, apart from the statuses that it expects. No threshold can allow these.
 pub fn are_grpc_failures_expected(
-    summary: &Summary,
+    measured: &Measured,
     script: Option<&str>,
     merged: &MergedResult,
 ) -> bool {
@@ -22,16 +22,16 @@ pub fn are_grpc_failures_expected(
     calls.failed = live.count_failures(|cause| may_be_of_grpc(cause) && !is_grpc_answer(cause));
     live.count_failures(is_grpc_answer) > 0
         && !are_many_failed(calls)
-        && have_all_checks_passed(summary, script, merged)
+        && have_all_checks_passed(measured, script, merged)
 }
 
 pub fn have_all_checks_passed(
-    summary: &Summary,
+    measured: &Measured,
     script: Option<&str>,
     merged: &MergedResult,
 ) -> bool {
     let all = checks(&merged.root_group);
-    is_limited(summary, script, CHECKS, None)
+    is_limited(measured, script, CHECKS, None)
         && all.iter().any(|check| check.passes > 0)
         && all.iter().all(|check| check.fails == 0)
 }

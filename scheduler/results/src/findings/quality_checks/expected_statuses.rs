@@ -6,15 +6,15 @@ use super::expected_answers::{have_all_checks_passed, is_grpc_answer};
 use super::many_failures::unlimited_failures;
 use crate::events::FEWEST_FAILURES_OF_BURST;
 use crate::failures::allowed_failures::allowing_thresholds;
-use crate::{Finding, MergedResult, Summary, TestEvent, Trouble};
+use crate::{Attempted, Finding, Measured, MergedResult, TestEvent, Trouble};
 
 /// Marks the bursts as expected if the unexpected failures of the whole test are too few for one.
-pub fn mark_expected_bursts(summary: &Summary, events: &mut [TestEvent]) {
+pub fn mark_expected_bursts(measured: &Measured, events: &mut [TestEvent]) {
     let mut expected: u64 = 0;
-    for (script, merged) in summary.merged_by_script() {
-        expected = expected.saturating_add(expected_failures(summary, script, merged));
+    for (script, merged) in measured.merged_by_script() {
+        expected = expected.saturating_add(expected_failures(measured, script, merged));
     }
-    let failed = summary.merged.live_metrics.timeline.total().failed;
+    let failed = measured.merged.live_metrics.timeline.total().failed;
     let unexpected = failed.saturating_sub(expected);
     for event in events {
         if let Trouble::Failures { is_expected, .. } = &mut event.trouble {
@@ -24,11 +24,11 @@ pub fn mark_expected_bursts(summary: &Summary, events: &mut [TestEvent]) {
 }
 
 /// Advice for the `findings` that warn of failed HTTP requests, if most of these have a status of 4xx.
-pub fn advice_on_statuses(summary: &Summary, findings: &[Finding]) -> Option<Finding> {
-    let live = &summary.merged.live_metrics;
-    let client_errors = client_errors_of_http(&summary.merged);
+pub fn advice_on_statuses(measured: &Measured, findings: &[Finding]) -> Option<Finding> {
+    let live = &measured.merged.live_metrics;
+    let client_errors = client_errors_of_http(&measured.merged);
     let are_most = client_errors > live.count_failures(|_| true) / 2;
-    let all_checks = checks(&summary.merged.root_group);
+    let all_checks = checks(&measured.merged.root_group);
     let failed_checks = all_checks
         .iter()
         .map(|check| check.fails)
@@ -48,16 +48,18 @@ pub fn advice_on_statuses(summary: &Summary, findings: &[Finding]) -> Option<Fin
 fn warns_of_failed_requests(finding: &Finding) -> bool {
     match finding {
         Finding::Event(event) => event.is_warning() && !event.is_stall(),
-        _ => matches!(finding, Finding::FailedRequests { protocol: Protocol::Http, .. }),
+        _ => {
+            matches!(finding, Finding::ManyFailed(failures) if failures.attempted == Attempted::Requests(Protocol::Http))
+        }
     }
 }
 
-fn expected_failures(summary: &Summary, script: Option<&str>, merged: &MergedResult) -> u64 {
-    if !have_all_checks_passed(summary, script, merged) {
+fn expected_failures(measured: &Measured, script: Option<&str>, merged: &MergedResult) -> u64 {
+    if !have_all_checks_passed(measured, script, merged) {
         return 0;
     }
     let of_grpc = merged.live_metrics.count_failures(is_grpc_answer);
-    if are_http_failures_allowed(summary, script, merged) {
+    if are_http_failures_allowed(measured, script, merged) {
         of_grpc.saturating_add(client_errors_of_http(merged))
     } else {
         of_grpc
@@ -65,12 +67,12 @@ fn expected_failures(summary: &Summary, script: Option<&str>, merged: &MergedRes
 }
 
 fn are_http_failures_allowed(
-    summary: &Summary,
+    measured: &Measured,
     script: Option<&str>,
     merged: &MergedResult,
 ) -> bool {
-    let thresholds = allowing_thresholds(summary, script, "http_req_failed");
-    unlimited_failures(summary, script, merged, Protocol::Http) == 0
+    let thresholds = allowing_thresholds(measured, script, "http_req_failed");
+    unlimited_failures(measured, script, merged, Protocol::Http) == 0
         && !thresholds.iter().any(|threshold| threshold.has_failed())
 }
 
@@ -92,7 +94,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::findings::quality_checks::doubts;
+    use crate::findings::doubts::doubts;
     use crate::{Verdict, samples};
 
     /// A test with 3,000 requests, whose `failures` all come within one second. Its `thresholds` hold.
@@ -109,9 +111,9 @@ mod tests {
         }
         let runner = samples::finished("a", 0, metrics);
         let mut summary = samples::summary(&samples::outcome(vec![runner]));
-        summary.merged.root_group =
+        samples::measured_mut(&mut summary).merged.root_group =
             json!({"checks": {"ok": {"path": "::ok", "passes": 3000, "fails": failed_checks}}});
-        let live = &mut summary.merged.live_metrics;
+        let live = &mut samples::measured_mut(&mut summary).merged.live_metrics;
         live.timeline.intervals = vec![Interval { requests: 100, ..Interval::default() }; 30];
         for (status, count) in failures {
             live.failures.insert(format!("a: status {status}"), *count);

@@ -5,7 +5,7 @@
 
 use protocol::Attempts;
 
-use crate::{Finding, MeasuredByRunner, RunnerFinding, Summary};
+use crate::{Finding, Measured, MeasuredByRunner, RunnerFinding, RunnerRow};
 
 /// Fewer failures can be in one runner by chance.
 const MIN_FAILURES: u64 = 10;
@@ -13,11 +13,10 @@ const MIN_FAILURES: u64 = 10;
 const MARGIN: f64 = 10.0;
 
 /// Only runners of the same script are compared.
-pub fn failing_runners(summary: &Summary) -> Vec<Finding> {
+pub fn failing_runners(measured: &Measured, rows: &[RunnerRow]) -> Vec<Finding> {
     let mut findings = Vec::new();
-    for (script, _merged) in summary.merged_by_script() {
-        let (names, runners): (Vec<_>, Vec<_>) = summary
-            .runners
+    for (script, _merged) in measured.merged_by_script() {
+        let (names, runners): (Vec<_>, Vec<_>) = rows
             .iter()
             .filter(|row| script.is_none() || row.script.as_deref() == script)
             .filter_map(|row| Some((&row.runner, row.measured.as_ref()?)))

@@ -1,97 +1,103 @@
-//! One rule for failed requests and checks: from 1% on, they are worth a warning, unless a threshold sets how many may
-//! fail. Each script, scenario and check is looked at by itself, because a small one hides in the sum.
+//! The failed requests and checks of a measured test: of all runners, and of each script, scenario and check.
 
 use protocol::measurements::ALL_SCENARIOS;
 use protocol::{Attempts, Protocol, checks};
 
 use super::expected_answers::are_grpc_failures_expected;
 use crate::failures::allowed_failures::{
-    CHECKS, allowing_thresholds, are_many_failed, covered_attempts, is_limited,
+    CHECKS, allowing_thresholds, covered_attempts, is_limited,
 };
-use crate::{Finding, MergedResult, Summary};
+use crate::findings::load_checks::Levels;
+use crate::{Attempted, Failures, Measured, MergedResult};
 
-/// A finding about all checks together, or else about each single one.
-pub fn failed_checks(summary: &Summary) -> Vec<Finding> {
-    let mut findings = Vec::new();
+/// All checks together, and each single one.
+pub fn failed_checks(measured: &Measured) -> Levels<Failures> {
     let mut of_all = Attempts::default();
-    for (script, merged) in summary.merged_by_script() {
-        if is_limited(summary, script, CHECKS, None) {
+    let mut of_each = Vec::new();
+    for (script, merged) in measured.merged_by_script() {
+        if is_limited(measured, script, CHECKS, None) {
             continue;
         }
         for check in checks(&merged.root_group) {
             let attempts = Attempts { requests: check.total(), failed: check.fails };
             of_all.add(attempts);
-            if are_many_failed(attempts) {
-                findings.push(Finding::FailedCheck {
-                    script: script.map(str::to_owned),
-                    name: check.name(),
-                    failed: check.fails,
-                    all: check.total(),
-                });
-            }
+            of_each.push(Failures::new(script, Attempted::Check(check.name()), attempts));
         }
     }
-    if are_many_failed(of_all) {
-        return vec![Finding::FailedChecks { failed: of_all.failed, all: of_all.requests }];
-    }
-    findings
+    vec![vec![Failures::new(None, Attempted::Checks, of_all)], of_each]
 }
 
-/// For each protocol, a finding about all runners together, or else about single scripts, or else single scenarios. A sum
-/// is named only if no threshold allows any of its failures.
-pub fn failed_requests(summary: &Summary) -> Vec<Finding> {
-    let mut findings = Vec::new();
-    let mut other_protocols = Vec::new();
+/// For each protocol, all runners together and each script. Then the scenarios, which mix the protocols.
+pub fn failed_requests(measured: &Measured) -> Vec<Levels<Failures>> {
+    let mut all = Vec::new();
     for protocol in Protocol::ALL {
-        let mut unlimited: u64 = 0;
-        for (script, merged) in summary.merged_by_script() {
-            unlimited =
-                unlimited.saturating_add(unlimited_failures(summary, script, merged, protocol));
-        }
-        let attempts = summary.merged.live_metrics.protocols.get(protocol);
-        if are_many_failed(attempts) && unlimited == attempts.failed {
-            findings.push(failed_requests_of(None, protocol, attempts));
-        } else {
-            other_protocols.push(protocol);
-        }
+        let scripts = measured.merged_by_script().into_iter();
+        let of_scripts =
+            scripts.map(|(script, merged)| sum_of_script(measured, script, merged, protocol));
+        all.push(vec![vec![sum_of_all(measured, protocol)], of_scripts.collect()]);
     }
-    for (script, merged) in summary.merged_by_script() {
-        let mut with_few_failures = Vec::new();
-        for protocol in other_protocols.iter().copied() {
-            let attempts = merged.live_metrics.protocols.get(protocol);
-            let unlimited = unlimited_failures(summary, script, merged, protocol);
-            if unlimited == 0 {
-                continue;
-            }
-            if are_many_failed(attempts) && unlimited == attempts.failed {
-                findings.push(failed_requests_of(script.map(str::to_owned), protocol, attempts));
-            } else {
-                with_few_failures.push(protocol);
-            }
-        }
-        findings.extend(failing_scenarios(summary, script, merged, &with_few_failures));
+    for (script, merged) in measured.merged_by_script() {
+        let mut hidden = Protocol::ALL.to_vec();
+        hidden.retain(|&protocol| {
+            unlimited_failures(measured, script, merged, protocol) > 0
+                && !sum_of_all(measured, protocol).are_many()
+                && !sum_of_script(measured, script, merged, protocol).are_many()
+        });
+        all.push(vec![failures_of_scenarios(measured, script, merged, &hidden)]);
     }
-    findings
+    all
+}
+
+fn sum_of_all(measured: &Measured, protocol: Protocol) -> Failures {
+    let scripts = measured.merged_by_script().into_iter();
+    let unlimited = scripts
+        .map(|(script, merged)| unlimited_failures(measured, script, merged, protocol))
+        .fold(0, u64::saturating_add);
+    sum(None, &measured.merged, protocol, unlimited)
+}
+
+fn sum_of_script(
+    measured: &Measured,
+    script: Option<&str>,
+    merged: &MergedResult,
+    protocol: Protocol,
+) -> Failures {
+    sum(script, merged, protocol, unlimited_failures(measured, script, merged, protocol))
+}
+
+/// If a threshold allows any of its failures, the others are left to its parts.
+fn sum(
+    script: Option<&str>,
+    merged: &MergedResult,
+    protocol: Protocol,
+    unlimited: u64,
+) -> Failures {
+    let attempts = merged.live_metrics.protocols.get(protocol);
+    let unjudged = if unlimited == attempts.failed { unlimited } else { 0 };
+    Failures {
+        unjudged,
+        ..Failures::new(script, Attempted::Requests(protocol), attempts)
+    }
 }
 
 /// How many of a script's requests failed without a threshold that sets how many may, and without being expected.
 pub(super) fn unlimited_failures(
-    summary: &Summary,
+    measured: &Measured,
     script: Option<&str>,
     merged: &MergedResult,
     protocol: Protocol,
 ) -> u64 {
     let are_expected =
-        protocol == Protocol::Grpc && are_grpc_failures_expected(summary, script, merged);
-    if are_expected || are_requests_limited(summary, script, protocol, None) {
+        protocol == Protocol::Grpc && are_grpc_failures_expected(measured, script, merged);
+    if are_expected || are_requests_limited(measured, script, protocol, None) {
         return 0;
     }
     let mut failed = merged.live_metrics.protocols.get(protocol).failed;
-    if failures_limited_by_tags(summary, script, merged, protocol) >= failed {
+    if failures_limited_by_tags(measured, script, merged, protocol) >= failed {
         return 0;
     }
     for row in &merged.scenarios {
-        if are_requests_limited(summary, script, protocol, Some(&row.name)) {
+        if are_requests_limited(measured, script, protocol, Some(&row.name)) {
             failed = failed.saturating_sub(row.failed);
         }
     }
@@ -100,7 +106,7 @@ pub(super) fn unlimited_failures(
 
 /// At least this many failures are under a threshold such as `http_req_failed{name:login}: rate<0.3`.
 fn failures_limited_by_tags(
-    summary: &Summary,
+    measured: &Measured,
     script: Option<&str>,
     merged: &MergedResult,
     protocol: Protocol,
@@ -108,7 +114,7 @@ fn failures_limited_by_tags(
     let Some(rate) = protocol.failure_metric() else {
         return 0;
     };
-    let limited: Vec<_> = allowing_thresholds(summary, script, rate)
+    let limited: Vec<_> = allowing_thresholds(measured, script, rate)
         .into_iter()
         .map(|threshold| {
             let count = |field| merged.value(&threshold.metric, field).unwrap_or(0.0);
@@ -119,14 +125,14 @@ fn failures_limited_by_tags(
     covered_attempts(&limited).failed
 }
 
-/// `protocols`: those whose failures no finding and no threshold covers.
-fn failing_scenarios(
-    summary: &Summary,
+/// `protocols`: those whose failures no sum shows, and no threshold covers.
+fn failures_of_scenarios(
+    measured: &Measured,
     script: Option<&str>,
     merged: &MergedResult,
     protocols: &[Protocol],
-) -> Vec<Finding> {
-    let mut findings = Vec::new();
+) -> Vec<Failures> {
+    let mut all = Vec::new();
     for row in merged
         .scenarios
         .iter()
@@ -135,41 +141,48 @@ fn failing_scenarios(
         // A scenario's row adds up all protocols, so only the uncovered failures count, if they are fewer.
         let mut uncovered = Attempts::default();
         for protocol in protocols.iter().copied() {
-            if !are_requests_limited(summary, script, protocol, Some(&row.name)) {
+            if !are_requests_limited(measured, script, protocol, Some(&row.name)) {
                 uncovered.add(merged.live_metrics.protocols.get(protocol));
             }
         }
-        if are_many_failed(Attempts { failed: row.failed.min(uncovered.failed), ..row.attempts() })
-        {
-            let name = script.map_or(row.name.clone(), |script| format!("{script} {}", row.name));
-            findings.push(failed_requests_of(Some(name), Protocol::Http, row.attempts()));
-        }
+        let name = script.map_or(row.name.clone(), |script| format!("{script} {}", row.name));
+        all.push(Failures {
+            unjudged: row.failed.min(uncovered.failed),
+            ..Failures::new(Some(&name), Attempted::Requests(Protocol::Http), row.attempts())
+        });
     }
-    findings
-}
-
-fn failed_requests_of(part: Option<String>, protocol: Protocol, attempts: Attempts) -> Finding {
-    Finding::FailedRequests { part, protocol, failed: attempts.failed, all: attempts.requests }
+    all
 }
 
 fn are_requests_limited(
-    summary: &Summary,
+    measured: &Measured,
     script: Option<&str>,
     protocol: Protocol,
     scenario: Option<&str>,
 ) -> bool {
     protocol
         .failure_metric()
-        .is_some_and(|rate| is_limited(summary, script, rate, scenario))
+        .is_some_and(|rate| is_limited(measured, script, rate, scenario))
 }
 
 #[cfg(test)]
 mod tests {
     use serde_json::{Value, json};
 
-    use crate::{RequestRow, Verdict, samples};
-
     use super::*;
+    use crate::findings::doubts::doubts;
+    use crate::{Finding, RequestRow, Summary, Verdict, samples};
+
+    fn many_failures(summary: &Summary) -> Vec<Failures> {
+        let failures_of = |finding| match finding {
+            Finding::ManyFailed(failures) => Some(failures),
+            _ => None,
+        };
+        doubts(summary)
+            .into_iter()
+            .filter_map(failures_of)
+            .collect()
+    }
 
     fn failure_rate(failed: u64, good: u64, thresholds: Value) -> Value {
         json!({"passes": failed, "fails": good, "value": 0, "thresholds": thresholds})
@@ -206,14 +219,14 @@ mod tests {
             let mut summary =
                 samples::summary(&samples::outcome(vec![samples::finished("a", 0, metrics)]));
             let name = "pay".to_owned();
-            summary.merged.scenarios = vec![RequestRow {
+            samples::measured_mut(&mut summary).merged.scenarios = vec![RequestRow {
                 name,
                 requests: requests_of_pay,
                 failed: 2,
                 ..RequestRow::default()
             }];
             assert_eq!(
-                failed_requests(&summary).len(),
+                many_failures(&summary).len(),
                 usize::from(is_named),
                 "{requests_of_pay} {limited_metric}"
             );
@@ -238,7 +251,7 @@ mod tests {
             }
             let summary =
                 samples::summary(&samples::outcome(vec![samples::finished("a", 0, metrics)]));
-            let findings = failed_requests(&summary);
+            let findings = many_failures(&summary);
             assert_eq!(findings.len(), usize::from(is_named), "{limited:?} {expression}");
         }
     }
@@ -249,14 +262,14 @@ mod tests {
             [(249, 1, ""), (0, 3, "paid"), (99, 1, "paid"), (0, 50, "all")]
         {
             let mut summary = samples::summary(&samples::outcome(Vec::new()));
-            summary.merged.root_group = json!({"checks": {
+            samples::measured_mut(&mut summary).merged.root_group = json!({"checks": {
                 "found": {"path": "::found", "passes": 1000, "fails": 0},
                 "paid": {"path": "::paid", "passes": passes, "fails": fails},
             }});
-            let findings = failed_checks(&summary);
+            let findings = many_failures(&summary);
             let named = match &findings[..] {
                 [] => "",
-                [Finding::FailedCheck { name, .. }] => name,
+                [Failures { attempted: Attempted::Check(name), .. }] => name,
                 _ => "all",
             };
             assert_eq!(named, expected, "{fails} of {passes}");
@@ -279,12 +292,14 @@ mod tests {
                     failed,
                     ..RequestRow::default()
                 };
-                summary.merged.scenarios.push(row);
+                samples::measured_mut(&mut summary)
+                    .merged
+                    .scenarios
+                    .push(row);
             }
-            let named = match failed_requests(&summary).pop() {
-                Some(Finding::FailedRequests { part, .. }) => Some(part.unwrap_or_default()),
-                _ => None,
-            };
+            let named = many_failures(&summary)
+                .pop()
+                .map(|failures| failures.part.unwrap_or_default());
             assert_eq!(named.as_deref(), expected, "{failed_elsewhere}");
         }
     }

@@ -4,12 +4,12 @@ use protocol::measurements::Scenario;
 use protocol::{Interval, LiveMetrics, OTHERS, Timeline};
 
 use crate::events::find_events;
-use crate::{Summary, TestEvent, Trouble};
+use crate::{Measured, TestEvent, Trouble};
 
 /// Adds them to the events of the whole test, and keeps these in the order of time.
-pub fn add_stalls_of_parts(summary: &Summary, events: &mut Vec<TestEvent>) {
-    for (position, (script, merged)) in summary.merged_by_script().into_iter().enumerate() {
-        let rows = summary
+pub fn add_stalls_of_parts(measured: &Measured, events: &mut Vec<TestEvent>) {
+    for (position, (script, merged)) in measured.merged_by_script().into_iter().enumerate() {
+        let rows = measured
             .scenarios
             .iter()
             .filter(|row| row.script.as_deref() == script);
@@ -106,11 +106,13 @@ mod tests {
     fn the_stall_of_a_script_is_named_once() {
         let runners = ["browse", "buy"].map(|name| samples::finished(name, 0, json!({})));
         let mut summary = samples::summary(&samples::outcome_of_scripts(runners.into()));
-        summary.scripts[1].merged.live_metrics = with_gap(7000.0);
+        samples::measured_mut(&mut summary).scripts[1]
+            .merged
+            .live_metrics = with_gap(7000.0);
         let trouble = Trouble::Stall { has_successes: false, has_failures: false, script: Some(1) };
         let mut events = Vec::new();
         for _ in 0..2 {
-            add_stalls_of_parts(&summary, &mut events);
+            add_stalls_of_parts(samples::measured(&summary), &mut events);
             assert_eq!(events, [TestEvent { trouble, time: 10..17, request: None }]);
         }
     }

@@ -1,7 +1,7 @@
 //! The load over time with `--start-only`, from k6's counters. It is only shown: no event, step or gate depends on it.
 
-use model::{CountingRunners, Coverage, RunnerState, SMOOTHED_SECONDS};
-use protocol::{Interval, RunnerName, Timeline};
+use model::{CountedRunners, Coverage, RunnerState};
+use protocol::{Plan, RunnerName, Timeline};
 use schemars::JsonSchema;
 use serde::Serialize;
 
@@ -37,37 +37,28 @@ pub struct Peak {
     pub to: usize,
 }
 
-/// What k6's counters gained in each interval, without setup(), teardown() and the last, incomplete interval.
-#[derive(Debug, Serialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct CountedSeries {
-    /// How many seconds an interval lasts.
-    step: usize,
-    requests: Vec<u64>,
-    failed_requests: Vec<u64>,
-    iterations: Vec<u64>,
-    dropped_iterations: Vec<u64>,
-}
-
 impl LoadOverTime {
     /// None until the runners have counted a second.
-    pub fn new(runners: &[RunnerState]) -> Option<Self> {
-        let counting = CountingRunners::new(runners)?;
-        let runners = counting
-            .with_counters
+    pub fn new(runners: &[RunnerState], plan: Option<&Plan>) -> Option<Self> {
+        let counted = CountedRunners::new(runners, plan);
+        let timelines: Vec<_> = counted
+            .runners
             .iter()
-            .map(|(runner, counters)| CountedRunner {
-                name: runner.name.clone(),
-                seconds: counters.seconds(),
-                is_cut_short: !runner.status.is_ready_or_running()
-                    && !runner.has_reported_end_of_load(),
-                responded_within: counters.responded_within,
-            });
-        let load = Self {
-            timeline: counting.timeline(),
-            coverage: counting.coverage,
-            runners: runners.collect(),
-        };
+            .map(|(_runner, work)| work.timeline())
+            .collect();
+        let mut timeline = Timeline::from_runners(&timelines.iter().collect::<Vec<_>>());
+        // A partial interval would look like less load.
+        timeline
+            .intervals
+            .truncate(counted.complete_seconds() as usize / timeline.step);
+        let runners = counted.runners.iter().map(|(runner, work)| CountedRunner {
+            name: runner.name.clone(),
+            seconds: work.seconds(),
+            is_cut_short: !runner.status.is_ready_or_running()
+                && !runner.has_reported_end_of_load(),
+            responded_within: work.responded_within,
+        });
+        let load = Self { timeline, coverage: counted.coverage, runners: runners.collect() };
         (!load.timeline.intervals.is_empty()).then_some(load)
     }
 
@@ -81,7 +72,7 @@ impl LoadOverTime {
             .position(|interval| interval.requests > 0)?;
         let rates = intervals
             .windows(width)
-            .map(|window| self.rate(window, |interval| interval.requests));
+            .map(|window| self.timeline.rate(window, |interval| interval.requests));
         let (first, rate) = rates
             .enumerate()
             .skip(idle)
@@ -92,41 +83,6 @@ impl LoadOverTime {
             from: first * step,
             to: (first + width) * step,
         })
-    }
-
-    /// For each interval, the rate over the few seconds around it.
-    pub fn smoothed_rates(&self, count: fn(&Interval) -> u64) -> Vec<f64> {
-        let Timeline { step, intervals, .. } = &self.timeline;
-        let neighbours = SMOOTHED_SECONDS as usize / 2 / step;
-        let width = (2 * neighbours + 1).min(intervals.len());
-        (0..intervals.len())
-            .map(|index| {
-                index
-                    .saturating_sub(neighbours)
-                    .min(intervals.len() - width)
-            })
-            .map(|first| self.rate(&intervals[first..first + width], count))
-            .collect()
-    }
-
-    pub fn series(&self) -> CountedSeries {
-        let each =
-            |count: fn(&Interval) -> u64| self.timeline.intervals.iter().map(count).collect();
-        CountedSeries {
-            step: self.timeline.step,
-            requests: each(|interval| interval.requests),
-            failed_requests: each(|interval| interval.failed),
-            iterations: each(|interval| interval.iterations),
-            dropped_iterations: each(|interval| interval.dropped),
-        }
-    }
-
-    fn rate(&self, intervals: &[Interval], count: fn(&Interval) -> u64) -> f64 {
-        let sum: f64 = intervals
-            .iter()
-            .map(|interval| count(interval) as f64)
-            .sum();
-        sum / (intervals.len() * self.timeline.step) as f64
     }
 }
 
@@ -143,7 +99,7 @@ mod tests {
             .iter()
             .map(|phases| counting("a", Phase::Finished, phases))
             .collect();
-        LoadOverTime::new(&runners).unwrap()
+        LoadOverTime::new(&runners, None).unwrap()
     }
 
     #[test]
@@ -164,13 +120,5 @@ mod tests {
                 .map(|peak| (peak.requests_per_second, peak.from, peak.to));
             assert_eq!(peak, expected, "{case}");
         }
-    }
-
-    #[test]
-    fn a_shown_rate_covers_five_seconds_and_no_partial_interval() {
-        let rates = |phases| load(&[phases]).smoothed_rates(|interval| interval.requests);
-        assert_eq!(rates(&[(6, 10), (1, 15)]), [10.0, 10.0, 10.0, 10.0, 11.0, 11.0, 11.0]);
-        assert_eq!(rates(&[(1, 1), (1, 2)]), [1.5, 1.5]);
-        assert_eq!(rates(&[(251, 3)]), [3.0; 125]);
     }
 }

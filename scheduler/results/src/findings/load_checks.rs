@@ -1,0 +1,110 @@
+//! The warnings about the load that both modes have. Each source of numbers fills in [`LoadFacts`], and one rule judges
+//! them: from 1% on, what failed or is missing is worth a warning.
+
+use protocol::{Attempts, Protocol};
+
+use crate::Finding;
+use crate::failures::allowed_failures::are_many_failed;
+
+/// What is known about a stage's load. What a source cannot know stays empty.
+#[derive(Default)]
+pub(crate) struct LoadFacts {
+    pub iterations: Levels<MissingIterations>,
+    /// How many missing iterations may only have been cut off by the planned end.
+    pub unjudged_interruptions: Option<u64>,
+    /// How many iterations hung until k6 cut them off.
+    pub stuck_iterations: Option<u64>,
+    /// How many iterations threw an exception that no threshold allows.
+    pub exceptions: Option<u64>,
+    /// How many runners could not see the exceptions in k6's log.
+    pub unreadable_logs: usize,
+    /// The checks, and the requests of each protocol.
+    pub failures: Vec<Levels<Failures>>,
+}
+
+/// The parts of a test that a source can tell apart, the widest first: all of it, each script, each scenario. Only the
+/// widest level with a problem is named. The others are there because a small part hides in the sum.
+pub(crate) type Levels<T> = Vec<Vec<T>>;
+
+pub(crate) struct MissingIterations {
+    pub due: u64,
+    pub missing: u64,
+    /// What the source can say about them.
+    pub finding: Finding,
+}
+
+#[derive(Debug, Clone)]
+pub struct Failures {
+    /// The name of a script or a scenario. None for all runners together.
+    pub part: Option<String>,
+    pub attempted: Attempted,
+    pub attempts: Attempts,
+    /// How many of the failures are under no threshold that sets how many there may be.
+    pub unjudged: u64,
+    /// False if totals are missing, so that the true counts may be higher.
+    pub is_exact: bool,
+}
+
+/// What k6 counts as passed or failed.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Attempted {
+    Requests(Protocol),
+    Checks,
+    /// The one with this name.
+    Check(String),
+}
+
+impl Failures {
+    /// An exact count of failures that no threshold judges.
+    pub fn new(part: Option<&str>, attempted: Attempted, attempts: Attempts) -> Self {
+        Self {
+            part: part.map(str::to_owned),
+            attempted,
+            attempts,
+            unjudged: attempts.failed,
+            is_exact: true,
+        }
+    }
+
+    pub(crate) fn are_many(&self) -> bool {
+        are_many_failed(Attempts { failed: self.unjudged, ..self.attempts })
+    }
+}
+
+impl MissingIterations {
+    fn are_many(&self) -> bool {
+        are_many_failed(Attempts { requests: self.due, failed: self.missing })
+    }
+}
+
+/// In the order in which a verdict names them.
+pub(crate) fn check_load(facts: LoadFacts) -> Vec<Finding> {
+    let incomplete = widest_with(facts.iterations, MissingIterations::are_many);
+    let mut findings: Vec<_> = incomplete.into_iter().map(|part| part.finding).collect();
+    if !findings.is_empty() {
+        findings.extend(any(facts.unjudged_interruptions).map(Finding::UnjudgedInterruptions));
+    }
+    findings.extend(any(facts.stuck_iterations).map(Finding::Stuck));
+    if let Some(count) = any(facts.exceptions) {
+        findings.push(Finding::Exceptions { count, are_all_counted: facts.unreadable_logs == 0 });
+    }
+    if facts.unreadable_logs > 0 {
+        findings.push(Finding::UnreadableLogs { runners: facts.unreadable_logs });
+    }
+    for levels in facts.failures {
+        let failing = widest_with(levels, Failures::are_many);
+        findings.extend(failing.into_iter().map(Finding::ManyFailed));
+    }
+    findings
+}
+
+fn widest_with<T>(levels: Levels<T>, has_problem: fn(&T) -> bool) -> Vec<T> {
+    let widest = levels
+        .into_iter()
+        .find(|parts| parts.iter().any(has_problem));
+    widest.into_iter().flatten().filter(has_problem).collect()
+}
+
+fn any(count: Option<u64>) -> Option<u64> {
+    count.filter(|count| *count > 0)
+}

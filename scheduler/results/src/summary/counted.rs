@@ -1,0 +1,167 @@
+//! What a result has with `--start-only`: what each k6 has counted by itself.
+
+use model::{Outcome, RunnerState};
+use protocol::{
+    Feature, MissingTotals, Phase, RunnerName, RunnerTotals, TotalCounts, Work, WorkOverTime,
+};
+
+use crate::{LoadOverTime, StageTotals};
+
+#[derive(Debug)]
+pub struct Counted {
+    /// How many runners were followed to the end of their k6.
+    pub finished: usize,
+    /// Shows a runner's own summary.
+    pub command_for_log: Option<String>,
+    /// Whether that command reads the logs of pods.
+    pub is_log_in_cluster: bool,
+    /// Empty unless the runners were followed to their ends.
+    pub(crate) senders: Vec<Sender>,
+    /// The sum over the runners that have totals. None if none has.
+    pub totals: Option<StageTotals>,
+    /// None if k6 has counted nothing over time.
+    pub load: Option<LoadOverTime>,
+}
+
+/// A runner that may have sent load.
+#[derive(Debug)]
+pub(crate) struct Sender {
+    pub runner: RunnerState,
+    pub totals: Result<RunnerTotals, MissingTotals>,
+}
+
+impl Counted {
+    /// `followed_to_end`: whether `tminus` waited until the runners ended.
+    pub(crate) fn new(outcome: &Outcome, followed_to_end: bool) -> Self {
+        let plan = outcome.plan.as_ref();
+        let followed = if followed_to_end { &outcome.runners[..] } else { &[] };
+        let senders: Vec<_> = followed
+            .iter()
+            .filter(|runner| runner.may_send_load(plan))
+            .map(|runner| Sender { runner: runner.clone(), totals: own_totals(runner, followed) })
+            .collect();
+        let has_finished = |runner: &&RunnerState| {
+            plan.is_some() && runner.has_started(plan) && !runner.status.is_lost()
+        };
+        Self {
+            finished: followed.iter().filter(has_finished).count(),
+            command_for_log: None,
+            is_log_in_cluster: outcome.is_in_cluster,
+            totals: add_up(&senders),
+            senders,
+            load: LoadOverTime::new(&outcome.runners, plan),
+        }
+    }
+
+    /// How many runners may have sent load, but have no totals.
+    pub fn runners_without_totals(&self) -> usize {
+        self.senders
+            .iter()
+            .filter(|sender| sender.totals.is_err())
+            .count()
+    }
+
+    /// None if those of any runner are missing.
+    pub fn whole_totals(&self) -> Option<&StageTotals> {
+        self.totals
+            .as_ref()
+            .filter(|_| self.runners_without_totals() == 0)
+    }
+
+    /// None if it lacks any runner.
+    pub fn whole_load(&self) -> Option<&LoadOverTime> {
+        self.load.as_ref().filter(|load| load.coverage.is_whole())
+    }
+
+    pub(crate) fn totals_of(&self, runner: &RunnerName) -> Option<RunnerTotals> {
+        let sender = self
+            .senders
+            .iter()
+            .find(|sender| sender.runner.name == *runner)?;
+        sender.totals.clone().ok()
+    }
+}
+
+impl Sender {
+    pub fn exported(&self) -> TotalCounts {
+        self.totals
+            .as_ref()
+            .map(|totals| totals.counts)
+            .unwrap_or_default()
+    }
+
+    /// Each count from the totals, or else from the counters.
+    pub fn at_least(&self) -> Work {
+        self.exported().or(counted(&self.runner))
+    }
+
+    pub fn has_exact_counts(&self) -> bool {
+        self.totals.is_ok() && self.at_least() == self.exported().or(Work::default())
+    }
+}
+
+fn own_totals(runner: &RunnerState, all: &[RunnerState]) -> Result<RunnerTotals, MissingTotals> {
+    let totals = reported_totals(runner)?;
+    // Pods that export to one path on a shared volume can read each other's file. That shows in equal rates, because k6
+    // times its test to the nanosecond.
+    let rate = totals
+        .counts
+        .requests_per_second
+        .or(totals.counts.iterations_per_second);
+    let equal = all
+        .iter()
+        .filter(|other| reported_totals(other) == Ok(totals));
+    if rate.is_some_and(|rate| rate > 0.0) && equal.count() > 1 {
+        return Err(MissingTotals::SharedExport);
+    }
+    Ok(RunnerTotals {
+        counts: without_deleted(totals.counts, counted(runner)),
+        ..totals.clone()
+    })
+}
+
+fn reported_totals(runner: &RunnerState) -> Result<&RunnerTotals, MissingTotals> {
+    let report = runner.report.as_ref().ok_or(MissingTotals::NoLastReport)?;
+    let cause = if report.lacks(Feature::Totals) {
+        MissingTotals::OldAgent
+    } else if report.phase == Phase::Finished {
+        report.missing_totals.unwrap_or(MissingTotals::Unknown)
+    } else {
+        MissingTotals::NoLastReport
+    };
+    report.totals.as_ref().ok_or(cause)
+}
+
+/// What k6's counters had reached in the last whole second of the load.
+fn counted(runner: &RunnerState) -> Work {
+    runner
+        .counters()
+        .map(WorkOverTime::total)
+        .unwrap_or_default()
+}
+
+fn add_up(senders: &[Sender]) -> Option<StageTotals> {
+    let known: Vec<_> = senders.iter().flat_map(|sender| &sender.totals).collect();
+    let sum = StageTotals::new(&known)?;
+    let with_totals = senders.iter().filter(|sender| sender.totals.is_ok());
+    let counted = with_totals.map(|sender| counted(&sender.runner)).sum();
+    Some(StageTotals { counts: without_deleted(sum.counts, counted), ..sum })
+}
+
+/// A total that is below its counter lacks a metric that a handleSummary() has deleted.
+fn without_deleted(totals: TotalCounts, counted: Work) -> TotalCounts {
+    let requests = totals.requests.filter(|total| *total >= counted.requests);
+    let iterations = totals
+        .iterations
+        .filter(|total| *total >= counted.iterations);
+    TotalCounts {
+        requests,
+        requests_per_second: requests.and(totals.requests_per_second),
+        iterations,
+        iterations_per_second: iterations.and(totals.iterations_per_second),
+        dropped_iterations: totals
+            .dropped_iterations
+            .filter(|total| *total >= counted.dropped),
+        ..totals
+    }
+}
