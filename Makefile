@@ -24,6 +24,7 @@ FUZZ_TESTS := agent/clock::ntp_answer::tests::any_answer_is_read_or_refused \
 	scheduler/hostile::any_config_map_is_read_or_refused \
 	agent-measure/samples::sample_rows::tests::any_row_is_read_or_left_out \
 	agent/k6::log::errors_in_log::tests::any_log_is_read \
+	agent/k6::script::script_uses::tests::any_code_is_read \
 	scheduler/hostile::any_lease_is_shown_as_text_or_refused
 
 PYTHON_FILES = $(shell find . \( -path ./target -o -path ./.tools \) -prune -o -name '*.py' -print)
@@ -141,7 +142,7 @@ test-nodes: cluster-programs ## Runs one load test in pods for amd64 and, emulat
 	mkdir -p target/nodes
 	@# Both agents are sent to the pods. Two debug builds would be too large for that, even without their symbols.
 	ln -f target/cluster/* target/debug/tminus target/nodes
-	cp "$$(CARGO_PROFILE_DEV_STRIP=symbols tools/build.sh arm64 --package tminus-agent $(LOCKED))/tminus-agent" \
+	cp "$$(tools/build.sh arm64 --package tminus-agent $(LOCKED) --config 'profile.dev.package.tminus-agent.strip="symbols"')/tminus-agent" \
 		target/nodes/tminus-agent-arm64
 	TMINUS_ARM64=.tools/arm64 TMINUS_PROGRAMS=target/nodes \
 		tests/cluster.sh $(CARGO_TEST) --test cluster --offline -- arm64::

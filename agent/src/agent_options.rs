@@ -45,6 +45,9 @@ pub enum Command {
     /// Packs the variables that the calling shell does not pass on
     #[command(hide = true)]
     DroppedVariables,
+    /// Parses the modules on standard input, and prints what they use
+    #[command(hide = true)]
+    ScriptUses,
 }
 
 /// How the name of [`RunOptions::directory_for_links`] begins.

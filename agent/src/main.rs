@@ -30,6 +30,7 @@ use protocol::store::directory;
 use agent_options::{Cli, Command, OPTIONS_WITHOUT_EFFECT, RunOptions};
 use end::{EndReason, end_without_k6};
 use in_place_of_k6::{is_in_command_of_runner, start_with_agent_as_k6};
+use k6::script::parser_process::print_uses;
 use show_clock::show_clock;
 
 // k6 is started so that the kernel kills it when its parent thread ends. Only the main thread lives as long as the
@@ -50,6 +51,7 @@ async fn main() {
             program::terminal::print(&dropped_variables::pack());
             0
         }
+        Some(Command::ScriptUses) => u8::from(print_uses().is_err()),
         None => {
             program::log("info", cli.options.log_format);
             run(cli.options).await

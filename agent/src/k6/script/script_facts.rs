@@ -14,7 +14,6 @@ use anyhow::bail;
 use load::{ScriptLoad, uneven_split};
 use nix::sys::signal::Signal;
 use nix::sys::stat::{Mode, fchmod};
-use program::comments::{Comments, has_name, without_comments};
 use program::k6_command::FLAGS_NOT_FOR_ARCHIVE;
 use program::{K6Command, StandardInput, signals, unnamed_file};
 use protocol::measurements::UnevenSplit;
@@ -25,8 +24,8 @@ use tracing::warn;
 
 use super::added_thresholds::{add_thresholds, thresholds_on_metrics};
 use super::archive::{Archive, MAIN_MODULE, METADATA, from_first_entry};
-use super::number_uses::picks_by;
-use super::summary_changes::changes_summary;
+use super::parser_process::find_uses;
+use super::script_uses::{DataUses, Modules, ScriptUses};
 use crate::agent_options::Variables;
 use crate::k6::log::log_entry::logged_message;
 use crate::k6::summary_export::EXPORT_VARIABLE;
@@ -36,15 +35,6 @@ use crate::k6::summary_export::EXPORT_VARIABLE;
 const ENVIRONMENT_SWITCH: &str = "K6_INCLUDE_SYSTEM_ENV_VARS";
 /// The beginning of k6's error for an unknown flag. The flag's name follows.
 const UNKNOWN_FLAG: &str = "unknown flag: --";
-/// `exec.instance`, and its properties in case the script gives it another name.
-const WORDS_OF_INSTANCE: [&str; 6] = [
-    "exec.instance",
-    "currentTestRunDuration",
-    "iterationsCompleted",
-    "iterationsInterrupted",
-    "vusActive",
-    "vusInitialized",
-];
 
 /// What is known about a test.
 #[derive(Debug, Default)]
@@ -55,36 +45,26 @@ pub struct ScriptFacts {
     pub load: ScriptLoad,
     /// Such as `2.2.0`. Empty if it is unknown.
     pub k6_version: String,
-    /// Whether the code mentions the function handleSummary(), and so probably has one.
+    /// This field and the next seven are those of [`ScriptUses`].
     pub has_handle_summary: bool,
-    /// Whether the code mentions setup(), and so probably has one.
     pub has_setup: bool,
-    /// Whether the code mentions teardown(), and so probably has one.
     pub has_teardown: bool,
-    /// Whether the code mentions `exec.instance` or one of its properties.
     pub uses_instance: bool,
-    /// Whether the code mentions `exec.test.fail()`.
     pub uses_test_fail: bool,
-    /// Whether the code mentions `abort`, as in `exec.test.abort()`.
     pub uses_abort: bool,
-    /// Whether handleSummary() seems to delete or replace a part of its data.
     pub changes_summary: bool,
+    pub needs_runner_index: bool,
+    data_uses: DataUses,
     /// Whether `K6_SUMMARY_EXPORT` is in the script's `__ENV`.
     pub sees_export_variable: bool,
     /// The size of the code, and of the opened files unless the script shares them between its VUs.
     pub bytes_in_each_vu: u64,
+    /// The size of the opened files.
+    bytes_of_files: u64,
     /// The name of the script's file, without its directory. None if it is unknown, as with `k6 run -`.
     pub file_name: Option<String>,
     /// Of the code, whatever its files are called, and in whatever order they come. None if the code is unknown.
     pub checksum: Option<u64>,
-    /// The numbers such as `__VU` by which the user's own code picks data.
-    picking_numbers: Vec<RepeatedNumber>,
-    /// The numbers that this code counts over all runners.
-    numbers_over_runners: Vec<RepeatedNumber>,
-    /// Whether that code reads `TMINUS_INDEX`.
-    uses_runner_index: bool,
-    /// Whether it picks data by that index, or combines it with `TMINUS_RUNNERS`, as the manual's recipe does.
-    pub needs_runner_index: bool,
     /// The script with its files and options, as `k6 archive` packed them. None if that failed, or if there is no disk
     /// space for the archive.
     pub archive: Option<Archive>,
@@ -102,34 +82,28 @@ impl ScriptFacts {
     /// apart.
     pub fn repeated_number(&self, is_split: bool, has_index: bool) -> Option<RepeatedNumber> {
         let repeats = |number: &RepeatedNumber| !(is_split && number.is_unique_with_split());
-        let repeated = self.picking_numbers.iter().copied().find(repeats);
-        repeated.filter(|_| !(self.uses_runner_index && has_index))
+        let repeated = self.data_uses.picking_numbers.iter().copied().find(repeats);
+        repeated.filter(|_| !(self.data_uses.reads_runner_index && has_index))
     }
 
     /// What goes wrong if this many runners split the load. None if nothing does.
     pub fn uneven_split(&self, runners: u32) -> Option<UnevenSplit> {
-        uneven_split(&self.load, runners.into(), &self.numbers_over_runners)
+        uneven_split(&self.load, runners.into(), &self.data_uses.numbers_over_runners)
     }
 
-    /// `code`: all of the user's own modules, without comments.
-    fn find_numbers(&mut self, code: &str) {
-        self.uses_runner_index = has_name(code, "TMINUS_INDEX");
-        self.needs_runner_index = self.uses_runner_index
-            && (has_name(code, "TMINUS_RUNNERS") || picks_by(code, "TMINUS_INDEX"));
-        for number in RepeatedNumber::ALL {
-            let is_picking = picks_by(code, number.name());
-            if is_picking {
-                self.picking_numbers.push(number);
-            }
-            let is_over_runners = if number.is_unique_with_split() {
-                has_name(code, number.name())
-            } else {
-                is_picking && self.uses_runner_index
-            };
-            if is_over_runners {
-                self.numbers_over_runners.push(number);
-            }
+    fn set_uses(&mut self, uses: ScriptUses) {
+        self.has_handle_summary = uses.handle_summary;
+        self.has_setup = uses.setup;
+        self.has_teardown = uses.teardown;
+        self.uses_instance = uses.instance;
+        self.uses_test_fail = uses.test_fail;
+        self.uses_abort = uses.abort;
+        self.changes_summary = uses.changes_summary;
+        self.needs_runner_index = uses.data.needs_runner_index;
+        if !uses.data.shares_files {
+            self.bytes_in_each_vu += self.bytes_of_files;
         }
+        self.data_uses = uses.data;
     }
 
     /// The archive, or why there is none.
@@ -258,11 +232,14 @@ fn run_archive_command(
     // The command holds the pipe's other end, so reading would never reach the end.
     drop(command);
     // Check this result only after k6 exits. If k6 failed, its log explains more than a read error does.
-    let script = from_first_entry(&mut pipe).and_then(|archive| read_archive(archive, directory));
+    let read = from_first_entry(&mut pipe).and_then(|archive| read_archive(archive, directory));
     // Close the pipe. Otherwise, k6 would wait forever if the archive was not read to its end.
     drop(pipe);
     if child.wait()?.success() {
-        return Ok(script?);
+        // Only now that k6 has given its memory back.
+        let (mut script, modules) = read?;
+        script.set_uses(find_uses(&modules));
+        return Ok(script);
     }
     let mut bytes = Vec::new();
     log.rewind()?;
@@ -282,11 +259,10 @@ fn pipe_for_any_user() -> io::Result<(PipeReader, PipeWriter)> {
 }
 
 /// Reads an archive while k6 writes it, and keeps a copy.
-fn read_archive(archive: impl Read, directory: &Path) -> io::Result<ScriptFacts> {
+fn read_archive(archive: impl Read, directory: &Path) -> io::Result<(ScriptFacts, Modules)> {
     let mut script = ScriptFacts::default();
     let mut script_url = String::new();
-    let mut bytes_of_files = 0;
-    let mut own_code = String::new();
+    let mut modules = Modules::default();
     let mut reader = CopyingReader { from: archive, copy: unnamed_file(directory).ok() };
     for entry in tar::Archive::new(&mut reader).entries()? {
         let entry = entry?;
@@ -305,38 +281,26 @@ fn read_archive(archive: impl Read, directory: &Path) -> io::Result<ScriptFacts>
             if !code.is_empty() {
                 script.checksum = Some(script.checksum.unwrap_or(0).wrapping_add(fnv_1a(&code)));
             }
-            script.has_handle_summary |= contains(&code, b"handleSummary");
-            script.has_setup |= contains(&code, b"setup");
-            script.has_teardown |= contains(&code, b"teardown");
-            script.uses_instance |= WORDS_OF_INSTANCE
-                .iter()
-                .any(|word| contains(&code, word.as_bytes()));
-            script.uses_test_fail |= contains(&code, b"test.fail");
-            script.uses_abort |= contains(&code, b"abort");
-            let is_from_internet = name.starts_with("https");
-            if !is_from_internet {
-                own_code += &without_comments(&String::from_utf8_lossy(&code), Comments::Slashes);
-                own_code += ";\n";
-            }
+            let list = if name.starts_with("https") {
+                &mut modules.remote
+            } else {
+                &mut modules.own
+            };
+            list.push(String::from_utf8_lossy(&code).into_owned());
         } else {
-            bytes_of_files += entry.size();
+            script.bytes_of_files += entry.size();
         }
     }
-    let shares_files =
-        has_name(&own_code, "SharedArray") || own_code.contains("k6/experimental/fs");
-    if !shares_files {
-        script.bytes_in_each_vu += bytes_of_files;
-    }
-    script.find_numbers(&own_code);
-    script.changes_summary = script.has_handle_summary && changes_summary(&own_code);
     // Copies of one script may differ in the data that they open.
-    script.checksum = script.checksum.map(|sum| sum.wrapping_add(bytes_of_files));
+    script.checksum = script
+        .checksum
+        .map(|sum| sum.wrapping_add(script.bytes_of_files));
     // Read to the very end, so that the copy also gets the empty blocks that end a tar file.
     io::copy(&mut reader, &mut io::sink())?;
     if let Some(copy) = reader.copy {
         script.archive = Archive::new(copy, script_url, directory).ok();
     }
-    Ok(script)
+    Ok((script, modules))
 }
 
 /// Histories store this hash, so it must never change, as those of the standard library may.
@@ -411,10 +375,6 @@ fn read_all(mut entry: Entry<impl Read>) -> io::Result<Vec<u8>> {
     Ok(content)
 }
 
-fn contains(code: &[u8], word: &[u8]) -> bool {
-    code.windows(word.len()).any(|part| part == word)
-}
-
 /// Returns a command whose script can read the agent's `variables`. They usually reach it through the environment. If
 /// the user hides that with `--include-system-env-vars=false`, they are added as `--env` flags.
 pub fn with_variables(k6: &K6Command, variables: &Variables) -> K6Command {
@@ -431,20 +391,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-
-    #[test]
-    fn a_script_needs_its_index_only_to_pick_data() {
-        for (code, expected) in [
-            ("const user = users[__ENV.TMINUS_INDEX];", true),
-            ("const row = __VU * __ENV.TMINUS_RUNNERS + Number(__ENV.TMINUS_INDEX);", true),
-            ("console.log(__ENV.TMINUS_INDEX);", false),
-            ("const rate = 600 / __ENV.TMINUS_RUNNERS;", false),
-        ] {
-            let mut script = ScriptFacts::default();
-            script.find_numbers(code);
-            assert_eq!(script.needs_runner_index, expected, "{code}");
-        }
-    }
+    use crate::k6::script::module_reader::Code;
 
     #[test]
     fn only_vus_alone_replace_the_scenarios() {
@@ -477,8 +424,9 @@ mod tests {
             ("__ENV.MAX__VUS", false, None),
             ("if (__VU === 0) prepare()", false, None),
         ] {
+            let modules = Modules { own: vec![code.to_owned()], remote: Vec::new() };
             let mut script = ScriptFacts::default();
-            script.find_numbers(&without_comments(code, Comments::Slashes));
+            script.set_uses(ScriptUses::new(&modules, Code::add_module));
             assert_eq!(script.repeated_number(is_split, true), expected, "{code}");
         }
     }

@@ -1,0 +1,476 @@
+//! Parses a script's modules, and records which names they use, and which names get their values from which.
+//!
+//! A name is a variable, a field of any object (`key`), a field of one object (`object.key`), what a function returns
+//! (`pick()`), or its first argument (`pick(0)`). A top-level variable is the same in all modules, so exports need not
+//! be resolved. Other variables get a number.
+
+use std::collections::{HashMap, HashSet};
+
+use oxc_allocator::Allocator;
+use oxc_ast::AstKind;
+use oxc_ast::ast::*;
+use oxc_ast_visit::VisitJs;
+use oxc_parser::{ParseOptions, Parser};
+use oxc_semantic::{Scoping, SemanticBuilder, SymbolId};
+use oxc_span::SourceType;
+
+/// A larger module is data, and parsing it would take seconds and hundreds of MB.
+const MAX_MODULE_BYTES: usize = 8 << 20;
+/// The result of these is still the number that they got.
+const NUMBER_FUNCTIONS: [&str; 9] =
+    ["Number", "parseInt", "abs", "ceil", "floor", "max", "min", "round", "trunc"];
+/// The result of these shares nothing with another object. `json()` is a method of k6's responses.
+const PARSING_FUNCTIONS: [&str; 3] = ["parse", "json", "structuredClone"];
+
+// The values that have no name in the code. They are not followed.
+pub const NEW_OBJECT: &str = "<new object>";
+pub const PARSED_OBJECT: &str = "<parsed object>";
+const TEXT: &str = "<text>";
+const UNKNOWN: &str = "<unknown>";
+
+#[derive(Default)]
+pub struct Code {
+    /// All identifiers, keys and whole strings.
+    pub words: HashSet<String>,
+    /// Each `object.key`.
+    pub members: HashSet<String>,
+    /// For each name, those that it gets values from.
+    pub sources: HashMap<String, Vec<String>>,
+    /// For each name, those that get its values.
+    pub targets: HashMap<String, Vec<String>>,
+    /// Each `list[index]`, by the list's name and a name in the index.
+    pub indexes: Vec<(String, String)>,
+    pub writes: Vec<Write>,
+    modules: usize,
+}
+
+/// `data.metrics[name] = value`, or `delete data.metrics[name]`
+pub struct Write {
+    /// `data`
+    pub root: String,
+    /// `data.metrics`
+    pub object: String,
+    /// `metrics` and None, because that key is computed.
+    pub keys: Vec<Option<String>>,
+    /// `name`
+    pub index: Vec<String>,
+    pub is_delete: bool,
+}
+
+impl Code {
+    /// Returns false, and adds nothing, if the module is too large or does not parse.
+    pub fn add_module(&mut self, text: &str) -> bool {
+        let allocator = Allocator::default();
+        let Some(program) = parse(text, &allocator) else {
+            return false;
+        };
+        // The semantic analysis finds out which declaration each use of a variable refers to.
+        let semantic = SemanticBuilder::new().build(&program).semantic;
+        self.modules += 1;
+        let mut reader = ModuleReader {
+            code: self,
+            scoping: semantic.scoping(),
+            functions: Vec::new(),
+            next_function: None,
+        };
+        reader.visit_program(&program);
+        true
+    }
+}
+
+/// As k6 does, this tries JavaScript first, and then TypeScript.
+fn parse<'a>(text: &'a str, allocator: &'a Allocator) -> Option<Program<'a>> {
+    if text.len() > MAX_MODULE_BYTES {
+        return None;
+    }
+    // k6 wraps a CommonJS module in a function.
+    let options = ParseOptions { allow_return_outside_function: true, ..ParseOptions::default() };
+    [SourceType::unambiguous(), SourceType::ts()]
+        .into_iter()
+        .map(|dialect| {
+            Parser::new(allocator, text, dialect)
+                .with_options(options)
+                .parse()
+        })
+        .find(|parsed| !parsed.panicked && !parsed.diagnostics.has_errors())
+        .map(|parsed| parsed.program)
+}
+
+struct ModuleReader<'r> {
+    code: &'r mut Code,
+    scoping: &'r Scoping,
+    /// The names of the functions around the current node. The innermost is the last.
+    functions: Vec<String>,
+    /// The name of the function that comes next, as in `const pick = () => …`.
+    next_function: Option<String>,
+}
+
+impl<'a> VisitJs<'a> for ModuleReader<'_> {
+    // The visitor calls this in a hundred places.
+    #[inline(never)]
+    fn enter_node(&mut self, node: AstKind<'a>) {
+        self.code.words.extend(word_of(node).map(String::from));
+        match node {
+            AstKind::VariableDeclarator(VariableDeclarator { id, init: Some(value), .. }) => {
+                self.declare(id, value);
+            }
+            AstKind::AssignmentExpression(assignment) => self.read_assignment(assignment),
+            AstKind::UnaryExpression(unary) if unary.operator.is_delete() => {
+                self.add_write(member_in(&unary.argument), true);
+            }
+            AstKind::StaticMemberExpression(member) => {
+                self.code
+                    .members
+                    .insert(field_of(&member.object, &member.property.name));
+            }
+            AstKind::ComputedMemberExpression(member) => {
+                self.add_index(&member.object, &member.expression);
+            }
+            AstKind::CallExpression(call) => self.read_call(&call.callee, &call.arguments),
+            AstKind::NewExpression(call) => self.pass_arguments("constructor", &call.arguments),
+            AstKind::ReturnStatement(statement) => self.add_result(statement.argument.as_ref()),
+            AstKind::Function(function) => {
+                let own_name = function.id.as_ref().map(|id| self.variable(id.symbol_id()));
+                self.enter_function(own_name, &function.params);
+            }
+            AstKind::ArrowFunctionExpression(function) => {
+                self.enter_function(None, &function.params);
+                self.add_result(function.get_expression());
+            }
+            AstKind::MethodDefinition(method) => {
+                self.next_function = method.key.name().map(String::from);
+            }
+            AstKind::ObjectProperty(field) if field.value.is_function() => {
+                self.next_function = field.key.name().map(String::from);
+            }
+            AstKind::PropertyDefinition(PropertyDefinition { key, value: Some(value), .. }) => {
+                let key = key.name().unwrap_or_default();
+                self.assign(format!("this.{key}"), value);
+                self.assign(key.into(), value);
+            }
+            AstKind::ImportDeclaration(import) => self.read_import(import),
+            AstKind::ExportSpecifier(export) => {
+                self.add_sources(
+                    export.exported.name().to_string(),
+                    vec![export.local.to_string()],
+                );
+            }
+            _ => {}
+        }
+    }
+
+    fn leave_node(&mut self, node: AstKind<'a>) {
+        if node.is_function_like() {
+            self.functions.pop();
+        }
+    }
+}
+
+impl ModuleReader<'_> {
+    fn declare(&mut self, pattern: &BindingPattern, value: &Expression) {
+        if let BindingPattern::ObjectPattern(object) = pattern {
+            for field in &object.properties {
+                let key = field.key.name().unwrap_or_default();
+                self.code.members.insert(field_of(value, &key));
+                self.bind(&field.value, &member_names(value, &key));
+            }
+        }
+        let BindingPattern::BindingIdentifier(id) = pattern else {
+            return;
+        };
+        if let Expression::ObjectExpression(literal) = value.get_inner_expression() {
+            for field in literal
+                .properties
+                .iter()
+                .filter_map(ObjectPropertyKind::as_property)
+            {
+                let key = field.key.name().unwrap_or_default();
+                self.add_sources(format!("{}.{key}", id.name), self.names_in(&field.value));
+            }
+        }
+        if self.scoping.symbol_is_mutated(id.symbol_id()) {
+            // Not all ways to set a variable are read.
+            self.bind(pattern, &[UNKNOWN.into()]);
+        }
+        self.assign(self.variable(id.symbol_id()), value);
+    }
+
+    fn bind(&mut self, pattern: &BindingPattern, sources: &[String]) {
+        for id in pattern.get_binding_identifiers() {
+            self.add_sources(self.variable(id.symbol_id()), sources.to_vec());
+        }
+    }
+
+    /// `import { a as b } from 'module'` reads `module.a`. `import b from 'module'` gets `module`.
+    fn read_import(&mut self, import: &ImportDeclaration) {
+        let module = import.source.value;
+        for specifier in import.specifiers.iter().flatten() {
+            let mut source = module.to_string();
+            if let ImportDeclarationSpecifier::ImportSpecifier(named) = specifier {
+                source = named.imported.name().to_string();
+                self.code.members.insert(format!("{module}.{source}"));
+            }
+            self.add_sources(specifier.name().to_string(), vec![source]);
+        }
+    }
+
+    fn read_assignment(&mut self, assignment: &AssignmentExpression) {
+        let member = assignment.left.as_member_expression();
+        self.add_write(member, false);
+        if let AssignmentTarget::AssignmentTargetIdentifier(variable) = &assignment.left {
+            self.add_sources(self.reference(variable), vec![UNKNOWN.into()]);
+            self.assign(self.reference(variable), &assignment.right);
+        } else if let Some(member) = member
+            && let Some(key) = key_of(member)
+        {
+            self.assign(field_of(member.object(), key), &assignment.right);
+            self.assign(key.into(), &assignment.right);
+        }
+    }
+
+    fn read_call(&mut self, called: &Expression, arguments: &[Argument]) {
+        let method = member_in(called);
+        match method.map(|method| (method.object(), key_of(method))) {
+            Some((list, Some("at" | "slice"))) => {
+                for index in arguments.iter().filter_map(Argument::as_expression) {
+                    self.add_index(list, index);
+                }
+            }
+            _ => self.pass_arguments(&self.callee(called), arguments),
+        }
+    }
+
+    fn pass_arguments(&mut self, function: &str, arguments: &[Argument]) {
+        for (position, argument) in arguments.iter().enumerate() {
+            if let Some(value) = argument.as_expression() {
+                self.add_sources(format!("{function}({position})"), self.names_in(value));
+            }
+        }
+    }
+
+    fn enter_function(&mut self, own_name: Option<String>, parameters: &FormalParameters) {
+        let name = self.next_function.take().or(own_name).unwrap_or_default();
+        for (position, parameter) in parameters.items.iter().enumerate() {
+            // Not all calls of a function can be found.
+            let sources = [format!("{name}({position})"), UNKNOWN.into()];
+            self.bind(&parameter.pattern, &sources);
+            if let Some(default) = &parameter.initializer {
+                self.declare(&parameter.pattern, default);
+            }
+            // TypeScript's `constructor(private data)` also sets `this.data`.
+            if parameter.has_modifier()
+                && let Some(field) = parameter.pattern.get_identifier_name()
+            {
+                self.add_sources(format!("this.{field}"), sources.into());
+            }
+        }
+        self.functions.push(name);
+    }
+
+    fn add_result(&mut self, value: Option<&Expression>) {
+        if let (Some(function), Some(value)) = (self.functions.last(), value) {
+            self.assign(format!("{function}()"), value);
+        }
+    }
+
+    fn assign(&mut self, name: String, value: &Expression) {
+        if value.get_inner_expression().is_function() {
+            self.next_function = Some(name);
+        } else {
+            self.add_sources(name, self.names_in(value));
+        }
+    }
+
+    fn add_sources(&mut self, name: String, sources: Vec<String>) {
+        for source in sources.iter().filter(|source| !source.starts_with('<')) {
+            self.code
+                .targets
+                .entry(source.clone())
+                .or_default()
+                .push(name.clone());
+        }
+        self.code.sources.entry(name).or_default().extend(sources);
+    }
+
+    fn add_index(&mut self, list: &Expression, index: &Expression) {
+        for name in self.names_in(index) {
+            self.code.indexes.push((self.name_of(list), name));
+        }
+    }
+
+    fn add_write(&mut self, member: Option<&MemberExpression>, is_delete: bool) {
+        let Some(member) = member else {
+            return;
+        };
+        let mut keys = vec![key_of(member).map(String::from)];
+        let mut root = member.object();
+        while let Some(parent) = member_in(root) {
+            keys.push(key_of(parent).map(String::from));
+            root = parent.object();
+        }
+        keys.reverse();
+        let index = match member {
+            MemberExpression::ComputedMemberExpression(computed) => {
+                self.names_in(&computed.expression)
+            }
+            _ => Vec::new(),
+        };
+        let object = self.name_of(member.object());
+        self.code
+            .writes
+            .push(Write { root: self.name_of(root), object, keys, index, is_delete });
+    }
+
+    /// The names whose value an expression has, or is calculated from.
+    fn names_in(&self, expression: &Expression) -> Vec<String> {
+        if let Some(member) = member_in(expression) {
+            return member_names(member.object(), key_of(member).unwrap_or(UNKNOWN));
+        }
+        let name = match expression.get_inner_expression() {
+            Expression::Identifier(variable) => self.reference(variable),
+            Expression::StringLiteral(_) | Expression::TemplateLiteral(_) => TEXT.into(),
+            Expression::ObjectExpression(_)
+            | Expression::ArrayExpression(_)
+            | Expression::NewExpression(_) => NEW_OBJECT.into(),
+            Expression::CallExpression(call) => return self.names_in_result(call),
+            Expression::UnaryExpression(unary) if unary.operator.is_arithmetic() => {
+                return self.names_in(&unary.argument);
+            }
+            Expression::UpdateExpression(update) => match &update.argument {
+                SimpleAssignmentTarget::AssignmentTargetIdentifier(variable) => {
+                    self.reference(variable)
+                }
+                other => other.get_identifier_name().unwrap_or(UNKNOWN).into(),
+            },
+            Expression::LogicalExpression(choice) => {
+                return self.names_in_all([&choice.left, &choice.right]);
+            }
+            Expression::ConditionalExpression(choice) => {
+                return self.names_in_all([&choice.consequent, &choice.alternate]);
+            }
+            Expression::BinaryExpression(binary)
+                if binary.operator.is_numeric_or_string_binary_operator() =>
+            {
+                let (mut left, right) = (self.names_in(&binary.left), self.names_in(&binary.right));
+                if left != [TEXT] && right != [TEXT] {
+                    left.extend(right);
+                    return left;
+                }
+                TEXT.into()
+            }
+            _ => UNKNOWN.into(),
+        };
+        vec![name]
+    }
+
+    fn names_in_result(&self, call: &CallExpression) -> Vec<String> {
+        let function = last_word(&call.callee);
+        let arguments = call.arguments.iter().filter_map(Argument::as_expression);
+        if NUMBER_FUNCTIONS.contains(&function) {
+            self.names_in_all(arguments)
+        } else if PARSING_FUNCTIONS.contains(&function) {
+            vec![PARSED_OBJECT.into()]
+        } else if call.callee.is_specific_member_access("Object", "assign") {
+            self.names_in_all(arguments.take(1))
+        } else {
+            vec![format!("{}()", self.callee(&call.callee))]
+        }
+    }
+
+    fn names_in_all<'e, 'a: 'e>(
+        &self,
+        parts: impl IntoIterator<Item = &'e Expression<'a>>,
+    ) -> Vec<String> {
+        // A long `a || b || …` must not be copied for each term.
+        let mut lists = parts.into_iter().map(|part| self.names_in(part));
+        let mut names = lists.next().unwrap_or_default();
+        names.extend(lists.flatten());
+        names
+    }
+
+    /// `list` or `data.list`
+    fn name_of(&self, expression: &Expression) -> String {
+        match (member_in(expression), expression.get_identifier_reference()) {
+            (Some(member), _) => field_of(member.object(), last_word(expression)),
+            (None, Some(variable)) => self.reference(variable),
+            (None, None) => last_word(expression).into(),
+        }
+    }
+
+    /// `pick` for `pick` and `data.pick`. But `JSON.stringify` is not a polyfill's `stringify`.
+    fn callee(&self, called: &Expression) -> String {
+        let is_built_in = |method: &MemberExpression| {
+            matches!(last_word(method.object()), "JSON" | "Object" | "console")
+        };
+        match member_in(called) {
+            Some(method) if !is_built_in(method) => last_word(called).into(),
+            _ => self.name_of(called),
+        }
+    }
+
+    fn reference(&self, variable: &IdentifierReference) -> String {
+        let symbol = self
+            .scoping
+            .get_reference(variable.reference_id())
+            .symbol_id();
+        symbol.map_or_else(|| variable.name.to_string(), |symbol| self.variable(symbol))
+    }
+
+    fn variable(&self, symbol: SymbolId) -> String {
+        let name = self.scoping.symbol_name(symbol);
+        let is_top_level = self.scoping.symbol_scope_id(symbol) == self.scoping.root_scope_id();
+        // Bundlers wrap these two in a function.
+        if is_top_level || matches!(name, "exports" | "handleSummary") {
+            return name.into();
+        }
+        format!("{name} {} {}", self.code.modules, symbol.index())
+    }
+}
+
+/// The text of an identifier, a key or a whole string.
+fn word_of(node: AstKind<'_>) -> Option<&str> {
+    match node {
+        AstKind::IdentifierName(key) => Some(&key.name),
+        AstKind::IdentifierReference(variable) => Some(&variable.name),
+        AstKind::BindingIdentifier(variable) => Some(&variable.name),
+        AstKind::StringLiteral(text) => Some(&text.value),
+        AstKind::TemplateLiteral(template) => template.single_quasi().map(|text| text.as_str()),
+        _ => None,
+    }
+}
+
+/// Also in `object?.key`, in brackets, and in a cast.
+fn member_in<'e, 'a>(expression: &'e Expression<'a>) -> Option<&'e MemberExpression<'a>> {
+    match expression.get_inner_expression() {
+        Expression::ChainExpression(chain) => chain.expression.member_expression(),
+        // Compilers write `(0, module.pick)(…)`.
+        Expression::SequenceExpression(list) => member_in(list.expressions.last()?),
+        other => other.as_member_expression(),
+    }
+}
+
+/// None if it is computed.
+fn key_of<'a>(member: &MemberExpression<'a>) -> Option<&'a str> {
+    match member {
+        MemberExpression::PrivateFieldExpression(private) => Some(private.field.name.as_str()),
+        _ => member.static_property_name(),
+    }
+}
+
+/// `scenario` for `scenario` and `exec.scenario`.
+fn last_word<'a>(expression: &Expression<'a>) -> &'a str {
+    match expression.get_inner_expression() {
+        Expression::Identifier(variable) => variable.name.as_str(),
+        Expression::ThisExpression(_) => "this",
+        _ => member_in(expression).and_then(key_of).unwrap_or(UNKNOWN),
+    }
+}
+
+fn field_of(object: &Expression, key: &str) -> String {
+    format!("{}.{key}", last_word(object))
+}
+
+/// What reading `object.key` gives. Not all ways to set a field are read.
+fn member_names(object: &Expression, key: &str) -> Vec<String> {
+    vec![key.into(), field_of(object, key), UNKNOWN.into()]
+}
