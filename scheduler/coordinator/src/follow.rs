@@ -216,7 +216,11 @@ impl<P: Backend> StageRun<'_, P> {
             let ready = plan.runners;
             // `status` may look at only some of a run's Jobs.
             let wanted = counted(self.outcome.wanted.max(ready), "runner");
-            let about_offsets = line_about_offsets(&plan.offsets, &self.outcome.runners);
+            let about_offsets = line_about_offsets(
+                &plan.offsets,
+                &self.outcome.runners,
+                &mut self.run.has_advised_split,
+            );
             let starts = if self.outcome.is_old { "started" } else { "starts" };
             self.say(&format!("{starts} at {start_at} with {ready} of {wanted}"));
             if let Some(line) = about_offsets {

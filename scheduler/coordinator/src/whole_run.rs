@@ -24,6 +24,8 @@ pub struct Run<P> {
     pub(crate) progress: Progress,
     /// Whether an abort was already forwarded to the runners of all clusters, which is needed only once.
     pub(crate) has_forwarded_abort: bool,
+    /// Whether a stage has advised `--split`, which the others need not repeat.
+    pub(crate) has_advised_split: bool,
 }
 
 /// What is left of a stage that is no longer followed.
@@ -47,6 +49,7 @@ impl<P: Backend> Run<P> {
             is_cancelled: false,
             progress: Progress::default(),
             has_forwarded_abort: false,
+            has_advised_split: false,
         }
     }
 

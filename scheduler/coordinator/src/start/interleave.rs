@@ -5,6 +5,7 @@
 //! the rate.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::mem;
 use std::time::Duration;
 
 use model::{GroupedRunners, RunnerState, Status};
@@ -87,18 +88,25 @@ fn wait_for_turn(turn: Duration, own_delay: Duration, range: Duration) -> Durati
 }
 
 /// Tells the user what the offsets achieve. None if all runners start at the start time.
-pub fn line_about_offsets(offsets: &Offsets, runners: &[RunnerState]) -> Option<String> {
+///
+/// `has_advised_split`: is set when a line advises `--split`, which later lines then leave out.
+pub fn line_about_offsets(
+    offsets: &Offsets,
+    runners: &[RunnerState],
+    has_advised_split: &mut bool,
+) -> Option<String> {
     if offsets.largest().is_zero() {
         return None;
     }
     let largest = duration_text(offsets.largest().as_secs_f64() * 1e3);
     let mut arrivals = runners.iter().filter_map(arrivals_of);
+    let mut once = |advice| if mem::replace(has_advised_split, true) { "" } else { advice };
     let effect = if !arrivals.all(Arrivals::can_be_even) {
-        "; with a ramp or a rate under 1/s, only --split is as even as one k6"
+        once("; with a ramp or a rate under 1/s, only --split is as even as one k6")
     } else if ready(runners).any(|runner| arrivals_of(runner).is_none()) {
         ", except for those with an old agent"
     } else if !is_like_one_k6(offsets, runners) {
-        "; with this load, only --split is as even as one k6"
+        once("; with this load, only --split is as even as one k6")
     } else {
         ", so the load arrives as from one big k6"
     };
@@ -352,8 +360,12 @@ mod tests {
                 report.script.arrivals = Some(arrivals.clone());
                 samples::from_report(report)
             });
-            let line = line_about_offsets(&choose_offsets(&runners), &runners);
-            let line = line.expect("they take turns");
+            let offsets = choose_offsets(&runners);
+            let mut has_advised_split = false;
+            let line = line_about_offsets(&offsets, &runners, &mut has_advised_split).unwrap();
+            let next_line = line_about_offsets(&offsets, &runners, &mut has_advised_split).unwrap();
+            assert_eq!(line.contains("--split"), !is_even, "{line}");
+            assert!(!next_line.contains("--split"), "{next_line}");
             assert_eq!(line.contains("as from one big k6"), is_even, "{arrivals:?}");
             assert_eq!(note_on_bursts(&runners).is_some(), has_bursts, "{arrivals:?}");
             assert_eq!(note_on_bursts(&runners[..2]), None);
