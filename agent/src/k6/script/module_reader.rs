@@ -4,8 +4,6 @@
 //! (`pick()`), or its first argument (`pick(0)`). A top-level variable is the same in all modules, so exports need not
 //! be resolved. Other variables get a number.
 
-use std::collections::{HashMap, HashSet};
-
 use oxc_allocator::Allocator;
 use oxc_ast::AstKind;
 use oxc_ast::ast::*;
@@ -13,6 +11,7 @@ use oxc_ast_visit::VisitJs;
 use oxc_parser::{ParseOptions, Parser};
 use oxc_semantic::{Scoping, SemanticBuilder, SymbolId};
 use oxc_span::SourceType;
+use rustc_hash::{FxHashMap, FxHashSet};
 
 /// A larger module is data, and parsing it would take seconds and hundreds of MB.
 const MAX_MODULE_BYTES: usize = 8 << 20;
@@ -31,13 +30,13 @@ const UNKNOWN: &str = "<unknown>";
 #[derive(Default)]
 pub struct Code {
     /// All identifiers, keys and whole strings.
-    pub words: HashSet<String>,
+    pub words: FxHashSet<String>,
     /// Each `object.key`.
-    pub members: HashSet<String>,
+    pub members: FxHashSet<String>,
     /// For each name, those that it gets values from.
-    pub sources: HashMap<String, Vec<String>>,
+    pub sources: FxHashMap<String, Vec<String>>,
     /// For each name, those that get its values.
-    pub targets: HashMap<String, Vec<String>>,
+    pub targets: FxHashMap<String, Vec<String>>,
     /// Each `list[index]`, by the list's name and a name in the index.
     pub indexes: Vec<(String, String)>,
     pub writes: Vec<Write>,
@@ -109,7 +108,11 @@ impl<'a> VisitJs<'a> for ModuleReader<'_> {
     // The visitor calls this in a hundred places.
     #[inline(never)]
     fn enter_node(&mut self, node: AstKind<'a>) {
-        self.code.words.extend(word_of(node).map(String::from));
+        if let Some(word) = word_of(node)
+            && !self.code.words.contains(word)
+        {
+            self.code.words.insert(word.into());
+        }
         match node {
             AstKind::VariableDeclarator(VariableDeclarator { id, init: Some(value), .. }) => {
                 self.declare(id, value);
@@ -243,7 +246,7 @@ impl ModuleReader<'_> {
     fn pass_arguments(&mut self, function: &str, arguments: &[Argument]) {
         for (position, argument) in arguments.iter().enumerate() {
             if let Some(value) = argument.as_expression() {
-                self.add_sources(format!("{function}({position})"), self.names_in(value));
+                self.add_targets(&format!("{function}({position})"), &self.names_in(value));
             }
         }
     }
@@ -282,14 +285,15 @@ impl ModuleReader<'_> {
     }
 
     fn add_sources(&mut self, name: String, sources: Vec<String>) {
-        for source in sources.iter().filter(|source| !source.starts_with('<')) {
-            self.code
-                .targets
-                .entry(source.clone())
-                .or_default()
-                .push(name.clone());
-        }
+        self.add_targets(&name, &sources);
         self.code.sources.entry(name).or_default().extend(sources);
+    }
+
+    fn add_targets(&mut self, name: &str, sources: &[String]) {
+        for source in sources.iter().filter(|source| !source.starts_with('<')) {
+            let targets = self.code.targets.entry(source.clone()).or_default();
+            targets.push(name.into());
+        }
     }
 
     fn add_index(&mut self, list: &Expression, index: &Expression) {
@@ -346,7 +350,7 @@ impl ModuleReader<'_> {
                 return self.names_in_all([&choice.left, &choice.right]);
             }
             Expression::ConditionalExpression(choice) => {
-                return self.names_in_all([&choice.consequent, &choice.alternate]);
+                return self.names_in_all([&choice.alternate, &choice.consequent]);
             }
             Expression::BinaryExpression(binary)
                 if binary.operator.is_numeric_or_string_binary_operator() =>
@@ -381,7 +385,7 @@ impl ModuleReader<'_> {
         &self,
         parts: impl IntoIterator<Item = &'e Expression<'a>>,
     ) -> Vec<String> {
-        // A long `a || b || …` must not be copied for each term.
+        // The first part may be a long chain, as in `a || b || …`, which must not be copied for each term.
         let mut lists = parts.into_iter().map(|part| self.names_in(part));
         let mut names = lists.next().unwrap_or_default();
         names.extend(lists.flatten());
@@ -467,7 +471,7 @@ fn last_word<'a>(expression: &Expression<'a>) -> &'a str {
 }
 
 fn field_of(object: &Expression, key: &str) -> String {
-    format!("{}.{key}", last_word(object))
+    [last_word(object), key].join(".")
 }
 
 /// What reading `object.key` gives. Not all ways to set a field are read.
