@@ -204,3 +204,16 @@ fn a_file_of_the_script_is_kept_if_the_result_has_one_of_its_name() {
         assert!(output.contains(&kept), "{output}");
     }
 }
+
+#[test]
+fn code_that_is_too_deep_to_parse_may_still_change_the_summary() {
+    let local = Local::default();
+    let directory = local.directory.path();
+    fs::write(directory.join("deep.js"), "(".repeat(1_000_000)).unwrap();
+    let code = "open('deep.js'); export default () => {};
+        export function handleSummary(data) { delete data.root_group; return {'own.json': '{}'}; }";
+    fs::write(directory.join("a.js"), code).unwrap();
+
+    let output = local.start(&[], "a.js --start-only").ends_with(0);
+    assert!(directory.join("own.json").exists(), "{output}");
+}
