@@ -30,7 +30,7 @@ use chrono::{DateTime, Datelike, Utc};
 pub use exit::ExitMeaning;
 pub use further_tests::{FurtherTests, MAX_TESTS, Refusal};
 pub use k6_return::{EndedK6, K6Return};
-pub use live::failure_cause::FailureCause;
+pub use live::failure_cause::{Failure, FailureCause};
 pub use live::highlights::{
     Highlights, MAX_HIGHLIGHTED_REQUESTS, NEWEST_PROBLEMS, Problem, ProblemSource,
 };

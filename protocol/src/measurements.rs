@@ -36,7 +36,7 @@ pub use vu_ramps::VuRamps;
 /// Stands for setup() among the names of scenarios.
 pub const SETUP: &str = "setup()";
 
-use crate::{LiveMetrics, RunnerName, Shortage, Tallies, TalliesByThreshold};
+use crate::{LiveMetrics, RunnerName, RunnerShortage, Tallies, TalliesByThreshold};
 
 /// A runner's result. `metrics` and `root_group` have the names and the structure of k6's `--summary-export`.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -127,6 +127,9 @@ pub struct RunnerResult {
     /// The metrics that k6 sent while it ran. None if it could not send any.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub live: Option<LiveMetrics>,
+    /// What the runner was short of, which can inflate its latencies. It is sent among the remarks in `live`.
+    #[serde(skip)]
+    pub shortages: Vec<RunnerShortage>,
     /// A sentence for the user about what is missing because the result was too large. None if it is complete.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub left_out: Option<String>,
@@ -193,20 +196,6 @@ impl RunnerResult {
         self.live
             .as_ref()
             .is_some_and(|live| !live.errors.is_empty())
-    }
-
-    /// The resources that the runner was short of, such as CPU time. A shortage can inflate the measured latencies.
-    pub fn shortages(&self) -> Vec<Shortage> {
-        let mut shortages = Vec::new();
-        if let Some(live) = &self.live {
-            // Runners report a shortage only as a warning for the user, such as `was short of memory: …`.
-            for remark in &live.remarks {
-                if let Some(shortage) = Shortage::from_sentence(remark) {
-                    shortages.push(shortage);
-                }
-            }
-        }
-        shortages
     }
 }
 

@@ -85,7 +85,7 @@ fn highlights(metrics: &Metrics, errors: &[LoggedError], most_requests: usize) -
 
     let mut add_problem = |source, text: &str, at: SteadyTime| {
         let first_at = metrics.over_time.seconds_after_start(at);
-        let problem = Problem { source, text: text.to_owned(), first_at };
+        let problem = Problem { source, text: text.to_owned(), first_at, failure: None };
         highlights.problems.push(problem);
     };
     for (text, at) in newest(metrics.requests.first_failures()) {

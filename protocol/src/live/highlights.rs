@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::Interval;
 use crate::report::clean::{clean_map, clean_number, clean_text};
 use crate::script_errors::error_message::shortened;
+use crate::{Failure, Interval};
 
 /// How many request names a report lists at most.
 pub const MAX_HIGHLIGHTED_REQUESTS: usize = 10;
@@ -35,6 +35,9 @@ pub struct Problem {
     pub text: String,
     /// In seconds after the start time. Negative before it, as in setup().
     pub first_at: f64,
+    /// The parts of `text`, once the report has been read. None unless the source is a request.
+    #[serde(skip)]
+    pub failure: Option<Failure>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -64,6 +67,10 @@ impl Highlights {
         for problem in &mut self.problems {
             problem.text = shortened(&clean_text(&problem.text), MAX_PROBLEM_LEN);
             problem.first_at = clean_number(problem.first_at);
+            if problem.source == ProblemSource::Request {
+                let is_name = |name: &str| self.requests.contains_key(name);
+                problem.failure = Some(Failure::read(problem.text.clone(), is_name));
+            }
         }
     }
 }

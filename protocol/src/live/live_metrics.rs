@@ -7,7 +7,7 @@ use std::mem;
 use serde::{Deserialize, Serialize};
 
 use super::timeline::names_over_time::most_frequent_names;
-use crate::{FEW_NAMES, Interval, LoggedErrors, Protocol, ProtocolCounts, Timeline};
+use crate::{FEW_NAMES, Failure, Interval, LoggedErrors, Protocol, ProtocolCounts, Timeline};
 
 /// How many request names, and how many failure reasons, are kept for all runners together. Each runner reports at most
 /// 100, but these may all differ between runners, for example if the URLs contain the names of products.
@@ -25,15 +25,15 @@ pub struct LiveMetrics {
     /// The totals for each request name, such as `GET /orders`. Each `Interval` here covers the whole test.
     pub requests: BTreeMap<String, Interval>,
     /// How many requests failed for each reason, such as `GET /orders: status 503`.
-    pub failures: BTreeMap<String, u64>,
+    pub failures: BTreeMap<Failure, u64>,
     /// When the first request failed for each of these reasons, in seconds after the start time.
-    pub first_failures: BTreeMap<String, f64>,
+    pub first_failures: BTreeMap<Failure, f64>,
     /// The same requests by protocol.
     pub protocols: ProtocolCounts,
     /// The errors in k6's log.
     pub errors: LoggedErrors,
     /// Warnings about the runner, which `tminus` prints after its name, such as `was short of memory: raise its limit`.
-    /// [`Shortage`](crate::Shortage) parses them. Version 0.4.0 also warns here about incomplete metrics.
+    /// Unpacking moves those about a shortage to [`RunnerResult::shortages`](crate::RunnerResult::shortages).
     #[serde(rename = "lacked")]
     pub remarks: Vec<String>,
 }
@@ -97,7 +97,7 @@ impl LiveMetrics {
     }
 
     /// The reasons why requests failed, each with the number of these requests, the most frequent one first.
-    pub fn failures(&self) -> Vec<(&String, u64)> {
+    pub fn failures(&self) -> Vec<(&Failure, u64)> {
         let mut failures: Vec<_> = self
             .failures
             .iter()
@@ -112,7 +112,11 @@ impl LiveMetrics {
         let mut by_frequency: Vec<_> = mem::take(&mut self.failures).into_iter().collect();
         by_frequency.sort_by_key(|(_reason, count)| Reverse(*count));
         for (rank, (reason, count)) in by_frequency.into_iter().enumerate() {
-            let kept_reason = if rank < most_kept { reason } else { OTHERS.to_owned() };
+            let kept_reason = if rank < most_kept {
+                reason
+            } else {
+                Failure::from(OTHERS.to_owned())
+            };
             let sum = self.failures.entry(kept_reason).or_default();
             *sum = sum.saturating_add(count);
         }
@@ -168,7 +172,7 @@ mod tests {
                     .latency
                     .count_in(LatencyHistogram::bucket_of(milliseconds));
                 let name = format!("GET /orders/{runner}-{number}");
-                metrics.failures.insert(name.clone(), requests);
+                metrics.failures.insert(name.clone().into(), requests);
                 metrics.requests.insert(name, interval);
             }
             runners.push(metrics);

@@ -15,7 +15,8 @@ use crate::report::clean::{
     clean_count, clean_map, clean_metric_name, clean_names, clean_number, clean_text, clean_texts,
     is_statistic_of_trend,
 };
-use crate::{Interval, LatencyHistogram, LiveMetrics, Report, Tallies, WorkOverTime};
+use crate::report::shortage::take_shortages;
+use crate::{Failure, Interval, LatencyHistogram, LiveMetrics, Report, Tallies, WorkOverTime};
 
 /// How many of a runner's warnings, such as `was short of memory`, are kept. A real runner sends only a few.
 const MAX_REMARKS: usize = 10;
@@ -104,6 +105,7 @@ impl RunnerResult {
         clean_texts(&mut self.thresholds_unknown);
         if let Some(live) = &mut self.live {
             live.clean();
+            self.shortages = take_shortages(&mut live.remarks);
         }
         clean_texts(&mut self.left_out);
     }
@@ -129,11 +131,23 @@ impl LiveMetrics {
         self.timeline.failures_by_second.truncate(seconds);
         self.forget_incomplete_names();
         clean_map(&mut self.requests, Interval::clean);
-        clean_map(&mut self.failures, |count| *count = clean_count(*count));
-        clean_map(&mut self.first_failures, |seconds| *seconds = clean_number(*seconds));
+        read_failures(&mut self.failures, &self.requests, clean_count);
+        read_failures(&mut self.first_failures, &self.requests, clean_number);
         self.errors.clean();
         self.remarks.truncate(MAX_REMARKS);
         clean_texts(&mut self.remarks);
+    }
+}
+
+/// Cleans the map, and finds the name of one of the `requests` in each failure. Of two equal ones, the first is kept.
+fn read_failures<V>(
+    failures: &mut BTreeMap<Failure, V>,
+    requests: &BTreeMap<String, Interval>,
+    clean_value: impl Fn(V) -> V,
+) {
+    for (sent, value) in std::mem::take(failures) {
+        let failure = Failure::read(clean_text(sent.text()), |name| requests.contains_key(name));
+        failures.entry(failure).or_insert(clean_value(value));
     }
 }
 
@@ -247,6 +261,7 @@ impl RunnerResult {
             + map_memory(&self.skipped_failures, |texts| texts_memory(texts))
             + map_memory(&self.units, String::len)
             + map_memory(&self.aborting_thresholds, |texts| texts_memory(texts))
+            + texts_memory(self.shortages.iter().map(|shortage| &shortage.sentence))
             + texts_memory(&self.missing_metrics);
         if let Some(breakdown) = &self.breakdown {
             sum += map_memory(&breakdown.protocols, RequestSums::memory)
@@ -267,8 +282,8 @@ impl RunnerResult {
         }
         if let Some(live) = &self.live {
             sum += map_memory(&live.requests, Interval::memory)
-                + map_memory(&live.failures, no_heap_memory)
-                + map_memory(&live.first_failures, no_heap_memory)
+                + failures_memory(&live.failures)
+                + failures_memory(&live.first_failures)
                 + texts_memory(&live.remarks)
                 + size_of_val(&live.timeline.successes_by_second[..])
                 + size_of_val(&live.timeline.failures_by_second[..]);
@@ -328,6 +343,13 @@ fn map_memory<V>(map: &BTreeMap<String, V>, value_memory: impl Fn(&V) -> usize) 
         sum += STRING_OVERHEAD + name.len() + value_memory(value);
     }
     sum
+}
+
+fn failures_memory<V>(failures: &BTreeMap<Failure, V>) -> usize {
+    let texts = failures
+        .keys()
+        .map(|failure| STRING_OVERHEAD + failure.text().len());
+    nodes_memory(failures.len(), size_of::<(Failure, V)>()) + texts.sum::<usize>()
 }
 
 /// For values such as numbers, which take up nothing outside their map.

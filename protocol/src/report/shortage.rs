@@ -1,6 +1,6 @@
 //! A resource that a runner was short of during the test. A shortage can inflate the latencies that it measures.
 
-use std::fmt;
+use std::{fmt, mem};
 
 use clap::ValueEnum;
 use serde::{Deserialize, Serialize};
@@ -19,10 +19,39 @@ pub struct RunnerShortage {
     pub sentence: String,
 }
 
+/// Removes the remarks of a result that are about a shortage, and returns them as such.
+pub(crate) fn take_shortages(remarks: &mut Vec<String>) -> Vec<RunnerShortage> {
+    let mut shortages = Vec::new();
+    for remark in mem::take(remarks) {
+        match RunnerShortage::from_sentence(&remark) {
+            Some(shortage) => shortages.push(shortage),
+            None => remarks.push(remark),
+        }
+    }
+    shortages
+}
+
 impl RunnerShortage {
+    /// None if the sentence does not begin with the [`Display`](fmt::Display) text of a [`Shortage`]. Those texts must
+    /// never change, because released programs tell a shortage by them alone.
+    fn from_sentence(sentence: &str) -> Option<Self> {
+        let mut kinds = Shortage::value_variants().iter().copied();
+        let kind = kinds.find(|kind| sentence.starts_with(&kind.to_string()))?;
+        Some(Self {
+            kind,
+            percent_of_time: first_percentage(sentence),
+            sentence: sentence.to_owned(),
+        })
+    }
+
     pub(super) fn clean(&mut self) {
         clean_texts([&mut self.sentence]);
     }
+}
+
+fn first_percentage(sentence: &str) -> Option<u32> {
+    let (before, _after) = sentence.split_once('%')?;
+    before.trim_end().rsplit(' ').next()?.parse().ok()
 }
 
 // clap's `ValueEnum` is derived to get `value_variants()`, the list of all variants.
@@ -43,15 +72,6 @@ pub enum Shortage {
 impl Shortage {
     pub fn is_of_cpu(self) -> bool {
         matches!(self, Self::NoCpuLeft | Self::WaitedForCpu)
-    }
-
-    /// Recognizes the shortage in a runner's sentence. None if the sentence is about something else.
-    ///
-    /// The sentence begins with the shortage's [`Display`](fmt::Display) text. That text must never change, because
-    /// runners of older versions use it too, and report a shortage in no other way.
-    pub fn from_sentence(sentence: &str) -> Option<Self> {
-        let mut all_shortages = Self::value_variants().iter().copied();
-        all_shortages.find(|shortage| sentence.starts_with(&shortage.to_string()))
     }
 }
 
@@ -92,7 +112,8 @@ mod tests {
             ),
             ("its requests are not shown by URL, as k6 needs memory for each URL", None),
         ] {
-            assert_eq!(Shortage::from_sentence(sentence), shortage, "{sentence}");
+            let read = RunnerShortage::from_sentence(sentence);
+            assert_eq!(read.map(|read| read.kind), shortage, "{sentence}");
         }
     }
 }

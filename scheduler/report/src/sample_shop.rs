@@ -62,6 +62,7 @@ impl Shop {
                 source: ProblemSource::Request,
                 text: FAILURE.to_owned(),
                 first_at: FAILURE_AT.into(),
+                failure: Some(FAILURE.to_owned().into()),
             };
             let problems: Vec<_> = (report.failed_requests > 0)
                 .then_some(failure)
@@ -153,9 +154,9 @@ impl Shop {
         live.protocols
             .add(Protocol::Http, Attempts { requests, failed });
         if failed > 0 {
-            live.failures.insert(FAILURE.to_owned(), failed);
+            live.failures.insert(FAILURE.to_owned().into(), failed);
             live.first_failures
-                .insert(FAILURE.to_owned(), FAILURE_AT.into());
+                .insert(FAILURE.to_owned().into(), FAILURE_AT.into());
         }
         let mut durations = self.trend(None);
         durations.thresholds.insert("p(95)<10000".to_owned(), false);

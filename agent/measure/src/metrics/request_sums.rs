@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use protocol::measurements::{Breakdown, GroupSums, RequestSums};
 use protocol::{
-    Attempts, FollowedNames, Interval, LatencyHistogram, LiveMetrics, Metric, OTHERS, Protocol,
+    Attempts, Failure, FollowedNames, Interval, LatencyHistogram, LiveMetrics, Metric, OTHERS,
+    Protocol,
 };
 
 use super::by_name::{ByName, MAX_NAMES, Sums};
@@ -148,11 +149,10 @@ impl Requests {
         for (name, totals) in self.by_name.all() {
             live.requests.insert(name.clone(), totals.counts.clone());
             for (reason, failures) in &totals.failures {
-                let name_and_reason = format!("{name}: {reason}");
+                let failure = Failure::from(format!("{name}: {reason}"));
                 let first_at = seconds_after_start(failures.first_at);
-                live.first_failures
-                    .insert(name_and_reason.clone(), first_at);
-                live.failures.insert(name_and_reason, failures.count);
+                live.first_failures.insert(failure.clone(), first_at);
+                live.failures.insert(failure, failures.count);
             }
         }
         live.keep_frequent_names();

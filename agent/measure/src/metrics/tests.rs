@@ -81,8 +81,13 @@ fn each_protocol_has_its_names_and_failures() {
         end_iteration(&mut metrics, "");
         metrics.over_time.end();
         let live = metrics.take_requests_and_timeline();
-        let shown = live.failures.keys().chain(live.requests.keys()).next();
-        assert_eq!(shown.map_or("", String::as_str), expected);
+        let shown = live
+            .failures
+            .keys()
+            .map(protocol::Failure::text)
+            .chain(live.requests.keys().map(String::as_str))
+            .next();
+        assert_eq!(shown.unwrap_or_default(), expected);
         let counts = (live.requests.len() as u64, live.failures.len() as u64);
         let of_protocol = live.protocols.get(protocol);
         let over_time = live.timeline.total();
@@ -128,8 +133,8 @@ fn what_is_slow_keeps_its_name_among_any_number_of_requests_and_groups() {
     }
     let live = metrics.take_requests_and_timeline();
     assert_eq!(live.requests[OTHERS].requests, 4900);
-    assert_eq!(live.failures["others: status 500"], 4900);
-    assert_eq!(live.first_failures["checkout: status 500"], 2.5);
+    assert_eq!(live.failures[&"others: status 500".to_owned().into()], 4900);
+    assert_eq!(live.first_failures[&"checkout: status 500".to_owned().into()], 2.5);
     assert_eq!(metrics.requests.durations_by_name()[OTHERS].get("count"), Some(4900.0));
 
     let Breakdown { groups, late_names, .. } = metrics.requests.breakdown(TIME);

@@ -364,7 +364,7 @@ iterations,1000000003000000000,1.000000,,,,,,,,,
             .map(|it| (it.requests, it.vus))
             .collect();
         assert_eq!(seconds, [(1, 5), (7, 5), (0, 0), (0, 5)]);
-        let reasons: Vec<_> = live.failures.keys().collect();
+        let reasons: Vec<_> = live.failures.keys().map(protocol::Failure::text).collect();
         assert_eq!(
             reasons,
             [
@@ -375,7 +375,7 @@ iterations,1000000003000000000,1.000000,,,,,,,,,
                 "WS /chat: status 503",
             ]
         );
-        assert_eq!(live.first_failures["GET /orders: status 503"], 1.1);
+        assert_eq!(live.first_failures[&"GET /orders: status 503".to_owned().into()], 1.1);
         let attempts =
             [Protocol::WebSocket, Protocol::Grpc].map(|protocol| live.protocols.get(protocol));
         assert_eq!(attempts.map(|attempts| (attempts.failed, attempts.requests)), [(2, 3), (1, 2)]);

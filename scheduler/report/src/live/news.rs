@@ -11,7 +11,7 @@ use screen::{Line, Tone, Window, sentence};
 
 use super::LiveView;
 use crate::wording::marks::{FAILED, NOTE, mark_prefix};
-use crate::wording::request_names::{name_and_reason, shared_origin, without_origin};
+use crate::wording::request_names::{shared_origin, without_origin};
 
 /// After this many kinds, more would only push the first ones out of view.
 const MAX_KINDS: usize = 30;
@@ -81,7 +81,7 @@ impl ToldNews {
         let origin = shared_origin(names.iter().copied());
         let mut news = Vec::new();
         for problem in problems {
-            let request = failed_request(problem, names);
+            let request = failed_request(problem);
             let told_at = request.and_then(|(_name, reason)| self.reasons.get(reason));
             if told_at.is_some_and(|told_at| problem.first_at < told_at + SAME_TROUBLE_SECONDS) {
                 continue;
@@ -98,7 +98,7 @@ impl ToldNews {
                 let later = problems
                     .iter()
                     .filter(|other| other.first_at >= problem.first_at);
-                let mut failed = later.filter_map(|other| failed_request(other, names));
+                let mut failed = later.filter_map(|other| failed_request(other));
                 let is_shared =
                     failed.any(|(other, its_reason)| other != name && its_reason == reason);
                 let others = if is_shared { " and others" } else { "" };
@@ -182,11 +182,9 @@ fn kind(problem: &Problem) -> (ProblemSource, String) {
 }
 
 /// The request's name, and why it failed. None for any other problem.
-fn failed_request<'a>(problem: &'a Problem, names: &HashSet<&str>) -> Option<(&'a str, &'a str)> {
-    if problem.source != ProblemSource::Request {
-        return None;
-    }
-    name_and_reason(&problem.text, |name| names.contains(name))
+fn failed_request(problem: &Problem) -> Option<(&str, &str)> {
+    let failure = problem.failure.as_ref()?;
+    Some((failure.name()?, failure.reason()))
 }
 
 fn problem_news(second: i64, problem: &Problem) -> News {
@@ -240,6 +238,7 @@ mod tests {
                 source: ProblemSource::Request,
                 text: text.to_owned(),
                 first_at,
+                failure: Some(text.to_owned().into()),
             };
             let problems: Vec<_> = texts.split(", ").map(problem).collect();
             let borrowed: Vec<_> = problems.iter().collect();

@@ -17,16 +17,6 @@ pub fn public_metric(text: &str) -> String {
     }
 }
 
-/// Splits `GET /orders: status 503`, in which both parts may have colons of their own. None for a text without a name.
-pub fn name_and_reason(failure: &str, is_name: impl Fn(&str) -> bool) -> Option<(&str, &str)> {
-    for (position, separator) in failure.rmatch_indices(": ") {
-        if is_name(&failure[..position]) {
-            return Some((&failure[..position], &failure[position + separator.len()..]));
-        }
-    }
-    failure.split_once(": ")
-}
-
 /// The scheme and the host of all names that have one, such as `https://shop:8443`. None if they differ.
 pub fn shared_origin<'a>(names: impl IntoIterator<Item = &'a str>) -> Option<String> {
     let mut origins = names.into_iter().filter_map(origin);

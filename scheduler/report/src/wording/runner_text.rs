@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use model::{GroupedRunners, RunnerEnd, Status};
 use program::units::{ahead_or_behind, clock_text, counted, duration_text};
-use protocol::{Attempts, ClockSteps, RunnerName, Shortage, exit};
+use protocol::{Attempts, ClockSteps, RunnerName, RunnerShortage, exit};
 use results::{AbortingThreshold, Loss, RunnerFinding, RunnerRow};
 
 /// A line for each text, with the runners that it applies to, such as `runner-1, runner-2: started 2.0 s late`.
@@ -25,18 +25,21 @@ pub fn runner_lines<'a>(
     let mut subjects = GroupedRunners::default();
     let mut short_of_cpu = Vec::new();
     for (runner, finding) in findings {
-        if let RunnerFinding::Remark(remark) = finding
-            && Shortage::from_sentence(remark).is_some_and(Shortage::is_of_cpu)
+        if let RunnerFinding::Shortage(shortage) = finding
+            && shortage.kind.is_of_cpu()
         {
-            short_of_cpu.push((runner, remark.as_str()));
+            short_of_cpu.push((runner, shortage));
         } else if let Some(text) = text(finding, known_code) {
             let group = if is_predicate(finding) { &mut subjects } else { &mut runners };
             group.add_by_name(runner, nodes.get(runner).copied(), text);
         }
     }
-    let cpu_remarks: Vec<_> = short_of_cpu.iter().map(|(_runner, text)| *text).collect();
-    let cpu_text = worst_cpu_text(&cpu_remarks);
-    for (runner, _own_text) in short_of_cpu {
+    let shortages: Vec<_> = short_of_cpu
+        .iter()
+        .map(|(_runner, shortage)| *shortage)
+        .collect();
+    let cpu_text = worst_cpu_text(&shortages);
+    for (runner, _own_shortage) in short_of_cpu {
         subjects.add_by_name(runner, nodes.get(runner).copied(), cpu_text.clone());
     }
     [runners.lines(), subjects.sentences(in_plural)].concat()
@@ -44,11 +47,12 @@ pub fn runner_lines<'a>(
 
 /// Whether the finding's text continues a sentence that begins with the runner's name.
 fn is_predicate(finding: &RunnerFinding) -> bool {
-    match finding {
-        RunnerFinding::Remark(remark) => Shortage::from_sentence(remark).is_some(),
-        RunnerFinding::Overloaded { .. } | RunnerFinding::HasMostFailures { .. } => true,
-        _ => false,
-    }
+    matches!(
+        finding,
+        RunnerFinding::Shortage(_)
+            | RunnerFinding::Overloaded { .. }
+            | RunnerFinding::HasMostFailures { .. }
+    )
 }
 
 /// Agents of all versions word their shortages themselves, each for one runner.
@@ -68,17 +72,12 @@ fn in_plural(predicate: &str) -> String {
 }
 
 /// One sentence for all runners that were short of CPU: that of the runner which was so for the longest time.
-fn worst_cpu_text(sentences: &[&str]) -> String {
-    let percent = |sentence: &&str| {
-        let (before, _after) = sentence.split_once('%')?;
-        before.rsplit(' ').next()?.parse::<u32>().ok()
-    };
-    let worst = sentences
+fn worst_cpu_text(shortages: &[&RunnerShortage]) -> String {
+    let longest = shortages
         .iter()
-        .copied()
-        .max_by_key(percent)
-        .unwrap_or_default();
-    if sentences.iter().all(|sentence| *sentence == worst) {
+        .max_by_key(|shortage| shortage.percent_of_time);
+    let worst = longest.map_or("", |shortage| &shortage.sentence);
+    if shortages.iter().all(|shortage| shortage.sentence == worst) {
         worst.to_owned()
     } else {
         worst.replacen("for about", "for up to", 1)
@@ -158,7 +157,7 @@ fn text(finding: &RunnerFinding, known_code: Option<u8>) -> Option<String> {
         ),
         RunnerFinding::LoggedError(error) => format!("k6 logged errors: {error}"),
         // The runner's own remark says more.
-        RunnerFinding::Shortage(_) => return None,
+        RunnerFinding::Shortage(shortage) => shortage.sentence.clone(),
         RunnerFinding::Overloaded { lag_seconds } => format!(
             "was overloaded, and its samples came up to {lag_seconds} s late: use more runners, with less load on each, or --start-only"
         ),
@@ -304,6 +303,8 @@ fn early_end_text(seconds: Option<f64>, thresholds: &[AbortingThreshold]) -> Str
 
 #[cfg(test)]
 mod tests {
+    use protocol::Shortage;
+
     use super::*;
 
     #[test]
@@ -331,7 +332,7 @@ mod tests {
         let names = ["a", "b", "c"].map(RunnerName::new);
         let cpu = "had no CPU left, so it may be the bottleneck. Raise its CPU limit";
         let memory = "was short of memory: raise its limit";
-        for (runners, remark, expected) in [
+        for (runners, sentence, expected) in [
             (1, memory, "a was short of memory: raise its limit"),
             (2, memory, "a and b were short of memory: raise their limit"),
             (
@@ -340,7 +341,10 @@ mod tests {
                 "3 runners had no CPU left, so they may be the bottleneck. Raise their CPU limit",
             ),
         ] {
-            let finding = RunnerFinding::Remark(remark.to_owned());
+            let kind = if sentence == cpu { Shortage::NoCpuLeft } else { Shortage::Memory };
+            let shortage =
+                RunnerShortage { kind, percent_of_time: None, sentence: sentence.to_owned() };
+            let finding = RunnerFinding::Shortage(shortage);
             let findings = names[..runners].iter().map(|name| (name, &finding));
             assert_eq!(runner_lines(findings, &[], None), [expected]);
         }

@@ -188,8 +188,8 @@ fn missed_after_peak_text(thresholds: &[String]) -> String {
 fn runner_warning(summary: &Summary, finding: &RunnerFinding) -> Option<String> {
     Some(match finding {
         RunnerFinding::Overloaded { .. } => "a runner was overloaded".to_owned(),
-        RunnerFinding::Shortage(shortage) if shortage.is_of_cpu() => SHORT_OF_CPU.to_owned(),
-        RunnerFinding::Shortage(shortage) => format!("a runner {shortage}"),
+        RunnerFinding::Shortage(shortage) if shortage.kind.is_of_cpu() => SHORT_OF_CPU.to_owned(),
+        RunnerFinding::Shortage(shortage) => format!("a runner {}", shortage.kind),
         RunnerFinding::ResumedLate { .. } => late_resume_text(summary)?,
         RunnerFinding::ClockSet(_) => "a runner's clock was set".to_owned(),
         RunnerFinding::Absent { .. } => "a runner was cut off for a while".to_owned(),

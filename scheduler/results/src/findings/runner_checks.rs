@@ -211,11 +211,8 @@ impl Assessment {
         if let Some(ahead) = runner.clock_ahead {
             correct_times(&mut result, ahead);
         }
-        let mut findings: Vec<_> = result
-            .shortages()
-            .into_iter()
-            .map(RunnerFinding::Shortage)
-            .collect();
+        let shortages = result.shortages.iter().cloned();
+        let mut findings: Vec<_> = shortages.map(RunnerFinding::Shortage).collect();
         for remark in result.live.iter().flat_map(|live| &live.remarks) {
             findings.push(RunnerFinding::Remark(remark.clone()));
         }

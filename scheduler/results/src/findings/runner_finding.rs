@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use model::{AfterK6, RunnerEnd, Status};
-use protocol::{Attempts, ClockSteps, ExitMeaning, Refusal, Shortage};
+use protocol::{Attempts, ClockSteps, ExitMeaning, Refusal, RunnerShortage};
 
 use crate::{ExitReason, Severity, Threshold, Verdict};
 
@@ -73,8 +73,8 @@ pub enum RunnerFinding {
     MistakenForTrend(String),
     /// The last error in k6's log, from an agent that lists no errors.
     LoggedError(String),
-    /// It was short of a resource, which may have inflated its latencies. A `Remark` has the details.
-    Shortage(Shortage),
+    /// It was short of a resource, which may have inflated its latencies.
+    Shortage(RunnerShortage),
     /// k6 fell this far behind with writing its samples, but the runner went on.
     Overloaded {
         lag_seconds: u64,

@@ -97,7 +97,11 @@ impl MeasuredByRunner {
     /// series uses, so that both line up.
     pub fn new(result: &RunnerResult, seconds_per_interval: usize) -> Self {
         let mut measured = Self {
-            shortages: result.shortages(),
+            shortages: result
+                .shortages
+                .iter()
+                .map(|shortage| shortage.kind)
+                .collect(),
             cpu_use: result.cpu_use,
             missing_metrics: result.missing_metrics.clone(),
             has_unreadable_log: result.exceptions.is_none() && !result.lacks(Feature::Exceptions),

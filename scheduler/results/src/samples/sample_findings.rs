@@ -1,7 +1,7 @@
 //! Examples for tests: each kind of finding, with the severity that it must have.
 
 use model::{RunnerEnd, StageKind, Status};
-use protocol::{Attempts, ClockSteps, Condition, Protocol, Shortage, Stop, exit};
+use protocol::{Attempts, ClockSteps, Condition, Protocol, RunnerShortage, Shortage, Stop, exit};
 
 use crate::ExitReason::{Aborted, Incomplete, Invented, NoQuorum, Runner, ThresholdFailed};
 use crate::Severity::{Failure, Note, Warning};
@@ -117,6 +117,14 @@ fn stage_findings() -> Vec<(Finding, Severity)> {
     ]
 }
 
+fn shortage(kind: Shortage) -> RunnerFinding {
+    RunnerFinding::Shortage(RunnerShortage {
+        kind,
+        percent_of_time: None,
+        sentence: kind.to_string(),
+    })
+}
+
 fn runner_findings() -> Vec<(RunnerFinding, Severity)> {
     let end = |code| RunnerEnd { code, reason: None, at: None };
     let not_started =
@@ -153,8 +161,8 @@ fn runner_findings() -> Vec<(RunnerFinding, Severity)> {
         (RunnerFinding::InfiniteValues(text()), Failure(ThresholdFailed)),
         (unknown_type, Failure(ThresholdFailed)),
         (RunnerFinding::MistakenForTrend(text()), Failure(ThresholdFailed)),
-        (RunnerFinding::Shortage(Shortage::NoCpuLeft), Warning),
-        (RunnerFinding::Shortage(Shortage::Memory), Warning),
+        (shortage(Shortage::NoCpuLeft), Warning),
+        (shortage(Shortage::Memory), Warning),
         (RunnerFinding::Overloaded { lag_seconds: 3 }, Warning),
         (RunnerFinding::Absent { times: vec![10..55, 70..110] }, Warning),
         (clock_set(0), Warning),

@@ -3,7 +3,7 @@
 use super::by_script::ScenarioWithRequests;
 use std::collections::BTreeMap;
 
-use protocol::{Interval, Kind, Timeline, built_in_kind};
+use protocol::{Failure, Interval, Kind, Timeline, built_in_kind};
 use serde_json::Value;
 
 use crate::merge::merged_result::Latency;
@@ -154,16 +154,23 @@ fn measured_fields(measured: &Measured, findings: &[Finding]) -> RunFields {
         protocols: Some(live.protocols),
         requests: Some(RequestCounts { step: live.timeline.step, counts: counts.collect() }),
         over_time: over_time(&live.timeline),
-        failures: live.failures.clone(),
-        first_failures: live.first_failures.clone(),
+        failures: by_text(&live.failures),
+        first_failures: by_text(&live.first_failures),
         clusters: measured.clusters.iter().map(cluster_fields).collect(),
         scripts: scripts(measured),
         ..RunFields::default()
     }
 }
 
+fn by_text<V: Copy>(failures: &BTreeMap<Failure, V>) -> BTreeMap<String, V> {
+    let entries = failures.iter();
+    entries
+        .map(|(failure, value)| (failure.text().to_owned(), *value))
+        .collect()
+}
+
 fn is_shortage_of_cpu(finding: &Finding) -> bool {
-    matches!(finding, Finding::Runner(_, RunnerFinding::Shortage(shortage)) if shortage.is_of_cpu())
+    matches!(finding, Finding::Runner(_, RunnerFinding::Shortage(shortage)) if shortage.kind.is_of_cpu())
 }
 
 fn units_of_own_trends(merged: &MergedResult) -> BTreeMap<String, Unit> {

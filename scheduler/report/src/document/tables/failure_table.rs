@@ -9,14 +9,14 @@ use screen::LongNames;
 
 use crate::document::{Row, Table, errors};
 use crate::wording::marks::FAILED;
-use crate::wording::request_names::{name_and_reason, shared_origin, without_origin};
+use crate::wording::request_names::{shared_origin, without_origin};
 
 /// How many rows the log and the Markdown summary show.
 const FAILURES_IN_LOG: usize = 5;
 /// This many names share a row even if there is room for each.
 const MANY_NAMES: usize = 3;
 
-struct Failure {
+struct FailedRequests {
     /// Such as `GET /orders`. None for the failures that a runner has added up.
     name: Option<String>,
     count: u64,
@@ -47,31 +47,32 @@ fn rows(live: &LiveMetrics) -> Vec<Row> {
 }
 
 /// Within a reason, the most frequent name comes first.
-fn failures_by_reason(live: &LiveMetrics) -> BTreeMap<&str, Vec<Failure>> {
+fn failures_by_reason(live: &LiveMetrics) -> BTreeMap<&str, Vec<FailedRequests>> {
     let origin = shared_origin(live.requests.keys().map(String::as_str));
-    let mut by_reason: BTreeMap<&str, Vec<Failure>> = BTreeMap::new();
-    for (text, count) in live.failures() {
-        let (name, reason) = name_and_reason(text, |name| live.requests.contains_key(name)).unzip();
+    let mut by_reason: BTreeMap<&str, Vec<FailedRequests>> = BTreeMap::new();
+    for (failure, count) in live.failures() {
         by_reason
-            .entry(reason.unwrap_or(text))
+            .entry(failure.reason())
             .or_default()
-            .push(Failure {
-                name: name.map(|name| without_origin(name, origin.as_deref())),
+            .push(FailedRequests {
+                name: failure
+                    .name()
+                    .map(|name| without_origin(name, origin.as_deref())),
                 count,
-                first_at: live.first_failures.get(text).copied(),
+                first_at: live.first_failures.get(failure).copied(),
             });
     }
     by_reason
 }
 
-fn total(failures: &[Failure]) -> u64 {
+fn total(failures: &[FailedRequests]) -> u64 {
     failures
         .iter()
         .map(|failure| failure.count)
         .fold(0, u64::saturating_add)
 }
 
-fn row(reason: &str, failures: &[Failure]) -> Row {
+fn row(reason: &str, failures: &[FailedRequests]) -> Row {
     let names: Vec<_> = failures
         .iter()
         .filter_map(|failure| failure.name.as_deref())
@@ -92,6 +93,8 @@ fn row(reason: &str, failures: &[Failure]) -> Row {
 
 #[cfg(test)]
 mod tests {
+    use protocol::Failure;
+
     use super::*;
 
     #[test]
@@ -109,9 +112,9 @@ mod tests {
             ),
         ] {
             let mut live = LiveMetrics::default();
-            live.requests.entry("step: 1".to_owned()).or_default();
+            let read = |text: &str| Failure::read(text.to_owned(), |name| name == "step: 1");
             live.failures
-                .extend(failures.split(", ").map(str::to_owned).zip(1..));
+                .extend(failures.split(", ").map(read).zip(1..));
             let texts: Vec<_> = rows(&live)
                 .iter()
                 .map(|row| row.cells[..2].join(" "))

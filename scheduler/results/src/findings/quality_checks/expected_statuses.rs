@@ -116,7 +116,8 @@ mod tests {
         let live = &mut samples::measured_mut(&mut summary).merged.live_metrics;
         live.timeline.intervals = vec![Interval { requests: 100, ..Interval::default() }; 30];
         for (status, count) in failures {
-            live.failures.insert(format!("a: status {status}"), *count);
+            live.failures
+                .insert(format!("a: status {status}").into(), *count);
             live.timeline.intervals[9].failed += count;
         }
         let failed = live.timeline.total().failed;

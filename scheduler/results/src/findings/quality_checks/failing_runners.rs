@@ -73,7 +73,7 @@ mod tests {
     fn named(runners: &[(u64, u64)], reason: &str) -> Vec<usize> {
         let mut measured = Vec::new();
         for (failed, requests) in runners.iter().copied() {
-            let failures = [(format!("GET /: {reason}"), failed)].into();
+            let failures = [(format!("GET /: {reason}").into(), failed)].into();
             let live = Some(LiveMetrics { failures, ..LiveMetrics::default() });
             let of_result =
                 MeasuredByRunner::new(&RunnerResult { live, ..RunnerResult::default() }, 1);
