@@ -283,6 +283,11 @@ fn report() -> Value {
     let seconds = vec![[5, 1, 4, 1]; 10];
     report["counters"] =
         json!({"seconds": 10, "intervals": seconds, "recent": seconds, "respondedWithin": 1});
+    report["health"] = json!({
+        "cpu": {"share": 0.99, "cpus": 0.5, "isLimit": true},
+        "memory": {"bytes": 9000, "limit": 10_000},
+        "shortages": [{"kind": "waitedForCpu", "percentOfTime": 60, "sentence": HARMFUL_TEXT}],
+    });
     report["missingTotals"] = json!("summaryOff");
     report["failureThresholds"] =
         json!([{"metric": "http_req_failed{a:b}", "expression": "rate<1", "failed": 1}]);

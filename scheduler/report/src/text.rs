@@ -23,6 +23,7 @@ use crate::document::tables;
 use crate::document::tables::load_parts;
 use crate::document::{Document, EVENTS_TITLE, TARGET_TITLE, Table, Target, VerdictKind};
 use crate::wording::counted_text::counted_sentences;
+use crate::wording::health_text::health_lines;
 use crate::wording::marks::{mark_prefix, tone_of_mark};
 use crate::wording::phrases::shown_count;
 use crate::wording::runners_line::{runners_line, runners_line_with_stage};
@@ -82,7 +83,7 @@ fn measured_sections(
     window: Window,
 ) -> Vec<Vec<Line>> {
     if summary.shows_k6 {
-        additions_to_k6(measured, window)
+        additions_to_k6(summary, measured, window)
     } else if !measured.has_results() {
         vec![heading(summary, window)]
     } else if summary.kind.is_warm_up() {
@@ -99,9 +100,10 @@ fn all_sections(
     window: Window,
 ) -> Vec<Vec<Line>> {
     let table = |table: Table| table_section(&table, window);
+    let over_time = over_time::measured_lines(&measured.merged, summary.state, window.columns);
     vec![
         heading(summary, window),
-        over_time::measured_lines(&measured.merged, summary.state, window.columns),
+        [over_time, health_section(summary, window)].concat(),
         totals::lines(summary, measured, form, window),
         table(tables::runner_groups("Scripts", &measured.scripts)),
         table(tables::runner_groups("Clusters", &measured.clusters)),
@@ -120,8 +122,9 @@ fn all_sections(
 }
 
 fn counted_sections(summary: &Summary, counted: &Counted, window: Window) -> Vec<Vec<Line>> {
+    let load = [load_section(counted, window), health_section(summary, window)].concat();
     if summary.shows_k6 {
-        return vec![load_section(counted, window)];
+        return vec![load];
     }
     let table = runners_table(summary, counted);
     if summary.kind.is_warm_up() && !summary.verdict().has_failed() {
@@ -135,7 +138,7 @@ fn counted_sections(summary: &Summary, counted: &Counted, window: Window) -> Vec
     // A command is copied, so it must not be wrapped.
     let command = counted.command_for_log.as_ref();
     runners.extend(command.map(|command| Line::new(Tone::Plain, format!("  {command}"))));
-    vec![heading(summary, window), load_section(counted, window), runners]
+    vec![heading(summary, window), load, runners]
 }
 
 fn load_section(counted: &Counted, window: Window) -> Vec<Line> {
@@ -149,8 +152,17 @@ fn load_section(counted: &Counted, window: Window) -> Vec<Line> {
     lines
 }
 
+fn health_section(summary: &Summary, window: Window) -> Vec<Line> {
+    let wrapped =
+        |text: &String| sentence(&Line::default(), Tone::Plain, text, window.sentence_columns());
+    health_lines(&summary.runners)
+        .iter()
+        .flat_map(wrapped)
+        .collect()
+}
+
 /// What k6's own summary lacks.
-fn additions_to_k6(measured: &Measured, window: Window) -> Vec<Vec<Line>> {
+fn additions_to_k6(summary: &Summary, measured: &Measured, window: Window) -> Vec<Vec<Line>> {
     let tables = [
         load_parts::scenarios(measured),
         load_parts::groups(measured),
@@ -161,7 +173,9 @@ fn additions_to_k6(measured: &Measured, window: Window) -> Vec<Vec<Line>> {
         compared_steps_table(measured.compared_steps.as_ref()),
         tables::comparison(measured),
     ];
-    tables.map(|table| table_section(&table, window)).into()
+    let mut sections = vec![health_section(summary, window)];
+    sections.extend(tables.map(|table| table_section(&table, window)));
+    sections
 }
 
 fn requests_by_load(measured: &Measured, window: Window) -> Table {

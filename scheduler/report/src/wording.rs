@@ -7,6 +7,7 @@ pub mod counted_text;
 pub mod event_lines;
 pub mod finding_lists;
 pub mod findings;
+pub mod health_text;
 pub mod history_text;
 pub mod marks;
 pub mod obstacle_text;

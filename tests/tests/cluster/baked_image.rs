@@ -54,7 +54,8 @@ impl Reader {
             }
             fs::copy(script("own-verdict.js"), directory.path().join("own.js")).unwrap();
             fs::copy(script("two-lengths.js"), directory.path().join("pack.js")).unwrap();
-            let dockerfile = dockerfile + "COPY pack.js own.js /tests/\n";
+            fs::copy(script("busy.js"), directory.path().join("busy.js")).unwrap();
+            let dockerfile = dockerfile + "COPY pack.js own.js busy.js /tests/\n";
             let with_script = dockerfile.replace(r#""k6"]"#, r#""/tests/run.sh"]"#)
                 + "COPY run.sh a.js b.js /tests/\n";
             for (image, dockerfile) in [(IMAGE, dockerfile), (IMAGE_WITH_SCRIPT, with_script)] {

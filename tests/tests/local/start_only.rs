@@ -5,7 +5,8 @@ use std::process::Command;
 
 use serde_json::Value;
 use tminus_tests::{
-    Local, Mode, Process, Run, k6, k6_has, program, script, test_in_both_modes, write_program,
+    Local, Mode, Process, Run, as_with_enough_cpu, k6, k6_has, program, script, test_in_both_modes,
+    write_program,
 };
 
 test_in_both_modes!(no_junit_case_passes_without_waiting);
@@ -21,7 +22,10 @@ fn run(options: &str, code: i32) -> (Local, String) {
 #[test]
 fn each_k6_has_its_own_summary_and_the_result_has_only_totals() {
     let (local, output) = run("--start-only", 0);
-    assert!(output.contains("✓ passed: k6 succeeded in 2 of 2 runners"), "{output}");
+    assert!(
+        as_with_enough_cpu(&output).contains("✓ passed: k6 succeeded in 2 of 2 runners"),
+        "{output}"
+    );
     for (what, count) in
         [("setup", 2), ("plain", 6), ("teardown", 2), ("summary/3", 2), ("summary/6", 0)]
     {
@@ -129,7 +133,7 @@ fn each_k6_judges_its_own_thresholds() {
         ("--warm-up 100% ABORTS=runner-2", 99, "the main test did not run"),
     ] {
         let (_local, output) = run(&format!("--start-only {options}"), code);
-        assert!(output.contains(expected), "{options}: {output}");
+        assert!(as_with_enough_cpu(&output).contains(expected), "{options}: {output}");
     }
 }
 

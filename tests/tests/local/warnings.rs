@@ -5,11 +5,12 @@ use std::process::Command;
 use std::thread::available_parallelism;
 use std::time::Duration;
 
-use tminus_tests::{Process, Run, Target, k6, program, script};
+use tminus_tests::{Mode, Process, Run, Target, k6, program, script, test_in_both_modes};
+
+test_in_both_modes!(a_runner_without_cpu_time_left_says_so);
 
 /// That a runner with enough CPU time says nothing is not tested here: this machine may be busy with something else.
-#[test]
-fn a_runner_without_cpu_time_left_says_so() {
+fn a_runner_without_cpu_time_left_says_so(mode: Mode) {
     let directory = tempfile::tempdir().unwrap();
     let target = Target::start("127.0.0.1:0", |_| Duration::ZERO).unwrap();
     let cpus = available_parallelism().unwrap().get();
@@ -17,6 +18,7 @@ fn a_runner_without_cpu_time_left_says_so() {
     scheduler
         .args(["local", "--runners", "1", "--lead", "1s", "--dir"])
         .arg(directory.path())
+        .args(mode.option())
         .arg("--")
         .arg(k6())
         .arg("run")
@@ -27,6 +29,7 @@ fn a_runner_without_cpu_time_left_says_so() {
     // It had no CPU left, or had to wait for one if others need them as well.
     let has_said_so = output.contains("runner-1 had ") && output.contains("CPU");
     assert!(has_said_so && output.contains("latencies may be too high"), "{output}");
+    assert!(output.contains("this machine at its busiest: "), "{output}");
 }
 
 /// Without `--wait`, the scheduler ends when the load begins. It did so with 0 in 0.3.0, whatever was wanted of the result.

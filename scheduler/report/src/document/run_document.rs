@@ -15,6 +15,7 @@ use crate::document::{Document, MarkedLine, Part, Target, VerdictKind, errors, t
 use crate::html::charts::{all_charts, counted_charts};
 use crate::wording::counted_text::counted_sentences;
 use crate::wording::finding_lists::{notes, problems};
+use crate::wording::health_text::health_lines;
 use crate::wording::marks::{FAILED, NOTE};
 use crate::wording::runners_line::{runners_line, runners_line_with_stage};
 use crate::wording::step_text::steps_sentence;
@@ -32,6 +33,7 @@ pub fn document(summary: &Summary) -> Document {
             Part::Metrics(counted_metrics(counted)),
             Part::Charts(counted_charts(summary, counted)),
             Part::Table(runners_table(summary, counted)),
+            Part::Table(tables::health(&summary.runners)),
         ],
     };
     let events = event_lines(summary);
@@ -117,6 +119,8 @@ fn lines(summary: &Summary) -> Vec<MarkedLine> {
         let sentences = counted_sentences(load).into_iter();
         lines.extend(sentences.map(|text| MarkedLine { mark: "", text }));
     }
+    let about_health = health_lines(&summary.runners).into_iter();
+    lines.extend(about_health.map(|text| MarkedLine { mark: "", text }));
     if summary.state != State::Ended {
         // If tminus is killed, this time shows that the page is out of date.
         let written_at = date_text(summary.made_at);

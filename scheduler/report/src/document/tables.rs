@@ -6,6 +6,7 @@
 
 mod comparison_table;
 mod failure_table;
+mod health_table;
 pub(crate) mod load_parts;
 
 use protocol::measurements::Check;
@@ -19,6 +20,7 @@ use screen::LongNames;
 
 pub use comparison_table::{comparison, differences_table};
 pub use failure_table::failures;
+pub use health_table::health;
 use load_parts::{REQUEST_COLUMNS, request_cells, time_cell};
 
 use crate::document::{REMARK_COLUMN, Row, Table};
@@ -49,6 +51,7 @@ pub fn all_others(summary: &Summary, measured: &Measured) -> Vec<Table> {
         comparison(measured),
         checks_table(measured),
         runners(summary),
+        health(&summary.runners),
         metrics_table(measured, "Trends", Kind::Trend, &TREND_STATISTICS),
         metrics_table(measured, "Counters", Kind::Counter, &["count", "rate"]),
         metrics_table(measured, "Rates", Kind::Rate, &["rate", "count"]),

@@ -6,6 +6,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use model::Status;
+use protocol::{CpuUse, MemoryUse};
 use results::summary_file::to_json;
 use results::{Baseline, Context, FinishedRuns, samples};
 use serde_json::{Value, json};
@@ -65,6 +66,8 @@ fn run() -> Value {
     runner.node = Some("a".to_owned());
     runner.script = Some("a".to_owned());
     runner.first_answer = Some(1.0);
+    runner.cpu = Some(CpuUse { share: 0.5, cpus: 2.0, is_limit: true });
+    runner.memory = Some(MemoryUse { bytes: 1, limit: Some(2) });
     samples::measured_mut(&mut summary).thresholds[0].script = Some("a".to_owned());
     render(&summary)
 }

@@ -9,7 +9,7 @@ use std::collections::HashMap;
 use std::ops::Range;
 
 use model::{Outcome, Results, RunnerState, Status};
-use protocol::{ExitMeaning, RunnerName, RunnerResult};
+use protocol::{ExitMeaning, Health, RunnerName, RunnerResult, RunnerShortage};
 
 use crate::findings::runner_timing::{
     correct_times, finding_about_absences, findings_about_timing,
@@ -168,6 +168,18 @@ impl Assessment {
                 self.add_finding(&runner.name, finding);
             }
         }
+        // Of a runner that goes on, these numbers would cover only the first seconds.
+        if row.has_started
+            && self.followed_to_end
+            && let Some(health) = health_of(runner)
+        {
+            row.cpu = health.cpu;
+            row.memory = health.memory;
+            row.has_health = true;
+            for shortage in &health.shortages {
+                self.add_finding(&runner.name, RunnerFinding::Shortage(shortage.clone()));
+            }
+        }
         self.runners.push(row);
         if runner.is_in_teardown() && matches!(runner.status, Status::Ended(_)) {
             self.add_finding(&runner.name, RunnerFinding::TeardownCutOff);
@@ -211,7 +223,11 @@ impl Assessment {
         if let Some(ahead) = runner.clock_ahead {
             correct_times(&mut result, ahead);
         }
-        let shortages = result.shortages.iter().cloned();
+        // A result repeats the shortages of its report, for older versions of tminus.
+        let in_report = health_of(runner).map_or(&[][..], |health| &health.shortages);
+        let is_new =
+            |shortage: &&RunnerShortage| in_report.iter().all(|other| other.kind != shortage.kind);
+        let shortages = result.shortages.iter().filter(is_new).cloned();
         let mut findings: Vec<_> = shortages.map(RunnerFinding::Shortage).collect();
         for remark in result.live.iter().flat_map(|live| &live.remarks) {
             findings.push(RunnerFinding::Remark(remark.clone()));
@@ -272,6 +288,11 @@ impl Assessment {
             .collect();
         results_of(&runners, &self.results)
     }
+}
+
+/// As of the runner's last report.
+fn health_of(runner: &RunnerState) -> Option<&Health> {
+    runner.report.as_ref()?.health.as_ref()
 }
 
 fn aborted_before_load(outcome: &Outcome) -> Option<Finding> {

@@ -5,8 +5,8 @@ use std::cmp::Ordering;
 use chrono::{DateTime, TimeDelta, Utc};
 use model::{Outcome, RunnerState, Status};
 use protocol::{
-    Attempts, ExitMeaning, FailureCause, Feature, Plan, RunnerName, RunnerResult, RunnerTotals,
-    Shortage, Work,
+    Attempts, CpuUse, ExitMeaning, FailureCause, Feature, MemoryUse, Plan, RunnerName,
+    RunnerResult, RunnerTotals, Shortage, Work,
 };
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -66,6 +66,18 @@ pub struct RunnerRow {
     /// Only with `--start-only`, and if the runner could read k6's summary.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub totals: Option<RunnerTotals>,
+    /// None if it is unknown, as with an agent before 0.18.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cpu: Option<CpuUse>,
+    /// None if it is unknown.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub memory: Option<MemoryUse>,
+    /// Whether the runner would have reported a shortage of CPU or memory, even without a result.
+    #[serde(skip)]
+    pub has_health: bool,
+    /// Whether it ran on this machine, beside all other runners.
+    #[serde(skip)]
+    pub is_local: bool,
 }
 
 /// The measurements that are shown separately for each runner.
@@ -156,6 +168,7 @@ impl RunnerRow {
             offset: runner.offset().as_secs_f64() * 1e3,
             status,
             has_problem: has_problem(runner, outcome),
+            is_local: outcome.share_a_clock,
             ..Self::default()
         };
         if let Some(start) = runner.reported_start() {

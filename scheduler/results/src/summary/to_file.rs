@@ -20,7 +20,7 @@ use crate::{
 impl Summary {
     pub fn file_without_words(&self) -> SummaryFile {
         let mut file = match &self.numbers {
-            Numbers::Measured(measured) => measured_file(measured, &self.findings),
+            Numbers::Measured(measured) => measured_file(measured),
             Numbers::Counted(counted) => counted_file(counted),
         };
         file.tminus.run = RunFields {
@@ -29,6 +29,7 @@ impl Summary {
             runners: to_json(&self.runners),
             spread: to_json(&self.spread),
             old_result: self.is_old,
+            short_of_cpu: self.was_short_of_cpu(),
             ..file.tminus.run
         };
         file.tminus = TminusFields {
@@ -45,9 +46,20 @@ impl Summary {
         };
         file
     }
+
+    /// None if that is unknown.
+    fn was_short_of_cpu(&self) -> Option<bool> {
+        if self.findings.iter().any(is_shortage_of_cpu) {
+            return Some(true);
+        }
+        let mut started = self.runners.iter().filter(|runner| runner.has_started);
+        let have_all_health = self.started > 0 && started.all(|runner| runner.has_health);
+        // A measured result tells of a shortage, however old its agent is.
+        (have_all_health || self.measured().is_some()).then_some(false)
+    }
 }
 
-fn measured_file(measured: &Measured, findings: &[Finding]) -> SummaryFile {
+fn measured_file(measured: &Measured) -> SummaryFile {
     let thresholds: Vec<_> = measured.thresholds.iter().collect();
     SummaryFile {
         root_group: measured.merged.root_group.clone(),
@@ -57,7 +69,7 @@ fn measured_file(measured: &Measured, findings: &[Finding]) -> SummaryFile {
             change: measured.conclusion().map(|conclusion| conclusion.change),
             baseline: to_json(&measured.differences),
             baseline_steps: to_json(&measured.compared_steps),
-            run: measured_fields(measured, findings),
+            run: measured_fields(measured),
             ..TminusFields::new(FileKind::Run)
         },
     }
@@ -66,7 +78,7 @@ fn measured_file(measured: &Measured, findings: &[Finding]) -> SummaryFile {
 /// Has the keys of a measured file too, because programs may expect them.
 fn counted_file(counted: &Counted) -> SummaryFile {
     let load = counted.whole_load();
-    let mut file = measured_file(&Measured::default(), &[]);
+    let mut file = measured_file(&Measured::default());
     file.tminus.run = RunFields {
         start_only: true,
         totals: counted.whole_totals().map(to_json),
@@ -74,7 +86,6 @@ fn counted_file(counted: &Counted) -> SummaryFile {
         peak: load.and_then(LoadOverTime::peak).map(|peak| to_json(&peak)),
         // Here, empty values would read as if there had been none.
         errors: Value::Null,
-        short_of_cpu: None,
         protocols: None,
         requests: None,
         ..file.tminus.run
@@ -127,7 +138,7 @@ fn metric_fields(merged: &MergedResult, name: &str, kind: Kind) -> MetricFields 
     fields
 }
 
-fn measured_fields(measured: &Measured, findings: &[Finding]) -> RunFields {
+fn measured_fields(measured: &Measured) -> RunFields {
     let live = &measured.merged.live_metrics;
     let counts = live
         .timeline
@@ -139,7 +150,6 @@ fn measured_fields(measured: &Measured, findings: &[Finding]) -> RunFields {
         unfinished: to_json(&measured.unfinished),
         thresholds: to_json(&measured.thresholds),
         errors: to_json(&live.errors),
-        short_of_cpu: Some(findings.iter().any(is_shortage_of_cpu)),
         units: units_of_own_trends(&measured.merged),
         steps: measured.steps.clone(),
         coarser_steps: measured.coarser_steps.clone(),

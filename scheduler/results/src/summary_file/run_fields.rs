@@ -45,7 +45,7 @@ pub struct RunFields {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<crate::Peak>")]
     pub peak: Option<Value>,
-    /// Whether any runner was short of CPU. None before 0.11.
+    /// Whether any runner was short of CPU. None before 0.11, and with `--start-only` if an agent is older than 0.18.
     pub short_of_cpu: Option<bool>,
     /// The key metrics as the reports show them, by name.
     pub figures: BTreeMap<String, String>,

@@ -3,7 +3,9 @@
 use std::env;
 use std::time::{Duration, Instant};
 
-use super::Reader;
+use tminus_tests::Target;
+
+use super::{Reader, without_warm_up};
 
 /// The highest rate over 10 s.
 fn peak(arrivals: &[Instant]) -> f64 {
@@ -31,4 +33,31 @@ fn the_peak_of_a_pack_is_what_the_target_saw() {
     assert!((shown / seen - 1.0).abs() < 0.03);
     assert!(output.contains("peak: about ") && output.contains("all 4 runners had responses"));
     assert!(!reader.target.requests("/warmup").is_empty());
+}
+
+#[test]
+fn a_starved_runner_and_a_slow_target_get_different_words() {
+    let mut reader = Reader::new("bottleneck");
+    let slow: fn(&str) -> Duration = |_| Duration::from_millis(300);
+    let fast: fn(&str) -> Duration = |_| Duration::ZERO;
+    for (latency, cpus, is_starved) in [(fast, 0.3, true), (slow, 1.0, false)] {
+        reader.target = Target::start("10.89.0.1:0", latency).unwrap();
+        let job = without_warm_up(&reader.job(1, "K6_VUS=10 K6_DURATION=4s"))
+            .replace("/tests/script.js", "/tests/busy.js")
+            .replace("limits: {", &format!("limits: {{cpu: {cpus}, "))
+            .replace("requests: {", "requests: {cpu: 0.3, ");
+        reader.deploy(&job);
+        let output = reader.start("--start-only --wait").ends_with(0);
+
+        let result = reader.result();
+        let runner = &result["tminus"]["runners"][0];
+        assert_eq!(runner["cpu"]["cpus"], cpus, "{output}");
+        assert_eq!(runner["cpu"]["share"].as_f64().unwrap() > 0.5, is_starved, "{output}");
+        assert_eq!(runner["memory"]["limit"], 1 << 30, "{output}");
+        assert_eq!(output.contains("Raise its CPU limit"), is_starved, "{output}");
+        assert!(
+            output.contains("busiest runner: ") && output.contains(" MiB of 1 GiB"),
+            "{output}"
+        );
+    }
 }
