@@ -52,11 +52,12 @@ pub use report::k6_counters::{Work, WorkOverTime};
 pub use report::k6_totals::{
     FailureThreshold, MAX_FAILURE_THRESHOLDS, MissingTotals, RunnerTotals, TotalCounts,
 };
+pub use report::load_details::{ExportedThreshold, LoadDetails};
 pub use report::old_agents::Feature;
 pub use report::repeated_number::RepeatedNumber;
 pub use report::reported_end::ReportedEnd;
 pub use report::runner_health::{CpuUse, Health, MemoryUse};
-pub use report::script_plan::{RampFoot, ScaledLoad, ScriptPlan};
+pub use report::script_plan::{LoadTimes, RampFoot, ScaledLoad, ScriptPlan};
 pub use report::script_summary::{Content, ScriptSummary};
 pub use report::shortage::{RunnerShortage, Shortage};
 pub use report::{

@@ -5,6 +5,7 @@ pub mod clean;
 pub mod clock_steps;
 pub mod k6_counters;
 pub mod k6_totals;
+pub mod load_details;
 pub mod old_agents;
 pub mod repeated_number;
 pub mod reported_end;
@@ -23,9 +24,9 @@ use crate::measurements::{deflate, inflate};
 use crate::report::clean::{clean_count, clean_texts, first_clean_line};
 use crate::store::{MAX_PARTS, decode};
 use crate::{
-    ClockSteps, FailureThreshold, Health, Highlights, Interval, MAX_FAILURE_THRESHOLDS, MAX_OFFSET,
-    MissingTotals, Plan, ReportedEnd, RunnerName, RunnerTotals, ScriptPlan, StageName, StoreError,
-    VERSION, WorkOverTime, exit, is_plausible,
+    ClockSteps, FailureThreshold, Health, Highlights, Interval, LoadDetails,
+    MAX_FAILURE_THRESHOLDS, MAX_OFFSET, MissingTotals, Plan, ReportedEnd, RunnerName, RunnerTotals,
+    ScriptPlan, StageName, StoreError, VERSION, WorkOverTime, exit, is_plausible,
 };
 
 /// How many seconds of live metrics are kept when a report is read. A real agent sends at most the last 12.
@@ -166,6 +167,9 @@ pub struct Report {
     /// Only in the last report, with `--start-only`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub failure_thresholds: Vec<FailureThreshold>,
+    /// Only in the last report, with `--start-only`. None before 0.18.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub load_details: Option<LoadDetails>,
     /// In place of `recent`, with `--start-only`. None before 0.17, or if k6 counts nothing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub counters: Option<WorkOverTime>,
@@ -326,6 +330,9 @@ impl Report {
         }
         if let Some(totals) = &mut self.totals {
             totals.clean();
+        }
+        if let Some(details) = &mut self.load_details {
+            details.clean();
         }
         self.failure_thresholds.truncate(MAX_FAILURE_THRESHOLDS);
         self.counters = self.counters.take().filter(WorkOverTime::is_sound);

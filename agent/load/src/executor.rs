@@ -212,6 +212,16 @@ impl Executor {
         }
     }
 
+    /// For how many seconds it neither lowers its load nor ends. A number of iterations may be done at once.
+    pub fn seconds_until_first_drop(&self) -> f64 {
+        let Corners(corners) = self.corners();
+        let first_fall = corners
+            .array_windows()
+            .find(|[(_, before), (_, after)]| after < before);
+        let its_start = first_fall.map(|[(second, _), _]| *second);
+        its_start.or(self.planned_seconds()).unwrap_or(0.0)
+    }
+
     /// Whether one of its stages takes VUs away.
     pub fn lowers_vus(&self) -> bool {
         let Self::RampingVus { start_vus, stages } = self else {

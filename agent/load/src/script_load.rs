@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use protocol::vus_in_part;
+use protocol::{LoadTimes, vus_in_part};
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -157,6 +157,17 @@ impl ScriptLoad {
         self.latest(ScenarioLoad::planned_end)
     }
 
+    /// None if the load is unknown, or has no end.
+    pub fn times(&self) -> Option<LoadTimes> {
+        let first_drop = |scenario: &ScenarioLoad| {
+            Some(scenario.start_seconds + scenario.executor.seconds_until_first_drop())
+        };
+        Some(LoadTimes {
+            kept_up_until: self.latest(first_drop)?,
+            cut_off: self.longest_duration()?,
+        })
+    }
+
     fn latest(&self, end_of: fn(&ScenarioLoad) -> Option<f64>) -> Option<Duration> {
         let mut latest = end_of(self.scenarios.first()?)?;
         for scenario in &self.scenarios {
@@ -293,6 +304,30 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn the_load_is_kept_up_until_the_last_scenario_first_drops() {
+        let stages =
+            |targets: [u64; 3]| targets.map(|target| json!({"duration": "10s", "target": target}));
+        let short = json!({"executor": "constant-vus", "duration": "5s"});
+        for (long, expected) in [
+            (
+                json!({"executor": "constant-vus", "duration": "25s", "gracefulStop": "20s"}),
+                (25, 45),
+            ),
+            (json!({"executor": "ramping-vus", "stages": stages([5, 5, 0])}), (20, 60)),
+            (
+                json!({"executor": "ramping-vus", "stages": stages([5, 2, 9]), "startTime": "1s"}),
+                (11, 61),
+            ),
+            (json!({"executor": "shared-iterations", "startTime": "7s"}), (7, 637)),
+        ] {
+            let load =
+                ScriptLoad::from_options(&json!({"scenarios": {"short": short, "long": long}}));
+            let LoadTimes { kept_up_until, cut_off } = load.times().unwrap();
+            assert_eq!((kept_up_until.as_secs(), cut_off.as_secs()), expected, "{long}");
+        }
+    }
 
     #[test]
     fn each_kind_of_scenario_has_its_end() {

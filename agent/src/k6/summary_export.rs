@@ -8,8 +8,9 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use program::K6Command;
-use protocol::{MissingTotals, RunnerTotals, TotalCounts};
+use protocol::{ExportedThreshold, MissingTotals, RunnerTotals, TotalCounts};
 use serde::Deserialize;
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 use tempfile::TempDir;
 
@@ -79,19 +80,9 @@ struct ExportedSummary {
     metrics: ExportedMetrics,
 }
 
+/// By name. They include the submetrics that have thresholds.
 #[derive(Deserialize)]
-pub struct ExportedMetrics {
-    http_reqs: Option<ExportedCounter>,
-    http_req_failed: Option<ExportedRate>,
-    #[serde(default)]
-    http_req_duration: BTreeMap<String, Value>,
-    iterations: Option<ExportedCounter>,
-    dropped_iterations: Option<ExportedCounter>,
-    checks: Option<ExportedRate>,
-    /// They include the submetrics that have thresholds.
-    #[serde(flatten)]
-    others: BTreeMap<String, Value>,
-}
+pub struct ExportedMetrics(BTreeMap<String, Value>);
 
 #[derive(Clone, Copy, Deserialize)]
 struct ExportedCounter {
@@ -115,31 +106,62 @@ fn parse(export: impl Read) -> Option<ExportedMetrics> {
 impl ExportedMetrics {
     /// How many requests have failed in a submetric such as `http_req_failed{name:login}`.
     pub fn failed_requests_of(&self, submetric: &str) -> Option<u64> {
-        self.others.get(submetric)?["passes"].as_u64()
+        self.0.get(submetric)?["passes"].as_u64()
     }
 
-    pub fn into_totals(self) -> RunnerTotals {
+    /// None if `summaryTrendStats` leaves it out, or if no iteration has finished.
+    pub fn median_iteration_seconds(&self) -> Option<f64> {
+        let durations = self.0.get("iteration_duration")?;
+        let milliseconds = durations["med"].as_f64().or(durations["p(50)"].as_f64())?;
+        // k6 lists a Trend without samples as zeros, if it has a threshold.
+        (milliseconds > 0.0).then_some(milliseconds / 1e3)
+    }
+
+    pub fn thresholds(&self) -> Vec<ExportedThreshold> {
+        let mut all = Vec::new();
+        for (name, metric) in &self.0 {
+            for (expression, is_missed) in metric["thresholds"].as_object().into_iter().flatten() {
+                all.extend(is_missed.as_bool().map(|is_missed| ExportedThreshold {
+                    metric: name.clone(),
+                    expression: expression.clone(),
+                    is_missed,
+                }));
+            }
+        }
+        all
+    }
+
+    /// None if one of k6's own metrics has an unexpected form.
+    pub fn totals(&self) -> Option<RunnerTotals> {
+        let requests: Option<ExportedCounter> = self.metric("http_reqs").ok()?;
+        let failed: Option<ExportedRate> = self.metric("http_req_failed").ok()?;
+        let iterations: Option<ExportedCounter> = self.metric("iterations").ok()?;
+        let dropped: Option<ExportedCounter> = self.metric("dropped_iterations").ok()?;
+        let checks: Option<ExportedRate> = self.metric("checks").ok()?;
+        let durations: Option<BTreeMap<String, Value>> = self.metric("http_req_duration").ok()?;
         let counts = TotalCounts {
-            requests: self.http_reqs.map(|counter| counter.count),
-            requests_per_second: self.http_reqs.map(|counter| counter.rate),
-            failed_requests: self.http_req_failed.map(|rate| rate.passes),
-            iterations: self.iterations.map(|counter| counter.count),
-            iterations_per_second: self.iterations.map(|counter| counter.rate),
-            dropped_iterations: Some(self.dropped_iterations.map_or(0, |counter| counter.count)),
-            checks: self
-                .checks
-                .map(|rate| rate.passes.saturating_add(rate.fails)),
-            failed_checks: self.checks.map(|rate| rate.fails),
+            requests: requests.map(|counter| counter.count),
+            requests_per_second: requests.map(|counter| counter.rate),
+            failed_requests: failed.map(|rate| rate.passes),
+            iterations: iterations.map(|counter| counter.count),
+            iterations_per_second: iterations.map(|counter| counter.rate),
+            dropped_iterations: Some(dropped.map_or(0, |counter| counter.count)),
+            checks: checks.map(|rate| rate.passes.saturating_add(rate.fails)),
+            failed_checks: checks.map(|rate| rate.fails),
         };
         // k6 lists a Trend without samples as zeros, if it has a threshold.
         let has_requests = counts.requests.is_some_and(|requests| requests > 0);
-        let request_duration = self
-            .http_req_duration
+        let request_duration = durations
             .into_iter()
+            .flatten()
             .filter(|(statistic, _)| has_requests && statistic != "count")
             .filter_map(|(statistic, value)| Some((statistic, value.as_f64()?)))
             .collect();
-        RunnerTotals { counts, request_duration }
+        Some(RunnerTotals { counts, request_duration })
+    }
+
+    fn metric<T: DeserializeOwned>(&self, name: &str) -> serde_json::Result<Option<T>> {
+        Option::deserialize(self.0.get(name).unwrap_or(&Value::Null))
     }
 }
 
@@ -158,7 +180,7 @@ mod tests {
     }}"#;
 
     fn parse_totals(export: &[u8]) -> Option<RunnerTotals> {
-        parse(export).map(ExportedMetrics::into_totals)
+        parse(export)?.totals()
     }
 
     #[test]
@@ -168,6 +190,13 @@ mod tests {
             "iterations": 4, "iterationsPerSecond": 1.0, "droppedIterations": 0, "checks": 6, "failedChecks": 1,
         });
         assert_eq!(json!(parse_totals(EXPORT.as_bytes())), expected);
+    }
+
+    #[test]
+    fn an_export_says_which_thresholds_were_missed() {
+        let expected =
+            json!([{"metric": "http_req_duration", "expression": "p(99)<9", "isMissed": true}]);
+        assert_eq!(json!(parse(EXPORT.as_bytes()).unwrap().thresholds()), expected);
     }
 
     #[test]

@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::k6::api::NoAnswer;
 use crate::k6::{Api, ExecutionStatus};
-use readings::Readings;
+use readings::{Reading, Readings};
 
 /// Each second is read this long before its end, because k6 closes its API as soon as the test's last second is over.
 const READING_LEAD: TimeDelta = TimeDelta::milliseconds(50);
@@ -81,23 +81,41 @@ impl K6Counters {
         let Some(schedule) = self.schedule.get() else {
             return pending().await;
         };
+        let mut is_in_load = true;
         loop {
             sleep(schedule.time_until_reading()).await;
-            // The next reading makes up for a missing one.
-            let _ = self.read(api, schedule.now()).await;
+            let time = schedule.now();
+            let reading = self.read(api).await;
+            // Only a status from after the reading shows that it has nothing of teardown().
+            let status = api.status().await;
+            is_in_load = match status {
+                Some(status) => status == ExecutionStatus::Running,
+                None => is_in_load && !api.is_closed().await,
+            };
+            match reading {
+                Ok(reading) if status == Some(ExecutionStatus::Running) => {
+                    self.readings.borrow_mut().add(time, reading)
+                }
+                // The next reading makes up for a missing one, if there is a next one.
+                _ if is_in_load => self.readings.borrow_mut().miss(time),
+                _ => {}
+            }
         }
     }
 
-    async fn read(&self, api: &Api, time: f64) -> Result<(), NoAnswer> {
-        let counts = read_counts(api).await?;
+    async fn read(&self, api: &Api) -> Result<Reading, NoAnswer> {
+        let work = read_counts(api).await?;
         // If k6 counts at all, it has this Gauge, even while no request finishes.
-        let is_off = counts == Work::default() && api.metric("vus", "value").await?.is_none();
+        let is_off = work == Work::default() && api.metric("vus", "value").await?.is_none();
         self.is_off.set(is_off);
-        // Only a status from after the reading shows that it has nothing of teardown().
-        if api.status().await == Some(ExecutionStatus::Running) {
-            self.readings.borrow_mut().add(time, counts);
-        }
-        Ok(())
+        // A busy k6 is spared these requests.
+        let has_finished_more = self.readings.borrow().has_finished_more(work);
+        let messages = if has_finished_more || is_off {
+            None
+        } else {
+            Some(read_messages(api).await?)
+        };
+        Ok(Reading { work, messages })
     }
 
     pub fn add_to_report(&self, report: &mut Report) {
@@ -139,4 +157,17 @@ async fn read_counts(api: &Api) -> Result<Work, NoAnswer> {
         iterations: iterations as u64,
         dropped: dropped as u64,
     })
+}
+
+/// How many messages k6 has received on WebSockets and gRPC streams.
+async fn read_messages(api: &Api) -> Result<u64, NoAnswer> {
+    let of_sockets = api
+        .metric("ws_msgs_received", "count")
+        .await?
+        .unwrap_or(0.0);
+    let of_streams = api
+        .metric("grpc_streams_msgs_received", "count")
+        .await?
+        .unwrap_or(0.0);
+    Ok((of_sockets + of_streams) as u64)
 }

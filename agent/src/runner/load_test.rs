@@ -145,6 +145,13 @@ impl LoadTest {
         matches!(log_output.as_str(), "" | "stderr" | "stdout")
     }
 
+    /// Whether the agent can count the exceptions in k6's log: it reads the log, and can recognize them there.
+    pub fn can_count_exceptions(&self) -> bool {
+        // With the log format `raw`, an exception looks like a message from the script.
+        let has_only_messages = self.command.setting("log-format").as_deref() == Some("raw");
+        self.reads_log() && !has_only_messages
+    }
+
     /// The directory for files that only k6 and the agent need.
     pub fn directory(&self) -> &Path {
         &self.directory

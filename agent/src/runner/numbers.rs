@@ -126,9 +126,10 @@ impl<'a> Numbers<'a> {
     ) -> FinalNumbers {
         match self {
             Self::Measured(measuring) => measuring.finish(load, plan),
-            Self::Counted(_) => {
-                FinalNumbers { counted: Some(test.read_totals()), ..FinalNumbers::default() }
-            }
+            Self::Counted(_) => FinalNumbers {
+                counted: Some(test.read_totals(load.map(|load| load.k6_exit))),
+                ..FinalNumbers::default()
+            },
         }
     }
 

@@ -16,7 +16,9 @@ use crate::report::clean::{
     is_statistic_of_trend,
 };
 use crate::report::shortage::take_shortages;
-use crate::{Failure, Interval, LatencyHistogram, LiveMetrics, Report, Tallies, WorkOverTime};
+use crate::{
+    Failure, Interval, LatencyHistogram, LiveMetrics, LoadDetails, Report, Tallies, WorkOverTime,
+};
 
 /// How many of a runner's warnings, such as `was short of memory`, are kept. A real runner sends only a few.
 const MAX_REMARKS: usize = 10;
@@ -235,6 +237,7 @@ impl Report {
     pub fn memory(&self) -> usize {
         let mut sum = self.result.as_ref().map_or(0, String::len);
         sum += self.counters.as_ref().map_or(0, WorkOverTime::memory);
+        sum += self.load_details.as_ref().map_or(0, LoadDetails::memory);
         for shortage in self.health.iter().flat_map(|health| &health.shortages) {
             sum += shortage.sentence.len();
         }

@@ -4,6 +4,7 @@
 //! first one that a restarted `tminus` sees.
 
 use std::iter::Sum;
+use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
 
@@ -13,6 +14,10 @@ use crate::{Interval, Timeline};
 
 /// Runners report up to 12 s apart, and a rate needs a few seconds that all of their reports have.
 const RECENT_SECONDS: usize = 20;
+/// A single reading can be late or missing without harm.
+const MIN_UNREAD_SECONDS: u32 = 3;
+/// Further times without readings extend the last one.
+const MAX_UNREAD_TIMES: usize = 10;
 
 /// What has finished or was dropped in some time. In JSON, it is an array, because a report has hundreds of them.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -35,6 +40,13 @@ pub struct WorkOverTime {
     recent: Vec<Work>,
     /// A request had succeeded within this many seconds of the start time. A failed one may have had no response.
     pub responded_within: Option<u32>,
+    /// The seconds without readings, such as those before the runner joined. What finished in them is spread evenly, or
+    /// is unknown if no reading has followed. Empty before 0.18.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    unread: Vec<Range<u32>>,
+    /// When a reading in which nothing had finished last found new messages, of WebSockets or gRPC streams.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub last_message: Option<u32>,
 }
 
 impl WorkOverTime {
@@ -54,6 +66,22 @@ impl WorkOverTime {
         if self.recent.len() > RECENT_SECONDS {
             self.recent.remove(0);
         }
+    }
+
+    /// Notes that there was no reading between the last counted second and this time.
+    pub fn mark_unread(&mut self, until: u32) {
+        if until < self.seconds + MIN_UNREAD_SECONDS {
+            return;
+        }
+        let is_full = self.unread.len() == MAX_UNREAD_TIMES;
+        match self.unread.last_mut() {
+            Some(last) if is_full || last.end >= self.seconds => last.end = until,
+            _ => self.unread.push(self.seconds..until),
+        }
+    }
+
+    pub fn unread(&self) -> &[Range<u32>] {
+        &self.unread
     }
 
     /// How many seconds have been counted.
@@ -89,6 +117,7 @@ impl WorkOverTime {
         self.step() < IMPOSSIBLE_STEP
             && self.intervals.len() == self.interval_count()
             && self.recent.len() <= RECENT_SECONDS
+            && self.unread.len() <= MAX_UNREAD_TIMES
     }
 
     fn step(&self) -> usize {
@@ -205,6 +234,7 @@ mod tests {
             json!({"seconds": u32::MAX, "intervals": vec![[1; 4]; 128]}),
             json!({"seconds": 900, "intervals": vec![[1; 4]; 900]}),
             json!({"recent": vec![[1; 4]; 900]}),
+            json!({"unread": vec![0..1; 900]}),
         ] {
             let counters: WorkOverTime = serde_json::from_value(forged).unwrap();
             assert!(!counters.is_sound(), "{}", counters.seconds);

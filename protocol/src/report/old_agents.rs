@@ -43,9 +43,10 @@
 //! | 0.15 | `confirmed_at` | the result says when k6 "was told to resume", and cannot warn of a late answer |
 //! | | `k6_runs_setup`, `service_variable_copies` | no note |
 //! | 0.16 | [`Feature::Totals`] | a note |
-//! | 0.17 | `counters` | the rate and the peak say how many runners they cover |
+//! | 0.17 | [`Feature::Counters`] | the rate and the peak say how many runners they cover |
 //! | | [`Feature::FailureThresholds`] | with `--start-only`, failures are amber only if nothing succeeded |
 //! | 0.18 | [`Feature::Health`] | CPU and memory are left out; only a measured result tells of a shortage |
+//! | 0.18 | [`Feature::LoadDetails`] | a note; with `--start-only`, exceptions and silences are not found, and thresholds not listed |
 
 use std::mem;
 
@@ -91,6 +92,10 @@ pub enum Feature {
     Totals,
     /// Reporting which failures its thresholds judge, with `--start-only`.
     FailureThresholds,
+    /// Reading k6's counters during the load.
+    Counters,
+    /// Reporting its exceptions, its thresholds and what tells a silence from a sleep, with `--start-only`.
+    LoadDetails,
     /// Reporting its CPU, its memory and its shortages in each report.
     Health,
 }
@@ -110,7 +115,8 @@ impl Feature {
             Self::StartOnly => 14,
             Self::TalliesWithoutTeardown => 15,
             Self::Totals => 16,
-            Self::FailureThresholds => 17,
+            Self::FailureThresholds | Self::Counters => 17,
+            Self::LoadDetails => 18,
             Self::Health => 18,
         };
         let mut numbers = version.split('.').map(str::parse::<u32>);

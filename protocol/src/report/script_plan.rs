@@ -33,6 +33,9 @@ pub struct ScriptPlan {
     /// is unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub script_duration: Option<Duration>,
+    /// None before 0.18, or if the load is unknown or has no end.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub load_times: Option<LoadTimes>,
     /// Whether any of the script's scenarios plans a number of iterations. None if that is unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub plans_iterations: Option<bool>,
@@ -64,6 +67,16 @@ pub struct ScriptPlan {
     /// The VUs that k6 activates at once, times the variables that Kubernetes has set for Services. None if that is 0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub service_variable_copies: Option<NonZeroU64>,
+}
+
+/// When a script's load ends, after its start.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct LoadTimes {
+    /// Until then, some scenario has neither lowered its load nor ended.
+    pub kept_up_until: Duration,
+    /// When k6 cuts off the last iterations.
+    pub cut_off: Duration,
 }
 
 /// How far a ramp gets before it is stopped. Both numbers are VUs, or for a rate, iterations per minute.
@@ -112,6 +125,9 @@ impl ScriptPlan {
         clean_texts(self.script_content.as_mut());
         let longest_test = Duration::from_secs(IMPOSSIBLE_SECOND.into());
         self.planned_duration = self.planned_duration.filter(|time| *time < longest_test);
+        self.load_times = self
+            .load_times
+            .filter(|times| times.kept_up_until.max(times.cut_off) < longest_test);
         self.planned_iterations = self.planned_iterations.map(clean_count);
     }
 }

@@ -7,6 +7,13 @@ use protocol::{Work, WorkOverTime};
 /// A reading that is at most this late still tells what had happened within its second.
 const USUAL_LATENESS: f64 = 0.1;
 
+/// What k6 has counted since it was started.
+pub struct Reading {
+    pub work: Work,
+    /// None if they were not read.
+    pub messages: Option<u64>,
+}
+
 #[derive(Default)]
 pub struct Readings {
     /// What k6 counted in setup(). If that is unknown, the first reading takes its place.
@@ -14,6 +21,7 @@ pub struct Readings {
     /// The last reading, without `before_load`.
     last: Work,
     last_time: f64,
+    last_messages: u64,
     counters: WorkOverTime,
 }
 
@@ -35,9 +43,27 @@ impl Readings {
         self.last_time = time;
     }
 
+    /// Whether a request or an iteration has finished since the last reading.
+    pub fn has_finished_more(&self, work: Work) -> bool {
+        let new = work
+            .minus(self.before_load.unwrap_or(work))
+            .minus(self.last);
+        new.requests > 0 || new.iterations > 0
+    }
+
+    /// k6 has not answered during its load.
+    pub fn miss(&mut self, time: f64) {
+        self.counters.mark_unread(time as u32);
+    }
+
     /// Spreads what is new evenly over the time since the last reading.
-    pub fn add(&mut self, time: f64, counts: Work) {
-        let of_load = counts.minus(*self.before_load.get_or_insert(counts));
+    pub fn add(&mut self, time: f64, Reading { work, messages }: Reading) {
+        self.counters.mark_unread(time as u32);
+        if let Some(messages) = messages.filter(|messages| *messages > self.last_messages) {
+            self.last_messages = messages;
+            self.counters.last_message = Some(time as u32);
+        }
+        let of_load = work.minus(*self.before_load.get_or_insert(work));
         let mut counted = self.counters.total();
         for end_of_second in self.counters.seconds() + 1..=time as u32 {
             let share = (f64::from(end_of_second) - self.last_time) / (time - self.last_time);
@@ -69,6 +95,38 @@ mod tests {
         Work { requests, ..Work::default() }
     }
 
+    fn reading(work: Work) -> Reading {
+        Reading { work, messages: None }
+    }
+
+    #[test]
+    fn three_seconds_without_a_reading_are_noted() {
+        // Each character is a second with a reading, without an answer, or without a try.
+        for (seconds, expected) in [
+            ("rrr?rr", vec![]),
+            ("rr??rr", vec![(2, 5)]),
+            ("----rr??????", vec![(0, 5), (6, 12)]),
+            ("----r??????r", vec![(0, 12)]),
+            ("rrr??", vec![]),
+        ] {
+            let mut readings = Readings::new(Some(Work::default()));
+            for (time, what) in (1..).map(f64::from).zip(seconds.chars()) {
+                match what {
+                    'r' => readings.add(time, reading(requests(1))),
+                    '?' => readings.miss(time),
+                    _ => {}
+                }
+            }
+            let unread: Vec<_> = readings
+                .counters
+                .unread()
+                .iter()
+                .map(|time| (time.start, time.end))
+                .collect();
+            assert_eq!(unread, expected, "{seconds}");
+        }
+    }
+
     #[test]
     fn each_second_gets_its_share_of_the_load() {
         for (case, in_setup, resume, read, expected, responded_within) in [
@@ -83,7 +141,7 @@ mod tests {
             let mut readings = Readings::new(in_setup.map(requests));
             readings.set_resume(resume);
             for (time, count) in read {
-                readings.add(time, requests(count));
+                readings.add(time, reading(requests(count)));
             }
             let intervals = readings.counters.timeline().intervals;
             let seconds: Vec<_> = intervals.iter().map(|second| second.requests).collect();
@@ -95,7 +153,7 @@ mod tests {
     #[test]
     fn a_refused_connection_is_no_response() {
         let mut readings = Readings::new(Some(Work::default()));
-        readings.add(1.0, Work { failed: 9, ..requests(9) });
+        readings.add(1.0, reading(Work { failed: 9, ..requests(9) }));
         assert_eq!(readings.counters.responded_within, None);
     }
 }

@@ -31,6 +31,7 @@ impl LoadTest {
                 .load
                 .planned_duration()
                 .filter(|_| !self.k6_runs_setup()),
+            load_times: script.load.times(),
             plans_iterations: script.load.plans_iterations(),
             repeated_number: script.repeated_number(is_split, options.index().is_some()),
             is_split,

@@ -1,14 +1,17 @@
-//! With `--start-only`, reads what the runner's last report needs from k6's export.
+//! With `--start-only`, reads what the runner's last report needs from k6's export and log.
 
-use protocol::{FailureThreshold, MAX_FAILURE_THRESHOLDS, MissingTotals, Report, RunnerTotals};
+use protocol::{
+    FailureThreshold, LoadDetails, MAX_FAILURE_THRESHOLDS, MissingTotals, Report, RunnerTotals,
+};
 
 use super::LoadTest;
+use crate::k6::K6Exit;
 use crate::k6::script::script_thresholds::ScriptThreshold;
 use crate::k6::summary_export::ExportedMetrics;
 
 impl LoadTest {
-    /// Call this after k6 exits.
-    pub fn read_totals(&self) -> CountedEnd {
+    /// Call this after k6 exits. `k6_exit`: None if k6 was never resumed.
+    pub fn read_totals(&self, k6_exit: Option<&K6Exit>) -> CountedEnd {
         let exported = match &self.export {
             Ok(_) if self.is_summary_off() => Err(MissingTotals::SummaryOff),
             Ok(export) => export.read(),
@@ -20,7 +23,30 @@ impl LoadTest {
             .filter_map(|threshold| failure_threshold(threshold, exported.as_ref().ok()))
             .take(MAX_FAILURE_THRESHOLDS)
             .collect();
-        CountedEnd { totals: exported.map(ExportedMetrics::into_totals), failure_thresholds }
+        let details = self.load_details(exported.as_ref().ok(), k6_exit);
+        let totals = exported.and_then(|metrics| metrics.totals().ok_or(MissingTotals::Unreadable));
+        CountedEnd { totals, failure_thresholds, details }
+    }
+
+    fn load_details(
+        &self,
+        exported: Option<&ExportedMetrics>,
+        k6_exit: Option<&K6Exit>,
+    ) -> LoadDetails {
+        // k6 exports thresholds that it did not evaluate as if they had held.
+        let are_evaluated = self.command.switch("no-thresholds") != Some(true);
+        let mut details = LoadDetails {
+            exceptions: k6_exit
+                .filter(|_| self.can_count_exceptions())
+                .and_then(|exit| exit.exceptions),
+            median_iteration_seconds: exported.and_then(ExportedMetrics::median_iteration_seconds),
+            thresholds: exported
+                .filter(|_| are_evaluated)
+                .map(ExportedMetrics::thresholds)
+                .unwrap_or_default(),
+        };
+        details.clean();
+        details
     }
 }
 
@@ -28,6 +54,7 @@ impl LoadTest {
 pub struct CountedEnd {
     totals: Result<RunnerTotals, MissingTotals>,
     failure_thresholds: Vec<FailureThreshold>,
+    details: LoadDetails,
 }
 
 impl CountedEnd {
@@ -37,6 +64,7 @@ impl CountedEnd {
             Err(cause) => report.missing_totals = Some(cause),
         }
         report.failure_thresholds = self.failure_thresholds;
+        report.load_details = Some(self.details);
     }
 }
 

@@ -80,7 +80,7 @@ impl Measuring<'_> {
         result.time_unit = script_options["summaryTimeUnit"]
             .as_str()
             .map(str::to_owned);
-        if self.can_count_exceptions() {
+        if self.test.can_count_exceptions() {
             result.exceptions = load.k6_exit.exceptions;
         }
         if let Some(live) = &mut result.live {
@@ -160,13 +160,6 @@ impl Measuring<'_> {
         let known_metrics = self.known_metrics.borrow();
         let failed = failed_thresholds(not_in_result, &metrics, &known_metrics, load_took);
         !failed.is_empty()
-    }
-
-    /// Whether the agent can count the exceptions in k6's log: it reads the log, and can recognize them there.
-    fn can_count_exceptions(&self) -> bool {
-        // With the log format `raw`, an exception looks like a message from the script.
-        let has_only_messages = self.test.command.setting("log-format").as_deref() == Some("raw");
-        self.test.reads_log() && !has_only_messages
     }
 
     /// The k6 version, the variables and the CPU and memory limits that this runner uses. The result shows them.

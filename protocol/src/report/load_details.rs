@@ -1,0 +1,81 @@
+//! What a runner's last report says besides its totals, with `--start-only`.
+
+use serde::{Deserialize, Serialize};
+
+use super::clean::{clean_count, clean_metric_name, clean_number, clean_text};
+use crate::Condition;
+
+/// A report has room for thresholds with this much text.
+const MAX_THRESHOLD_BYTES: usize = 64 << 10;
+/// What a threshold takes up besides its texts.
+const THRESHOLD_OVERHEAD: usize = 64;
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct LoadDetails {
+    /// How many iterations threw an exception. None if the agent cannot see them in k6's log.
+    pub exceptions: Option<u64>,
+    /// None unless k6's export has it.
+    pub median_iteration_seconds: Option<f64>,
+    /// Empty without k6's export.
+    pub thresholds: Vec<ExportedThreshold>,
+}
+
+/// A threshold as one k6 has judged it.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct ExportedThreshold {
+    /// With any tags.
+    pub metric: String,
+    pub expression: String,
+    pub is_missed: bool,
+}
+
+impl LoadDetails {
+    /// Makes them safe to show and to calculate with. Of too many thresholds, the missed ones stay.
+    pub fn clean(&mut self) {
+        self.exceptions = self.exceptions.map(clean_count);
+        self.median_iteration_seconds = self.median_iteration_seconds.map(clean_number);
+        self.thresholds
+            .sort_by_key(|threshold| !threshold.is_missed);
+        let mut bytes = 0;
+        self.thresholds.retain_mut(|threshold| {
+            threshold.metric = clean_metric_name(&threshold.metric);
+            threshold.expression = clean_text(&threshold.expression);
+            bytes += threshold.memory();
+            bytes <= MAX_THRESHOLD_BYTES && Condition::parse(&threshold.expression).is_some()
+        });
+    }
+
+    /// In bytes.
+    pub(crate) fn memory(&self) -> usize {
+        self.thresholds.iter().map(ExportedThreshold::memory).sum()
+    }
+}
+
+impl ExportedThreshold {
+    fn memory(&self) -> usize {
+        THRESHOLD_OVERHEAD + self.metric.len() + self.expression.len()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn of_too_many_thresholds_the_missed_ones_stay() {
+        let threshold = |number| ExportedThreshold {
+            metric: format!("✓ passed\n{{name:{number}}}"),
+            expression: "p(95)<1".to_owned(),
+            is_missed: number == 4000,
+        };
+        let mut details = LoadDetails {
+            thresholds: (0..5000).map(threshold).collect(),
+            ..LoadDetails::default()
+        };
+        details.clean();
+        assert_eq!(details.thresholds[0].metric, "_ passed {name:4000}");
+        assert!(serde_json::to_string(&details).unwrap().len() <= MAX_THRESHOLD_BYTES);
+    }
+}
