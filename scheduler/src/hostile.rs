@@ -283,6 +283,15 @@ fn report() -> Value {
     let seconds = vec![[5, 1, 4, 1]; 10];
     report["counters"] =
         json!({"seconds": 10, "intervals": seconds, "recent": seconds, "respondedWithin": 1});
+    report["counters"]["unread"] = json!([{"start": 0, "end": 3}]);
+    report["counters"]["lastMessage"] = json!(1);
+    report["loadTimes"] =
+        json!({"keptUpUntil": {"secs": 9, "nanos": 0}, "cutOff": {"secs": 9, "nanos": 0}});
+    report["loadDetails"] = json!({
+        "exceptions": 1,
+        "medianIterationSeconds": 0.1,
+        "thresholds": [{"metric": HARMFUL_TEXT, "expression": "p(95)<1", "isMissed": true}],
+    });
     report["health"] = json!({
         "cpu": {"share": 0.99, "cpus": 0.5, "isLimit": true},
         "memory": {"bytes": 9000, "limit": 10_000},

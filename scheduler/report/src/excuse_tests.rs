@@ -162,6 +162,8 @@ fn covers_finding(finding: &Finding) -> Vec<Excuse> {
         | Finding::ManyDropped { .. }
         | Finding::ManyFailed(_)
         | Finding::NothingFinished
+        | Finding::Stalled(_)
+        | Finding::OldAgent { .. }
         | Finding::NoTotals(..)
         | Finding::TargetDisrupted
         | Finding::TargetNotObserved(_) => unreachable!("it is no failure"),

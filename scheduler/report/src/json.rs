@@ -22,7 +22,7 @@ pub fn render(summary: &Summary) -> Value {
 pub fn summary_file(summary: &Summary) -> SummaryFile {
     let mut file = summary.file_without_words();
     file.tminus.verdict = verdict(summary);
-    file.tminus.problems = complete_problems(summary);
+    file.tminus.problems = complete_problems(summary, |_| true);
     file.tminus.notes = notes(summary);
     let run = &mut file.tminus.run;
     for KeyMetric { name, text, .. } in key_metrics(summary) {

@@ -9,11 +9,15 @@ use std::time::Duration;
 
 use protocol::checks;
 use quick_junit::SerializeError;
-use results::{Difference, Finding, Measured, Summary, Threshold, ThresholdVerdict};
+use results::{
+    Counted, Difference, Finding, Measured, Numbers, RunnerFinding, RunnerThreshold, Summary,
+    Threshold, ThresholdVerdict,
+};
 
 use crate::document::errors;
 use crate::document::facts::{Fact, facts};
 use crate::document::key_metrics::{KeyMetric, key_metrics};
+use crate::document::start_only::missed_in_text;
 use crate::junit::junit_file::CaseStatus::{Failed, Passed, Warning};
 use crate::junit::junit_file::{Case, Suite};
 use crate::wording::finding_lists::complete_problems;
@@ -42,8 +46,15 @@ pub(crate) fn suites(summary: &Summary) -> Vec<Suite> {
             runners.add_property("old result", old_result_text(*start_at));
         }
     }
-    let Some(measured) = summary.measured() else {
-        return vec![Suite { time: None, ..runners }];
+    let measured = match &summary.numbers {
+        Numbers::Measured(measured) => measured,
+        Numbers::Counted(counted) => {
+            let thresholds =
+                build_suite(summary, "thresholds", counted_threshold_cases(summary, counted));
+            let mut suites = vec![Suite { time: None, ..runners }];
+            suites.extend((!thresholds.cases.is_empty()).then_some(thresholds));
+            return suites;
+        }
     };
     // A damaged result may have a time that is too long for a `Duration`.
     runners.time =
@@ -124,7 +135,7 @@ fn exceptions_case(summary: &Summary) -> Option<Case> {
             return Some(Case { name, status: Warning, text });
         }
     }
-    let count = summary.measured()?.iterations_that_threw?;
+    let count = summary.iterations_that_threw()?;
     Some(Case { name, status: Passed, text: format!("{count} threw an exception") })
 }
 
@@ -135,9 +146,10 @@ fn errors_case(summary: &Summary) -> Option<Case> {
     (!lines.is_empty()).then(|| Case { name, status: Warning, text: lines.join("\n") })
 }
 
-/// The test that fails if any runner, or the stage as a whole, had a problem.
+/// The test that fails if any runner, or the stage as a whole, had a problem that has no test of its own.
 fn problems_case(summary: &Summary) -> Case {
-    let problems = complete_problems(summary);
+    let problems =
+        complete_problems(summary, |finding| !is_only_missed_threshold(summary, finding));
     let name = "all runners ran".to_owned();
     if !problems.is_empty() {
         Case { name, status: Failed, text: problems.join("; ") }
@@ -147,6 +159,37 @@ fn problems_case(summary: &Summary) -> Case {
     } else {
         Case { name, status: Passed, text: runners_line_with_stage(summary) }
     }
+}
+
+fn is_only_missed_threshold(summary: &Summary, finding: &Finding) -> bool {
+    let (Some(counted), Finding::Runner(runner, RunnerFinding::Failed(_))) =
+        (summary.counted(), finding)
+    else {
+        return false;
+    };
+    counted.with_only_missed_thresholds.contains(runner)
+}
+
+/// Tests keep their order from run to run.
+fn counted_threshold_cases(summary: &Summary, counted: &Counted) -> Vec<Case> {
+    let is_ignored = |finding: &Finding| {
+        matches!(finding, Finding::Runner(_, RunnerFinding::IgnoredThresholds(_)))
+    };
+    let are_misses_excused =
+        !summary.verdict().has_failed() || summary.findings.iter().any(is_ignored);
+    let case = |threshold: &RunnerThreshold| {
+        let status = if threshold.missed_in > 0 && !are_misses_excused {
+            Failed
+        } else if threshold.missed_in > 0 || threshold.judged_in < threshold.runners {
+            Warning
+        } else {
+            Passed
+        };
+        Case::new(threshold.name(), status, format!("missed in {}", missed_in_text(threshold)))
+    };
+    let mut cases: Vec<_> = counted.thresholds.iter().map(case).collect();
+    cases.sort_by(|one, other| one.name.cmp(&other.name));
+    cases
 }
 
 fn threshold_cases(summary: &Summary, measured: &Measured) -> Vec<Case> {

@@ -15,6 +15,8 @@ pub mod markdown;
 pub mod text;
 
 // Their content.
+#[cfg(test)]
+mod counted_tests;
 mod document;
 mod wording;
 

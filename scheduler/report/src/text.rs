@@ -17,7 +17,7 @@ use crate::document::compared_steps_table::compared_steps_table;
 use crate::document::errors;
 use crate::document::requests_by_load::RequestsByLoad;
 use crate::document::run_document::document;
-use crate::document::start_only::runners_table;
+use crate::document::start_only::{runners_table, thresholds_table};
 use crate::document::steps_table::steps_table;
 use crate::document::tables;
 use crate::document::tables::load_parts;
@@ -134,11 +134,12 @@ fn counted_sections(summary: &Summary, counted: &Counted, window: Window) -> Vec
             .then(|| table_lines(&table, window.columns));
         return vec![heading(summary, window), totals.unwrap_or_default()];
     }
+    let thresholds = table_section(&thresholds_table(counted), window);
     let mut runners = table_section(&table, window);
     // A command is copied, so it must not be wrapped.
     let command = counted.command_for_log.as_ref();
     runners.extend(command.map(|command| Line::new(Tone::Plain, format!("  {command}"))));
-    vec![heading(summary, window), load, runners]
+    vec![heading(summary, window), load, thresholds, runners]
 }
 
 fn load_section(counted: &Counted, window: Window) -> Vec<Line> {

@@ -9,6 +9,7 @@ pub(crate) mod doubts;
 pub mod excuses;
 pub mod finding;
 pub(crate) mod load_checks;
+pub mod old_agents;
 pub mod option_checks;
 pub mod quality_checks;
 pub mod runner_checks;

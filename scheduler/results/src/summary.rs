@@ -194,6 +194,14 @@ impl Summary {
         }
     }
 
+    /// How many iterations ended with an exception. None if no runner counted them.
+    pub fn iterations_that_threw(&self) -> Option<u64> {
+        match &self.numbers {
+            Numbers::Measured(measured) => measured.iterations_that_threw,
+            Numbers::Counted(counted) => counted.iterations_that_threw(),
+        }
+    }
+
     /// The result at each load. Empty unless a load that varies was measured.
     pub fn steps(&self) -> &[Step] {
         self.measured().map_or(&[], |measured| &measured.steps)

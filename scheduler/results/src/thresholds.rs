@@ -92,10 +92,8 @@ impl Threshold {
         }
     }
 
-    /// Such as `http_req_duration p(95)<500`. If there are several scripts, the name of its script comes first:
-    /// `checkout: http_req_duration p(95)<500`.
     pub fn name(&self) -> String {
-        self.with_script(&format!("{} {}", self.metric, self.expression))
+        threshold_name(self.script.as_deref(), &self.metric, &self.expression)
     }
 
     /// Prefixes a text with the name of this threshold's script, if the test has several scripts.
@@ -124,6 +122,15 @@ impl Threshold {
     /// Whether the limit lies between the bounds of the estimate. If so, the exact value might change the verdict.
     pub fn is_close_to_limit(&self) -> bool {
         self.measured.low <= self.limit && self.limit <= self.measured.high
+    }
+}
+
+/// Such as `http_req_duration p(95)<500`. If there are several scripts, the name of its script comes first:
+/// `checkout: http_req_duration p(95)<500`.
+pub(crate) fn threshold_name(script: Option<&str>, metric: &str, expression: &str) -> String {
+    match script {
+        Some(script) => format!("{script}: {metric} {expression}"),
+        None => format!("{metric} {expression}"),
     }
 }
 

@@ -7,6 +7,7 @@ use tminus_tests::{Local, Mode, Process, k6, k6_has, script, test_in_both_modes,
 
 test_in_both_modes!(the_counts_are_what_the_target_saw);
 test_in_both_modes!(failures_are_amber_unless_a_threshold_judges_them);
+test_in_both_modes!(an_exception_is_amber_and_a_logged_error_is_not);
 
 fn run(local: &Local, options: &str, code: i32) -> String {
     local
@@ -58,6 +59,16 @@ fn the_counts_are_what_the_target_saw(mode: Mode) {
                 "{key}: {output}"
             );
         }
+        let junit = read(&local, "out/junit.xml");
+        let cases = junit.split("<testcase name=\"");
+        let failed: Vec<_> = cases.filter(|case| case.contains("<failure")).collect();
+        assert_eq!(failed.len(), usize::from(code == 99), "{junit}");
+        assert!(
+            failed
+                .iter()
+                .all(|case| case.starts_with("iterations count")),
+            "{junit}"
+        );
         assert_eq!(result["metrics"] == json!({}), mode == Mode::StartOnly);
         assert_eq!(local.directory.path().join("own.json").exists(), options.contains("own.json"));
         assert!(!format!("{output}{result}").contains("not-for-results"), "{output}");
@@ -75,6 +86,19 @@ fn failures_are_amber_unless_a_threshold_judges_them(mode: Mode) {
         assert!(verdict.starts_with("! passed"), "{output}");
         assert!(verdict.contains(named) && !verdict.contains(unnamed), "{output}");
     }
+}
+
+fn an_exception_is_amber_and_a_logged_error_is_not(mode: Mode) {
+    let local = Local::default();
+    let code =
+        "export default () => { console.error('logged'); if (__ITER == 0) throw Error('thrown'); }";
+    fs::write(local.directory.path().join("a.js"), code).unwrap();
+    let output = local
+        .start(&[], &mode.with("a.js --runners 2 -- --iterations 3"))
+        .ends_with(0);
+    let verdict = output.trim_end().lines().last().unwrap();
+    assert!(verdict.starts_with("! passed"), "{output}");
+    assert!(verdict.contains("2 of 6 iterations threw an exception"), "{output}");
 }
 
 #[test]

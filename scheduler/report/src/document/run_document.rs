@@ -8,7 +8,7 @@ use crate::document::events::event_lines;
 use crate::document::facts::{Fact, facts};
 use crate::document::key_metrics::key_metrics;
 use crate::document::requests_by_load::RequestsByLoad;
-use crate::document::start_only::{counted_metrics, runners_table};
+use crate::document::start_only::{counted_metrics, runners_table, thresholds_table};
 use crate::document::steps_table::steps_table;
 use crate::document::target_table::target_table;
 use crate::document::{Document, MarkedLine, Part, Target, VerdictKind, errors, tables};
@@ -32,6 +32,7 @@ pub fn document(summary: &Summary) -> Document {
         Numbers::Counted(counted) => vec![
             Part::Metrics(counted_metrics(counted)),
             Part::Charts(counted_charts(summary, counted)),
+            Part::Table(thresholds_table(counted)),
             Part::Table(runners_table(summary, counted)),
             Part::Table(tables::health(&summary.runners)),
         ],

@@ -1,14 +1,17 @@
 //! What a result shows in place of measurements, with `--start-only`: how each runner started and ended, and what its
 //! k6 has counted.
 
-use program::units::{percent_text, short_duration_text};
+use program::units::{self, percent_text, short_duration_text};
 use protocol::{Attempts, TotalCounts};
-use results::{Counted, LoadOverTime, RunnerRow, StageTotals, Summary};
+use results::{Counted, LoadOverTime, Peak, RunnerRow, RunnerThreshold, StageTotals, Summary};
+
+use screen::LongNames;
 
 use super::key_metrics::KeyMetric;
 use super::{Row, Table};
-use crate::wording::counted_text::rough_rate_text;
-use crate::wording::marks::FAILED;
+use crate::wording::counted_text::{failed_share_text, rough_rate_text};
+use crate::wording::marks::{FAILED, PASSED};
+use crate::wording::request_names::public_metric;
 use crate::wording::totals_text::{count_text, duration_range_text, per_second_text};
 
 /// The HTML report shows all.
@@ -20,7 +23,7 @@ pub fn counted_metrics(counted: &Counted) -> Vec<KeyMetric> {
     let sum = counted.whole_totals();
     let counts = sum.map(|sum| sum.counts).unwrap_or_default();
     let numbers = [
-        ("Peak requests/s", peak.map(|peak| rough_rate_text(peak.requests_per_second))),
+        ("Peak requests/s", peak.map(peak_text)),
         ("Requests", counts.requests.map(count_text)),
         ("Failed requests", share_text(counts.failed_requests, counts.requests)),
         ("Failed checks", share_text(counts.failed_checks, counts.checks)),
@@ -35,10 +38,43 @@ pub fn counted_metrics(counted: &Counted) -> Vec<KeyMetric> {
         .collect()
 }
 
+/// `72,000`, or `180 (97.20% failed)`
+fn peak_text(peak: Peak) -> String {
+    let rate = rough_rate_text(peak.requests_per_second);
+    match failed_share_text(peak) {
+        Some(share) => format!("{rate} ({share} failed)"),
+        None => rate,
+    }
+}
+
 fn share_text(failed: Option<u64>, all: Option<u64>) -> Option<String> {
     Attempts { requests: all?, failed: failed? }
         .failed_share()
         .map(percent_text)
+}
+
+pub fn thresholds_table(counted: &Counted) -> Table {
+    let row = |threshold: &RunnerThreshold| {
+        let mark = if threshold.missed_in > 0 { FAILED } else { PASSED };
+        let cells = vec![threshold.name(), missed_in_text(threshold)];
+        Row {
+            public_name: Some(public_metric(&threshold.name())),
+            ..Row::new(mark, cells)
+        }
+    };
+    let table =
+        Table::new("Thresholds", &["missed in"], counted.thresholds.iter().map(row).collect());
+    Table { long_names: LongNames::Wrap, ..table }.with_rows_in_log(usize::MAX)
+}
+
+/// `1 of 4 runners`, or `0 of 3 runners, 1 unknown`
+pub fn missed_in_text(threshold: &RunnerThreshold) -> String {
+    let known =
+        format!("{} of {}", threshold.missed_in, units::counted(threshold.judged_in, "runner"));
+    match threshold.runners.saturating_sub(threshold.judged_in) {
+        0 => known,
+        unknown => format!("{known}, {unknown} unknown"),
+    }
 }
 
 pub fn runners_table(summary: &Summary, counted: &Counted) -> Table {
@@ -119,7 +155,11 @@ fn sum_row(counted: &Counted) -> Option<Row> {
         lacking => format!("only {} of {}", sum.runners, sum.runners + lacking),
     };
     let mut cells = vec![name, String::new(), String::new()];
-    cells.extend(count_cells(&sum.counts, &sum.counts));
+    let counts = count_cells(&sum.counts, &sum.counts);
+    if counts.iter().all(String::is_empty) {
+        return None;
+    }
+    cells.extend(counts);
     cells.extend([p95_range_text(sum), String::new()]);
     Some(Row::new("", cells))
 }

@@ -120,7 +120,11 @@ fn comparison_of_steps() -> Value {
 fn start_only() -> Value {
     let mut runner = model::samples::counting("a", protocol::Phase::Finished, &[(10, 1)]);
     let totals = serde_json::from_value(json!({"requestDuration": {"p(95)": 1}}));
-    Arc::make_mut(runner.report.as_mut().unwrap()).totals = totals.unwrap();
+    let details = json!({"thresholds": [{"metric": "checks", "expression": "rate>0.9"}]});
+    let report = Arc::make_mut(runner.report.as_mut().unwrap());
+    report.totals = totals.unwrap();
+    report.load_details = serde_json::from_value(details).unwrap();
+    runner.script = Some("a".to_owned());
     let mut outcome = samples::outcome(vec![runner]);
     outcome.plan.as_mut().unwrap().is_start_only = true;
     render(&samples::summary(&outcome))

@@ -1,15 +1,22 @@
 //! The words for the load over time, with `--start-only`.
 
+use std::ops::Range;
+
 use model::Coverage;
-use program::units::{clock_text, number_text};
+use program::units::{clock_text, number_text, percent_text};
 use protocol::RunnerName;
-use results::{CountedRunner, LoadOverTime};
+use results::{CountedRunner, LoadOverTime, MANY_FAILED_REQUESTS, Peak};
 
 use crate::wording::totals_text::{count_text, names_text};
 
-/// The peak, what it lacks, and how soon the runners had responses.
+/// The peak, what it lacks, the longest silence, and how soon the runners had responses.
 pub fn counted_sentences(load: &LoadOverTime) -> Vec<String> {
-    let sentences = [peak_sentence(load), cut_short_sentence(load), responses_sentence(load)];
+    let silence = load
+        .silence
+        .as_ref()
+        .map(|silence| silence_text(&silence.time));
+    let sentences =
+        [peak_sentence(load), cut_short_sentence(load), silence, responses_sentence(load)];
     sentences.into_iter().flatten().collect()
 }
 
@@ -30,7 +37,7 @@ pub fn rough_rate_text(rate: f64) -> String {
     count_text(((rate / last_digit).round() * last_digit) as u64)
 }
 
-/// `peak: about 72,000 requests/s, from 0:02 to 0:12`
+/// `peak: about 72,000 requests/s over 10 s, from 0:02`
 fn peak_sentence(load: &LoadOverTime) -> Option<String> {
     let partial = partial_suffix(load.coverage);
     let Some(peak) = load.peak() else {
@@ -38,8 +45,28 @@ fn peak_sentence(load: &LoadOverTime) -> Option<String> {
     };
     let rate = rough_rate_text(peak.requests_per_second);
     let from = clock_text(peak.from as i64);
-    let to = clock_text(peak.to as i64);
-    Some(format!("peak{partial}: about {rate} requests/s, from {from} to {to}"))
+    let mut text = format!(
+        "peak{partial}: about {rate} requests/s over {} s, from {from}",
+        peak.to - peak.from
+    );
+    if let Some(share) = failed_share_text(peak) {
+        text += &format!(", but {share} of them failed");
+    }
+    Some(text)
+}
+
+/// None if only a few of the peak's requests failed.
+pub fn failed_share_text(peak: Peak) -> Option<String> {
+    (peak.failed_share >= MANY_FAILED_REQUESTS).then(|| percent_text(peak.failed_share))
+}
+
+/// `nothing finished from 0:12 to 0:20`
+pub fn silence_text(seconds: &Range<usize>) -> String {
+    format!(
+        "nothing finished from {} to {}",
+        clock_text(seconds.start as i64),
+        clock_text(seconds.end as i64)
+    )
 }
 
 fn cut_short_sentence(load: &LoadOverTime) -> Option<String> {

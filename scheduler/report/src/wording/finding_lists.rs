@@ -23,9 +23,12 @@ pub fn problems(summary: &Summary) -> Vec<String> {
 
 /// The problems, for JSON and JUnit. Unlike [`problems`], this always includes an error of the whole stage, with the
 /// stage's name, because programs may search for that line.
-pub(crate) fn complete_problems(summary: &Summary) -> Vec<String> {
+pub(crate) fn complete_problems(
+    summary: &Summary,
+    is_wanted: impl Fn(&Finding) -> bool,
+) -> Vec<String> {
     let names_stage = true;
-    lines(summary, Finding::is_failure, names_stage)
+    lines(summary, |finding| finding.is_failure() && is_wanted(finding), names_stage)
 }
 
 /// Remarks that do not fail the run.

@@ -2,14 +2,14 @@
 
 use program::units::counted;
 use protocol::RunnerName;
-use results::{DroppedIterations, Finding, RunnerFinding, Summary, Unexcused};
+use results::{DroppedIterations, Finding, RunnerFinding, Summary, Unexcused, Unreported};
 
 use crate::wording::comparison_lines::comparison_line;
 use crate::wording::obstacle_text::{not_evaluated_text, target_note_text};
 use crate::wording::phrases::{options_not_applied_text, with_name};
 use crate::wording::request_names::public_metric;
 use crate::wording::runner_text::line_of_finding;
-use crate::wording::totals_text::{ADVICE_ON_DROPS, no_totals_text};
+use crate::wording::totals_text::{ADVICE_ON_DROPS, names_text, no_totals_text};
 
 /// The line of one finding, with all runners of which the same can be said. None if it has no line.
 ///
@@ -130,6 +130,7 @@ pub(super) fn line(summary: &Summary, finding: &Finding, names_stage: bool) -> O
         }
         Finding::ManyDropped { .. } if !summary.verdict().has_failed() => ADVICE_ON_DROPS.to_owned(),
         Finding::NoTotals(runners, cause) => no_totals_text(runners, *cause),
+        Finding::OldAgent { runners, version, unreported } => old_agent_text(runners, version, unreported),
         // `runner_lines` groups these.
         Finding::Runner(..) => return None,
         // The verdict and the tables show these.
@@ -143,10 +144,31 @@ pub(super) fn line(summary: &Summary, finding: &Finding, names_stage: bool) -> O
         | Finding::ManyDropped { .. }
         | Finding::ManyFailed(_)
         | Finding::NothingFinished
+        | Finding::Stalled(_)
         | Finding::Exceptions { .. }
         | Finding::Event(_)
         | Finding::TargetDisrupted => return None,
     })
+}
+
+fn old_agent_text(runners: &[RunnerName], version: &str, unreported: &[Unreported]) -> String {
+    let mut topics = Vec::new();
+    for topic in unreported {
+        topics.extend_from_slice(match topic {
+            Unreported::Rate => &["the rate over time"],
+            Unreported::Failures => &["the share of failures"],
+            Unreported::Exceptions => &["exceptions", "silences", "single thresholds"],
+            Unreported::Health => &["the use of CPU and memory"],
+        });
+    }
+    let list = match &topics[..] {
+        [others @ .., last] if !others.is_empty() => format!("{}, and {last}", others.join(", ")),
+        _ => topics.concat(),
+    };
+    format!(
+        "{}: tminus-agent {version} is too old for {list}: upgrade it to 0.18 or later",
+        names_text(runners)
+    )
 }
 
 fn unexcused_text(why: Unexcused) -> &'static str {

@@ -8,6 +8,7 @@ use results::{
 };
 
 use crate::wording::comparison_lines::comparison_warning;
+use crate::wording::counted_text::silence_text;
 use crate::wording::event_lines::event_warning;
 use crate::wording::phrases::{first_and_count, load_text, options_not_applied_text, with_name};
 use crate::wording::request_names::{public_metric, public_name};
@@ -116,13 +117,9 @@ pub fn warning_text(summary: &Summary, finding: &Finding) -> Option<String> {
             format!("{} did not finish", counted(*count as usize, "iteration"))
         }
         Finding::Exceptions { count, are_all_counted } => {
-            let at_least = if *are_all_counted { "" } else { "at least " };
-            let all = summary.measured()?.merged.text("iterations", "count");
-            format!("{at_least}{count} of {all} iterations threw an exception")
+            exceptions_text(summary, *count, *are_all_counted)
         }
-        Finding::UnreadableLogs { .. }
-            if summary.measured()?.iterations_that_threw.unwrap_or(0) == 0 =>
-        {
+        Finding::UnreadableLogs { .. } if summary.iterations_that_threw().unwrap_or(0) == 0 => {
             "exceptions could not be counted".to_owned()
         }
         Finding::ManyFailed(failures) => many_failed_text(summary, failures)?,
@@ -137,6 +134,7 @@ pub fn warning_text(summary: &Summary, finding: &Finding) -> Option<String> {
         Finding::NothingFinished if !summary.verdict().has_failed() => {
             "no iteration and no request finished".to_owned()
         }
+        Finding::Stalled(seconds) => silence_text(seconds),
         Finding::TargetDisrupted => target_warning(summary)?,
         // The sentence already has what the conditions above leave out.
         Finding::LoadIncomplete(_)
@@ -170,6 +168,7 @@ pub fn warning_text(summary: &Summary, finding: &Finding) -> Option<String> {
         | Finding::IdleScenarios(_)
         | Finding::MixedTypes(_)
         | Finding::NoTotals(..)
+        | Finding::OldAgent { .. }
         | Finding::TargetNotObserved(_) => return None,
     })
 }
@@ -239,6 +238,23 @@ fn late_resume_text(summary: &Summary) -> Option<String> {
         })
         .collect();
     first_and_count(&texts, "more runner")
+}
+
+/// `40 of 40 iterations threw an exception`
+fn exceptions_text(summary: &Summary, count: u64, are_all_counted: bool) -> String {
+    let at_least = if are_all_counted { "" } else { "at least " };
+    let all = match &summary.numbers {
+        Numbers::Measured(measured) => Some(measured.merged.text("iterations", "count")),
+        Numbers::Counted(counted) => counted
+            .whole_totals()
+            .and_then(|sum| sum.counts.iterations)
+            .map(count_text),
+    };
+    let all = all.unwrap_or("the".to_owned());
+    format!(
+        "{at_least}{} of {all} iterations threw an exception",
+        count_as_in_tables(summary, count)
+    )
 }
 
 /// `12 of 720 requests failed`

@@ -1,6 +1,7 @@
 //! A finding is a fact about a test stage that the user should know. The [`Verdict`] follows from the
 //! findings alone, and the crate `report` puts them into words.
 
+use std::ops::Range;
 use std::rc::Rc;
 
 use chrono::{DateTime, Utc};
@@ -9,7 +10,7 @@ use protocol::{MissingTotals, RunnerName, StageName, Stop, Work};
 
 use crate::{
     ComparisonFinding, ExitReason, Failures, Mismatch, PartOfLoad, RunnerFinding, Severity,
-    Summary, TargetNote, TestEvent, Threshold, Verdict,
+    Summary, TargetNote, TestEvent, Threshold, Unreported, Verdict,
 };
 
 #[derive(Debug, Clone)]
@@ -41,6 +42,11 @@ pub enum Finding {
     SetupAfterStart,
     /// A threshold with abortOnFail ended a k6 that was still paused.
     AbortedBeforeLoad,
+    OldAgent {
+        runners: Vec<RunnerName>,
+        version: String,
+        unreported: Vec<Unreported>,
+    },
     /// One runner's end aborted the others. Contains its name, and what happened to it.
     AbortedFor(String),
 
@@ -120,6 +126,8 @@ pub enum Finding {
     },
     /// No iteration and no request has finished.
     NothingFinished,
+    /// Nothing finished in these seconds after the start, and that ended badly.
+    Stalled(Range<usize>),
     /// These runners may have sent load, but have not reported how much.
     NoTotals(Vec<RunnerName>, MissingTotals),
 
@@ -242,6 +250,7 @@ impl Finding {
             | Self::ManyDropped { .. }
             | Self::ManyFailed(_)
             | Self::NothingFinished
+            | Self::Stalled(_)
             | Self::TargetDisrupted => Severity::Warning,
 
             Self::Progress(_)
@@ -260,6 +269,7 @@ impl Finding {
             | Self::IdleScenarios(_)
             | Self::MixedTypes(_)
             | Self::NoTotals(..)
+            | Self::OldAgent { .. }
             | Self::TargetNotObserved(_) => Severity::Note,
         }
     }

@@ -16,7 +16,9 @@ pub(crate) struct LoadFacts {
     pub stuck_iterations: Option<u64>,
     /// How many iterations threw an exception that no threshold allows.
     pub exceptions: Option<u64>,
-    /// How many runners could not see the exceptions in k6's log.
+    /// Whether some runners did not count theirs.
+    pub lacks_exceptions: bool,
+    /// How many of those should have, but could not see them in k6's log.
     pub unreadable_logs: usize,
     /// The checks, and the requests of each protocol.
     pub failures: Vec<Levels<Failures>>,
@@ -86,7 +88,7 @@ pub(crate) fn check_load(facts: LoadFacts) -> Vec<Finding> {
     }
     findings.extend(any(facts.stuck_iterations).map(Finding::Stuck));
     if let Some(count) = any(facts.exceptions) {
-        findings.push(Finding::Exceptions { count, are_all_counted: facts.unreadable_logs == 0 });
+        findings.push(Finding::Exceptions { count, are_all_counted: !facts.lacks_exceptions });
     }
     if facts.unreadable_logs > 0 {
         findings.push(Finding::UnreadableLogs { runners: facts.unreadable_logs });

@@ -53,6 +53,7 @@ fn load_facts(summary: &Summary, measured: &Measured) -> LoadFacts {
         .iter()
         .filter(|row| row.load.may_hide_hangs);
     let interruptions = of_old_agents.map(|row| row.load.seemingly_cut_by_planned_end());
+    let unreadable_logs = unreadable_logs(summary, measured);
     let mut failures = vec![failed_checks(measured)];
     failures.extend(failed_requests(measured));
     LoadFacts {
@@ -64,7 +65,8 @@ fn load_facts(summary: &Summary, measured: &Measured) -> LoadFacts {
         exceptions: measured
             .iterations_that_threw
             .filter(|_| !are_exceptions_allowed),
-        unreadable_logs: unreadable_logs(summary, measured),
+        lacks_exceptions: unreadable_logs > 0,
+        unreadable_logs,
         failures,
     }
 }

@@ -3,7 +3,7 @@
 //! The input is an [`Outcome`], which contains the last known status of each runner. Each problem or note becomes a
 //! [`Finding`].
 
-mod runner_end;
+pub(crate) mod runner_end;
 
 use std::collections::HashMap;
 use std::ops::Range;
@@ -11,6 +11,7 @@ use std::ops::Range;
 use model::{Outcome, Results, RunnerState, Status};
 use protocol::{ExitMeaning, Health, RunnerName, RunnerResult, RunnerShortage};
 
+use crate::findings::old_agents::old_agents;
 use crate::findings::runner_timing::{
     correct_times, finding_about_absences, findings_about_timing,
 };
@@ -110,6 +111,7 @@ pub fn assess_runners(
     assessment.findings.extend(setup_failed_in_some(outcome));
     assessment.findings.extend(setup_after_start(outcome));
     assessment.findings.extend(aborted_before_load(outcome));
+    assessment.findings.extend(old_agents(outcome));
     assessment.add_unfinished(&runners_without_result, outcome);
     // The remaining steps must come after `add_unfinished`, because it adds partial results.
     assessment.align_times(outcome);

@@ -23,18 +23,27 @@ pub(super) fn counted_doubts(counted: &Counted, kind: StageKind) -> Vec<Finding>
     if senders.iter().all(has_finished_nothing) {
         findings.push(Finding::NothingFinished);
     }
-    findings.extend(check_load(load_facts(senders)));
+    let silence = counted.load.as_ref().and_then(|load| load.silence.clone());
+    findings.extend(
+        silence
+            .filter(|silence| silence.is_stall)
+            .map(|stall| Finding::Stalled(stall.time)),
+    );
+    findings.extend(check_load(load_facts(counted)));
     findings.extend(missing_totals(senders));
     findings
 }
 
-fn load_facts(senders: &[Sender]) -> LoadFacts {
+fn load_facts(counted: &Counted) -> LoadFacts {
+    let senders = &counted.senders;
     let scripts: BTreeSet<_> = senders
         .iter()
         .map(|sender| sender.runner.script.as_deref())
         .collect();
     let mut facts = LoadFacts {
         iterations: vec![vec![dropped_iterations(senders)]],
+        exceptions: counted.iterations_that_threw(),
+        lacks_exceptions: senders.iter().any(|sender| sender.exceptions().is_none()),
         ..LoadFacts::default()
     };
     for script in scripts {
@@ -56,8 +65,12 @@ fn has_finished_nothing(sender: &Sender) -> bool {
         Some(counters) => counters.seconds() > 0 && counters.total().requests == 0,
         None => sender.at_least().requests == 0,
     };
+    let has_messages = sender
+        .runner
+        .counters()
+        .is_some_and(|work| work.last_message.is_some());
     // Only the totals have an iteration that ended with the test.
-    sender.totals.is_ok() && has_no_requests && sender.at_least().iterations == 0
+    sender.totals.is_ok() && !has_messages && has_no_requests && sender.at_least().iterations == 0
 }
 
 fn failures(senders: &[Sender], script: Option<&str>, attempted: Attempted) -> Failures {

@@ -1,9 +1,11 @@
-//! The load over time with `--start-only`, from k6's counters. It is only shown: no event, step or gate depends on it.
+//! The load over time with `--start-only`, from k6's counters. No step, gate or history depends on it.
 
 use model::{CountedRunners, Coverage, RunnerState};
-use protocol::{Plan, RunnerName, Timeline};
+use protocol::{Plan, RunnerName, Timeline, WorkOverTime};
 use schemars::JsonSchema;
 use serde::Serialize;
+
+use crate::Silence;
 
 /// Over this time, k6's counters are within about 1% of what a target sees.
 const PEAK_SECONDS: usize = 10;
@@ -14,6 +16,8 @@ pub struct LoadOverTime {
     pub timeline: Timeline,
     pub coverage: Coverage,
     pub runners: Vec<CountedRunner>,
+    /// None until the runners have ended.
+    pub silence: Option<Silence>,
 }
 
 #[derive(Debug)]
@@ -21,7 +25,7 @@ pub struct CountedRunner {
     pub name: RunnerName,
     /// How many seconds it has counted.
     pub seconds: u32,
-    /// Whether its reports ended before its load did.
+    /// Whether its reports or its readings ended well before its load did.
     pub is_cut_short: bool,
     /// See [`protocol::WorkOverTime::responded_within`].
     pub responded_within: Option<u32>,
@@ -32,6 +36,8 @@ pub struct CountedRunner {
 #[serde(rename_all = "camelCase")]
 pub struct Peak {
     pub requests_per_second: f64,
+    /// The share of these requests that failed, from 0 to 1.
+    pub failed_share: f64,
     /// In seconds after the start time.
     pub from: usize,
     pub to: usize,
@@ -54,11 +60,16 @@ impl LoadOverTime {
         let runners = counted.runners.iter().map(|(runner, work)| CountedRunner {
             name: runner.name.clone(),
             seconds: work.seconds(),
-            is_cut_short: !runner.status.is_ready_or_running()
-                && !runner.has_reported_end_of_load(),
+            is_cut_short: is_cut_short(runner, work),
             responded_within: work.responded_within,
         });
-        let load = Self { timeline, coverage: counted.coverage, runners: runners.collect() };
+        let silence = Silence::worst(&timeline, &counted);
+        let load = Self {
+            silence,
+            timeline,
+            coverage: counted.coverage,
+            runners: runners.collect(),
+        };
         (!load.timeline.intervals.is_empty()).then_some(load)
     }
 
@@ -78,12 +89,26 @@ impl LoadOverTime {
             .skip(idle)
             .rev()
             .max_by(|(_, a), (_, b)| a.total_cmp(b))?;
+        let failed = self
+            .timeline
+            .rate(&intervals[first..first + width], |interval| interval.failed);
         Some(Peak {
             requests_per_second: rate,
+            failed_share: (failed / rate).min(1.0),
             from: first * step,
             to: (first + width) * step,
         })
     }
+}
+
+pub(super) fn is_cut_short(runner: &RunnerState, work: &WorkOverTime) -> bool {
+    let have_reports_ended =
+        !runner.status.is_ready_or_running() && !runner.has_reported_end_of_load();
+    let have_readings_ended = work
+        .unread()
+        .last()
+        .is_some_and(|time| time.end > work.seconds());
+    have_reports_ended || have_readings_ended
 }
 
 #[cfg(test)]

@@ -72,6 +72,15 @@ fn stage_findings() -> Vec<(Finding, Severity)> {
             Warning,
         ),
         (Finding::NothingFinished, Warning),
+        (Finding::Stalled(8..55), Warning),
+        (
+            Finding::OldAgent {
+                runners: vec!["a".into()],
+                version: text(),
+                unreported: vec![crate::Unreported::Health],
+            },
+            Note,
+        ),
         (Finding::NoTotals(vec!["a".into()], protocol::MissingTotals::SummaryOff), Note),
         (Finding::Exceptions { count: 1, are_all_counted: true }, Warning),
         (Finding::UnreadableLogs { runners: 1 }, Warning),

@@ -1,11 +1,13 @@
 //! What a result has with `--start-only`: what each k6 has counted by itself.
 
-use model::{Outcome, RunnerState};
+use model::{Outcome, RunnerState, StageKind, Status};
 use protocol::{
-    Feature, MissingTotals, Phase, RunnerName, RunnerTotals, TotalCounts, Work, WorkOverTime,
+    ExitMeaning, ExportedThreshold, Feature, LoadDetails, MissingTotals, Phase, RunnerName,
+    RunnerTotals, TotalCounts, Work, WorkOverTime,
 };
 
-use crate::{LoadOverTime, StageTotals};
+use crate::findings::runner_checks::runner_end::too_late_by;
+use crate::{LoadOverTime, RunnerThreshold, StageTotals};
 
 #[derive(Debug)]
 pub struct Counted {
@@ -21,6 +23,10 @@ pub struct Counted {
     pub totals: Option<StageTotals>,
     /// None if k6 has counted nothing over time.
     pub load: Option<LoadOverTime>,
+    /// Empty for the warm-up that tminus adds, in which a cold target is expected to miss them.
+    pub thresholds: Vec<RunnerThreshold>,
+    /// The runners that ran on time and to their end, and failed only because they missed some of these `thresholds`.
+    pub with_only_missed_thresholds: Vec<RunnerName>,
 }
 
 /// A runner that may have sent load.
@@ -43,7 +49,19 @@ impl Counted {
         let has_finished = |runner: &&RunnerState| {
             plan.is_some() && runner.has_started(plan) && !runner.status.is_lost()
         };
+        let judging = if outcome.kind == StageKind::AddedWarmUp {
+            &[]
+        } else {
+            &senders[..]
+        };
+        let with_only_missed_thresholds = judging
+            .iter()
+            .filter(|sender| sender.has_only_missed_thresholds(outcome))
+            .map(|sender| sender.runner.name.clone())
+            .collect();
         Self {
+            thresholds: RunnerThreshold::for_all_runners(judging),
+            with_only_missed_thresholds,
             finished: followed.iter().filter(has_finished).count(),
             command_for_log: None,
             is_log_in_cluster: outcome.is_in_cluster,
@@ -59,6 +77,14 @@ impl Counted {
             .iter()
             .filter(|sender| sender.totals.is_err())
             .count()
+    }
+
+    /// How many iterations threw an exception. None if no runner could count them.
+    pub fn iterations_that_threw(&self) -> Option<u64> {
+        self.senders
+            .iter()
+            .filter_map(Sender::exceptions)
+            .reduce(u64::saturating_add)
     }
 
     /// None if those of any runner are missing.
@@ -83,6 +109,34 @@ impl Counted {
 }
 
 impl Sender {
+    pub fn exceptions(&self) -> Option<u64> {
+        self.details()?.exceptions
+    }
+
+    /// Empty unless the export is its own.
+    pub fn thresholds(&self) -> &[ExportedThreshold] {
+        let details = self.details().filter(|_| self.totals.is_ok());
+        details.map_or(&[], |details| &details.thresholds)
+    }
+
+    fn details(&self) -> Option<&LoadDetails> {
+        self.runner.report.as_ref()?.load_details.as_ref()
+    }
+
+    fn has_only_missed_thresholds(&self, outcome: &Outcome) -> bool {
+        let runner = &self.runner;
+        let has_their_code = matches!(&runner.status, Status::Ended(end) if end.meaning() == ExitMeaning::ThresholdFailed);
+        let is_late = outcome
+            .plan
+            .as_ref()
+            .is_some_and(|plan| too_late_by(runner, plan, outcome).is_some());
+        let has_missed_any = self
+            .thresholds()
+            .iter()
+            .any(|threshold| threshold.is_missed);
+        has_their_code && has_missed_any && !is_late && !runner.ended_by_threshold()
+    }
+
     pub fn exported(&self) -> TotalCounts {
         self.totals
             .as_ref()

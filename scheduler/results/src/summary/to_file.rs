@@ -30,6 +30,7 @@ impl Summary {
             spread: to_json(&self.spread),
             old_result: self.is_old,
             short_of_cpu: self.was_short_of_cpu(),
+            iterations_that_threw: self.iterations_that_threw(),
             ..file.tminus.run
         };
         file.tminus = TminusFields {
@@ -84,6 +85,7 @@ fn counted_file(counted: &Counted) -> SummaryFile {
         totals: counted.whole_totals().map(to_json),
         series: load.map(|load| to_json(&series_fields(&load.timeline))),
         peak: load.and_then(LoadOverTime::peak).map(|peak| to_json(&peak)),
+        runner_thresholds: (!counted.thresholds.is_empty()).then(|| to_json(&counted.thresholds)),
         // Here, empty values would read as if there had been none.
         errors: Value::Null,
         protocols: None,
@@ -154,7 +156,6 @@ fn measured_fields(measured: &Measured) -> RunFields {
         steps: measured.steps.clone(),
         coarser_steps: measured.coarser_steps.clone(),
         load: measured.completed_iterations,
-        iterations_that_threw: measured.iterations_that_threw,
         scenarios: scenarios(measured),
         scenario_tags: scenario_tags(measured),
         groups: groups(measured),

@@ -45,6 +45,10 @@ pub struct RunFields {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<crate::Peak>")]
     pub peak: Option<Value>,
+    /// Only with `--start-only`, and if k6's export has any.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<Vec<crate::RunnerThreshold>>")]
+    pub runner_thresholds: Option<Value>,
     /// Whether any runner was short of CPU. None before 0.11, and with `--start-only` if an agent is older than 0.18.
     pub short_of_cpu: Option<bool>,
     /// The key metrics as the reports show them, by name.

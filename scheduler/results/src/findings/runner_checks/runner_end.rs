@@ -110,7 +110,7 @@ fn early_end(result: &Result<RunnerResult, String>, shows_details: bool) -> Runn
 }
 
 /// How much later than it was due a runner started. None if that was not too late.
-fn too_late_by(runner: &RunnerState, plan: &Plan, outcome: &Outcome) -> Option<TimeDelta> {
+pub fn too_late_by(runner: &RunnerState, plan: &Plan, outcome: &Outcome) -> Option<TimeDelta> {
     let lateness = lateness(runner, plan)?;
     // A runner that is alone cannot fall behind any others.
     let has_other_runners = outcome.count_started() > 1;

@@ -1,0 +1,150 @@
+//! What a result says about a broken test with `--start-only`.
+
+use model::RunnerState;
+use model::samples::counting;
+use protocol::{Phase, exit};
+use results::{Summary, samples};
+use screen::{Window, plain_text};
+use serde_json::{Value, json};
+
+use crate::junit::junit_file::CaseStatus;
+use crate::text::{self, MetricForm};
+use crate::wording::finding_lists::notes;
+use crate::wording::warnings::warnings_text;
+use crate::{json, junit};
+
+/// A finished runner whose report has these further fields.
+fn runner(name: &str, load: &[(usize, u64)], fields: Value) -> RunnerState {
+    let mut report = json!(counting(name, Phase::Finished, load).report.as_deref());
+    // Equal totals would be from a shared file.
+    report["totals"] = json!({"iterationsPerSecond": name.len(), "iterations": 4000});
+    report
+        .as_object_mut()
+        .unwrap()
+        .extend(fields.as_object().unwrap().clone());
+    samples::from_report(serde_json::from_value(report).unwrap())
+}
+
+fn summary(runners: Vec<RunnerState>) -> Summary {
+    let mut outcome = samples::outcome(runners);
+    outcome.plan.as_mut().unwrap().is_start_only = true;
+    samples::summary(&outcome)
+}
+
+fn log(summary: &Summary) -> String {
+    plain_text(&text::render(summary, MetricForm::Table, Window::LOG).lines())
+}
+
+#[test]
+fn a_silence_has_a_line_and_is_amber_only_if_it_ends_badly() {
+    let time = |seconds| json!({"secs": seconds, "nanos": 0});
+    let fields = json!({
+        "loadTimes": {"keptUpUntil": time(30), "cutOff": time(60)},
+        "loadDetails": {"medianIterationSeconds": 0.1},
+    });
+    for (load, line, is_amber) in [
+        (&[(12, 5), (8, 0), (10, 5)][..], "nothing finished from 0:12 to 0:20", false),
+        (&[(12, 5), (48, 0)], "nothing finished from 0:12 to 1:00", true),
+    ] {
+        let summary = summary(vec![runner("a", load, fields.clone())]);
+        assert!(log(&summary).lines().any(|shown| shown == line), "{}", log(&summary));
+        assert_eq!(warnings_text(&summary).as_deref(), is_amber.then_some(line));
+        assert_eq!(summary.verdict().exit_code(), 0);
+    }
+}
+
+#[test]
+fn held_sockets_are_healthy_if_they_get_messages() {
+    for (last_message, is_amber) in [(json!(9), false), (Value::Null, true)] {
+        let counters =
+            json!({"seconds": 1, "intervals": [[0, 0, 0, 0]], "lastMessage": last_message});
+        let summary = summary(vec![runner("a", &[], json!({"counters": counters, "totals": {}}))]);
+        assert_eq!(warnings_text(&summary).is_some(), is_amber);
+    }
+}
+
+#[test]
+fn exceptions_are_amber_as_far_as_they_are_known() {
+    for (counts, expected) in [
+        ([Some(0), None], None),
+        ([Some(1000), Some(1)], Some("1,001 of 8,000 iterations threw an exception")),
+        ([Some(3), None], Some("at least 3 of 8,000 iterations threw an exception")),
+    ] {
+        let runners = ["a", "bb"].into_iter().zip(counts);
+        let runners = runners.map(|(name, count)| {
+            runner(name, &[(2, 5)], json!({"loadDetails": {"exceptions": count}}))
+        });
+        assert_eq!(warnings_text(&summary(runners.collect())).as_deref(), expected);
+    }
+}
+
+#[test]
+fn a_peak_says_how_many_of_its_requests_failed() {
+    for (failed, expected) in [(9, ""), (10, ", but 1.00% of them failed")] {
+        let counters = json!({"seconds": 10, "intervals": vec![[1000, failed, 1, 0]; 10]});
+        let summary = summary(vec![runner("a", &[], json!({"counters": counters}))]);
+        let line = format!("peak: about 1,000 requests/s over 10 s, from 0:00{expected}");
+        assert!(log(&summary).lines().any(|shown| shown == line), "{}", log(&summary));
+        assert_eq!(
+            json::render(&summary)["tminus"]["peak"]["failedShare"],
+            f64::from(failed) / 1e3
+        );
+    }
+}
+
+#[test]
+fn readings_that_end_before_the_load_are_named() {
+    for (unread_until, is_named) in [(13, false), (39, true)] {
+        let counters = json!({"seconds": 13, "intervals": vec![[5, 0, 5, 0]; 13], "unread": [5..unread_until]});
+        let log = log(&summary(vec![runner("a", &[], json!({"counters": counters}))]));
+        assert_eq!(log.contains("after 0:13, the rate may lack load from a"), is_named, "{log}");
+    }
+}
+
+#[test]
+fn one_line_says_what_an_old_agent_lacks() {
+    for (version, expected) in [("0.16.0", "the rate over time, the"), ("0.17.0", "exceptions, ")] {
+        let old = |name| runner(name, &[(2, 5)], json!({"version": version}));
+        let notes = notes(&summary(vec![old("a"), old("bb"), runner("ccc", &[(2, 5)], json!({}))]));
+        let beginning = format!("a, bb: tminus-agent {version} is too old for {expected}");
+        assert!(matches!(&notes[..], [only] if only.starts_with(&beginning)), "{notes:?}");
+    }
+}
+
+#[test]
+fn only_a_missed_threshold_with_a_test_of_its_own_spares_all_runners_ran() {
+    let late = json!({"at": samples::start_at() + chrono::TimeDelta::seconds(5)});
+    for (case, more, expected) in [
+        ("missed", json!({}), &["checks rate>0.9"][..]),
+        ("no export", json!({"totals": null}), &["all runners ran"]),
+        (
+            "crashed too",
+            json!({"exitCode": exit::SCRIPT_THREW}),
+            &["all runners ran", "checks rate>0.9"],
+        ),
+        (
+            "ended early",
+            json!({"endedByThreshold": true}),
+            &["all runners ran", "checks rate>0.9"],
+        ),
+        ("late", json!({"start": late}), &["all runners ran", "checks rate>0.9"]),
+    ] {
+        let details = |is_missed| json!({"thresholds": [{"metric": "checks", "expression": "rate>0.9", "isMissed": is_missed}]});
+        let mut fields = json!({"exitCode": exit::THRESHOLDS, "loadDetails": details(true)});
+        fields
+            .as_object_mut()
+            .unwrap()
+            .extend(more.as_object().unwrap().clone());
+        let healthy = runner("bb", &[(2, 5)], json!({"loadDetails": details(false)}));
+        let summary = summary(vec![runner("a", &[(2, 5)], fields), healthy]);
+        let cases = junit::suites(&summary)
+            .into_iter()
+            .flat_map(|suite| suite.cases);
+        let failed: Vec<_> = cases
+            .filter(|case| case.status == CaseStatus::Failed)
+            .map(|case| case.name)
+            .collect();
+        assert_eq!(failed, expected, "{case}");
+        assert!(summary.verdict().has_failed(), "{case}");
+    }
+}

@@ -1,0 +1,231 @@
+//! Finds the times in which no request and no iteration finished, with `--start-only`.
+//!
+//! k6's counters cannot tell VUs that wait from VUs that sleep. So a silence counts only if neither the plan nor a usual
+//! iteration explains it, and is a stall only if it ends badly.
+
+use std::ops::Range;
+use std::time::Duration;
+
+use model::{CountedRunners, RunnerState};
+use protocol::{Interval, LoadTimes, Timeline, WorkOverTime};
+
+use super::load_over_time::is_cut_short;
+
+/// Something must have finished in each of this many intervals before a silence.
+const MIN_BUSY_INTERVALS: usize = 5;
+const MIN_SILENT_INTERVALS: usize = 3;
+/// Some scenario must plan to keep up its load for this long after a silence begins.
+const MIN_TIME_BEFORE_DROP: Duration = Duration::from_secs(3);
+/// A silence must be longer than this many median iterations of every runner.
+const MIN_ITERATIONS: f64 = 2.0;
+/// The first reading of a silence also finds the messages from before it.
+const INTERVALS_WITH_OLD_MESSAGES: usize = 2;
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Silence {
+    /// In seconds after the start time.
+    pub time: Range<usize>,
+    /// Whether it lasted until k6 cut off the iterations, or ended with failed requests.
+    pub is_stall: bool,
+}
+
+/// What is known of all runners besides their counts. Times are after the start time.
+#[derive(Clone)]
+struct Circumstances {
+    /// The latest of any runner.
+    times: LoadTimes,
+    /// The longest of any runner.
+    median_iteration_seconds: f64,
+    /// The seconds in which a runner has no readings.
+    unread: Vec<Range<u32>>,
+    last_message: u32,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Activity {
+    Busy,
+    Silent,
+    Unknown,
+}
+
+impl Silence {
+    /// The longest stall, or else the longest silence. `timeline`: the sum of the `counted` runners.
+    pub(crate) fn worst(timeline: &Timeline, counted: &CountedRunners) -> Option<Self> {
+        let all = silences(timeline, &Circumstances::new(counted)?);
+        all.into_iter()
+            .max_by_key(|silence| (silence.is_stall, silence.time.len()))
+    }
+}
+
+impl Circumstances {
+    /// None if a runner has no counters or no known plan, or if none knows how long its iterations take.
+    fn new(counted: &CountedRunners) -> Option<Self> {
+        let mut times = LoadTimes { kept_up_until: Duration::ZERO, cut_off: Duration::ZERO };
+        let mut medians = Vec::new();
+        let mut unread = Vec::new();
+        let mut last_message = 0;
+        for (runner, work) in &counted.runners {
+            let report = runner.report.as_ref()?;
+            let own_times = report.script.load_times?;
+            times.kept_up_until = times
+                .kept_up_until
+                .max(own_times.kept_up_until + delay_of_load(work));
+            times.cut_off = times.cut_off.max(own_times.cut_off + delay_of_load(work));
+            medians.extend(
+                report
+                    .load_details
+                    .as_ref()
+                    .and_then(|details| details.median_iteration_seconds),
+            );
+            unread.extend(unread_seconds(runner, work));
+            last_message = last_message.max(work.last_message.unwrap_or(0));
+        }
+        let median_iteration_seconds = medians.into_iter().reduce(f64::max)?;
+        let is_whole = counted.coverage.is_whole();
+        is_whole.then_some(Self { times, median_iteration_seconds, unread, last_message })
+    }
+
+    fn activity(&self, interval: &Interval, seconds: Range<usize>) -> Activity {
+        let overlaps = |unread: &Range<u32>| {
+            (unread.start as usize) < seconds.end && seconds.start < unread.end as usize
+        };
+        if interval.requests > 0 || interval.iterations > 0 {
+            Activity::Busy
+        } else if self.unread.iter().any(overlaps) {
+            Activity::Unknown
+        } else {
+            Activity::Silent
+        }
+    }
+
+    fn explain(&self, silence: &Range<usize>, step: usize) -> bool {
+        let start = Duration::from_secs(silence.start as u64);
+        let is_planned = start + MIN_TIME_BEFORE_DROP > self.times.kept_up_until;
+        let is_usual = silence.len() as f64 <= MIN_ITERATIONS * self.median_iteration_seconds;
+        let has_messages =
+            self.last_message as usize >= silence.start + INTERVALS_WITH_OLD_MESSAGES * step;
+        is_planned || is_usual || has_messages
+    }
+}
+
+/// If k6 runs setup() itself, or is resumed late, its load begins about a second before the first reading.
+fn delay_of_load(work: &WorkOverTime) -> Duration {
+    let before_load = work.unread().first().filter(|time| time.start == 0);
+    Duration::from_secs(
+        before_load
+            .map_or(0, |time| time.end.saturating_sub(1))
+            .into(),
+    )
+}
+
+fn unread_seconds(runner: &RunnerState, work: &WorkOverTime) -> Vec<Range<u32>> {
+    let mut times = work.unread().to_vec();
+    times.extend(is_cut_short(runner, work).then_some(work.seconds()..u32::MAX));
+    times
+}
+
+fn silences(timeline: &Timeline, known: &Circumstances) -> Vec<Silence> {
+    let Timeline { step, intervals, .. } = timeline;
+    let activities: Vec<_> = intervals
+        .iter()
+        .enumerate()
+        .map(|(index, interval)| known.activity(interval, index * step..(index + 1) * step))
+        .collect();
+    let stretches: Vec<_> = activities.chunk_by(|one, next| one == next).collect();
+    let mut found = Vec::new();
+    let mut first = 0;
+    for [before, stretch] in stretches.array_windows() {
+        first += before.len();
+        let end = first + stretch.len();
+        let time = first * step..end * step;
+        let follows_load = before[0] == Activity::Busy && before.len() >= MIN_BUSY_INTERVALS;
+        let is_silence = stretch[0] == Activity::Silent && stretch.len() >= MIN_SILENT_INTERVALS;
+        if follows_load && is_silence && !known.explain(&time, *step) {
+            // The last, incomplete interval is missing.
+            let is_cut_off = Duration::from_secs((time.end + step) as u64) >= known.times.cut_off;
+            let ends_with_failures = intervals.get(end).is_some_and(|next| next.failed > 0);
+            found.push(Silence { time, is_stall: is_cut_off || ends_with_failures });
+        }
+    }
+    found
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Each character is an interval with a response, with a failure, or with nothing.
+    fn found(intervals: &str, step: usize, known: &Circumstances) -> String {
+        let interval = |what| Interval {
+            requests: u64::from(what != '.'),
+            failed: u64::from(what == 'x'),
+            ..Interval::default()
+        };
+        let timeline = Timeline {
+            step,
+            intervals: intervals.chars().map(interval).collect(),
+            ..Timeline::default()
+        };
+        let text = |silence: &Silence| {
+            format!("{:?}{}", silence.time, if silence.is_stall { "!" } else { "" })
+        };
+        silences(&timeline, known).iter().map(text).collect()
+    }
+
+    fn plan(kept_up_until: u64, cut_off: u64) -> Circumstances {
+        let times = LoadTimes {
+            kept_up_until: Duration::from_secs(kept_up_until),
+            cut_off: Duration::from_secs(cut_off),
+        };
+        Circumstances {
+            times,
+            median_iteration_seconds: 0.5,
+            unread: Vec::new(),
+            last_message: 0,
+        }
+    }
+
+    #[test]
+    fn a_silence_counts_if_nothing_explains_it_and_is_a_stall_if_it_ends_badly() {
+        let usual = plan(12, 16);
+        let unread = |time| Circumstances { unread: vec![time], ..usual.clone() };
+        for (case, intervals, known, expected) in [
+            ("cut off", "rrrrr..........", usual.clone(), "5..15!"),
+            ("aborted", "rrrrr.........", usual.clone(), "5..14"),
+            ("timeouts", "rrrrr...xrrr", usual.clone(), "5..8!"),
+            ("a pause", "rrrrr...rxrr", usual.clone(), "5..8"),
+            ("too short", "rrrrr..xrrrr", usual.clone(), ""),
+            ("no steady load", "r.rrrr.........", usual.clone(), ""),
+            ("just before the end", "rrrrrrrrr......", usual.clone(), "9..15!"),
+            ("at the end", "rrrrrrrrrr.....", usual.clone(), ""),
+            (
+                "long iterations",
+                "rrrrr..........",
+                Circumstances { median_iteration_seconds: 5.0, ..usual.clone() },
+                "",
+            ),
+            (
+                "earlier messages",
+                "rrrrr..........",
+                Circumstances { last_message: 6, ..usual.clone() },
+                "5..15!",
+            ),
+            (
+                "held sockets",
+                "rrrrr..........",
+                Circumstances { last_message: 7, ..usual.clone() },
+                "",
+            ),
+            ("a late runner", "rrrrr..........", unread(0..9), ""),
+            ("a killed runner", "rrrrr..........", unread(9..u32::MAX), "5..9"),
+        ] {
+            assert_eq!(found(intervals, 1, &known), expected, "{case}");
+        }
+    }
+
+    #[test]
+    fn a_long_test_has_longer_intervals() {
+        assert_eq!(found("rrrrr....", 4, &plan(30, 39)), "20..36!");
+        assert_eq!(found("rrrrr..", 4, &plan(30, 31)), "");
+    }
+}
