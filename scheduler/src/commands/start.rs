@@ -29,12 +29,15 @@ pub async fn start(options: StartOptions) -> Result<ExitReason, Error> {
         check(is_in_cluster, "--observe and --prometheus need --job")?;
     }
 
-    if screen::is_interactive() {
-        print_error_line(format_args!(
-            "Ctrl-C aborts the test for everyone. To only look: tminus status{} --watch",
-            options.backend.options_to_find()
-        ));
-    }
+    let reason_to_watch = if screen::is_interactive() {
+        "Ctrl-C aborts the test for everyone. To only look"
+    } else {
+        "To watch the test from elsewhere"
+    };
+    print_error_line(format_args!(
+        "{reason_to_watch}: tminus status{} --watch",
+        options.backend.options_to_find()
+    ));
     let signals = Signals::listen();
     let runners = match &options.runners {
         Some(counts) => Some(options.backend.count_runners(counts)?),

@@ -284,7 +284,7 @@ fn an_onlooker_sees_the_numbers_and_leaves_the_test_alone() {
 
     // Both use the command that `start` advises.
     let announcement = scheduler.output();
-    let (_before, advice) = announcement.split_once("To only look: tminus ").unwrap();
+    let (_before, advice) = announcement.split_once("from elsewhere: tminus ").unwrap();
     let words = advice.lines().next().unwrap_or_default().split(' ');
     let [mut leaves, mut stays] = [(); 2].map(|()| {
         let onlooker = Process::start(Command::new(program("tminus")).args(words.clone()));
