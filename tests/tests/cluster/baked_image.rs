@@ -72,14 +72,14 @@ impl Reader {
         }
     }
 
-    /// The page's Job with its optional lines for an index and for evictions.
+    /// The page's Job with requests and limits.
     fn job(&self, runners: usize, variables: &str) -> String {
         let resources = "resources: {requests: {memory: 256Mi}, limits: {memory: 1Gi}}";
-        self.fill_in(block(&self.page, "yaml"), runners, variables)
+        self.first_job(runners, variables)
             .replace("env:", &format!("{resources}\n          env:"))
     }
 
-    /// The page's first Job with only the changes that the start needs.
+    /// The page's Job without an index, and without the replacement of evicted pods.
     fn smallest_job(&self, runners: usize, variables: &str) -> String {
         let mut job = self.first_job(runners, variables);
         let find = |text| job.find(text).unwrap();
