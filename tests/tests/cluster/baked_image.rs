@@ -22,6 +22,8 @@ use crate::recipes::{console_lines, run};
 const IMAGE: &str = "registry.example.com/shop-tests:1";
 /// The same with an entrypoint script, which runs the variable `STEP` after k6.
 const IMAGE_WITH_SCRIPT: &str = "registry.example.com/shop-tests:script";
+/// In place of a release's archive, the agent comes from an image of the test cluster.
+const COPY_AGENT: &str = "COPY --from=tminus-k6:1 /usr/local/bin/tminus-agent";
 
 /// Someone who has followed the page's first two steps, in a namespace of their own.
 struct Reader {
@@ -42,10 +44,10 @@ impl Reader {
         let directory = TempDir::new().unwrap();
         fs::copy(script("rows.js"), directory.path().join("script.js")).unwrap();
         BAKED.call_once(|| {
-            // Nothing can be pulled, and the test cluster has these two images under other names.
+            // Nothing can be pulled, and the test cluster has this image under another name.
             let dockerfile = block(&page, "Dockerfile")
                 .replace("grafana/k6:2.2.0", "k6:1")
-                .replace("registry.example.com/tminus-agent:VERSION", "tminus-k6:1");
+                .replace("COPY tminus-agent", COPY_AGENT);
             fs::copy(script("entrypoint.sh"), directory.path().join("run.sh")).unwrap();
             for name in ["a.js", "b.js"] {
                 // Scripts with the same content would be one test.
@@ -346,8 +348,7 @@ fn build_image_with_agent_as_k6(image: &str) {
         fs::copy(script("entrypoints").join(name), directory.path().join(name)).unwrap();
     }
     let page = fs::read_to_string(project().join("docs/entrypoint-scripts.md")).unwrap();
-    let lines = block(&page, "Dockerfile")
-        .replace("registry.example.com/tminus-agent:VERSION", "tminus-k6:1");
+    let lines = block(&page, "Dockerfile").replace("COPY tminus-agent", COPY_AGENT);
     let dockerfile =
         format!("FROM k6:1\n{lines}COPY --chown=12345 --chmod=755 . /tests/\nWORKDIR /tests\n");
     build_image(image, &dockerfile, directory.path());
