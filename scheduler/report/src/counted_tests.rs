@@ -148,3 +148,13 @@ fn only_a_missed_threshold_with_a_test_of_its_own_spares_all_runners_ran() {
         assert!(summary.verdict().has_failed(), "{case}");
     }
 }
+
+#[test]
+fn the_file_says_how_many_runners_each_script_and_cluster_had() {
+    let mut only = runner("a", &[(2, 5)], json!({}));
+    only.script = Some("shop".to_owned());
+    only.cluster = Some("eu".to_owned());
+    let file = json::render(&summary(vec![only]));
+    assert_eq!(file["tminus"]["scripts"][0]["started"], 1);
+    assert_eq!(file["tminus"]["clusters"][0]["started"], 1);
+}

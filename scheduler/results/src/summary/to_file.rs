@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use protocol::{Failure, Interval, Kind, Timeline, built_in_kind};
 use serde_json::Value;
 
+use crate::merge::group::{groups_by_cluster, groups_by_script};
 use crate::merge::merged_result::Latency;
 use crate::summary_file::{
     ClusterFields, FileKind, GroupFields, IntervalFields, LatencyFields, MetricFields, Metrics,
@@ -14,14 +15,14 @@ use crate::summary_file::{
 };
 use crate::{
     Counted, Finding, LoadOverTime, Measured, MergedResult, Numbers, RequestRow, RunnerFinding,
-    RunnerGroup, ScenarioRow, Summary, TREND_STATISTICS, Threshold, Unit, Verdict,
+    RunnerGroup, RunnerRow, ScenarioRow, Summary, TREND_STATISTICS, Threshold, Unit, Verdict,
 };
 
 impl Summary {
     pub fn file_without_words(&self) -> SummaryFile {
         let mut file = match &self.numbers {
             Numbers::Measured(measured) => measured_file(measured),
-            Numbers::Counted(counted) => counted_file(counted),
+            Numbers::Counted(counted) => counted_file(counted, &self.runners),
         };
         file.tminus.run = RunFields {
             wanted: Some(self.wanted),
@@ -77,9 +78,13 @@ fn measured_file(measured: &Measured) -> SummaryFile {
 }
 
 /// Has the keys of a measured file too, because programs may expect them.
-fn counted_file(counted: &Counted) -> SummaryFile {
+fn counted_file(counted: &Counted, runners: &[RunnerRow]) -> SummaryFile {
     let load = counted.whole_load();
-    let mut file = measured_file(&Measured::default());
+    let mut file = measured_file(&Measured {
+        clusters: groups_by_cluster(runners, &[]),
+        scripts: groups_by_script(runners, &[]),
+        ..Measured::default()
+    });
     file.tminus.run = RunFields {
         start_only: true,
         totals: counted.whole_totals().map(to_json),
