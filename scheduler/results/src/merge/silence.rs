@@ -25,7 +25,7 @@ const INTERVALS_WITH_OLD_MESSAGES: usize = 2;
 pub struct Silence {
     /// In seconds after the start time.
     pub time: Range<usize>,
-    /// Whether it lasted until k6 cut off the iterations, or ended with failed requests.
+    /// Whether it lasted until k6 cut off the iterations, or ended with failed requests that may have waited in it.
     pub is_stall: bool,
 }
 
@@ -36,6 +36,8 @@ struct Circumstances {
     times: LoadTimes,
     /// The longest of any runner.
     median_iteration_seconds: f64,
+    /// The longest of any runner. 0 if that is unknown.
+    slowest_request_seconds: f64,
     /// The seconds in which a runner has no readings.
     unread: Vec<Range<u32>>,
     last_message: u32,
@@ -62,6 +64,7 @@ impl Circumstances {
     fn new(counted: &CountedRunners) -> Option<Self> {
         let mut times = LoadTimes { kept_up_until: Duration::ZERO, cut_off: Duration::ZERO };
         let mut medians = Vec::new();
+        let mut slowest_request_seconds = 0.0_f64;
         let mut unread = Vec::new();
         let mut last_message = 0;
         for (runner, work) in &counted.runners {
@@ -77,12 +80,24 @@ impl Circumstances {
                     .as_ref()
                     .and_then(|details| details.median_iteration_seconds),
             );
+            let slowest = report
+                .totals
+                .as_ref()
+                .and_then(|totals| totals.request_duration.get("max"));
+            slowest_request_seconds =
+                slowest_request_seconds.max(slowest.map_or(0.0, |ms| ms / 1e3));
             unread.extend(unread_seconds(runner, work));
             last_message = last_message.max(work.last_message.unwrap_or(0));
         }
         let median_iteration_seconds = medians.into_iter().reduce(f64::max)?;
         let is_whole = counted.coverage.is_whole();
-        is_whole.then_some(Self { times, median_iteration_seconds, unread, last_message })
+        is_whole.then_some(Self {
+            times,
+            median_iteration_seconds,
+            slowest_request_seconds,
+            unread,
+            last_message,
+        })
     }
 
     fn activity(&self, interval: &Interval, seconds: Range<usize>) -> Activity {
@@ -144,7 +159,12 @@ fn silences(timeline: &Timeline, known: &Circumstances) -> Vec<Silence> {
             // The last, incomplete interval is missing.
             let is_cut_off = Duration::from_secs((time.end + step) as u64) >= known.times.cut_off;
             let ends_with_failures = intervals.get(end).is_some_and(|next| next.failed > 0);
-            found.push(Silence { time, is_stall: is_cut_off || ends_with_failures });
+            // A request can also fail at once, right after a pause of the script.
+            let may_have_waited = 2.0 * known.slowest_request_seconds >= time.len() as f64;
+            found.push(Silence {
+                time,
+                is_stall: is_cut_off || (ends_with_failures && may_have_waited),
+            });
         }
     }
     found
@@ -180,6 +200,7 @@ mod tests {
         Circumstances {
             times,
             median_iteration_seconds: 0.5,
+            slowest_request_seconds: 2.0,
             unread: Vec::new(),
             last_message: 0,
         }
@@ -193,6 +214,7 @@ mod tests {
             ("cut off", "rrrrr..........", usual.clone(), "5..15!"),
             ("aborted", "rrrrr.........", usual.clone(), "5..14"),
             ("timeouts", "rrrrr...xrrr", usual.clone(), "5..8!"),
+            ("a quick failure", "rrrrr.....xr", usual.clone(), "5..10"),
             ("a pause", "rrrrr...rxrr", usual.clone(), "5..8"),
             ("too short", "rrrrr..xrrrr", usual.clone(), ""),
             ("no steady load", "r.rrrr.........", usual.clone(), ""),
