@@ -102,6 +102,18 @@ fn an_exception_is_amber_and_a_logged_error_is_not(mode: Mode) {
 }
 
 #[test]
+fn thresholds_that_a_summary_has_rewritten_are_not_called_missed() {
+    let local = Local::default();
+    let code = "export const options = { thresholds: { iterations: ['count>0'] } }; export default () => {};
+        export function handleSummary(data) { data.metrics.iterations.thresholds['count>0'] = 'ok'; return {}; }";
+    fs::write(local.directory.path().join("a.js"), code).unwrap();
+    let output = local
+        .start(&[], "a.js --runners 2 --start-only")
+        .ends_with(0);
+    assert!(totals(&local, "out").is_object() && !output.contains("THRESHOLDS"), "{output}");
+}
+
+#[test]
 fn an_empty_flag_turns_the_export_off() {
     let local = Local::default();
     let mut command = local.command(&[&script("totals.js")], "--runners 2 --start-only --");

@@ -45,6 +45,16 @@ impl LoadTest {
                 .map(ExportedMetrics::thresholds)
                 .unwrap_or_default(),
         };
+        // handleSummary() can change the exported thresholds, but not k6's exit code.
+        let has_passed = k6_exit.is_some_and(|exit| exit.code == 0);
+        if has_passed
+            && details
+                .thresholds
+                .iter()
+                .any(|threshold| threshold.is_missed)
+        {
+            details.thresholds.clear();
+        }
         details.clean();
         details
     }
