@@ -133,7 +133,7 @@ fn metric_fields(merged: &MergedResult, name: &str, kind: Kind) -> MetricFields 
         Kind::Gauge => vec!["value", "min", "max"],
     };
     if kind == Kind::Trend {
-        // Add the statistics that the user chose with k6's `--measured-trend-stats`.
+        // Add the statistics that the user chose with k6's `--summary-trend-stats`.
         statistics.extend(merged.chosen_statistics.iter().map(String::as_str));
     }
     let mut fields = MetricFields::default();
