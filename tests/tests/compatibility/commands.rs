@@ -209,8 +209,8 @@ fn command_lines_of_released_versions_work() {
             let what =
                 format!("`{line}` of {version:?}, run by the program of {program:?}: {text}");
             assert_eq!(output.status.code(), Some(code), "{what}");
-            // `start` first says what Ctrl-C does.
-            let mut lines = text.lines().skip_while(|line| line.starts_with("Ctrl-C"));
+            // `start` first says how to watch the test.
+            let mut lines = text.lines().skip_while(|line| line.ends_with(" --watch"));
             let printed_first = lines.next().unwrap_or_default();
             assert!(printed_first.contains(first_line), "{what}");
         }

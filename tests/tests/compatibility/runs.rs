@@ -117,12 +117,19 @@ fn counters_pass_neither_for_measurements_nor_for_those_of_a_released_agent() {
                 run.agent = version.program("tminus-agent");
                 run.agent(name, &["DURATION=until-enough"])
             });
-            until("counted responses", || run.report_of("b")?.counters?.responded_within);
+            let has_counters = released >= V0_17;
+            for name in if has_counters { &["a", "b"][..] } else { &["b"] } {
+                until("counted responses", || run.report_of(name)?.counters?.responded_within);
+            }
             run.target.end_load();
 
             let result = summary(&tminus.ends_with(0));
             assert_eq!(result["metrics"], json!({}), "{scheduler:?}: {result}");
-            assert_eq!(result["tminus"]["series"], Value::Null, "{scheduler:?}: {result}");
+            assert_eq!(
+                result["tminus"]["series"].is_object(),
+                has_counters,
+                "{scheduler:?}: {result}"
+            );
             assert_eq!(result["tminus"]["totals"].is_object(), released >= V0_16, "{result}");
         }
     }
