@@ -17,7 +17,7 @@ use tminus_tests::schema::assert_valid_summaries;
 use tminus_tests::{Local, Process, Target, k6, program, project, script};
 
 use crate::entrypoint_shapes::{Behaviour, Container, SHAPES};
-use crate::recipes::{console_lines, run};
+use crate::recipes::{console_lines, run, steps};
 
 const IMAGE: &str = "registry.example.com/shop-tests:1";
 /// The same with an entrypoint script, which runs the variable `STEP` after k6.
@@ -189,16 +189,16 @@ fn without_warm_up(job: &str) -> String {
 #[test]
 fn each_build_of_the_pages_pipeline_sends_each_row_once() {
     let reader = Reader::new("baked");
-    let (_before, last_step) = reader.page.split_once("## 4. Replace the loop").unwrap();
-    let lines = block(last_step, "sh").replace("--start-only", "--results results");
     for runners in [6, 2] {
         reader.target.forget();
         reader.save(&reader.job(runners, ""));
-        run(
-            &lines,
-            reader.directory.path(),
-            &[("KUBECONFIG", &reader.kubeconfig.path().to_string_lossy())],
-        );
+        for step in steps(&reader.page) {
+            run(
+                &step,
+                reader.directory.path(),
+                &[("KUBECONFIG", &reader.kubeconfig.path().to_string_lossy())],
+            );
+        }
         assert_eq!(reader.target.rows("warmup"), (0..20 * runners).collect::<Vec<_>>());
         assert_eq!(reader.target.rows("main"), (0..12 * runners).collect::<Vec<_>>());
         assert_eq!(reader.result()["metrics"]["iterations"]["count"], 12 * runners);
