@@ -59,9 +59,8 @@ pub fn manual_lines(root: &Path) -> Vec<ManualLine> {
                     .map(|command| ManualLine::new(page, command)),
             );
             // That page's YAML is for build servers. `tools/check-recipes.sh` checks it.
-            if matches!(language, "yaml" | "diff") && page != "docs/pipelines.md" {
-                let versions = versions(language, part).into_iter();
-                lines.extend(versions.map(|yaml| line_for_yaml(page, yaml, &example_job)));
+            if language == "yaml" && page != "docs/pipelines.md" {
+                lines.push(line_for_yaml(page, part.to_owned(), &example_job));
             }
         }
     }
@@ -128,20 +127,6 @@ fn commands_in_code(line: &str) -> Vec<String> {
         .filter_map(|step| step.split_once("tminus "))
         .map(|(_, arguments)| format!("tminus {arguments}"))
         .collect()
-}
-
-/// A diff shows two files: the one before, and the one after.
-fn versions(language: &str, text: &str) -> Vec<String> {
-    if language != "diff" {
-        return vec![text.to_owned()];
-    }
-    let side = |mark| {
-        let lines = text.split_inclusive('\n');
-        lines
-            .filter_map(|line| line.strip_prefix([' ', mark]))
-            .collect()
-    };
-    vec![side('-'), side('+')]
 }
 
 fn line_for_yaml(page: &str, yaml: String, example_job: &str) -> ManualLine {

@@ -90,10 +90,7 @@ impl Reader {
     }
 
     fn first_job(&self, runners: usize, variables: &str) -> String {
-        let lines = block(&self.page, "diff").split_inclusive('\n');
-        let job: String = lines
-            .filter_map(|line| line.strip_prefix([' ', '+']))
-            .collect();
+        let job = block(&self.page, "yaml").replace("  # new", "");
         self.fill_in(&job, runners, variables)
     }
 
