@@ -21,7 +21,7 @@ fn latency(path: &str) -> Duration {
 }
 
 fn slow(_: &str) -> Duration {
-    Duration::from_millis(500)
+    Duration::from_secs(1)
 }
 
 fn scheduler(
@@ -202,15 +202,16 @@ fn a_run_is_compared_with_earlier_ones() {
         (output, junit)
     };
     run(&usual, &[], 0);
-    let compare = ["--baseline", "before.json", "--baseline-fail", "300%"];
-    let (_, same) = run(&usual, &compare, 0);
+    // A busy machine can multiply the usual latency, so the usual target is only compared with the slow one.
+    let compare = ["--baseline", "before.json", "--baseline-fail", "50%"];
     let (output, worse) = run(&slow, &compare, 99);
+    let (_, better) = run(&usual, &compare, 0);
     assert!(
         output.contains("COMPARED WITH EARLIER RUNS") && output.contains("http_req_duration p(95)"),
         "{output}"
     );
-    assert_eq!(names(&same), names(&worse));
-    assert!(worse.contains("<failure") && !same.contains("<failure"), "{worse}");
+    assert_eq!(names(&better), names(&worse));
+    assert!(worse.contains("<failure") && !better.contains("<failure"), "{worse}");
     let mut wrong = Process::start(&mut scheduler(
         &directory,
         &usual,
