@@ -113,7 +113,7 @@ impl K6Counters {
         let messages = if has_finished_more || is_off {
             None
         } else {
-            Some(read_messages(api).await?)
+            Some(read_message_count(api).await?)
         };
         Ok(Reading { work, messages })
     }
@@ -144,30 +144,25 @@ impl Schedule {
 
 /// What k6 has counted since it was started.
 async fn read_counts(api: &Api) -> Result<Work, NoAnswer> {
-    let requests = api.metric("http_reqs", "count").await?.unwrap_or(0.0);
+    let requests = read_counter(api, "http_reqs").await?;
     let failed_share = api.metric("http_req_failed", "rate").await?.unwrap_or(0.0);
-    let iterations = api.metric("iterations", "count").await?.unwrap_or(0.0);
-    let dropped = api
-        .metric("dropped_iterations", "count")
-        .await?
-        .unwrap_or(0.0);
     Ok(Work {
-        requests: requests as u64,
-        failed: (failed_share * requests).round() as u64,
-        iterations: iterations as u64,
-        dropped: dropped as u64,
+        requests,
+        failed: (failed_share * requests as f64).round() as u64,
+        iterations: read_counter(api, "iterations").await?,
+        dropped: read_counter(api, "dropped_iterations").await?,
     })
 }
 
 /// How many messages k6 has received on WebSockets and gRPC streams.
-async fn read_messages(api: &Api) -> Result<u64, NoAnswer> {
-    let of_sockets = api
-        .metric("ws_msgs_received", "count")
-        .await?
-        .unwrap_or(0.0);
-    let of_streams = api
-        .metric("grpc_streams_msgs_received", "count")
-        .await?
-        .unwrap_or(0.0);
-    Ok((of_sockets + of_streams) as u64)
+async fn read_message_count(api: &Api) -> Result<u64, NoAnswer> {
+    let of_sockets = read_counter(api, "ws_msgs_received").await?;
+    let of_streams = read_counter(api, "grpc_streams_msgs_received").await?;
+    Ok(of_sockets.saturating_add(of_streams))
+}
+
+/// A Counter without samples is 0.
+async fn read_counter(api: &Api, name: &str) -> Result<u64, NoAnswer> {
+    let count = api.metric(name, "count").await?;
+    Ok(count.unwrap_or(0.0) as u64)
 }

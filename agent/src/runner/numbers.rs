@@ -109,7 +109,7 @@ impl<'a> Numbers<'a> {
         }
     }
 
-    /// Call this after a k6 that was resumed has exited. It may load the script once more.
+    /// Call this after k6 exits, but only if it was resumed. It may load the script again.
     pub async fn learn_from_script(&self) {
         if let Self::Measured(measuring) = self {
             // The result needs each metric's type, such as Counter or Trend, and k6 may not have reported all of them.

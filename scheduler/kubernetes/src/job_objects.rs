@@ -188,7 +188,7 @@ fn failure_condition(job: &Job) -> Option<&JobCondition> {
     true_condition(job, ["FailureTarget", "Failed"])
 }
 
-/// Describes the failure for which the Job deletes all its pods. `None` if there is no such failure.
+/// Says why the Job is deleting all its pods. `None` if the Job has not failed.
 pub(crate) fn reason_to_delete_pods(job: &Job) -> Option<String> {
     if was_ended_by_tminus(job) {
         return Some("tminus has ended the Job".to_owned());

@@ -37,7 +37,7 @@ fn is_on_build_server() -> bool {
     !matches!(value.as_str(), "" | "false" | "0")
 }
 
-/// Whether somebody may be there to press a key.
+/// Whether this is a terminal outside CI, where a user can press Ctrl-C.
 pub fn is_interactive() -> bool {
     stderr().is_terminal() && !is_on_build_server()
 }

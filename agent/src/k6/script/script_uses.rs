@@ -46,7 +46,7 @@ pub struct DataUses {
     pub shares_files: bool,
     /// The numbers such as `__VU` by which the code picks data.
     pub picking_numbers: Vec<RepeatedNumber>,
-    /// The numbers that it counts over all runners.
+    /// The numbers that the code makes unique across runners.
     pub numbers_over_runners: Vec<RepeatedNumber>,
     /// Whether it reads `TMINUS_INDEX`.
     pub reads_runner_index: bool,
@@ -55,13 +55,13 @@ pub struct DataUses {
 }
 
 impl ScriptUses {
-    /// `parse`: [`Code::add_module`]. A module for which it returns false may use whatever its text mentions.
+    /// `parse` is normally [`Code::add_module`]. If it returns false, the module's text is searched instead.
     pub fn new(modules: &Modules, parse: fn(&mut Code, &str) -> bool) -> Self {
         let mut script = Script::default();
         script.add(&modules.own, parse);
         let data = script.data_uses();
         script.add(&modules.remote, parse);
-        // Bundlers and CommonJS make exports at run time, so a function's name has to do.
+        // Bundlers and CommonJS make exports at run time, so any mention of the name counts.
         let handle_summary = script.has_word("handleSummary");
         let may_hide_change = WORDS_OF_SUMMARY.iter().any(|word| script.may_hide(word));
         // A bundler may give `exec` a name that cannot be traced.

@@ -58,6 +58,7 @@ impl Readings {
 
     /// Spreads what is new evenly over the time since the last reading.
     pub fn add(&mut self, time: f64, Reading { work, messages }: Reading) {
+        // A late reading leaves the seconds before it without one.
         self.counters.mark_unread(time as u32);
         if let Some(messages) = messages.filter(|messages| *messages > self.last_messages) {
             self.last_messages = messages;

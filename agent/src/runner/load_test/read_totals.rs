@@ -33,28 +33,21 @@ impl LoadTest {
         exported: Option<&ExportedMetrics>,
         k6_exit: Option<&K6Exit>,
     ) -> LoadDetails {
+        let thresholds = exported
+            .map(ExportedMetrics::thresholds)
+            .unwrap_or_default();
         // k6 exports thresholds that it did not evaluate as if they had held.
         let are_evaluated = self.command.switch("no-thresholds") != Some(true);
+        // handleSummary() can change the exported thresholds, but not k6's exit code.
+        let has_passed = k6_exit.is_some_and(|exit| exit.code == 0);
+        let are_changed = has_passed && thresholds.iter().any(|threshold| threshold.is_missed);
         let mut details = LoadDetails {
             exceptions: k6_exit
                 .filter(|_| self.can_count_exceptions())
                 .and_then(|exit| exit.exceptions),
             median_iteration_seconds: exported.and_then(ExportedMetrics::median_iteration_seconds),
-            thresholds: exported
-                .filter(|_| are_evaluated)
-                .map(ExportedMetrics::thresholds)
-                .unwrap_or_default(),
+            thresholds: if are_evaluated && !are_changed { thresholds } else { Vec::new() },
         };
-        // handleSummary() can change the exported thresholds, but not k6's exit code.
-        let has_passed = k6_exit.is_some_and(|exit| exit.code == 0);
-        if has_passed
-            && details
-                .thresholds
-                .iter()
-                .any(|threshold| threshold.is_missed)
-        {
-            details.thresholds.clear();
-        }
         details.clean();
         details
     }

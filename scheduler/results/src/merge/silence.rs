@@ -7,7 +7,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use model::{CountedRunners, RunnerState};
-use protocol::{Interval, LoadTimes, Timeline, WorkOverTime};
+use protocol::{Interval, LoadTimes, Report, Timeline, WorkOverTime};
 
 use super::load_over_time::is_cut_short;
 
@@ -62,6 +62,9 @@ impl Silence {
 impl Circumstances {
     /// None if a runner has no counters or no known plan, or if none knows how long its iterations take.
     fn new(counted: &CountedRunners) -> Option<Self> {
+        if !counted.coverage.is_whole() {
+            return None;
+        }
         let mut times = LoadTimes { kept_up_until: Duration::ZERO, cut_off: Duration::ZERO };
         let mut medians = Vec::new();
         let mut slowest_request_seconds = 0.0_f64;
@@ -70,30 +73,17 @@ impl Circumstances {
         for (runner, work) in &counted.runners {
             let report = runner.report.as_ref()?;
             let own_times = report.script.load_times?;
-            times.kept_up_until = times
-                .kept_up_until
-                .max(own_times.kept_up_until + delay_of_load(work));
-            times.cut_off = times.cut_off.max(own_times.cut_off + delay_of_load(work));
-            medians.extend(
-                report
-                    .load_details
-                    .as_ref()
-                    .and_then(|details| details.median_iteration_seconds),
-            );
-            let slowest = report
-                .totals
-                .as_ref()
-                .and_then(|totals| totals.request_duration.get("max"));
-            slowest_request_seconds =
-                slowest_request_seconds.max(slowest.map_or(0.0, |ms| ms / 1e3));
+            let delay = delay_of_load(work);
+            times.kept_up_until = times.kept_up_until.max(own_times.kept_up_until + delay);
+            times.cut_off = times.cut_off.max(own_times.cut_off + delay);
+            medians.extend(median_iteration(report));
+            slowest_request_seconds = slowest_request_seconds.max(slowest_request(report));
             unread.extend(unread_seconds(runner, work));
             last_message = last_message.max(work.last_message.unwrap_or(0));
         }
-        let median_iteration_seconds = medians.into_iter().reduce(f64::max)?;
-        let is_whole = counted.coverage.is_whole();
-        is_whole.then_some(Self {
+        Some(Self {
             times,
-            median_iteration_seconds,
+            median_iteration_seconds: medians.into_iter().reduce(f64::max)?,
             slowest_request_seconds,
             unread,
             last_message,
@@ -113,7 +103,7 @@ impl Circumstances {
         }
     }
 
-    fn explain(&self, silence: &Range<usize>, step: usize) -> bool {
+    fn is_explained(&self, silence: &Range<usize>, step: usize) -> bool {
         let start = Duration::from_secs(silence.start as u64);
         let is_planned = start + MIN_TIME_BEFORE_DROP > self.times.kept_up_until;
         let is_usual = silence.len() as f64 <= MIN_ITERATIONS * self.median_iteration_seconds;
@@ -121,6 +111,28 @@ impl Circumstances {
             self.last_message as usize >= silence.start + INTERVALS_WITH_OLD_MESSAGES * step;
         is_planned || is_usual || has_messages
     }
+
+    /// `next`: the interval after the silence.
+    fn is_stall(&self, silence: &Range<usize>, step: usize, next: Option<&Interval>) -> bool {
+        // The last, incomplete interval is missing.
+        let is_cut_off = Duration::from_secs((silence.end + step) as u64) >= self.times.cut_off;
+        let ends_with_failures = next.is_some_and(|next| next.failed > 0);
+        // A request can also fail at once, right after a pause of the script.
+        let may_have_waited = 2.0 * self.slowest_request_seconds >= silence.len() as f64;
+        is_cut_off || (ends_with_failures && may_have_waited)
+    }
+}
+
+/// In seconds.
+fn median_iteration(report: &Report) -> Option<f64> {
+    report.load_details.as_ref()?.median_iteration_seconds
+}
+
+/// In seconds. 0 if it is unknown.
+fn slowest_request(report: &Report) -> f64 {
+    let totals = report.totals.as_ref();
+    let milliseconds = totals.and_then(|totals| totals.request_duration.get("max"));
+    milliseconds.map_or(0.0, |milliseconds| milliseconds / 1e3)
 }
 
 /// If k6 runs setup() itself, or is resumed late, its load begins about a second before the first reading.
@@ -155,16 +167,9 @@ fn silences(timeline: &Timeline, known: &Circumstances) -> Vec<Silence> {
         let time = first * step..end * step;
         let follows_load = before[0] == Activity::Busy && before.len() >= MIN_BUSY_INTERVALS;
         let is_silence = stretch[0] == Activity::Silent && stretch.len() >= MIN_SILENT_INTERVALS;
-        if follows_load && is_silence && !known.explain(&time, *step) {
-            // The last, incomplete interval is missing.
-            let is_cut_off = Duration::from_secs((time.end + step) as u64) >= known.times.cut_off;
-            let ends_with_failures = intervals.get(end).is_some_and(|next| next.failed > 0);
-            // A request can also fail at once, right after a pause of the script.
-            let may_have_waited = 2.0 * known.slowest_request_seconds >= time.len() as f64;
-            found.push(Silence {
-                time,
-                is_stall: is_cut_off || (ends_with_failures && may_have_waited),
-            });
+        if follows_load && is_silence && !known.is_explained(&time, *step) {
+            let is_stall = known.is_stall(&time, *step, intervals.get(end));
+            found.push(Silence { time, is_stall });
         }
     }
     found
