@@ -16,6 +16,8 @@ use tminus_tests::{Job, Node, Process, Run, number, program, project, script, un
 
 const PODS: usize = 6;
 const ROUNDS: usize = 10;
+/// tminus starts this often in each round, so that a rare late start shows.
+const STARTS_IN_ROUND: usize = 3;
 
 fn main() {
     let released = project().join(env::var_os("TMINUS_LAST_RELEASE").expect("run `make bench`"));
@@ -38,8 +40,10 @@ fn main() {
     let mut by_parallel_loop = Vec::new();
     for round in 1..=ROUNDS {
         eprintln!("round {round} of {ROUNDS}");
-        by_today.push(spread(&tminus, || run_with(&today, &tminus, &[])));
-        by_release.push(spread(&tminus, || run_with(&released, &tminus, &[])));
+        for _ in 0..STARTS_IN_ROUND {
+            by_today.push(spread(&tminus, || run_with(&today, &tminus, &[])));
+            by_release.push(spread(&tminus, || run_with(&released, &tminus, &[])));
+        }
         by_loop.push(spread(&plain, || resume_one_by_one(&plain)));
         by_parallel_loop.push(spread(&plain, || resume_in_parallel(&plain)));
     }
@@ -220,6 +224,6 @@ fn k6_in_pod(job: &Job, pod: &str, command: &str) -> String {
 fn print_row(name: &str, mut spreads: Vec<Duration>) {
     spreads.sort();
     let ms = |index: usize| spreads[index].as_secs_f64() * 1000.0;
-    let (median, least, most) = (ms(ROUNDS / 2), ms(0), ms(ROUNDS - 1));
+    let (median, least, most) = (ms(spreads.len() / 2), ms(0), ms(spreads.len() - 1));
     println!("{name:36} {median:8.1} {least:8.1} {most:8.1}");
 }
