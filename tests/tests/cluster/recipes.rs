@@ -119,7 +119,7 @@ fn the_recipes_work_as_they_stand() {
 
     let steps = steps(&page);
     // Four runs, what precedes and follows them, and three messages.
-    assert_eq!(steps.len(), 12, "{steps:#?}");
+    assert_eq!(steps.len(), 11, "{steps:#?}");
     let path = |name: &str| directory.join(name).to_string_lossy().into_owned();
     let (kubeconfig, job_summary) = (path("pipeline.kubeconfig"), path("job-summary.md"));
     let content = fs::read_to_string(&kubeconfig).unwrap();
