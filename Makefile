@@ -161,7 +161,7 @@ fuzz: ## Looks for input that makes a program panic: SECONDS=60 of each kind
 
 .PHONY: nightly
 nightly: ## Runs what is too long for each change, as root: all releases, searches, many faults, fuzzing, arm64, Kubernetes 1.29
-	$(MAKE) oldest-kubernetes test-slow faults-and-histories test-nodes fuzz test-pipelines test-target test-compatibility test-recipes test-ntp
+	$(MAKE) test-ntp test-recipes test-target test-slow oldest-kubernetes faults-and-histories test-nodes test-pipelines test-compatibility fuzz
 
 # Each part is a target, so that `make --keep-going nightly` runs them all.
 .PHONY: faults-and-histories many-histories many-faults oldest-kubernetes
