@@ -94,7 +94,10 @@ pub fn runners(stage: &StageName, cluster: &ClusterState) -> Vec<RunnerState> {
         } else if let Some(status) = status_before_further_test(pod, earlier) {
             status
         } else {
-            let status_of_container = container_status(pod, stage, &events, cluster.now);
+            let in_test_at = report.as_ref().and_then(|report| report.written_at);
+            let in_test_at = in_test_at.filter(|_| may_have_started);
+            let status_of_container =
+                container_status(pod, stage, in_test_at, &events, cluster.now);
             let wait_in_other_stage = waits_in_other_stages.remove(&name);
             with_reason_to_wait(status_of_container, pod, wait_in_other_stage, &events)
         };
@@ -340,6 +343,39 @@ mod tests {
             let status = status(pod.clone(), event, &[]);
             assert_eq!(status.to_string(), text, "{pod}");
             assert_eq!(matches!(status, Status::Stuck(_)), is_stuck, "{pod}");
+        }
+    }
+
+    #[test]
+    fn a_restart_does_not_hide_the_end_of_a_container_that_ran_its_test() {
+        let second = |second| DateTime::UNIX_EPOCH + TimeDelta::seconds(second);
+        let running = json!({"running": {"startedAt": second(50)}});
+        let backing_off = json!({"waiting": {"reason": "CrashLoopBackOff"}});
+        let refused = json!({"terminated": {"exitCode": 77, "finishedAt": second(51)}});
+        // The first container was killed in second 40.
+        for (state, phase, reported_in, code) in [
+            (&running, Phase::Running, 39, Some(137)),
+            (&running, Phase::Armed, 39, Some(137)),
+            (&backing_off, Phase::Running, 40, Some(137)),
+            (&refused, Phase::Running, 39, Some(137)),
+            // It was killed before the start, so the second one takes part.
+            (&running, Phase::Ready, 39, None),
+            (&running, Phase::Running, 55, None),
+        ] {
+            let mut pod = container(state.clone());
+            pod["containerStatuses"][0]["lastState"] =
+                json!({"terminated": {"exitCode": 137, "finishedAt": second(40)}});
+            let report = Report {
+                phase,
+                start: (phase == Phase::Running).then(Default::default),
+                written_at: Some(second(reported_in)),
+                ..Report::new(&StageName::main(), &"a".into())
+            };
+            let found = match status(pod, json!(null), &[report]) {
+                Status::Ended(end) => Some(end.code),
+                _ => None,
+            };
+            assert_eq!(found, code, "{state} {phase:?} {reported_in}");
         }
     }
 

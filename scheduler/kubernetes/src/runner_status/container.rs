@@ -10,16 +10,20 @@ use super::events::Events;
 use super::exit_message::exit_message;
 use super::image_pull::status_of_pull;
 use super::{ended_without_code, waiting_or_stuck};
-use crate::job_objects::{PodContainer, containers, probes_of_k6, termination};
+use crate::job_objects::{PodContainer, container_statuses, containers, probes_of_k6, termination};
 
 /// How long a running container counts as starting. Within this time, its tminus-agent should have read the script and
 /// sent its first status report.
 const STARTUP_SECONDS: i64 = 20;
 
-/// A runner's status in a stage, according to its pod. `now`: the time on this machine's clock.
+/// A runner's status in a stage, according to its pod.
+///
+/// - `in_test_at`: the time of its last report. `None` before its test, when a restarted container can still take part.
+/// - `now`: the time on this machine's clock.
 pub fn container_status(
     pod: &Pod,
     stage: &StageName,
+    in_test_at: Option<DateTime<Utc>>,
     events: &Events,
     now: DateTime<Utc>,
 ) -> Status {
@@ -42,7 +46,10 @@ pub fn container_status(
         .find(|container| Some(&container.name) == stage_container_name);
     // Check the container before the pod, because its own exit code says more than the pod's failure.
     if let Some(container) = container_of_stage
-        && let Some(end) = termination(container)
+        && let Some(end) = match in_test_at {
+            Some(_) => end_since(pod, &container.name, in_test_at),
+            None => termination(container),
+        }
     {
         return ended_status(pod, &container.name, end);
     }
@@ -101,6 +108,26 @@ pub fn failed_probe(pod: &Pod, stage: &StageName, events: &Events) -> Option<Str
 pub fn stage_container<'a>(pod: &'a Pod, stage: &StageName) -> Option<PodContainer<'a>> {
     let mut all = containers(pod.spec.as_ref()?).into_iter();
     all.find(|container| container.stage() == Some(stage.for_container()))
+}
+
+/// With `restartPolicy: OnFailure`, the container that ran the test may already have been restarted.
+pub fn end_since<'a>(
+    pod: &'a Pod,
+    container: &str,
+    since: Option<DateTime<Utc>>,
+) -> Option<&'a ContainerStateTerminated> {
+    let status = container_statuses(pod)
+        .into_iter()
+        .find(|status| status.name == container)?;
+    let earlier_end = status
+        .last_state
+        .as_ref()
+        .and_then(|state| state.terminated.as_ref());
+    let ended_test = earlier_end.filter(|end| {
+        let ended_at = runner_end(end).at;
+        since.is_none_or(|since| ended_at.is_some_and(|at| at.timestamp() >= since.timestamp()))
+    });
+    ended_test.or(termination(status))
 }
 
 /// The status of a runner that has ended because the container of this name has.

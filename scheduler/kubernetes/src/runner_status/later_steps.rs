@@ -1,18 +1,15 @@
 //! Compares the end of a stage's container with the end that its agent has reported.
 
-use chrono::{DateTime, Utc};
 use k8s_openapi::api::batch::v1::Job;
-use k8s_openapi::api::core::v1::{ContainerStateTerminated, Pod};
+use k8s_openapi::api::core::v1::Pod;
 use model::{AfterK6, Outcome, RunnerEnd, RunnerState, Status};
 use program::guessed_k6::FinalSleep;
 use protocol::clean::first_clean_line;
 use protocol::{Phase, Report, StageName, exit};
 
-use super::container::{runner_end, stage_container};
+use super::container::{end_since, runner_end, stage_container};
 use super::{failure_by_storage, see_log, waiting_because};
-use crate::job_objects::{
-    container_statuses, containers_with_second_load, has_finished, has_index_failed, termination,
-};
+use crate::job_objects::{containers_with_second_load, has_finished, has_index_failed};
 
 /// `None` if the container has ended as its k6 did, or if its agent has not reported its end.
 pub fn after_k6(
@@ -96,26 +93,6 @@ pub fn after_k6_without_pod(
 fn may_have_later_steps(runner: &RunnerState) -> bool {
     let report = runner.report.as_ref();
     report.is_some_and(|report| report.phase == Phase::Finished && !report.is_main_process)
-}
-
-/// With `restartPolicy: OnFailure`, the container that ran the test may already have been restarted.
-fn end_since<'a>(
-    pod: &'a Pod,
-    container: &str,
-    since: Option<DateTime<Utc>>,
-) -> Option<&'a ContainerStateTerminated> {
-    let status = container_statuses(pod)
-        .into_iter()
-        .find(|status| status.name == container)?;
-    let earlier_end = status
-        .last_state
-        .as_ref()
-        .and_then(|state| state.terminated.as_ref());
-    let ended_test = earlier_end.filter(|end| {
-        let ended_at = runner_end(end).at;
-        since.is_none_or(|since| ended_at.is_some_and(|at| at.timestamp() >= since.timestamp()))
-    });
-    ended_test.or(termination(status))
 }
 
 #[cfg(test)]
