@@ -144,7 +144,9 @@ fn time_of_loss(runner: &RunnerState) -> Option<DateTime<Utc>> {
     if let Status::Lost(last_report_at) = &runner.status {
         return Some(*last_report_at);
     }
+    // `AlreadyStarted` is the end of a restarted container, long after the one that was killed.
     if let Status::Ended(end) = &runner.status
+        && end.meaning() != ExitMeaning::AlreadyStarted
         && let Some(killed_at) = end.at
     {
         return Some(killed_at);
@@ -170,5 +172,27 @@ fn assess_loss(runner: &RunnerState, plan: &Plan, outcome: &Outcome, has_result:
         percent_of_load: 100.0 / runners_of_script.max(1) as f64,
         had_teardown: plan.runner_for_teardown.as_ref() == Some(&runner.name),
         has_result,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use protocol::{Report, StageName, exit};
+
+    use super::*;
+    use crate::samples;
+
+    #[test]
+    fn a_runner_is_lost_when_it_is_killed_and_not_when_its_restart_is_refused() {
+        let second = |second| Some(samples::start_at() + TimeDelta::seconds(second));
+        for (code, lost_at) in [(exit::SIGKILLED, second(26)), (exit::ALREADY_STARTED, second(9))] {
+            let end = RunnerEnd { code, reason: None, at: second(26) };
+            let mut runner = samples::with_status("a", Status::Ended(end));
+            let report = Report::new(&StageName::main(), &runner.name);
+            runner.report = Some(Arc::new(Report { written_at: second(9), ..report }));
+            assert_eq!(time_of_loss(&runner), lost_at, "{code}");
+        }
     }
 }
