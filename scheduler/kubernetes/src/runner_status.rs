@@ -357,7 +357,7 @@ mod tests {
             (&running, Phase::Running, 39, Some(137)),
             (&running, Phase::Armed, 39, Some(137)),
             (&backing_off, Phase::Running, 40, Some(137)),
-            (&refused, Phase::Running, 39, Some(137)),
+            (&refused, Phase::Running, 39, Some(77)),
             // It was killed before the start, so the second one takes part.
             (&running, Phase::Ready, 39, None),
             (&running, Phase::Running, 55, None),

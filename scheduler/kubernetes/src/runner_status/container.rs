@@ -10,7 +10,7 @@ use super::events::Events;
 use super::exit_message::exit_message;
 use super::image_pull::status_of_pull;
 use super::{ended_without_code, waiting_or_stuck};
-use crate::job_objects::{PodContainer, container_statuses, containers, probes_of_k6, termination};
+use crate::job_objects::{PodContainer, containers, probes_of_k6, termination};
 
 /// How long a running container counts as starting. Within this time, its tminus-agent should have read the script and
 /// sent its first status report.
@@ -46,10 +46,8 @@ pub fn container_status(
         .find(|container| Some(&container.name) == stage_container_name);
     // Check the container before the pod, because its own exit code says more than the pod's failure.
     if let Some(container) = container_of_stage
-        && let Some(end) = match in_test_at {
-            Some(_) => end_since(pod, &container.name, in_test_at),
-            None => termination(container),
-        }
+        && let Some(end) =
+            termination(container).or_else(|| end_before_restart(container, Some(in_test_at?)))
     {
         return ended_status(pod, &container.name, end);
     }
@@ -110,24 +108,16 @@ pub fn stage_container<'a>(pod: &'a Pod, stage: &StageName) -> Option<PodContain
     all.find(|container| container.stage() == Some(stage.for_container()))
 }
 
-/// With `restartPolicy: OnFailure`, the container that ran the test may already have been restarted.
-pub fn end_since<'a>(
-    pod: &'a Pod,
-    container: &str,
+/// How a container ended before it was last restarted. `None` if it was not, or if that end was earlier than `since`.
+pub fn end_before_restart(
+    container: &ContainerStatus,
     since: Option<DateTime<Utc>>,
-) -> Option<&'a ContainerStateTerminated> {
-    let status = container_statuses(pod)
-        .into_iter()
-        .find(|status| status.name == container)?;
-    let earlier_end = status
-        .last_state
-        .as_ref()
-        .and_then(|state| state.terminated.as_ref());
-    let ended_test = earlier_end.filter(|end| {
-        let ended_at = runner_end(end).at;
-        since.is_none_or(|since| ended_at.is_some_and(|at| at.timestamp() >= since.timestamp()))
-    });
-    ended_test.or(termination(status))
+) -> Option<&ContainerStateTerminated> {
+    let end = container.last_state.as_ref()?.terminated.as_ref()?;
+    let ended_at = runner_end(end).at;
+    since
+        .is_none_or(|since| ended_at.is_some_and(|at| at.timestamp() >= since.timestamp()))
+        .then_some(end)
 }
 
 /// The status of a runner that has ended because the container of this name has.

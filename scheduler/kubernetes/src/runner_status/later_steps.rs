@@ -1,15 +1,18 @@
 //! Compares the end of a stage's container with the end that its agent has reported.
 
+use chrono::{DateTime, Utc};
 use k8s_openapi::api::batch::v1::Job;
-use k8s_openapi::api::core::v1::Pod;
+use k8s_openapi::api::core::v1::{ContainerStateTerminated, Pod};
 use model::{AfterK6, Outcome, RunnerEnd, RunnerState, Status};
 use program::guessed_k6::FinalSleep;
 use protocol::clean::first_clean_line;
 use protocol::{Phase, Report, StageName, exit};
 
-use super::container::{end_since, runner_end, stage_container};
+use super::container::{end_before_restart, runner_end, stage_container};
 use super::{failure_by_storage, see_log, waiting_because};
-use crate::job_objects::{containers_with_second_load, has_finished, has_index_failed};
+use crate::job_objects::{
+    container_statuses, containers_with_second_load, has_finished, has_index_failed, termination,
+};
 
 /// `None` if the container has ended as its k6 did, or if its agent has not reported its end.
 pub fn after_k6(
@@ -93,6 +96,18 @@ pub fn after_k6_without_pod(
 fn may_have_later_steps(runner: &RunnerState) -> bool {
     let report = runner.report.as_ref();
     report.is_some_and(|report| report.phase == Phase::Finished && !report.is_main_process)
+}
+
+/// With `restartPolicy: OnFailure`, the container that ran the test may already have been restarted.
+fn end_since<'a>(
+    pod: &'a Pod,
+    container: &str,
+    since: Option<DateTime<Utc>>,
+) -> Option<&'a ContainerStateTerminated> {
+    let status = container_statuses(pod)
+        .into_iter()
+        .find(|status| status.name == container)?;
+    end_before_restart(status, since).or(termination(status))
 }
 
 #[cfg(test)]
