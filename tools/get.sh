@@ -216,7 +216,8 @@ SCRIPT
 # build MODULE OUTPUT ARGUMENT…: runs `go build` in tools/MODULE, whose go.mod has the versions of all packages.
 build() {
     type -P go >/dev/null || fail "$1 is built with Go, which is not installed"
-    (cd "tools/$1" && CGO_ENABLED=0 go build -trimpath -gcflags all=-dwarf=false -o "$2" "${@:3}")
+    # Without inlining (-l), and with fewer garbage collections, Go compiles about a third faster.
+    (cd "tools/$1" && CGO_ENABLED=0 GOGC=400 go build -trimpath -gcflags 'all=-dwarf=false -l' -o "$2" "${@:3}")
 }
 
 # Prints the first client for conda-forge that this machine has.
