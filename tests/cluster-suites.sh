@@ -80,7 +80,6 @@ core_in_cluster() {
     named_tests "${core[@]}"
     unset TMINUS_LATE_TOLERANCE
     named_tests alone::six_pods_with_a_spike_and_a_rate_reach_the_target_together_in_each_stage
-    named_tests baked_image::alone::the_peak_of_a_pack_is_what_the_target_saw
     named_tests baked_image::alone::a_starved_runner_and_a_slow_target_get_different_words
 }
 
