@@ -165,6 +165,30 @@ fn a_script_learns_what_became_of_its_tests() {
     }
 }
 
+/// The first runner's samples would miss a threshold. The second is evicted, but starts beside its replacement.
+#[test]
+fn a_threshold_is_only_missed_by_a_runner_that_makes_load() {
+    for (first, returned, loads, exit_code) in [
+        (HEALTHY, "99 99 99 99", 4, exit::THRESHOLDS),
+        (with_fault(Fault::Fails, 12), "107 0 0 0", 3, 0),
+    ] {
+        let agents = [first, with_fault(Fault::Evicted(30), 12), HEALTHY];
+        let simulation = simulate(&History {
+            script: Some(EntrypointScript { failing_test: Some(1), ..EntrypointScript::ONE_TEST }),
+            replaces_pods: true,
+            ..History::with_options("--lead 25s --on-lost continue", &agents)
+        });
+        assert_eq!(
+            (
+                &*returned_codes(&simulation),
+                count_loads(&simulation),
+                simulation.endings[0].exit_code
+            ),
+            (returned, loads, exit_code)
+        );
+    }
+}
+
 #[test]
 fn each_wait_ends_when_it_should() {
     use Fault::{Killed, LosesResult, Restarted, Silent};

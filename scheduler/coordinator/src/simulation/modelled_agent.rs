@@ -114,6 +114,11 @@ impl ModelledAgent {
         self.fault == Some(Fault::CutOff)
     }
 
+    /// An agent that never began its load has no samples that could miss one.
+    pub fn has_missed_threshold(&self) -> bool {
+        self.misses_threshold && self.load_began_at.is_some()
+    }
+
     pub fn step(&mut self, now: Duration, delivered: &Published, is_store_there: bool) {
         if self.returned.is_some() {
             return;

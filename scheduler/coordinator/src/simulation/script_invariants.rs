@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use protocol::LatePolicy;
 
-use super::history::{EntrypointScript, History};
+use super::history::History;
 use super::invariants::{is_complete, require};
 use super::modelled_agent::{ModelledAgent, Returned};
 use super::modelled_cluster::Test;
@@ -31,7 +31,7 @@ pub fn check(history: &History, simulation: &Simulation) -> Result<(), &'static 
                 require(!returned.knew_of_abort, "k6 returned 0 in an aborted test")?;
                 let is_excepted = was_without_scheduler(history, agent, returned);
                 require(
-                    is_excepted || has_passed(history, script, test),
+                    is_excepted || has_passed(history, test),
                     "k6 returned 0 in a failed test",
                 )?;
             }
@@ -64,8 +64,8 @@ pub fn check(history: &History, simulation: &Simulation) -> Result<(), &'static 
     Ok(())
 }
 
-fn has_passed(history: &History, script: EntrypointScript, test: &Test) -> bool {
-    script.failing_test != Some(test.stage.test_number())
+fn has_passed(history: &History, test: &Test) -> bool {
+    !test.agents.iter().any(ModelledAgent::has_missed_threshold)
         && is_complete(history, test, Duration::MAX)
 }
 
