@@ -165,27 +165,28 @@ fn a_script_learns_what_became_of_its_tests() {
     }
 }
 
-/// The first runner's samples would miss a threshold. The second is evicted, but starts beside its replacement.
+/// The first runner's samples miss a threshold. If the second is evicted, it starts beside its replacement.
 #[test]
-fn a_threshold_is_only_missed_by_a_runner_that_makes_load() {
-    for (first, returned, loads, exit_code) in [
-        (HEALTHY, "99 99 99 99", 4, exit::THRESHOLDS),
-        (with_fault(Fault::Fails, 12), "107 0 0 0", 3, 0),
+fn only_a_test_with_a_runner_to_spare_passes_without_a_report() {
+    use Fault::{CutOff, Evicted, Fails, LosesResult};
+    let evicted = with_fault(Evicted(30), 12);
+    for (first, second, returned, exit_code, has_warning) in [
+        (HEALTHY, evicted, "99 99 99 99", exit::THRESHOLDS, false),
+        (with_fault(LosesResult, 12), evicted, "99 99 99 99", exit::THRESHOLDS, false),
+        (with_fault(Fails, 12), evicted, "107 0 0 0", 0, false),
+        (with_fault(Fails, 12), HEALTHY, "107 78 78", exit::INCOMPLETE, false),
+        (with_fault(CutOff, 12), evicted, "99 0 0", 0, true),
+        (with_fault(CutOff, 12), HEALTHY, "99 78 78", exit::INCOMPLETE, false),
     ] {
-        let agents = [first, with_fault(Fault::Evicted(30), 12), HEALTHY];
-        let simulation = simulate(&History {
+        let history = History {
             script: Some(EntrypointScript { failing_test: Some(1), ..EntrypointScript::ONE_TEST }),
             replaces_pods: true,
-            ..History::with_options("--lead 25s --on-lost continue", &agents)
-        });
-        assert_eq!(
-            (
-                &*returned_codes(&simulation),
-                count_loads(&simulation),
-                simulation.endings[0].exit_code
-            ),
-            (returned, loads, exit_code)
-        );
+            ..History::with_options("--lead 25s --on-lost continue", &[first, second, HEALTHY])
+        };
+        let simulation = simulate(&history);
+        let ending = &simulation.endings[0];
+        let seen = (&*returned_codes(&simulation), ending.exit_code, ending.has_warning);
+        assert_eq!(seen, (returned, exit_code, has_warning), "{history:?}");
     }
 }
 

@@ -114,9 +114,12 @@ impl ModelledAgent {
         self.fault == Some(Fault::CutOff)
     }
 
-    /// An agent that never began its load has no samples that could miss one.
-    pub fn has_missed_threshold(&self) -> bool {
-        self.misses_threshold && self.load_began_at.is_some()
+    /// Whether it has made load that misses a threshold, and its last report has reached the store.
+    pub fn has_reported_missed_threshold(&self) -> bool {
+        let stored_phase = self.stored.as_ref().map(|report| report.phase);
+        self.misses_threshold
+            && self.load_began_at.is_some()
+            && stored_phase == Some(Phase::Finished)
     }
 
     pub fn step(&mut self, now: Duration, delivered: &Published, is_store_there: bool) {

@@ -64,8 +64,12 @@ pub fn check(history: &History, simulation: &Simulation) -> Result<(), &'static 
     Ok(())
 }
 
+/// A report that never arrives cannot fail a threshold. The test is then only complete if it had a runner to spare.
 fn has_passed(history: &History, test: &Test) -> bool {
-    !test.agents.iter().any(ModelledAgent::has_missed_threshold)
+    !test
+        .agents
+        .iter()
+        .any(ModelledAgent::has_reported_missed_threshold)
         && is_complete(history, test, Duration::MAX)
 }
 
