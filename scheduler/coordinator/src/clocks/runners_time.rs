@@ -232,6 +232,16 @@ impl RunnersTime {
         Some(now + median.at_most)
     }
 
+    /// Whether the clocks of most ready runners are known. Until then, the median may be the one clock that is wrong.
+    pub fn knows_most_clocks(&self, runners: &[RunnerState]) -> bool {
+        let (known, unknown): (Vec<_>, Vec<_>) = runners
+            .iter()
+            .filter(|runner| runner.status == Status::Ready)
+            .filter(|runner| self.last_reports.contains_key(&runner.name))
+            .partition(|runner| self.clocks.contains_key(&runner.name));
+        unknown.is_empty() || known.len() > unknown.len()
+    }
+
     /// The current time on a runner's clock, to calculate how old its last report is. `None` if it is unknown.
     ///
     /// `now`: the time on this machine's clock.

@@ -190,6 +190,26 @@ fn only_a_test_with_a_runner_to_spare_passes_without_a_report() {
     }
 }
 
+/// The runners have answered the first scheduler, so the second learns their clocks one by one, from their renewals.
+#[test]
+fn the_first_clock_that_a_scheduler_hears_does_not_outvote_the_others() {
+    for seconds_ahead in [-3600, -8, 8] {
+        let wrong = Life { clock_ahead: TimeDelta::seconds(seconds_ahead), ..ready_at(1) };
+        let agents = [wrong, ready_at(4), ready_at(5), ready_at(6)];
+        let history = History {
+            schedulers: vec![
+                Scheduler { begins_at: Duration::ZERO, killed_at: Some(seconds(2)) },
+                Scheduler { begins_at: seconds(7), killed_at: None },
+            ],
+            ..History::with_options("--min-runners 3 --wait-for-others 3s", &agents)
+        };
+        let simulation = simulate(&history);
+        let plan = simulation.first_test().published.plan.as_ref().unwrap();
+        assert_eq!(plan.wrong_clocks, [RunnerName::from("runner-0")], "{seconds_ahead}");
+        assert_eq!(count_loads(&simulation), 3, "{seconds_ahead}");
+    }
+}
+
 #[test]
 fn each_wait_ends_when_it_should() {
     use Fault::{Killed, LosesResult, Restarted, Silent};
