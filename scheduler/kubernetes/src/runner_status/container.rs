@@ -46,8 +46,7 @@ pub fn container_status(
         .find(|container| Some(&container.name) == stage_container_name);
     // Check the container before the pod, because its own exit code says more than the pod's failure.
     if let Some(container) = container_of_stage
-        && let Some(end) =
-            termination(container).or_else(|| end_before_restart(container, Some(in_test_at?)))
+        && let Some(end) = end_of_runner(container, in_test_at)
     {
         return ended_status(pod, &container.name, end);
     }
@@ -106,6 +105,20 @@ pub fn failed_probe(pod: &Pod, stage: &StageName, events: &Events) -> Option<Str
 pub fn stage_container<'a>(pod: &'a Pod, stage: &StageName) -> Option<PodContainer<'a>> {
     let mut all = containers(pod.spec.as_ref()?).into_iter();
     all.find(|container| container.stage() == Some(stage.for_container()))
+}
+
+/// The end of a container that is also the end of its runner.
+fn end_of_runner(
+    container: &ContainerStatus,
+    in_test_at: Option<DateTime<Utc>>,
+) -> Option<&ContainerStateTerminated> {
+    // The current end comes first: if the agent refused a restart, its exit code says so.
+    if let Some(end) = termination(container) {
+        return Some(end);
+    }
+    // Before its test, a restarted container can still take part.
+    let last_report_at = in_test_at?;
+    end_before_restart(container, Some(last_report_at))
 }
 
 /// How a container ended before it was last restarted. `None` if it was not, or if that end was earlier than `since`.

@@ -12,6 +12,7 @@ use model::{AfterK6, RunnerEnd};
 use protocol::clean::first_clean_line;
 use protocol::{ExitMeaning, Report, exit};
 
+use super::container::end_before_restart;
 use crate::job_objects::{
     agent_container_statuses, disruption, has_finished, has_index_failed, is_suspended,
     reason_to_delete_pods, replaces_disrupted_pods, termination,
@@ -143,10 +144,7 @@ fn is_out_of_memory(end: &ContainerStateTerminated) -> bool {
 }
 
 fn was_restarted(status: &ContainerStatus) -> bool {
-    let last_end = status
-        .last_state
-        .as_ref()
-        .and_then(|state| state.terminated.as_ref());
+    let last_end = end_before_restart(status, None);
     status.restart_count > 0
         && last_end.is_none_or(|end| end.reason.as_deref() != Some(LOST_CONTAINER))
 }
