@@ -232,14 +232,17 @@ impl RunnersTime {
         Some(now + median.at_most)
     }
 
-    /// Whether the clocks of most ready runners are known. Until then, the median may be the one clock that is wrong.
-    pub fn knows_most_clocks(&self, runners: &[RunnerState]) -> bool {
+    /// Whether the median may be the one clock that is wrong: this machine's clock contradicts it, and at least half of
+    /// the ready runners have not shown theirs yet.
+    pub fn is_in_doubt(&self, runners: &[RunnerState]) -> bool {
+        let this_machine = ClockOffset { at_least: TimeDelta::zero(), at_most: TimeDelta::zero() };
+        let is_contradicted = self.difference_from_median(this_machine).is_some();
         let (known, unknown): (Vec<_>, Vec<_>) = runners
             .iter()
             .filter(|runner| runner.status == Status::Ready)
             .filter(|runner| self.last_reports.contains_key(&runner.name))
             .partition(|runner| self.clocks.contains_key(&runner.name));
-        unknown.is_empty() || known.len() > unknown.len()
+        is_contradicted && !unknown.is_empty() && unknown.len() >= known.len()
     }
 
     /// The current time on a runner's clock, to calculate how old its last report is. `None` if it is unknown.
@@ -375,6 +378,28 @@ mod tests {
 
         let contradiction = time.contradiction(&"c".into());
         assert_eq!(contradiction, Some(TimeDelta::milliseconds(419_900)));
+    }
+
+    #[test]
+    fn the_first_clocks_are_in_doubt_only_if_this_machine_contradicts_them() {
+        for (ahead, renewed, expected) in [
+            (0, 1, false),
+            (8_000, 1, true),
+            (-8_000, 1, true),
+            (8_000, 2, true),
+            (8_000, 3, false),
+        ] {
+            let ready =
+                |name| RunnerState { status: Status::Ready, ..runner(name, 95_000 + ahead) };
+            let mut runners = ["a", "b", "c", "d"].map(ready);
+            let mut time = RunnersTime::default();
+            time.observe(&runners, at(99_800));
+            for old in &mut runners[..renewed] {
+                old.report = runner("a", 99_900 + ahead).report;
+            }
+            time.observe(&runners, at(100_000));
+            assert_eq!(time.is_in_doubt(&runners), expected, "{ahead} {renewed}");
+        }
     }
 
     #[test]
