@@ -236,13 +236,18 @@ impl RunnersTime {
     /// the ready runners have not shown theirs yet.
     pub fn is_in_doubt(&self, runners: &[RunnerState]) -> bool {
         let this_machine = ClockOffset { at_least: TimeDelta::zero(), at_most: TimeDelta::zero() };
-        let is_contradicted = self.difference_from_median(this_machine).is_some();
-        let (known, unknown): (Vec<_>, Vec<_>) = runners
+        if self.difference_from_median(this_machine).is_none() {
+            return false;
+        }
+        // A runner whose reports contain no time would be waited for in vain.
+        let ready = runners
             .iter()
             .filter(|runner| runner.status == Status::Ready)
-            .filter(|runner| self.last_reports.contains_key(&runner.name))
-            .partition(|runner| self.clocks.contains_key(&runner.name));
-        is_contradicted && !unknown.is_empty() && unknown.len() >= known.len()
+            .filter(|runner| self.last_reports.contains_key(&runner.name));
+        let has_clock = |runner: &&RunnerState| self.clocks.contains_key(&runner.name);
+        let known = ready.clone().filter(has_clock).count();
+        let unknown = ready.count() - known;
+        unknown > 0 && unknown >= known
     }
 
     /// The current time on a runner's clock, to calculate how old its last report is. `None` if it is unknown.

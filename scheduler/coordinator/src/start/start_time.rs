@@ -15,10 +15,7 @@ impl<P: Backend> StageRun<'_, P> {
     /// The current time on the runners' clocks. `None` if it is not known yet.
     pub fn now_for_runners(&self) -> Option<DateTime<Utc>> {
         let is_in_doubt = self.time.is_in_doubt(&self.outcome.runners);
-        let by_reports = self
-            .time
-            .runners_now(machine_now())
-            .filter(|_| !is_in_doubt);
+        let by_reports = if is_in_doubt { None } else { self.time.runners_now(machine_now()) };
         if by_reports.is_none() && P::IS_ONE_MACHINE && self.run.settings.quorum.wanted == 1 {
             // A runner that is alone on this machine waits for its start time without having measured its clock.
             return Some(machine_now());
