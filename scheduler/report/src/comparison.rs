@@ -32,11 +32,11 @@ use crate::html::overlay_charts::overlay_charts;
 use crate::junit::junit_file::{self, Case, CaseStatus, Suite};
 use crate::junit::{by_name, difference_case};
 use crate::text::{marked_sentence, table_section, verdict_lines};
-use crate::wording::comparison_lines::{
+use crate::wording::common::marks::{FAILED, NOTE, PASSED};
+use crate::wording::common::values::{date_text, quantity_text};
+use crate::wording::comparing::comparison_lines::{
     comparison_line, comparison_warning, conclusion_text, failed_gate_text,
 };
-use crate::wording::marks::{FAILED, NOTE, PASSED};
-use crate::wording::values::{date_text, quantity_text};
 
 /// The files that [`write()`] replaces.
 pub const FILES: [&str; 5] = [JSON, JUNIT, MARKDOWN, HTML_REPORT_FILE, STYLES_FILE];

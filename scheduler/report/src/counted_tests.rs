@@ -9,8 +9,8 @@ use serde_json::{Value, json};
 
 use crate::junit::junit_file::CaseStatus;
 use crate::text::{self, MetricForm};
-use crate::wording::finding_lists::notes;
-use crate::wording::warnings::warnings_text;
+use crate::wording::judging::finding_lists::notes;
+use crate::wording::judging::warnings::warnings_text;
 use crate::{json, junit};
 
 /// A finished runner whose report has these further fields.

@@ -23,8 +23,8 @@ use screen::LongNames;
 
 use crate::document::facts::Fact;
 use crate::document::key_metrics::KeyMetric;
-use crate::wording::marks::{FAILED, NOTE, PASSED, UNDECIDED};
-use crate::wording::phrases::shown_count;
+use crate::wording::common::marks::{FAILED, NOTE, PASSED, UNDECIDED};
+use crate::wording::common::phrases::shown_count;
 
 pub struct Document {
     /// The name of the test.

@@ -20,7 +20,7 @@ use crate::document::key_metrics::KeyMetric;
 use crate::document::{
     Document, EVENTS_TITLE, MarkedLine, Part, Row, TARGET_TITLE, Table, VerdictKind,
 };
-use crate::wording::marks::FAILED;
+use crate::wording::common::marks::FAILED;
 
 /// A longer cell is a text, which may take several lines.
 const MAX_VALUE_LEN: usize = 24;

@@ -11,9 +11,9 @@ use serde_json::Value;
 
 use crate::document::key_metrics::{KeyMetric, key_metrics};
 use crate::json::target_json::target_fields;
-use crate::wording::event_lines::event_sentence;
-use crate::wording::finding_lists::{complete_problems, notes};
-use crate::wording::verdict::verdict;
+use crate::wording::judging::finding_lists::{complete_problems, notes};
+use crate::wording::judging::verdict::verdict;
+use crate::wording::load::event_lines::event_sentence;
 
 pub fn render(summary: &Summary) -> Value {
     to_json(&summary_file(summary))

@@ -20,15 +20,15 @@ use crate::document::key_metrics::{KeyMetric, key_metrics};
 use crate::document::start_only::missed_in_text;
 use crate::junit::junit_file::CaseStatus::{Failed, Passed, Warning};
 use crate::junit::junit_file::{Case, Suite};
-use crate::wording::finding_lists::complete_problems;
-use crate::wording::obstacle_text::target_note_text;
-use crate::wording::runners_line::runners_line_with_stage;
-use crate::wording::target_lines::target_warning;
-use crate::wording::values::{
+use crate::wording::common::values::{
     MeasuredText, compared_value_text, comparison_text, measured_text, missing_runners_text,
 };
-use crate::wording::verdict::verdict;
-use crate::wording::warnings::{old_result_text, warning_text};
+use crate::wording::judging::finding_lists::complete_problems;
+use crate::wording::judging::obstacle_text::target_note_text;
+use crate::wording::judging::verdict::verdict;
+use crate::wording::judging::warnings::{old_result_text, warning_text};
+use crate::wording::load::target_lines::target_warning;
+use crate::wording::runners::runners_line::runners_line_with_stage;
 
 pub fn render(summary: &Summary) -> Result<String, SerializeError> {
     junit_file::render(&summary.test_name, &suites(summary))

@@ -48,11 +48,12 @@ pub use files::file_names::{HTML_REPORT_FILE, subdirectory};
 pub use files::result_files::{remove_old, write_live, write_trial};
 pub use files::script_files::show_script_summary;
 pub use html::PAGE_RELOAD_INTERVAL;
-pub use wording::comparison_lines::left_out_text;
-pub use wording::obstacle_text::{target_note_text, unused_history_text};
-pub use wording::totals_text::ADVICE_ON_DROPS;
-pub use wording::verdict::verdict;
-pub use wording::{finding_lists, request_names};
+pub use wording::common::request_names;
+pub use wording::comparing::comparison_lines::left_out_text;
+pub use wording::judging::finding_lists;
+pub use wording::judging::obstacle_text::{target_note_text, unused_history_text};
+pub use wording::judging::verdict::verdict;
+pub use wording::load::totals_text::ADVICE_ON_DROPS;
 
 /// Writes the files of a result, and returns the path of the HTML report. Does nothing without a `directory`.
 pub fn write_result(summary: &Summary, directory: Option<&OutputDirectory>) -> Option<PathBuf> {

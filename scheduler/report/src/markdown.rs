@@ -5,7 +5,7 @@ use protocol::error_message::without_body;
 use crate::document::facts::Fact;
 use crate::document::key_metrics::KeyMetric;
 use crate::document::{Document, EVENTS_TITLE, MarkedLine, Part, Row, TARGET_TITLE, Table};
-use crate::wording::phrases::shown_count;
+use crate::wording::common::phrases::shown_count;
 
 /// The maximum number of table rows.
 const MAX_ROWS: usize = 12;

@@ -22,11 +22,11 @@ use crate::document::steps_table::steps_table;
 use crate::document::tables;
 use crate::document::tables::load_parts;
 use crate::document::{Document, EVENTS_TITLE, TARGET_TITLE, Table, Target, VerdictKind};
-use crate::wording::counted_text::counted_sentences;
-use crate::wording::health_text::health_lines;
-use crate::wording::marks::{mark_prefix, tone_of_mark};
-use crate::wording::phrases::shown_count;
-use crate::wording::runners_line::{runners_line, runners_line_with_stage};
+use crate::wording::common::marks::{mark_prefix, tone_of_mark};
+use crate::wording::common::phrases::shown_count;
+use crate::wording::load::counted_text::counted_sentences;
+use crate::wording::runners::health_text::health_lines;
+use crate::wording::runners::runners_line::{runners_line, runners_line_with_stage};
 use table_lines::table_lines;
 
 /// The log shows at most this many problems, and at most this many notes.

@@ -31,7 +31,7 @@ use crate::files::result_files::{remove_old, write_rendered};
 use crate::html::STYLES_FILE;
 use crate::junit::junit_file;
 use crate::junit::junit_file::{Case, CaseStatus, Suite};
-use crate::wording::runner_text::runner_lines;
+use crate::wording::runners::runner_text::runner_lines;
 use crate::{html, markdown, text};
 
 pub struct CommandResult {

@@ -8,7 +8,7 @@ use super::test_of_command::{NUMBER_COLUMNS, TestOfCommand};
 use crate::document::facts::{Fact, facts};
 use crate::document::{REMARK_COLUMN, Row, Table};
 use crate::files::file_names::subdirectory;
-use crate::wording::values::date_text;
+use crate::wording::common::values::date_text;
 use crate::{HTML_REPORT_FILE, html};
 
 /// A terminal has no room for them, and prints them below.

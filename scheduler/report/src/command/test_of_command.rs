@@ -20,11 +20,11 @@ use crate::document::{Document, VerdictKind, run_document, search_document};
 use crate::junit::junit_file::Suite;
 use crate::limit::{answer_text, search_json, search_junit};
 use crate::verdict;
-use crate::wording::obstacle_text::ruled_out_text;
-use crate::wording::step_text::held_load_text;
-use crate::wording::totals_text::count_text;
-use crate::wording::verdict::explanation;
-use crate::wording::warnings::warnings_text;
+use crate::wording::judging::obstacle_text::ruled_out_text;
+use crate::wording::judging::verdict::explanation;
+use crate::wording::judging::warnings::warnings_text;
+use crate::wording::load::step_text::held_load_text;
+use crate::wording::load::totals_text::count_text;
 use crate::{json, junit, markdown};
 
 pub(crate) const NUMBER_COLUMNS: [&str; 3] = ["load", "requests", "p(95)"];

@@ -19,7 +19,7 @@ use crate::files::file_names::subdirectory;
 use crate::files::result_files::write_files;
 use crate::junit::junit_file::{self, Case, CaseStatus, Suite};
 use crate::text::{marked_sentence, verdict_lines};
-use crate::wording::marks::NOTE;
+use crate::wording::common::marks::NOTE;
 use crate::{HTML_REPORT_FILE, Pages};
 
 const ENDED_EARLY: &str = "the new suite has failed, and lacks an earlier test";

@@ -5,8 +5,8 @@ use results::{ComparedSteps, Step, StepPair};
 use screen::LongNames;
 
 use crate::document::{Row, Table};
-use crate::wording::marks::{FAILED, PASSED};
-use crate::wording::step_text::{step_load_text, step_time_text};
+use crate::wording::common::marks::{FAILED, PASSED};
+use crate::wording::load::step_text::{step_load_text, step_time_text};
 
 const TITLE: &str = "Steps, before → now";
 const STEPS_IN_LOG: usize = 12;

@@ -7,7 +7,7 @@ use results::Measured;
 use screen::LongNames;
 
 use crate::document::{Row, Table};
-use crate::wording::marks::{FAILED, NOTE};
+use crate::wording::common::marks::{FAILED, NOTE};
 
 /// How many errors the log and the Markdown summary show.
 const ERRORS_IN_LOG: usize = 5;

@@ -4,9 +4,9 @@ use results::{Measured, Summary, TestEvent, Trouble};
 
 use crate::document::MarkedLine;
 use crate::document::requests_by_load::RequestsByLoad;
-use crate::wording::event_lines::event_sentence;
-use crate::wording::marks::NOTE;
-use crate::wording::target_lines::{Change, timed_changes};
+use crate::wording::common::marks::NOTE;
+use crate::wording::load::event_lines::event_sentence;
+use crate::wording::load::target_lines::{Change, timed_changes};
 
 const MAX_SENTENCES: usize = 5;
 

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use program::units::number_text;
 use results::RunMetadata;
 
-use crate::wording::values::memory_text;
+use crate::wording::common::values::memory_text;
 
 /// Something that the user should know about a test, such as `k6` with the text `v2.2.0`.
 pub struct Fact {

@@ -4,7 +4,7 @@ use program::units::{number_text, percent_text};
 use protocol::Protocol;
 use results::{Finding, MANY_FAILED_REQUESTS, Measured, ScenarioRow, State, Summary};
 
-use crate::wording::values::{GOOD_REQUESTS, failed_share};
+use crate::wording::common::values::{GOOD_REQUESTS, failed_share};
 
 pub struct KeyMetric {
     pub name: &'static str,

@@ -8,9 +8,9 @@ use results::{LoadLimit, LoadMeasure, Measured, RequestCourse, request_courses};
 
 use crate::document::tables::origin_of_requests;
 use crate::document::{Row, Table};
-use crate::wording::phrases::first_and_count;
-use crate::wording::request_names::without_origin;
-use crate::wording::step_text::{load_heading, load_unit};
+use crate::wording::common::phrases::first_and_count;
+use crate::wording::common::request_names::without_origin;
+use crate::wording::load::step_text::{load_heading, load_unit};
 
 /// Each can take two rows.
 const REQUESTS_IN_LOG: usize = 6;

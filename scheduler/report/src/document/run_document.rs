@@ -13,15 +13,15 @@ use crate::document::steps_table::steps_table;
 use crate::document::target_table::target_table;
 use crate::document::{Document, MarkedLine, Part, Target, VerdictKind, errors, tables};
 use crate::html::charts::{all_charts, counted_charts};
-use crate::wording::counted_text::counted_sentences;
-use crate::wording::finding_lists::{notes, problems};
-use crate::wording::health_text::health_lines;
-use crate::wording::marks::{FAILED, NOTE};
-use crate::wording::runners_line::{runners_line, runners_line_with_stage};
-use crate::wording::step_text::steps_sentence;
-use crate::wording::target_lines::target_lines;
-use crate::wording::values::date_text;
-use crate::wording::verdict::{problem_in_verdict, verdict};
+use crate::wording::common::marks::{FAILED, NOTE};
+use crate::wording::common::values::date_text;
+use crate::wording::judging::finding_lists::{notes, problems};
+use crate::wording::judging::verdict::{problem_in_verdict, verdict};
+use crate::wording::load::counted_text::counted_sentences;
+use crate::wording::load::step_text::steps_sentence;
+use crate::wording::load::target_lines::target_lines;
+use crate::wording::runners::health_text::health_lines;
+use crate::wording::runners::runners_line::{runners_line, runners_line_with_stage};
 
 /// How many characters of a table a comment on a merge request shows without scrolling.
 const MARKDOWN_WIDTH: usize = 100;

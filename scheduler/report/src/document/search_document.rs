@@ -16,7 +16,7 @@ use crate::limit::answer_text::{
     trial_mark, trial_text,
 };
 use crate::limit::chart::{AxisScale, Chart, Point};
-use crate::wording::marks::NOTE;
+use crate::wording::common::marks::NOTE;
 
 /// `directory`: where the HTML report will be written. The trials' own reports are in its subdirectories.
 pub fn document(search: &Search, directory: &Path) -> Document {

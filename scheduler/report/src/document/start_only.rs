@@ -9,10 +9,10 @@ use screen::LongNames;
 
 use super::key_metrics::KeyMetric;
 use super::{Row, Table};
-use crate::wording::counted_text::{failed_share_text, rough_rate_text};
-use crate::wording::marks::{FAILED, PASSED};
-use crate::wording::request_names::public_metric;
-use crate::wording::totals_text::{count_text, duration_range_text, per_second_text};
+use crate::wording::common::marks::{FAILED, PASSED};
+use crate::wording::common::request_names::public_metric;
+use crate::wording::load::counted_text::{failed_share_text, rough_rate_text};
+use crate::wording::load::totals_text::{count_text, duration_range_text, per_second_text};
 
 /// The HTML report shows all.
 const RUNNERS_IN_LOG: usize = 10;
@@ -228,7 +228,7 @@ mod tests {
 
     use super::*;
     use crate::text::{self, MetricForm};
-    use crate::wording::warnings::warnings_text;
+    use crate::wording::judging::warnings::warnings_text;
     use crate::{json, junit};
 
     fn runner(index: usize, totals: Value) -> RunnerState {

@@ -8,8 +8,8 @@ use screen::LongNames;
 
 use crate::document::requests_by_load::{RequestsByLoad, missing_names_text};
 use crate::document::{Row, Table};
-use crate::wording::marks::{FAILED, PASSED};
-use crate::wording::step_text::{step_load_text, step_time_text, steps_sentence};
+use crate::wording::common::marks::{FAILED, PASSED};
+use crate::wording::load::step_text::{step_load_text, step_time_text, steps_sentence};
 
 const STEPS_IN_LOG: usize = 12;
 const GOOD_PER_SECOND_CELL: usize = 2;

@@ -24,12 +24,14 @@ pub use health_table::health;
 use load_parts::{REQUEST_COLUMNS, request_cells, time_cell};
 
 use crate::document::{REMARK_COLUMN, Row, Table};
-use crate::wording::marks::{FAILED, PASSED, threshold_mark};
-use crate::wording::phrases::shown_count;
-use crate::wording::request_names::{public_metric, public_name, shared_origin, without_origin};
-use crate::wording::stretches::stretches_text;
-use crate::wording::threshold_limits;
-use crate::wording::values::{measured_text, missing_runners_text};
+use crate::wording::common::marks::{FAILED, PASSED, threshold_mark};
+use crate::wording::common::phrases::shown_count;
+use crate::wording::common::request_names::{
+    public_metric, public_name, shared_origin, without_origin,
+};
+use crate::wording::common::stretches::stretches_text;
+use crate::wording::common::values::{measured_text, missing_runners_text};
+use crate::wording::load::threshold_limits;
 
 /// How many runners are shown. Those with a problem are always shown, even if there are more.
 const SHOWN_RUNNERS: usize = 20;

@@ -3,8 +3,8 @@
 use results::{TargetActivity, UsageSeries, Workload};
 
 use crate::document::{Row, Table};
-use crate::wording::target_lines::{has_changed, pod_numbers};
-use crate::wording::values::{cpu_text, memory_text};
+use crate::wording::common::values::{cpu_text, memory_text};
+use crate::wording::load::target_lines::{has_changed, pod_numbers};
 
 const ROWS_IN_LOG: usize = 8;
 

@@ -17,7 +17,7 @@ use super::{Excuse, Failure, Missed};
 use crate::command_result::CommandResult;
 use crate::junit::junit_file::CaseStatus;
 use crate::test_of_command::{TestEnd, TestOfCommand};
-use crate::wording::findings::line_of;
+use crate::wording::judging::findings::line_of;
 use crate::{json, junit};
 
 /// A smoke scenario has the first 10 s. Then come 5, 10 and 20 iterations/s, and a recovery at 10.

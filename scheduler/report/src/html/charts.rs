@@ -20,10 +20,10 @@ use crate::document::events::shown_events;
 use crate::document::requests_by_load::RequestsByLoad;
 use crate::document::tables::origin_of_requests;
 use crate::drawn_series::DrawnSeries;
-use crate::wording::counted_text::partial_suffix;
-use crate::wording::request_names::without_origin;
-use crate::wording::threshold_limits::misses;
-use crate::wording::values::whole_number_text;
+use crate::wording::common::request_names::without_origin;
+use crate::wording::common::values::whole_number_text;
+use crate::wording::load::counted_text::partial_suffix;
+use crate::wording::load::threshold_limits::misses;
 
 /// Whether and how a chart draws a threshold.
 enum Placement {

@@ -6,7 +6,7 @@ use results::Pipeline;
 use results::history::{HistoryEvent, PastRun, TestHistory};
 
 use super::{page, points};
-use crate::wording::history_text::{
+use crate::wording::comparing::history_text::{
     event_text, long_unit, names, reading_text, run_time, run_verdict, value_text,
 };
 

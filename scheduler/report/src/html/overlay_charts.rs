@@ -8,7 +8,7 @@ use results::summary_file::{IntervalFields, RunFields};
 use results::{Baseline, FinishedRuns};
 
 use super::line_chart::{BLUE, Chart, ChartLine, GREY, VIOLET, YELLOW};
-use crate::wording::values::short_number_text;
+use crate::wording::common::values::short_number_text;
 
 /// A chart has at most this many values, whatever the files say.
 const MAX_VALUES: usize = 1000;

@@ -4,7 +4,7 @@ use maud::{Markup, html};
 use results::history::{HistoryEvent, HistoryEventKind, Level, PastRun, Series};
 
 use crate::html::axes::{Axes, percent, ticks};
-use crate::wording::history_text::{reading_text, run_time, run_verdict, short_text};
+use crate::wording::comparing::history_text::{reading_text, run_time, run_verdict, short_text};
 
 const AXES: Axes = Axes { top: 14.0, bottom: 150.0 };
 /// How many dates are shown below the chart at most. More would overlap on a phone.

@@ -5,10 +5,10 @@ use results::{EventKind, Reading, TargetActivity, UsageSeries, Workload};
 
 use super::line_chart::{COLOURS, Chart, ChartLine, GREY, LimitLine, Mark};
 use crate::document::target_table::most_notable_first;
-use crate::wording::target_lines::event_text;
-use crate::wording::values::{
+use crate::wording::common::values::{
     GIBIBYTE, MEBIBYTE, cpu_text, memory_text, short_number_text, whole_number_text,
 };
+use crate::wording::load::target_lines::event_text;
 
 /// How many workloads have charts. The table lists all of them.
 const MAX_WORKLOADS: usize = 3;

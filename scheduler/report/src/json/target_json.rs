@@ -6,7 +6,7 @@ use results::summary_file::{
 };
 use results::{EventKind, Query, Summary, TargetActivity, UsageSeries, Workload, WorkloadEvent};
 
-use crate::wording::target_lines::target_lines;
+use crate::wording::load::target_lines::target_lines;
 
 pub fn target_fields(summary: &Summary, target: &TargetActivity) -> TargetFields {
     let queries: Vec<_> = target.queries.iter().map(query_fields).collect();

@@ -10,8 +10,8 @@ use results::search::{
     TrialFailure, TrialVerdict, Weakness, lightest_that_holds,
 };
 
-use crate::wording::obstacle_text::ruled_out_text;
-use crate::wording::runner_text::line_of_finding;
+use crate::wording::judging::obstacle_text::ruled_out_text;
+use crate::wording::runners::runner_text::line_of_finding;
 
 /// How many of the target's shortages a sentence names.
 const MAX_TARGET_SHORTAGES: usize = 3;

@@ -9,7 +9,7 @@ use super::answer_text::{
 };
 use crate::document::search_document::verdict_kind;
 use crate::text::{marked_sentence, verdict_lines};
-use crate::wording::marks::{NOTE, mark_prefix};
+use crate::wording::common::marks::{NOTE, mark_prefix};
 
 /// The table row for the latest trial. For the first trial, this includes the table's header.
 pub fn trial_lines(search: &Search, window: Window) -> Vec<Line> {

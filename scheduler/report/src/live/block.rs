@@ -29,10 +29,10 @@ use crate::text::marked_sentence;
 use crate::text::over_time::{
     LABEL_WIDTH, RECEIVED_LABEL, p95_point, rate_point, scale_text, with_label,
 };
-use crate::wording::counted_text::{partial_suffix, rough_rate_text};
-use crate::wording::marks::{FAILED, NOTE, mark_prefix};
-use crate::wording::request_names::{shared_origin, without_origin};
-use crate::wording::values::rounded_text;
+use crate::wording::common::marks::{FAILED, NOTE, mark_prefix};
+use crate::wording::common::request_names::{shared_origin, without_origin};
+use crate::wording::common::values::rounded_text;
+use crate::wording::load::counted_text::{partial_suffix, rough_rate_text};
 
 /// With less room, there is only one line.
 const MIN_ROWS: usize = 4;

@@ -10,8 +10,8 @@ use screen::fit::shorten_end;
 use screen::{Line, Tone, Window, sentence};
 
 use super::LiveView;
-use crate::wording::marks::{FAILED, NOTE, mark_prefix};
-use crate::wording::request_names::{shared_origin, without_origin};
+use crate::wording::common::marks::{FAILED, NOTE, mark_prefix};
+use crate::wording::common::request_names::{shared_origin, without_origin};
 
 /// After this many kinds, more would only push the first ones out of view.
 const MAX_KINDS: usize = 30;

@@ -10,8 +10,8 @@ use results::unanswered_times;
 use super::LiveView;
 use super::live_numbers::{LiveNumbers, Source};
 use crate::limit::answer_text::share_text;
-use crate::wording::counted_text::{partial_suffix, rough_rate_text};
-use crate::wording::totals_text::count_text;
+use crate::wording::load::counted_text::{partial_suffix, rough_rate_text};
+use crate::wording::load::totals_text::count_text;
 
 /// Numbers that are older than this show their age.
 const CURRENT_FOR: Duration = Duration::from_secs(2);

@@ -14,8 +14,8 @@ use screen::fit::width;
 use screen::{Line, Point, Sparkline, Tone};
 
 use crate::drawn_series::DrawnSeries;
-use crate::wording::marks::FAILED;
-use crate::wording::values::rounded_text;
+use crate::wording::common::marks::FAILED;
+use crate::wording::common::values::rounded_text;
 
 /// The room for a chart's name.
 pub(crate) const LABEL_WIDTH: usize = 12;

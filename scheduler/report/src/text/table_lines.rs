@@ -3,7 +3,7 @@
 use screen::{Column, Grid, GridRow, Line, Need, Tone};
 
 use crate::document::{REMARK_COLUMN, Row, Table};
-use crate::wording::marks::{mark_prefix, tone_of_mark};
+use crate::wording::common::marks::{mark_prefix, tone_of_mark};
 
 /// Empty if the table has no rows, or is only for the HTML report.
 pub fn table_lines(table: &Table, columns: usize) -> Vec<Line> {

@@ -11,7 +11,7 @@ use screen::fit::width;
 use screen::{Line, Tone, Window};
 
 use super::metric_names::{INDENT, NAME_WIDTH, name_line, with_dots};
-use crate::wording::values::{GOOD_REQUESTS, failed_share};
+use crate::wording::common::values::{GOOD_REQUESTS, failed_share};
 
 /// A column is wider if its heading or a value needs more room.
 const MIN_COLUMN_WIDTH: usize = 8;

@@ -3,10 +3,10 @@
 use results::{Difference, Meaning, Measured, Quantity, Topic, main_latency};
 
 use crate::document::{Row, Table};
-use crate::wording::comparison_lines::{conclusion_text, load_unit};
-use crate::wording::marks::difference_mark;
-use crate::wording::request_names::{shared_origin, without_origin};
-use crate::wording::values::{compared_value_text, comparison_text};
+use crate::wording::common::marks::difference_mark;
+use crate::wording::common::request_names::{shared_origin, without_origin};
+use crate::wording::common::values::{compared_value_text, comparison_text};
+use crate::wording::comparing::comparison_lines::{conclusion_text, load_unit};
 
 /// Beyond this, the log only counts the values that changed.
 const CHANGES_IN_LOG: usize = 50;

@@ -8,8 +8,8 @@ use results::Measured;
 use screen::LongNames;
 
 use crate::document::{Row, Table, errors};
-use crate::wording::marks::FAILED;
-use crate::wording::request_names::{shared_origin, without_origin};
+use crate::wording::common::marks::FAILED;
+use crate::wording::common::request_names::{shared_origin, without_origin};
 
 /// How many rows the log and the Markdown summary show.
 const FAILURES_IN_LOG: usize = 5;

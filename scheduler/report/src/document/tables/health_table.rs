@@ -3,7 +3,7 @@
 use results::RunnerRow;
 
 use crate::document::{Row, Table};
-use crate::wording::health_text::{busiest_first, cpu_use_text, memory_use_text};
+use crate::wording::runners::health_text::{busiest_first, cpu_use_text, memory_use_text};
 
 pub fn health(runners: &[RunnerRow]) -> Table {
     let known = busiest_first(runners);

@@ -5,7 +5,7 @@ use std::ops::Range;
 use program::units::{duration_text, number_text};
 use results::{LimitedMetric, Measured, Summary, Threshold, ThresholdCourse, limit};
 
-use crate::wording::request_names::public_metric;
+use crate::wording::common::request_names::public_metric;
 
 /// The times at which the threshold was missed, in seconds after the start.
 pub fn misses(threshold: &Threshold, summary: &Summary, measured: &Measured) -> Vec<Range<i64>> {
@@ -92,7 +92,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::wording::stretches::stretches_text;
+    use crate::wording::common::stretches::stretches_text;
 
     fn histogram(milliseconds: f64) -> LatencyHistogram {
         let mut histogram = LatencyHistogram::default();

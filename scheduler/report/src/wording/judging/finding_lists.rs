@@ -3,9 +3,9 @@
 use protocol::exit;
 use results::{ExitReason, Finding, RunnerFinding, Summary};
 
-use crate::wording::findings::{about_runners, line, line_of};
-use crate::wording::runner_text::runner_lines;
-use crate::wording::verdict::verdict;
+use crate::wording::judging::findings::{about_runners, line, line_of};
+use crate::wording::judging::verdict::verdict;
+use crate::wording::runners::runner_text::runner_lines;
 
 /// The problems, as lines for people to read. An error of the whole stage is omitted if the runners' problems already
 /// explain it.

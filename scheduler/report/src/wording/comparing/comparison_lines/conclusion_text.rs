@@ -5,7 +5,7 @@ use results::compare::{Change, Conclusion};
 use results::{Difference, Distortion, ENOUGH_RUNS, Meaning, Quantity, Topic};
 
 use super::value_name;
-use crate::wording::values::{change_text, quantity_text, rounded_text};
+use crate::wording::common::values::{change_text, quantity_text, rounded_text};
 
 /// `better: the highest load that held rose from 30 to 45 iter./s`
 pub fn conclusion_text(conclusion: Conclusion) -> String {

@@ -6,7 +6,7 @@ use program::units::{number_text, short_duration_text};
 use protocol::{CpuUse, MemoryUse};
 use results::RunnerRow;
 
-use crate::wording::values::{GIBIBYTE, MEBIBYTE, rounded_text};
+use crate::wording::common::values::{GIBIBYTE, MEBIBYTE, rounded_text};
 
 /// Another runner's memory is named too if it is this many times as full as that of the busiest.
 const FULLER_MEMORY: f64 = 1.1;
@@ -136,7 +136,7 @@ mod tests {
 
     use super::*;
     use crate::json;
-    use crate::wording::finding_lists::notes;
+    use crate::wording::judging::finding_lists::notes;
 
     const SHORTAGE: &str = "had no CPU left for about 95% of the time";
 

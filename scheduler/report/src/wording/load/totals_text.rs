@@ -4,7 +4,7 @@ use program::units::{counted, number_text, short_duration_text};
 use protocol::{MissingTotals, RunnerName, Work};
 use results::RangeOfRunners;
 
-use crate::wording::phrases::shown_count;
+use crate::wording::common::phrases::shown_count;
 
 /// What takes the place of `--min-load`.
 pub const ADVICE_ON_DROPS: &str = "to fail a test that drops iterations, give the script the threshold dropped_iterations: ['count==0']";

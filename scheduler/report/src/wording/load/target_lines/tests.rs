@@ -14,7 +14,7 @@ use super::*;
 use crate::document::VerdictKind;
 use crate::document::run_document::document;
 use crate::document::target_table::target_table;
-use crate::wording::values::MEBIBYTE;
+use crate::wording::common::values::MEBIBYTE;
 use crate::{html, junit, markdown, target_note_text, text};
 
 const TEST: Range<i64> = 0..90;

@@ -7,9 +7,9 @@ use results::{
     WorkloadEvent,
 };
 
-use crate::wording::phrases::shown_count;
-use crate::wording::threshold_limits::{self, exceeded_text};
-use crate::wording::values::{cpu_text, memory_text, short_number_text};
+use crate::wording::common::phrases::shown_count;
+use crate::wording::common::values::{cpu_text, memory_text, short_number_text};
+use crate::wording::load::threshold_limits::{self, exceeded_text};
 
 /// How many changes get a line.
 const MAX_CHANGES: usize = 12;

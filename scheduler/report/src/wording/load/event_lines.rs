@@ -7,9 +7,9 @@ use program::units::{clock_text, counted, short_duration_text};
 use protocol::{Attempts, Timeline};
 use results::{Measured, Medians, Summary, TestEvent, Trouble};
 
-use crate::wording::phrases::first_and_count;
-use crate::wording::request_names::{shared_origin, without_origin};
-use crate::wording::stretches::stretches_text;
+use crate::wording::common::phrases::first_and_count;
+use crate::wording::common::request_names::{shared_origin, without_origin};
+use crate::wording::common::stretches::stretches_text;
 
 /// `No response from 0:20 to 0:25.`
 pub fn event_sentence(measured: &Measured, event: &TestEvent) -> String {
@@ -126,7 +126,7 @@ mod tests {
 
     use super::*;
     use crate::document::events::event_lines;
-    use crate::wording::verdict::verdict;
+    use crate::wording::judging::verdict::verdict;
 
     const SEARCH: &str = "GET http://shop/search";
     const STALL: Trouble =

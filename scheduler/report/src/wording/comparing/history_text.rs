@@ -5,7 +5,7 @@ use results::history::{
     HistoryEvent, HistoryEventKind, Measure, PastRun, Reading, RunStatus, Shift,
 };
 
-use crate::wording::step_text::load_unit;
+use crate::wording::load::step_text::load_unit;
 
 /// A sentence only counts any further values, which the charts show.
 const SHIFTS_IN_SENTENCE: usize = 2;

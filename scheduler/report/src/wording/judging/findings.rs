@@ -4,12 +4,12 @@ use program::units::counted;
 use protocol::RunnerName;
 use results::{DroppedIterations, Finding, RunnerFinding, Summary, Unexcused, Unreported};
 
-use crate::wording::comparison_lines::comparison_line;
-use crate::wording::obstacle_text::{not_evaluated_text, target_note_text};
-use crate::wording::phrases::{options_not_applied_text, with_name};
-use crate::wording::request_names::public_metric;
-use crate::wording::runner_text::line_of_finding;
-use crate::wording::totals_text::{ADVICE_ON_DROPS, names_text, no_totals_text};
+use crate::wording::common::phrases::{options_not_applied_text, with_name};
+use crate::wording::common::request_names::public_metric;
+use crate::wording::comparing::comparison_lines::comparison_line;
+use crate::wording::judging::obstacle_text::{not_evaluated_text, target_note_text};
+use crate::wording::load::totals_text::{ADVICE_ON_DROPS, names_text, no_totals_text};
+use crate::wording::runners::runner_text::line_of_finding;
 
 /// The line of one finding, with all runners of which the same can be said. None if it has no line.
 ///
@@ -215,7 +215,7 @@ mod tests {
     use results::{Verdict, samples};
     use serde_json::json;
 
-    use crate::wording::finding_lists::{notes, problems};
+    use crate::wording::judging::finding_lists::{notes, problems};
 
     #[test]
     fn a_runner_that_did_not_start_is_shown_with_the_reason() {

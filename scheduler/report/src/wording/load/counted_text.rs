@@ -7,7 +7,7 @@ use program::units::{clock_text, number_text, percent_text};
 use protocol::RunnerName;
 use results::{CountedRunner, LoadOverTime, MANY_FAILED_REQUESTS, Peak};
 
-use crate::wording::totals_text::{count_text, names_text};
+use crate::wording::load::totals_text::{count_text, names_text};
 
 /// The peak, what it lacks, the longest silence, and how soon the runners had responses.
 pub fn counted_sentences(load: &LoadOverTime) -> Vec<String> {

@@ -7,14 +7,16 @@ use results::{
     Attempted, ExitReason, Failures, Finding, Numbers, RunnerFinding, Severity, Summary, Trouble,
 };
 
-use crate::wording::comparison_lines::comparison_warning;
-use crate::wording::counted_text::silence_text;
-use crate::wording::event_lines::event_warning;
-use crate::wording::phrases::{first_and_count, load_text, options_not_applied_text, with_name};
-use crate::wording::request_names::{public_metric, public_name};
-use crate::wording::target_lines::target_warning;
-use crate::wording::totals_text::{count_text, many_dropped_text};
-use crate::wording::values::date_text;
+use crate::wording::common::phrases::{
+    first_and_count, load_text, options_not_applied_text, with_name,
+};
+use crate::wording::common::request_names::{public_metric, public_name};
+use crate::wording::common::values::date_text;
+use crate::wording::comparing::comparison_lines::comparison_warning;
+use crate::wording::load::counted_text::silence_text;
+use crate::wording::load::event_lines::event_warning;
+use crate::wording::load::target_lines::target_warning;
+use crate::wording::load::totals_text::{count_text, many_dropped_text};
 
 const SHORT_OF_CPU: &str = "a runner was short of CPU";
 /// Two counts are of the same failures if they differ by at most one in this many.

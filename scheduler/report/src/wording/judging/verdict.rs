@@ -11,12 +11,12 @@ use results::{
     ThresholdVerdict,
 };
 
-use crate::wording::comparison_lines::failed_gate_text;
-use crate::wording::findings::line_of;
-use crate::wording::phrases::load_text;
-use crate::wording::request_names::public_metric;
-use crate::wording::step_text::held_load_text;
-use crate::wording::warnings::{is_stress_test, warnings_text};
+use crate::wording::common::phrases::load_text;
+use crate::wording::common::request_names::public_metric;
+use crate::wording::comparing::comparison_lines::failed_gate_text;
+use crate::wording::judging::findings::line_of;
+use crate::wording::judging::warnings::{is_stress_test, warnings_text};
+use crate::wording::load::step_text::held_load_text;
 
 /// The verdict cuts off a problem's text after this many characters. The list of problems shows the full text.
 const MAX_PROBLEM_LENGTH: usize = 240;

@@ -7,9 +7,9 @@ use results::{
     ComparisonFinding, Difference, ENOUGH_RUNS, GateObstacle, LeftOut, Quantity, Severity, Topic,
 };
 
-use crate::wording::obstacle_text::{ruled_out_text, unused_history_text};
-use crate::wording::request_names::{public_metric, public_name};
-use crate::wording::values::change_text;
+use crate::wording::common::request_names::{public_metric, public_name};
+use crate::wording::common::values::change_text;
+use crate::wording::judging::obstacle_text::{ruled_out_text, unused_history_text};
 use conclusion_text::fact_text;
 pub use conclusion_text::{conclusion_text, load_unit};
 

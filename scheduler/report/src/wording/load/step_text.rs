@@ -5,8 +5,8 @@ use results::{
     LimitRange, LoadLimit, LoadMeasure, Step, StepDoubt, Threshold, ThresholdVerdict, TurningPoints,
 };
 
-use crate::wording::request_names::public_metric;
-use crate::wording::values::rounded_text;
+use crate::wording::common::request_names::public_metric;
+use crate::wording::common::values::rounded_text;
 
 /// `30 iter./s`, `48→54 VUs` or `15 VUs + 33 iter./s`
 pub fn step_load_text(step: &Step) -> String {

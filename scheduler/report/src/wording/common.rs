@@ -1,0 +1,7 @@
+//! The marks, names, numbers and phrases that sentences on any subject are made of.
+
+pub mod marks;
+pub mod phrases;
+pub mod request_names;
+pub mod stretches;
+pub mod values;

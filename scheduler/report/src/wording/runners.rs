@@ -1,0 +1,5 @@
+//! How the runners started and ended, and how much room they had.
+
+pub mod health_text;
+pub mod runner_text;
+pub mod runners_line;
