@@ -9,6 +9,7 @@ pub mod key_metrics;
 pub mod requests_by_load;
 pub mod run_document;
 pub mod search_document;
+pub mod sections;
 pub mod start_only;
 pub mod steps_table;
 pub mod tables;
@@ -84,7 +85,7 @@ pub enum Part {
         short: Box<Table>,
     },
     /// The conclusion of a table, which the HTML report repeats below the verdict.
-    Lead(String),
+    Lead(Option<String>),
     /// Charts as ready-made HTML, which only the HTML report shows.
     Charts(Markup),
 }
@@ -103,6 +104,8 @@ pub struct Table {
     pub total: Option<Box<Row>>,
     /// A sentence below the table that says what its rows show.
     pub conclusion: Option<String>,
+    /// Follows the conclusion in the log. People copy it, so it is never wrapped.
+    pub command: Option<String>,
     /// How many rows the log and the Markdown summary show. The HTML report shows all.
     pub rows_in_log: usize,
     /// What the minor rows have in common, as in `and 4 that passed`.
@@ -168,6 +171,7 @@ impl Table {
             rows,
             total: None,
             conclusion: None,
+            command: None,
             rows_in_log: 0,
             minor_rows: "",
             left_out: None,

@@ -41,7 +41,7 @@ pub fn render(document: &Document) -> String {
         header {
             h1 { (name) " " b class=(verdict_class(*verdict_kind)) { (verdict) } }
             @for part in parts {
-                @if let Part::Lead(sentence) = part { p.lead { (sentence) } }
+                @if let Part::Lead(Some(sentence)) = part { p.lead { (sentence) } }
             }
             (draw_lines(problems))
             @if !has_findings_first { (remarks) }

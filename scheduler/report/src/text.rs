@@ -10,17 +10,11 @@ mod totals;
 mod trends;
 
 use program::units::{counted, duration_text, short_duration_text};
-use results::{Counted, Measured, Numbers, Summary};
+use results::{Counted, Numbers, Summary};
 use screen::{Line, Tone, Window, sentence};
 
-use crate::document::compared_steps_table::compared_steps_table;
-use crate::document::errors;
-use crate::document::requests_by_load::RequestsByLoad;
-use crate::document::run_document::document;
-use crate::document::start_only::{runners_table, thresholds_table};
-use crate::document::steps_table::steps_table;
-use crate::document::tables;
-use crate::document::tables::load_parts;
+use crate::document::run_document::without_sections;
+use crate::document::sections::{LogForm, sections};
 use crate::document::{Document, EVENTS_TITLE, TARGET_TITLE, Table, Target, VerdictKind};
 use crate::wording::common::marks::{mark_prefix, tone_of_mark};
 use crate::wording::common::phrases::shown_count;
@@ -55,11 +49,19 @@ impl ResultText {
 
 pub fn render(summary: &Summary, form: MetricForm, window: Window) -> ResultText {
     // The document is the content that the log shares with the Markdown summary and the HTML report.
-    let document = document(summary);
-    let mut sections = match &summary.numbers {
-        Numbers::Measured(measured) => measured_sections(summary, measured, form, window),
-        Numbers::Counted(counted) => counted_sections(summary, counted, window),
+    let document = without_sections(summary);
+    let log = log_form(summary);
+    let mut sections = match log {
+        LogForm::Whole => vec![
+            heading(summary, window),
+            load_and_health(summary, window),
+            totals::lines(summary, form, window),
+        ],
+        LogForm::BesideK6 => vec![load_and_health(summary, window)],
+        LogForm::WarmUp => vec![warm_up_heading(summary, window)],
+        LogForm::WithoutResults => vec![heading(summary, window)],
     };
+    sections.extend(table_sections(summary, log, window));
     if let Some(target) = &document.target {
         sections.push(target_section(target, window));
     }
@@ -76,70 +78,42 @@ pub fn render(summary: &Summary, form: MetricForm, window: Window) -> ResultText
     }
 }
 
-fn measured_sections(
-    summary: &Summary,
-    measured: &Measured,
-    form: MetricForm,
-    window: Window,
-) -> Vec<Vec<Line>> {
+fn log_form(summary: &Summary) -> LogForm {
+    // Without measurements, only the whole log shows why a warm-up has failed.
+    let needs_details = summary.counted().is_some() && summary.verdict().has_failed();
     if summary.shows_k6 {
-        additions_to_k6(summary, measured, window)
-    } else if !measured.has_results() {
-        vec![heading(summary, window)]
-    } else if summary.kind.is_warm_up() {
-        warm_up_sections(summary, measured, window)
+        LogForm::BesideK6
+    } else if summary.measured().is_some() && !summary.has_results() {
+        LogForm::WithoutResults
+    } else if summary.kind.is_warm_up() && !needs_details {
+        LogForm::WarmUp
     } else {
-        all_sections(summary, measured, form, window)
+        LogForm::Whole
     }
 }
 
-fn all_sections(
-    summary: &Summary,
-    measured: &Measured,
-    form: MetricForm,
-    window: Window,
-) -> Vec<Vec<Line>> {
-    let table = |table: Table| table_section(&table, window);
-    let over_time = over_time::measured_lines(&measured.merged, summary.state, window.columns);
-    vec![
-        heading(summary, window),
-        [over_time, health_section(summary, window)].concat(),
-        totals::lines(summary, measured, form, window),
-        table(tables::runner_groups("Scripts", &measured.scripts)),
-        table(tables::runner_groups("Clusters", &measured.clusters)),
-        table(load_parts::scenarios(measured)),
-        table(load_parts::groups(measured)),
-        table(tables::requests(measured)),
-        table(tables::failures(measured)),
-        table(errors::table(measured)),
-        table(tables::checks_table(measured)),
-        table(steps_table(measured)),
-        table(requests_by_load(measured, window)),
-        table(tables::thresholds(summary, measured)),
-        table(compared_steps_table(measured.compared_steps.as_ref())),
-        table(tables::comparison(measured)),
-    ]
+fn table_sections(summary: &Summary, log: LogForm, window: Window) -> Vec<Vec<Line>> {
+    let mut all = sections(summary, window.columns);
+    all.sort_by_key(|section| section.place_in_log);
+    let tables = all.iter().filter_map(|section| section.table_in_log(log));
+    if log == LogForm::WarmUp {
+        tables
+            .map(|table| table_lines(table, window.columns))
+            .collect()
+    } else {
+        tables.map(|table| table_section(table, window)).collect()
+    }
 }
 
-fn counted_sections(summary: &Summary, counted: &Counted, window: Window) -> Vec<Vec<Line>> {
-    let load = [load_section(counted, window), health_section(summary, window)].concat();
-    if summary.shows_k6 {
-        return vec![load];
-    }
-    let table = runners_table(summary, counted);
-    if summary.kind.is_warm_up() && !summary.verdict().has_failed() {
-        let totals = table
-            .total
-            .is_some()
-            .then(|| table_lines(&table, window.columns));
-        return vec![heading(summary, window), totals.unwrap_or_default()];
-    }
-    let thresholds = table_section(&thresholds_table(counted), window);
-    let mut runners = table_section(&table, window);
-    // A command is copied, so it must not be wrapped.
-    let command = counted.command_for_log.as_ref();
-    runners.extend(command.map(|command| Line::new(Tone::Plain, format!("  {command}"))));
-    vec![heading(summary, window), load, thresholds, runners]
+fn load_and_health(summary: &Summary, window: Window) -> Vec<Line> {
+    let load = match &summary.numbers {
+        Numbers::Measured(_) if summary.shows_k6 => Vec::new(),
+        Numbers::Measured(measured) => {
+            over_time::measured_lines(&measured.merged, summary.state, window.columns)
+        }
+        Numbers::Counted(counted) => load_section(counted, window),
+    };
+    [load, health_section(summary, window)].concat()
 }
 
 fn load_section(counted: &Counted, window: Window) -> Vec<Line> {
@@ -162,40 +136,22 @@ fn health_section(summary: &Summary, window: Window) -> Vec<Line> {
         .collect()
 }
 
-/// What k6's own summary lacks.
-fn additions_to_k6(summary: &Summary, measured: &Measured, window: Window) -> Vec<Vec<Line>> {
-    let tables = [
-        load_parts::scenarios(measured),
-        load_parts::groups(measured),
-        tables::failures(measured),
-        errors::table(measured),
-        steps_table(measured),
-        requests_by_load(measured, window),
-        compared_steps_table(measured.compared_steps.as_ref()),
-        tables::comparison(measured),
-    ];
-    let mut sections = vec![health_section(summary, window)];
-    sections.extend(tables.map(|table| table_section(&table, window)));
-    sections
-}
-
-fn requests_by_load(measured: &Measured, window: Window) -> Table {
-    match RequestsByLoad::new(measured) {
-        Some(requests) => requests.short_table(window.columns),
-        None => Table::new("", &[], Vec::new()),
-    }
-}
-
 pub(crate) fn table_section(table: &Table, window: Window) -> Vec<Line> {
     let mut lines = table_lines(table, window.columns);
     if let Some(conclusion) = &table.conclusion {
         lines.extend(marked_sentence("", conclusion, window));
     }
+    if let Some(command) = &table.command {
+        lines.push(Line::new(Tone::Plain, format!("  {command}")));
+    }
     lines
 }
 
-/// A warm-up's numbers matter only if something went wrong, and must not be mistaken for those of the test.
-fn warm_up_sections(summary: &Summary, measured: &Measured, window: Window) -> Vec<Vec<Line>> {
+/// Has its numbers too, if they were measured.
+fn warm_up_heading(summary: &Summary, window: Window) -> Vec<Line> {
+    let Some(measured) = summary.measured() else {
+        return heading(summary, window);
+    };
     let all = &measured.merged.all_requests;
     let mut text = format!(
         "{} of {} for {}, {}",
@@ -207,18 +163,8 @@ fn warm_up_sections(summary: &Summary, measured: &Measured, window: Window) -> V
     if let Some(p95) = all.p95() {
         text += &format!(", {} failed, p(95) {}", all.failed, short_duration_text(p95));
     }
-    let mut tables = vec![tables::failures(measured), errors::table(measured)];
-    if summary.verdict().has_failed() {
-        tables.push(tables::thresholds(summary, measured));
-    }
     let label = Line::new(Tone::Strong, format!("{}: ", summary.stage));
-    let mut sections = vec![sentence(&label, Tone::Plain, &text, window.sentence_columns())];
-    sections.extend(
-        tables
-            .iter()
-            .map(|table| table_lines(table, window.columns)),
-    );
-    sections
+    sentence(&label, Tone::Plain, &text, window.sentence_columns())
 }
 
 /// What was tested, and how the runners started. Empty if none did.

@@ -1,24 +1,18 @@
 //! Builds the content of a run's report, which is then rendered as HTML, Markdown or terminal text.
 
-use results::{Measured, Numbers, State, Summary};
+use results::{State, Summary};
 
 use crate::PAGE_RELOAD_INTERVAL;
-use crate::document::compared_steps_table::compared_steps_table;
 use crate::document::events::event_lines;
 use crate::document::facts::{Fact, facts};
-use crate::document::key_metrics::key_metrics;
-use crate::document::requests_by_load::RequestsByLoad;
-use crate::document::start_only::{counted_metrics, runners_table, thresholds_table};
-use crate::document::steps_table::steps_table;
+use crate::document::sections::sections;
 use crate::document::target_table::target_table;
-use crate::document::{Document, MarkedLine, Part, Target, VerdictKind, errors, tables};
-use crate::html::charts::{all_charts, counted_charts};
+use crate::document::{Document, MarkedLine, Target, VerdictKind};
 use crate::wording::common::marks::{FAILED, NOTE};
 use crate::wording::common::values::date_text;
 use crate::wording::judging::finding_lists::{notes, problems};
 use crate::wording::judging::verdict::{problem_in_verdict, verdict};
 use crate::wording::load::counted_text::counted_sentences;
-use crate::wording::load::step_text::steps_sentence;
 use crate::wording::load::target_lines::target_lines;
 use crate::wording::runners::health_text::health_lines;
 use crate::wording::runners::runners_line::{runners_line, runners_line_with_stage};
@@ -27,16 +21,12 @@ use crate::wording::runners::runners_line::{runners_line, runners_line_with_stag
 const MARKDOWN_WIDTH: usize = 100;
 
 pub fn document(summary: &Summary) -> Document {
-    let parts = match &summary.numbers {
-        Numbers::Measured(measured) => measured_parts(summary, measured),
-        Numbers::Counted(counted) => vec![
-            Part::Metrics(counted_metrics(counted)),
-            Part::Charts(counted_charts(summary, counted)),
-            Part::Table(thresholds_table(counted)),
-            Part::Table(runners_table(summary, counted)),
-            Part::Table(tables::health(&summary.runners)),
-        ],
-    };
+    let sections = sections(summary, MARKDOWN_WIDTH);
+    let parts = sections.into_iter().map(|section| section.part).collect();
+    Document { parts, ..without_sections(summary) }
+}
+
+pub(crate) fn without_sections(summary: &Summary) -> Document {
     let events = event_lines(summary);
     Document {
         name: summary.test_name.clone(),
@@ -46,32 +36,8 @@ pub fn document(summary: &Summary) -> Document {
         target: target(summary, &events),
         events,
         facts: facts_with_start(summary),
-        parts,
+        parts: Vec::new(),
     }
-}
-
-fn measured_parts(summary: &Summary, measured: &Measured) -> Vec<Part> {
-    let charts = all_charts(summary, measured);
-    let mut parts = vec![Part::Charts(charts.first), Part::Table(steps_table(measured))];
-    parts.extend(steps_sentence(&measured.steps, &measured.thresholds).map(Part::Lead));
-    if let Some(requests) = RequestsByLoad::new(measured) {
-        let whole = Box::new(requests.whole_table());
-        let short = Box::new(requests.short_table(MARKDOWN_WIDTH));
-        parts.push(Part::WideTable { whole, short });
-    }
-    parts.extend([
-        Part::Charts(charts.below_requests_by_load),
-        Part::Table(compared_steps_table(measured.compared_steps.as_ref())),
-        Part::Table(tables::thresholds(summary, measured)),
-        Part::Metrics(key_metrics(summary)),
-        Part::Table(tables::failures(measured)),
-        Part::Table(errors::table(measured)),
-        Part::Charts(charts.others),
-    ]);
-    for table in tables::all_others(summary, measured) {
-        parts.push(Part::Table(table));
-    }
-    parts
 }
 
 fn target(summary: &Summary, events: &[MarkedLine]) -> Option<Target> {

@@ -117,6 +117,7 @@ pub fn runners_table(summary: &Summary, counted: &Counted) -> Table {
             "exit",
         ],
         conclusion: (summary.started > 0).then(|| conclusion(counted)),
+        command: counted.command_for_log.clone(),
         ..Table::new("Runners", &columns, rows)
     }
     .with_rows_in_log(RUNNERS_IN_LOG)

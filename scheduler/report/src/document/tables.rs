@@ -15,7 +15,9 @@ use std::ops::Range;
 
 use program::units::{duration_text, number_text, percent_text};
 use protocol::{Kind, checks};
-use results::{Measured, RequestRow, RunnerGroup, RunnerRow, Summary, Threshold, ThresholdVerdict};
+use results::{
+    Measured, Numbers, RequestRow, RunnerGroup, RunnerRow, Summary, Threshold, ThresholdVerdict,
+};
 use screen::LongNames;
 
 pub use comparison_table::{comparison, differences_table};
@@ -23,7 +25,7 @@ pub use failure_table::failures;
 pub use health_table::health;
 use load_parts::{REQUEST_COLUMNS, request_cells, time_cell};
 
-use crate::document::{REMARK_COLUMN, Row, Table};
+use crate::document::{REMARK_COLUMN, Row, Table, start_only};
 use crate::wording::common::marks::{FAILED, PASSED, threshold_mark};
 use crate::wording::common::phrases::shown_count;
 use crate::wording::common::request_names::{
@@ -42,18 +44,9 @@ const TREND_STATISTICS: [&str; 8] =
 const CHECKS_IN_LOG: usize = 8;
 const REQUESTS_IN_LOG: usize = 10;
 
-/// The tables that follow the charts.
-pub fn all_others(summary: &Summary, measured: &Measured) -> Vec<Table> {
-    vec![
-        runner_groups("Scripts", &measured.scripts),
-        load_parts::scenarios(measured),
-        load_parts::groups(measured),
-        runner_groups("Clusters", &measured.clusters),
-        requests(measured),
-        comparison(measured),
-        checks_table(measured),
-        runners(summary),
-        health(&summary.runners),
+/// A table for each type of metric.
+pub fn all_metrics(measured: &Measured) -> [Table; 4] {
+    [
         metrics_table(measured, "Trends", Kind::Trend, &TREND_STATISTICS),
         metrics_table(measured, "Counters", Kind::Counter, &["count", "rate"]),
         metrics_table(measured, "Rates", Kind::Rate, &["rate", "count"]),
@@ -113,8 +106,15 @@ fn request_row(name: String, row: &RequestRow) -> Row {
     Row::for_requests(Some(row), cells)
 }
 
-/// The thresholds. Failed ones come first, in the order in which they were missed.
-pub fn thresholds(summary: &Summary, measured: &Measured) -> Table {
+pub fn thresholds(summary: &Summary) -> Table {
+    match &summary.numbers {
+        Numbers::Measured(measured) => measured_thresholds(summary, measured),
+        Numbers::Counted(counted) => start_only::thresholds_table(counted),
+    }
+}
+
+/// Failed ones come first, in the order in which they were missed.
+fn measured_thresholds(summary: &Summary, measured: &Measured) -> Table {
     let mut thresholds: Vec<_> = measured
         .thresholds
         .iter()
@@ -216,9 +216,16 @@ fn check_row(check: &Check, are_failures_tolerated: bool) -> Row {
     }
 }
 
-/// The table of runners. Those with a problem come first, and all of them are shown. The rest are sorted by latency,
+pub fn runners(summary: &Summary) -> Table {
+    match &summary.numbers {
+        Numbers::Measured(_) => measured_runners(summary),
+        Numbers::Counted(counted) => start_only::runners_table(summary, counted),
+    }
+}
+
+/// Those with a problem come first, and all of them are shown. The rest are sorted by latency,
 /// the highest first: if only one runner measured high latencies, the cause may be that runner, not the target.
-fn runners(summary: &Summary) -> Table {
+fn measured_runners(summary: &Summary) -> Table {
     let mut runners: Vec<_> = summary.runners.iter().collect();
     runners.sort_by(|one, other| p95_latency(other).total_cmp(&p95_latency(one)));
     // Move those with a problem to the front. The sort is stable, so both groups stay sorted by latency.

@@ -8,8 +8,8 @@ use program::units::{duration_text, number_text};
 use protocol::measurements::Corners;
 use protocol::{Interval, Timeline};
 use results::{
-    Counted, LimitedMetric, Measured, RequestCourse, State, Summary, TargetActivity, TestEvent,
-    is_named, limit,
+    Counted, LimitedMetric, Measured, Numbers, RequestCourse, State, Summary, TargetActivity,
+    TestEvent, is_named, limit,
 };
 
 use super::line_chart::{
@@ -44,7 +44,16 @@ pub struct PageCharts {
     pub others: Markup,
 }
 
-pub fn all_charts(summary: &Summary, measured: &Measured) -> PageCharts {
+pub fn page_charts(summary: &Summary) -> PageCharts {
+    match &summary.numbers {
+        Numbers::Measured(measured) => measured_charts(summary, measured),
+        Numbers::Counted(counted) => {
+            PageCharts { first: counted_charts(summary, counted), ..PageCharts::default() }
+        }
+    }
+}
+
+fn measured_charts(summary: &Summary, measured: &Measured) -> PageCharts {
     let series = DrawnSeries::from_samples(&measured.merged, summary.state);
     let timeline = &series.timeline;
     let has_results = summary.state == State::Ended && summary.has_results();
@@ -87,7 +96,7 @@ pub fn all_charts(summary: &Summary, measured: &Measured) -> PageCharts {
 }
 
 /// The rates from k6's own counters, with `--start-only`.
-pub fn counted_charts(summary: &Summary, counted: &Counted) -> Markup {
+fn counted_charts(summary: &Summary, counted: &Counted) -> Markup {
     let Some(load) = &counted.load else {
         return Markup::default();
     };

@@ -28,12 +28,11 @@ impl Total {
     }
 }
 
-pub fn lines(
-    summary: &Summary,
-    measured: &Measured,
-    form: MetricForm,
-    window: Window,
-) -> Vec<Line> {
+/// Empty unless they were measured.
+pub fn lines(summary: &Summary, form: MetricForm, window: Window) -> Vec<Line> {
+    let Some(measured) = summary.measured() else {
+        return Vec::new();
+    };
     let mut lines = vec![Line::new(Tone::Strong, "TOTAL RESULTS")];
     let mut totals = Vec::new();
     match form {
