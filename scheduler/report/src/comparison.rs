@@ -18,10 +18,12 @@ use results::{
     Baseline, ComparisonFinding, Difference, FinishedRuns, Meaning, OutputDirectory, Severity,
     Topic, Verdict,
 };
+use screen::Need::{Spare, Usual};
 use screen::{LongNames, Stream, Window};
 
 use crate::Pages;
 use crate::document::compared_steps_table::compared_steps_table;
+use crate::document::table_builder::TableBuilder;
 use crate::document::tables::differences_table;
 use crate::document::{Document, MarkedLine, Part, Row, Table, VerdictKind};
 use crate::files::file_names::{HTML_REPORT_FILE, JSON, JUNIT, MARKDOWN};
@@ -139,23 +141,25 @@ fn title(runs: &FinishedRuns) -> String {
 }
 
 fn runs_table(runs: &FinishedRuns) -> Table {
-    let mut rows: Vec<_> = runs
-        .comparison
-        .runs
-        .iter()
-        .enumerate()
-        .map(|(position, run)| Row {
-            is_minor: position >= EARLIER_RUNS_IN_LOG,
-            ..run_row("before", run)
-        })
-        .collect();
-    rows.push(run_row("now", &runs.after));
+    let earlier = &runs.comparison.runs;
+    let mut all: Vec<_> = earlier.iter().map(|run| ("before", run)).collect();
+    all.push(("now", &runs.after));
+    let mut columns = TableBuilder::new("Runs", &all, |(side, run)| run_row(side, run));
+    columns.column("test", Spare, |(_, run)| run.file.tminus.subject.as_deref().map(clean_text));
+    columns.column("started", Spare, |(_, run)| run.file.tminus.start_at.map(date_text));
+    columns.column("exit code", Usual, |(_, run)| Some(run.file.tminus.exit_code?.to_string()));
+    let mut table = columns.build().without_idle_columns();
+    for row in table.rows[..earlier.len()]
+        .iter_mut()
+        .skip(EARLIER_RUNS_IN_LOG)
+    {
+        row.is_minor = true;
+    }
     Table {
         rows_in_log: EARLIER_RUNS_IN_LOG + 1,
         minor_rows: "more before",
-        spare_columns: &["test", "started"],
         long_names: LongNames::Wrap,
-        ..Table::new("Runs", &["test", "started", "exit code"], rows).without_idle_columns()
+        ..table
     }
 }
 
@@ -167,20 +171,7 @@ fn run_row(side: &str, run: &Baseline) -> Row {
         Some(0) => PASSED,
         Some(_) => FAILED,
     };
-    let cells = vec![
-        format!("{side}: {}", run.name()),
-        fields
-            .subject
-            .as_deref()
-            .map(clean_text)
-            .unwrap_or_default(),
-        fields.start_at.map(date_text).unwrap_or_default(),
-        fields
-            .exit_code
-            .map(|code| code.to_string())
-            .unwrap_or_default(),
-    ];
-    Row::new(mark, cells)
+    Row::named(mark, format!("{side}: {}", run.name()))
 }
 
 /// What the user should know besides the verdict, such as why a run is left out.

@@ -12,6 +12,7 @@ pub mod search_document;
 pub mod sections;
 pub mod start_only;
 pub mod steps_table;
+pub mod table_builder;
 pub mod tables;
 pub mod target_table;
 
@@ -20,7 +21,7 @@ use std::collections::BTreeMap;
 
 use maud::Markup;
 use results::{RequestRow, Verdict};
-use screen::LongNames;
+use screen::{Column, LongNames, Need};
 
 use crate::document::facts::Fact;
 use crate::document::key_metrics::KeyMetric;
@@ -97,8 +98,8 @@ const SLOWEST_ROWS: usize = 3;
 
 pub struct Table {
     pub title: String,
-    /// The headings of the columns after the first, which contains the rows' names.
-    pub columns: Vec<String>,
+    /// Those after the first, which contains the rows' names.
+    pub columns: Vec<Column>,
     pub rows: Vec<Row>,
     /// Follows the rows, and adds up all of them.
     pub total: Option<Box<Row>>,
@@ -114,10 +115,6 @@ pub struct Table {
     pub left_out: Option<String>,
     /// Whether the rows follow each other in time. The log then shows all but the minor ones, and marks each gap.
     pub is_sequence: bool,
-    /// The log drops these columns before it shortens a name.
-    pub spare_columns: &'static [&'static str],
-    /// The log drops these columns last.
-    pub essential_columns: &'static [&'static str],
     pub long_names: LongNames,
 }
 
@@ -163,11 +160,13 @@ impl VerdictKind {
 }
 
 impl Table {
-    /// Creates a table that only the HTML report shows, unless [`Self::with_rows_in_log`] is called.
-    pub fn new(title: &str, columns: &[&'static str], rows: Vec<Row>) -> Self {
+    /// Creates a table that only the HTML report shows, unless [`Self::with_rows_in_log`] is called. For columns that
+    /// differ in importance or have totals, use [`table_builder::TableBuilder`].
+    pub fn new(title: &str, headings: &[&str], rows: Vec<Row>) -> Self {
+        let column = |heading: &&str| Column { heading: (*heading).to_owned(), need: Need::Usual };
         Self {
             title: title.to_owned(),
-            columns: columns.iter().copied().map(str::to_owned).collect(),
+            columns: headings.iter().map(column).collect(),
             rows,
             total: None,
             conclusion: None,
@@ -176,8 +175,6 @@ impl Table {
             minor_rows: "",
             left_out: None,
             is_sequence: false,
-            spare_columns: &[],
-            essential_columns: &["failed", "p(95)"],
             long_names: LongNames::Shorten,
         }
     }
@@ -297,6 +294,10 @@ impl Row {
         }
     }
 
+    pub fn named(mark: &'static str, name: String) -> Self {
+        Self::new(mark, vec![name])
+    }
+
     /// Adds the cell of the next column.
     pub fn push(&mut self, cell: String, is_highlighted: bool) {
         if is_highlighted {
@@ -311,13 +312,13 @@ impl Row {
     }
 
     /// A row about these requests. It has a mark if any of them failed.
-    pub fn for_requests(requests: Option<&RequestRow>, cells: Vec<String>) -> Self {
+    pub fn for_requests(requests: Option<&RequestRow>, name: String) -> Self {
         let failures = requests.map_or(0, |requests| requests.failed);
         let mark = if failures > 0 { FAILED } else { "" };
         Self {
             failures,
             slowness: requests.and_then(RequestRow::p95),
-            ..Self::new(mark, cells)
+            ..Self::named(mark, name)
         }
     }
 }

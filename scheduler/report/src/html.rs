@@ -156,7 +156,7 @@ fn draw_rows(table: &Table) -> Markup {
             // The first two columns are for the marks and the names.
             tr {
                 th colspan="2" {}
-                @for column in &table.columns { th { (column) } }
+                @for column in &table.columns { th { (column.heading) } }
             }
             @for row in table.rows.iter().chain(table.total.as_deref()) { (draw_row(row)) }
         }

@@ -68,7 +68,7 @@ fn short_table(table: &Table) -> String {
     let mut text = format!("\n| | {} |", table.title);
     let mut alignment = String::from("|---|---|");
     for column in &table.columns {
-        text += &format!(" {column} |");
+        text += &format!(" {} |", column.heading);
         alignment += "---:|";
     }
     text += &format!("\n{alignment}\n");

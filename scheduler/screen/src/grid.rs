@@ -24,6 +24,7 @@ pub struct Grid {
     pub long_names: LongNames,
 }
 
+#[derive(Clone)]
 pub struct Column {
     pub heading: String,
     pub need: Need,

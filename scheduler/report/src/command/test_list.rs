@@ -4,8 +4,11 @@ use std::{fs, io};
 
 use results::{OutputDirectory, RunMetadata};
 
-use super::test_of_command::{NUMBER_COLUMNS, TestOfCommand};
+use super::test_of_command::TestOfCommand;
+use screen::Need::{Essential, Usual};
+
 use crate::document::facts::{Fact, facts};
+use crate::document::table_builder::TableBuilder;
 use crate::document::{REMARK_COLUMN, Row, Table};
 use crate::files::file_names::subdirectory;
 use crate::wording::common::values::date_text;
@@ -19,21 +22,21 @@ pub enum Verdicts {
 }
 
 pub fn list_of_tests(tests: &[TestOfCommand], verdicts: Verdicts) -> Table {
-    let rows: Vec<_> = tests.iter().map(|test| test_row(test, verdicts)).collect();
-    let columns = [&NUMBER_COLUMNS[..], &[REMARK_COLUMN]].concat();
-    Table::new("Tests", &columns, rows)
+    let mut table = TableBuilder::new("Tests", tests, test_row);
+    table.column("load", Usual, |test| test.numbers.load.clone());
+    table.column("requests", Usual, |test| test.numbers.requests.clone());
+    table.column("p(95)", Essential, |test| test.numbers.p95.clone());
+    if verdicts == Verdicts::Shown {
+        table.column(REMARK_COLUMN, Usual, |test| test.sentence.clone());
+    }
+    table
+        .build()
         .with_rows_in_log(usize::MAX)
         .without_idle_columns()
 }
 
-fn test_row(test: &TestOfCommand, verdicts: Verdicts) -> Row {
-    let verdict = if verdicts == Verdicts::Shown {
-        test.sentence.clone()
-    } else {
-        String::new()
-    };
-    let mut row =
-        Row::new(test.mark(), [&[test.heading()][..], &test.numbers, &[verdict]].concat());
+fn test_row(test: &TestOfCommand) -> Row {
+    let mut row = Row::named(test.mark(), test.heading());
     if test.json.is_some() {
         row.link = Some(format!("{}/{HTML_REPORT_FILE}", subdirectory(test.number)));
     }

@@ -27,7 +27,13 @@ use crate::wording::load::step_text::held_load_text;
 use crate::wording::load::totals_text::count_text;
 use crate::{json, junit, markdown};
 
-pub(crate) const NUMBER_COLUMNS: [&str; 3] = ["load", "requests", "p(95)"];
+/// What the list of a command's tests shows of one.
+#[derive(Default, Serialize, Deserialize)]
+pub(crate) struct ListedNumbers {
+    pub load: Option<String>,
+    pub requests: Option<String>,
+    pub p95: Option<String>,
+}
 
 #[derive(Serialize, Deserialize)]
 pub struct TestOfCommand {
@@ -40,8 +46,7 @@ pub struct TestOfCommand {
     /// The part of it that says why.
     pub(crate) explanation: Option<String>,
     pub(crate) warnings: Option<String>,
-    /// Its cells for [`NUMBER_COLUMNS`]. Each is empty if it is unknown.
-    pub(crate) numbers: [String; 3],
+    pub(crate) numbers: ListedNumbers,
     /// None unless it has passed at its limit.
     pub(crate) held_load: Option<String>,
     /// Its part of `summary.md`.
@@ -165,18 +170,22 @@ impl TestOfCommand {
     }
 }
 
-fn numbers(summary: &Summary) -> [String; 3] {
+fn numbers(summary: &Summary) -> ListedNumbers {
     match &summary.numbers {
-        Numbers::Counted(counted) if let Some(totals) = counted.whole_totals() => {
-            let requests = totals.counts.requests.map(count_text);
-            [String::new(), requests.unwrap_or_default(), p95_range_text(totals)]
-        }
+        Numbers::Counted(counted) if let Some(totals) = counted.whole_totals() => ListedNumbers {
+            load: None,
+            requests: totals.counts.requests.map(count_text),
+            p95: Some(p95_range_text(totals)),
+        },
         Numbers::Measured(measured) if measured.has_results() => {
             let all = &measured.merged.all_requests;
-            let p95 = all.p95().map(short_duration_text);
-            [highest_load_text(measured), all.requests.to_string(), p95.unwrap_or_default()]
+            ListedNumbers {
+                load: Some(highest_load_text(measured)),
+                requests: Some(all.requests.to_string()),
+                p95: all.p95().map(short_duration_text),
+            }
         }
-        _ => Default::default(),
+        _ => ListedNumbers::default(),
     }
 }
 

@@ -3,9 +3,11 @@
 use program::units::{percent_text, short_duration_text};
 use results::{ComparedSteps, Step, StepPair};
 use screen::LongNames;
+use screen::Need::{Essential, Usual};
 
-use crate::document::{Row, Table};
-use crate::wording::common::marks::{FAILED, PASSED};
+use crate::document::Table;
+use crate::document::steps_table::step_row;
+use crate::document::table_builder::TableBuilder;
 use crate::wording::load::step_text::{step_load_text, step_time_text};
 
 const TITLE: &str = "Steps, before → now";
@@ -18,8 +20,21 @@ pub fn compared_steps_table(compared: Option<&ComparedSteps>) -> Table {
     let first_miss = pairs.iter().position(is_missed).unwrap_or(pairs.len());
     let surplus = pairs.len().saturating_sub(STEPS_IN_LOG);
     let skipped = surplus.min(first_miss.saturating_sub(1));
-    let mut rows: Vec<_> = pairs.iter().filter_map(row).collect();
-    for row in rows.iter_mut().take(skipped) {
+    let steps: Vec<_> = pairs
+        .iter()
+        .filter_map(|pair| Some((pair.either()?, pair)))
+        .collect();
+    let mut columns = TableBuilder::new(TITLE, &steps, |(step, _)| step_row(step));
+    columns.column("time", Usual, |(step, _)| step_time_text(step));
+    columns.column("good/s", Usual, |(_, pair)| {
+        both_text(pair, |step| Some(format!("{:.1}", step.good_per_second)))
+    });
+    columns.column("failed", Essential, |(_, pair)| failed_text(pair));
+    columns.column("p(95)", Essential, |(_, pair)| {
+        both_text(pair, |step| step.p95.map(short_duration_text))
+    });
+    let mut table = columns.build().without_idle_columns();
+    for row in table.rows.iter_mut().take(skipped) {
         row.is_minor = true;
     }
     Table {
@@ -27,7 +42,7 @@ pub fn compared_steps_table(compared: Option<&ComparedSteps>) -> Table {
         minor_rows: "before these",
         long_names: LongNames::Wrap,
         conclusion: compared.and_then(last_held_sentence),
-        ..Table::new(TITLE, &["time", "good/s", "failed", "p(95)"], rows).without_idle_columns()
+        ..table
     }
 }
 
@@ -38,26 +53,13 @@ fn is_missed(pair: &StepPair) -> bool {
         .any(|step| step.holds == Some(false))
 }
 
-fn row(pair: &StepPair) -> Option<Row> {
-    let mark = match pair.either()?.holds {
-        Some(true) => PASSED,
-        Some(false) => FAILED,
-        None => "",
-    };
+fn failed_text(pair: &StepPair) -> Option<String> {
     let has_failures = pair
         .before
         .iter()
         .chain(&pair.now)
         .any(|step| step.failed > 0);
-    let failed = both_text(pair, |step| step.failed_share().map(percent_text));
-    let cells = vec![
-        step_load_text(pair.either()?),
-        step_time_text(pair.either()?),
-        both_text(pair, |step| Some(format!("{:.1}", step.good_per_second))),
-        if has_failures { failed } else { String::new() },
-        both_text(pair, |step| step.p95.map(short_duration_text)),
-    ];
-    Some(Row::new(mark, cells))
+    has_failures.then(|| both_text(pair, |step| step.failed_share().map(percent_text)))
 }
 
 /// `2.18s → 215ms`

@@ -123,14 +123,15 @@ impl<'a> RequestsByLoad<'a> {
         }
         remarks.extend(self.too_few_text(origin.as_deref()));
         remarks.extend(missing_names_text(self.measured));
-        let headings = positions
+        let loads: Vec<_> = positions
             .iter()
-            .map(|position| load_heading(&steps[*position], self.measure));
+            .map(|position| load_heading(&steps[*position], self.measure))
+            .collect();
+        let headings: Vec<_> = loads.iter().map(String::as_str).collect();
         let title = format!("Median by request, at {}", load_unit(self.measure));
         Table {
-            columns: headings.collect(),
             conclusion: (!remarks.is_empty()).then(|| remarks.join(" ")),
-            ..Table::new(&title, &[], rows)
+            ..Table::new(&title, &headings, rows)
         }
     }
 

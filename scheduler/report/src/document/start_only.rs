@@ -4,10 +4,11 @@
 use program::units::{self, percent_text, short_duration_text};
 use protocol::{Attempts, TotalCounts};
 use results::{Counted, LoadOverTime, Peak, RunnerRow, RunnerThreshold, StageTotals, Summary};
-
 use screen::LongNames;
+use screen::Need::{Essential, Spare, Usual};
 
 use super::key_metrics::KeyMetric;
+use super::table_builder::TableBuilder;
 use super::{Row, Table};
 use crate::wording::common::marks::{FAILED, PASSED};
 use crate::wording::common::request_names::public_metric;
@@ -78,117 +79,76 @@ pub fn missed_in_text(threshold: &RunnerThreshold) -> String {
 }
 
 pub fn runners_table(summary: &Summary, counted: &Counted) -> Table {
-    let all = counted
-        .totals
-        .as_ref()
-        .map(|sum| sum.counts)
-        .unwrap_or_default();
     let mut runners: Vec<_> = summary.runners.iter().collect();
     if runners.len() > RUNNERS_IN_LOG {
         runners.sort_by(|a, b| a.compare_load(b));
     }
     runners.sort_by_key(|runner| !runner.has_problem);
-    let rows = runners
-        .into_iter()
-        .map(|runner| runner_row(runner, &all))
-        .collect();
-    let noun = if all.requests.is_some() { "requests" } else { "iterations" };
-    let columns = [
-        "resumed",
-        "clock error",
-        noun,
-        "avg/s",
-        "failed",
-        "iterations",
-        "dropped",
-        "p(95)",
-        "exit",
-    ];
+    let mut table = TableBuilder::new("Runners", &runners, |runner| {
+        Row::named(if runner.has_problem { FAILED } else { "" }, runner.runner.to_string())
+    });
+    let sum = counted.totals.as_ref();
+    if let Some(sum) = sum {
+        table.add_total(sum_name(sum, counted.runners_without_totals()));
+    }
+    table.column("resumed", Usual, |runner| runner.resumed.map(short_duration_text));
+    table.column("clock error", Spare, |runner| runner.clock_error.map(short_duration_text));
+    add_count_columns(&mut table, sum.map(|sum| sum.counts).unwrap_or_default());
+    table.column_with_total("p(95)", Essential, |runner| p95_text(runner), sum.map(p95_range_text));
+    table.column("exit", Essential, |runner| exit_text(runner));
     Table {
-        total: sum_row(counted).map(Box::new),
-        spare_columns: &["clock error"],
-        essential_columns: &[
-            "requests",
-            "iterations",
-            "avg/s",
-            "failed",
-            "dropped",
-            "p(95)",
-            "exit",
-        ],
         conclusion: (summary.started > 0).then(|| conclusion(counted)),
         command: counted.command_for_log.clone(),
-        ..Table::new("Runners", &columns, rows)
+        ..table.build()
     }
     .with_rows_in_log(RUNNERS_IN_LOG)
     .without_columns_of(&[""])
 }
 
-fn runner_row(runner: &RunnerRow, all: &TotalCounts) -> Row {
-    let totals = runner.totals.as_ref();
-    let p95 = totals.and_then(|totals| totals.request_duration.get("p(95)"));
-    let status = match runner.exit_code {
+fn sum_name(sum: &StageTotals, lacking_runners: usize) -> String {
+    match lacking_runners {
+        0 => "all".to_owned(),
+        lacking => format!("only {} of {}", sum.runners, sum.runners + lacking),
+    }
+}
+
+fn add_count_columns(table: &mut TableBuilder<&RunnerRow>, all: TotalCounts) {
+    let mut column = |heading: &str, cell: fn(TotalCounts) -> Option<String>| {
+        let own_cell = |runner: &&RunnerRow| cell(runner.totals.as_ref()?.counts);
+        table.column_with_total(heading, Essential, own_cell, cell(all));
+    };
+    if all.requests.is_some() {
+        column("requests", |counts| counts.requests.map(count_text));
+        column("avg/s", |counts| counts.requests_per_second.map(per_second_text));
+    } else {
+        column("iterations", |counts| counts.iterations.map(count_text));
+        column("avg/s", |counts| counts.iterations_per_second.map(per_second_text));
+    }
+    column("failed", |counts| share_text(counts.failed_requests, counts.requests));
+    // A test of WebSockets or gRPC may have no HTTP request but its login.
+    if all
+        .requests
+        .zip(all.iterations)
+        .is_some_and(|(requests, iterations)| iterations > requests)
+    {
+        column("iterations", |counts| counts.iterations.map(count_text));
+    }
+    if all.dropped_iterations != Some(0) {
+        column("dropped", |counts| counts.dropped_iterations.map(count_text));
+    }
+}
+
+fn p95_text(runner: &RunnerRow) -> Option<String> {
+    let p95 = runner.totals.as_ref()?.request_duration.get("p(95)")?;
+    Some(short_duration_text(*p95))
+}
+
+fn exit_text(runner: &RunnerRow) -> String {
+    match runner.exit_code {
         Some(code) => code.to_string(),
         None if runner.has_started => runner.status.clone(),
         None => "did not start".to_owned(),
-    };
-    let mut cells = vec![
-        runner.runner.to_string(),
-        runner.resumed.map(short_duration_text).unwrap_or_default(),
-        runner
-            .clock_error
-            .map(short_duration_text)
-            .unwrap_or_default(),
-    ];
-    cells.extend(
-        totals
-            .map(|totals| count_cells(&totals.counts, all))
-            .unwrap_or_default(),
-    );
-    cells.extend([p95.copied().map(short_duration_text).unwrap_or_default(), status]);
-    Row::new(if runner.has_problem { FAILED } else { "" }, cells)
-}
-
-fn sum_row(counted: &Counted) -> Option<Row> {
-    let sum = counted.totals.as_ref()?;
-    let name = match counted.runners_without_totals() {
-        0 => "all".to_owned(),
-        lacking => format!("only {} of {}", sum.runners, sum.runners + lacking),
-    };
-    let mut cells = vec![name, String::new(), String::new()];
-    let counts = count_cells(&sum.counts, &sum.counts);
-    if counts.iter().all(String::is_empty) {
-        return None;
     }
-    cells.extend(counts);
-    cells.extend([p95_range_text(sum), String::new()]);
-    Some(Row::new("", cells))
-}
-
-/// The count, its rate, the failed share, and the finished and dropped iterations. `all` decides which of them the table has.
-fn count_cells(counts: &TotalCounts, all: &TotalCounts) -> [String; 5] {
-    let (count, rate) = if all.requests.is_some() {
-        (counts.requests, counts.requests_per_second)
-    } else {
-        (counts.iterations, counts.iterations_per_second)
-    };
-    // A test of WebSockets or gRPC may have no HTTP request but its login.
-    let has_more_iterations = all
-        .requests
-        .zip(all.iterations)
-        .is_some_and(|(requests, iterations)| iterations > requests);
-    let iterations = counts.iterations.filter(|_| has_more_iterations);
-    let dropped = counts
-        .dropped_iterations
-        .filter(|_| all.dropped_iterations != Some(0));
-    [
-        count.map(count_text),
-        rate.map(per_second_text),
-        share_text(counts.failed_requests, counts.requests),
-        iterations.map(count_text),
-        dropped.map(count_text),
-    ]
-    .map(Option::unwrap_or_default)
 }
 
 /// Empty if k6's summary lacks that percentile.

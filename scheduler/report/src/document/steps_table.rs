@@ -5,37 +5,39 @@ use std::collections::BTreeSet;
 use program::units::{percent_text, short_duration_text};
 use results::{Measured, Step, TurningPoints};
 use screen::LongNames;
+use screen::Need::{Essential, Spare, Usual};
 
 use crate::document::requests_by_load::{RequestsByLoad, missing_names_text};
+use crate::document::table_builder::TableBuilder;
 use crate::document::{Row, Table};
 use crate::wording::common::marks::{FAILED, PASSED};
 use crate::wording::load::step_text::{step_load_text, step_time_text, steps_sentence};
 
 const STEPS_IN_LOG: usize = 12;
-const GOOD_PER_SECOND_CELL: usize = 2;
 
 pub fn steps_table(measured: &Measured) -> Table {
-    let in_log = positions_in_log(&measured.steps);
-    let mut rows: Vec<_> = measured
-        .steps
-        .iter()
-        .enumerate()
-        .map(|(position, step)| Row { is_minor: !in_log.contains(&position), ..row(step) })
-        .collect();
+    let steps = &measured.steps;
+    let mut columns = TableBuilder::new("Steps", steps, step_row);
+    columns.column("time", Usual, step_time_text);
     // A script may measure only metrics of its own.
-    if measured.steps.iter().all(|step| step.requests == 0) {
-        for row in &mut rows {
-            row.cells[GOOD_PER_SECOND_CELL].clear();
-        }
+    if steps.iter().any(|step| step.requests > 0) {
+        columns.column("good/s", Usual, |step| format!("{:.1}", step.good_per_second));
     }
-    let columns = ["time", "good/s", "failed", "dropped", "median", "p(95)"];
+    columns.column("failed", Essential, |step| step.failed_share().map(percent_text));
+    columns.column("dropped", Usual, |step| step.dropped.to_string());
+    columns.column("median", Spare, |step| step.median.map(short_duration_text));
+    columns.column("p(95)", Essential, |step| step.p95.map(short_duration_text));
+    let mut table = columns.build().without_idle_columns();
+    let in_log = positions_in_log(steps);
+    for (position, row) in table.rows.iter_mut().enumerate() {
+        row.is_minor = !in_log.contains(&position);
+    }
     Table {
         rows_in_log: STEPS_IN_LOG,
         is_sequence: true,
-        spare_columns: &["median"],
         long_names: LongNames::Wrap,
         conclusion: conclusion(measured),
-        ..Table::new("Steps", &columns, rows).without_idle_columns()
+        ..table
     }
 }
 
@@ -50,22 +52,13 @@ fn conclusion(measured: &Measured) -> Option<String> {
     (!sentences.is_empty()).then(|| sentences.join(" "))
 }
 
-fn row(step: &Step) -> Row {
+pub(super) fn step_row(step: &Step) -> Row {
     let mark = match step.holds {
         Some(true) => PASSED,
         Some(false) => FAILED,
         None => "",
     };
-    let cells = vec![
-        step_load_text(step),
-        step_time_text(step),
-        format!("{:.1}", step.good_per_second),
-        step.failed_share().map(percent_text).unwrap_or_default(),
-        step.dropped.to_string(),
-        step.median.map(short_duration_text).unwrap_or_default(),
-        step.p95.map(short_duration_text).unwrap_or_default(),
-    ];
-    Row::new(mark, cells)
+    Row::named(mark, step_load_text(step))
 }
 
 /// Of too many steps, the log keeps the first, the last, the peak, and those on both sides of a change of the mark.

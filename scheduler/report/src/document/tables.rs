@@ -1,8 +1,5 @@
 //! The tables in a run's report. The HTML report shows all rows. The log and the Markdown summary show only as many as
 //! `with_rows_in_log` sets, and none by default.
-//!
-//! A row consists of a mark such as ✗, which can be empty, and its cells. The first cell is the row's name and has no
-//! column heading, so each row has one more cell than its table has `columns`.
 
 mod comparison_table;
 mod failure_table;
@@ -13,18 +10,20 @@ use protocol::measurements::Check;
 use std::cmp::Reverse;
 use std::ops::Range;
 
-use program::units::{duration_text, number_text, percent_text};
+use program::units::{duration_text, number_text, percent_text, short_duration_text};
 use protocol::{Kind, checks};
 use results::{
     Measured, Numbers, RequestRow, RunnerGroup, RunnerRow, Summary, Threshold, ThresholdVerdict,
 };
 use screen::LongNames;
+use screen::Need::{Essential, Spare, Usual};
 
 pub use comparison_table::{comparison, differences_table};
 pub use failure_table::failures;
 pub use health_table::health;
-use load_parts::{REQUEST_COLUMNS, request_cells, time_cell};
+use load_parts::add_request_columns;
 
+use crate::document::table_builder::TableBuilder;
 use crate::document::{REMARK_COLUMN, Row, Table, start_only};
 use crate::wording::common::marks::{FAILED, PASSED, threshold_mark};
 use crate::wording::common::phrases::shown_count;
@@ -56,17 +55,13 @@ pub fn all_metrics(measured: &Measured) -> [Table; 4] {
 
 /// A row for each script or cluster. `groups` is empty if the test has only one.
 pub fn runner_groups(title: &str, groups: &[RunnerGroup]) -> Table {
-    let rows: Vec<_> = groups.iter().map(group_row).collect();
-    let columns = [&["runners"][..], &REQUEST_COLUMNS, &["iterations"]].concat();
-    Table::new(title, &columns, rows).with_rows_in_log(usize::MAX)
-}
-
-fn group_row(group: &RunnerGroup) -> Row {
-    let RunnerGroup { name, started, merged } = group;
-    let mut cells = vec![name.clone(), started.to_string()];
-    cells.extend(request_cells(&merged.all_requests));
-    cells.push(merged.text("iterations", "count"));
-    Row::for_requests(Some(&merged.all_requests), cells)
+    let mut table = TableBuilder::new(title, groups, |group| {
+        Row::for_requests(Some(&group.merged.all_requests), group.name.clone())
+    });
+    table.column("runners", Usual, |group| group.started.to_string());
+    add_request_columns(&mut table, Usual, |group| Some(&group.merged.all_requests));
+    table.column("iterations", Usual, |group| group.merged.text("iterations", "count"));
+    table.build().with_rows_in_log(usize::MAX)
 }
 
 /// The host that all requests have in common, which their names can do without.
@@ -82,28 +77,23 @@ pub fn requests(measured: &Measured) -> Table {
     let median = |row: &RequestRow| row.median().unwrap_or(0.0);
     requests.sort_by(|one, other| median(other).total_cmp(&median(one)));
     requests.sort_by_key(|row| (row.failed == 0, row.is_rare()));
-    let rows: Vec<_> = requests
-        .into_iter()
-        .map(|row| request_row(without_origin(&row.name, origin.as_deref()), row))
-        .collect();
+    let mut table = TableBuilder::new("Requests", &requests, |row| {
+        Row::for_requests(Some(row), without_origin(&row.name, origin.as_deref()))
+    });
     let all = &measured.merged.all_requests;
-    let total = (rows.len() > 1 && all.requests > 0)
-        .then(|| Box::new(Row { mark: "", ..request_row("all".to_owned(), all) }));
-    let columns = ["count", "failed", "median", "p(95)", "p(99)", "max"];
-    let table = Table {
-        total,
-        spare_columns: &["p(99)"],
-        ..Table::new("Requests", &columns, rows)
+    if requests.len() > 1 && all.requests > 0 {
+        table.add_total("all".to_owned());
+    }
+    let mut column = |heading: &str, need, cell: fn(&RequestRow) -> Option<String>| {
+        table.column_with_total(heading, need, |row| cell(row), cell(all));
     };
-    table.with_rows_in_log(REQUESTS_IN_LOG)
-}
-
-fn request_row(name: String, row: &RequestRow) -> Row {
-    let mut cells = vec![name, row.requests.to_string(), row.failed.to_string()];
-    let p99 = row.latency.map(|latency| latency.p99);
-    let max = row.latency.map(|latency| latency.max);
-    cells.extend([row.median(), row.p95(), p99, max].map(time_cell));
-    Row::for_requests(Some(row), cells)
+    column("count", Usual, |row| Some(row.requests.to_string()));
+    column("failed", Essential, |row| Some(row.failed.to_string()));
+    column("median", Usual, |row| row.median().map(short_duration_text));
+    column("p(95)", Essential, |row| row.p95().map(short_duration_text));
+    column("p(99)", Spare, |row| Some(short_duration_text(row.latency?.p99)));
+    column("max", Usual, |row| Some(short_duration_text(row.latency?.max)));
+    table.build().with_rows_in_log(REQUESTS_IN_LOG)
 }
 
 pub fn thresholds(summary: &Summary) -> Table {
@@ -189,19 +179,18 @@ pub fn checks_table(measured: &Measured) -> Table {
     let has_threshold_failed =
         thresholds.any(|threshold| threshold.metric == "checks" && threshold.has_failed());
     let are_failures_tolerated = measured.has_threshold_on("checks") && !has_threshold_failed;
-    let rows: Vec<_> = checks
-        .iter()
-        .map(|check| check_row(check, are_failures_tolerated))
-        .collect();
-    let columns = ["succeeded", "failed", "of"];
-    let table = Table::new("Checks", &columns, rows).with_rows_in_log(CHECKS_IN_LOG);
+    let mut table =
+        TableBuilder::new("Checks", &checks, |check| check_row(check, are_failures_tolerated));
+    table.column("succeeded", Usual, |check| {
+        percent_text(check.passes as f64 / check.total().max(1) as f64)
+    });
+    table.column("failed", Essential, |check| check.fails.to_string());
+    table.column("of", Usual, |check| check.total().to_string());
+    let table = table.build().with_rows_in_log(CHECKS_IN_LOG);
     Table { minor_rows: "that passed", long_names: LongNames::Wrap, ..table }
 }
 
 fn check_row(check: &Check, are_failures_tolerated: bool) -> Row {
-    let total = check.total();
-    let share = check.passes as f64 / total.max(1) as f64;
-    let cells = vec![check.name(), percent_text(share), check.fails.to_string(), total.to_string()];
     let mark = if check.fails == 0 {
         PASSED
     } else if are_failures_tolerated {
@@ -212,7 +201,7 @@ fn check_row(check: &Check, are_failures_tolerated: bool) -> Row {
     Row {
         is_minor: check.fails == 0,
         public_name: Some(public_name(&check.name())),
-        ..Row::new(mark, cells)
+        ..Row::named(mark, check.name())
     }
 }
 

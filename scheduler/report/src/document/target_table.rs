@@ -1,7 +1,9 @@
 //! The table of the target's workloads: their pods, CPU, memory and restarts.
 
 use results::{TargetActivity, UsageSeries, Workload};
+use screen::Need::{Essential, Usual};
 
+use crate::document::table_builder::TableBuilder;
 use crate::document::{Row, Table};
 use crate::wording::common::values::{cpu_text, memory_text};
 use crate::wording::load::target_lines::{has_changed, pod_numbers};
@@ -22,36 +24,23 @@ pub fn target_table(target: &TargetActivity) -> Table {
     let has_throttling = target
         .workloads_and_containers()
         .any(|part| part.throttling.peak().is_some());
-    let rows: Vec<_> = most_notable_first(target)
+    let workloads: Vec<_> = most_notable_first(target)
         .into_iter()
         .flat_map(Workload::with_containers)
-        .map(|workload| workload_row(workload, has_throttling))
         .collect();
-    let mut columns = vec!["pods", "peak CPU", "memory", "restarts"];
+    let mut table = TableBuilder::new("Workloads", &workloads, |workload| {
+        Row::named("", workload.name.clone())
+    });
+    table.column("pods", Usual, |workload| pod_numbers(workload).join(" → "));
+    table.column("peak CPU", Essential, |workload| cpu_cell(&workload.cpu));
+    table.column("memory", Usual, |workload| memory_cell(&workload.memory));
+    table.column("restarts", Essential, |workload| workload.restarts.to_string());
     if has_throttling {
-        columns.push("throttled");
+        table.column("throttled", Usual, |workload| {
+            Some(percent_text(workload.throttling.peak()?.value))
+        });
     }
-    let essential_columns = &["peak CPU", "restarts"];
-    Table { essential_columns, ..Table::new("Workloads", &columns, rows) }
-        .with_rows_in_log(ROWS_IN_LOG)
-}
-
-fn workload_row(workload: &Workload, has_throttling: bool) -> Row {
-    let mut cells = vec![
-        workload.name.clone(),
-        pod_numbers(workload).join(" → "),
-        cpu_cell(&workload.cpu).unwrap_or_default(),
-        memory_cell(&workload.memory).unwrap_or_default(),
-        workload.restarts.to_string(),
-    ];
-    if has_throttling {
-        let peak = workload.throttling.peak();
-        cells.push(
-            peak.map(|peak| percent_text(peak.value))
-                .unwrap_or_default(),
-        );
-    }
-    Row::new("", cells)
+    table.build().with_rows_in_log(ROWS_IN_LOG)
 }
 
 /// `95m (95% of limit)`, for the busiest pod.

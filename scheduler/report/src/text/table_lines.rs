@@ -1,6 +1,6 @@
 //! Lays out the most important rows of a table for a terminal or a log.
 
-use screen::{Column, Grid, GridRow, Line, Need, Tone};
+use screen::{Grid, GridRow, Line, Tone};
 
 use crate::document::{REMARK_COLUMN, Row, Table};
 use crate::wording::common::marks::{mark_prefix, tone_of_mark};
@@ -13,18 +13,14 @@ pub fn table_lines(table: &Table, columns: usize) -> Vec<Line> {
     }
     let mut grid = Grid {
         title: upper_case_title(&table.title),
-        columns: Vec::new(),
+        columns: table.columns.clone(),
         rows: rows.iter().map(|row| grid_row(table, row)).collect(),
         long_names: table.long_names,
     };
     grid.rows
         .extend(table.total.iter().map(|row| grid_row(table, row)));
-    for heading in &table.columns {
-        if heading != REMARK_COLUMN {
-            grid.columns
-                .push(Column { heading: heading.clone(), need: need(table, heading) });
-        }
-    }
+    grid.columns
+        .retain(|column| column.heading != REMARK_COLUMN);
     let mut lines = grid.lines(columns);
     if let Some(rest) = rest {
         let before_total = lines.len() - usize::from(table.total.is_some());
@@ -41,23 +37,13 @@ fn upper_case_title(title: &str) -> String {
     }
 }
 
-fn need(table: &Table, heading: &str) -> Need {
-    if table.spare_columns.contains(&heading) {
-        Need::Spare
-    } else if table.essential_columns.contains(&heading) {
-        Need::Essential
-    } else {
-        Need::Usual
-    }
-}
-
 fn grid_row(table: &Table, row: &Row) -> GridRow {
     let mut cells = row.cells.clone();
     let name = cells.remove(0);
     let has_remarks = table
         .columns
         .last()
-        .is_some_and(|heading| heading == REMARK_COLUMN);
+        .is_some_and(|column| column.heading == REMARK_COLUMN);
     let remark = if has_remarks {
         cells.pop().unwrap_or_default()
     } else {

@@ -1,7 +1,9 @@
 //! The table of this run's numbers next to those of earlier runs.
 
 use results::{Difference, Meaning, Measured, Quantity, Topic, main_latency};
+use screen::Need::{Essential, Spare, Usual};
 
+use crate::document::table_builder::TableBuilder;
 use crate::document::{Row, Table};
 use crate::wording::common::marks::difference_mark;
 use crate::wording::common::request_names::{shared_origin, without_origin};
@@ -40,18 +42,26 @@ pub fn differences_table(
     let reference = main_latency(all).or(all.first());
     let origin = shared_origin(all.iter().filter_map(|row| row.value.request.as_deref()));
 
-    let rows: Vec<_> = differences
-        .into_iter()
-        .map(|difference| difference_row(difference, reference, origin.as_deref(), &with_unit))
-        .collect();
-    let columns = ["earlier range", "before", "now", "change"];
-    let table = Table {
-        minor_rows: "more values in the report",
-        spare_columns: &["earlier range"],
-        essential_columns: &["now", "change"],
-        ..Table::new("Compared with earlier runs", &columns, rows)
+    let text = |difference: &Difference, value: f64| {
+        let has_held_none = difference.value.quantity == Quantity::Amount && value == 0.0;
+        if has_held_none {
+            "none".to_owned()
+        } else {
+            with_unit(difference, value)
+        }
     };
-    table
+    let mut table = TableBuilder::new("Compared with earlier runs", &differences, |row| {
+        difference_row(row, reference, origin.as_deref())
+    });
+    table.column("earlier range", Spare, |row| {
+        let lowest = text(row, row.before.lowest);
+        let highest = text(row, row.before.highest);
+        (lowest != highest).then(|| format!("{lowest} to {highest}"))
+    });
+    table.column("before", Usual, |row| text(row, row.before.median));
+    table.column("now", Essential, |row| text(row, row.now));
+    table.column("change", Essential, |row| comparison_text(row));
+    Table { minor_rows: "more values in the report", ..table.build() }
         .without_idle_columns()
         .with_rows_in_log(CHANGES_IN_LOG)
 }
@@ -60,33 +70,13 @@ fn difference_row(
     difference: &Difference,
     reference: Option<&Difference>,
     origin: Option<&str>,
-    with_unit: impl Fn(&Difference, f64) -> String,
 ) -> Row {
-    let text = |value: f64| {
-        let has_held_none = difference.value.quantity == Quantity::Amount && value == 0.0;
-        if has_held_none {
-            "none".to_owned()
-        } else {
-            with_unit(difference, value)
-        }
-    };
-    let before = &difference.before;
-    let (lowest, highest) = (text(before.lowest), text(before.highest));
-    let range = if lowest == highest {
-        String::new()
-    } else {
-        format!("{lowest} to {highest}")
-    };
-    let cells = vec![
-        name(difference, origin),
-        range,
-        text(before.median),
-        text(difference.now),
-        comparison_text(difference),
-    ];
-    let is_reference = reference.is_some_and(|it| std::ptr::eq(it, difference));
+    let is_reference = reference.is_some_and(|row| std::ptr::eq(row, difference));
     let is_minor = !is_news(difference) && !is_reference && !is_key(difference);
-    Row { is_minor, ..Row::new(difference_mark(difference), cells) }
+    Row {
+        is_minor,
+        ..Row::named(difference_mark(difference), name(difference, origin))
+    }
 }
 
 fn is_key(difference: &Difference) -> bool {

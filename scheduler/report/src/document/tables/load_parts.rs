@@ -5,31 +5,28 @@ use std::collections::BTreeSet;
 use program::units::{clock_text, counted, number_text, percent_text, short_duration_text};
 use protocol::measurements::{ALL_SCENARIOS, Scenario};
 use results::{Measured, RequestRow, ScenarioWithRequests};
+use screen::Need::{self, Essential, Spare, Usual};
 
+use crate::document::table_builder::TableBuilder;
 use crate::document::{REMARK_COLUMN, Row, Table};
 
 // How many rows of these tables the log and the Markdown summary show.
 const SCENARIOS_IN_LOG: usize = 10;
 const GROUPS_IN_LOG: usize = 20;
 
-const ITERATION_COLUMNS: [&str; 5] = ["time", "planned", "completed", "dropped", "interrupted"];
-pub const REQUEST_COLUMNS: [&str; 4] = ["requests", "failed", "median", "p(95)"];
-
-/// The cells for [`REQUEST_COLUMNS`]. Empty without requests.
-pub fn request_cells(row: &RequestRow) -> [String; 4] {
-    let Some(failed_share) = row.attempts().failed_share() else {
-        return Default::default();
+/// Their cells are empty without requests.
+pub fn add_request_columns<Item>(
+    table: &mut TableBuilder<Item>,
+    need_of_median: Need,
+    requests_of: fn(&Item) -> Option<&RequestRow>,
+) {
+    let mut column = |heading: &str, need, cell: fn(&RequestRow) -> Option<String>| {
+        table.column(heading, need, |item| cell(requests_of(item).filter(|row| row.requests > 0)?));
     };
-    [
-        row.requests.to_string(),
-        percent_text(failed_share),
-        time_cell(row.median()),
-        time_cell(row.p95()),
-    ]
-}
-
-pub fn time_cell(milliseconds: Option<f64>) -> String {
-    milliseconds.map(short_duration_text).unwrap_or_default()
+    column("requests", Usual, |row| Some(row.requests.to_string()));
+    column("failed", Essential, |row| row.attempts().failed_share().map(percent_text));
+    column("median", need_of_median, |row| row.median().map(short_duration_text));
+    column("p(95)", Essential, |row| row.p95().map(short_duration_text));
 }
 
 /// What became of each scenario's iterations and requests. They are in the order of time. Empty if the
@@ -41,18 +38,26 @@ pub fn scenarios(measured: &Measured) -> Table {
         let order = |load: &Scenario| (!is_skipped(load), (1e3 * load.start) as u64);
         (scenario.load.is_none(), scenario.load.map(order))
     });
-    let mut rows: Vec<_> = scenarios.iter().map(scenario_row).collect();
-    if rows.len() == 1 {
-        rows.clear();
+    if scenarios.len() == 1 {
+        scenarios.clear();
     }
-    let columns = [&ITERATION_COLUMNS[..], &REQUEST_COLUMNS, &[REMARK_COLUMN]].concat();
-    let table = Table::new(&title(measured, "Scenarios"), &columns, rows);
-    let table = Table {
-        spare_columns: &["median"],
-        essential_columns: &["time", "dropped", "failed", "p(95)"],
-        ..table.without_idle_columns()
+    let mut table = TableBuilder::new(&title(measured, "Scenarios"), &scenarios, scenario_row);
+    let mut column = |heading: &str, need, cell: fn(&Scenario) -> Option<String>| {
+        table.column(heading, need, |scenario| {
+            cell(scenario.load.filter(|load| !is_skipped(load))?)
+        });
     };
-    table.with_rows_in_log(SCENARIOS_IN_LOG)
+    column("time", Essential, |load| Some(time_text(load)));
+    column("planned", Usual, |load| load.judged_plan().map(number_text));
+    column("completed", Usual, |load| Some(load.completed.to_string()));
+    column("dropped", Essential, |load| Some(load.dropped.to_string()));
+    column("interrupted", Usual, |load| Some(load.interrupted.to_string()));
+    add_request_columns(&mut table, Spare, |scenario| scenario.requests);
+    table.column(REMARK_COLUMN, Usual, |scenario| scenario.load.and_then(skipped_text));
+    table
+        .build()
+        .without_idle_columns()
+        .with_rows_in_log(SCENARIOS_IN_LOG)
 }
 
 fn scenario_row(scenario: &ScenarioWithRequests) -> Row {
@@ -61,12 +66,7 @@ fn scenario_row(scenario: &ScenarioWithRequests) -> Row {
         (ALL_SCENARIOS, None) => "no scenario",
         (name, _) => name,
     };
-    let mut cells = vec![with_prefix(scenario.script, name)];
-    let judged_load = scenario.load.filter(|load| !is_skipped(load));
-    cells.extend(judged_load.map(iteration_cells).unwrap_or_default());
-    cells.extend(scenario.requests.map(request_cells).unwrap_or_default());
-    cells.push(scenario.load.and_then(skipped_text).unwrap_or_default());
-    Row::for_requests(scenario.requests, cells)
+    Row::for_requests(scenario.requests, with_prefix(scenario.script, name))
 }
 
 /// Whether `--skip-first` has left out all of its iterations.
@@ -79,20 +79,14 @@ fn skipped_text(load: &Scenario) -> Option<String> {
     is_skipped(load).then(|| format!("skipped: --skip-first left out its {iterations}"))
 }
 
-fn iteration_cells(load: &Scenario) -> [String; 5] {
+fn time_text(load: &Scenario) -> String {
     let time = |seconds: f64| clock_text(seconds.round() as i64);
-    [
-        format!("{} to {}", time(load.start), time(load.end)),
-        load.judged_plan().map(number_text).unwrap_or_default(),
-        load.completed.to_string(),
-        load.dropped.to_string(),
-        load.interrupted.to_string(),
-    ]
+    format!("{} to {}", time(load.start), time(load.end))
 }
 
 /// The script's groups, in its order: how often each ran, how long it took, and its own requests.
 pub fn groups(measured: &Measured) -> Table {
-    let mut rows = Vec::new();
+    let mut groups = Vec::new();
     for (script, merged) in measured.merged_by_script() {
         let mut scenarios: BTreeSet<_> = merged
             .groups
@@ -104,23 +98,23 @@ pub fn groups(measured: &Measured) -> Table {
             let needs_scenario = scenarios.len() > 1 && group.scenario != ALL_SCENARIOS;
             let scenario = needs_scenario.then_some(group.scenario.as_str());
             let name = with_prefix(scenario, &group.names.replace("::", " › "));
-            let cells = vec![
-                with_prefix(script, &name),
-                group.count.to_string(),
-                time_cell(group.duration.map(|duration| duration.median)),
-                time_cell(group.duration.map(|duration| duration.p95)),
-                group.requests.requests.to_string(),
-                group.requests.failed.to_string(),
-                time_cell(group.requests.p95()),
-            ];
-            let slowness = group.duration.map(|duration| duration.p95);
-            let row = Row::for_requests(Some(&group.requests), cells);
-            rows.push(Row { slowness: slowness.or(row.slowness), ..row });
+            groups.push((with_prefix(script, &name), group));
         }
     }
-    let rows_in_log = if rows.len() > 1 { GROUPS_IN_LOG } else { 0 };
-    let columns = ["times", "median", "p(95)", "requests", "failed", "their p(95)"];
-    Table::new(&title(measured, "Groups"), &columns, rows).with_rows_in_log(rows_in_log)
+    let mut table = TableBuilder::new(&title(measured, "Groups"), &groups, |(name, group)| {
+        let slowness = group.duration.map(|duration| duration.p95);
+        let row = Row::for_requests(Some(&group.requests), name.clone());
+        Row { slowness: slowness.or(row.slowness), ..row }
+    });
+    table.column("times", Usual, |(_, group)| group.count.to_string());
+    table.column("median", Usual, |(_, group)| Some(short_duration_text(group.duration?.median)));
+    table.column("p(95)", Essential, |(_, group)| Some(short_duration_text(group.duration?.p95)));
+    table.column("requests", Usual, |(_, group)| group.requests.requests.to_string());
+    table.column("failed", Essential, |(_, group)| group.requests.failed.to_string());
+    table.column("their p(95)", Usual, |(_, group)| group.requests.p95().map(short_duration_text));
+    table
+        .build()
+        .with_rows_in_log(if groups.len() > 1 { GROUPS_IN_LOG } else { 0 })
 }
 
 fn with_prefix(prefix: Option<&str>, name: &str) -> String {
