@@ -9,7 +9,9 @@ use tempfile::TempDir;
 use tminus_tests::job::{apply, build_image, kubeconfig, kubectl};
 use tminus_tests::{Process, Target, program, script};
 
-use crate::Version::{self, Today, V0_9, V0_10, V0_11, V0_12, V0_13, V0_14, V0_15, V0_16, V0_17};
+use crate::Version::{
+    self, Today, V0_9, V0_10, V0_11, V0_12, V0_13, V0_14, V0_15, V0_16, V0_17, V0_18,
+};
 use crate::words;
 
 const NODE: &str = "10.89.0.1";
@@ -80,6 +82,7 @@ fn pipelines_of_0_9_work_with_either_program_upgraded_first() {
         (Today, V0_15),
         (Today, V0_16),
         (Today, V0_17),
+        (Today, V0_18),
         (Today, Today),
     ];
     for (number, (scheduler, agent)) in pairs.into_iter().enumerate() {
