@@ -159,3 +159,11 @@ fn a_threshold_with_abort_on_fail_ends_the_test() {
         assert!(output.contains("aborted by the threshold ok rate>0.5"), "{output}");
     }
 }
+
+#[test]
+fn setup_runs_in_a_bundle_whose_modules_are_strings() {
+    let mut run = Run::start("evaluated-bundle.js", &["--setup", "once"]);
+    run.scheduler.ends_with(0);
+    assert_eq!(run.target.requests("/login").len(), 1);
+    assert_eq!(run.target.requests("/load/ok").len(), 3);
+}

@@ -40,6 +40,8 @@ pub struct Code {
     /// Each `list[index]`, by the list's name and a name in the index.
     pub indexes: Vec<(String, String)>,
     pub writes: Vec<Write>,
+    /// The code that `eval()` gets, and that is yet to be added. webpack's development mode has each module in one.
+    pub evaluated: Vec<String>,
     modules: usize,
 }
 
@@ -232,6 +234,9 @@ impl ModuleReader<'_> {
     }
 
     fn read_call(&mut self, called: &Expression, arguments: &[Argument]) {
+        if called.is_specific_id("eval") {
+            self.code.evaluated.extend(first_text(arguments));
+        }
         let method = member_in(called);
         match method.map(|method| (method.object(), key_of(method))) {
             Some((list, Some("at" | "slice"))) => {
@@ -439,6 +444,16 @@ fn word_of(node: AstKind<'_>) -> Option<&str> {
         AstKind::BindingIdentifier(variable) => Some(&variable.name),
         AstKind::StringLiteral(text) => Some(&text.value),
         AstKind::TemplateLiteral(template) => template.single_quasi().map(|text| text.as_str()),
+        _ => None,
+    }
+}
+
+/// `a` for the arguments `('a')`, and for `(trust('a'))`, which webpack writes for Trusted Types.
+fn first_text(arguments: &[Argument]) -> Option<String> {
+    match arguments.first()? {
+        Argument::StringLiteral(text) => Some(text.value.to_string()),
+        Argument::TemplateLiteral(template) => template.single_quasi().map(|text| text.to_string()),
+        Argument::CallExpression(call) => first_text(&call.arguments),
         _ => None,
     }
 }

@@ -1,5 +1,7 @@
 //! What the code of a script uses. A missed use is much worse than a false one, so "may use" counts as "uses".
 
+use std::borrow::Cow;
+
 use protocol::RepeatedNumber;
 use serde::{Deserialize, Serialize};
 
@@ -89,16 +91,19 @@ impl ScriptUses {
 struct Script<'a> {
     code: Code,
     /// The modules that are not in `code`.
-    unparsed: Vec<&'a String>,
+    unparsed: Vec<Cow<'a, str>>,
 }
 
 impl<'a> Script<'a> {
     fn add(&mut self, modules: &'a [String], parse: fn(&mut Code, &str) -> bool) {
-        self.unparsed.extend(
-            modules
-                .iter()
-                .filter(|module| !parse(&mut self.code, module)),
-        );
+        let mut pending: Vec<_> = modules.iter().map(Cow::from).collect();
+        while let Some(module) = pending.pop() {
+            if parse(&mut self.code, &module) {
+                pending.extend(self.code.evaluated.drain(..).map(Cow::from));
+            } else {
+                self.unparsed.push(module);
+            }
+        }
     }
 
     fn data_uses(&self) -> DataUses {
@@ -171,6 +176,10 @@ mod tests {
             "exports[`setup`] = a",
             "export * from './a.ts' --- export const setup = <T>(): T => a",
             "does not parse // setup",
+            r#"eval("{d(exports, {\n  setup: () => (setup)});\n//# sourceURL=webpack://a.js\n}")"#,
+            "eval(require.ts('exports.setup = a'))",
+            r#"eval(`eval("exports.setup = a")`)"#,
+            "eval('does not parse // setup')",
         ];
         assert_answers(|uses| uses.setup, true, &with_setup);
         let without_setup = [
@@ -179,6 +188,7 @@ mod tests {
             "const quote = /'/; // setup",
             "interface Hooks { setup(): void }",
             "// setup --- does not parse",
+            "eval('get(`/setup`) // setup'); redis.eval('local setup = 1')",
         ];
         assert_answers(|uses| uses.setup, false, &without_setup);
     }
