@@ -43,9 +43,10 @@ impl Code {
         let is_no_result = |name: &str| !name.ends_with("()");
         let summary = self.reached_from("handleSummary(0)", MAX_STEPS_OF_SUMMARY, is_no_result);
         self.writes.iter().any(|write| {
-            // Any library writes to an `object[key]`, so that counts only where the summary is seen to arrive.
-            let is_to_any_part = write.keys.ends_with(&[None]) && summary.contains(&write.object);
-            is_to_any_part || (self.names_needed_part(write) && !self.is_to_other_object(write))
+            // Any library deletes an `object[key]`, so that counts only where the summary is seen to arrive.
+            let deletes_any_part =
+                write.is_delete && write.keys.ends_with(&[None]) && summary.contains(&write.object);
+            deletes_any_part || (self.names_needed_part(write) && !self.is_to_other_object(write))
         })
     }
 

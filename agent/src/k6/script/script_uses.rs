@@ -6,6 +6,7 @@ use protocol::RepeatedNumber;
 use serde::{Deserialize, Serialize};
 
 use super::module_reader::Code;
+use super::summary_in_text;
 
 const PROPERTIES_OF_INSTANCE: [&str; 5] = [
     "currentTestRunDuration",
@@ -14,8 +15,6 @@ const PROPERTIES_OF_INSTANCE: [&str; 5] = [
     "vusActive",
     "vusInitialized",
 ];
-/// Code that changes the summary has one of these.
-const WORDS_OF_SUMMARY: [&str; 4] = ["handleSummary", "metrics", "root_group", "delete "];
 
 /// The code of a script's modules.
 #[derive(Default, Serialize, Deserialize)]
@@ -65,7 +64,6 @@ impl ScriptUses {
         script.add(&modules.remote, parse);
         // Bundlers and CommonJS make exports at run time, so any mention of the name counts.
         let handle_summary = script.has_word("handleSummary");
-        let may_hide_change = WORDS_OF_SUMMARY.iter().any(|word| script.may_hide(word));
         // A bundler may give `exec` a name that cannot be traced.
         let has_words_of_instance = script.has_word("k6/execution")
             && script.has_word("instance")
@@ -81,7 +79,7 @@ impl ScriptUses {
                 || has_words_of_instance,
             test_fail: script.reads("test", "fail"),
             abort: script.has_word("abort"),
-            changes_summary: handle_summary && (may_hide_change || script.code.changes_summary()),
+            changes_summary: handle_summary && script.changes_summary(),
             data,
         }
     }
@@ -130,6 +128,11 @@ impl<'a> Script<'a> {
             }
         }
         uses
+    }
+
+    fn changes_summary(&self) -> bool {
+        let mut texts = self.unparsed.iter();
+        self.code.changes_summary() || texts.any(|text| summary_in_text::has_change(text))
     }
 
     fn picks_by(&self, number: &str) -> bool {
@@ -287,7 +290,7 @@ mod tests {
             "data.metrics[name] = null",
             "Object.values(data.metrics).forEach((metric) => delete metric.values)",
             "for (const key of keys) delete data[key]",
-            "const all = data; all[key] = undefined",
+            "const all = data; delete all[key]",
             "const { metrics: all } = data; all.checks = null",
             "let all = {}; if (short) all = data; delete all.root_group",
             "let all = {}; [all] = [data]; delete all.root_group",
@@ -300,7 +303,7 @@ mod tests {
             "helper(keys, data) --- export function helper(keys, all) { delete all[keys[0]] }",
             "new Helper(data) --- export class Helper { constructor(private all) {} trim() { delete this.all[key] } }",
             "helper(data) --- function a(all) { delete all[key] } define(exports, { helper: () => a })",
-            "helper(data) --- does not parse: delete all[key]",
+            "helper(data) --- does not parse: delete all.root_group",
         ];
         missed.retain(|code| !changes_summary_with(code));
         assert_eq!(missed, [""; 0]);
@@ -313,6 +316,8 @@ mod tests {
             "delete data.metrics.iterations; delete data.metrics[name]",
             "delete data['setup_data']; delete other[key]; data.team = 'a'",
             "data.metrics.checks.values.percent = 100",
+            "for (const name of labels) data[name] = __ENV[name]",
+            "--- does not parse: import 'k6/metrics'; handleSummary; delete cache[key]",
             "--- function order(data) { delete data[key] }",
             "--- class A { constructor() { this.metrics = {}; this.metrics[name] = new Trend() } }",
             "--- exports.metrics = a",
