@@ -67,7 +67,7 @@ pub struct RunOptions {
     #[arg(value_name = "NAME", long, value_parser = parse_stage, default_value = protocol::MAIN)]
     pub stage: StageName,
     /// Without Kubernetes: the directory shared with tminus
-    #[arg(value_name = "dir:PATH", long, value_parser = parse_store)]
+    #[arg(value_name = "dir:PATH", long, value_parser = parse_store, overrides_with = "store")]
     store: Option<StoreOption>,
     /// Without Kubernetes: this runner's name, which must stay the same after a restart
     #[arg(value_name = "NAME", long, value_parser = parse_runner, default_value = "", hide_default_value = true)]

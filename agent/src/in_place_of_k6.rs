@@ -78,11 +78,15 @@ pub fn agent_arguments() -> Vec<OsString> {
 pub fn start_with_agent_as_k6(run_options: &RunOptions, directory: &Path) -> io::Error {
     let command = &run_options.k6;
     // The agent's own options are the arguments before `--`.
-    let options: Vec<_> = env::args_os()
+    let mut options: Vec<_> = env::args_os()
         .skip(1)
         .take_while(|word| word != "--")
         .map(|word| word.to_string_lossy().into_owned())
         .collect();
+    // The command may change its directory, so the store's absolute path replaces the one that the user wrote.
+    if let Some(store) = run_options.directory().and_then(Path::to_str) {
+        options.push(format!("--store=dir:{store}"));
+    }
     let mut users_command = Command::new(&command[0]);
     users_command
         .args(&command[1..])

@@ -36,3 +36,27 @@ fn k6_needs_no_temporary_file_of_the_agent_and_a_script_is_warned_of(mode: Mode)
         assert!(!output.contains("Ctrl-C"), "{output}");
     }
 }
+
+#[test]
+fn a_relative_store_works_if_k6_runs_in_another_directory() {
+    for words in [&["env", "-C", "/", "k6", "run"][..], &["sh", "-c", "cd / && k6 run \"$0\""]] {
+        let run = Run::default();
+        let machine = Local::default();
+        let k6_directory = machine.directory.path().join("bin");
+        let mut command = run.join(Command::new(&run.agent));
+        command
+            .current_dir(&run.directory)
+            .args(["--store=dir:.", "--runner=a", "--ntp=none", "--"])
+            .args(words)
+            .arg(script("load.js"))
+            .env("PATH", format!("{}:/usr/bin:/bin", k6_directory.display()))
+            .env("TARGET", &run.target.url)
+            .env("DURATION", "1s");
+        let mut agent = Process::start(&mut command);
+        let mut scheduler = run.start(&["--runners", "1", "--lead", "1s", "--wait"]);
+
+        agent.ends_with(0);
+        scheduler.ends_with(0);
+        assert!(run.load_of("a") > 0, "{words:?}");
+    }
+}
