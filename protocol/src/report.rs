@@ -17,7 +17,7 @@ pub mod shortage;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use chrono::{DateTime, Utc};
+use chrono::{DateTime, TimeDelta, Utc};
 use serde::{Deserialize, Serialize};
 
 use crate::measurements::{deflate, inflate};
@@ -37,6 +37,8 @@ const MAX_RECENT_BYTES: u64 = 256 * 1024;
 const IMPOSSIBLE_SECOND: u32 = 100_000_000;
 /// A reported clock error is capped at one day, so that adding it to a time cannot overflow.
 const MAX_CLOCK_ERROR: Duration = Duration::from_secs(86_400);
+/// The correction of a clock is capped at a century, for the same reason.
+const MAX_CORRECTION_MS: i64 = 100 * 365 * 86_400_000;
 
 /// How often a runner publishes its report if nothing changes, so that the scheduler knows that it is still there. A
 /// kubelet renews its Lease equally often.
@@ -253,6 +255,13 @@ impl Report {
             || self.end.failed_before_teardown
             || self.end.ended_by_threshold == Some(true)
             || self.end.exit_code.is_some()
+    }
+
+    /// How far the runner's clock is ahead of its machine's, which dates the end of a container or a process. Zero if
+    /// that is unknown, as before 0.9.
+    pub fn clock_correction(&self) -> TimeDelta {
+        let milliseconds = self.clock_moved_milliseconds.unwrap_or(0);
+        TimeDelta::milliseconds(milliseconds.clamp(-MAX_CORRECTION_MS, MAX_CORRECTION_MS))
     }
 
     pub fn new(stage: &StageName, runner: &RunnerName) -> Self {

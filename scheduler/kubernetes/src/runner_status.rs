@@ -23,7 +23,7 @@ use model::{NextK6, RunnerEnd, RunnerState, Status, Stuck, Waiting};
 use protocol::{Phase, Refusal, Report, RunnerName, StageName};
 
 use crate::job_objects::{failure_reason, has_index_failed, is_suspended, pods_at_once, queue};
-use container::{container_status, failed_probe};
+use container::{NodeTime, container_status, failed_probe};
 use events::{Events, is_warning};
 pub use exit_message::see_log;
 use later_steps::status_before_further_test;
@@ -94,7 +94,7 @@ pub fn runners(stage: &StageName, cluster: &ClusterState) -> Vec<RunnerState> {
         } else if let Some(status) = status_before_further_test(pod, earlier) {
             status
         } else {
-            let in_test_at = report.as_ref().and_then(|report| report.written_at);
+            let in_test_at = report.as_deref().and_then(NodeTime::of_report);
             let in_test_at = in_test_at.filter(|_| may_have_started);
             let status_of_container =
                 container_status(pod, stage, in_test_at, &events, cluster.now);
@@ -352,7 +352,7 @@ mod tests {
         let running = json!({"running": {"startedAt": second(50)}});
         let backing_off = json!({"waiting": {"reason": "CrashLoopBackOff"}});
         let refused = json!({"terminated": {"exitCode": 77, "finishedAt": second(51)}});
-        // The first container was killed in second 40.
+        // The first container was killed in second 40 of the node's clock.
         for (state, phase, reported_in, code) in [
             (&running, Phase::Running, 39, Some(137)),
             (&running, Phase::Armed, 39, Some(137)),
@@ -362,20 +362,23 @@ mod tests {
             (&running, Phase::Ready, 39, None),
             (&running, Phase::Running, 55, None),
         ] {
-            let mut pod = container(state.clone());
-            pod["containerStatuses"][0]["lastState"] =
-                json!({"terminated": {"exitCode": 137, "finishedAt": second(40)}});
-            let report = Report {
-                phase,
-                start: (phase == Phase::Running).then(Default::default),
-                written_at: Some(second(reported_in)),
-                ..Report::new(&StageName::main(), &"a".into())
-            };
-            let found = match status(pod, json!(null), &[report]) {
-                Status::Ended(end) => Some(end.code),
-                _ => None,
-            };
-            assert_eq!(found, code, "{state} {phase:?} {reported_in}");
+            for node_ahead in [0, 30, -30] {
+                let mut pod = container(state.clone());
+                pod["containerStatuses"][0]["lastState"] =
+                    json!({"terminated": {"exitCode": 137, "finishedAt": second(40)}});
+                let report = Report {
+                    phase,
+                    start: (phase == Phase::Running).then(Default::default),
+                    written_at: Some(second(reported_in - node_ahead)),
+                    clock_moved_milliseconds: Some(-1000 * node_ahead),
+                    ..Report::new(&StageName::main(), &"a".into())
+                };
+                let found = match status(pod, json!(null), &[report]) {
+                    Status::Ended(end) => Some(end.code),
+                    _ => None,
+                };
+                assert_eq!(found, code, "{state} {phase:?} {reported_in} {node_ahead}");
+            }
         }
     }
 

@@ -59,6 +59,7 @@ pub struct RunnerEnd {
     /// The exit code.
     pub code: u8,
     pub reason: Option<String>,
+    /// By the clock of the runner's machine, unless the runner has reported its end. See [`RunnerState::ended_at`].
     pub at: Option<DateTime<Utc>>,
 }
 
@@ -189,6 +190,19 @@ impl RunnerState {
         self.report.as_ref()?.written_at
     }
 
+    /// When the runner ended, by its own clock. `None` if it has not, or if that is unknown.
+    pub fn ended_at(&self) -> Option<DateTime<Utc>> {
+        let Status::Ended(end) = &self.status else {
+            return None;
+        };
+        match &self.report {
+            Some(report) if report.phase != Phase::Finished => {
+                Some(end.at? + report.clock_correction())
+            }
+            _ => end.at,
+        }
+    }
+
     /// How long after the start time the runner is due to start, so that its arrivals interleave with the others'.
     pub fn offset(&self) -> Duration {
         self.report
@@ -247,7 +261,7 @@ impl RunnerState {
         let Status::Ended(end) = &self.status else {
             return false;
         };
-        let Some(ended_at) = end.at else {
+        let Some(ended_at) = self.ended_at() else {
             return false;
         };
         let was_waiting_for_start_time = report.phase == Phase::Armed;

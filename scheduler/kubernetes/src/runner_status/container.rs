@@ -4,7 +4,7 @@ use chrono::{DateTime, Utc};
 use k8s_openapi::api::core::v1::{ContainerStateTerminated, ContainerStatus, Pod, PodStatus};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use model::{AgentSource, RunnerEnd, Status, Stuck, Waiting};
-use protocol::StageName;
+use protocol::{Report, StageName};
 
 use super::events::Events;
 use super::exit_message::exit_message;
@@ -16,6 +16,22 @@ use crate::job_objects::{PodContainer, containers, probes_of_k6, termination};
 /// sent its first status report.
 const STARTUP_SECONDS: i64 = 20;
 
+/// A time on the clock of a pod's node, which also dates the ends of its containers.
+#[derive(Debug, Clone, Copy)]
+pub struct NodeTime(DateTime<Utc>);
+
+impl NodeTime {
+    /// When the report was written. None until the runner has measured its clock.
+    pub fn of_report(report: &Report) -> Option<Self> {
+        Some(Self(report.written_at? - report.clock_correction()))
+    }
+
+    /// When the runner started its test. None if it has not.
+    pub fn of_start(report: &Report) -> Option<Self> {
+        Some(Self(report.start?.at - report.clock_correction()))
+    }
+}
+
 /// A runner's status in a stage, according to its pod.
 ///
 /// - `in_test_at`: the time of its last report. `None` before its test, when a restarted container can still take part.
@@ -23,7 +39,7 @@ const STARTUP_SECONDS: i64 = 20;
 pub fn container_status(
     pod: &Pod,
     stage: &StageName,
-    in_test_at: Option<DateTime<Utc>>,
+    in_test_at: Option<NodeTime>,
     events: &Events,
     now: DateTime<Utc>,
 ) -> Status {
@@ -110,7 +126,7 @@ pub fn stage_container<'a>(pod: &'a Pod, stage: &StageName) -> Option<PodContain
 /// The end of a container that is also the end of its runner.
 fn end_of_runner(
     container: &ContainerStatus,
-    in_test_at: Option<DateTime<Utc>>,
+    in_test_at: Option<NodeTime>,
 ) -> Option<&ContainerStateTerminated> {
     // The current end comes first: if the agent refused a restart, its exit code says so.
     if let Some(end) = termination(container) {
@@ -124,12 +140,14 @@ fn end_of_runner(
 /// How a container ended before it was last restarted. `None` if it was not, or if that end was earlier than `since`.
 pub fn end_before_restart(
     container: &ContainerStatus,
-    since: Option<DateTime<Utc>>,
+    since: Option<NodeTime>,
 ) -> Option<&ContainerStateTerminated> {
     let end = container.last_state.as_ref()?.terminated.as_ref()?;
     let ended_at = runner_end(end).at;
     since
-        .is_none_or(|since| ended_at.is_some_and(|at| at.timestamp() >= since.timestamp()))
+        .is_none_or(|NodeTime(since)| {
+            ended_at.is_some_and(|at| at.timestamp() >= since.timestamp())
+        })
         .then_some(end)
 }
 

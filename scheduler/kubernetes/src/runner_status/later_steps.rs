@@ -1,6 +1,5 @@
 //! Compares the end of a stage's container with the end that its agent has reported.
 
-use chrono::{DateTime, Utc};
 use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::{ContainerStateTerminated, Pod};
 use model::{AfterK6, Outcome, RunnerEnd, RunnerState, Status};
@@ -8,7 +7,7 @@ use program::guessed_k6::FinalSleep;
 use protocol::clean::first_clean_line;
 use protocol::{Phase, Report, StageName, exit};
 
-use super::container::{end_before_restart, runner_end, stage_container};
+use super::container::{NodeTime, end_before_restart, runner_end, stage_container};
 use super::{failure_by_storage, see_log, waiting_because};
 use crate::job_objects::{
     container_statuses, containers_with_second_load, has_finished, has_index_failed, termination,
@@ -26,8 +25,9 @@ pub fn after_k6(
     }
     let container = stage_container(pod, stage)?;
     let name = &container.spec.name;
-    let started_at = runner.reported_start().map(|start| start.at);
-    let end_of_container = end_since(pod, name, started_at.or(runner.reported_at()));
+    let report = runner.report.as_ref()?;
+    let running_at = NodeTime::of_start(report).or(NodeTime::of_report(report));
+    let end_of_container = end_since(pod, name, running_at);
     if end_of_container.is_none_or(|end| end.exit_code != 0)
         && let Some(failure) = failure_by_storage(pod)
     {
@@ -60,7 +60,7 @@ pub fn after_k6(
 pub fn status_before_further_test(pod: &Pod, earlier: Option<&Report>) -> Option<Status> {
     let earlier = earlier?;
     let name = &stage_container(pod, &earlier.stage)?.spec.name;
-    let Some(terminated) = end_since(pod, name, earlier.start.map(|start| start.at)) else {
+    let Some(terminated) = end_since(pod, name, NodeTime::of_start(earlier)) else {
         return (!has_finished(pod)).then(|| waiting_because("not at this test yet".to_owned()));
     };
     let end = runner_end(terminated);
@@ -102,7 +102,7 @@ fn may_have_later_steps(runner: &RunnerState) -> bool {
 fn end_since<'a>(
     pod: &'a Pod,
     container: &str,
-    since: Option<DateTime<Utc>>,
+    since: Option<NodeTime>,
 ) -> Option<&'a ContainerStateTerminated> {
     let status = container_statuses(pod)
         .into_iter()

@@ -147,7 +147,7 @@ fn time_of_loss(runner: &RunnerState) -> Option<DateTime<Utc>> {
     // `AlreadyStarted` is the end of a restarted container, long after the one that was killed.
     if let Status::Ended(end) = &runner.status
         && end.meaning() != ExitMeaning::AlreadyStarted
-        && let Some(killed_at) = end.at
+        && let Some(killed_at) = runner.ended_at()
     {
         return Some(killed_at);
     }
@@ -187,11 +187,18 @@ mod tests {
     #[test]
     fn a_runner_is_lost_when_it_is_killed_and_not_when_its_restart_is_refused() {
         let second = |second| Some(samples::start_at() + TimeDelta::seconds(second));
-        for (code, lost_at) in [(exit::SIGKILLED, second(26)), (exit::ALREADY_STARTED, second(9))] {
-            let end = RunnerEnd { code, reason: None, at: second(26) };
+        for (code, node_ahead, lost_at) in [
+            (exit::SIGKILLED, 0, second(26)),
+            (exit::SIGKILLED, 30, second(26)),
+            (exit::ALREADY_STARTED, 0, second(9)),
+        ] {
+            let end = RunnerEnd { code, reason: None, at: second(26 + node_ahead) };
             let mut runner = samples::with_status("a", Status::Ended(end));
-            let report = Report::new(&StageName::main(), &runner.name);
-            runner.report = Some(Arc::new(Report { written_at: second(9), ..report }));
+            runner.report = Some(Arc::new(Report {
+                written_at: second(9),
+                clock_moved_milliseconds: Some(-1000 * node_ahead),
+                ..Report::new(&StageName::main(), &runner.name)
+            }));
             assert_eq!(time_of_loss(&runner), lost_at, "{code}");
         }
     }
