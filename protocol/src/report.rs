@@ -359,6 +359,8 @@ impl Report {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
     #[test]
@@ -373,5 +375,28 @@ mod tests {
         let json = serde_json::to_string(&report).unwrap();
         let read = Report::read(&json).unwrap();
         assert_eq!(read.unwrap().recent, metrics);
+    }
+
+    #[test]
+    fn no_value_that_only_describes_a_runner_makes_its_report_unreadable() {
+        let new = "fromNewerAgent";
+        for (field, value) in [
+            ("health", json!({"shortages": [{"kind": new, "sentence": "had no disk left"}]})),
+            ("repeatedNumber", json!(new)),
+            ("unevenSplit", json!({"numberWithGaps": new})),
+            ("missingTotals", json!(new)),
+            ("refusal", json!(new)),
+            ("highlights", json!({"problems": [{"source": new, "text": "", "firstAt": 0}]})),
+        ] {
+            let mut report = json!(Report::new(&StageName::main(), &"a".into()));
+            report[field] = value;
+            let read = Report::read(&report.to_string());
+            assert!(
+                matches!(&read, Ok(Some(read)) if !json!(read)[field].is_null()),
+                "{field}: {read:?}"
+            );
+        }
+        // This one is in the packed result.
+        assert!(serde_json::from_value::<crate::ErrorSource>(json!(new)).is_ok());
     }
 }

@@ -16,6 +16,9 @@ pub enum RepeatedNumber {
     IdInTest,
     /// `exec.scenario.iterationInTest`
     IterationInTest,
+    /// One that only a newer agent looks for.
+    #[serde(other)]
+    Unknown,
 }
 
 impl RepeatedNumber {
@@ -35,6 +38,7 @@ impl RepeatedNumber {
             Self::IterationInInstance => "scenario.iterationInInstance",
             Self::IdInTest => "idInTest",
             Self::IterationInTest => "iterationInTest",
+            Self::Unknown => "a number of k6",
         }
     }
 

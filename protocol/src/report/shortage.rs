@@ -67,6 +67,10 @@ pub enum Shortage {
     Ports,
     /// The runner could not open more connections, because each needs an open file.
     OpenFiles,
+    /// One that only a newer agent knows. Its sentence says more.
+    #[serde(other)]
+    #[value(skip)]
+    Unknown,
 }
 
 impl Shortage {
@@ -83,6 +87,7 @@ impl fmt::Display for Shortage {
             Self::Memory => "was short of memory",
             Self::Ports => "ran out of ports",
             Self::OpenFiles => "reached its limit of open files",
+            Self::Unknown => "was short of a resource",
         })
     }
 }

@@ -224,7 +224,7 @@ fn shortages(summary: &Summary) -> (Vec<Shortage>, Vec<Shortage>) {
         measured_by_runners(summary).flat_map(|measured| measured.shortages.clone());
     let is_due_to_load = |shortage: &Shortage| match shortage {
         // A runner does not share these with other programs.
-        Shortage::Memory | Shortage::Ports | Shortage::OpenFiles => true,
+        Shortage::Memory | Shortage::Ports | Shortage::OpenFiles | Shortage::Unknown => true,
         // The CPUs are shared, so blame the load only if k6 itself used much of their time.
         Shortage::NoCpuLeft | Shortage::WaitedForCpu => is_k6_busy(summary),
     };
