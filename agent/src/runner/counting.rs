@@ -55,8 +55,8 @@ impl K6Counters {
         }
     }
 
-    /// Call this right after a setup() that ran before the start time. If k6 does not answer, the load's first second is
-    /// left out instead.
+    /// Call this right after a setup() that ran before the start time. If k6 does not answer, the requests of the load's
+    /// first second are left out instead.
     pub async fn leave_out_setup(&self, api: &Api) {
         sleep(SAMPLE_DELAY).await;
         if let Ok(Ok(counts)) = timeout(SETUP_READING_TIMEOUT, read_counts(api)).await {

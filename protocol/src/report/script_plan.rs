@@ -75,7 +75,7 @@ pub struct ScriptPlan {
 pub struct LoadTimes {
     /// Until then, some scenario has neither lowered its load nor ended.
     pub kept_up_until: Duration,
-    /// When k6 cuts off the last iterations.
+    /// When k6 cuts off the last iterations, at the latest. Only tminus 0.18 uses this, and requires it.
     pub cut_off: Duration,
 }
 

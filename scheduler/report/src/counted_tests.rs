@@ -36,17 +36,25 @@ fn log(summary: &Summary) -> String {
 }
 
 #[test]
-fn a_silence_has_a_line_and_is_amber_only_if_it_ends_badly() {
+fn a_silence_has_a_line_and_is_amber_only_if_nothing_finishes_after_it() {
     let time = |seconds| json!({"secs": seconds, "nanos": 0});
-    let fields = json!({
-        "loadTimes": {"keptUpUntil": time(30), "cutOff": time(60)},
-        "loadDetails": {"medianIterationSeconds": 0.1},
-    });
-    for (load, line, is_amber) in [
-        (&[(12, 5), (8, 0), (10, 5)][..], "nothing finished from 0:12 to 0:20", false),
-        (&[(12, 5), (48, 0)], "nothing finished from 0:12 to 1:00", true),
+    let hang = &[(12, 5), (28, 0)][..];
+    for (load, late_iterations, line, is_amber) in [
+        (&[(12, 5), (8, 0), (10, 5)][..], 0, "nothing finished from 0:12 to 0:20", false),
+        (hang, 0, "nothing finished from 0:12 to 0:40", true),
+        (hang, 1, "nothing finished from 0:12 to 0:40", false),
     ] {
-        let summary = summary(vec![runner("a", load, fields.clone())]);
+        let counted = counting("a", Phase::Finished, load)
+            .counters()
+            .unwrap()
+            .total();
+        let fields = json!({
+            "loadTimes": {"keptUpUntil": time(30), "cutOff": time(60)},
+            "loadDetails": {"medianIterationSeconds": 0.1},
+            // One request is that of teardown().
+            "totals": {"requests": counted.requests + 1, "iterations": counted.iterations + late_iterations},
+        });
+        let summary = summary(vec![runner("a", load, fields)]);
         assert!(log(&summary).lines().any(|shown| shown == line), "{}", log(&summary));
         assert_eq!(warnings_text(&summary).as_deref(), is_amber.then_some(line));
         assert_eq!(summary.verdict().exit_code(), 0);

@@ -16,7 +16,7 @@ pub struct Reading {
 
 #[derive(Default)]
 pub struct Readings {
-    /// What k6 counted in setup(). If that is unknown, the first reading takes its place.
+    /// What k6 counted in setup(). If that is unknown, the requests of the first reading take its place.
     before_load: Option<Work>,
     /// The last reading, without `before_load`.
     last: Work,
@@ -64,7 +64,9 @@ impl Readings {
             self.last_messages = messages;
             self.counters.last_message = Some(time as u32);
         }
-        let of_load = work.minus(*self.before_load.get_or_insert(work));
+        // setup() has no iterations.
+        let maybe_of_setup = Work { iterations: 0, dropped: 0, ..work };
+        let of_load = work.minus(*self.before_load.get_or_insert(maybe_of_setup));
         let mut counted = self.counters.total();
         for end_of_second in self.counters.seconds() + 1..=time as u32 {
             let share = (f64::from(end_of_second) - self.last_time) / (time - self.last_time);

@@ -126,7 +126,7 @@ pub enum Finding {
     },
     /// No iteration and no request has finished.
     NothingFinished,
-    /// Nothing finished in these seconds after the start, and that ended badly.
+    /// Nothing finished in these seconds after the start, or later.
     Stalled(Range<usize>),
     /// These runners may have sent load, but have not reported how much.
     NoTotals(Vec<RunnerName>, MissingTotals),

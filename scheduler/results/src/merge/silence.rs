@@ -1,13 +1,13 @@
 //! Finds the times in which no request and no iteration finished, with `--start-only`.
 //!
 //! k6's counters cannot tell VUs that wait from VUs that sleep. So a silence counts only if neither the plan nor a usual
-//! iteration explains it, and is a stall only if it ends badly.
+//! iteration explains it, and is a stall only if nothing finishes from then until k6 ends.
 
 use std::ops::Range;
 use std::time::Duration;
 
 use model::{CountedRunners, RunnerState};
-use protocol::{Interval, LoadTimes, Report, Timeline, WorkOverTime};
+use protocol::{Interval, Report, Timeline, Work, WorkOverTime};
 
 use super::load_over_time::is_cut_short;
 
@@ -25,19 +25,19 @@ const INTERVALS_WITH_OLD_MESSAGES: usize = 2;
 pub struct Silence {
     /// In seconds after the start time.
     pub time: Range<usize>,
-    /// Whether it lasted until k6 cut off the iterations, or ended with failed requests that may have waited in it.
+    /// Whether no request and no iteration finished from then until k6 ended.
     pub is_stall: bool,
 }
 
 /// What is known of all runners besides their counts. Times are after the start time.
 #[derive(Clone)]
 struct Circumstances {
-    /// The latest of any runner.
-    times: LoadTimes,
+    /// The latest of any runner. See [`protocol::LoadTimes::kept_up_until`].
+    kept_up_until: Duration,
     /// The longest of any runner.
     median_iteration_seconds: f64,
-    /// The longest of any runner. 0 if that is unknown.
-    slowest_request_seconds: f64,
+    /// All that had finished when k6 ended. None if a runner has no totals.
+    finished_in_all: Option<Work>,
     /// The seconds in which a runner has no readings.
     unread: Vec<Range<u32>>,
     last_message: u32,
@@ -65,26 +65,24 @@ impl Circumstances {
         if !counted.coverage.is_whole() {
             return None;
         }
-        let mut times = LoadTimes { kept_up_until: Duration::ZERO, cut_off: Duration::ZERO };
+        let mut kept_up_until = Duration::ZERO;
         let mut medians = Vec::new();
-        let mut slowest_request_seconds = 0.0_f64;
+        let mut finished = Vec::new();
         let mut unread = Vec::new();
         let mut last_message = 0;
         for (runner, work) in &counted.runners {
             let report = runner.report.as_ref()?;
-            let own_times = report.script.load_times?;
-            let delay = delay_of_load(work);
-            times.kept_up_until = times.kept_up_until.max(own_times.kept_up_until + delay);
-            times.cut_off = times.cut_off.max(own_times.cut_off + delay);
+            let times = report.script.load_times?;
+            kept_up_until = kept_up_until.max(times.kept_up_until + delay_of_load(work));
             medians.extend(median_iteration(report));
-            slowest_request_seconds = slowest_request_seconds.max(slowest_request(report));
+            finished.push(finished_in_all(report, work));
             unread.extend(unread_seconds(runner, work));
             last_message = last_message.max(work.last_message.unwrap_or(0));
         }
         Some(Self {
-            times,
+            kept_up_until,
             median_iteration_seconds: medians.into_iter().reduce(f64::max)?,
-            slowest_request_seconds,
+            finished_in_all: finished.into_iter().sum(),
             unread,
             last_message,
         })
@@ -105,21 +103,19 @@ impl Circumstances {
 
     fn is_explained(&self, silence: &Range<usize>, step: usize) -> bool {
         let start = Duration::from_secs(silence.start as u64);
-        let is_planned = start + MIN_TIME_BEFORE_DROP > self.times.kept_up_until;
+        let is_planned = start + MIN_TIME_BEFORE_DROP > self.kept_up_until;
         let is_usual = silence.len() as f64 <= MIN_ITERATIONS * self.median_iteration_seconds;
         let has_messages =
             self.last_message as usize >= silence.start + INTERVALS_WITH_OLD_MESSAGES * step;
         is_planned || is_usual || has_messages
     }
 
-    /// `next`: the interval after the silence.
-    fn is_stall(&self, silence: &Range<usize>, step: usize, next: Option<&Interval>) -> bool {
-        // The last, incomplete interval is missing.
-        let is_cut_off = Duration::from_secs((silence.end + step) as u64) >= self.times.cut_off;
-        let ends_with_failures = next.is_some_and(|next| next.failed > 0);
-        // A request can also fail at once, right after a pause of the script.
-        let may_have_waited = 2.0 * self.slowest_request_seconds >= silence.len() as f64;
-        is_cut_off || (ends_with_failures && may_have_waited)
+    /// Whether these first intervals have all the requests and iterations of the test.
+    fn has_all_finished_in(&self, intervals: &[Interval]) -> bool {
+        let requests: u64 = intervals.iter().map(|interval| interval.requests).sum();
+        let iterations: u64 = intervals.iter().map(|interval| interval.iterations).sum();
+        self.finished_in_all
+            .is_some_and(|all| all.requests == requests && all.iterations == iterations)
     }
 }
 
@@ -128,11 +124,11 @@ fn median_iteration(report: &Report) -> Option<f64> {
     report.load_details.as_ref()?.median_iteration_seconds
 }
 
-/// In seconds. 0 if it is unknown.
-fn slowest_request(report: &Report) -> f64 {
-    let totals = report.totals.as_ref();
-    let milliseconds = totals.and_then(|totals| totals.request_duration.get("max"));
-    milliseconds.map_or(0.0, |milliseconds| milliseconds / 1e3)
+/// Only k6's export has the iterations after the last reading. Its requests would include setup() and teardown().
+fn finished_in_all(report: &Report, work: &WorkOverTime) -> Option<Work> {
+    let counted = work.total();
+    let exported_iterations = report.totals.as_ref()?.counts.iterations.unwrap_or(0);
+    Some(Work { iterations: counted.iterations.max(exported_iterations), ..counted })
 }
 
 /// If k6 runs setup() itself, or is resumed late, its load begins about a second before the first reading.
@@ -168,7 +164,7 @@ fn silences(timeline: &Timeline, known: &Circumstances) -> Vec<Silence> {
         let follows_load = before[0] == Activity::Busy && before.len() >= MIN_BUSY_INTERVALS;
         let is_silence = stretch[0] == Activity::Silent && stretch.len() >= MIN_SILENT_INTERVALS;
         if follows_load && is_silence && !known.is_explained(&time, *step) {
-            let is_stall = known.is_stall(&time, *step, intervals.get(end));
+            let is_stall = known.has_all_finished_in(&intervals[..first]);
             found.push(Silence { time, is_stall });
         }
     }
@@ -194,37 +190,45 @@ mod tests {
         let text = |silence: &Silence| {
             format!("{:?}{}", silence.time, if silence.is_stall { "!" } else { "" })
         };
-        silences(&timeline, known).iter().map(text).collect()
+        let texts: Vec<_> = silences(&timeline, known).iter().map(text).collect();
+        texts.join(" ")
     }
 
-    fn plan(kept_up_until: u64, cut_off: u64) -> Circumstances {
-        let times = LoadTimes {
-            kept_up_until: Duration::from_secs(kept_up_until),
-            cut_off: Duration::from_secs(cut_off),
-        };
+    /// The whole test has this many requests, and no iteration.
+    fn plan(kept_up_until: u64, requests: u64) -> Circumstances {
         Circumstances {
-            times,
+            kept_up_until: Duration::from_secs(kept_up_until),
             median_iteration_seconds: 0.5,
-            slowest_request_seconds: 2.0,
+            finished_in_all: Some(Work { requests, ..Work::default() }),
             unread: Vec::new(),
             last_message: 0,
         }
     }
 
     #[test]
-    fn a_silence_counts_if_nothing_explains_it_and_is_a_stall_if_it_ends_badly() {
-        let usual = plan(12, 16);
+    fn a_silence_counts_if_nothing_explains_it_and_is_a_stall_if_nothing_follows_it() {
+        let usual = plan(12, 5);
         let unread = |time| Circumstances { unread: vec![time], ..usual.clone() };
+        let in_all = |finished_in_all| Circumstances { finished_in_all, ..usual.clone() };
+        let last_iteration = Work { requests: 5, iterations: 1, ..Work::default() };
         for (case, intervals, known, expected) in [
             ("cut off", "rrrrr..........", usual.clone(), "5..15!"),
-            ("aborted", "rrrrr.........", usual.clone(), "5..14"),
-            ("timeouts", "rrrrr...xrrr", usual.clone(), "5..8!"),
-            ("a quick failure", "rrrrr.....xr", usual.clone(), "5..10"),
-            ("a pause", "rrrrr...rxrr", usual.clone(), "5..8"),
-            ("too short", "rrrrr..xrrrr", usual.clone(), ""),
+            ("cut off early", "rrrrr...", usual.clone(), "5..8!"),
+            ("timeouts", "rrrrr...xrrr", plan(12, 9), "5..8"),
+            ("a pause", "rrrrr...rxrr", plan(12, 9), "5..8"),
+            ("a pause and a hang", "rrrrr...rrrrr....", plan(20, 10), "5..8 13..17!"),
+            (
+                "an iteration after the last reading",
+                "rrrrr....",
+                in_all(Some(last_iteration)),
+                "5..9",
+            ),
+            ("a request in an incomplete interval", "rrrrr....", plan(12, 6), "5..9"),
+            ("no totals", "rrrrr....", in_all(None), "5..9"),
+            ("too short", "rrrrr..xrrrr", plan(12, 10), ""),
             ("no steady load", "r.rrrr.........", usual.clone(), ""),
-            ("just before the end", "rrrrrrrrr......", usual.clone(), "9..15!"),
-            ("at the end", "rrrrrrrrrr.....", usual.clone(), ""),
+            ("just before the end", "rrrrrrrrr......", plan(12, 9), "9..15!"),
+            ("at the end", "rrrrrrrrrr.....", plan(12, 10), ""),
             (
                 "long iterations",
                 "rrrrr..........",
@@ -244,7 +248,6 @@ mod tests {
                 "",
             ),
             ("a late runner", "rrrrr..........", unread(0..9), ""),
-            ("a killed runner", "rrrrr..........", unread(9..u32::MAX), "5..9"),
         ] {
             assert_eq!(found(intervals, 1, &known), expected, "{case}");
         }
@@ -252,7 +255,7 @@ mod tests {
 
     #[test]
     fn a_long_test_has_longer_intervals() {
-        assert_eq!(found("rrrrr....", 4, &plan(30, 39)), "20..36!");
-        assert_eq!(found("rrrrr..", 4, &plan(30, 31)), "");
+        assert_eq!(found("rrrrr....", 4, &plan(30, 5)), "20..36!");
+        assert_eq!(found("rrrrr..", 4, &plan(30, 5)), "");
     }
 }
