@@ -72,18 +72,39 @@ fn held_sockets_are_healthy_if_they_get_messages() {
 }
 
 #[test]
-fn exceptions_are_amber_as_far_as_they_are_known() {
-    for (counts, expected) in [
-        ([Some(0), None], None),
-        ([Some(1000), Some(1)], Some("1,001 of 8,000 iterations threw an exception")),
-        ([Some(3), None], Some("at least 3 of 8,000 iterations threw an exception")),
+fn exceptions_are_counted_as_far_as_they_are_known_and_are_amber_from_one_percent() {
+    // Each runner has 4,000 iterations.
+    for (counts, scripts, text, is_amber) in [
+        ([Some(0), None], "aa", None, false),
+        ([Some(79), Some(0)], "aa", Some("79 of 8,000"), false),
+        ([Some(79), Some(1)], "aa", Some("80 of 8,000"), true),
+        ([Some(40), Some(0)], "ab", Some("40 of 8,000"), true),
+        ([Some(3), None], "aa", Some("at least 3 of 8,000"), false),
+        ([Some(40), None], "aa", Some("at least 40 of 8,000"), true),
     ] {
-        let runners = ["a", "bb"].into_iter().zip(counts);
-        let runners = runners.map(|(name, count)| {
-            runner(name, &[(2, 5)], json!({"loadDetails": {"exceptions": count}}))
-        });
-        assert_eq!(warnings_text(&summary(runners.collect())).as_deref(), expected);
+        let mut runners = Vec::new();
+        for ((name, count), script) in ["a", "bb"].into_iter().zip(counts).zip(scripts.chars()) {
+            let mut runner = runner(name, &[(2, 5)], json!({"loadDetails": {"exceptions": count}}));
+            runner.script = Some(script.to_string());
+            runners.push(runner);
+        }
+        let summary = summary(runners);
+        let text = text.map(|count| format!("{count} iterations threw an exception"));
+        let (warning, note) = if is_amber { (text, None) } else { (None, text) };
+        assert_eq!(warnings_text(&summary), warning);
+        assert_eq!(notes(&summary).pop(), note);
     }
+}
+
+#[test]
+fn a_few_exceptions_hide_no_other_failure() {
+    let few = json!({"loadDetails": {"exceptions": 1}, "exitCode": exit::THRESHOLDS});
+    assert_eq!(
+        summary(vec![runner("a", &[(2, 5)], few)])
+            .verdict()
+            .exit_code(),
+        exit::THRESHOLDS
+    );
 }
 
 #[test]

@@ -164,6 +164,7 @@ fn covers_finding(finding: &Finding) -> Vec<Excuse> {
         | Finding::NothingFinished
         | Finding::Stalled(_)
         | Finding::OldAgent { .. }
+        | Finding::FewExceptions { .. }
         | Finding::NoTotals(..)
         | Finding::TargetDisrupted
         | Finding::TargetNotObserved(_) => unreachable!("it is no failure"),

@@ -26,7 +26,7 @@ use crate::wording::common::values::{
 use crate::wording::judging::finding_lists::complete_problems;
 use crate::wording::judging::obstacle_text::target_note_text;
 use crate::wording::judging::verdict::verdict;
-use crate::wording::judging::warnings::{old_result_text, warning_text};
+use crate::wording::judging::warnings::{exceptions_text, old_result_text, warning_text};
 use crate::wording::load::target_lines::target_warning;
 use crate::wording::runners::runners_line::runners_line_with_stage;
 
@@ -133,6 +133,13 @@ fn exceptions_case(summary: &Summary) -> Option<Case> {
             && let Some(text) = warning_text(summary, finding)
         {
             return Some(Case { name, status: Warning, text });
+        }
+        if let Finding::FewExceptions { count, are_all_counted } = finding {
+            return Some(Case::new(
+                name,
+                Warning,
+                exceptions_text(summary, *count, *are_all_counted),
+            ));
         }
     }
     let count = summary.iterations_that_threw()?;

@@ -124,6 +124,11 @@ pub enum Finding {
         is_exact: bool,
         weakest: Option<RunnerName>,
     },
+    /// Under 1% of each script's iterations threw an exception.
+    FewExceptions {
+        count: u64,
+        are_all_counted: bool,
+    },
     /// No iteration and no request has finished.
     NothingFinished,
     /// Nothing finished in these seconds after the start, or later.
@@ -268,6 +273,7 @@ impl Finding {
             | Self::UnreachableLocalhost(_)
             | Self::IdleScenarios(_)
             | Self::MixedTypes(_)
+            | Self::FewExceptions { .. }
             | Self::NoTotals(..)
             | Self::OldAgent { .. }
             | Self::TargetNotObserved(_) => Severity::Note,

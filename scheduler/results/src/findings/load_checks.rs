@@ -16,6 +16,8 @@ pub(crate) struct LoadFacts {
     pub stuck_iterations: Option<u64>,
     /// How many iterations threw an exception that no threshold allows.
     pub exceptions: Option<u64>,
+    /// Whether those are too few for a warning. Never if the user could have allowed them with a threshold.
+    pub are_exceptions_few: bool,
     /// Whether some runners did not count theirs.
     pub lacks_exceptions: bool,
     /// How many of those should have, but could not see them in k6's log.
@@ -88,7 +90,12 @@ pub(crate) fn check_load(facts: LoadFacts) -> Vec<Finding> {
     }
     findings.extend(any(facts.stuck_iterations).map(Finding::Stuck));
     if let Some(count) = any(facts.exceptions) {
-        findings.push(Finding::Exceptions { count, are_all_counted: !facts.lacks_exceptions });
+        let are_all_counted = !facts.lacks_exceptions;
+        findings.push(if facts.are_exceptions_few {
+            Finding::FewExceptions { count, are_all_counted }
+        } else {
+            Finding::Exceptions { count, are_all_counted }
+        });
     }
     if facts.unreadable_logs > 0 {
         findings.push(Finding::UnreadableLogs { runners: facts.unreadable_logs });

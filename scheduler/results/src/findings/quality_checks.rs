@@ -65,6 +65,7 @@ fn load_facts(summary: &Summary, measured: &Measured) -> LoadFacts {
         exceptions: measured
             .iterations_that_threw
             .filter(|_| !are_exceptions_allowed),
+        are_exceptions_few: false,
         lacks_exceptions: unreadable_logs > 0,
         unreadable_logs,
         failures,

@@ -6,7 +6,9 @@ use model::StageKind;
 use protocol::{Attempts, Feature, Protocol, RunnerName, TotalCounts, Work};
 
 use super::load_checks::{LoadFacts, MissingIterations, check_load};
-use crate::failures::allowed_failures::{CHECKS, allows_failures, covered_attempts};
+use crate::failures::allowed_failures::{
+    CHECKS, allows_failures, are_many_failed, covered_attempts,
+};
 use crate::summary::counted::Sender;
 use crate::{Attempted, Counted, Failures, Finding};
 
@@ -43,6 +45,7 @@ fn load_facts(counted: &Counted) -> LoadFacts {
     let mut facts = LoadFacts {
         iterations: vec![vec![dropped_iterations(senders)]],
         exceptions: counted.iterations_that_threw(),
+        are_exceptions_few: !scripts.iter().any(|script| throws_often(senders, *script)),
         lacks_exceptions: senders.iter().any(|sender| sender.exceptions().is_none()),
         ..LoadFacts::default()
     };
@@ -54,6 +57,21 @@ fn load_facts(counted: &Counted) -> LoadFacts {
         }
     }
     facts
+}
+
+/// Only the runners that count their exceptions can tell.
+fn throws_often(senders: &[Sender], script: Option<&str>) -> bool {
+    let mut iterations = Attempts::default();
+    for sender in senders {
+        if sender.runner.script.as_deref() == script
+            && let Some(exceptions) = sender.exceptions()
+        {
+            // Without totals, the count of the iterations can lag behind.
+            let all = sender.at_least().iterations.max(exceptions);
+            iterations.add(Attempts { requests: all, failed: exceptions });
+        }
+    }
+    are_many_failed(iterations)
 }
 
 fn has_finished_nothing(sender: &Sender) -> bool {

@@ -83,6 +83,7 @@ fn stage_findings() -> Vec<(Finding, Severity)> {
         ),
         (Finding::NoTotals(vec!["a".into()], protocol::MissingTotals::SummaryOff), Note),
         (Finding::Exceptions { count: 1, are_all_counted: true }, Warning),
+        (Finding::FewExceptions { count: 1, are_all_counted: true }, Note),
         (Finding::UnreadableLogs { runners: 1 }, Warning),
         (Finding::TooManyRunners(3), Warning),
         (many_failed(Attempted::Checks, 1, 2), Warning),

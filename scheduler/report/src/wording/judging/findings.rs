@@ -8,6 +8,7 @@ use crate::wording::common::phrases::{options_not_applied_text, with_name};
 use crate::wording::common::request_names::public_metric;
 use crate::wording::comparing::comparison_lines::comparison_line;
 use crate::wording::judging::obstacle_text::{not_evaluated_text, target_note_text};
+use crate::wording::judging::warnings::exceptions_text;
 use crate::wording::load::totals_text::{ADVICE_ON_DROPS, names_text, no_totals_text};
 use crate::wording::runners::runner_text::line_of_finding;
 
@@ -129,6 +130,7 @@ pub(super) fn line(summary: &Summary, finding: &Finding, names_stage: bool) -> O
             format!("{metric} is not added up, because its type differs between the scripts")
         }
         Finding::ManyDropped { .. } if !summary.verdict().has_failed() => ADVICE_ON_DROPS.to_owned(),
+        Finding::FewExceptions { count, are_all_counted } => exceptions_text(summary, *count, *are_all_counted),
         Finding::NoTotals(runners, cause) => no_totals_text(runners, *cause),
         Finding::OldAgent { runners, version, unreported } => old_agent_text(runners, version, unreported),
         // `runner_lines` groups these.

@@ -169,6 +169,7 @@ pub fn warning_text(summary: &Summary, finding: &Finding) -> Option<String> {
         | Finding::UnreachableLocalhost(_)
         | Finding::IdleScenarios(_)
         | Finding::MixedTypes(_)
+        | Finding::FewExceptions { .. }
         | Finding::NoTotals(..)
         | Finding::OldAgent { .. }
         | Finding::TargetNotObserved(_) => return None,
@@ -243,7 +244,7 @@ fn late_resume_text(summary: &Summary) -> Option<String> {
 }
 
 /// `40 of 40 iterations threw an exception`
-fn exceptions_text(summary: &Summary, count: u64, are_all_counted: bool) -> String {
+pub fn exceptions_text(summary: &Summary, count: u64, are_all_counted: bool) -> String {
     let at_least = if are_all_counted { "" } else { "at least " };
     let all = match &summary.numbers {
         Numbers::Measured(measured) => Some(measured.merged.text("iterations", "count")),
