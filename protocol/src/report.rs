@@ -385,6 +385,7 @@ mod tests {
             ("repeatedNumber", json!(new)),
             ("unevenSplit", json!({"numberWithGaps": new})),
             ("missingTotals", json!(new)),
+            ("loadDetails", json!({"thresholds": [{"emptiness": new}]})),
             ("refusal", json!(new)),
             ("highlights", json!({"problems": [{"source": new, "text": "", "firstAt": 0}]})),
         ] {

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use program::K6Command;
-use protocol::{ExportedThreshold, MissingTotals, RunnerTotals, TotalCounts};
+use protocol::{Emptiness, ExportedThreshold, MissingTotals, RunnerTotals, TotalCounts};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -125,6 +125,7 @@ impl ExportedMetrics {
                     metric: name.clone(),
                     expression: expression.clone(),
                     is_missed,
+                    emptiness: emptiness(metric),
                 }));
             }
         }
@@ -165,6 +166,19 @@ impl ExportedMetrics {
     }
 }
 
+/// The export does not name a metric's type, but only a Rate has `passes`, and only a Counter `rate`.
+fn emptiness(metric: &Value) -> Option<Emptiness> {
+    let fields = metric.as_object()?;
+    let mut numbers = fields.values().filter_map(Value::as_f64);
+    if fields.contains_key("rate") || numbers.any(|number| number != 0.0) {
+        None
+    } else if fields.contains_key("passes") {
+        Some(Emptiness::RateWithoutSamples)
+    } else {
+        Some(Emptiness::OnlyZeros)
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use serde_json::json;
@@ -197,6 +211,27 @@ mod tests {
         let expected =
             json!([{"metric": "http_req_duration", "expression": "p(99)<9", "isMissed": true}]);
         assert_eq!(json!(parse(EXPORT.as_bytes()).unwrap().thresholds()), expected);
+    }
+
+    #[test]
+    fn only_a_rate_shows_that_it_has_no_samples() {
+        for (metric, expected) in [
+            (
+                json!({"passes": 0, "fails": 0, "value": 0}),
+                Some(Emptiness::RateWithoutSamples),
+            ),
+            (json!({"passes": 0, "fails": 9, "value": 0}), None),
+            (json!({"count": 0, "rate": 0}), None),
+            (
+                json!({"med": 0, "max": 0, "thresholds": {"max<1": false}}),
+                Some(Emptiness::OnlyZeros),
+            ),
+            (json!({"med": 0, "max": 0, "count": 3}), None),
+            (json!({"value": 0, "min": 0, "max": 0}), Some(Emptiness::OnlyZeros)),
+            (json!({"value": 0, "min": -1, "max": 0}), None),
+        ] {
+            assert_eq!(emptiness(&metric), expected, "{metric}");
+        }
     }
 
     #[test]

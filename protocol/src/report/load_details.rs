@@ -6,9 +6,9 @@ use super::clean::{clean_count, clean_metric_name, clean_number, clean_text};
 use crate::Condition;
 
 /// A report has room for thresholds with this much text.
-const MAX_THRESHOLD_BYTES: usize = 64 << 10;
+const MAX_THRESHOLD_BYTES: usize = 96 << 10;
 /// What a threshold takes up besides its texts.
-const THRESHOLD_OVERHEAD: usize = 64;
+const THRESHOLD_OVERHEAD: usize = 96;
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
@@ -29,6 +29,21 @@ pub struct ExportedThreshold {
     pub metric: String,
     pub expression: String,
     pub is_missed: bool,
+    /// None if its metric has samples or is a Counter, and before 0.19.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub emptiness: Option<Emptiness>,
+}
+
+/// Why a metric in k6's export seems to have no samples.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Emptiness {
+    RateWithoutSamples,
+    /// A Trend or a Gauge looks the same without samples as with samples of 0.
+    OnlyZeros,
+    /// One that only a newer agent knows.
+    #[serde(other)]
+    Unknown,
 }
 
 impl LoadDetails {
@@ -69,6 +84,7 @@ mod tests {
             metric: format!("✓ passed\n{{name:{number}}}"),
             expression: "p(95)<1".to_owned(),
             is_missed: number == 4000,
+            emptiness: Some(Emptiness::RateWithoutSamples),
         };
         let mut details = LoadDetails {
             thresholds: (0..5000).map(threshold).collect(),

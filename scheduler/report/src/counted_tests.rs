@@ -179,6 +179,43 @@ fn only_a_missed_threshold_with_a_test_of_its_own_spares_all_runners_ran() {
 }
 
 #[test]
+fn a_threshold_that_judged_nothing_has_no_tick() {
+    let (rate, zeros) = (Some("rateWithoutSamples"), Some("onlyZeros"));
+    for (metric, expression, of_runners, is_missed, row, is_amber) in [
+        ("checks", "rate>0.9", [None, None], false, "✓ held in 2 of 2 runners", false),
+        ("checks", "rate>0.9", [rate, None], false, "✓ held in 2 of 2 runners", false),
+        ("checks", "rate>0.9", [rate, rate], false, "? no samples in 2 runners", true),
+        (
+            "http_req_failed",
+            "rate<0.1",
+            [rate, rate],
+            false,
+            "? no samples in 2 runners",
+            true,
+        ),
+        ("paid", "rate>0.9", [rate, rate], false, "? no samples in 2 runners", true),
+        ("errors", "rate<0.1", [rate, rate], false, "✓ held in 2 of 2 runners", false),
+        ("wait", "max<9", [zeros, zeros], false, "? only zeros in 2 runners", false),
+        ("wait", "max>9", [zeros, zeros], true, "✗ missed in 2 of 2 runners", false),
+    ] {
+        let runners = ["a", "bb"].into_iter().zip(of_runners).map(|(name, emptiness)| {
+            let threshold = json!({"metric": metric, "expression": expression, "isMissed": is_missed, "emptiness": emptiness});
+            let code = if is_missed { exit::THRESHOLDS } else { 0 };
+            runner(name, &[(2, 5)], json!({"exitCode": code, "loadDetails": {"thresholds": [threshold]}}))
+        });
+        let summary = summary(runners.collect());
+        let (mark, words) = row.split_once(' ').unwrap();
+        let name = format!("{mark} {metric} {expression} ");
+        let is_row = |line: &str| line.starts_with(&name) && line.ends_with(words);
+        assert!(log(&summary).lines().any(is_row), "{}", log(&summary));
+        assert_eq!(warnings_text(&summary).is_some(), is_amber, "{row}");
+        assert_eq!(summary.verdict().has_failed(), is_missed, "{row}");
+        let case = &junit::suites(&summary)[1].cases[0];
+        assert_eq!(case.status == CaseStatus::Passed, mark == "✓", "{row}");
+    }
+}
+
+#[test]
 fn the_file_says_how_many_runners_each_script_and_cluster_had() {
     let mut only = runner("a", &[(2, 5)], json!({}));
     only.script = Some("shop".to_owned());

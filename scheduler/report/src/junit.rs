@@ -17,7 +17,7 @@ use results::{
 use crate::document::errors;
 use crate::document::facts::{Fact, facts};
 use crate::document::key_metrics::{KeyMetric, key_metrics};
-use crate::document::start_only::missed_in_text;
+use crate::document::start_only::threshold_text;
 use crate::junit::junit_file::CaseStatus::{Failed, Passed, Warning};
 use crate::junit::junit_file::{Case, Suite};
 use crate::wording::common::values::{
@@ -185,14 +185,15 @@ fn counted_threshold_cases(summary: &Summary, counted: &Counted) -> Vec<Case> {
     let are_misses_excused =
         !summary.verdict().has_failed() || summary.findings.iter().any(is_ignored);
     let case = |threshold: &RunnerThreshold| {
+        let is_in_doubt = threshold.doubt.is_some() || threshold.judged_in < threshold.runners;
         let status = if threshold.missed_in > 0 && !are_misses_excused {
             Failed
-        } else if threshold.missed_in > 0 || threshold.judged_in < threshold.runners {
+        } else if threshold.missed_in > 0 || is_in_doubt {
             Warning
         } else {
             Passed
         };
-        Case::new(threshold.name(), status, format!("missed in {}", missed_in_text(threshold)))
+        Case::new(threshold.name(), status, threshold_text(threshold))
     };
     let mut cases: Vec<_> = counted.thresholds.iter().map(case).collect();
     cases.sort_by(|one, other| one.name.cmp(&other.name));

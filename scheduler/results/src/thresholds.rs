@@ -292,9 +292,8 @@ fn judge_threshold(runners: &[&RunnerResult], metric: &str, expression: &str) ->
     }
     // Without samples, k6 passes any threshold on a Rate, and evaluates any other with the value 0. That is a
     // measurement only for a Counter, and for a Rate to which the script adds nothing but its errors.
-    let is_own_error_rate =
-        kind == Kind::Rate && built_in_kind(metric).is_none() && condition.holds(0.0);
-    let is_zero_measured = kind == Kind::Counter || is_own_error_rate;
+    let is_zero_measured =
+        kind == Kind::Counter || (kind == Kind::Rate && may_record_only_errors(metric, &condition));
     let has_no_samples = !is_zero_measured && metrics_with_samples(runners, metric).is_empty();
     let passes_without_samples = kind == Kind::Rate || condition.holds(0.0);
     let verdict = if has_no_samples && passes_without_samples {
@@ -311,6 +310,11 @@ fn judge_threshold(runners: &[&RunnerResult], metric: &str, expression: &str) ->
         failing_runners: count_failing_runners(runners, metric, expression),
         ..Threshold::new(metric, expression, &condition, measured, verdict)
     })
+}
+
+/// Whether a Rate is the script's own, and its threshold holds for 0.
+pub(crate) fn may_record_only_errors(rate: &str, condition: &Condition) -> bool {
+    built_in_kind(rate).is_none() && condition.holds(0.0)
 }
 
 /// Counts the runners in which k6 reported a threshold as failed. Runners without samples count too, because they can

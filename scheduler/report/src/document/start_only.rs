@@ -3,14 +3,16 @@
 
 use program::units::{self, percent_text, short_duration_text};
 use protocol::{Attempts, TotalCounts};
-use results::{Counted, LoadOverTime, Peak, RunnerRow, RunnerThreshold, StageTotals, Summary};
+use results::{
+    Counted, LoadOverTime, Peak, RunnerRow, RunnerThreshold, StageTotals, Summary, ThresholdDoubt,
+};
 use screen::LongNames;
 use screen::Need::{Essential, Spare, Usual};
 
 use super::key_metrics::KeyMetric;
 use super::table_builder::TableBuilder;
 use super::{Row, Table};
-use crate::wording::common::marks::{FAILED, PASSED};
+use crate::wording::common::marks::{FAILED, PASSED, UNDECIDED};
 use crate::wording::common::request_names::public_metric;
 use crate::wording::load::counted_text::{failed_share_text, rough_rate_text};
 use crate::wording::load::totals_text::{count_text, duration_range_text, per_second_text};
@@ -56,22 +58,33 @@ fn share_text(failed: Option<u64>, all: Option<u64>) -> Option<String> {
 
 pub fn thresholds_table(counted: &Counted) -> Table {
     let row = |threshold: &RunnerThreshold| {
-        let mark = if threshold.missed_in > 0 { FAILED } else { PASSED };
-        let cells = vec![threshold.name(), missed_in_text(threshold)];
+        let mark = if threshold.missed_in > 0 {
+            FAILED
+        } else if threshold.doubt.is_some() {
+            UNDECIDED
+        } else {
+            PASSED
+        };
+        let cells = vec![threshold.name(), threshold_text(threshold)];
         Row {
             public_name: Some(public_metric(&threshold.name())),
             ..Row::new(mark, cells)
         }
     };
-    let table =
-        Table::new("Thresholds", &["missed in"], counted.thresholds.iter().map(row).collect());
+    let table = Table::new("Thresholds", &["result"], counted.thresholds.iter().map(row).collect());
     Table { long_names: LongNames::Wrap, ..table }.with_rows_in_log(usize::MAX)
 }
 
-/// `1 of 4 runners`, or `0 of 3 runners, 1 unknown`
-pub fn missed_in_text(threshold: &RunnerThreshold) -> String {
-    let known =
-        format!("{} of {}", threshold.missed_in, units::counted(threshold.judged_in, "runner"));
+/// `missed in 1 of 4 runners`, or `held in 3 of 3 runners, 1 unknown`
+pub fn threshold_text(threshold: &RunnerThreshold) -> String {
+    let RunnerThreshold { missed_in, judged_in, .. } = *threshold;
+    let runners = units::counted(judged_in, "runner");
+    let known = match threshold.doubt {
+        Some(ThresholdDoubt::NoSamples) => format!("no samples in {runners}"),
+        Some(ThresholdDoubt::OnlyZeros) => format!("only zeros in {runners}"),
+        None if missed_in > 0 => format!("missed in {missed_in} of {runners}"),
+        None => format!("held in {judged_in} of {runners}"),
+    };
     match threshold.runners.saturating_sub(threshold.judged_in) {
         0 => known,
         unknown => format!("{known}, {unknown} unknown"),

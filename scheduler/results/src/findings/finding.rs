@@ -70,7 +70,7 @@ pub enum Finding {
     /// Each runner has the whole load, and alone would judge this threshold on a Counter otherwise than their sum does.
     DecidedBySum(Threshold),
     /// These thresholds passed without any samples, as in k6.
-    NoSamples(Vec<Threshold>),
+    NoSamples(Vec<EmptyThreshold>),
     /// Fewer iterations completed than `--min-load` requires.
     LoadTooSmall(PartOfLoad),
     /// `--min-load` covers only the other scripts, because this one plans no iterations.
@@ -140,6 +140,14 @@ pub enum Finding {
     /// The target was restarted or redeployed, or lost a pod.
     TargetDisrupted,
     TargetNotObserved(TargetNote),
+}
+
+/// A threshold whose metric has no samples.
+#[derive(Debug, Clone)]
+pub struct EmptyThreshold {
+    /// None if all runners have the same script.
+    pub script: Option<String>,
+    pub metric: String,
 }
 
 /// An error that prevented the start of a stage, or ended it early.

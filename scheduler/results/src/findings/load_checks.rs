@@ -3,8 +3,8 @@
 
 use protocol::{Attempts, Protocol};
 
-use crate::Finding;
 use crate::failures::allowed_failures::are_many_failed;
+use crate::{EmptyThreshold, Finding};
 
 /// What is known about a stage's load. What a source cannot know stays empty.
 #[derive(Default)]
@@ -24,6 +24,8 @@ pub(crate) struct LoadFacts {
     pub unreadable_logs: usize,
     /// The checks, and the requests of each protocol.
     pub failures: Vec<Levels<Failures>>,
+    /// Those that passed only because they have no samples.
+    pub empty_thresholds: Vec<EmptyThreshold>,
 }
 
 /// The parts of a test that a source can tell apart, the widest first: all of it, each script, each scenario. Only the
@@ -103,6 +105,9 @@ pub(crate) fn check_load(facts: LoadFacts) -> Vec<Finding> {
     for levels in facts.failures {
         let failing = widest_with(levels, Failures::are_many);
         findings.extend(failing.into_iter().map(Finding::ManyFailed));
+    }
+    if !facts.empty_thresholds.is_empty() {
+        findings.push(Finding::NoSamples(facts.empty_thresholds));
     }
     findings
 }

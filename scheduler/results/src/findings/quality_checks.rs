@@ -12,8 +12,8 @@ use super::load_checks::{Levels, LoadFacts, MissingIterations, check_load};
 use crate::events::find_events;
 use crate::merge::scenario_rows::parts_of_load;
 use crate::{
-    CompletedIterations, Finding, Measured, PartOfLoad, RunnerFinding, RunnerRow, ScenarioRow,
-    Summary, ThresholdVerdict,
+    CompletedIterations, EmptyThreshold, Finding, Measured, PartOfLoad, RunnerFinding, RunnerRow,
+    ScenarioRow, Summary, ThresholdVerdict,
 };
 use expected_statuses::{advice_on_statuses, mark_expected_bursts};
 use failing_runners::failing_runners;
@@ -35,12 +35,17 @@ pub(super) fn measured_doubts(summary: &Summary, measured: &Measured) -> Vec<Fin
     findings.extend(advice_on_statuses(measured, &findings));
     findings.extend(failing_runners(measured, &summary.runners));
     findings.extend(partial_rows(measured));
-    let mut without_samples = measured.thresholds.clone();
-    without_samples.retain(|threshold| threshold.verdict == ThresholdVerdict::NoSamples);
-    if !without_samples.is_empty() {
-        findings.push(Finding::NoSamples(without_samples));
-    }
     findings
+}
+
+fn empty_thresholds(measured: &Measured) -> Vec<EmptyThreshold> {
+    let all = measured.thresholds.iter();
+    all.filter(|threshold| threshold.verdict == ThresholdVerdict::NoSamples)
+        .map(|threshold| EmptyThreshold {
+            script: threshold.script.clone(),
+            metric: threshold.metric.clone(),
+        })
+        .collect()
 }
 
 fn load_facts(summary: &Summary, measured: &Measured) -> LoadFacts {
@@ -66,6 +71,7 @@ fn load_facts(summary: &Summary, measured: &Measured) -> LoadFacts {
             .iterations_that_threw
             .filter(|_| !are_exceptions_allowed),
         are_exceptions_few: false,
+        empty_thresholds: empty_thresholds(measured),
         lacks_exceptions: unreadable_logs > 0,
         unreadable_logs,
         failures,

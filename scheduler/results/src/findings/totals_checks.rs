@@ -10,7 +10,7 @@ use crate::failures::allowed_failures::{
     CHECKS, allows_failures, are_many_failed, covered_attempts,
 };
 use crate::summary::counted::Sender;
-use crate::{Attempted, Counted, Failures, Finding};
+use crate::{Attempted, Counted, EmptyThreshold, Failures, Finding, ThresholdDoubt};
 
 /// A runner is weaker if it has dropped this many times the share that the strongest has.
 const WEAKER_FACTOR: f64 = 1.25;
@@ -47,6 +47,7 @@ fn load_facts(counted: &Counted) -> LoadFacts {
         exceptions: counted.iterations_that_threw(),
         are_exceptions_few: !scripts.iter().any(|script| throws_often(senders, *script)),
         lacks_exceptions: senders.iter().any(|sender| sender.exceptions().is_none()),
+        empty_thresholds: empty_thresholds(counted),
         ..LoadFacts::default()
     };
     for script in scripts {
@@ -57,6 +58,16 @@ fn load_facts(counted: &Counted) -> LoadFacts {
         }
     }
     facts
+}
+
+fn empty_thresholds(counted: &Counted) -> Vec<EmptyThreshold> {
+    let all = counted.thresholds.iter();
+    all.filter(|threshold| threshold.doubt == Some(ThresholdDoubt::NoSamples))
+        .map(|threshold| EmptyThreshold {
+            script: threshold.script.clone(),
+            metric: threshold.metric.clone(),
+        })
+        .collect()
 }
 
 /// Only the runners that count their exceptions can tell.

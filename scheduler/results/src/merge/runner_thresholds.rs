@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use protocol::{Condition, Emptiness, ExportedThreshold};
 use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::summary::counted::Sender;
-use crate::thresholds::threshold_name;
+use crate::thresholds::{may_record_only_errors, threshold_name};
 
 /// Only forged reports have more.
 const MAX_THRESHOLDS: usize = 2000;
@@ -26,30 +27,43 @@ pub struct RunnerThreshold {
     pub judged_in: usize,
     /// How many runners of its script may have sent load.
     pub runners: usize,
+    /// Set if it held in all runners, but may have judged nothing in any of them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub doubt: Option<ThresholdDoubt>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub enum ThresholdDoubt {
+    /// Its Rate has no samples.
+    NoSamples,
+    /// Its Trend or Gauge has no samples, or only samples of 0.
+    OnlyZeros,
 }
 
 impl RunnerThreshold {
     /// The missed ones come first.
     pub(crate) fn for_all_runners(senders: &[Sender]) -> Vec<Self> {
         let mut runners_by_script: BTreeMap<_, usize> = BTreeMap::new();
-        let mut verdicts: BTreeMap<_, Vec<bool>> = BTreeMap::new();
+        let mut verdicts: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for sender in senders {
             let script = &sender.runner.script;
             *runners_by_script.entry(script).or_default() += 1;
             for threshold in sender.thresholds() {
                 let key = (script, &threshold.metric, &threshold.expression);
-                verdicts.entry(key).or_default().push(threshold.is_missed);
+                verdicts.entry(key).or_default().push(threshold);
             }
         }
         let mut all: Vec<_> = verdicts
             .into_iter()
-            .map(|((script, metric, expression), misses)| Self {
+            .map(|((script, metric, expression), of_runners)| Self {
                 script: script.clone(),
                 metric: metric.clone(),
                 expression: expression.clone(),
-                missed_in: misses.iter().filter(|is_missed| **is_missed).count(),
-                judged_in: misses.len(),
+                missed_in: of_runners.iter().filter(|own| own.is_missed).count(),
+                judged_in: of_runners.len(),
                 runners: runners_by_script[script],
+                doubt: shared_doubt(&of_runners),
             })
             .collect();
         all.sort_by_key(|threshold| threshold.missed_in == 0);
@@ -59,5 +73,29 @@ impl RunnerThreshold {
 
     pub fn name(&self) -> String {
         threshold_name(self.script.as_deref(), &self.metric, &self.expression)
+    }
+}
+
+/// One runner with samples is enough.
+fn shared_doubt(of_runners: &[&ExportedThreshold]) -> Option<ThresholdDoubt> {
+    let first = doubt(of_runners.first()?)?;
+    of_runners
+        .iter()
+        .all(|threshold| doubt(threshold).is_some())
+        .then_some(first)
+}
+
+fn doubt(threshold: &ExportedThreshold) -> Option<ThresholdDoubt> {
+    if threshold.is_missed {
+        return None;
+    }
+    let condition = Condition::parse(&threshold.expression)?;
+    match threshold.emptiness? {
+        Emptiness::RateWithoutSamples if may_record_only_errors(&threshold.metric, &condition) => {
+            None
+        }
+        Emptiness::RateWithoutSamples => Some(ThresholdDoubt::NoSamples),
+        Emptiness::OnlyZeros => Some(ThresholdDoubt::OnlyZeros),
+        Emptiness::Unknown => None,
     }
 }

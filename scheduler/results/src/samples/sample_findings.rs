@@ -58,7 +58,13 @@ fn stage_findings() -> Vec<(Finding, Severity)> {
         ),
         (Finding::OldResult(samples::start_at()), Warning),
         (Finding::IgnoredThreshold(threshold(ThresholdVerdict::Failed)), Warning),
-        (Finding::NoSamples(vec![threshold(ThresholdVerdict::NoSamples)]), Warning),
+        (
+            Finding::NoSamples(vec![crate::EmptyThreshold {
+                script: None,
+                metric: "a".to_owned(),
+            }]),
+            Warning,
+        ),
         (not_applied(StageKind::EarlierTest), Warning),
         (Finding::Comparison(ComparisonFinding::WithinNoise(difference())), Warning),
         (Finding::LoadIncomplete(half_of_load(None)), Warning),

@@ -108,7 +108,10 @@ pub fn warning_text(summary: &Summary, finding: &Finding) -> Option<String> {
             format!("each runner alone missed {}", public_metric(&threshold.name()))
         }
         Finding::NoSamples(thresholds) => match &thresholds[..] {
-            [only] => only.with_script(&format!("{} has no samples", public_metric(&only.metric))),
+            [only] => with_name(
+                only.script.as_deref(),
+                format!("{} has no samples", public_metric(&only.metric)),
+            ),
             _ => format!("{} thresholds have no samples", thresholds.len()),
         },
         Finding::OptionsNotApplied { options, .. } => options_not_applied_text(options),
