@@ -23,7 +23,7 @@ use model::{NextK6, RunnerEnd, RunnerState, Status, Stuck, Waiting};
 use protocol::{Phase, Refusal, Report, RunnerName, StageName};
 
 use crate::job_objects::{failure_reason, has_index_failed, is_suspended, pods_at_once, queue};
-use container::{NodeTime, container_status, failed_probe};
+use container::{NodeTime, container_status, failed_probe, slow_init_container};
 use events::{Events, is_warning};
 pub use exit_message::see_log;
 use later_steps::status_before_further_test;
@@ -99,7 +99,7 @@ pub fn runners(stage: &StageName, cluster: &ClusterState) -> Vec<RunnerState> {
             let status_of_container =
                 container_status(pod, stage, in_test_at, &events, cluster.now);
             let wait_in_other_stage = waits_in_other_stages.remove(&name);
-            with_reason_to_wait(status_of_container, pod, wait_in_other_stage, &events)
+            with_reason_to_wait(status_of_container, pod, wait_in_other_stage, &events, cluster.now)
         };
         let mut runner = RunnerState::new(&name, report, status);
         runner.removal_reason = failed_probe(pod, stage, &events);
@@ -228,12 +228,16 @@ fn with_reason_to_wait(
     pod: &Pod,
     wait_in_other_stage: Option<String>,
     events: &Events,
+    now: DateTime<Utc>,
 ) -> Status {
     if status != Status::Waiting(Waiting::ContainerNotStarted) {
         return status;
     }
     if let Some(why) = wait_in_other_stage {
         return waiting_because(why);
+    }
+    if let Some(waiting) = slow_init_container(pod, now) {
+        return Status::Waiting(waiting);
     }
     if let Some(event) = events.last_on(pod)
         && let Some(status_with_reason) = status_from_event(event)
@@ -343,6 +347,28 @@ mod tests {
             let status = status(pod.clone(), event, &[]);
             assert_eq!(status.to_string(), text, "{pod}");
             assert_eq!(matches!(status, Status::Stuck(_)), is_stuck, "{pod}");
+        }
+    }
+
+    #[test]
+    fn an_init_container_is_named_once_it_has_run_for_a_while() {
+        let named = "the init container seed is still running";
+        let with_advice = format!("{named}: if it runs k6, add --stage warmup=seed");
+        for (mut init, volume, started_in, expected) in [
+            (json!({}), "data", 45, None),
+            (json!({}), "data", 30, Some(named)),
+            (json!({}), "tminus-token", 30, Some(&with_advice)),
+            (json!({"env": [{"name": "TMINUS_RUN"}]}), "tminus-token", 30, Some(named)),
+            (json!({"restartPolicy": "Always"}), "tminus-token", 30, None),
+        ] {
+            init["name"] = json!("seed");
+            let spec = json!({"initContainers": [init], "containers": [{"name": "k6"}], "volumes": [{"name": volume}]});
+            let started_at = DateTime::UNIX_EPOCH + TimeDelta::seconds(started_in);
+            let status = json!({"name": "seed", "state": {"running": {"startedAt": started_at}}});
+            let pod = json!({"spec": spec, "status": {"initContainerStatuses": [status]}});
+            let now = DateTime::UNIX_EPOCH + TimeDelta::minutes(1);
+            let waiting = slow_init_container(&serde_json::from_value(pod).unwrap(), now);
+            assert_eq!(waiting.map(|waiting| waiting.to_string()).as_deref(), expected, "{spec}");
         }
     }
 

@@ -127,6 +127,8 @@ pub enum Waiting {
     RunningWithoutReport(AgentSource),
     /// Kubernetes is pulling an image or starting a container for the pod.
     Starting,
+    /// An init container has been running for a while. `may_be_stage`: whether `--stage` could make it one.
+    InitContainer { name: String, may_be_stage: bool },
     /// A pull has failed, and Kubernetes is repeating it. Contains the image, and the reason of that failure.
     PullingAgain(String),
     /// The agent's process is running, but no report says yet what the runner is waiting for.
@@ -539,6 +541,13 @@ impl fmt::Display for RunnerEnd {
 impl fmt::Display for Waiting {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
+            Self::InitContainer { name, may_be_stage } => {
+                write!(f, "the init container {name} is still running")?;
+                if *may_be_stage {
+                    write!(f, ": if it runs k6, add --stage warmup={name}")?;
+                }
+                return Ok(());
+            }
             Self::ContainerNotStarted => "container not started yet",
             Self::RunningWithoutReport(AgentSource::Image) => {
                 "no report from tminus-agent yet: check that it is the image's entrypoint, and that no `command:` \

@@ -14,6 +14,9 @@ use k8s_openapi::api::core::v1::{Container, PodSpec};
 /// `/usr/local/sbin` comes first in the PATH of k6's image, and of nearly all other images.
 pub const AGENT_MOUNT: &str = "/usr/local/sbin/k6";
 
+/// The volume with the agent's token, which `tminus run` adds to each pod.
+pub const TOKEN_VOLUME: &str = "tminus-token";
+
 /// The agent's name on the PATH of an image that contains it.
 pub const AGENT_PROGRAM: &str = "tminus-agent";
 
@@ -31,6 +34,12 @@ pub struct PodContainer<'a> {
 /// The spec of the pods that a Job creates.
 pub fn pod_spec(job: &Job) -> Option<&PodSpec> {
     job.spec.as_ref()?.template.spec.as_ref()
+}
+
+/// Whether `tminus run` has written this spec.
+pub fn is_from_run(pod: &PodSpec) -> bool {
+    let mut volumes = pod.volumes.iter().flatten();
+    volumes.any(|volume| volume.name == TOKEN_VOLUME)
 }
 
 /// All containers of a Job's pods, in the order in which they run.

@@ -1,7 +1,9 @@
 //! Derives a runner's status from its pod. Each test stage (a warm-up, or the main test) has its own container there.
 
 use chrono::{DateTime, Utc};
-use k8s_openapi::api::core::v1::{ContainerStateTerminated, ContainerStatus, Pod, PodStatus};
+use k8s_openapi::api::core::v1::{
+    ContainerStateRunning, ContainerStateTerminated, ContainerStatus, Pod, PodStatus,
+};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use model::{AgentSource, RunnerEnd, Status, Stuck, Waiting};
 use protocol::{Report, StageName};
@@ -10,7 +12,9 @@ use super::events::Events;
 use super::exit_message::exit_message;
 use super::image_pull::status_of_pull;
 use super::{ended_without_code, waiting_or_stuck};
-use crate::job_objects::{PodContainer, containers, probes_of_k6, termination};
+use crate::job_objects::{
+    PodContainer, UNPACKING, containers, is_from_run, probes_of_k6, termination,
+};
 
 /// How long a running container counts as starting. Within this time, its tminus-agent should have read the script and
 /// sent its first status report.
@@ -83,13 +87,9 @@ pub fn container_status(
         && let Some(state) = &container.state
         && let Some(running) = &state.running
     {
-        let has_just_started = running
-            .started_at
-            .as_ref()
-            .is_some_and(|started_at| now.timestamp() - unix_seconds(started_at) < STARTUP_SECONDS);
         // The pod shows only that the container is running. If the runner has sent a status report,
         // `Runner::update_status` replaces this status.
-        return Status::Waiting(if has_just_started {
+        return Status::Waiting(if has_just_started(running, now) {
             Waiting::Starting
         } else if in_spec.is_some_and(|container| container.has_agent_as_k6()) {
             Waiting::RunningWithoutReport(AgentSource::Shipped)
@@ -98,6 +98,30 @@ pub fn container_status(
         });
     }
     Status::Waiting(Waiting::ContainerNotStarted)
+}
+
+/// What a pod is waiting for, if one of its init containers has been running for a while.
+pub fn slow_init_container(pod: &Pod, now: DateTime<Utc>) -> Option<Waiting> {
+    let spec = pod.spec.as_ref()?;
+    let statuses = pod.status.as_ref()?.init_container_statuses.as_ref()?;
+    let is_slow = |name: &str| {
+        let status = statuses.iter().find(|status| status.name == name);
+        let running = status.and_then(|status| status.state.as_ref()?.running.as_ref());
+        running.is_some_and(|running| !has_just_started(running, now))
+    };
+    let slow = containers(spec)
+        .into_iter()
+        .find(|container| !container.is_sidecar() && is_slow(&container.spec.name))?;
+    let name = slow.spec.name.clone();
+    let may_be_stage = is_from_run(spec) && !slow.starts_agent() && name != UNPACKING;
+    Some(Waiting::InitContainer { name, may_be_stage })
+}
+
+/// The node's clock may differ from this machine's, so this must decide nothing but words.
+fn has_just_started(running: &ContainerStateRunning, now: DateTime<Utc>) -> bool {
+    let started_at = running.started_at.as_ref();
+    started_at
+        .is_some_and(|started_at| now.timestamp() - unix_seconds(started_at) < STARTUP_SECONDS)
 }
 
 /// Names a failed probe of k6's API that made the kubelet stop the container. The agent only sees a signal.

@@ -2,12 +2,11 @@
 
 use serde_json::{Value, json};
 
+use crate::job_objects::TOKEN_VOLUME;
 use crate::manifest::lists::{append, items};
 
 /// Where Kubernetes itself puts the token, and where programs look for it.
 const TOKEN_DIRECTORY: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
-/// The name of the volume that `mount_token` adds to the pod.
-pub const TOKEN_VOLUME: &str = "tminus-token";
 
 /// Mounts the token into these containers. Others, such as sidecars, get one only if the manifest requests it.
 ///

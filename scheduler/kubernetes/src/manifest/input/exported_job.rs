@@ -5,9 +5,8 @@ use model::{Error, check};
 use protocol::{LOAD_VARIABLE, WARM_UP_VARIABLE};
 use serde_json::Value;
 
-use crate::job_objects::{AGENT_MOUNT, UNPACKING};
+use crate::job_objects::{AGENT_MOUNT, TOKEN_VOLUME, UNPACKING};
 use crate::manifest::changes::agent_in_pods::FILES_DIRECTORY;
-use crate::manifest::changes::token::TOKEN_VOLUME;
 use crate::manifest::lists::{items, items_mut, remove_items};
 
 /// The volumes that `tminus run` adds to bring tminus-agent into pods whose image does not contain it.
