@@ -45,6 +45,8 @@ pub struct RunnerState {
     pub reason_comes_within: Option<Duration>,
     /// Whether its pod was taken away, and had not failed by itself before.
     pub was_removed: bool,
+    /// Whether it has no report, although its container has behaved as if it ran k6.
+    pub may_have_bypassed_agent: bool,
     /// `None` until its container comes to another `k6 run`.
     pub next_k6: Option<NextK6>,
     /// How far its clock is ahead of the other runners', if it turned out to be wrong after the start time was set.
@@ -170,6 +172,7 @@ impl RunnerState {
             removal_reason: None,
             reason_comes_within: None,
             was_removed: false,
+            may_have_bypassed_agent: false,
             next_k6: None,
             clock_ahead: None,
             absences: Vec::new(),

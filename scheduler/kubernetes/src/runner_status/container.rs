@@ -6,14 +6,14 @@ use k8s_openapi::api::core::v1::{
 };
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use model::{AgentSource, RunnerEnd, Status, Stuck, Waiting};
-use protocol::{Report, StageName};
+use protocol::{ExitMeaning, Report, StageName};
 
 use super::events::Events;
 use super::exit_message::exit_message;
 use super::image_pull::status_of_pull;
 use super::{ended_without_code, waiting_or_stuck};
 use crate::job_objects::{
-    PodContainer, UNPACKING, containers, is_from_run, probes_of_k6, termination,
+    PodContainer, UNPACKING, container_statuses, containers, is_from_run, probes_of_k6, termination,
 };
 
 /// How long a running container counts as starting. Within this time, its tminus-agent should have read the script and
@@ -98,6 +98,31 @@ pub fn container_status(
         });
     }
     Status::Waiting(Waiting::ContainerNotStarted)
+}
+
+/// Whether a stage's container may have run k6 without the agent. Call this only for a runner that has no report.
+pub fn may_have_bypassed_agent(pod: &Pod, stage: &StageName, now: DateTime<Utc>) -> bool {
+    let Some(container) = stage_container(pod, stage) else {
+        return false;
+    };
+    let mut statuses = container_statuses(pod).into_iter();
+    let status = statuses.find(|status| status.name == container.spec.name);
+    let Some(state) = status.and_then(|status| status.state.as_ref()) else {
+        return false;
+    };
+    if let Some(running) = &state.running {
+        return !has_just_started(running, now);
+    }
+    state.terminated.as_ref().is_some_and(may_be_end_of_test)
+}
+
+fn may_be_end_of_test(end: &ContainerStateTerminated) -> bool {
+    match runner_end(end).meaning() {
+        // An agent that has failed leaves a message, even if a shell hides its exit code.
+        ExitMeaning::Passed => end.message.as_deref().unwrap_or_default().trim().is_empty(),
+        ExitMeaning::ThresholdFailed | ExitMeaning::FailedByScript => true,
+        _ => false,
+    }
 }
 
 /// What a pod is waiting for, if one of its init containers has been running for a while.

@@ -160,6 +160,7 @@ fn exit_text(runner: &RunnerRow) -> String {
     match runner.exit_code {
         Some(code) => code.to_string(),
         None if runner.has_started => runner.status.clone(),
+        None if runner.may_have_bypassed_agent => "unknown".to_owned(),
         None => "did not start".to_owned(),
     }
 }

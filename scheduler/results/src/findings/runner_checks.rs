@@ -375,7 +375,11 @@ fn assess_missing_start(runner: &RunnerState, outcome: &Outcome) -> Option<Runne
         return Some(RunnerFinding::Failed(end.clone()));
     }
     let is_alone = outcome.runners.len() == 1;
-    Some(RunnerFinding::DidNotStart { status: runner.status.clone(), is_alone })
+    Some(RunnerFinding::DidNotStart {
+        status: runner.status.clone(),
+        is_alone,
+        may_have_bypassed_agent: runner.may_have_bypassed_agent,
+    })
 }
 
 /// Why a runner reported no result.

@@ -15,6 +15,8 @@ pub enum RunnerFinding {
     DidNotStart {
         status: Status,
         is_alone: bool,
+        /// Whether its k6 may have run without the agent, and so sent its load all the same.
+        may_have_bypassed_agent: bool,
     },
     Lost(Loss),
     /// It was lost while others reported, and came back. The times are in seconds after the start.
@@ -145,7 +147,7 @@ impl RunnerFinding {
     pub fn severity(&self) -> Severity {
         match self {
             Self::Unexpected => Severity::Failure(ExitReason::Invented),
-            Self::DidNotStart { status, is_alone: true } | Self::Lost(Loss { status, .. }) => {
+            Self::DidNotStart { status, is_alone: true, .. } | Self::Lost(Loss { status, .. }) => {
                 Severity::Failure(reason_of_missing_load(status))
             }
             Self::Failed(end) => Severity::Failure(ExitReason::for_runner(end.code)),

@@ -31,6 +31,9 @@ pub struct RunnerRow {
     /// Whether the runner started the test. This is true even if it was killed before it could report its start.
     #[serde(skip)]
     pub has_started: bool,
+    /// Whether its k6 may have run without the agent.
+    #[serde(skip)]
+    pub may_have_bypassed_agent: bool,
     /// Whether it also got past a setup() that k6 ran after the start.
     #[serde(skip)]
     pub has_sent_load: bool,
@@ -164,6 +167,7 @@ impl RunnerRow {
             node: runner.node.clone(),
             script: runner.script.clone(),
             has_started,
+            may_have_bypassed_agent: runner.may_have_bypassed_agent,
             has_sent_load: has_started && !runner.has_setup_failed(),
             offset: runner.offset().as_secs_f64() * 1e3,
             status,

@@ -143,8 +143,11 @@ fn shortage(kind: Shortage) -> RunnerFinding {
 
 fn runner_findings() -> Vec<(RunnerFinding, Severity)> {
     let end = |code| RunnerEnd { code, reason: None, at: None };
-    let not_started =
-        |code, is_alone| RunnerFinding::DidNotStart { status: Status::Ended(end(code)), is_alone };
+    let not_started = |code, is_alone| RunnerFinding::DidNotStart {
+        status: Status::Ended(end(code)),
+        is_alone,
+        may_have_bypassed_agent: false,
+    };
     let clock_set = |largest_at_second| {
         RunnerFinding::ClockSet(ClockSteps { largest_at_second, ..ClockSteps::default() })
     };

@@ -180,10 +180,12 @@ fn earlier_stage_text(summary: &Summary, earlier: &Summary) -> String {
 
 /// A pod without an agent goes through its stages by itself, and may send their whole load.
 fn may_lack_agent(finding: &Finding) -> bool {
-    let Finding::Runner(_, RunnerFinding::DidNotStart { status, .. }) = finding else {
+    let Finding::Runner(_, RunnerFinding::DidNotStart { status, may_have_bypassed_agent, .. }) =
+        finding
+    else {
         return false;
     };
-    matches!(status, Status::Waiting(_) | Status::Stuck(_))
+    *may_have_bypassed_agent || matches!(status, Status::Waiting(_) | Status::Stuck(_))
 }
 
 fn stage_name(summary: &Summary) -> &str {

@@ -102,6 +102,9 @@ fn text(finding: &RunnerFinding, known_code: Option<u8>) -> Option<String> {
         RunnerFinding::DidNotStart { status: Status::Ready, .. } => {
             "did not start: it was ready, but never received the start time".to_owned()
         }
+        RunnerFinding::DidNotStart { status, may_have_bypassed_agent: true, .. } => {
+            format!("k6 may have sent its load without tminus: {}", why_not_started(status, known_code))
+        }
         RunnerFinding::DidNotStart { status, .. } => {
             format!("did not start: {}{}", why_not_started(status, known_code), advice(status))
         }
