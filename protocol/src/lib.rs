@@ -59,7 +59,7 @@ pub use report::reported_end::ReportedEnd;
 pub use report::runner_health::{CpuUse, Health, MemoryUse};
 pub use report::script_plan::{LoadTimes, RampFoot, ScaledLoad, ScriptPlan};
 pub use report::script_summary::{Content, ScriptSummary};
-pub use report::shortage::{RunnerShortage, Shortage};
+pub use report::shortage::{CpuCause, RunnerShortage, Shortage};
 pub use report::{
     K6_IS_SILENT_AFTER, MANY_TIME_SERIES, MAX_RUNNERS_FOR_EACH_SECOND, OVERLOADED_FROM_LAG, Phase,
     RENEW_INTERVAL, Report, Start, report_interval_during_load,

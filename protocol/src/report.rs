@@ -381,7 +381,10 @@ mod tests {
     fn no_value_that_only_describes_a_runner_makes_its_report_unreadable() {
         let new = "fromNewerAgent";
         for (field, value) in [
-            ("health", json!({"shortages": [{"kind": new, "sentence": "had no disk left"}]})),
+            (
+                "health",
+                json!({"shortages": [{"kind": new, "cause": {"kind": new, "more": 1}, "sentence": "had no disk left"}]}),
+            ),
             ("repeatedNumber", json!(new)),
             ("unevenSplit", json!({"numberWithGaps": new})),
             ("missingTotals", json!(new)),

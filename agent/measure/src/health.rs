@@ -138,10 +138,8 @@ impl ResourceWatch {
     /// The thread would be too late for this: the runner reports its end as soon as the kernel has killed k6.
     fn memory_shortage(&self) -> Option<RunnerShortage> {
         let out_of_memory = Cgroup::for_this_container().out_of_memory_count();
-        (out_of_memory > self.out_of_memory_before).then(|| RunnerShortage {
-            kind: Shortage::Memory,
-            percent_of_time: None,
-            sentence: format!("{}: raise its limit", Shortage::Memory),
+        (out_of_memory > self.out_of_memory_before).then(|| {
+            RunnerShortage::new(Shortage::Memory, format!("{}: raise its limit", Shortage::Memory))
         })
     }
 }

@@ -15,8 +15,25 @@ pub struct RunnerShortage {
     /// For how much of the load it lasted. Only a shortage of CPU has this.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub percent_of_time: Option<u32>,
-    /// For the user, such as `was short of memory: raise its limit`. It follows the runner's name.
+    /// Only a shortage of CPU has this, and none before 0.19.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cause: Option<CpuCause>,
+    /// For the user, such as `was short of memory: raise its limit`. It follows the runner's name. tminus has its own
+    /// words for a `cause` that it knows.
     pub sentence: String,
+}
+
+/// What held back a runner that was short of CPU.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "kind", rename_all = "camelCase")]
+pub enum CpuCause {
+    /// Its container's limit, in thousandths of a CPU.
+    Limit { millicores: u64 },
+    /// Its machine had no free CPU, whether k6 or other programs used them.
+    Machine,
+    /// One that only a newer agent knows.
+    #[serde(other)]
+    Unknown,
 }
 
 /// Removes the remarks of a result that are about a shortage, and returns them as such.
@@ -32,6 +49,11 @@ pub(crate) fn take_shortages(remarks: &mut Vec<String>) -> Vec<RunnerShortage> {
 }
 
 impl RunnerShortage {
+    /// One of something other than CPU.
+    pub fn new(kind: Shortage, sentence: String) -> Self {
+        Self { kind, percent_of_time: None, cause: None, sentence }
+    }
+
     /// None if the sentence does not begin with the [`Display`](fmt::Display) text of a [`Shortage`]. Those texts must
     /// never change, because released programs tell a shortage by them alone.
     fn from_sentence(sentence: &str) -> Option<Self> {
@@ -40,6 +62,7 @@ impl RunnerShortage {
         Some(Self {
             kind,
             percent_of_time: first_percentage(sentence),
+            cause: None,
             sentence: sentence.to_owned(),
         })
     }

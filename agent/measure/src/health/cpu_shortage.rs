@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use protocol::{RunnerShortage, Shortage};
+use protocol::{CpuCause, RunnerShortage, Shortage};
 
 use super::cpu_supply::{CpuSecond, CpuSupply};
 
@@ -20,7 +20,8 @@ pub struct CpuHistory {
     waited: Duration,
     with_busy_machine: Duration,
     with_used_up_limit: Duration,
-    was_throttled: bool,
+    /// The part of `waited` that is from seconds in which the kernel paused the container.
+    waited_while_throttled: Duration,
     limit: Option<u64>,
 }
 
@@ -34,7 +35,9 @@ impl CpuHistory {
             CpuSupply::MachineIsBusy => self.with_busy_machine += second.duration,
             CpuSupply::LimitIsUsedUp => self.with_used_up_limit += second.duration,
         }
-        self.was_throttled |= second.was_throttled;
+        if second.was_throttled {
+            self.waited_while_throttled += waited;
+        }
         self.limit = second.limit;
     }
 
@@ -46,7 +49,7 @@ impl CpuHistory {
             waiting_share: self.waited.div_duration_f64(self.watched),
             busy_machine_share: self.with_busy_machine.div_duration_f64(self.watched),
             used_up_limit_share: self.with_used_up_limit.div_duration_f64(self.watched),
-            was_throttled: self.was_throttled,
+            waited_for_limit: 2 * self.waited_while_throttled > self.waited,
             limit: self.limit,
         };
         findings.shortage()
@@ -61,60 +64,72 @@ struct CpuFindings {
     busy_machine_share: f64,
     /// Share of the test time in which the container used all the CPU time that its limit allows.
     used_up_limit_share: f64,
-    /// Whether the kernel paused the container at times because of its CPU limit.
-    was_throttled: bool,
+    /// Whether it mostly waited because the kernel paused the container at its CPU limit.
+    waited_for_limit: bool,
     /// The container's CPU limit in thousandths of a CPU. None if it has no limit.
     limit: Option<u64>,
 }
 
 impl CpuFindings {
-    /// Explains in one sentence what the runner was short of, and what to do about it. None if it had enough CPU time.
+    /// None if the runner had enough CPU time.
     fn shortage(&self) -> Option<RunnerShortage> {
         let had_to_wait = self.waiting_share > MAX_WAITING_SHARE;
         let had_busy_machine = self.busy_machine_share > MAX_SHARE_WITHOUT_CPU;
         let has_used_up_limit = self.used_up_limit_share > MAX_SHARE_WITHOUT_CPU;
+        let own_limit = self.limit.map(|millicores| CpuCause::Limit { millicores });
 
         // Check this first, because a larger machine does not help a runner that is throttled.
-        if let Some(limit) = self.limit
-            && self.was_throttled
+        if let Some(limit) = own_limit
+            && self.waited_for_limit
             && had_to_wait
         {
-            let advice = advice_to_raise(limit);
-            return Some(cpu_shortage(Shortage::WaitedForCpu, self.waiting_share, &advice));
+            return Some(cpu_shortage(Shortage::WaitedForCpu, self.waiting_share, limit));
         }
         // A runner on a busy machine may also have had to wait. Report whichever lasted longer.
         if had_busy_machine && self.busy_machine_share > self.waiting_share {
-            let advice = "Use larger machines, or run less on each";
-            return Some(cpu_shortage(Shortage::NoCpuLeft, self.busy_machine_share, advice));
+            return Some(cpu_shortage(
+                Shortage::NoCpuLeft,
+                self.busy_machine_share,
+                CpuCause::Machine,
+            ));
         }
         if had_to_wait {
-            // The runner was not throttled, so other programs must have used the CPUs.
-            let advice = "Run fewer other programs on its machine";
-            return Some(cpu_shortage(Shortage::WaitedForCpu, self.waiting_share, advice));
+            // It did not wait for its limit, so other programs must have used the CPUs.
+            return Some(cpu_shortage(
+                Shortage::WaitedForCpu,
+                self.waiting_share,
+                CpuCause::Machine,
+            ));
         }
         // The runner hardly had to wait, but its CPU limit left it no time to spare.
-        if let Some(limit) = self.limit
+        if let Some(limit) = own_limit
             && has_used_up_limit
         {
-            let share = self.used_up_limit_share;
-            return Some(cpu_shortage(Shortage::NoCpuLeft, share, &advice_to_raise(limit)));
+            return Some(cpu_shortage(Shortage::NoCpuLeft, self.used_up_limit_share, limit));
         }
         None
     }
 }
 
-fn advice_to_raise(limit: u64) -> String {
-    format!("Raise its CPU limit of {limit}m")
-}
-
-fn cpu_shortage(kind: Shortage, share: f64, advice: &str) -> RunnerShortage {
+fn cpu_shortage(kind: Shortage, share: f64, cause: CpuCause) -> RunnerShortage {
     // Round to a multiple of 5%, so that similar runners report the same sentence, which `tminus` shows only once.
     let percent = (share * 100.0 / 5.0).round() as u32 * 5;
+    // tminus up to 0.18 shows this sentence.
     let sentence = format!(
-        "{kind} for about {percent}% of the time, so it may be the bottleneck, and \
-         latencies may be too high. {advice}"
+        "{kind} for about {percent}% of the time, so it may be the bottleneck, and latencies may be too high. {}",
+        advice(kind, cause)
     );
-    RunnerShortage { kind, percent_of_time: Some(percent), sentence }
+    RunnerShortage { kind, percent_of_time: Some(percent), cause: Some(cause), sentence }
+}
+
+fn advice(kind: Shortage, cause: CpuCause) -> String {
+    if let CpuCause::Limit { millicores } = cause {
+        format!("Raise its CPU limit of {millicores}m")
+    } else if kind == Shortage::NoCpuLeft {
+        "Use larger machines, or run less on each".to_owned()
+    } else {
+        "Run fewer other programs on its machine".to_owned()
+    }
 }
 
 #[cfg(test)]
@@ -127,10 +142,10 @@ mod tests {
             waiting_share: 0.04,
             busy_machine_share: 0.3,
             used_up_limit_share: 0.3,
-            was_throttled: false,
+            waited_for_limit: false,
             limit: None,
         };
-        let limited = CpuFindings { was_throttled: true, limit: Some(80), ..enough };
+        let limited = CpuFindings { waited_for_limit: true, limit: Some(80), ..enough };
         for (findings, expected) in [
             (&enough, None),
             (&limited, None),
@@ -170,6 +185,28 @@ mod tests {
             };
             let shortage = shortage.unwrap().sentence;
             assert!(shortage.starts_with(what_happened) && shortage.contains(advice), "{shortage}");
+        }
+    }
+
+    #[test]
+    fn the_limit_is_the_cause_only_if_most_of_the_waiting_was_for_it() {
+        for (throttled_seconds, expected) in [
+            (0, CpuCause::Machine),
+            (1, CpuCause::Machine),
+            (6, CpuCause::Limit { millicores: 500 }),
+        ] {
+            let mut history = CpuHistory::default();
+            for number in 0..10 {
+                let second = CpuSecond {
+                    duration: Duration::from_secs(1),
+                    supply: CpuSupply::MachineIsBusy,
+                    used: None,
+                    was_throttled: number < throttled_seconds,
+                    limit: Some(500),
+                };
+                history.add(&second, Duration::from_millis(200));
+            }
+            assert_eq!(history.shortage().unwrap().cause, Some(expected), "{throttled_seconds}");
         }
     }
 

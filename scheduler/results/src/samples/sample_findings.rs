@@ -134,11 +134,7 @@ fn stage_findings() -> Vec<(Finding, Severity)> {
 }
 
 fn shortage(kind: Shortage) -> RunnerFinding {
-    RunnerFinding::Shortage(RunnerShortage {
-        kind,
-        percent_of_time: None,
-        sentence: kind.to_string(),
-    })
+    RunnerFinding::Shortage(RunnerShortage::new(kind, kind.to_string()))
 }
 
 fn runner_findings() -> Vec<(RunnerFinding, Severity)> {

@@ -5,8 +5,10 @@ use std::ops::Range;
 
 use model::{GroupedRunners, RunnerEnd, Status};
 use program::units::{ahead_or_behind, clock_text, counted, duration_text};
-use protocol::{Attempts, ClockSteps, RunnerName, RunnerShortage, exit};
+use protocol::{Attempts, ClockSteps, RunnerName, exit};
 use results::{AbortingThreshold, Loss, RunnerFinding, RunnerRow};
+
+use super::cpu_warnings::{ShortRunner, cpu_warnings};
 
 /// A line for each text, with the runners that it applies to, such as `runner-1, runner-2: started 2.0 s late`.
 ///
@@ -28,21 +30,22 @@ pub fn runner_lines<'a>(
         if let RunnerFinding::Shortage(shortage) = finding
             && shortage.kind.is_of_cpu()
         {
-            short_of_cpu.push((runner, shortage));
+            short_of_cpu.push(ShortRunner {
+                name: runner,
+                node: nodes.get(runner).copied(),
+                shortage,
+            });
         } else if let Some(text) = text(finding, known_code) {
             let group = if is_predicate(finding) { &mut subjects } else { &mut runners };
             group.add_by_name(runner, nodes.get(runner).copied(), text);
         }
     }
-    let shortages: Vec<_> = short_of_cpu
-        .iter()
-        .map(|(_runner, shortage)| *shortage)
+    let is_local = rows.iter().any(|row| row.is_local);
+    let about_cpu = cpu_warnings(short_of_cpu, is_local)
+        .into_iter()
+        .map(|warning| warning.of_result)
         .collect();
-    let cpu_text = worst_cpu_text(&shortages);
-    for (runner, _own_shortage) in short_of_cpu {
-        subjects.add_by_name(runner, nodes.get(runner).copied(), cpu_text.clone());
-    }
-    [runners.lines(), subjects.sentences(in_plural)].concat()
+    [runners.lines(), about_cpu, subjects.sentences(in_plural)].concat()
 }
 
 /// Whether the finding's text continues a sentence that begins with the runner's name.
@@ -55,8 +58,8 @@ fn is_predicate(finding: &RunnerFinding) -> bool {
     )
 }
 
-/// Agents of all versions word their shortages themselves, each for one runner.
-fn in_plural(predicate: &str) -> String {
+/// An agent words its shortages for one runner.
+pub(super) fn in_plural(predicate: &str) -> String {
     let mut text = predicate.to_owned();
     for (singular, plural) in [
         ("was ", "were "),
@@ -69,19 +72,6 @@ fn in_plural(predicate: &str) -> String {
         text = text.replace(singular, plural);
     }
     text
-}
-
-/// One sentence for all runners that were short of CPU: that of the runner which was so for the longest time.
-fn worst_cpu_text(shortages: &[&RunnerShortage]) -> String {
-    let longest = shortages
-        .iter()
-        .max_by_key(|shortage| shortage.percent_of_time);
-    let worst = longest.map_or("", |shortage| &shortage.sentence);
-    if shortages.iter().all(|shortage| shortage.sentence == worst) {
-        worst.to_owned()
-    } else {
-        worst.replacen("for about", "for up to", 1)
-    }
 }
 
 /// The line of one finding, with all runners of which the same can be said. None if there is nothing to say.
@@ -306,7 +296,7 @@ fn early_end_text(seconds: Option<f64>, thresholds: &[AbortingThreshold]) -> Str
 
 #[cfg(test)]
 mod tests {
-    use protocol::Shortage;
+    use protocol::{RunnerShortage, Shortage};
 
     use super::*;
 
@@ -345,9 +335,7 @@ mod tests {
             ),
         ] {
             let kind = if sentence == cpu { Shortage::NoCpuLeft } else { Shortage::Memory };
-            let shortage =
-                RunnerShortage { kind, percent_of_time: None, sentence: sentence.to_owned() };
-            let finding = RunnerFinding::Shortage(shortage);
+            let finding = RunnerFinding::Shortage(RunnerShortage::new(kind, sentence.to_owned()));
             let findings = names[..runners].iter().map(|name| (name, &finding));
             assert_eq!(runner_lines(findings, &[], None), [expected]);
         }
