@@ -82,6 +82,7 @@ impl Screens {
         let problems = self.new_problems(view.outcome);
         let mut about_runners = self.told_news.new_returns(view);
         about_runners.extend(self.told_news.new_losses(view));
+        about_runners.extend(self.told_news.new_shortages(view));
         let alerts = alerts(view);
         if let Some(page) = &mut self.page {
             page.add_news(problems.iter().chain(&about_runners));

@@ -23,7 +23,7 @@ use crate::junit::junit_file::{Case, Suite};
 use crate::wording::common::values::{
     MeasuredText, compared_value_text, comparison_text, measured_text, missing_runners_text,
 };
-use crate::wording::judging::finding_lists::complete_problems;
+use crate::wording::judging::finding_lists::{complete_problems, shortages};
 use crate::wording::judging::obstacle_text::target_note_text;
 use crate::wording::judging::verdict::verdict;
 use crate::wording::judging::warnings::{exceptions_text, old_result_text, warning_text};
@@ -34,7 +34,24 @@ pub fn render(summary: &Summary) -> Result<String, SerializeError> {
     junit_file::render(&summary.test_name, &suites(summary))
 }
 
+/// The test that fails if any runner, or the stage as a whole, had a problem that has no test of its own.
+const ALL_RUNNERS_RAN: &str = "all runners ran";
+
 pub(crate) fn suites(summary: &Summary) -> Vec<Suite> {
+    let mut suites = suites_without_shortages(summary);
+    let shortages = shortages(summary);
+    // Jenkins shows the text of a failed test first, and a starved runner may be the reason for any of them.
+    for case in suites.iter_mut().flat_map(|suite| &mut suite.cases) {
+        if case.status == Failed || case.name == ALL_RUNNERS_RAN {
+            for shortage in &shortages {
+                case.text += &format!("; {shortage}");
+            }
+        }
+    }
+    suites
+}
+
+fn suites_without_shortages(summary: &Summary) -> Vec<Suite> {
     // The first suite also carries what applies to the whole load test: its duration, verdict and key metrics.
     let mut runners = build_suite(summary, "runners", runners_cases(summary));
     runners.add_property("verdict", verdict(summary));
@@ -153,11 +170,10 @@ fn errors_case(summary: &Summary) -> Option<Case> {
     (!lines.is_empty()).then(|| Case { name, status: Warning, text: lines.join("\n") })
 }
 
-/// The test that fails if any runner, or the stage as a whole, had a problem that has no test of its own.
 fn problems_case(summary: &Summary) -> Case {
     let problems =
         complete_problems(summary, |finding| !is_only_missed_threshold(summary, finding));
-    let name = "all runners ran".to_owned();
+    let name = ALL_RUNNERS_RAN.to_owned();
     if !problems.is_empty() {
         Case { name, status: Failed, text: problems.join("; ") }
     } else if summary.finished_runners() == 0 {

@@ -2,6 +2,7 @@
 //! which is then laid out for a terminal or a log.
 
 mod block;
+mod cpu_news;
 mod live_numbers;
 mod news;
 mod request_totals;
@@ -17,6 +18,7 @@ use model::{Outcome, Status};
 use protocol::{Interval, Report};
 
 pub use block::{block_lines, has_room_for_path};
+pub use cpu_news::cpu_warnings_so_far;
 use live_numbers::LiveNumbers;
 pub use news::{News, ToldNews};
 pub use request_totals::RequestTotals;

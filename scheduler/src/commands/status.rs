@@ -11,7 +11,7 @@ use kubernetes::{JobAddress, WatchedJob, job_objects};
 use model::{Error, Stage};
 use program::{Signals, terminal};
 use protocol::StageName;
-use report::live::counted_status;
+use report::live::{counted_status, cpu_warnings_so_far};
 use results::ExitReason;
 use tokio::time::sleep;
 
@@ -116,7 +116,7 @@ async fn open_jobs(addresses: Vec<JobAddress>) -> Result<Jobs, Error> {
     Jobs::new(members)
 }
 
-/// One line for each stage. `suffix` follows the stage's name.
+/// One line for each stage, and any warnings about its CPU. `suffix` follows the stage's name.
 async fn status_lines(
     mut backend: impl Backend,
     stages: &[StageName],
@@ -140,6 +140,11 @@ async fn status_lines(
             lines += &format!("; {numbers}");
         }
         lines.push('\n');
+        // Even with `--store`, the runners can be on any machines.
+        let is_local = false;
+        for warning in cpu_warnings_so_far(&snapshot.runners, is_local) {
+            lines += &format!("! {}\n", warning.so_far);
+        }
     }
     Ok(lines)
 }

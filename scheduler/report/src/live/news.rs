@@ -1,6 +1,7 @@
-//! Finds what has gone wrong for the first time: a kind of failure or error, or a runner.
+//! Finds what has gone wrong for the first time: a kind of failure or error, a runner, or its supply of CPU.
 
 use std::collections::{HashMap, HashSet};
+use std::time::Duration;
 
 use model::{GroupedRunners, Outcome, Status};
 use program::units::clock_text;
@@ -9,9 +10,10 @@ use protocol::{ExitMeaning, Problem, ProblemSource, RunnerName};
 use screen::fit::shorten_end;
 use screen::{Line, Tone, Window, sentence};
 
-use super::LiveView;
+use super::{LiveView, cpu_warnings_so_far};
 use crate::wording::common::marks::{FAILED, NOTE, mark_prefix};
 use crate::wording::common::request_names::{shared_origin, without_origin};
+use crate::wording::runners::cpu_warnings::SharedCause;
 
 /// After this many kinds, more would only push the first ones out of view.
 const MAX_KINDS: usize = 30;
@@ -19,6 +21,8 @@ const MAX_KINDS: usize = 30;
 const MAX_ROWS: usize = 3;
 /// If another request begins to fail for the same reason within this time, that is the same trouble spreading.
 const SAME_TROUBLE_SECONDS: f64 = 30.0;
+/// By then, most runners have reported some seconds of their load, so that one line can name them all.
+const CPU_NEWS_FROM: Duration = Duration::from_secs(10);
 
 /// A line that stays, such as `0:12 ✗ POST /checkout: status 500`.
 #[derive(Debug, Clone)]
@@ -55,6 +59,7 @@ pub struct ToldNews {
     runners: HashSet<RunnerName>,
     /// How often each runner has come back.
     returns: HashMap<RunnerName, usize>,
+    cpu_causes: HashSet<SharedCause>,
 }
 
 impl ToldNews {
@@ -106,6 +111,21 @@ impl ToldNews {
                 news.push(News { second, mark: FAILED, text });
             } else {
                 news.push(problem_news(second, problem));
+            }
+        }
+        news
+    }
+
+    /// The causes for a shortage of CPU that are new since the last call.
+    pub fn new_shortages(&mut self, view: &LiveView) -> Vec<News> {
+        if view.elapsed < CPU_NEWS_FROM {
+            return Vec::new();
+        }
+        let second = view.elapsed.as_secs() as i64;
+        let mut news = Vec::new();
+        for warning in cpu_warnings_so_far(&view.outcome.runners, view.outcome.share_a_clock) {
+            if self.cpu_causes.len() < MAX_KINDS && self.cpu_causes.insert(warning.cause) {
+                news.push(News { second, mark: NOTE, text: warning.so_far });
             }
         }
         news
@@ -223,6 +243,43 @@ mod tests {
             let mut test = LiveTest::default();
             let view = test.update(&outcome, None, TimeDelta::zero(), are_reports_current);
             assert_eq!(ToldNews::default().new_losses(&view).len(), losses, "{case}");
+        }
+    }
+
+    #[test]
+    fn each_cause_for_a_shortage_of_cpu_is_told_once_and_not_at_the_start() {
+        let runner = |name, cause: &str, seconds| {
+            let shortage = json!({"kind": "noCpuLeft", "percentOfTime": 80, "cause": {"kind": cause, "millicores": 50}, "sentence": ""});
+            let mut report =
+                json!(protocol::Report::new(&protocol::StageName::main(), &RunnerName::new(name)));
+            report["phase"] = json!("running");
+            report["start"] = json!({"at": samples::start_at()});
+            report["writtenAt"] = json!(samples::start_at() + TimeDelta::seconds(seconds));
+            report["health"] = json!({"shortages": [shortage]});
+            samples::from_report(serde_json::from_value(report).unwrap())
+        };
+        let mut told = ToldNews::default();
+        for (elapsed, runners, expected) in [
+            (9, vec![runner("a", "limit", 9)], None),
+            (10, vec![runner("a", "limit", 4)], None),
+            (
+                11,
+                vec![runner("a", "limit", 9), runner("b", "limit", 8)],
+                Some("0:11 so far, a and b had"),
+            ),
+            (20, vec![runner("a", "limit", 20), runner("c", "limit", 20)], None),
+            (
+                30,
+                vec![runner("a", "limit", 30), runner("d", "machine", 30)],
+                Some("which slowed d."),
+            ),
+        ] {
+            let outcome = samples::outcome(runners);
+            let mut test = LiveTest::default();
+            let view = test.update(&outcome, None, TimeDelta::seconds(elapsed), true);
+            let texts: Vec<_> = told.new_shortages(&view).iter().map(News::text).collect();
+            assert_eq!(texts.len(), usize::from(expected.is_some()), "{elapsed}: {texts:?}");
+            assert!(texts.concat().contains(expected.unwrap_or_default()), "{texts:?}");
         }
     }
 

@@ -36,6 +36,13 @@ pub fn notes(summary: &Summary) -> Vec<String> {
     lines(summary, |finding| !finding.is_failure(), summary.shows_stage)
 }
 
+/// The notes about what the runners were short of.
+pub fn shortages(summary: &Summary) -> Vec<String> {
+    let is_shortage =
+        |finding: &Finding| matches!(finding, Finding::Runner(_, RunnerFinding::Shortage(_)));
+    lines(summary, is_shortage, summary.shows_stage)
+}
+
 /// First the lines about individual runners, then those about all runners together.
 fn lines(
     summary: &Summary,

@@ -37,11 +37,28 @@ pub fn warnings_text(summary: &Summary) -> Option<String> {
             texts.push(text);
         }
     }
-    // A line above says it too, so it is only needed if nothing else explains why the verdict is not green.
-    if texts.len() > 1 || summary.verdict().has_failed() {
+    // A line above says it too, so it is only needed if it may be why the verdict is not green.
+    let has_other_reason = texts.len() > 1 || summary.verdict().has_failed();
+    if has_other_reason && !may_follow_from_lack_of_cpu(summary) {
         texts.retain(|text| text != SHORT_OF_CPU);
     }
     (!texts.is_empty()).then(|| texts.join(", and "))
+}
+
+/// Whether the verdict names a missed threshold, or missing iterations.
+fn may_follow_from_lack_of_cpu(summary: &Summary) -> bool {
+    let is_such_warning = |finding: &Finding| {
+        matches!(
+            finding,
+            Finding::ManyDropped { .. }
+                | Finding::LoadIncomplete(_)
+                | Finding::IgnoredThreshold(_)
+                | Finding::MissedAfterPeak(_)
+                | Finding::Runner(_, RunnerFinding::IgnoredThresholds(_))
+        )
+    };
+    summary.verdict().reason() == ExitReason::ThresholdFailed
+        || summary.findings.iter().any(is_such_warning)
 }
 
 /// Whether the steps show at what load the thresholds were missed, with or without `--pass-at-limit`.

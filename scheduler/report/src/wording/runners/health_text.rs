@@ -135,8 +135,10 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::json;
+    use crate::junit::junit_file::CaseStatus;
     use crate::wording::judging::finding_lists::notes;
+    use crate::wording::judging::verdict::verdict;
+    use crate::{json, junit};
 
     const SHORTAGE: &str = "had no CPU left for about 95% of the time";
 
@@ -237,6 +239,33 @@ mod tests {
                 let file = &json::render(&summary)["tminus"];
                 assert_eq!(file["shortOfCpu"], true);
                 assert_eq!(file["runners"][0]["cpu"]["share"], 1.0);
+            }
+        }
+    }
+
+    #[test]
+    fn a_shortage_of_cpu_stands_beside_a_missed_threshold() {
+        let health = json!({"shortages": [{"kind": "noCpuLeft", "percentOfTime": 95, "sentence": SHORTAGE}]});
+        let missed = json!({"orders": {"count": 1, "rate": 1, "thresholds": {"count>9": true}}});
+        for (code, metrics, is_in_verdict) in
+            [(exit::THRESHOLDS, missed, true), (exit::SCRIPT_THREW, json!({}), false)]
+        {
+            for is_start_only in [false, true] {
+                let measured = if is_start_only { json!({}) } else { metrics.clone() };
+                let runner = samples::finished("a", code, measured);
+                let summary = summary(vec![with_health(runner, &health)], is_start_only, false);
+                assert_eq!(summary.verdict().exit_code(), code);
+                assert_eq!(
+                    verdict(&summary).ends_with("; a runner was short of CPU"),
+                    is_in_verdict
+                );
+                let cases = junit::suites(&summary)
+                    .into_iter()
+                    .flat_map(|suite| suite.cases);
+                let failed: Vec<_> = cases
+                    .filter(|case| case.status == CaseStatus::Failed)
+                    .collect();
+                assert!(matches!(&failed[..], [only] if only.text.ends_with(SHORTAGE)), "{code}");
             }
         }
     }
