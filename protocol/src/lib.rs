@@ -56,7 +56,7 @@ pub use report::load_details::{Emptiness, ExportedThreshold, LoadDetails};
 pub use report::old_agents::Feature;
 pub use report::repeated_number::RepeatedNumber;
 pub use report::reported_end::ReportedEnd;
-pub use report::runner_health::{CpuUse, Health, MemoryUse};
+pub use report::runner_health::{CpuSpike, CpuUse, Health, MemoryUse, SPIKE_DURATION};
 pub use report::script_plan::{LoadTimes, RampFoot, ScaledLoad, ScriptPlan};
 pub use report::script_summary::{Content, ScriptSummary};
 pub use report::shortage::{CpuCause, RunnerShortage, Shortage};

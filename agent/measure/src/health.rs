@@ -15,7 +15,7 @@ use std::thread::{self, sleep};
 use std::time::{Duration, Instant};
 
 use program::lock;
-use protocol::{Health, MemoryUse, RunnerShortage, Shortage};
+use protocol::{CpuSpike, Health, MemoryUse, RunnerShortage, SPIKE_DURATION, Shortage};
 use tracing::warn;
 
 use busiest_time::BusiestTime;
@@ -31,6 +31,8 @@ const TICK: Duration = Duration::from_millis(20);
 /// A thread may wake up this late even if a CPU is free for it, so only longer delays count.
 const NORMAL_WAKE_UP_DELAY: Duration = Duration::from_millis(5);
 const MEMORY_INTERVAL: Duration = Duration::from_secs(1);
+/// [`Health::cpu`] is the use in the busiest time of this length.
+const BUSIEST_DURATION: Duration = Duration::from_secs(10);
 
 /// Watches this runner's CPU and memory during the test. Its clones share what it finds.
 ///
@@ -44,13 +46,15 @@ pub struct ResourceWatch {
     record: Arc<Mutex<Record>>,
 }
 
-#[derive(Default)]
 struct Record {
+    /// How long after k6's resume the watch began.
+    delay: Duration,
     is_load_over: bool,
     /// See [`ResourceWatch::take_waiting_time`].
     newly_waited: Duration,
     cpu_history: CpuHistory,
     busiest_time: BusiestTime,
+    spike: BusiestTime,
     most_memory: Option<MemoryUse>,
 }
 
@@ -58,11 +62,21 @@ impl ResourceWatch {
     /// It does nothing until [`start`](Self::start).
     pub fn new(scope: Scope) -> Self {
         let out_of_memory_before = Cgroup::for_this_container().out_of_memory_count();
-        Self { scope, out_of_memory_before, record: Arc::default() }
+        let record = Record {
+            delay: Duration::ZERO,
+            is_load_over: false,
+            newly_waited: Duration::ZERO,
+            cpu_history: CpuHistory::default(),
+            busiest_time: BusiestTime::new(BUSIEST_DURATION),
+            spike: BusiestTime::new(SPIKE_DURATION),
+            most_memory: None,
+        };
+        Self { scope, out_of_memory_before, record: Arc::new(Mutex::new(record)) }
     }
 
     /// Starts the thread, which runs until the agent exits. Call this once, when the load is under way.
-    pub fn start(&self) {
+    pub fn start(&self, since_resume: Duration) {
+        lock(&self.record).delay = since_resume;
         let watch = self.clone();
         let watching = move || {
             watch.watch_load();
@@ -92,8 +106,10 @@ impl ResourceWatch {
         let memory_shortage = self.memory_shortage();
         let record = lock(&self.record);
         let shortages = [record.cpu_history.shortage(), memory_shortage];
+        let from = (record.delay + record.spike.highest_from).as_secs() as u32;
         Health {
             cpu: record.busiest_time.highest,
+            spike: record.spike.highest.map(|used| CpuSpike { used, from }),
             memory: record.most_memory,
             shortages: shortages.into_iter().flatten().collect(),
         }
@@ -122,6 +138,7 @@ impl ResourceWatch {
         record.cpu_history.add(second, waited);
         if let Some(used) = second.used {
             record.busiest_time.add(second.duration, used);
+            record.spike.add(second.duration, used);
         }
     }
 

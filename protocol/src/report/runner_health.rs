@@ -1,12 +1,17 @@
 //! How much CPU and memory a runner has needed so far, and what it was short of.
 
+use std::time::Duration;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::RunnerShortage;
 use crate::report::clean::clean_count;
 
-/// A real runner reports one of CPU and one of memory.
+/// The length of a [`CpuSpike`]. A single second is often that busy in a healthy test.
+pub const SPIKE_DURATION: Duration = Duration::from_secs(3);
+
+/// A real runner reports at most one each of CPU, memory and connections.
 const MAX_SHORTAGES: usize = 5;
 /// The smallest limit that Kubernetes allows.
 const MIN_CPUS: f64 = 0.001;
@@ -18,6 +23,9 @@ pub struct Health {
     /// None in the load's first second, or if the kernel does not tell.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cpu: Option<CpuUse>,
+    /// Its time counts from this runner's resume. None before 0.19.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub spike: Option<CpuSpike>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub memory: Option<MemoryUse>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -36,6 +44,15 @@ pub struct CpuUse {
     pub is_limit: bool,
 }
 
+/// The same in the busiest 3 s.
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct CpuSpike {
+    #[serde(flatten)]
+    pub used: CpuUse,
+    /// When they began, in seconds.
+    pub from: u32,
+}
+
 /// The most memory that a runner's container needed, without cached files. With `local`, that of the whole machine.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct MemoryUse {
@@ -46,7 +63,8 @@ pub struct MemoryUse {
 
 impl Health {
     pub(super) fn clean(&mut self) {
-        if let Some(cpu) = &mut self.cpu {
+        let of_spike = self.spike.as_mut().map(|spike| &mut spike.used);
+        for cpu in self.cpu.iter_mut().chain(of_spike) {
             cpu.share = cpu.share.clamp(0.0, 1.0);
             cpu.cpus = cpu.cpus.clamp(MIN_CPUS, MAX_CPUS);
         }

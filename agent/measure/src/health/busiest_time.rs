@@ -1,32 +1,46 @@
-//! Finds the 10 s in which a runner used the most CPU time. An average would hide them if the load varies.
+//! Finds the seconds in which a runner used the most CPU time. An average would hide them if the load varies.
 
 use std::collections::VecDeque;
 use std::time::Duration;
 
 use protocol::CpuUse;
 
-const WINDOW: Duration = Duration::from_secs(10);
-
-#[derive(Default)]
 pub struct BusiestTime {
-    /// The readings of the last [`WINDOW`]: how long each took, and its share of the CPUs.
+    window: Duration,
+    /// The readings of the last `window`: how long each took, and its share of the CPUs.
     recent: VecDeque<(Duration, f64)>,
+    /// How long all readings before those took.
+    before_recent: Duration,
     /// Until the load has lasted for a whole window, this is its average.
     pub highest: Option<CpuUse>,
+    /// How long after the first reading's beginning that window began.
+    pub highest_from: Duration,
 }
 
 impl BusiestTime {
+    pub fn new(window: Duration) -> Self {
+        Self {
+            window,
+            recent: VecDeque::new(),
+            before_recent: Duration::ZERO,
+            highest: None,
+            highest_from: Duration::ZERO,
+        }
+    }
+
     pub fn add(&mut self, duration: Duration, used: CpuUse) {
-        let had_whole_window = self.duration() >= WINDOW;
+        let had_whole_window = self.duration() >= self.window;
         self.recent.push_back((duration, used.share));
-        while let Some((oldest, _share)) = self.recent.front()
-            && self.duration() - *oldest >= WINDOW
+        while let Some(&(oldest, _share)) = self.recent.front()
+            && self.duration() - oldest >= self.window
         {
             self.recent.pop_front();
+            self.before_recent += oldest;
         }
         let share = self.average();
         if !had_whole_window || self.highest.is_none_or(|highest| share > highest.share) {
             self.highest = Some(CpuUse { share, ..used });
+            self.highest_from = self.before_recent;
         }
     }
 
@@ -62,7 +76,7 @@ mod tests {
             ("a late reading", &[(10, 1, 0.0), (1, 5, 1.0)], Some(0.5)),
             ("over the limit", &[(1, 1, 1.04)], Some(1.0)),
         ] {
-            let mut busiest = BusiestTime::default();
+            let mut busiest = BusiestTime::new(Duration::from_secs(10));
             for &(readings, seconds, share) in parts {
                 let used = CpuUse { share, cpus: 2.0, is_limit: true };
                 for _ in 0..readings {
@@ -71,5 +85,15 @@ mod tests {
             }
             assert_eq!(busiest.highest.map(|used| used.share), expected, "{case}");
         }
+    }
+
+    #[test]
+    fn a_short_window_finds_a_spike_and_its_time() {
+        let mut busiest = BusiestTime::new(Duration::from_secs(3));
+        for second in 0..100 {
+            let share = if (50..54).contains(&second) { 1.0 } else { 0.1 };
+            busiest.add(Duration::from_secs(1), CpuUse { share, cpus: 1.0, is_limit: true });
+        }
+        assert_eq!((busiest.highest.unwrap().share, busiest.highest_from.as_secs()), (1.0, 50));
     }
 }

@@ -45,7 +45,7 @@ impl Runner<'_> {
 
     async fn watch_resources(&self) -> Infallible {
         sleep(QUIET_TIME).await;
-        self.resources.start();
+        self.resources.start(QUIET_TIME);
         pending().await
     }
 

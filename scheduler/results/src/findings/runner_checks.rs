@@ -175,9 +175,7 @@ impl Assessment {
             && self.followed_to_end
             && let Some(health) = health_of(runner)
         {
-            row.cpu = health.cpu;
-            row.memory = health.memory;
-            row.has_health = true;
+            row.set_health(health);
             for shortage in &health.shortages {
                 self.add_finding(&runner.name, RunnerFinding::Shortage(shortage.clone()));
             }

@@ -5,13 +5,16 @@ use std::cmp::Ordering;
 use chrono::{DateTime, TimeDelta, Utc};
 use model::{Outcome, RunnerState, Status};
 use protocol::{
-    Attempts, CpuUse, ExitMeaning, FailureCause, Feature, MemoryUse, Plan, RunnerName,
-    RunnerResult, RunnerTotals, Shortage, Work,
+    Attempts, CpuSpike, CpuUse, ExitMeaning, FailureCause, Feature, Health, MemoryUse, Plan,
+    RunnerName, RunnerResult, RunnerTotals, Shortage, Work,
 };
 use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::merge::merged_result::all_requests;
+
+/// A runner that uses more than this share of its CPU for a few seconds has given way.
+const NEARLY_ALL_CPU: f64 = 0.9;
 
 /// What is shown about one runner. Times are in milliseconds.
 #[derive(Debug, Clone, Default, Serialize, JsonSchema)]
@@ -72,6 +75,9 @@ pub struct RunnerRow {
     /// None if it is unknown, as with an agent before 0.18.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cpu: Option<CpuUse>,
+    /// Set if it used over 90% of its CPU in its busiest 3 s, but not in its busiest 10 s. The time is after the start time.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cpu_spike: Option<CpuSpike>,
     /// None if it is unknown.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub memory: Option<MemoryUse>,
@@ -197,6 +203,21 @@ impl RunnerRow {
             row.exit_code = Some(end.code);
         }
         row
+    }
+
+    pub(crate) fn set_health(&mut self, health: &Health) {
+        self.cpu = health.cpu;
+        self.memory = health.memory;
+        self.has_health = true;
+        let has_room = health.cpu.is_some_and(|cpu| cpu.share <= NEARLY_ALL_CPU);
+        if let Some(spike) = health.spike
+            && spike.used.share > NEARLY_ALL_CPU
+            && has_room
+        {
+            let resumed_after = (self.offset + self.resumed.unwrap_or(0.0)) / 1e3;
+            let from = spike.from.saturating_add(resumed_after.round() as u32);
+            self.cpu_spike = Some(CpuSpike { from, ..spike });
+        }
     }
 
     /// Puts the weaker runner first, by its totals: it has dropped a larger share, or else has done less.

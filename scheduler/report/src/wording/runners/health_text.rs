@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use program::units::{number_text, short_duration_text};
-use protocol::{CpuUse, MemoryUse};
+use program::units::{clock_text, counted, number_text, short_duration_text};
+use protocol::{CpuUse, MemoryUse, SPIKE_DURATION};
 use results::RunnerRow;
 
 use crate::wording::common::values::{GIBIBYTE, MEBIBYTE, rounded_text};
@@ -13,6 +13,7 @@ const FULLER_MEMORY: f64 = 1.1;
 
 pub fn health_lines(runners: &[RunnerRow]) -> Vec<String> {
     let mut lines: Vec<_> = busiest_line(runners).into_iter().collect();
+    lines.extend(spike_line(runners));
     lines.extend(slowest_lines(runners));
     lines
 }
@@ -44,6 +45,33 @@ fn busiest_line(runners: &[RunnerRow]) -> Option<String> {
         line += &format!("; {} needed {}", fullest.runner, memory_use_text(memory));
     }
     Some(line)
+}
+
+/// `load-2 used 99% of its 1 CPU for 3 s, from 0:50`, about the highest spike.
+fn spike_line(runners: &[RunnerRow]) -> Option<String> {
+    let mut spikes: Vec<_> = runners
+        .iter()
+        .filter_map(|runner| Some((runner, runner.cpu_spike?)))
+        .collect();
+    spikes.sort_by(|(_, one), (_, other)| other.used.share.total_cmp(&one.used.share));
+    let ((runner, spike), others) = spikes.split_first()?;
+    let what = format!(
+        "used {} for {} s, from {}",
+        cpu_use_text(spike.used, runner),
+        SPIKE_DURATION.as_secs(),
+        clock_text(spike.from.into())
+    );
+    Some(if runner.is_local {
+        format!("this machine {what}")
+    } else if others.is_empty() {
+        format!("{} {what}", runner.runner)
+    } else {
+        format!(
+            "{} {what}; {} had a spike too",
+            runner.runner,
+            counted(others.len(), "other runner")
+        )
+    })
 }
 
 /// The share of its limit. Without one, the number is tiny, but still grows with the memory.
@@ -207,6 +235,42 @@ mod tests {
             for is_start_only in [false, true] {
                 let summary = summary(runners(&healths), is_start_only, is_local);
                 assert_eq!(health_lines(&summary.runners).concat(), expected);
+                assert_eq!(summary.verdict(), Verdict::Passed);
+            }
+        }
+    }
+
+    #[test]
+    fn a_spike_has_a_line_if_the_busiest_ten_seconds_hide_it() {
+        let health = |of_ten, of_three| {
+            let mut health = limited(of_ten, 1);
+            health["spike"] = json!({"share": of_three, "cpus": 1, "isLimit": true, "from": 50});
+            health
+        };
+        for (healths, is_local, expected) in [
+            (vec![health(0.4, 0.9)], false, None),
+            (vec![health(0.95, 0.99)], false, None),
+            (
+                vec![health(0.4, 0.99)],
+                false,
+                Some("load-0 used 99% of its 1 CPU for 3 s, from 0:50"),
+            ),
+            (
+                vec![health(0.4, 0.91), health(0.4, 0.99)],
+                false,
+                Some(
+                    "load-1 used 99% of its 1 CPU for 3 s, from 0:50; 1 other runner had a spike too",
+                ),
+            ),
+            (
+                vec![health(0.4, 0.99); 2],
+                true,
+                Some("this machine used 99% of its 1 CPU for 3 s, from 0:50"),
+            ),
+        ] {
+            for is_start_only in [false, true] {
+                let summary = summary(runners(&healths), is_start_only, is_local);
+                assert_eq!(health_lines(&summary.runners).get(1).map(String::as_str), expected);
                 assert_eq!(summary.verdict(), Verdict::Passed);
             }
         }
