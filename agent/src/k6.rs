@@ -24,6 +24,7 @@ use std::ops::Range;
 use std::process::Stdio;
 use std::time::Duration;
 
+use measure::health::MissingConnections;
 use measure::{NewestErrors, SteadyTime};
 use nix::sys::signal::Signal;
 use nix::unistd::Pid;
@@ -82,6 +83,8 @@ pub struct K6Exit {
     pub exceptions_by_time: BTreeMap<SteadyTime, u64>,
     /// The most frequent errors in k6's log. Their times are the steady time, in seconds since 1970.
     pub logged_errors: LoggedErrors,
+    /// The requests that failed for lack of ports or open files, as far as k6's log shows them.
+    pub missing_connections: MissingConnections,
 }
 
 /// How to start k6.

@@ -56,6 +56,7 @@ struct Record {
     busiest_time: BusiestTime,
     spike: BusiestTime,
     most_memory: Option<MemoryUse>,
+    shortage_of_connections: Option<RunnerShortage>,
 }
 
 impl ResourceWatch {
@@ -70,6 +71,7 @@ impl ResourceWatch {
             busiest_time: BusiestTime::new(BUSIEST_DURATION),
             spike: BusiestTime::new(SPIKE_DURATION),
             most_memory: None,
+            shortage_of_connections: None,
         };
         Self { scope, out_of_memory_before, record: Arc::new(Mutex::new(record)) }
     }
@@ -101,11 +103,20 @@ impl ResourceWatch {
         mem::take(&mut lock(&self.record).newly_waited)
     }
 
+    /// Adds a shortage of ports or open files, which only k6 can notice.
+    pub fn set_shortage_of_connections(&self, shortage: Option<RunnerShortage>) {
+        lock(&self.record).shortage_of_connections = shortage;
+    }
+
     /// What it has found so far.
     pub fn health(&self) -> Health {
         let memory_shortage = self.memory_shortage();
         let record = lock(&self.record);
-        let shortages = [record.cpu_history.shortage(), memory_shortage];
+        let shortages = [
+            record.cpu_history.shortage(),
+            memory_shortage,
+            record.shortage_of_connections.clone(),
+        ];
         let from = (record.delay + record.spike.highest_from).as_secs() as u32;
         Health {
             cpu: record.busiest_time.highest,

@@ -118,6 +118,11 @@ impl K6Counters {
         Ok(Reading { work, messages })
     }
 
+    /// None if k6 counts nothing.
+    pub fn failed_requests(&self) -> Option<u64> {
+        (!self.is_off.get()).then(|| self.readings.borrow().counters().total().failed)
+    }
+
     pub fn add_to_report(&self, report: &mut Report) {
         if !self.is_off.get() {
             report.counters = Some(self.readings.borrow().counters().clone());

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
-use protocol::RunnerResult;
+use protocol::{RunnerResult, RunnerShortage};
 use tokio::time::Instant;
 
 use super::load_test::CountedEnd;
@@ -31,6 +31,8 @@ pub struct FinalNumbers {
     pub result: Option<RunnerResult>,
     /// In place of `result`.
     pub counted: Option<CountedEnd>,
+    /// Only beside `counted`, because a result has its own.
+    pub shortage_of_connections: Option<RunnerShortage>,
     /// The thresholds with abortOnFail that fail for this runner's samples, such as `checks rate>0.9`.
     pub failed_aborting_thresholds: Vec<String>,
     /// Whether the agent evaluates the thresholds instead of k6, and one failed or cannot be evaluated.

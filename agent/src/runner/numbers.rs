@@ -126,10 +126,19 @@ impl<'a> Numbers<'a> {
     ) -> FinalNumbers {
         match self {
             Self::Measured(measuring) => measuring.finish(load, plan),
-            Self::Counted(_) => FinalNumbers {
-                counted: Some(test.read_totals(load.map(|load| load.k6_exit))),
-                ..FinalNumbers::default()
-            },
+            Self::Counted(counters) => {
+                let k6_exit = load.map(|load| load.k6_exit);
+                let counted = test.read_totals(k6_exit);
+                let failed = counted.failed_requests().or(counters.failed_requests());
+                let shortage_of_connections = k6_exit
+                    .zip(failed)
+                    .and_then(|(exit, failed)| exit.missing_connections.shortage(failed));
+                FinalNumbers {
+                    counted: Some(counted),
+                    shortage_of_connections,
+                    ..FinalNumbers::default()
+                }
+            }
         }
     }
 

@@ -5,9 +5,11 @@ use std::process::Command;
 use std::thread::available_parallelism;
 use std::time::Duration;
 
-use tminus_tests::{Mode, Process, Run, Target, k6, program, script, test_in_both_modes};
+use tminus_tests::{Local, Mode, Process, Run, Target, k6, program, script, test_in_both_modes};
 
 test_in_both_modes!(a_runner_without_cpu_time_left_says_so);
+test_in_both_modes!(a_runner_without_files_for_its_connections_says_so);
+test_in_both_modes!(a_threshold_without_samples_has_a_tick_only_if_zero_is_a_measurement);
 
 /// That a runner with enough CPU time says nothing is not tested here: this machine may be busy with something else.
 fn a_runner_without_cpu_time_left_says_so(mode: Mode) {
@@ -30,6 +32,38 @@ fn a_runner_without_cpu_time_left_says_so(mode: Mode) {
         output.contains("this machine had no CPU left") && output.contains("which slowed runner-1");
     assert!(has_said_so && output.contains("latencies may be too high"), "{output}");
     assert!(output.contains("this machine at its busiest: "), "{output}");
+}
+
+fn a_runner_without_files_for_its_connections_says_so(mode: Mode) {
+    let machine = Local::default();
+    let tminus = machine.command(&[&script("holds-connections.js")], "--runners 1");
+    let mut limited = Command::new("sh");
+    limited
+        .args(["-c", r#"ulimit -n 60 && exec "$0" "$@""#])
+        .arg(tminus.get_program())
+        .args(tminus.get_args())
+        .args(mode.option())
+        .envs(
+            tminus
+                .get_envs()
+                .filter_map(|(name, value)| Some((name, value?))),
+        )
+        .current_dir(&machine.directory);
+    let output = Process::start(&mut limited).ends_with(99);
+    let verdict = output.lines().last().unwrap();
+    assert!(verdict.contains("a runner reached its limit of open files"), "{output}");
+    assert_eq!(output.matches("Raise it (ulimit -n)").count(), 1, "{output}");
+}
+
+fn a_threshold_without_samples_has_a_tick_only_if_zero_is_a_measurement(mode: Mode) {
+    let machine = Local::default();
+    let mut tminus = machine.command(&[&script("empty-thresholds.js")], "--runners 2");
+    let output = Process::start(tminus.args(mode.option())).ends_with(0);
+    for row in ["? checks ", "✓ dropped_iterations ", "✓ errors ", "? waiting "] {
+        assert!(output.lines().any(|line| line.starts_with(row)), "{row}: {output}");
+    }
+    let verdict = output.lines().last().unwrap();
+    assert!(verdict.starts_with("! passed") && verdict.contains("no samples"), "{output}");
 }
 
 /// Without `--wait`, the scheduler ends when the load begins. It did so with 0 in 0.3.0, whatever was wanted of the result.

@@ -1,6 +1,6 @@
 //! Finds out whether requests failed because the runner could not open more connections. The target never got them.
 
-use protocol::Shortage;
+use protocol::{RunnerShortage, Shortage};
 
 /// The operating system's errors when a program cannot open more connections, in the wording that k6 uses.
 const ERRORS: [(&str, Shortage); 4] = [
@@ -23,7 +23,7 @@ pub fn shortage_of_error(error: &str) -> Option<Shortage> {
 }
 
 /// How many requests failed because the runner could not open a connection for them.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub struct MissingConnections {
     requests: u64,
     /// What the runner lacked when the latest of these requests failed. None if none has failed.
@@ -37,11 +37,10 @@ impl MissingConnections {
         self.shortage = Some(shortage);
     }
 
-    /// Explains in one sentence what the runner was short of, and what to do about it. None if most failed requests
-    /// have another reason.
+    /// What the runner was short of. None if most failed requests have another reason.
     ///
     /// `failed`: how many requests failed for any reason.
-    pub fn shortage(&self, failed: u64) -> Option<String> {
+    pub fn shortage(&self, failed: u64) -> Option<RunnerShortage> {
         let shortage = self.shortage?;
         let explains_half_of_failures = 2 * self.requests >= failed;
         if !explains_half_of_failures {
@@ -53,9 +52,9 @@ impl MissingConnections {
         } else {
             "Use more pods or machines, or have k6 reuse its connections"
         };
-        Some(format!(
-            "{shortage}, so some requests failed without reaching the target. {advice}"
-        ))
+        let sentence =
+            format!("{shortage}, so some requests failed without reaching the target. {advice}");
+        Some(RunnerShortage::new(shortage, sentence))
     }
 }
 
@@ -81,7 +80,9 @@ mod tests {
                     missing.count(shortage);
                 }
             }
-            let sentence = missing.shortage(errors.len() as u64);
+            let sentence = missing
+                .shortage(errors.len() as u64)
+                .map(|shortage| shortage.sentence);
             assert_eq!(sentence.is_some(), expected.is_some(), "{sentence:?}");
             let sentence = sentence.unwrap_or_default();
             assert!(sentence.starts_with(expected.unwrap_or_default()), "{sentence}");

@@ -161,8 +161,9 @@ impl Requests {
             let attempts = Attempts { requests: totals.count(), failed: totals.failed };
             live.protocols.add(*protocol, attempts);
         }
+        let shortage = self.missing_connections.shortage(self.attempts().failed);
         live.remarks
-            .extend(self.missing_connections.shortage(self.attempts().failed));
+            .extend(shortage.map(|shortage| shortage.sentence));
     }
 
     /// A Trend for each name.

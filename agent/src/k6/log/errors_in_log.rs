@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use measure::health::{MissingConnections, shortage_of_error};
 use measure::{NewestErrors, SteadyTime, TENTH_OF_SECOND};
 use program::k6_log::is_from_console;
 use program::lock;
@@ -27,6 +28,8 @@ const THRESHOLDS: &str = "thresholds on metrics";
 const ABORT_ON_FAIL: &str = "abortOnFail enabled";
 /// How k6's message begins when the script calls `exec.test.fail()`.
 const MARKED_AS_FAILED: &str = "test marked as failed";
+/// k6's warning about a request that got no response. With the option `throw`, that is an exception instead.
+const REQUEST_FAILED: &str = "Request Failed";
 /// What k6 logs if the script's summary throws an exception, and if its own does.
 const SUMMARY_ERROR_MARKS: [&str; 2] = ["at handleSummary (", "error while generating the summary"];
 /// How many of the last lines are kept. Five messages fit into the 4 kB of a Kubernetes termination message.
@@ -43,6 +46,7 @@ pub struct ErrorsInLog {
     newest_kinds: NewestErrors,
     /// How many iterations threw an exception in each tenth of a second, by its beginning.
     exceptions_by_time: BTreeMap<SteadyTime, u64>,
+    missing_connections: MissingConnections,
     /// The newest of k6's own errors. It is not counted yet, because it may be the reason why k6 exits.
     newest_of_k6: Option<LoggedError>,
     /// On a terminal, an error can take several lines, and only the last one shows its source.
@@ -81,6 +85,10 @@ impl ErrorsInLog {
         }
         self.read_part_of_error_on_terminal(line);
         let is_error = line.starts_with(ERROR_ON_TERMINAL) || self.read_error_in_one_line(line);
+        // Each request can fail, so these lines are only searched, and not parsed.
+        if !is_error && line.contains(REQUEST_FAILED) && !is_from_console(line) {
+            self.count_missing_connection(line);
+        }
         let is_crash = CRASH_MARKS.iter().any(|mark| line.starts_with(mark));
         let is_abort_on_fail = line.contains(ABORT_ON_FAIL) && k6_begins_with(line, THRESHOLDS);
         self.mentions_abort_on_fail |= is_abort_on_fail;
@@ -154,6 +162,7 @@ impl ErrorsInLog {
                     .exceptions_by_time
                     .entry(logged_at.truncated_to(TENTH_OF_SECOND))
                     .or_default() += 1;
+                self.count_missing_connection(&error.message);
                 self.add(error);
             }
             ErrorSource::Console => self.add(error),
@@ -162,6 +171,12 @@ impl ErrorsInLog {
                     self.add(earlier);
                 }
             }
+        }
+    }
+
+    fn count_missing_connection(&mut self, error: &str) {
+        if let Some(shortage) = shortage_of_error(error) {
+            self.missing_connections.count(shortage);
         }
     }
 
@@ -211,6 +226,7 @@ impl ErrorsInLog {
             exceptions: Some(self.exceptions_by_time.values().sum()),
             exceptions_by_time: self.exceptions_by_time,
             logged_errors: self.counter.most_frequent(MAX_ERRORS_OF_RUNNER),
+            missing_connections: self.missing_connections,
         }
     }
 }
@@ -317,6 +333,23 @@ ERRO[0002] thresholds have been crossed\r
             let k6_exit = |text| exit_after(&form.replace("TEXT", text), exit::THRESHOLDS);
             assert_eq!(k6_exit(marked).is_marked_as_failed, is_believed, "{form}");
             assert_eq!(k6_exit(aborted).ended_by_threshold, is_believed, "{form}");
+        }
+    }
+
+    #[test]
+    fn a_request_without_a_connection_is_counted_once_in_any_form_of_the_log() {
+        for (form, is_counted) in [
+            (r#"time="a" level=warning msg="Request Failed" error="TEXT""#, true),
+            (r#"{"error":"TEXT","level":"warning","msg":"Request Failed"}"#, true),
+            (r#"WARN[0002] Request Failed    error="TEXT""#, true),
+            (r#"time="a" level=error msg="GoError: TEXT" executor=e source=stacktrace"#, true),
+            (r#"time="a" level=info msg="Request Failed: TEXT" source=console"#, false),
+            (r#"time="a" level=error msg="cannot send the samples" error="TEXT""#, false),
+        ] {
+            let line = form.replace("TEXT", "dial tcp 10.0.0.2:80: socket: too many open files");
+            let missing = exit_after(&line, 0).missing_connections;
+            assert_eq!(missing.shortage(2).is_some(), is_counted, "{form}");
+            assert_eq!(missing.shortage(3), None, "{form}");
         }
     }
 

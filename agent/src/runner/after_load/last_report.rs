@@ -39,6 +39,8 @@ impl Runner<'_> {
             has_written_users_names = has_export || self.test.script.has_handle_summary;
         }
         let numbers = self.finish_numbers(&k6_exit, signals).await;
+        self.resources
+            .set_shortage_of_connections(numbers.shortage_of_connections);
         let is_aborted_by_k6 = k6_exit.code == exit::THRESHOLDS && k6_exit.ended_by_threshold;
         let End { reason: end, exit_code, mut reason_in_report, k6_errors } =
             decide_end(EndFacts {

@@ -61,6 +61,11 @@ pub struct CountedEnd {
 }
 
 impl CountedEnd {
+    /// None without totals, or without HTTP requests.
+    pub fn failed_requests(&self) -> Option<u64> {
+        self.totals.as_ref().ok()?.counts.failed_requests
+    }
+
     pub fn add_to_report(self, report: &mut Report) {
         match self.totals {
             Ok(totals) => report.totals = Some(totals),

@@ -54,6 +54,7 @@ impl Measuring<'_> {
             is_chosen_for_summary: self.is_chosen_for_summary(plan),
             result: Some(result),
             counted: None,
+            shortage_of_connections: None,
         }
     }
 
