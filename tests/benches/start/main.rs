@@ -1,12 +1,14 @@
 //! How far apart six pods start: by tminus, by its last release, and by a loop of `kubectl exec … k6 resume`, which is
 //! what one does without it. `make bench` runs this on a real cluster.
 
-use std::env;
+mod picture;
+
 use std::ops::Range;
 use std::path::Path;
 use std::process::Command;
 use std::thread::{self, available_parallelism};
 use std::time::{Duration, Instant};
+use std::{env, fs};
 
 use chrono::{DateTime, Utc};
 use tminus_tests::job::{apply, kubectl};
@@ -18,6 +20,11 @@ const PODS: usize = 6;
 const ROUNDS: usize = 10;
 /// tminus starts this often in each round, so that a rare late start shows.
 const STARTS_IN_ROUND: usize = 3;
+/// `docs/first-requests.svg` is a copy of this file.
+const PICTURE: &str = "target/first-requests.svg";
+
+/// How long after the earliest pod's first request each pod's arrived, in order.
+type Delays = Vec<Duration>;
 
 fn main() {
     let released = project().join(env::var_os("TMINUS_LAST_RELEASE").expect("run `make bench`"));
@@ -41,11 +48,11 @@ fn main() {
     for round in 1..=ROUNDS {
         eprintln!("round {round} of {ROUNDS}");
         for _ in 0..STARTS_IN_ROUND {
-            by_today.push(spread(&tminus, || run_with(&today, &tminus, &[])));
-            by_release.push(spread(&tminus, || run_with(&released, &tminus, &[])));
+            by_today.push(delays(&tminus, || run_with(&today, &tminus, &[])));
+            by_release.push(delays(&tminus, || run_with(&released, &tminus, &[])));
         }
-        by_loop.push(spread(&plain, || resume_one_by_one(&plain)));
-        by_parallel_loop.push(spread(&plain, || resume_in_parallel(&plain)));
+        by_loop.push(delays(&plain, || resume_one_by_one(&plain)));
+        by_parallel_loop.push(delays(&plain, || resume_in_parallel(&plain)));
     }
 
     let cores = available_parallelism().map_or(1, usize::from);
@@ -53,30 +60,28 @@ fn main() {
         "From the first to the last of {PODS} pods' first requests, with 2 VUs each, on one node with {cores} cores"
     );
     println!("{:36} {:>8} {:>8} {:>8}", "ms", "median", "least", "most");
-    print_row("tminus", by_today);
-    print_row("its last release", by_release);
-    print_row("loop of kubectl exec … k6 resume", by_loop);
-    print_row("the same loop in parallel", by_parallel_loop);
+    print_row("tminus", spreads(&by_today));
+    print_row("its last release", spreads(&by_release));
+    print_row("loop of kubectl exec … k6 resume", spreads(&by_loop));
+    print_row("the same loop in parallel", spreads(&by_parallel_loop));
+    draw(&by_loop, &by_today);
     compare_large_tests();
 
     let nodes = [Node::add(2, 7), Node::add(3, -11)];
     let pod = spread_over(&nodes);
     let mut on_three_nodes = Vec::new();
     for _ in 0..ROUNDS {
-        on_three_nodes.push(spread(&tminus, || run_with(&today, &tminus, &["--pod", &pod])));
+        on_three_nodes.push(delays(&tminus, || run_with(&today, &tminus, &["--pod", &pod])));
     }
     drop(nodes);
     println!("The same on three nodes that share these cores, with clocks off by 0, +7 and -11 s");
-    print_row("tminus", on_three_nodes);
+    print_row("tminus", spreads(&on_three_nodes));
 
     println!("From the start time to the first request of a single runner");
     println!("{:36} {:>8} {:>8} {:>8}", "ms", "median", "least", "most");
     for vus in ["1", "10", "100"] {
-        let mut delays = Vec::new();
-        for _ in 0..ROUNDS {
-            delays.push(delay_of_first_request(vus));
-        }
-        print_row(&format!("{vus} VUs"), delays);
+        let after_start_time = (0..ROUNDS).map(|_| delay_of_first_request(vus));
+        print_row(&format!("{vus} VUs"), after_start_time.collect());
     }
 }
 
@@ -102,7 +107,7 @@ fn compare_large_tests() {
                     "json",
                 ])
                 .ends_with(0);
-            let first_requests = first_requests(job, 2);
+            let first_requests = range_of(&first_requests(job, 2));
             spreads.push(first_requests.end - first_requests.start);
             delays.push(first_requests.end - start_time(&output));
             job.delete();
@@ -167,16 +172,47 @@ fn run_with(programs: &Path, job: &Job, options: &[&str]) {
 }
 
 /// Has the Job's pods started, and removes them, so that they do not disturb the next ones.
-fn spread(job: &Job, start: impl FnOnce()) -> Duration {
+fn delays(job: &Job, start: impl FnOnce()) -> Delays {
     start();
     let first_requests = first_requests(job, PODS);
     job.delete();
-    first_requests.end - first_requests.start
+    first_requests
+        .iter()
+        .map(|time| *time - first_requests[0])
+        .collect()
 }
 
-/// From the first pod's first request to the last pod's.
-fn first_requests(job: &Job, pod_count: usize) -> Range<Instant> {
-    let first_requests = until("the load of all pods", || {
+fn spreads(starts: &[Delays]) -> Vec<Duration> {
+    starts.iter().map(|delays| delays[PODS - 1]).collect()
+}
+
+/// The start whose spread [`print_row`] shows as the median.
+fn median_start(starts: &[Delays]) -> &Delays {
+    let mut sorted: Vec<_> = starts.iter().collect();
+    sorted.sort_by_key(|delays| delays[PODS - 1]);
+    sorted[sorted.len() / 2]
+}
+
+fn draw(by_loop: &[Delays], by_tminus: &[Delays]) {
+    let svg = picture::svg(&[
+        picture::Start {
+            method: "a loop of kubectl exec … k6 resume",
+            colour: "#d1742b",
+            delays: median_start(by_loop),
+        },
+        picture::Start { method: "tminus", colour: "#2f81f7", delays: median_start(by_tminus) },
+    ]);
+    fs::write(project().join(PICTURE), svg).unwrap();
+    println!("The median starts are drawn in {PICTURE}");
+}
+
+fn range_of(sorted: &[Instant]) -> Range<Instant> {
+    sorted[0]..sorted[sorted.len() - 1]
+}
+
+/// Each pod's first request, the earliest first.
+fn first_requests(job: &Job, pod_count: usize) -> Vec<Instant> {
+    let mut first_requests = until("the load of all pods", || {
         let pods = job.pods().into_iter();
         let firsts = pods.filter_map(|pod| {
             let requests = job.target.requests(&format!("/load/{pod}"));
@@ -185,9 +221,8 @@ fn first_requests(job: &Job, pod_count: usize) -> Range<Instant> {
         let firsts: Vec<_> = firsts.collect();
         (firsts.len() == pod_count).then_some(firsts)
     });
-    let last = first_requests.iter().max().unwrap();
-    let first = first_requests.iter().min().unwrap();
-    *first..*last
+    first_requests.sort();
+    first_requests
 }
 
 fn resume_one_by_one(job: &Job) {
