@@ -18,8 +18,9 @@ const MAX_MODULE_BYTES: usize = 8 << 20;
 /// The result of these is still the number that they got.
 const NUMBER_FUNCTIONS: [&str; 9] =
     ["Number", "parseInt", "abs", "ceil", "floor", "max", "min", "round", "trunc"];
-/// The result of these shares nothing with another object. `json()` is a method of k6's responses.
-const PARSING_FUNCTIONS: [&str; 3] = ["parse", "json", "structuredClone"];
+/// The result of these shares nothing with the summary. `json()` is a method of k6's responses.
+const PARSING_FUNCTIONS: [&str; 5] =
+    ["parse", "json", "structuredClone", "require", "__webpack_require__"];
 
 // The values that have no name in the code. They are not followed.
 pub const NEW_OBJECT: &str = "<new object>";

@@ -321,6 +321,7 @@ mod tests {
             "--- function order(data) { delete data[key] }",
             "--- class A { constructor() { this.metrics = {}; this.metrics[name] = new Trend() } }",
             "--- exports.metrics = a",
+            "--- var shared = __webpack_require__('./a.js'); shared.metrics.login = new Trend()",
             "--- const body = { device: 'a' }; body.metrics = [1]",
             "--- const body = response.json(); body.metrics[0] = 1",
             "const body = helper(); body.metrics = [1] --- export const helper = () => ({})",
