@@ -56,7 +56,15 @@ pub struct Write {
     pub keys: Vec<Option<String>>,
     /// `name`
     pub index: Vec<String>,
-    pub is_delete: bool,
+    pub kind: WriteKind,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum WriteKind {
+    Set,
+    /// The value is `undefined` or `null`.
+    Clear,
+    Delete,
 }
 
 impl Code {
@@ -122,7 +130,7 @@ impl<'a> VisitJs<'a> for ModuleReader<'_> {
             }
             AstKind::AssignmentExpression(assignment) => self.read_assignment(assignment),
             AstKind::UnaryExpression(unary) if unary.operator.is_delete() => {
-                self.add_write(member_in(&unary.argument), true);
+                self.add_write(member_in(&unary.argument), WriteKind::Delete);
             }
             AstKind::StaticMemberExpression(member) => {
                 self.code
@@ -222,7 +230,8 @@ impl ModuleReader<'_> {
 
     fn read_assignment(&mut self, assignment: &AssignmentExpression) {
         let member = assignment.left.as_member_expression();
-        self.add_write(member, false);
+        let is_clearing = assignment.right.evaluate_to_undefined() || assignment.right.is_null();
+        self.add_write(member, if is_clearing { WriteKind::Clear } else { WriteKind::Set });
         if let AssignmentTarget::AssignmentTargetIdentifier(variable) = &assignment.left {
             self.add_sources(self.reference(variable), vec![UNKNOWN.into()]);
             self.assign(self.reference(variable), &assignment.right);
@@ -308,7 +317,7 @@ impl ModuleReader<'_> {
         }
     }
 
-    fn add_write(&mut self, member: Option<&MemberExpression>, is_delete: bool) {
+    fn add_write(&mut self, member: Option<&MemberExpression>, kind: WriteKind) {
         let Some(member) = member else {
             return;
         };
@@ -328,7 +337,7 @@ impl ModuleReader<'_> {
         let object = self.name_of(member.object());
         self.code
             .writes
-            .push(Write { root: self.name_of(root), object, keys, index, is_delete });
+            .push(Write { root: self.name_of(root), object, keys, index, kind });
     }
 
     /// The names whose value an expression has, or is calculated from.

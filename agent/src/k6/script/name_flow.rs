@@ -3,7 +3,7 @@
 
 use std::collections::HashSet;
 
-use super::module_reader::{Code, NEW_OBJECT, PARSED_OBJECT, Write};
+use super::module_reader::{Code, NEW_OBJECT, PARSED_OBJECT, Write, WriteKind};
 
 /// Through how many names a number is followed.
 const MAX_STEPS_OF_NUMBER: usize = 20;
@@ -43,10 +43,11 @@ impl Code {
         let is_no_result = |name: &str| !name.ends_with("()");
         let summary = self.reached_from("handleSummary(0)", MAX_STEPS_OF_SUMMARY, is_no_result);
         self.writes.iter().any(|write| {
-            // Any library deletes an `object[key]`, so that counts only where the summary is seen to arrive.
-            let deletes_any_part =
-                write.is_delete && write.keys.ends_with(&[None]) && summary.contains(&write.object);
-            deletes_any_part || (self.names_needed_part(write) && !self.is_to_other_object(write))
+            // Any library removes an `object[key]`, so that counts only where the summary is seen to arrive.
+            let removes_any_part = write.kind != WriteKind::Set
+                && write.keys.ends_with(&[None])
+                && summary.contains(&write.object);
+            removes_any_part || (self.names_needed_part(write) && !self.is_to_other_object(write))
         })
     }
 
@@ -57,7 +58,7 @@ impl Code {
             // As after `const all = data.metrics`.
             _ => self.sources_of(&write.root).any(|name| name == "metrics"),
         };
-        let breaks_metric = if write.is_delete {
+        let breaks_metric = if write.kind == WriteKind::Delete {
             keys.ends_with(&[Some("values")])
         } else {
             is_in_metrics
