@@ -28,7 +28,7 @@ const THRESHOLDS: &str = "thresholds on metrics";
 const ABORT_ON_FAIL: &str = "abortOnFail enabled";
 /// How k6's message begins when the script calls `exec.test.fail()`.
 const MARKED_AS_FAILED: &str = "test marked as failed";
-/// k6's warning about a request that got no response. With the option `throw`, that is an exception instead.
+/// k6's warning about a request that got no response.
 const REQUEST_FAILED: &str = "Request Failed";
 /// What k6 logs if the script's summary throws an exception, and if its own does.
 const SUMMARY_ERROR_MARKS: [&str; 2] = ["at handleSummary (", "error while generating the summary"];
@@ -86,8 +86,12 @@ impl ErrorsInLog {
         self.read_part_of_error_on_terminal(line);
         let is_error = line.starts_with(ERROR_ON_TERMINAL) || self.read_error_in_one_line(line);
         // Each request can fail, so these lines are only searched, and not parsed.
-        if !is_error && line.contains(REQUEST_FAILED) && !is_from_console(line) {
-            self.count_missing_connection(line);
+        if !is_error
+            && line.contains(REQUEST_FAILED)
+            && let Some(shortage) = shortage_of_error(line)
+            && !is_from_console(line)
+        {
+            self.missing_connections.count(shortage);
         }
         let is_crash = CRASH_MARKS.iter().any(|mark| line.starts_with(mark));
         let is_abort_on_fail = line.contains(ABORT_ON_FAIL) && k6_begins_with(line, THRESHOLDS);
@@ -162,7 +166,6 @@ impl ErrorsInLog {
                     .exceptions_by_time
                     .entry(logged_at.truncated_to(TENTH_OF_SECOND))
                     .or_default() += 1;
-                self.count_missing_connection(&error.message);
                 self.add(error);
             }
             ErrorSource::Console => self.add(error),
@@ -171,12 +174,6 @@ impl ErrorsInLog {
                     self.add(earlier);
                 }
             }
-        }
-    }
-
-    fn count_missing_connection(&mut self, error: &str) {
-        if let Some(shortage) = shortage_of_error(error) {
-            self.missing_connections.count(shortage);
         }
     }
 
@@ -342,7 +339,10 @@ ERRO[0002] thresholds have been crossed\r
             (r#"time="a" level=warning msg="Request Failed" error="TEXT""#, true),
             (r#"{"error":"TEXT","level":"warning","msg":"Request Failed"}"#, true),
             (r#"WARN[0002] Request Failed    error="TEXT""#, true),
-            (r#"time="a" level=error msg="GoError: TEXT" executor=e source=stacktrace"#, true),
+            (
+                r#"time="a" level=error msg="GoError: TEXT" executor=e source=stacktrace"#,
+                false,
+            ),
             (r#"time="a" level=info msg="Request Failed: TEXT" source=console"#, false),
             (r#"time="a" level=error msg="cannot send the samples" error="TEXT""#, false),
         ] {
