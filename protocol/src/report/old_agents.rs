@@ -47,6 +47,9 @@
 //! | | [`Feature::FailureThresholds`] | with `--start-only`, failures are amber only if nothing succeeded |
 //! | 0.18 | [`Feature::Health`] | CPU and memory are left out; only a measured result tells of a shortage |
 //! | 0.18 | [`Feature::LoadDetails`] | a note; with `--start-only`, exceptions and silences are not found, and thresholds not listed |
+//! | 0.19 | [`Feature::FirstIterations`] | a silence is amber if it reaches the last reading |
+//! | | a threshold's `emptiness`, `spike`, a shortage's `cause` | a tick; no line; the agent's sentence |
+//! | | `clock_correction_milliseconds` | `clock_moved_milliseconds` |
 
 use std::mem;
 
@@ -98,6 +101,8 @@ pub enum Feature {
     LoadDetails,
     /// Reporting its CPU, its memory and its shortages in each report.
     Health,
+    /// Counting the iterations of the load's first second, if k6 runs setup() itself.
+    FirstIterations,
 }
 
 impl Feature {
@@ -118,6 +123,7 @@ impl Feature {
             Self::FailureThresholds | Self::Counters => 17,
             Self::LoadDetails => 18,
             Self::Health => 18,
+            Self::FirstIterations => 19,
         };
         let mut numbers = version.split('.').map(str::parse::<u32>);
         match (numbers.next(), numbers.next()) {

@@ -62,6 +62,19 @@ fn a_silence_has_a_line_and_is_amber_only_if_nothing_finishes_after_it() {
 }
 
 #[test]
+fn a_hang_is_amber_although_an_old_agent_left_out_its_first_iterations() {
+    let time = json!({"secs": 30, "nanos": 0});
+    let fields = json!({
+        "version": "0.18.0",
+        "k6RunsSetup": true,
+        "loadTimes": {"keptUpUntil": time, "cutOff": time},
+        "loadDetails": {"medianIterationSeconds": 0.1},
+    });
+    let summary = summary(vec![runner("a", &[(12, 5), (18, 0)], fields)]);
+    assert_eq!(warnings_text(&summary).unwrap(), "nothing finished from 0:12 to 0:30");
+}
+
+#[test]
 fn held_sockets_are_healthy_if_they_get_messages() {
     for (last_message, is_amber) in [(json!(9), false), (Value::Null, true)] {
         let counters =

@@ -7,7 +7,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use model::{CountedRunners, RunnerState};
-use protocol::{Interval, Report, Timeline, Work, WorkOverTime};
+use protocol::{Feature, Interval, Report, Timeline, Work, WorkOverTime};
 
 use super::load_over_time::is_cut_short;
 
@@ -127,6 +127,10 @@ fn median_iteration(report: &Report) -> Option<f64> {
 /// Only k6's export has the iterations after the last reading. Its requests would include setup() and teardown().
 fn finished_in_all(report: &Report, work: &WorkOverTime) -> Option<Work> {
     let counted = work.total();
+    if report.script.k6_runs_setup && report.lacks(Feature::FirstIterations) {
+        // Its export always has more.
+        return Some(counted);
+    }
     let exported_iterations = report.totals.as_ref()?.counts.iterations.unwrap_or(0);
     Some(Work { iterations: counted.iterations.max(exported_iterations), ..counted })
 }
