@@ -332,6 +332,8 @@ impl<'a> Reporter<'a> {
             report.written_at = Some(now.best_guess());
             let moved = now.best_guess() - now.steady_time;
             report.clock_moved_milliseconds = Some(moved.num_milliseconds());
+            let correction = now.best_guess() - now.machine_time;
+            report.clock_correction_milliseconds = Some(correction.num_milliseconds());
         }
         let resumed_at = self.resumed_at.get();
         report.start = resumed_at.map(|time| Start {

@@ -81,6 +81,9 @@ pub struct Report {
     /// Negative if it moved it back.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clock_moved_milliseconds: Option<i64>,
+    /// How far the runner's clock is ahead of its machine's now. None before 0.19.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub clock_correction_milliseconds: Option<i64>,
     /// None until the test starts.
     pub start: Option<Start>,
     /// Whether the agent is its container's main process, so that no step can follow k6 there.
@@ -260,7 +263,11 @@ impl Report {
     /// How far the runner's clock is ahead of its machine's, which dates the end of a container or a process. Zero if
     /// that is unknown, as before 0.9.
     pub fn clock_correction(&self) -> TimeDelta {
-        let milliseconds = self.clock_moved_milliseconds.unwrap_or(0);
+        // The two are equal unless the machine's clock was set.
+        let milliseconds = self
+            .clock_correction_milliseconds
+            .or(self.clock_moved_milliseconds)
+            .unwrap_or(0);
         TimeDelta::milliseconds(milliseconds.clamp(-MAX_CORRECTION_MS, MAX_CORRECTION_MS))
     }
 

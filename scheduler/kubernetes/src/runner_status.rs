@@ -423,7 +423,9 @@ mod tests {
                     phase,
                     start: (phase == Phase::Running).then(Default::default),
                     written_at: Some(second(reported_in - node_ahead)),
-                    clock_moved_milliseconds: Some(-1000 * node_ahead),
+                    // The node's clock was also set, by a minute.
+                    clock_moved_milliseconds: Some(60_000 - 1000 * node_ahead),
+                    clock_correction_milliseconds: Some(-1000 * node_ahead),
                     ..Report::new(&StageName::main(), &"a".into())
                 };
                 let found = match status(pod, json!(null), &[report]) {
