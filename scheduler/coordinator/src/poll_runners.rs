@@ -114,7 +114,11 @@ impl<P: Backend> StageRun<'_, P> {
         let pod_only_waits = runner.report.is_none()
             && matches!(
                 runner.status,
-                Status::Waiting(Waiting::ContainerNotStarted | Waiting::Because(_))
+                Status::Waiting(
+                    Waiting::ContainerNotStarted
+                        | Waiting::InitContainer { .. }
+                        | Waiting::Because(_)
+                )
             );
         if pod_only_waits && let Some(Status::Stuck(reason)) = status_before {
             runner.status = Status::Stuck(reason.clone());

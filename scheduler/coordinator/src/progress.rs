@@ -79,7 +79,7 @@ fn status_in_stage(runner: &RunnerState, plan: Option<&Plan>) -> String {
     let Status::Ended(end) = &runner.status else {
         return runner.status.to_string();
     };
-    if !runner.has_started(plan) && !runner.may_have_bypassed_agent {
+    if !runner.has_started(plan) && !runner.may_have_bypassed_agent() {
         // The exit code may be that of another stage's container.
         return match &end.reason {
             Some(reason) if end.code != exit::ABORTED => format!("did not start: {reason}"),

@@ -23,9 +23,7 @@ use model::{NextK6, RunnerEnd, RunnerState, Status, Stuck, Waiting};
 use protocol::{Phase, Refusal, Report, RunnerName, StageName};
 
 use crate::job_objects::{failure_reason, has_index_failed, is_suspended, pods_at_once, queue};
-use container::{
-    NodeTime, container_status, failed_probe, may_have_bypassed_agent, slow_init_container,
-};
+use container::{NodeTime, container_status, failed_probe, has_ended_like_k6, slow_init_container};
 use events::{Events, is_warning};
 pub use exit_message::see_log;
 use later_steps::status_before_further_test;
@@ -105,9 +103,8 @@ pub fn runners(stage: &StageName, cluster: &ClusterState) -> Vec<RunnerState> {
         };
         let mut runner = RunnerState::new(&name, report, status);
         runner.removal_reason = failed_probe(pod, stage, &events);
-        runner.may_have_bypassed_agent = runner.report.is_none()
-            && !stage.is_further_test()
-            && may_have_bypassed_agent(pod, stage, cluster.now);
+        runner.has_ended_like_k6 =
+            runner.report.is_none() && !stage.is_further_test() && has_ended_like_k6(pod, stage);
         runners.push(runner);
     }
     // The remaining reports are from runners whose pods are gone. If such a report says how its runner ended,
@@ -378,14 +375,13 @@ mod tests {
     }
 
     #[test]
-    fn a_container_that_behaves_like_k6_may_have_bypassed_the_agent() {
+    fn a_container_that_ends_like_k6_may_have_bypassed_the_agent() {
         let ended =
             |code: u8, message: &str| json!({"terminated": {"exitCode": code, "message": message}});
         for (state, expected) in [
             (ended(0, ""), true),
             (ended(99, "thresholds have been crossed"), true),
-            (json!({"running": {"startedAt": "1970-01-01T00:00:30Z"}}), true),
-            (json!({"running": {"startedAt": "1970-01-01T00:00:45Z"}}), false),
+            (json!({"running": {}}), false),
             (ended(0, "tminus-agent has no access"), false),
             (ended(104, ""), false),
             (ended(127, ""), false),
@@ -394,8 +390,7 @@ mod tests {
             let k6 = json!({"name": "k6", "env": [{"name": "TMINUS_RUN"}]});
             let pod = json!({"spec": {"containers": [k6]}, "status": container(state.clone())});
             let pod = serde_json::from_value(pod).unwrap();
-            let now = DateTime::UNIX_EPOCH + TimeDelta::minutes(1);
-            assert_eq!(may_have_bypassed_agent(&pod, &StageName::main(), now), expected, "{state}");
+            assert_eq!(has_ended_like_k6(&pod, &StageName::main()), expected, "{state}");
         }
     }
 

@@ -45,8 +45,8 @@ pub struct RunnerState {
     pub reason_comes_within: Option<Duration>,
     /// Whether its pod was taken away, and had not failed by itself before.
     pub was_removed: bool,
-    /// Whether it has no report, although its container has behaved as if it ran k6.
-    pub may_have_bypassed_agent: bool,
+    /// Whether it has no report, although its container has ended as k6 does after a test.
+    pub has_ended_like_k6: bool,
     /// `None` until its container comes to another `k6 run`.
     pub next_k6: Option<NextK6>,
     /// How far its clock is ahead of the other runners', if it turned out to be wrong after the start time was set.
@@ -172,7 +172,7 @@ impl RunnerState {
             removal_reason: None,
             reason_comes_within: None,
             was_removed: false,
-            may_have_bypassed_agent: false,
+            has_ended_like_k6: false,
             next_k6: None,
             clock_ahead: None,
             absences: Vec::new(),
@@ -239,6 +239,12 @@ impl RunnerState {
     /// Whether one of the test's runners sends load, is about to, or may have done so.
     pub fn may_send_load(&self, plan: Option<&Plan>) -> bool {
         self.status != Status::Unexpected && (self.has_started(plan) || self.is_armed())
+    }
+
+    /// Whether its container may have run k6 without the agent.
+    pub fn may_have_bypassed_agent(&self) -> bool {
+        self.has_ended_like_k6
+            || matches!(self.status, Status::Waiting(Waiting::RunningWithoutReport(_)))
     }
 
     /// Whether its load has yet to end.

@@ -100,20 +100,14 @@ pub fn container_status(
     Status::Waiting(Waiting::ContainerNotStarted)
 }
 
-/// Whether a stage's container may have run k6 without the agent. Call this only for a runner that has no report.
-pub fn may_have_bypassed_agent(pod: &Pod, stage: &StageName, now: DateTime<Utc>) -> bool {
+/// Whether a stage's container has ended as k6 does after a test.
+pub fn has_ended_like_k6(pod: &Pod, stage: &StageName) -> bool {
     let Some(container) = stage_container(pod, stage) else {
         return false;
     };
     let mut statuses = container_statuses(pod).into_iter();
     let status = statuses.find(|status| status.name == container.spec.name);
-    let Some(state) = status.and_then(|status| status.state.as_ref()) else {
-        return false;
-    };
-    if let Some(running) = &state.running {
-        return !has_just_started(running, now);
-    }
-    state.terminated.as_ref().is_some_and(may_be_end_of_test)
+    status.and_then(termination).is_some_and(may_be_end_of_test)
 }
 
 fn may_be_end_of_test(end: &ContainerStateTerminated) -> bool {

@@ -376,7 +376,7 @@ fn assess_missing_start(runner: &RunnerState, outcome: &Outcome) -> Option<Runne
     Some(RunnerFinding::DidNotStart {
         status: runner.status.clone(),
         is_alone,
-        may_have_bypassed_agent: runner.may_have_bypassed_agent,
+        may_have_bypassed_agent: runner.may_have_bypassed_agent(),
     })
 }
 

@@ -173,7 +173,7 @@ impl RunnerRow {
             node: runner.node.clone(),
             script: runner.script.clone(),
             has_started,
-            may_have_bypassed_agent: runner.may_have_bypassed_agent,
+            may_have_bypassed_agent: runner.may_have_bypassed_agent(),
             has_sent_load: has_started && !runner.has_setup_failed(),
             offset: runner.offset().as_secs_f64() * 1e3,
             status,
