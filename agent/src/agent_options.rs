@@ -149,7 +149,10 @@ fn parse_store(text: &str) -> Result<StoreOption, &'static str> {
         return Ok(StoreOption::Cluster);
     }
     let path = directory::parse(text)?;
-    Ok(StoreOption::Directory(path))
+    // k6, which gets the paths of files in the store, may run in another directory.
+    let absolute = std::path::absolute(path)
+        .map_err(|_| "the current directory is gone: use an absolute path")?;
+    Ok(StoreOption::Directory(absolute))
 }
 
 impl RunOptions {

@@ -224,11 +224,10 @@ fn store_error(path: &Path, error: io::Error) -> StoreError {
     StoreError::Directory { path: path.to_owned(), error }
 }
 
-/// Reads the option `--store`, such as `dir:/tmp/runs`. The path is absolute, because k6 may run in another directory.
+/// Reads the option `--store`, such as `dir:/tmp/runs`.
 pub fn parse(text: &str) -> Result<PathBuf, &'static str> {
     match text.strip_prefix("dir:") {
-        Some(path) if !path.is_empty() => std::path::absolute(path)
-            .map_err(|_| "the current directory is gone: use an absolute path"),
+        Some(path) if !path.is_empty() => Ok(path.into()),
         _ => Err("use dir:PATH"),
     }
 }
