@@ -97,7 +97,7 @@ fn machine_warning(runners: &[ShortRunner], is_local: bool) -> CpuWarning {
     let (machines, is_one) = match nodes {
         Some(nodes) => (list_text(nodes.iter().copied(), "nodes"), nodes.len() == 1),
         None if is_local => ("this machine".to_owned(), true),
-        None if runners.len() == 1 => ("a machine".to_owned(), true),
+        None if runners.len() == 1 => ("the runner's machine".to_owned(), true),
         None => ("the runners' machines".to_owned(), false),
     };
     let advice = if is_one {
