@@ -121,6 +121,7 @@ impl<'a> Numbers<'a> {
     pub fn finish(
         &self,
         test: &LoadTest,
+        options: &RunOptions,
         load: Option<&EndedLoad>,
         plan: Option<&Plan>,
     ) -> FinalNumbers {
@@ -128,7 +129,7 @@ impl<'a> Numbers<'a> {
             Self::Measured(measuring) => measuring.finish(load, plan),
             Self::Counted(counters) => {
                 let k6_exit = load.map(|load| load.k6_exit);
-                let counted = test.read_totals(k6_exit);
+                let counted = test.read_totals(k6_exit, options);
                 let failed = counted.failed_requests().or(counters.failed_requests());
                 let shortage_of_connections = k6_exit
                     .zip(failed)

@@ -2,13 +2,16 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::clean::{clean_count, clean_metric_name, clean_number, clean_text};
+use super::clean::{clean_count, clean_map, clean_metric_name, clean_number, clean_text};
 use crate::Condition;
+use crate::measurements::{Scenario, Scenarios};
 
 /// A report has room for thresholds with this much text.
 const MAX_THRESHOLD_BYTES: usize = 96 << 10;
 /// What a threshold takes up besides its texts.
 const THRESHOLD_OVERHEAD: usize = 96;
+/// The plan of a script with more scenarios is unknown.
+const MAX_SCENARIOS: usize = 100;
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
@@ -19,6 +22,8 @@ pub struct LoadDetails {
     pub median_iteration_seconds: Option<f64>,
     /// Empty without k6's export.
     pub thresholds: Vec<ExportedThreshold>,
+    /// This runner's part of each scenario, in which nothing is counted. Empty before 0.19, or if it is unknown.
+    pub plan: Scenarios,
 }
 
 /// A threshold as one k6 has judged it.
@@ -51,6 +56,10 @@ impl LoadDetails {
     pub fn clean(&mut self) {
         self.exceptions = self.exceptions.map(clean_count);
         self.median_iteration_seconds = self.median_iteration_seconds.map(clean_number);
+        if self.plan.len() > MAX_SCENARIOS {
+            self.plan.clear();
+        }
+        clean_map(&mut self.plan, Scenario::clean);
         self.thresholds
             .sort_by_key(|threshold| !threshold.is_missed);
         let mut bytes = 0;
@@ -64,7 +73,12 @@ impl LoadDetails {
 
     /// In bytes.
     pub(crate) fn memory(&self) -> usize {
-        self.thresholds.iter().map(ExportedThreshold::memory).sum()
+        let thresholds = self.thresholds.iter().map(ExportedThreshold::memory);
+        let scenarios = self
+            .plan
+            .keys()
+            .map(|name| name.len() + size_of::<Scenario>());
+        thresholds.chain(scenarios).sum()
     }
 }
 

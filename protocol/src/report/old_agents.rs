@@ -50,6 +50,7 @@
 //! | 0.19 | [`Feature::FirstIterations`] | a silence is amber if it reaches the last reading |
 //! | | a threshold's `emptiness`, `spike`, a shortage's `cause` | a tick; no line; the agent's sentence |
 //! | | `clock_correction_milliseconds` | `clock_moved_milliseconds` |
+//! | | [`Feature::CountedPlan`] | a note; with `--start-only`, the planned load is unknown |
 
 use std::mem;
 
@@ -103,6 +104,8 @@ pub enum Feature {
     Health,
     /// Counting the iterations of the load's first second, if k6 runs setup() itself.
     FirstIterations,
+    /// Reporting its scenarios, with `--start-only`.
+    CountedPlan,
 }
 
 impl Feature {
@@ -123,7 +126,7 @@ impl Feature {
             Self::FailureThresholds | Self::Counters => 17,
             Self::LoadDetails => 18,
             Self::Health => 18,
-            Self::FirstIterations => 19,
+            Self::FirstIterations | Self::CountedPlan => 19,
         };
         let mut numbers = version.split('.').map(str::parse::<u32>);
         match (numbers.next(), numbers.next()) {

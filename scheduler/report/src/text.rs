@@ -117,11 +117,12 @@ fn load_and_health(summary: &Summary, window: Window) -> Vec<Line> {
 }
 
 fn load_section(counted: &Counted, window: Window) -> Vec<Line> {
-    let Some(load) = &counted.load else {
-        return Vec::new();
-    };
-    let mut lines = over_time::counted_lines(load, window.columns);
-    for text in counted_sentences(load) {
+    let chart = counted
+        .load
+        .as_ref()
+        .map(|load| over_time::counted_lines(load, window.columns));
+    let mut lines = chart.unwrap_or_default();
+    for text in counted_sentences(counted) {
         lines.extend(sentence(&Line::default(), Tone::Plain, &text, window.sentence_columns()));
     }
     lines

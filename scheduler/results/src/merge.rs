@@ -2,6 +2,7 @@
 //!
 //! In: each runner's result. Out: the metrics, percentiles and rows of the whole test.
 
+pub mod counted_plan;
 pub mod dropped_iterations;
 pub mod group;
 pub mod load_over_time;

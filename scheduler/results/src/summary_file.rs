@@ -25,8 +25,8 @@ use serde_json::Value;
 pub use metric_fields::{MetricFields, Metrics};
 pub use run_fields::{
     ClusterFields, EventFields, GroupFields, IntervalFields, LatencyFields, NamedRequests,
-    RequestCounts, RequestFields, RunFields, RunnersFields, ScenarioFields, ScriptFields,
-    SeriesFields,
+    PlanFields, RequestCounts, RequestFields, RunFields, RunnersFields, ScenarioFields,
+    ScriptFields, SeriesFields,
 };
 pub use search_fields::{LimitFields, TrialFields};
 pub use target_fields::{

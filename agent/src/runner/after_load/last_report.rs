@@ -141,7 +141,7 @@ impl Runner<'_> {
         });
         let messages = self.messages.borrow();
         self.numbers
-            .finish(self.test, load.as_ref(), messages.plan.as_ref())
+            .finish(self.test, self.options, load.as_ref(), messages.plan.as_ref())
     }
 
     /// Writes this runner's own summary before its last report, as k6 does in a short test, because a pipeline may fetch

@@ -5,13 +5,14 @@ use protocol::{
 };
 
 use super::LoadTest;
+use crate::agent_options::RunOptions;
 use crate::k6::K6Exit;
 use crate::k6::script::script_thresholds::ScriptThreshold;
 use crate::k6::summary_export::ExportedMetrics;
 
 impl LoadTest {
     /// Call this after k6 exits. `k6_exit`: None if k6 was never resumed.
-    pub fn read_totals(&self, k6_exit: Option<&K6Exit>) -> CountedEnd {
+    pub fn read_totals(&self, k6_exit: Option<&K6Exit>, options: &RunOptions) -> CountedEnd {
         let exported = match &self.export {
             Ok(_) if self.is_summary_off() => Err(MissingTotals::SummaryOff),
             Ok(export) => export.read(),
@@ -23,7 +24,7 @@ impl LoadTest {
             .filter_map(|threshold| failure_threshold(threshold, exported.as_ref().ok()))
             .take(MAX_FAILURE_THRESHOLDS)
             .collect();
-        let details = self.load_details(exported.as_ref().ok(), k6_exit);
+        let details = self.load_details(exported.as_ref().ok(), k6_exit, options);
         let totals = exported.and_then(|metrics| metrics.totals().ok_or(MissingTotals::Unreadable));
         CountedEnd { totals, failure_thresholds, details }
     }
@@ -32,6 +33,7 @@ impl LoadTest {
         &self,
         exported: Option<&ExportedMetrics>,
         k6_exit: Option<&K6Exit>,
+        options: &RunOptions,
     ) -> LoadDetails {
         let thresholds = exported
             .map(ExportedMetrics::thresholds)
@@ -47,6 +49,11 @@ impl LoadTest {
                 .and_then(|exit| exit.exceptions),
             median_iteration_seconds: exported.and_then(ExportedMetrics::median_iteration_seconds),
             thresholds: if are_evaluated && !are_changed { thresholds } else { Vec::new() },
+            plan: self
+                .planned_scenarios(options)
+                .into_iter()
+                .map(|plan| (plan.load.name, plan.scenario))
+                .collect(),
         };
         details.clean();
         details

@@ -82,8 +82,8 @@ fn lines(summary: &Summary) -> Vec<MarkedLine> {
         };
         lines.push(MarkedLine { mark: "", text });
     }
-    if let Some(load) = summary.counted().and_then(|counted| counted.load.as_ref()) {
-        let sentences = counted_sentences(load).into_iter();
+    if let Some(counted) = summary.counted() {
+        let sentences = counted_sentences(counted).into_iter();
         lines.extend(sentences.map(|text| MarkedLine { mark: "", text }));
     }
     let about_health = health_lines(&summary.runners).into_iter();

@@ -15,6 +15,7 @@ pub enum Unreported {
     Failures,
     /// Also silences and thresholds.
     Exceptions,
+    Plan,
     Health,
 }
 
@@ -24,6 +25,7 @@ pub fn old_agents(outcome: &Outcome) -> Vec<Finding> {
         (Feature::Counters, Unreported::Rate),
         (Feature::FailureThresholds, Unreported::Failures),
         (Feature::LoadDetails, Unreported::Exceptions),
+        (Feature::CountedPlan, Unreported::Plan),
     ];
     let mut wanted = if outcome.is_start_only() {
         of_counters.to_vec()

@@ -7,7 +7,8 @@ use protocol::{
 };
 
 use crate::findings::runner_checks::runner_end::too_late_by;
-use crate::{LoadOverTime, RunnerThreshold, StageTotals};
+use crate::merge::counted_plan::{completed_of_plan, counted_plan};
+use crate::{CompletedIterations, LoadOverTime, RunnerThreshold, ScenarioRow, StageTotals};
 
 #[derive(Debug)]
 pub struct Counted {
@@ -21,6 +22,10 @@ pub struct Counted {
     pub(crate) senders: Vec<Sender>,
     /// The sum over the runners that have totals. None if none has.
     pub totals: Option<StageTotals>,
+    /// Nothing is counted in these scenarios. Empty if they are unknown.
+    pub(crate) plan: Vec<ScenarioRow>,
+    /// None if the plan has no number of iterations, or the totals are incomplete.
+    pub completed_iterations: Option<CompletedIterations>,
     /// None if k6 has counted nothing over time.
     pub load: Option<LoadOverTime>,
     /// Empty for the warm-up that tminus adds, in which a cold target is expected to miss them.
@@ -59,7 +64,11 @@ impl Counted {
             .filter(|sender| sender.has_only_missed_thresholds(outcome))
             .map(|sender| sender.runner.name.clone())
             .collect();
+        let scenarios = counted_plan(outcome);
         Self {
+            // The warm-up that tminus adds may be stopped before its plan is done.
+            completed_iterations: completed_of_plan(&scenarios, judging),
+            plan: scenarios,
             thresholds: RunnerThreshold::for_all_runners(judging),
             with_only_missed_thresholds,
             finished: followed.iter().filter(has_finished).count(),

@@ -10,8 +10,8 @@ use crate::merge::group::{groups_by_cluster, groups_by_script};
 use crate::merge::merged_result::Latency;
 use crate::summary_file::{
     ClusterFields, FileKind, GroupFields, IntervalFields, LatencyFields, MetricFields, Metrics,
-    NamedRequests, RequestCounts, RequestFields, RunFields, RunnersFields, ScenarioFields,
-    ScriptFields, SeriesFields, SummaryFile, TminusFields, to_json,
+    NamedRequests, PlanFields, RequestCounts, RequestFields, RunFields, RunnersFields,
+    ScenarioFields, ScriptFields, SeriesFields, SummaryFile, TminusFields, to_json,
 };
 use crate::{
     Counted, Finding, LoadOverTime, Measured, MergedResult, Numbers, RequestRow, RunnerFinding,
@@ -80,6 +80,7 @@ fn measured_file(measured: &Measured) -> SummaryFile {
 /// Has the keys of a measured file too, because programs may expect them.
 fn counted_file(counted: &Counted, runners: &[RunnerRow]) -> SummaryFile {
     let load = counted.whole_load();
+    let plan: Vec<_> = counted.plan.iter().map(plan_fields).collect();
     let mut file = measured_file(&Measured {
         clusters: groups_by_cluster(runners, &[]),
         scripts: groups_by_script(runners, &[]),
@@ -87,6 +88,8 @@ fn counted_file(counted: &Counted, runners: &[RunnerRow]) -> SummaryFile {
     });
     file.tminus.run = RunFields {
         start_only: true,
+        plan: (!plan.is_empty()).then(|| to_json(&plan)),
+        load: counted.completed_iterations,
         totals: counted.whole_totals().map(to_json),
         series: load.map(|load| to_json(&series_fields(&load.timeline))),
         peak: load.and_then(LoadOverTime::peak).map(|peak| to_json(&peak)),
@@ -98,6 +101,18 @@ fn counted_file(counted: &Counted, runners: &[RunnerRow]) -> SummaryFile {
         ..file.tminus.run
     };
     file
+}
+
+fn plan_fields(row: &ScenarioRow) -> PlanFields {
+    PlanFields {
+        script: row.script.clone(),
+        name: row.name.clone(),
+        start: row.load.start,
+        planned_seconds: row.load.planned_seconds,
+        planned: row.load.planned,
+        looping_vus: row.load.looping_vus,
+        average_of_peak: row.load.average_of_peak,
+    }
 }
 
 fn series_fields(timeline: &Timeline) -> SeriesFields {

@@ -33,6 +33,10 @@ pub struct RunFields {
     /// Whether nothing was measured (`--start-only`). Keys that need measurements are then null or empty.
     #[serde(skip_serializing_if = "Not::not")]
     pub start_only: bool,
+    /// Only with `--start-only`, in place of `scenarios`. Missing before 0.19, and with older agents.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<Vec<PlanFields>>")]
+    pub plan: Option<Value>,
     /// Only with `--start-only`, and if each runner that sent load has its own.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<crate::StageTotals>")]
@@ -176,6 +180,20 @@ pub struct ScenarioFields {
     pub latency: LatencyFields,
     #[serde(default, skip_serializing_if = "Not::not")]
     pub partial: bool,
+}
+
+/// What a scenario plans, in all runners together. The keys are those of `scenarios`.
+#[derive(Debug, Serialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct PlanFields {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub script: Option<String>,
+    pub name: String,
+    pub start: f64,
+    pub planned_seconds: Option<f64>,
+    pub planned: Option<f64>,
+    pub looping_vus: Option<f64>,
+    pub average_of_peak: Option<f64>,
 }
 
 /// A `group()` of the script.

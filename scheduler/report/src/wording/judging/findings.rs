@@ -160,6 +160,7 @@ fn old_agent_text(runners: &[RunnerName], version: &str, unreported: &[Unreporte
             Unreported::Rate => &["the rate over time"],
             Unreported::Failures => &["the share of failures"],
             Unreported::Exceptions => &["exceptions", "silences", "single thresholds"],
+            Unreported::Plan => &["the planned load"],
             Unreported::Health => &["the use of CPU and memory"],
         });
     }
@@ -168,7 +169,7 @@ fn old_agent_text(runners: &[RunnerName], version: &str, unreported: &[Unreporte
         _ => topics.concat(),
     };
     format!(
-        "{}: tminus-agent {version} is too old for {list}: upgrade it to 0.18 or later",
+        "{}: tminus-agent {version} is too old for {list}: upgrade it to 0.19 or later",
         names_text(runners)
     )
 }

@@ -5,12 +5,39 @@ use std::ops::Range;
 use model::Coverage;
 use program::units::{clock_text, number_text, percent_text};
 use protocol::RunnerName;
-use results::{CountedRunner, LoadOverTime, MANY_FAILED_REQUESTS, Peak};
+use results::{
+    CompletedIterations, Counted, CountedRunner, LoadOverTime, MANY_FAILED_REQUESTS, Peak,
+};
 
 use crate::wording::load::totals_text::{count_text, names_text};
 
+pub fn counted_sentences(counted: &Counted) -> Vec<String> {
+    let mut sentences = counted
+        .load
+        .as_ref()
+        .map(load_sentences)
+        .unwrap_or_default();
+    sentences.extend(counted.completed_iterations.map(plan_sentence));
+    sentences
+}
+
+/// `ran 360 of 360 planned iterations`, or `ran 290 of 360 planned iterations (80%)`
+fn plan_sentence(iterations: CompletedIterations) -> String {
+    let made = count_text(iterations.made as u64);
+    let planned = count_text(iterations.planned as u64);
+    let mut text = format!("ran {made} of {planned} planned iteration");
+    if iterations.planned > 1.0 {
+        text += "s";
+    }
+    if iterations.made < iterations.planned {
+        // Round down, because 99.6% must not look like 100%.
+        text += &format!(" ({}%)", (100.0 * iterations.made / iterations.planned).floor());
+    }
+    text
+}
+
 /// The peak, what it lacks, the longest silence, and how soon the runners had responses.
-pub fn counted_sentences(load: &LoadOverTime) -> Vec<String> {
+fn load_sentences(load: &LoadOverTime) -> Vec<String> {
     let silence = load
         .silence
         .as_ref()

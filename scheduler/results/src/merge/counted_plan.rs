@@ -1,0 +1,58 @@
+//! The planned load with `--start-only`, and how much of it the runners ran.
+
+use model::{Outcome, RunnerState};
+use protocol::{RunnerResult, Work};
+
+use super::scenario_rows::scenario_rows;
+use crate::summary::counted::Sender;
+use crate::{CompletedIterations, ScenarioRow};
+
+/// The scenarios of all runners together, script by script. Empty unless each script's plan is known.
+pub(crate) fn counted_plan(outcome: &Outcome) -> Vec<ScenarioRow> {
+    let mut plan = Vec::new();
+    for script in outcome.script_names() {
+        let runners = outcome.runners.iter().filter(|runner| runs(runner, script));
+        let parts: Vec<_> = runners.filter_map(result_with_plan).collect();
+        if parts.is_empty() {
+            return Vec::new();
+        }
+        let results: Vec<_> = parts.iter().collect();
+        plan.extend(scenario_rows(script, &results, outcome.wanted_for(script)));
+    }
+    plan
+}
+
+/// None if no script plans a number of iterations, or if a runner's totals are incomplete.
+pub(crate) fn completed_of_plan(
+    plan: &[ScenarioRow],
+    senders: &[Sender],
+) -> Option<CompletedIterations> {
+    if senders.is_empty() || !senders.iter().all(Sender::has_exact_counts) {
+        return None;
+    }
+    // k6's totals do not tell a script's scenarios apart, so one with looping VUs makes its plan unknown.
+    let mut scripts = Vec::new();
+    for scenarios in plan.chunk_by(|one, next| one.script == next.script) {
+        let mut whole = scenarios[0].clone();
+        for scenario in &scenarios[1..] {
+            whole.load.add(&scenario.load);
+        }
+        let own_senders = senders
+            .iter()
+            .filter(|sender| runs(&sender.runner, whole.script.as_deref()));
+        let work: Work = own_senders.map(Sender::at_least).sum();
+        whole.load.completed = work.iterations;
+        whole.load.dropped = work.dropped;
+        scripts.push(whole);
+    }
+    CompletedIterations::from_scenarios(&scripts, None)
+}
+
+fn runs(runner: &RunnerState, script: Option<&str>) -> bool {
+    script.is_none() || runner.script.as_deref() == script
+}
+
+fn result_with_plan(runner: &RunnerState) -> Option<RunnerResult> {
+    let plan = &runner.report.as_ref()?.load_details.as_ref()?.plan;
+    (!plan.is_empty()).then(|| RunnerResult { scenarios: plan.clone(), ..RunnerResult::default() })
+}
