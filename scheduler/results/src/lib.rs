@@ -28,7 +28,7 @@ pub use compare::baseline::{Baseline, Baselines, LeftOut, Mismatch, runs_needed}
 pub use compare::compare_limit::compare_limit;
 pub use compare::compare_steps::{ComparedSteps, StepPair};
 pub use compare::compared_value::{Distortion, Meaning, Quantity, Topic};
-pub use compare::comparison_finding::ComparisonFinding;
+pub use compare::comparison_finding::{ComparisonFinding, RunnerResource};
 pub use compare::difference::{Difference, main_latency};
 pub use compare::gate_obstacle::GateObstacle;
 pub use compare::noise::{ENOUGH_RUNS, median};

@@ -212,9 +212,27 @@ impl SummaryFile {
     pub(crate) fn was_short_of_cpu(&self) -> bool {
         // Up to 0.10, only a note says so, in words that can no longer change.
         let words = [Shortage::NoCpuLeft, Shortage::WaitedForCpu].map(|it| it.to_string());
-        let says_so = |note: &String| words.iter().any(|words| note.contains(words));
-        let in_notes = || self.tminus.notes.iter().any(says_so);
+        let in_notes = || words.iter().any(|words| self.has_note(words));
         self.tminus.run.short_of_cpu.unwrap_or_else(in_notes)
+    }
+
+    pub(crate) fn was_out_of_ports(&self) -> bool {
+        self.tminus
+            .run
+            .out_of_ports
+            .unwrap_or_else(|| self.has_note("ran out of ports"))
+    }
+
+    pub(crate) fn was_out_of_open_files(&self) -> bool {
+        self.tminus
+            .run
+            .out_of_open_files
+            .unwrap_or_else(|| self.has_note("limit of open files"))
+    }
+
+    /// Only for what the files of older releases say in no other way.
+    fn has_note(&self, words: &str) -> bool {
+        self.tminus.notes.iter().any(|note| note.contains(words))
     }
 
     /// The share of requests that failed, in the protocol with the highest one.

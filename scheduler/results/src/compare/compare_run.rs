@@ -10,7 +10,7 @@ use super::basis::{Basis, basis};
 use super::compare_steps::{ComparedSteps, compare_steps};
 use super::compared_runs::ComparedRuns;
 use super::compared_value::{Meaning, Quantity};
-use super::comparison_finding::ComparisonFinding;
+use super::comparison_finding::{ComparisonFinding, RunnerResource};
 use super::conclusion::{Conclusion, conclude};
 use super::difference::{Difference, Gate, classify, main_latency};
 use super::ending::RunEnding;
@@ -90,12 +90,20 @@ fn circumstances(runs: &ComparedRuns) -> Vec<ComparisonFinding> {
     if before.iter().any(|run| has_other_interleaving(run, now)) {
         findings.push(ComparisonFinding::OtherInterleaving);
     }
-    let was_short = before.iter().any(|run| run.was_short_of_cpu());
-    if was_short || now.was_short_of_cpu() {
-        findings
-            .push(ComparisonFinding::ShortOfCpu { before: was_short, now: now.was_short_of_cpu() });
-    }
+    findings.extend(starved(runs, RunnerResource::Cpu, SummaryFile::was_short_of_cpu));
+    findings.extend(starved(runs, RunnerResource::Ports, SummaryFile::was_out_of_ports));
+    findings.extend(starved(runs, RunnerResource::OpenFiles, SummaryFile::was_out_of_open_files));
     findings
+}
+
+fn starved(
+    runs: &ComparedRuns,
+    resource: RunnerResource,
+    has_lacked: fn(&SummaryFile) -> bool,
+) -> Option<ComparisonFinding> {
+    let before = runs.before.iter().copied().any(has_lacked);
+    let now = has_lacked(runs.now);
+    (before || now).then_some(ComparisonFinding::Starved { resource, before, now })
 }
 
 fn has_other_interleaving(before: &SummaryFile, now: &SummaryFile) -> bool {

@@ -45,8 +45,9 @@ pub enum ComparisonFinding {
     OnlyItself {
         has_gate: bool,
     },
-    /// Whether a runner was short of CPU, in any of the earlier runs and in the new one.
-    ShortOfCpu {
+    /// Whether a runner lacked this, in any of the earlier runs and in the new one.
+    Starved {
+        resource: RunnerResource,
         before: bool,
         now: bool,
     },
@@ -71,6 +72,13 @@ pub enum ComparisonFinding {
     },
 }
 
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RunnerResource {
+    Cpu,
+    Ports,
+    OpenFiles,
+}
+
 impl ComparisonFinding {
     pub fn severity(&self) -> Severity {
         let is_warning = match self {
@@ -89,7 +97,7 @@ impl ComparisonFinding {
             Self::OtherLoad { has_gate, .. } => *has_gate,
             Self::EndedDown { has_gate, .. } | Self::NoSteps { has_gate } => *has_gate,
             Self::Noisy { may_hide_regression, .. } => *may_hide_regression,
-            Self::ShortOfCpu { .. }
+            Self::Starved { .. }
             | Self::Incomplete(_)
             | Self::LeftOut(_)
             | Self::OtherInterleaving

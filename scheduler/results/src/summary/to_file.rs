@@ -3,7 +3,7 @@
 use super::by_script::ScenarioWithRequests;
 use std::collections::BTreeMap;
 
-use protocol::{Failure, Interval, Kind, Timeline, built_in_kind};
+use protocol::{Failure, Interval, Kind, Shortage, Timeline, built_in_kind};
 use serde_json::Value;
 
 use crate::merge::group::{groups_by_cluster, groups_by_script};
@@ -31,6 +31,8 @@ impl Summary {
             spread: to_json(&self.spread),
             old_result: self.is_old,
             short_of_cpu: self.was_short_of_cpu(),
+            out_of_ports: Some(self.has_shortage(Shortage::Ports)),
+            out_of_open_files: Some(self.has_shortage(Shortage::OpenFiles)),
             iterations_that_threw: self.iterations_that_threw(),
             ..file.tminus.run
         };
@@ -47,6 +49,12 @@ impl Summary {
             ..file.tminus
         };
         file
+    }
+
+    fn has_shortage(&self, kind: Shortage) -> bool {
+        self.findings.iter().any(|finding| {
+            matches!(finding, Finding::Runner(_, RunnerFinding::Shortage(shortage)) if shortage.kind == kind)
+        })
     }
 
     /// None if that is unknown.

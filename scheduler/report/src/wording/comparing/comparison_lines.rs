@@ -4,7 +4,8 @@ mod conclusion_text;
 
 use program::units::{clock_text, counted, duration_text, number_text, percent_text};
 use results::{
-    ComparisonFinding, Difference, ENOUGH_RUNS, GateObstacle, LeftOut, Quantity, Severity, Topic,
+    ComparisonFinding, Difference, ENOUGH_RUNS, GateObstacle, LeftOut, Quantity, RunnerResource,
+    Severity, Topic,
 };
 
 use crate::wording::common::request_names::{public_metric, public_name};
@@ -82,14 +83,7 @@ fn finding_text(finding: &ComparisonFinding) -> String {
         ComparisonFinding::OnlyItself { has_gate: true } => {
             "nothing was compared, because the only earlier run is the new run itself".to_owned()
         }
-        ComparisonFinding::ShortOfCpu { before, now } => {
-            let when = match (before, now) {
-                (true, true) => "both before and now",
-                (true, false) => "before, but not now",
-                (false, _) => "now, but not before",
-            };
-            format!("a runner was short of CPU {when}, which may have changed the latencies")
-        }
+        ComparisonFinding::Starved { resource, before, now } => starved_text(*resource, *before, *now),
         ComparisonFinding::NothingCompared { mismatches, has_gate: true } => {
             ruled_out_text(mismatches)
         }
@@ -116,6 +110,20 @@ fn finding_text(finding: &ComparisonFinding) -> String {
             format!("{path} itself failed with exit code {exit_code}")
         }
     }
+}
+
+fn starved_text(resource: RunnerResource, before: bool, now: bool) -> String {
+    let when = match (before, now) {
+        (true, true) => "both before and now",
+        (true, false) => "before, but not now",
+        (false, _) => "now, but not before",
+    };
+    let (what, effect) = match resource {
+        RunnerResource::Cpu => ("was short of CPU", "latencies"),
+        RunnerResource::Ports => ("ran out of ports", "failures"),
+        RunnerResource::OpenFiles => ("reached its limit of open files", "failures"),
+    };
+    format!("a runner {what} {when}, which may have changed the {effect}")
 }
 
 pub fn left_out_text(runs: &LeftOut) -> String {
