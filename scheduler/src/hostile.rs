@@ -291,6 +291,7 @@ fn report() -> Value {
         "exceptions": 1,
         "medianIterationSeconds": 0.1,
         "thresholds": [{"metric": HARMFUL_TEXT, "expression": "p(95)<1", "isMissed": true}],
+        "plan": {HARMFUL_TEXT: {"start": 1, "plannedSeconds": 9, "planned": 90, "dueAtEnd": 1, "loopingVus": 2}},
     });
     report["health"] = json!({
         "cpu": {"share": 0.99, "cpus": 0.5, "isLimit": true},

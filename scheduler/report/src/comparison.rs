@@ -2,6 +2,8 @@
 
 #[cfg(test)]
 mod law_tests;
+#[cfg(test)]
+mod start_only_tests;
 pub mod suites;
 
 use std::fs;
@@ -205,6 +207,7 @@ fn verdict_kind(runs: &FinishedRuns) -> VerdictKind {
             finding,
             ComparisonFinding::Incomplete(_)
                 | ComparisonFinding::OtherLoad { .. }
+                | ComparisonFinding::Unlike(_)
                 | ComparisonFinding::EndedDown { .. }
                 | ComparisonFinding::NoSteps { .. }
         )

@@ -145,7 +145,11 @@ fn readings_that_end_before_the_load_are_named() {
 
 #[test]
 fn one_line_says_what_an_old_agent_lacks() {
-    for (version, expected) in [("0.16.0", "the rate over time, the"), ("0.17.0", "exceptions, ")] {
+    for (version, expected) in [
+        ("0.16.0", "the rate over time, the"),
+        ("0.17.0", "exceptions, "),
+        ("0.18.0", "the planned load:"),
+    ] {
         let old = |name| runner(name, &[(2, 5)], json!({"version": version}));
         let notes = notes(&summary(vec![old("a"), old("bb"), runner("ccc", &[(2, 5)], json!({}))]));
         let beginning = format!("a, bb: tminus-agent {version} is too old for {expected}");
@@ -236,4 +240,47 @@ fn the_file_says_how_many_runners_each_script_and_cluster_had() {
     let file = json::render(&summary(vec![only]));
     assert_eq!(file["tminus"]["scripts"][0]["started"], 1);
     assert_eq!(file["tminus"]["clusters"][0]["started"], 1);
+}
+
+#[test]
+fn one_line_says_how_much_of_the_plan_ran() {
+    let rate = json!({"planned": 120, "plannedSeconds": 6});
+    let ramp = json!({"planned": 120, "plannedSeconds": 6, "dueAtEnd": 1});
+    let looping = json!({"loopingVus": 5, "plannedSeconds": 6});
+    // The counts are those of the second runner. The first ran its 120 iterations.
+    for (plan, counts, expected) in [
+        (json!({"a": rate}), Some([120, 0]), Some("ran 240 of 240 planned iterations")),
+        (json!({"a": rate}), Some([121, 0]), Some("ran 240 of 240 planned iterations")),
+        (
+            json!({"a": rate}),
+            Some([119, 1]),
+            Some("ran 239 of 240 planned iterations (99%)"),
+        ),
+        (json!({"a": ramp}), Some([119, 0]), Some("ran 239 of 239 planned iterations")),
+        (
+            json!({"a": ramp}),
+            Some([119, 1]),
+            Some("ran 239 of 240 planned iterations (99%)"),
+        ),
+        (
+            json!({"a": rate, "b": rate}),
+            Some([120, 0]),
+            Some("ran 240 of 480 planned iterations (50%)"),
+        ),
+        (json!({"a": rate}), None, None),
+        (json!({"a": looping}), Some([120, 0]), None),
+        (json!({"a": rate, "b": looping}), Some([120, 0]), None),
+        (json!({}), Some([120, 0]), None),
+    ] {
+        let finished = |name, counts: Option<[u64; 2]>| {
+            let totals = counts
+                .map(|[ran, dropped]| json!({"iterations": ran, "droppedIterations": dropped}));
+            runner(name, &[], json!({"totals": totals, "loadDetails": {"plan": plan}}))
+        };
+        let summary = summary(vec![finished("a", Some([120, 0])), finished("bb", counts)]);
+        let log = log(&summary);
+        assert_eq!(log.lines().find(|line| line.starts_with("ran ")), expected, "{plan}: {log}");
+        assert_eq!(json::render(&summary)["tminus"]["load"].is_object(), expected.is_some());
+        assert_eq!(warnings_text(&summary), None);
+    }
 }

@@ -281,7 +281,7 @@ fn check_cases(summary: &Summary, measured: &Measured) -> Vec<Case> {
 }
 
 fn comparison_cases(summary: &Summary, measured: &Measured) -> Vec<Case> {
-    by_name(&measured.differences)
+    by_name(&summary.differences)
         .into_iter()
         .map(|difference| {
             let case = difference_case(difference, |value| {

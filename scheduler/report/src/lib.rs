@@ -53,7 +53,7 @@ pub use wording::comparing::comparison_lines::left_out_text;
 pub use wording::judging::finding_lists;
 pub use wording::judging::obstacle_text::{target_note_text, unused_history_text};
 pub use wording::judging::verdict::verdict;
-pub use wording::load::totals_text::ADVICE_ON_DROPS;
+pub use wording::load::totals_text::{ADVICE_ON_DROPS, ADVICE_ON_GATE};
 
 /// Writes the files of a result, and returns the path of the HTML report. Does nothing without a `directory`.
 pub fn write_result(summary: &Summary, directory: Option<&OutputDirectory>) -> Option<PathBuf> {

@@ -24,6 +24,7 @@ pub(crate) mod noise;
 mod pair_tests;
 pub(crate) mod runs;
 pub(crate) mod same_plan;
+pub(crate) mod unlike_runs;
 pub(crate) mod values;
 
 pub use crate::summary_file::Change;

@@ -113,7 +113,7 @@ impl History {
     }
 
     /// The runs to compare a new run with: those from `--baseline`, or else the latest runs of the same test that
-    /// had a similar load, and passed or failed only at their limit.
+    /// had a similar load, and passed or failed only at their limit. With `--start-only`, it is the latest one.
     ///
     /// `load`: the load of the new run.
     pub fn baselines(
@@ -181,6 +181,16 @@ impl History {
             !run.is_before_0_14() || run.is_of(test_name, stage)
         });
         test.keep_counterparts(&mut comparable, |run| &run.test, ENOUGH_RUNS);
+        if load.is_start_only {
+            // There is no gate to protect, and a team that tunes its service wants to know what its last change did.
+            let finished = comparable.iter().find(|run| run.file.has_finished());
+            let last = finished.or(comparable.first());
+            let runs: Vec<_> = last
+                .iter()
+                .map(|run| Baseline::from_history(run.file.clone()))
+                .collect();
+            return runs.into();
+        }
         // These do not name their test or their scripts, and may have had others.
         if comparable.len() < ENOUGH_RUNS {
             comparable.extend(of_k6);
@@ -199,7 +209,7 @@ impl History {
     /// Saves a `summary.json`, unless the test never started and so measured nothing.
     pub fn add(&mut self, summary: SummaryFile, directory: &OutputDirectory) -> io::Result<()> {
         let json = serde_json::to_vec_pretty(&to_json(&summary))?;
-        let Some(run) = PastRun::read(summary) else {
+        let Some(run) = PastRun::read(summary.for_comparison()) else {
             // The test never started.
             return Ok(());
         };
@@ -276,6 +286,47 @@ mod tests {
             .map(|run| run.file.tminus.run.started)
             .collect();
         assert_eq!(days, (15..25).collect::<BTreeSet<_>>());
+    }
+
+    #[test]
+    fn with_start_only_the_last_whole_run_is_compared_even_if_it_fell_short() {
+        let counted = |changes: Value| {
+            let mut fields = json!({"startOnly": true, "totals": {}, "verdict": "last"});
+            fields
+                .as_object_mut()
+                .unwrap()
+                .extend(changes.as_object().unwrap().clone());
+            run(fields)
+        };
+        for (last, expected) in [
+            (json!({}), "last"),
+            (json!({"exitCode": 99, "load": {"planned": 100, "made": 40}}), "last"),
+            (json!({"totals": null}), "first"),
+            (json!({"exitCode": 105}), "first"),
+            (json!({"scenarios": scenarios(200)}), "first"),
+            (json!({"startOnly": false}), "first"),
+        ] {
+            let runs = vec![counted(json!({"verdict": "first"})), counted(last.clone())];
+            let scenarios = runs[0].file.scenarios();
+            let load = LoadToCompare { is_start_only: true, scenarios, ..LoadToCompare::default() };
+            let history = History { runs, ..History::default() };
+            let found = history.comparable_runs("Job shop in new", "main", &load);
+            let verdicts: Vec<_> = found
+                .runs
+                .iter()
+                .map(|run| &run.file.tminus.verdict)
+                .collect();
+            assert_eq!(verdicts, [expected], "{last}");
+        }
+    }
+
+    #[test]
+    fn a_measured_run_is_not_compared_with_a_counted_one() {
+        let runs = vec![run(json!({"startOnly": true, "totals": {}}))];
+        let history = History { runs, ..History::default() };
+        let found = history.comparable_runs("Job shop in new", "main", &LoadToCompare::default());
+        assert!(found.runs.is_empty());
+        assert_eq!(found.ruled_out, [Mismatch::OtherMode]);
     }
 
     #[test]

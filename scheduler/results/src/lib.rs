@@ -33,6 +33,7 @@ pub use compare::difference::{Difference, main_latency};
 pub use compare::gate_obstacle::GateObstacle;
 pub use compare::noise::{ENOUGH_RUNS, median};
 pub use compare::runs::finished_runs::FinishedRuns;
+pub use compare::unlike_runs::UnlikeRuns;
 pub use events::{Medians, TestEvent, Trouble, Unanswered, unanswered_times};
 pub use failures::allowed_failures::MANY_FAILED_REQUESTS;
 pub use findings::command;

@@ -27,7 +27,7 @@ pub struct ResultOptions {
     #[command(flatten)]
     pub baselines: ChosenRuns,
     /// Save the result in this directory, and chart all saved results in DIR/history.html. Compares with the last 10
-    /// runs that passed or only reached their limit, unless --baseline is given
+    /// runs that passed or only reached their limit, or with --start-only the last run, unless --baseline is given
     #[arg(long, value_name = "DIR", group = EARLIER_RUNS)]
     pub history: Option<PathBuf>,
     /// Exit with 99 if a built-in k6 rate, or the p(95) of a Trend that measures time, has regressed by more than

@@ -25,7 +25,7 @@ use crate::summary::run_metadata::unreachable_localhost;
 use crate::threshold_course::add_courses;
 use crate::thresholds::judge_own_thresholds;
 use crate::{
-    Assessment, Baselines, CompletedIterations, Counted, ExitReason, Finding, Measured,
+    Assessment, Baselines, CompletedIterations, Counted, Difference, ExitReason, Finding, Measured,
     MeasuredByRunner, MergedResult, Pipeline, RunMetadata, RunnerFinding, RunnerRow, ScenarioRow,
     StageProblem, Step, TargetActivity, TestEvent, TestLoad, Verdict,
 };
@@ -62,6 +62,8 @@ pub struct Summary {
     pub is_interleaved: bool,
     /// What the user should know. The [`verdict`](Self::verdict) follows from these alone.
     pub findings: Vec<Finding>,
+    /// The comparison with earlier runs.
+    pub differences: Vec<Difference>,
     /// What was tested, and with what: the hosts, the versions of k6, and the pipeline.
     pub run_metadata: RunMetadata,
     /// What the target did during the test. `None` without `--observe` and `--prometheus`.
@@ -179,6 +181,14 @@ impl Summary {
     /// Whether any runner has measurements, which may be partial.
     pub fn has_results(&self) -> bool {
         self.measured().is_some_and(Measured::has_results)
+    }
+
+    /// Whether a history can keep it.
+    pub fn has_numbers(&self) -> bool {
+        match &self.numbers {
+            Numbers::Measured(measured) => measured.has_results(),
+            Numbers::Counted(counted) => counted.has_numbers(),
+        }
     }
 
     /// How many runners reported all that they measured.
@@ -431,6 +441,7 @@ fn summary_without_findings(
         is_interleaved: outcome.is_interleaved(),
         runners,
         findings: Vec::new(),
+        differences: Vec::new(),
         run_metadata: RunMetadata::default(),
         target: None,
     }

@@ -3,6 +3,7 @@
 //!
 //! A field of the type `Value` is written by the type that its schema names. Most are read only to be written again.
 
+mod counted_files;
 mod k6_files;
 mod metric_fields;
 mod read_file;
@@ -203,10 +204,19 @@ impl SummaryFile {
         }
     }
 
-    /// Whether a runner did not start, or ended without its result.
+    /// Whether a runner did not start, or ended without its result or its totals.
     pub(crate) fn lacks_runners(&self) -> bool {
         let run = &self.tminus.run;
-        run.wanted.is_some_and(|wanted| run.started < wanted) || run.unfinished.get(0).is_some()
+        let lacks_totals = run.start_only && run.totals.is_none();
+        run.wanted.is_some_and(|wanted| run.started < wanted)
+            || run.unfinished.get(0).is_some()
+            || lacks_totals
+    }
+
+    /// Whether all runners ran until the test or a threshold ended it, so that its numbers are about the target.
+    pub(crate) fn has_finished(&self) -> bool {
+        matches!(self.tminus.exit_code, None | Some(0 | protocol::exit::THRESHOLDS))
+            && !self.lacks_runners()
     }
 
     pub(crate) fn was_short_of_cpu(&self) -> bool {

@@ -4,22 +4,20 @@ use clap::Args;
 use coordinator::StageOptions;
 use model::{Error, check};
 use protocol::{LoadPart, StageSettings};
-use report::ADVICE_ON_DROPS;
+use report::{ADVICE_ON_DROPS, ADVICE_ON_GATE};
 use results::{ResultOptions, is_about_target};
 
 use super::SharingOptions;
 use super::given_options::GivenOptions;
 
 /// The options that `--start-only` rules out, besides `--find-limit`.
-const NEED_MEASUREMENTS: [&str; 10] = [
+const NEED_MEASUREMENTS: [&str; 8] = [
     "pass-at-limit",
     "threshold",
     "min-load",
     "skip-first",
     "stop-if-missed",
-    "baseline",
     "baseline-fail",
-    "history",
     "observe",
     "prometheus",
 ];
@@ -51,6 +49,8 @@ impl TestOptions {
         );
         if name == "min-load" {
             refusal += &format!(". Or, {ADVICE_ON_DROPS}");
+        } else if name == "baseline-fail" {
+            refusal += &format!(". Or, {ADVICE_ON_GATE}");
         }
         check(!self.stage.start_only, refusal)
     }

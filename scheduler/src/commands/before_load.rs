@@ -92,7 +92,9 @@ fn check_baselines(
     stage: Option<&str>,
     skipped: Option<Duration>,
 ) -> Result<(), Error> {
-    let why_unusable = |run: &Baseline| run.why_unusable(stage, skipped);
+    // Only a measured run can have a gate.
+    let is_start_only = false;
+    let why_unusable = |run: &Baseline| run.why_unusable(stage, skipped, is_start_only);
     if options
         .baselines
         .iter()
@@ -139,7 +141,10 @@ pub fn requirements(options: &ResultOptions, wait: bool) -> Requirements {
 
 /// The scripts of each run of `--baseline`, if `--baseline-fail` needs one of them. Empty if any script will do.
 fn scripts_of_baselines(options: &ResultOptions) -> Vec<BTreeSet<String>> {
-    let usable = options.baselines.iter().filter(|run| run.flaw.is_none());
+    let usable = options
+        .baselines
+        .iter()
+        .filter(|run| run.flaw.is_none() && !run.file.is_start_only());
     let mut scripts: Vec<_> = usable.map(|run| run.file.scripts()).collect();
     if options.baseline_fail.is_none()
         || options.is_in_suite()

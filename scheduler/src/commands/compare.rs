@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use model::{Error, check};
 use protocol::clean::clean_text;
-use report::{Pages, comparison};
+use report::{ADVICE_ON_GATE, Pages, comparison};
 use results::compare::{FinishedSuites, is_failed_run, tests_of_suite};
 use results::history::TestId;
 use results::{Baseline, ComparisonFinding, ExitReason, FinishedRuns, OutputDirectory};
@@ -26,6 +26,7 @@ pub fn compare(options: &CompareOptions) -> Result<ExitReason, Error> {
     if is_failed_run(&options.after) && had_further_tests(&after, &before) {
         return compare_suites(before, &options.after, options);
     }
+    check_gate(&after, options)?;
     let runs = FinishedRuns::compare(before, after, options.baseline_fail);
     check_that_runs_were_compared(&runs)?;
     let pages = write_results(options, |directory| comparison::write(&runs, directory))?;
@@ -72,19 +73,26 @@ fn compare_suites(
         before.retain(|run| !is_among(run, &own_tests));
     }
     let name = clean_text(&path.to_string_lossy());
-    let suites = FinishedSuites::compare(
-        name,
-        &before,
-        &read_runs(path)?,
-        is_failed_run(path),
-        options.baseline_fail,
-    );
+    let after = read_runs(path)?;
+    after.iter().try_for_each(|run| check_gate(run, options))?;
+    let suites =
+        FinishedSuites::compare(name, &before, &after, is_failed_run(path), options.baseline_fail);
     let checks = suites.tests.iter().map(check_that_runs_were_compared);
     // One test with a counterpart is enough.
     checks.reduce(Result::or).transpose()?;
     let pages = write_results(options, |directory| comparison::suites::write(&suites, directory))?;
     comparison::suites::print(&suites, &pages, options.output);
     Ok(suites.verdict().reason())
+}
+
+fn check_gate(after: &Baseline, options: &CompareOptions) -> Result<(), Error> {
+    check(
+        options.baseline_fail.is_none() || !after.file.is_start_only(),
+        format!(
+            "--baseline-fail needs measurements, and {} ran with --start-only: leave it out, and {ADVICE_ON_GATE}",
+            after.name()
+        ),
+    )
 }
 
 fn write_results<E: Display>(
@@ -122,8 +130,7 @@ fn read_runs(path: &Path) -> Result<Vec<Baseline>, Error> {
 
 /// A directory without `main` may have the result of one other stage.
 fn read_new_run(path: &Path) -> Result<Baseline, Error> {
-    let has_result =
-        |run: &Baseline| run.file.metrics.has_any_samples() || run.file.has_held_no_load();
+    let has_result = |run: &Baseline| run.file.has_numbers() || run.file.has_held_no_load();
     let (mut results, others): (Vec<_>, Vec<_>) =
         read_runs(path)?.into_iter().partition(has_result);
     let why = match (&results[..], &others[..]) {

@@ -354,8 +354,9 @@ where
         let stage = limit::search_json::STAGE;
         let Baselines { mut runs, ruled_out, .. } =
             history.baselines(options, &search.test_name, stage, &search.load_to_compare());
+        let is_start_only = false;
         runs.retain(|run| {
-            run.why_unusable(Some(stage), Some(search.skipped))
+            run.why_unusable(Some(stage), Some(search.skipped), is_start_only)
                 .is_none()
         });
         search.difference =

@@ -353,7 +353,7 @@ async fn run_stage(
         return Ok((StageResult { summary, ending: StageEnding::Trial, has_further_test }, ended));
     }
     let extras = Extras {
-        history: (summary.has_results() && !is_in_history).then_some(history),
+        history: (summary.has_numbers() && !is_in_history).then_some(history),
         script_summaries,
         logs: run.backend_mut().finish_output(),
     };

@@ -61,6 +61,7 @@ mod split;
 mod stage_failures;
 mod start_command;
 mod start_only;
+mod start_only_history;
 mod start_precision;
 mod steps;
 mod stop_if_missed;

@@ -43,14 +43,6 @@ fn each_k6_has_its_own_summary_and_the_result_has_only_totals() {
     let result: Value = serde_json::from_str(&read("summary.json")).unwrap();
     assert_eq!(result["tminus"]["startOnly"], true);
     assert_eq!(result["tminus"]["protocols"], Value::Null);
-
-    let refusal = Process::start(
-        Command::new(program("tminus"))
-            .arg("compare")
-            .args([&out, &out]),
-    )
-    .ends_with(64);
-    assert!(refusal.contains("it ran with --start-only"), "{refusal}");
 }
 
 #[test]
@@ -141,7 +133,7 @@ fn each_k6_judges_its_own_thresholds() {
 fn an_option_that_needs_measurements_is_refused_before_the_load() {
     for option in [
         "--threshold checks:rate>0",
-        "--history runs",
+        "--history runs --baseline-fail 10%",
         "--find-limit",
         "--min-load 90%",
         "--skip-first 1s",

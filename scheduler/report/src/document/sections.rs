@@ -76,7 +76,7 @@ pub fn sections(summary: &Summary, width: usize) -> Vec<Section> {
         table(load_parts::groups(measured)).in_log(Requests, &[BesideK6]),
         table(tables::runner_groups("Clusters", &measured.clusters)).in_log(RunnerGroups, &[]),
         table(tables::requests(measured)).in_log(Requests, &[]),
-        table(tables::comparison(measured)).in_log(Comparison, &[BesideK6]),
+        table(tables::comparison(summary)).in_log(Comparison, &[BesideK6]),
         table(tables::checks_table(measured)).in_log(Failures, &[]),
         table(tables::runners(summary)).in_log(Runners, if_totals),
         table(tables::health(&summary.runners)),

@@ -140,9 +140,7 @@ fn summary(excuse: Excuse, failure: Option<&Failure>) -> Summary {
             samples::measured_mut(&mut summary).completed_iterations = Some(part.iterations)
         }
         Some(Failure::Other(Finding::Comparison(ComparisonFinding::Regression(row)))) => {
-            samples::measured_mut(&mut summary)
-                .differences
-                .push(row.clone())
+            summary.differences.push(row.clone())
         }
         _ => {}
     }

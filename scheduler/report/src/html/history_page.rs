@@ -7,7 +7,7 @@ use results::history::{HistoryEvent, PastRun, TestHistory};
 
 use super::{page, points};
 use crate::wording::comparing::history_text::{
-    event_text, long_unit, names, reading_text, run_time, run_verdict, value_text,
+    change_text, event_text, long_unit, names, reading_text, run_time, run_verdict, value_text,
 };
 
 const COMMIT_DIGITS: usize = 8;
@@ -52,6 +52,7 @@ fn draw_header(test: &TestHistory, events: &[HistoryEvent]) -> Markup {
             h1 { (last.test_name) " " b class=(verdict.class) { "last run " (verdict.text) } }
             p {
                 "Stage " (last.stage) @if last.file.is_interleaved() { ", arrivals interleaved" }
+                @if last.file.is_start_only() { ", with --start-only" }
                 @if !skipped.is_zero() { ", without the first " (duration_text(1e3 * skipped.as_secs_f64())) }
                 ": " (counted(test.runs.len(), "run")) " since " (run_time(test.runs[0])) " UTC. "
                 @if !test.is_judged() {
@@ -134,6 +135,7 @@ fn draw_run(test: &TestHistory, position: usize, has_builds: bool) -> Markup {
             }
             td {
                 span class=(verdict.class) { (verdict.text) }
+                @if let Some(change) = change_text(run) { ", " b { (change) } }
                 @if test.has_other_plan(position) { ", " b { "plan changed" } }
                 @if test.is_unusual(position) { ", " b { "unusual" } }
             }

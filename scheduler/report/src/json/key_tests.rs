@@ -120,7 +120,8 @@ fn comparison_of_steps() -> Value {
 fn start_only() -> Value {
     let mut runner = model::samples::counting("a", protocol::Phase::Finished, &[(10, 1)]);
     let totals = serde_json::from_value(json!({"requestDuration": {"p(95)": 1}}));
-    let details = json!({"thresholds": [{"metric": "checks", "expression": "rate>0.9"}]});
+    let details =
+        json!({"thresholds": [{"metric": "checks", "expression": "rate>0.9"}], "plan": {"a": {}}});
     let report = Arc::make_mut(runner.report.as_mut().unwrap());
     report.totals = totals.unwrap();
     report.load_details = serde_json::from_value(details).unwrap();

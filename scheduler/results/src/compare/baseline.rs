@@ -45,6 +45,8 @@ pub enum Mismatch {
     NewTest,
     /// It is a run of the test with this name.
     OtherTest(String),
+    /// Only one side has `--start-only`.
+    OtherMode,
     OtherLoad,
     OtherCut,
     OtherInterleaving,
@@ -229,10 +231,20 @@ impl Baseline {
         self.file.load_to_compare().filter(|_| limit.unit == unit)
     }
 
-    /// Why a run with this stage and this `--skip-first` cannot be compared with it. Both are None if unknown.
-    pub fn why_unusable(&self, stage: Option<&str>, skipped: Option<Duration>) -> Option<String> {
+    /// Why a run with this stage, `--skip-first` and mode cannot be compared with it. The first two are None if unknown.
+    pub fn why_unusable(
+        &self,
+        stage: Option<&str>,
+        skipped: Option<Duration>,
+        is_start_only: bool,
+    ) -> Option<String> {
         if self.flaw.is_some() {
             self.flaw.clone()
+        } else if self.file.is_start_only() != is_start_only {
+            let with = if is_start_only { "without" } else { "with" };
+            Some(format!(
+                "it ran {with} --start-only, and a slowest runner's p(95) is not that of all requests"
+            ))
         } else if self.is_of_other_test {
             Some("it is from another test".to_owned())
         } else if let (Some(own), Some(wanted)) = (&self.file.tminus.stage, stage)
@@ -250,10 +262,12 @@ impl Baseline {
 fn flaw_of(file: &SummaryFile) -> Option<&'static str> {
     if file.has_held_no_load() {
         Some("no load held in its search")
-    } else if file.tminus.run.start_only {
-        Some("it ran with --start-only, which measures nothing")
-    } else if !file.metrics.has_any_samples() {
-        Some("it has no metrics")
+    } else if !file.has_numbers() {
+        Some(if file.is_start_only() {
+            "it has no totals"
+        } else {
+            "it has no metrics"
+        })
     } else if file.threw_throughout() {
         Some("its script threw exceptions throughout")
     } else {
@@ -313,7 +327,7 @@ mod tests {
             let path = Path::new("old/summary.json");
             let file = SummaryFile::parse(summary.to_string().into(), path);
             let baseline = Baseline::found(FoundRun::new(path.to_owned(), file));
-            let why = baseline.why_unusable(Some("main"), Some(Duration::ZERO));
+            let why = baseline.why_unusable(Some("main"), Some(Duration::ZERO), false);
             assert_eq!(why.is_none(), expected.is_empty(), "{summary}");
             assert!(why.unwrap_or_default().contains(expected), "{summary}");
         }

@@ -7,6 +7,8 @@ use crate::{LimitRange, LoadLimit, Step};
 
 pub enum Basis<'a> {
     Totals,
+    /// What k6 has counted by itself, with `--start-only`.
+    Counts,
     /// The new run, and then at least one earlier run, sorted by the load that held.
     Limits(Vec<StressTest<'a>>),
 }
@@ -20,6 +22,9 @@ pub struct StressTest<'a> {
 }
 
 pub fn basis<'a>(now: &'a SummaryFile, before: &[&'a SummaryFile]) -> Basis<'a> {
+    if now.is_start_only() {
+        return Basis::Counts;
+    }
     let Some(new) = StressTest::from_run(now) else {
         return Basis::Totals;
     };

@@ -17,6 +17,7 @@ use super::ending::RunEnding;
 use super::gaps::gaps;
 use super::runs::usable_runs::usable_runs;
 use super::same_plan::other_vus;
+use super::unlike_runs::UnlikeRuns;
 use super::values::values;
 use crate::summary_file::{Change, SummaryFile};
 
@@ -71,7 +72,7 @@ pub fn compare(
         findings.push(ComparisonFinding::TooFewRuns(runs.len()));
     } else if compared.follow_outage() && matches!(basis, Basis::Totals) {
         findings.extend(has_gate.then(|| ComparisonFinding::Outage(before[0].failed_share())));
-    } else {
+    } else if UnlikeRuns::find(&compared).is_none() {
         findings.extend(gaps(&compared, !differences.is_empty()));
     }
     findings.extend(doubts(&compared, &differences));
@@ -83,7 +84,9 @@ pub fn compare(
 fn circumstances(runs: &ComparedRuns) -> Vec<ComparisonFinding> {
     let ComparedRuns { now, before, allowed_change } = *runs;
     let mut findings = Vec::new();
-    if !runs.have_same_plan() {
+    if let Some(unlike) = UnlikeRuns::find(runs) {
+        findings.push(ComparisonFinding::Unlike(unlike));
+    } else if !runs.have_same_plan() {
         let vus = before.iter().find_map(|run| other_vus(run, now));
         findings.push(ComparisonFinding::OtherLoad { vus, has_gate: allowed_change.is_some() });
     }

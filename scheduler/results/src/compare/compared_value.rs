@@ -8,7 +8,7 @@ use crate::events::{NOTICEABLE_MS, SLOW_FACTOR};
 /// For loads and failures, and for any number whose noise is known.
 pub const MIN_FACTOR: f64 = 1.1;
 pub const MEDIAN_FACTOR: f64 = 1.15;
-/// For the good requests per second at the highest load.
+/// For the good requests per second at the highest load, or with `--start-only` in the whole test.
 pub const CAPACITY_FACTOR: f64 = 1.15;
 pub const THROUGHPUT_FACTOR: f64 = 1.2;
 pub const PERCENTILE_FACTOR: f64 = 1.3;
@@ -47,6 +47,8 @@ pub struct ComparedValue {
 pub enum Topic {
     /// A metric or a request, over the whole run.
     Total,
+    /// The same with `--start-only`. A time is that of the slowest runner.
+    Counted,
     LightLoad,
     /// The good requests per second at the highest load.
     HighestLoad,
@@ -109,6 +111,8 @@ pub enum Distortion {
     Failures,
     LighterLoad,
     HeavierLoad,
+    /// See [`UnlikeRuns`](crate::UnlikeRuns).
+    UnlikeRuns,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

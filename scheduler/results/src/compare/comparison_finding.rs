@@ -3,7 +3,7 @@
 use super::baseline::{LeftOut, Mismatch};
 use super::difference::Difference;
 use super::gate_obstacle::GateObstacle;
-use crate::{ExitReason, Severity};
+use crate::{ExitReason, Severity, UnlikeRuns};
 
 /// `has_gate` says whether `--baseline-fail` is given.
 #[derive(Debug, Clone)]
@@ -30,6 +30,7 @@ pub enum ComparisonFinding {
         vus: Option<[f64; 2]>,
         has_gate: bool,
     },
+    Unlike(UnlikeRuns),
     /// In all earlier runs, this share of requests or checks failed, so `--baseline-fail` judged no times or rates.
     Outage(f64),
     /// The new run's target was down from this second on, which the conclusion does not say.
@@ -99,6 +100,7 @@ impl ComparisonFinding {
             Self::Noisy { may_hide_regression, .. } => *may_hide_regression,
             Self::Starved { .. }
             | Self::Incomplete(_)
+            | Self::Unlike(_)
             | Self::LeftOut(_)
             | Self::OtherInterleaving
             | Self::TooFewRuns(_) => false,

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::summary_file::{SummaryFile, to_json};
 use crate::{Baseline, FinishedRuns};
@@ -51,4 +51,47 @@ fn real_runs() {
             .map(score)
             .join("\n")
     );
+}
+
+/// What `--start-only` would know of a measured run. Its times stand in for those of the slowest runner.
+fn as_start_only(name: &str, measured: &Value) -> Baseline {
+    let metrics = &measured["metrics"];
+    let count = |metric: &str, key: &str| metrics[metric][key].as_u64().unwrap_or(0);
+    let time = |key: &str| json!({"lowest": 0, "highest": metrics["http_req_duration"][key]});
+    let totals = json!({
+        "requests": count("http_reqs", "count"),
+        "requestsPerSecond": metrics["http_reqs"]["rate"],
+        "failedRequests": count("http_req_failed", "passes"),
+        "checks": count("checks", "passes") + count("checks", "fails"),
+        "failedChecks": count("checks", "fails"),
+        "requestDuration": {"med": time("med"), "p(95)": time("p(95)")},
+    });
+    let fields =
+        json!({"stage": "main", "startOnly": true, "plan": [{"name": "load"}], "totals": totals});
+    let json = json!({"metrics": {}, "tminus": fields}).to_string();
+    Baseline::chosen(name, SummaryFile::parse(json.into(), Path::new(name)).unwrap())
+}
+
+fn score_with_start_only(set: &str) -> String {
+    let runs: Value = serde_json::from_str(&read(&format!("{set}.json"))).unwrap();
+    let run = |name: &str| as_start_only(name, &runs[name]);
+    let pairs = read(&format!("{set}.txt"));
+    let mut right = 0;
+    let mut opposite = 0;
+    for pair in pairs.lines() {
+        let [before, now, truth] = pair.split(' ').collect::<Vec<_>>()[..] else {
+            panic!("expected two runs and the truth: {pair}");
+        };
+        let compared = FinishedRuns::compare(vec![run(before)], run(now), None);
+        let said = to_json(&compared.comparison.conclusion().unwrap().change);
+        right += usize::from(said == truth);
+        opposite += usize::from(said != truth && said != "same" && truth != "same");
+    }
+    format!("{set}: {right} of {} right, {opposite} opposite", pairs.lines().count())
+}
+
+#[test]
+fn real_runs_with_start_only() {
+    let scores = ["given", "damage", "services", "apps"].map(score_with_start_only);
+    insta::assert_snapshot!(scores.join("\n"));
 }

@@ -64,7 +64,7 @@ fn has_only_rates(run: &SummaryFile) -> bool {
     !rows.is_empty() && rows.iter().all(is_rate)
 }
 
-fn due_iterations(run: &SummaryFile) -> Option<f64> {
+pub(super) fn due_iterations(run: &SummaryFile) -> Option<f64> {
     let dropped = run.metrics.value("dropped_iterations", "count");
     Some(run.metrics.value("iterations", "count")? + dropped.unwrap_or(0.0))
 }

@@ -1,5 +1,6 @@
 //! Lists the values of a comparison, in the order in which they decide.
 
+mod counted_values;
 mod failure_values;
 pub mod limit_values;
 mod rate_values;
@@ -8,10 +9,12 @@ mod time_values;
 
 use super::basis::{Basis, StressTest};
 use super::compared_runs::ComparedRuns;
-use super::compared_value::{ComparedValue, Distortion, Meaning, Rank};
+use super::compared_value::{ComparedValue, Distortion, Meaning, Rank, Topic};
 use super::same_plan::is_lighter;
+use super::unlike_runs::UnlikeRuns;
 use crate::failures::outage::FAR_MORE_FAILURES;
 use crate::summary_file::SummaryFile;
+use counted_values::counted_values;
 use failure_values::{checks, failed_requests, outage, own_failures, shares_of_parts};
 use limit_values::{has_checks_in_steps, limit_values, may_be_chance};
 use rate_values::{answers, hangs, rates};
@@ -20,6 +23,7 @@ use time_values::{main_times, times_of_parts};
 pub fn values(runs: &ComparedRuns, basis: &Basis) -> Vec<ComparedValue> {
     match basis {
         Basis::Totals => values_for_totals(runs),
+        Basis::Counts => values_for_counts(runs),
         Basis::Limits(tests) => values_for_limits(runs, tests),
     }
 }
@@ -36,6 +40,30 @@ fn values_for_totals(runs: &ComparedRuns) -> Vec<ComparedValue> {
     values.extend(rates(runs));
     note_circumstances(&mut values, runs);
     values.extend(outage(runs));
+    in_order(values)
+}
+
+fn values_for_counts(runs: &ComparedRuns) -> Vec<ComparedValue> {
+    let mut values: Vec<_> = answers(runs).into_iter().collect();
+    values.extend(failed_requests(runs));
+    values.extend(checks(runs));
+    values.extend(own_failures(runs));
+    values.extend(counted_values(runs));
+    note_circumstances(&mut values, runs);
+    values.extend(outage(runs));
+    let are_unlike = UnlikeRuns::find(runs).is_some();
+    for value in &mut values {
+        if value.topic == Topic::Total {
+            value.topic = Topic::Counted;
+        }
+        if value.rank == Rank::FewFailures {
+            value.rank = Rank::OnlyShown;
+        }
+        if are_unlike {
+            value.false_gain = Some(Distortion::UnlikeRuns);
+            value.false_loss = Some(Distortion::UnlikeRuns);
+        }
+    }
     in_order(values)
 }
 

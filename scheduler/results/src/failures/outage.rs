@@ -37,7 +37,8 @@ impl SummaryFile {
     pub(crate) fn has_only_hung(&self) -> bool {
         let has = |metric| self.metrics.has_samples(metric);
         let has_times = self.metrics.trends().next().is_some();
-        has("vus") && !has("iterations") && !has("http_reqs") && !has_times
+        let has_run = has("vus") || self.tminus.run.totals.is_some();
+        has_run && !has("iterations") && !has("http_reqs") && !has_times
     }
 
     fn unserved_share(&self) -> f64 {

@@ -13,8 +13,9 @@ use crate::merge::scenario_rows::too_small_parts;
 use crate::observed::target_threshold::judge_target_threshold;
 use crate::thresholds::judge_added_threshold;
 use crate::{
-    CompletedIterations, Context, Demand, Finding, Measured, Numbers, Obstacle, RunnerFinding,
-    RunnerRow, Summary, TargetActivity, Threshold, ThresholdVerdict, is_about_target,
+    CompletedIterations, Context, Counted, Demand, Finding, Measured, Numbers, Obstacle,
+    RunnerFinding, RunnerRow, Summary, TargetActivity, Threshold, ThresholdVerdict,
+    is_about_target,
 };
 use exceptions_threshold::judge_exceptions_threshold;
 
@@ -115,29 +116,30 @@ fn aborted_by_one_runner(check: &DemandCheck) -> Option<Finding> {
     holding.cloned().map(Finding::AbortedByOneRunner)
 }
 
-impl Measured {
+impl Summary {
     /// None if nothing was compared.
     pub fn conclusion(&self) -> Option<Conclusion> {
         conclude(&self.differences)
     }
-}
 
-impl Summary {
     /// Evaluates `--baseline-fail`. Call this last, because it compares everything that `summary.json` has.
     pub(crate) fn compare_with_baselines(&mut self, context: &Context) {
         // Only the test itself says why its history has nothing to compare with.
         let has_reason_to_tell = !context.baselines.ruled_out.is_empty() && !self.kind.is_warm_up();
         let is_wanted = !context.baselines.runs.is_empty() || has_reason_to_tell;
-        if !is_wanted || self.complete_results() == 0 {
+        let can_compare =
+            self.complete_results() > 0 || self.counted().is_some_and(Counted::has_numbers);
+        if !is_wanted || !can_compare {
             return;
         }
         // Fewer runners send fewer requests, however fast the target is.
         let allowed_change = context
             .allowed_change
             .filter(|_| self.complete_results() >= self.wanted);
-        let comparison = compare(&self.file_without_words(), &context.baselines, allowed_change);
+        let file = self.file_without_words().for_comparison();
+        let comparison = compare(&file, &context.baselines, allowed_change);
+        self.differences = comparison.differences;
         if let Numbers::Measured(measured) = &mut self.numbers {
-            measured.differences = comparison.differences;
             measured.compared_steps = comparison.steps;
         }
         self.findings

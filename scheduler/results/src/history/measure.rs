@@ -24,11 +24,16 @@ pub enum Measure {
     MedianAtLightLoad,
     /// Failures are quick, so they explain a change in the times.
     FailedShare,
+    FailedChecks,
     Median,
     P95,
+    SlowestP95,
     /// Only for a test without HTTP requests.
     P95OfIterations,
     RequestRate,
+    PeakRate,
+    /// Only for a test without HTTP requests.
+    IterationRate,
     CompletedShare,
 }
 
@@ -46,9 +51,15 @@ impl Measure {
             Self::HeldLoad(_) => return one.lies_above(other) || other.lies_above(one),
             Self::Limit(_) | Self::Capacity => Margin::new(MIN_FACTOR),
             Self::MedianAtLightLoad => Margin::for_time(ROUGH_MEDIAN_FACTOR),
-            Self::Median | Self::P95 | Self::P95OfIterations => Margin::for_time(1.0 + MIN_CHANGE),
-            Self::RequestRate | Self::CompletedShare => Margin::new(1.0 + MIN_CHANGE),
-            Self::FailedShare => Margin { factor: MIN_FACTOR, distance: MIN_SHARE },
+            Self::Median | Self::P95 | Self::SlowestP95 | Self::P95OfIterations => {
+                Margin::for_time(1.0 + MIN_CHANGE)
+            }
+            Self::RequestRate | Self::PeakRate | Self::IterationRate | Self::CompletedShare => {
+                Margin::new(1.0 + MIN_CHANGE)
+            }
+            Self::FailedShare | Self::FailedChecks => {
+                Margin { factor: MIN_FACTOR, distance: MIN_SHARE }
+            }
         };
         margin.separates(one.value, other.value)
     }
@@ -92,6 +103,8 @@ pub(super) fn readings(runs: &[&PastRun]) -> Vec<Vec<(Measure, Reading)>> {
                     .map(|load| (Measure::Limit(limit.unit.clone()), load))
                     .into_iter()
                     .collect()
+            } else if run.file.is_start_only() {
+                counts(run)
             } else if is_stress_test {
                 stress_test_readings(run, lowest_limit)
             } else {
@@ -122,7 +135,7 @@ fn stress_test_readings(run: &PastRun, lowest_limit: f64) -> Vec<(Measure, Readi
 fn totals(run: &PastRun) -> Vec<(Measure, Reading)> {
     let metrics = &run.file.metrics;
     let of_iterations = metrics.value("iteration_duration", "p(95)");
-    let values = [
+    known([
         (Measure::FailedShare, run.failed_share()),
         (Measure::Median, metrics.value("http_req_duration", "med")),
         (Measure::P95, metrics.value("http_req_duration", "p(95)")),
@@ -132,7 +145,30 @@ fn totals(run: &PastRun) -> Vec<(Measure, Reading)> {
         ),
         (Measure::RequestRate, metrics.value("http_reqs", "rate")),
         (Measure::CompletedShare, run.made_share()),
-    ];
+    ])
+}
+
+fn counts(run: &PastRun) -> Vec<(Measure, Reading)> {
+    let metrics = &run.file.metrics;
+    let iteration_rate = metrics.value("iterations", "rate");
+    known([
+        (Measure::FailedShare, run.failed_share()),
+        (
+            Measure::FailedChecks,
+            metrics.value("checks", "rate").map(|passed| 1.0 - passed),
+        ),
+        (Measure::SlowestP95, metrics.value("http_req_duration", "p(95)")),
+        (Measure::RequestRate, metrics.value("http_reqs", "rate")),
+        (Measure::PeakRate, run.file.peak_rate()),
+        (
+            Measure::IterationRate,
+            iteration_rate.filter(|_| !metrics.has_samples("http_reqs")),
+        ),
+        (Measure::CompletedShare, run.made_share()),
+    ])
+}
+
+fn known(values: impl IntoIterator<Item = (Measure, Option<f64>)>) -> Vec<(Measure, Reading)> {
     values
         .into_iter()
         .filter_map(|(measure, value)| Some((measure, Reading::new(value?))))

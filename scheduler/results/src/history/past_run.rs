@@ -10,6 +10,7 @@ use serde_json::Value;
 use super::TestId;
 use crate::compare::same_plan::{is_same_plan, is_similar_or_unknown};
 use crate::failures::outage::are_far_more;
+use crate::merge::counted_plan::counted_plan;
 use crate::merge::scenario_rows::COMPLETE_SHARE;
 use crate::summary::run_metadata::script_files;
 use crate::summary_file::SummaryFile;
@@ -35,6 +36,7 @@ pub struct LoadToCompare {
     pub is_interleaved: bool,
     /// `--skip-first`
     pub skipped: Duration,
+    pub is_start_only: bool,
 }
 
 impl LoadToCompare {
@@ -54,14 +56,19 @@ impl LoadToCompare {
         let iterations = merged
             .value("iterations", "count")
             .filter(|count| *count > 0.0);
-        Self {
-            tested: RunMetadata { scripts: script_files(results), ..RunMetadata::default() }
-                .with_identity(outcome, earlier_tests),
-            scenarios: assessment
+        let scenarios = if outcome.is_start_only() {
+            counted_plan(outcome)
+        } else {
+            assessment
                 .scenarios
                 .iter()
                 .map(ScenarioRow::as_planned)
-                .collect(),
+                .collect()
+        };
+        Self {
+            tested: RunMetadata { scripts: script_files(results), ..RunMetadata::default() }
+                .with_identity(outcome, earlier_tests),
+            scenarios,
             vus: merged.value("vus_max", "max").filter(|_| !is_plan_unknown),
             failed_share: merged
                 .live_metrics
@@ -70,6 +77,7 @@ impl LoadToCompare {
             exception_share: iterations.map(|iterations| exceptions / iterations),
             is_interleaved: outcome.is_interleaved(),
             skipped: merged.skipped(),
+            is_start_only: outcome.is_start_only(),
         }
     }
 }
@@ -170,12 +178,17 @@ impl PastRun {
 
     /// Why a later run of the same test, with this load, cannot be compared with this one. None if it can.
     pub fn mismatch(&self, load: &LoadToCompare) -> Option<Mismatch> {
-        if self.file.skipped() != load.skipped {
+        if self.file.is_start_only() != load.is_start_only {
+            Some(Mismatch::OtherMode)
+        } else if self.file.skipped() != load.skipped {
             Some(Mismatch::OtherCut)
         } else if !self.has_same_load(load) {
             Some(Mismatch::OtherLoad)
         } else if self.file.is_interleaved() != load.is_interleaved && !self.file.is_of_k6() {
             Some(Mismatch::OtherInterleaving)
+        } else if load.is_start_only {
+            // What follows only protects the gate.
+            None
         } else if self.exit_code != 0 && !self.file.has_failed_at_limit() {
             Some(Mismatch::Failed)
         } else if self.file.has_limit() && !self.file.threw_throughout() {
@@ -223,11 +236,6 @@ impl PastRun {
             && is_similar_or_unknown(self.file.metrics.value("vus_max", "max"), vus)
     }
 
-    /// Whether all runners measured until the test or a threshold ended it, so that its numbers are about the target.
-    pub fn has_finished(&self) -> bool {
-        matches!(self.exit_code, 0 | protocol::exit::THRESHOLDS) && !self.file.lacks_runners()
-    }
-
     pub fn status(&self) -> RunStatus {
         // A run can exit with 0 even if it completed too few iterations. Above a limit, that is expected.
         let lacks_load = self
@@ -236,7 +244,7 @@ impl PastRun {
             && !self.file.has_limit();
         if self.file.has_regression() {
             RunStatus::Regressed
-        } else if lacks_load || !self.has_finished() {
+        } else if lacks_load || !self.file.has_finished() {
             RunStatus::Incomplete
         } else if self.exit_code == 0 {
             RunStatus::Passed

@@ -38,11 +38,15 @@ impl Shift {
             | Measure::Capacity
             | Measure::HeldLoad(_)
             | Measure::RequestRate
+            | Measure::PeakRate
+            | Measure::IterationRate
             | Measure::CompletedShare => self.after > self.before,
             Measure::MedianAtLightLoad
             | Measure::FailedShare
+            | Measure::FailedChecks
             | Measure::Median
             | Measure::P95
+            | Measure::SlowestP95
             | Measure::P95OfIterations => self.after < self.before,
         }
     }

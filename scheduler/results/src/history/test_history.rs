@@ -71,7 +71,7 @@ impl<'a> TestHistory<'a> {
         }
         let mut finished = plans.clone();
         for plan in &mut finished {
-            plan.retain(|run| runs[*run].has_finished());
+            plan.retain(|run| runs[*run].file.has_finished());
         }
         let series = by_measure
             .into_iter()
@@ -173,10 +173,12 @@ fn change<'a>(
     Some(HistoryEvent { kind, run, previous_run, shifts })
 }
 
-/// A warm-up is a test of its own. So are runs with bursts or another `--skip-first`, which have other latencies.
+/// A warm-up is a test of its own. So are runs with bursts, another mode or another `--skip-first`, which
+/// have other latencies.
 fn is_same_test(one: &PastRun, other: &PastRun) -> bool {
     one.test.is_same(&other.test)
         && one.stage == other.stage
+        && one.file.is_start_only() == other.file.is_start_only()
         && one.file.is_interleaved() == other.file.is_interleaved()
         && one.file.skipped() == other.file.skipped()
 }

@@ -1,9 +1,9 @@
-//! The load over time with `--start-only`, from k6's counters. No step, gate or history depends on it.
+//! The load over time with `--start-only`, from k6's counters. No step or gate depends on it.
 
 use model::{CountedRunners, Coverage, RunnerState};
 use protocol::{Plan, RunnerName, Timeline, WorkOverTime};
 use schemars::JsonSchema;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::Silence;
 
@@ -32,7 +32,7 @@ pub struct CountedRunner {
 }
 
 /// The highest rate of finished requests, of all runners together, over 10 s or the nearest that the intervals allow.
-#[derive(Debug, Clone, Copy, PartialEq, Serialize, JsonSchema)]
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Peak {
     pub requests_per_second: f64,

@@ -5,10 +5,10 @@ use std::ops::Add;
 
 use protocol::{RunnerTotals, TotalCounts};
 use schemars::JsonSchema;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// The sum of the runners' totals.
-#[derive(Debug, Clone, Serialize, JsonSchema)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct StageTotals {
     #[serde(flatten)]
@@ -20,7 +20,7 @@ pub struct StageTotals {
     pub runners: usize,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Serialize, JsonSchema)]
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct RangeOfRunners {
     pub lowest: f64,
     pub highest: f64,

@@ -108,6 +108,11 @@ impl Counted {
         self.load.as_ref().filter(|load| load.coverage.is_whole())
     }
 
+    /// Whether the runners have ended, and their totals or their counters are known.
+    pub(crate) fn has_numbers(&self) -> bool {
+        !self.senders.is_empty() && (self.whole_totals().is_some() || self.whole_load().is_some())
+    }
+
     pub(crate) fn totals_of(&self, runner: &RunnerName) -> Option<RunnerTotals> {
         let sender = self
             .senders

@@ -2,8 +2,8 @@
 
 use crate::findings::unfinished::UnfinishedRunner;
 use crate::{
-    ComparedSteps, CompletedIterations, Difference, MergedResult, RunnerGroup, ScenarioRow, Step,
-    TestLoad, Threshold,
+    ComparedSteps, CompletedIterations, MergedResult, RunnerGroup, ScenarioRow, Step, TestLoad,
+    Threshold,
 };
 
 #[derive(Debug, Default)]
@@ -28,8 +28,6 @@ pub struct Measured {
     pub completed_iterations: Option<CompletedIterations>,
     /// How many iterations ended with an exception. None if no runner counted them.
     pub iterations_that_threw: Option<u64>,
-    /// The comparison with earlier runs.
-    pub differences: Vec<Difference>,
     pub compared_steps: Option<ComparedSteps>,
 }
 

@@ -46,6 +46,8 @@ impl Summary {
             amber: self.verdict() == Verdict::Doubtful,
             failed_at_limit: Some(self.has_failed_only_at_limit()),
             stop: self.stop().cloned(),
+            change: self.conclusion().map(|conclusion| conclusion.change),
+            baseline: to_json(&self.differences),
             ..file.tminus
         };
         file
@@ -76,8 +78,6 @@ fn measured_file(measured: &Measured) -> SummaryFile {
         metrics: metrics(&measured.merged, &thresholds),
         tminus: TminusFields {
             skipped_seconds: Some(measured.merged.skipped().as_secs_f64()),
-            change: measured.conclusion().map(|conclusion| conclusion.change),
-            baseline: to_json(&measured.differences),
             baseline_steps: to_json(&measured.compared_steps),
             run: measured_fields(measured),
             ..TminusFields::new(FileKind::Run)

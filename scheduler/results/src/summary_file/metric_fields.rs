@@ -37,6 +37,13 @@ impl Metrics {
         self.value(metric, "count").or_else(of_rate)
     }
 
+    pub(super) fn set(&mut self, metric: &str, statistic: &str, value: f64) {
+        self.0
+            .entry(metric.to_owned())
+            .or_default()
+            .set(statistic, value);
+    }
+
     pub fn has_samples(&self, metric: &str) -> bool {
         self.0.get(metric).is_some_and(MetricFields::has_samples)
     }

@@ -73,6 +73,7 @@ impl SummaryFile {
         if file.tminus.compared.is_some() {
             return Err(format!("it comes from tminus compare: {FILE_THAT_IS_MEANT}"));
         }
+        file = file.for_comparison();
         for scenario in &mut file.tminus.run.scenarios {
             // It is the upper end of a range that begins at 0.
             scenario.row.load.due_at_end = scenario.row.load.due_at_end.max(0.0);

@@ -270,7 +270,7 @@ pub struct ScriptFields {
 }
 
 /// What k6's counters gained in each interval, without setup(), teardown() and the last, incomplete interval.
-#[derive(Debug, Serialize, JsonSchema)]
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 #[schemars(rename = "CountedSeries")]
 pub struct SeriesFields {

@@ -1,24 +1,26 @@
 //! The table of this run's numbers next to those of earlier runs.
 
-use results::{Difference, Meaning, Measured, Quantity, Topic, main_latency};
+use results::{Difference, Meaning, Quantity, Summary, Topic, main_latency};
 use screen::Need::{Essential, Spare, Usual};
 
 use crate::document::table_builder::TableBuilder;
 use crate::document::{Row, Table};
 use crate::wording::common::marks::difference_mark;
 use crate::wording::common::request_names::{shared_origin, without_origin};
-use crate::wording::common::values::{compared_value_text, comparison_text};
-use crate::wording::comparing::comparison_lines::{conclusion_text, load_unit};
+use crate::wording::common::values::{compared_value_text, comparison_text, quantity_text};
+use crate::wording::comparing::comparison_lines::{conclusion_text, load_unit, slowest_time_name};
 
 /// Beyond this, the log only counts the values that changed.
 const CHANGES_IN_LOG: usize = 50;
 
-pub fn comparison(measured: &Measured) -> Table {
-    let with_unit =
-        |difference: &Difference, value| compared_value_text(measured, difference, value);
+pub fn comparison(summary: &Summary) -> Table {
+    let with_unit = |difference: &Difference, value| match summary.measured() {
+        Some(measured) => compared_value_text(measured, difference, value),
+        None => quantity_text(difference, value),
+    };
     Table {
-        conclusion: measured.conclusion().map(conclusion_text),
-        ..differences_table(&measured.differences, with_unit)
+        conclusion: summary.conclusion().map(conclusion_text),
+        ..differences_table(&summary.differences, with_unit)
     }
 }
 
@@ -80,7 +82,10 @@ fn difference_row(
 }
 
 fn is_key(difference: &Difference) -> bool {
-    matches!(difference.value.topic, Topic::HeldLoad | Topic::HighestLoad | Topic::Outage)
+    matches!(
+        difference.value.topic,
+        Topic::HeldLoad | Topic::HighestLoad | Topic::Outage | Topic::Counted
+    )
 }
 
 fn is_news(difference: &Difference) -> bool {
@@ -102,7 +107,8 @@ fn name(difference: &Difference, origin: Option<&str>) -> String {
         (Topic::LightLoad, None) if value.quantity == Quantity::Time => {
             "median at light load".to_owned()
         }
-        (Topic::LightLoad | Topic::Hangs | Topic::Outage, _) => metric.clone(),
+        (Topic::Counted, _) if value.quantity == Quantity::Time => slowest_time_name(statistic),
+        (Topic::Counted | Topic::LightLoad | Topic::Hangs | Topic::Outage, _) => metric.clone(),
         (_, request) => format!("{} {statistic}", request.as_ref().unwrap_or(metric)),
     }
 }

@@ -3,9 +3,10 @@
 mod conclusion_text;
 
 use program::units::{clock_text, counted, duration_text, number_text, percent_text};
+use protocol::measurements::Scenario;
 use results::{
     ComparisonFinding, Difference, ENOUGH_RUNS, GateObstacle, LeftOut, Quantity, RunnerResource,
-    Severity, Topic,
+    ScenarioRow, Severity, Topic, UnlikeRuns,
 };
 
 use crate::wording::common::request_names::{public_metric, public_name};
@@ -13,6 +14,9 @@ use crate::wording::common::values::change_text;
 use crate::wording::judging::obstacle_text::{ruled_out_text, unused_history_text};
 use conclusion_text::fact_text;
 pub use conclusion_text::{conclusion_text, load_unit};
+
+/// A plan with more is only counted.
+const MAX_SCENARIOS: usize = 3;
 
 /// The finding's line above the verdict. None if the verdict or the table says it.
 pub fn comparison_line(finding: &ComparisonFinding) -> Option<String> {
@@ -67,6 +71,7 @@ fn finding_text(finding: &ComparisonFinding) -> String {
             number_text(*before),
             number_text(*now)
         ),
+        ComparisonFinding::Unlike(runs) => unlike_text(runs),
         ComparisonFinding::Outage(share) => format!(
             "{} of the baseline's requests or checks failed, so its times and rates were not judged",
             percent_text(*share)
@@ -112,6 +117,52 @@ fn finding_text(finding: &ComparisonFinding) -> String {
     }
 }
 
+fn unlike_text(runs: &UnlikeRuns) -> String {
+    let why = match runs {
+        UnlikeRuns::Incomplete { is_new_run } => {
+            let run = if *is_new_run { "the new run" } else { "the baseline" };
+            format!("{run} lacks runners or their totals, or ended with an error")
+        }
+        UnlikeRuns::OtherPlan { before, now } => {
+            format!(
+                "the baseline planned another load ({} before, {} now)",
+                plan_text(before),
+                plan_text(now)
+            )
+        }
+        UnlikeRuns::UnknownPlan => {
+            "the runs may have planned different loads, which is known only since 0.19".to_owned()
+        }
+    };
+    format!("{why}, so the numbers are only shown")
+}
+
+/// `360 iterations over 6s + a ramp of 20 VUs over 30s`
+fn plan_text(scenarios: &[ScenarioRow]) -> String {
+    if scenarios.len() > MAX_SCENARIOS {
+        return counted(scenarios.len(), "scenario");
+    }
+    let texts: Vec<_> = scenarios
+        .iter()
+        .map(|row| scenario_text(&row.load))
+        .collect();
+    texts.join(" + ")
+}
+
+fn scenario_text(load: &Scenario) -> String {
+    let amounts = [(load.planned, "iteration"), (load.looping_vus, "VU")];
+    let known: Vec<_> = amounts
+        .into_iter()
+        .filter_map(|(amount, noun)| Some(counted(amount?.round() as usize, noun)))
+        .collect();
+    let is_ramp = load.average_of_peak.is_some_and(|share| share < 1.0);
+    let mut text = format!("{}{}", if is_ramp { "a ramp of " } else { "" }, known.join(" by "));
+    if let Some(seconds) = load.planned_seconds {
+        text += &format!(" over {}", duration_text(1e3 * seconds));
+    }
+    text
+}
+
 fn starved_text(resource: RunnerResource, before: bool, now: bool) -> String {
     let when = match (before, now) {
         (true, true) => "both before and now",
@@ -150,6 +201,10 @@ fn obstacle_text(obstacle: &GateObstacle) -> String {
     }
 }
 
+pub fn slowest_time_name(statistic: &str) -> String {
+    format!("slowest runner's {}", if statistic == "med" { "median" } else { statistic })
+}
+
 /// `p(95) of http_req_duration`
 fn value_name(difference: &Difference) -> String {
     let Difference { metric, statistic, value, .. } = difference;
@@ -162,6 +217,10 @@ fn value_name(difference: &Difference) -> String {
         (Topic::LightLoad | Topic::Outage, _) => format!("the share of {metric}"),
         (Topic::HighestLoad, _) => "throughput at the highest load".to_owned(),
         (Topic::TimeAtHighestLoad, _) => format!("{statistic} at the highest load"),
+        (Topic::Counted, _) if value.quantity == Quantity::Time => {
+            format!("the {}", slowest_time_name(statistic))
+        }
+        (Topic::Counted, _) => format!("the {statistic} of {metric}"),
         (Topic::Hangs, _) => format!("the number of {metric}"),
         (Topic::HeldLoad, _) => "the highest load that held".to_owned(),
         (Topic::Downtime, _) => "the downtime at the end".to_owned(),

@@ -1,6 +1,7 @@
 //! The words of `history.html`.
 
 use program::units::{counted, number_text, short_duration_text};
+use results::compare::Change;
 use results::history::{
     HistoryEvent, HistoryEventKind, Measure, PastRun, Reading, RunStatus, Shift,
 };
@@ -31,14 +32,22 @@ pub fn names(measure: &Measure) -> MeasureNames {
             ("Median at light load", "the median at light load", "median at light load")
         }
         Measure::FailedShare => ("Failed requests", "failed requests", "failed"),
+        Measure::FailedChecks => ("Failed checks", "failed checks", "failed checks"),
         Measure::Median => ("Median request duration", "the median", "median"),
         Measure::P95 => ("95th percentile of request duration", "the p(95)", "p(95)"),
+        Measure::SlowestP95 => (
+            "95th percentile of the slowest runner",
+            "the slowest runner's p(95)",
+            "slowest p(95)",
+        ),
         Measure::P95OfIterations => (
             "95th percentile of iteration duration",
             "the p(95) of iterations",
             "p(95) of iterations",
         ),
         Measure::RequestRate => ("Requests per second", "requests", "requests"),
+        Measure::PeakRate => ("Requests per second at the peak", "the peak", "peak"),
+        Measure::IterationRate => ("Iterations per second", "iterations", "iterations"),
         Measure::CompletedShare => {
             ("Planned iterations completed", "completed iterations", "completed")
         }
@@ -61,13 +70,17 @@ pub fn short_text(measure: &Measure, value: f64) -> String {
     let rounded = number_text((scale * value).round() / scale);
     match measure {
         Measure::Limit(_) | Measure::HeldLoad(_) => rounded,
-        Measure::Capacity | Measure::RequestRate => format!("{rounded}/s"),
-        Measure::FailedShare | Measure::CompletedShare => {
+        Measure::Capacity | Measure::RequestRate | Measure::PeakRate | Measure::IterationRate => {
+            format!("{rounded}/s")
+        }
+        Measure::FailedShare | Measure::FailedChecks | Measure::CompletedShare => {
             format!("{}%", number_text(100.0 * value))
         }
-        Measure::MedianAtLightLoad | Measure::Median | Measure::P95 | Measure::P95OfIterations => {
-            short_duration_text(value)
-        }
+        Measure::MedianAtLightLoad
+        | Measure::Median
+        | Measure::P95
+        | Measure::SlowestP95
+        | Measure::P95OfIterations => short_duration_text(value),
     }
 }
 
@@ -117,8 +130,13 @@ fn shift_text(Shift { measure, before, after, .. }: &Shift) -> String {
     );
     let percent = 100.0 * (after - before) / before;
     // A percentage of a share is ambiguous, and that of a load only measures the plan's steps.
-    let is_telling =
-        !matches!(measure, Measure::HeldLoad(_) | Measure::FailedShare | Measure::CompletedShare);
+    let is_telling = !matches!(
+        measure,
+        Measure::HeldLoad(_)
+            | Measure::FailedShare
+            | Measure::FailedChecks
+            | Measure::CompletedShare
+    );
     if is_telling && percent.is_finite() {
         format!("{text} ({percent:+.0}%)")
     } else {
@@ -142,6 +160,20 @@ pub fn run_verdict(run: &PastRun) -> RunVerdict {
         RunStatus::Incomplete => ("not complete", "unfinished"),
     };
     RunVerdict { text, class }
+}
+
+/// With `--start-only`, each run was compared with the one before it, which shows a change before it has lasted.
+pub fn change_text(run: &PastRun) -> Option<&'static str> {
+    match run
+        .file
+        .tminus
+        .change
+        .filter(|_| run.file.is_start_only())?
+    {
+        Change::Better => Some("better"),
+        Change::Worse => Some("worse"),
+        Change::Same => None,
+    }
 }
 
 pub fn run_time(run: &PastRun) -> String {

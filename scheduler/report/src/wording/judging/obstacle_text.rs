@@ -75,6 +75,7 @@ fn mismatches_text(mismatches: &[Mismatch]) -> String {
             Mismatch::NoRuns => return "there is no earlier run yet".to_owned(),
             Mismatch::NewTest => return "this test is new".to_owned(),
             Mismatch::OtherTest(name) => &format!("are of other tests, such as {name}"),
+            Mismatch::OtherMode => "differ from this one in --start-only",
             Mismatch::OtherLoad => "planned another load",
             Mismatch::OtherCut => "had another --skip-first",
             Mismatch::OtherInterleaving => "differ in whether their arrivals were interleaved",

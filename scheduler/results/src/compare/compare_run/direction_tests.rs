@@ -33,10 +33,7 @@ fn regressions(metric: &str, before: Value, now: Value) -> Vec<String> {
         samples::finished("pay", 0, json!({metric: now})),
     ]);
     let summary = samples::summary_in(&context, &outcome);
-    let failed = samples::measured(&summary)
-        .differences
-        .iter()
-        .filter(|it| it.fails);
+    let failed = summary.differences.iter().filter(|it| it.fails);
     let mut names: Vec<_> = failed.map(|it| it.metric.clone()).collect();
     names.sort();
     assert_eq!(summary.verdict().has_failed(), !names.is_empty(), "{:?}", summary.findings);

@@ -23,11 +23,13 @@ pub fn usable_runs(
         if is_itself(run) {
             Some("it is the new run itself".to_owned())
         } else {
-            run.why_unusable(now.tminus.stage.as_deref(), Some(now.skipped()))
+            run.why_unusable(now.tminus.stage.as_deref(), Some(now.skipped()), now.is_start_only())
         }
     });
     let has_other_load = |run: &Baseline| !may_have_same_load(&run.file, now);
     findings.extend(leave_out_unless_all(&mut runs, has_other_load, "it planned another load"));
+    let is_incomplete = |run: &Baseline| run.file.is_start_only() && !run.file.has_finished();
+    findings.extend(leave_out_unless_all(&mut runs, is_incomplete, "it is incomplete"));
     let is_outage = |run: &Baseline| run.file.is_outage_beside(now);
     findings.extend(leave_out_unless_all(
         &mut runs,

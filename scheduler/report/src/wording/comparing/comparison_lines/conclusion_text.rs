@@ -51,12 +51,15 @@ pub fn load_unit(load: &Difference) -> &str {
 
 /// What comes closest to a change, and why it is none.
 fn closest_text(fact: &Difference) -> String {
-    if fact.meaning == Meaning::Different
-        && let Some(distortion) = fact.value.distortion()
+    if let Some(distortion) = fact.value.distortion()
+        && (fact.meaning == Meaning::Different || distortion == Distortion::UnlikeRuns)
     {
         let reason = match distortion {
             Distortion::LighterLoad => "under a lighter load",
             Distortion::HeavierLoad => "under a heavier load",
+            Distortion::UnlikeRuns => {
+                return "no conclusion about the target: the runs are not comparable".to_owned();
+            }
             Distortion::Failures => "failures distort that",
         };
         return format!("no conclusion about the target: {}, but {reason}", fact_text(fact));
@@ -72,7 +75,7 @@ fn closest_text(fact: &Difference) -> String {
         format!("the target served {before} before and {now} now at the highest load")
     } else if fact.value.margin.is_none() {
         format!("{largest}, which has too few samples to tell")
-    } else if fact.before.all.len() < ENOUGH_RUNS {
+    } else if fact.before.all.len() < ENOUGH_RUNS && fact.value.topic != Topic::Counted {
         format!(
             "{largest}. With {ENOUGH_RUNS} earlier runs, tminus can tell a smaller change from noise"
         )

@@ -1,0 +1,177 @@
+//! What `tminus compare` says about runs with `--start-only`, and about starved runners in both modes.
+
+use std::path::Path;
+
+use results::summary_file::{Change, SummaryFile, TminusFields};
+use results::{Baseline, FinishedRuns};
+use serde_json::{Value, json};
+
+use super::summary_file;
+
+/// 1,000 requests in 10 s, as planned, except for these `changes`. Each replaces a key of `totals`, or else of `tminus`.
+fn run(name: &str, changes: &Value) -> Baseline {
+    let mut fields = json!({
+        "subject": name, "stage": "main", "startAt": "2026-12-22T19:00:00Z", "exitCode": 0, "startOnly": true,
+        "wanted": 2, "started": 2, "plan": plan(1000), "load": {"planned": 1000, "made": 1000},
+        "totals": {
+            "requests": 1000, "requestsPerSecond": 100, "failedRequests": 0, "iterations": 1000,
+            "iterationsPerSecond": 100, "droppedIterations": 0, "checks": 1000, "failedChecks": 0,
+            "requestDuration": times(100, 200),
+        },
+        "series": {"step": 5, "requests": [200, 200], "failedRequests": [0, 0], "iterations": [200, 200], "droppedIterations": [0, 0]},
+    });
+    for (key, value) in changes.as_object().unwrap() {
+        match fields["totals"].get_mut(key) {
+            Some(total) => *total = value.clone(),
+            None => fields[key] = value.clone(),
+        }
+    }
+    let metrics = if fields["startOnly"] == true {
+        json!({})
+    } else {
+        json!({"http_req_duration": {"med": 100}})
+    };
+    let json = json!({"metrics": metrics, "tminus": fields}).to_string();
+    Baseline::chosen(name, SummaryFile::parse(json.into(), Path::new(name)).unwrap())
+}
+
+fn plan(iterations: u64) -> Value {
+    json!([{"name": "load", "start": 0, "plannedSeconds": 10, "planned": iterations}])
+}
+
+/// Those of the slowest runner. The fastest never changes.
+fn times(median: u64, p95: u64) -> Value {
+    json!({"med": {"lowest": 10, "highest": median}, "p(95)": {"lowest": 20, "highest": p95}})
+}
+
+fn compare(before: &Value, now: &Value) -> TminusFields {
+    let runs = FinishedRuns::compare(vec![run("old", before)], run("new", now), None);
+    summary_file(&runs).tminus
+}
+
+#[test]
+fn failures_decide_first_then_the_rate_and_then_the_slowest_runners_times() {
+    for (now, verdict) in [
+        (
+            json!({"requestsPerSecond": 101, "requestDuration": times(110, 200)}),
+            "no clear change: the largest difference is +10% in the slowest runner's median",
+        ),
+        (
+            json!({"requestDuration": times(100, 250), "failedRequests": 9}),
+            "no clear change",
+        ),
+        (
+            json!({"requestDuration": times(120, 200)}),
+            "worse: the slowest runner's median rose from 100ms to 120ms",
+        ),
+        (
+            json!({"requestDuration": times(120, 100)}),
+            "better: the slowest runner's p(95) fell from 200ms to 100ms, but",
+        ),
+        (
+            json!({"requestsPerSecond": 120, "requestDuration": times(300, 600)}),
+            "better: the rate of successful requests rose from 100/s to 120/s, but",
+        ),
+        (
+            json!({"requestsPerSecond": 200, "failedRequests": 50}),
+            "worse: the rate of http_req_failed rose",
+        ),
+        (
+            json!({"requestsPerSecond": 200, "failedChecks": 50}),
+            "worse: the rate of checks fell",
+        ),
+        (
+            json!({"requestsPerSecond": 200, "iterationsThatThrew": 50}),
+            "worse: the rate of script_exceptions rose",
+        ),
+        (
+            json!({"totals": {"droppedIterations": 0, "requestDuration": {}}}),
+            "worse: unlike before, no request has finished",
+        ),
+    ] {
+        let said = compare(&json!({"iterationsThatThrew": 0}), &now);
+        assert!(said.verdict.starts_with(verdict), "{now}: {}", said.verdict);
+        assert_eq!(said.exit_code, Some(0));
+    }
+}
+
+#[test]
+fn a_test_without_http_is_compared_by_its_iterations() {
+    let run = |rate| json!({"totals": {"iterations": 1000, "iterationsPerSecond": rate, "requestDuration": {}}});
+    let said = compare(&run(100), &run(80));
+    assert_eq!(said.verdict, "worse: the rate of iterations fell from 100/s to 80/s");
+}
+
+#[test]
+fn only_whole_runs_with_one_plan_get_a_conclusion() {
+    let slow = json!({"requestsPerSecond": 50});
+    for (other, note) in [
+        (
+            json!({"plan": plan(2000)}),
+            "(2000 iterations over 10s before, 1000 iterations over 10s now)",
+        ),
+        (
+            json!({"plan": [{"name": "load", "loopingVus": 5, "averageOfPeak": 0.5}]}),
+            "(a ramp of 5 VUs before",
+        ),
+        (json!({"totals": null}), "the baseline lacks runners or their totals"),
+        (json!({"started": 1}), "the baseline lacks runners or their totals"),
+        (json!({"exitCode": 105}), "or ended with an error"),
+        (json!({"plan": null, "iterations": 990}), "may have planned different loads"),
+        (
+            json!({"plan": null, "tested": {"content": "other"}}),
+            "may have planned different loads",
+        ),
+    ] {
+        let forwards = compare(&other, &slow);
+        assert!(
+            matches!(&forwards.notes[..], [only] if only.contains(note)),
+            "{:?}",
+            forwards.notes
+        );
+        for said in [forwards, compare(&slow, &other), compare(&other, &json!({}))] {
+            assert_eq!((said.change, said.amber), (Some(Change::Same), true), "{other}");
+            assert!(said.verdict.starts_with("no conclusion"), "{other}: {}", said.verdict);
+        }
+    }
+}
+
+#[test]
+fn a_result_without_a_plan_gets_a_conclusion_if_as_many_iterations_were_due() {
+    let old =
+        json!({"plan": null, "iterations": 801, "droppedIterations": 200, "requestsPerSecond": 80});
+    assert_eq!(compare(&old, &json!({})).change, Some(Change::Better));
+}
+
+#[test]
+fn the_modes_are_not_compared() {
+    let measured = json!({"startOnly": false, "totals": null, "series": null});
+    for (said, why) in [
+        (compare(&json!({}), &measured), "it ran with --start-only"),
+        (compare(&measured, &json!({})), "it ran without --start-only"),
+    ] {
+        assert_eq!(said.change, None);
+        assert!(matches!(&said.notes[..], [only] if only.contains(why)), "{:?}", said.notes);
+    }
+}
+
+#[test]
+fn a_starved_runner_has_a_line_in_both_modes() {
+    let files = "a runner reached its limit of open files now, but not before";
+    for is_start_only in [true, false] {
+        for (mut now, expected) in [
+            (json!({"shortOfCpu": true}), "a runner was short of CPU now, but not before"),
+            (json!({"outOfPorts": true}), "a runner ran out of ports now, but not before"),
+            (json!({"outOfOpenFiles": true}), files),
+            // Up to 0.18, only a note says so. Since then, a note may be about the baseline.
+            (json!({"notes": ["a and b reached their limit of open files"]}), files),
+            (json!({"notes": [files], "outOfOpenFiles": false}), ""),
+        ] {
+            now["startOnly"] = is_start_only.into();
+            let notes = compare(&json!({"startOnly": is_start_only}), &now)
+                .notes
+                .concat();
+            assert_eq!(notes.split(", which").next(), Some(expected), "{now}");
+        }
+    }
+}

@@ -1,0 +1,53 @@
+//! Why runs with `--start-only` get no conclusion. Totals cannot show what another load or a missing runner has changed.
+
+use super::compared_runs::ComparedRuns;
+use super::same_plan::due_iterations;
+use crate::ScenarioRow;
+use crate::summary_file::SummaryFile;
+
+#[derive(Debug, Clone)]
+pub enum UnlikeRuns {
+    /// The new run, or else the baseline, lacks runners or totals, or was cut short.
+    Incomplete {
+        is_new_run: bool,
+    },
+    OtherPlan {
+        before: Vec<ScenarioRow>,
+        now: Vec<ScenarioRow>,
+    },
+    /// A result or its agents are older than 0.19.
+    UnknownPlan,
+}
+
+impl UnlikeRuns {
+    /// None if the runs are alike, or were measured.
+    pub(super) fn find(runs: &ComparedRuns) -> Option<Self> {
+        let now = runs.now;
+        if !now.is_start_only() {
+            None
+        } else if !runs.all().all(SummaryFile::has_finished) {
+            Some(Self::Incomplete { is_new_run: !now.has_finished() })
+        } else if !runs.have_same_plan() {
+            Some(Self::OtherPlan { before: runs.before[0].scenarios(), now: now.scenarios() })
+        } else if !runs
+            .all_before(|before| are_plans_known(before, now) || have_same_work(before, now))
+        {
+            Some(Self::UnknownPlan)
+        } else {
+            None
+        }
+    }
+}
+
+fn are_plans_known(before: &SummaryFile, now: &SummaryFile) -> bool {
+    before.tminus.run.plan.is_some() && now.tminus.run.plan.is_some()
+}
+
+/// Whether the same code was to run as many iterations. k6 may start one more in each runner, just as the time ends.
+fn have_same_work(before: &SummaryFile, now: &SummaryFile) -> bool {
+    let content = |run: &SummaryFile| run.tminus.tested.as_ref()?.content.clone();
+    let (Some(due_before), Some(due_now)) = (due_iterations(before), due_iterations(now)) else {
+        return false;
+    };
+    content(before) == content(now) && (due_now - due_before).abs() <= now.tminus.run.started as f64
+}

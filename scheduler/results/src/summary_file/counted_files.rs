@@ -1,0 +1,94 @@
+//! Gives the result of a run with `--start-only` the metrics and scenarios that a comparison reads. They are never
+//! written, because programs would take the slowest runner's percentiles for those of all requests.
+
+use protocol::TotalCounts;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+
+use super::{Metrics, SeriesFields, SummaryFile};
+use crate::{Peak, StageTotals};
+
+impl SummaryFile {
+    pub fn is_start_only(&self) -> bool {
+        self.tminus.run.start_only
+    }
+
+    /// Whether it has anything to compare. With `--start-only`, that can be counts of 0.
+    pub fn has_numbers(&self) -> bool {
+        let run = &self.tminus.run;
+        self.metrics.has_any_samples() || run.totals.is_some() || run.series.is_some()
+    }
+
+    pub(crate) fn peak_rate(&self) -> Option<f64> {
+        read::<Peak>(self.tminus.run.peak.as_ref()).map(|peak| peak.requests_per_second)
+    }
+
+    /// Leaves a measured result as it is.
+    #[must_use]
+    pub(crate) fn for_comparison(mut self) -> Self {
+        if !self.is_start_only() {
+            return self;
+        }
+        let run = &mut self.tminus.run;
+        run.scenarios = read(run.plan.as_ref()).unwrap_or_default();
+        if let Some(totals) = read::<StageTotals>(run.totals.as_ref()) {
+            self.metrics = metrics_of(totals.counts);
+            for (statistic, range) in &totals.request_duration {
+                self.metrics
+                    .set("http_req_duration", statistic, range.highest);
+            }
+        } else if let Some(series) = read(run.series.as_ref()) {
+            self.metrics = metrics_of(add_up(&series));
+        }
+        self
+    }
+}
+
+fn read<Part: DeserializeOwned>(value: Option<&Value>) -> Option<Part> {
+    Part::deserialize(value?).ok()
+}
+
+fn metrics_of(counts: TotalCounts) -> Metrics {
+    let mut metrics = Metrics::default();
+    for (counter, count, rate) in [
+        ("http_reqs", counts.requests, counts.requests_per_second),
+        ("iterations", counts.iterations, counts.iterations_per_second),
+        ("dropped_iterations", counts.dropped_iterations, None),
+    ] {
+        if let Some(count) = count {
+            metrics.set(counter, "count", count as f64);
+        }
+        if let Some(rate) = rate {
+            metrics.set(counter, "rate", rate);
+        }
+    }
+    let passed_checks = counts
+        .checks
+        .zip(counts.failed_checks)
+        .map(|(all, failed)| all.saturating_sub(failed));
+    for (rate, passes, all) in [
+        ("http_req_failed", counts.failed_requests, counts.requests),
+        ("checks", passed_checks, counts.checks),
+    ] {
+        if let (Some(passes), Some(all @ 1..)) = (passes, all) {
+            metrics.set(rate, "passes", passes as f64);
+            metrics.set(rate, "fails", all.saturating_sub(passes) as f64);
+            metrics.set(rate, "value", passes as f64 / all as f64);
+        }
+    }
+    metrics
+}
+
+/// What k6's counters show of a run without totals.
+fn add_up(series: &SeriesFields) -> TotalCounts {
+    let sum = |counts: &[u64]| counts.iter().copied().fold(0, u64::saturating_add);
+    let seconds = series.step as f64 * series.requests.len() as f64;
+    TotalCounts {
+        requests: Some(sum(&series.requests)),
+        requests_per_second: Some(sum(&series.requests) as f64 / seconds),
+        failed_requests: Some(sum(&series.failed_requests)),
+        iterations: Some(sum(&series.iterations)),
+        iterations_per_second: Some(sum(&series.iterations) as f64 / seconds),
+        ..TotalCounts::default()
+    }
+}
