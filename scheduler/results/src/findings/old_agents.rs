@@ -15,6 +15,7 @@ pub enum Unreported {
     Failures,
     /// Also silences and thresholds.
     Exceptions,
+    /// Also thresholds without samples, and a lack of ports or open files.
     Plan,
     Health,
 }

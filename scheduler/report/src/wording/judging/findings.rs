@@ -160,7 +160,9 @@ fn old_agent_text(runners: &[RunnerName], version: &str, unreported: &[Unreporte
             Unreported::Rate => &["the rate over time"],
             Unreported::Failures => &["the share of failures"],
             Unreported::Exceptions => &["exceptions", "silences", "single thresholds"],
-            Unreported::Plan => &["the planned load"],
+            Unreported::Plan => {
+                &["the planned load", "thresholds without samples", "a lack of ports"]
+            }
             Unreported::Health => &["the use of CPU and memory"],
         });
     }
