@@ -348,7 +348,7 @@ mod tests {
     fn any_code_is_read() {
         // Random bytes would hardly ever parse.
         const TOKENS: &str = "a b . , ; : = => ( ) [ ] { } ... ?. + || ` ${ 'a' 1 < > é --- as class const delete \
-            export function import new return this handleSummary metrics __VU Object.assign require";
+            export function import new return this handleSummary metrics __VU Object.assign require eval null root_group";
         let tokens: Vec<_> = TOKENS.split_whitespace().collect();
         bolero::check!().with_max_len(64).for_each(|bytes: &[u8]| {
             let token = |&byte| tokens[usize::from(byte) % tokens.len()];
