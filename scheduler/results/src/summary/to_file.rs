@@ -31,8 +31,8 @@ impl Summary {
             spread: to_json(&self.spread),
             old_result: self.is_old,
             short_of_cpu: self.was_short_of_cpu(),
-            out_of_ports: Some(self.has_shortage(Shortage::Ports)),
-            out_of_open_files: Some(self.has_shortage(Shortage::OpenFiles)),
+            out_of_ports: self.lacked_connections(Shortage::Ports),
+            out_of_open_files: self.lacked_connections(Shortage::OpenFiles),
             iterations_that_threw: self.iterations_that_threw(),
             ..file.tminus.run
         };
@@ -53,10 +53,16 @@ impl Summary {
         file
     }
 
-    fn has_shortage(&self, kind: Shortage) -> bool {
-        self.findings.iter().any(|finding| {
+    /// None if that is unknown.
+    fn lacked_connections(&self, kind: Shortage) -> Option<bool> {
+        let has_lacked = self.findings.iter().any(|finding| {
             matches!(finding, Finding::Runner(_, RunnerFinding::Shortage(shortage)) if shortage.kind == kind)
-        })
+        });
+        // With `--start-only`, only k6's log shows it, and only to an agent that also reports its plan.
+        let would_know = self.counted().is_none_or(|counted| {
+            !counted.plan.is_empty() && counted.iterations_that_threw().is_some()
+        });
+        (has_lacked || would_know).then_some(has_lacked)
     }
 
     /// None if that is unknown.

@@ -55,7 +55,7 @@ pub struct RunFields {
     pub runner_thresholds: Option<Value>,
     /// Whether any runner was short of CPU. None before 0.11, and with `--start-only` if an agent is older than 0.18.
     pub short_of_cpu: Option<bool>,
-    /// Whether any runner has reported that it ran out of ports. None before 0.19.
+    /// Whether any runner has reported that it ran out of ports. None before 0.19, or if that is unknown.
     pub out_of_ports: Option<bool>,
     /// The same for its limit of open files.
     pub out_of_open_files: Option<bool>,
