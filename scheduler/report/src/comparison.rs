@@ -208,6 +208,7 @@ fn verdict_kind(runs: &FinishedRuns) -> VerdictKind {
             ComparisonFinding::Incomplete(_)
                 | ComparisonFinding::OtherLoad { .. }
                 | ComparisonFinding::Unlike(_)
+                | ComparisonFinding::CutShort(_)
                 | ComparisonFinding::EndedDown { .. }
                 | ComparisonFinding::NoSteps { .. }
         )

@@ -57,6 +57,7 @@ fn a_silence_has_a_line_and_is_amber_only_if_nothing_finishes_after_it() {
         let summary = summary(vec![runner("a", load, fields)]);
         assert!(log(&summary).lines().any(|shown| shown == line), "{}", log(&summary));
         assert_eq!(warnings_text(&summary).as_deref(), is_amber.then_some(line));
+        assert_eq!(json::render(&summary)["tminus"]["cutShortAt"], json!(is_amber.then_some(12)));
         assert_eq!(summary.verdict().exit_code(), 0);
     }
 }
@@ -148,7 +149,7 @@ fn one_line_says_what_an_old_agent_lacks() {
     for (version, expected) in [
         ("0.16.0", "the rate over time, the"),
         ("0.17.0", "exceptions, "),
-        ("0.18.0", "the planned load:"),
+        ("0.18.0", "the planned load, "),
     ] {
         let old = |name| runner(name, &[(2, 5)], json!({"version": version}));
         let notes = notes(&summary(vec![old("a"), old("bb"), runner("ccc", &[(2, 5)], json!({}))]));

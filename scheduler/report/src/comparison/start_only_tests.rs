@@ -117,10 +117,10 @@ fn only_whole_runs_with_one_plan_get_a_conclusion() {
         (json!({"totals": null}), "the baseline lacks runners or their totals"),
         (json!({"started": 1}), "the baseline lacks runners or their totals"),
         (json!({"exitCode": 105}), "or ended with an error"),
-        (json!({"plan": null, "iterations": 990}), "may have planned different loads"),
+        (json!({"plan": null, "iterations": 990}), "the plan of a run is unknown"),
         (
             json!({"plan": null, "tested": {"content": "other"}}),
-            "may have planned different loads",
+            "the plan of a run is unknown",
         ),
     ] {
         let forwards = compare(&other, &slow);
@@ -174,4 +174,23 @@ fn a_starved_runner_has_a_line_in_both_modes() {
             assert_eq!(notes.split(", which").next(), Some(expected), "{now}");
         }
     }
+}
+
+#[test]
+fn a_run_that_hung_or_was_aborted_is_neither_better_nor_green() {
+    for (mut now, change) in [
+        (json!({}), Change::Same),
+        (json!({"requestDuration": times(50, 100)}), Change::Same),
+        (json!({"requestsPerSecond": 50}), Change::Worse),
+    ] {
+        now["cutShortAt"] = json!(9);
+        let said = compare(&json!({}), &now);
+        assert_eq!((said.change, said.amber), (Some(change), true), "{now}");
+        assert_eq!(said.notes, ["the new run hung or was aborted at 0:09"]);
+    }
+    assert_eq!(
+        compare(&json!({"cutShortAt": 5, "requestsPerSecond": 50}), &json!({"cutShortAt": 9}))
+            .change,
+        Some(Change::Better)
+    );
 }

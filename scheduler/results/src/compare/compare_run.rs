@@ -90,6 +90,7 @@ fn circumstances(runs: &ComparedRuns) -> Vec<ComparisonFinding> {
         let vus = before.iter().find_map(|run| other_vus(run, now));
         findings.push(ComparisonFinding::OtherLoad { vus, has_gate: allowed_change.is_some() });
     }
+    findings.extend(now.tminus.run.cut_short_at.map(ComparisonFinding::CutShort));
     if before.iter().any(|run| has_other_interleaving(run, now)) {
         findings.push(ComparisonFinding::OtherInterleaving);
     }

@@ -31,6 +31,8 @@ pub enum ComparisonFinding {
         has_gate: bool,
     },
     Unlike(UnlikeRuns),
+    /// With `--start-only`, nothing finished in the new run after this second.
+    CutShort(u32),
     /// In all earlier runs, this share of requests or checks failed, so `--baseline-fail` judged no times or rates.
     Outage(f64),
     /// The new run's target was down from this second on, which the conclusion does not say.
@@ -101,6 +103,7 @@ impl ComparisonFinding {
             Self::Starved { .. }
             | Self::Incomplete(_)
             | Self::Unlike(_)
+            | Self::CutShort(_)
             | Self::LeftOut(_)
             | Self::OtherInterleaving
             | Self::TooFewRuns(_) => false,

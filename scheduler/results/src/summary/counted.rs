@@ -108,6 +108,20 @@ impl Counted {
         self.load.as_ref().filter(|load| load.coverage.is_whole())
     }
 
+    /// The second after which nothing finished, if a hang or `abortOnFail` ended the load before its time.
+    pub(crate) fn cut_short_at(&self) -> Option<u32> {
+        let silence = self.load.as_ref().and_then(|load| load.silence.as_ref());
+        if let Some(stall) = silence.filter(|silence| silence.is_stall) {
+            return Some(stall.time.start as u32);
+        }
+        let runners = || self.senders.iter().map(|sender| &sender.runner);
+        let counted_seconds = runners()
+            .filter_map(RunnerState::counters)
+            .map(WorkOverTime::seconds);
+        let was_aborted = runners().any(RunnerState::ended_by_threshold);
+        was_aborted.then(|| counted_seconds.max().unwrap_or(0))
+    }
+
     /// Whether the runners have ended, and their totals or their counters are known.
     pub(crate) fn has_numbers(&self) -> bool {
         !self.senders.is_empty() && (self.whole_totals().is_some() || self.whole_load().is_some())

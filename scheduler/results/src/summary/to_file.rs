@@ -104,6 +104,7 @@ fn counted_file(counted: &Counted, runners: &[RunnerRow]) -> SummaryFile {
         start_only: true,
         plan: (!plan.is_empty()).then(|| to_json(&plan)),
         load: counted.completed_iterations,
+        cut_short_at: counted.cut_short_at(),
         totals: counted.whole_totals().map(to_json),
         series: load.map(|load| to_json(&series_fields(&load.timeline))),
         peak: load.and_then(LoadOverTime::peak).map(|peak| to_json(&peak)),

@@ -19,6 +19,15 @@ impl SummaryFile {
         self.metrics.has_any_samples() || run.totals.is_some() || run.series.is_some()
     }
 
+    /// Whether its load was cut short, and the other's later or not at all.
+    pub(crate) fn ended_sooner_than(&self, other: &Self) -> bool {
+        let other_end = other.tminus.run.cut_short_at.unwrap_or(u32::MAX);
+        self.tminus
+            .run
+            .cut_short_at
+            .is_some_and(|end| end < other_end)
+    }
+
     pub(crate) fn peak_rate(&self) -> Option<f64> {
         read::<Peak>(self.tminus.run.peak.as_ref()).map(|peak| peak.requests_per_second)
     }

@@ -72,6 +72,9 @@ fn finding_text(finding: &ComparisonFinding) -> String {
             number_text(*now)
         ),
         ComparisonFinding::Unlike(runs) => unlike_text(runs),
+        ComparisonFinding::CutShort(second) => {
+            format!("the new run hung or was aborted at {}", clock_text((*second).into()))
+        }
         ComparisonFinding::Outage(share) => format!(
             "{} of the baseline's requests or checks failed, so its times and rates were not judged",
             percent_text(*share)
@@ -131,7 +134,7 @@ fn unlike_text(runs: &UnlikeRuns) -> String {
             )
         }
         UnlikeRuns::UnknownPlan => {
-            "the runs may have planned different loads, which is known only since 0.19".to_owned()
+            "the plan of a run is unknown, as it always is before 0.19".to_owned()
         }
     };
     format!("{why}, so the numbers are only shown")
