@@ -25,7 +25,7 @@ use crate::clock::{Bounds, Clock, ResumedAt};
 use crate::in_place_of_k6::is_posing;
 use crate::k6::K6News;
 use crate::pod;
-use crate::trigger::ConfirmedAt;
+use crate::trigger::{ConfirmedAt, RequestedAt};
 
 /// How long to wait after an error before publishing the report again.
 const RETRY_DELAY: Duration = Duration::from_secs(2);
@@ -53,6 +53,7 @@ pub trait LiveNumbers {
 pub struct Reporter<'a> {
     store: Store,
     clock: Clock,
+    pub requested_at: RequestedAt,
     /// When this runner resumed its paused k6, which then started the test. Empty before that.
     pub resumed_at: ResumedAt,
     pub confirmed_at: ConfirmedAt,
@@ -83,6 +84,7 @@ impl<'a> Reporter<'a> {
         Self {
             store,
             clock,
+            requested_at: RequestedAt::default(),
             resumed_at: ResumedAt::default(),
             confirmed_at: ConfirmedAt::default(),
             live_numbers,

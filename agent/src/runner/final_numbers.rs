@@ -12,7 +12,7 @@ use crate::k6::K6Exit;
 /// What the result needs to know about the load, besides its samples.
 pub struct EndedLoad<'a> {
     pub k6_exit: &'a K6Exit,
-    /// In the steady time.
+    /// The earliest that k6 can have resumed, in the steady time.
     pub resumed_at: DateTime<Utc>,
     /// When the agent saw that it was over. None if k6 exited before that.
     pub ended_at: Option<Instant>,

@@ -130,15 +130,19 @@ impl Runner<'_> {
                 _signal = signals.next() => {}
             }
         }
-        let load = self.reporter.resumed_at.get().map(|resumed_at| EndedLoad {
-            k6_exit,
-            resumed_at: resumed_at.steady_time,
-            ended_at: self.k6.load_ended_at(),
-            share_of_time: self.share_of_time(),
-            setup_took: self.setup.took().unwrap_or_default(),
-            teardown_took: self.teardown.took(),
-            thresholds_unknown: self.reporter.thresholds_unknown(),
-        });
+        let load = self
+            .reporter
+            .requested_at
+            .get()
+            .map(|requested_at| EndedLoad {
+                k6_exit,
+                resumed_at: *requested_at,
+                ended_at: self.k6.load_ended_at(),
+                share_of_time: self.share_of_time(),
+                setup_took: self.setup.took().unwrap_or_default(),
+                teardown_took: self.teardown.took(),
+                thresholds_unknown: self.reporter.thresholds_unknown(),
+            });
         let messages = self.messages.borrow();
         self.numbers
             .finish(self.test, self.options, load.as_ref(), messages.plan.as_ref())

@@ -133,6 +133,7 @@ impl Runner<'_> {
             spin: self.options.spin,
             marker: self.test.marker.clone(),
             is_marker_shared: self.options.is_store_shared(),
+            requested_at: self.reporter.requested_at.clone(),
             resumed_at: self.reporter.resumed_at.clone(),
             confirmed_at: self.reporter.confirmed_at.clone(),
         };
