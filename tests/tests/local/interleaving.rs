@@ -1,46 +1,75 @@
 //! Runners with an arrival rate take turns, so that the target gets the load of one big k6 instead of bursts.
+//!
+//! A k6 that resumes late keeps its late beat, which may be that of another runner. So only the module `alone` looks for
+//! bursts at the target. The other tests check each runner's turn, which a busy machine can delay, but never hasten.
 
 use std::fs;
 
+use serde_json::Value;
 use tminus_tests::run::summary;
-use tminus_tests::{Local, Run, Target, number, script};
+use tminus_tests::{Local, Run, number, script};
 
-/// In lock-step, half of the requests of two runners come in bursts, and three quarters of those of four. A busy machine
-/// bunches only a few.
-const FEW: f64 = 0.3;
+/// A load for four runners.
+struct Case {
+    options: &'static str,
+    /// In ms.
+    offsets: [f64; 4],
+    /// The rate at which each path is requested by all together.
+    rates: &'static [(&'static str, f64)],
+}
 
+const QUARTERS: [f64; 4] = [0.0, 250.0, 500.0, 750.0];
+
+const CASES: [Case; 6] = [
+    Case { options: "RATES=1", offsets: QUARTERS, rates: &[("/1", 4.0)] },
+    Case {
+        options: "RATES=1,2",
+        offsets: [0.0, 600.0, 200.0, 800.0],
+        rates: &[("/1", 4.0), ("/2", 8.0)],
+    },
+    Case { options: "RATES=1 RAMP=yes", offsets: QUARTERS, rates: &[("/1", 4.0)] },
+    // The script already makes the runners take turns.
+    Case {
+        options: "RATES=1 STAGGER=250",
+        offsets: [0.0; 4],
+        rates: &[("/1", 4.0)],
+    },
+    Case {
+        options: "RATES=1 STAGGER=1000",
+        offsets: QUARTERS,
+        rates: &[("/1", 4.0)],
+    },
+    Case { options: "RATES=4 --split", offsets: [0.0; 4], rates: &[("/4", 4.0)] },
+];
+
+fn run(local: &Local, options: &str) -> String {
+    let options = format!("--runners 4 --output json {options}");
+    local
+        .start(&[&script("arrivals.js")], &options)
+        .ends_with(0)
+}
+
+/// Checks the offset of each runner, in whole ms, and that none has sent its first request before its turn.
 #[track_caller]
-fn assert_even(target: &Target, path: &str, rate: f64, output: &str) {
-    let share = target.share_in_bursts(path, rate);
-    assert!(share < FEW, "{share} of the requests for {path} came in bursts: {output}");
+fn assert_turns(output: &str, expected: &[f64]) {
+    let result = &summary(output)["tminus"];
+    let runners = result["runners"].as_array().unwrap();
+    let offset = |runner: &Value| number(&runner["offset"]).floor();
+    assert_eq!(runners.iter().map(offset).collect::<Vec<_>>(), expected, "{output}");
+    for runner in runners {
+        assert!(number(&runner["lateness"]) >= offset(runner), "{output}");
+    }
 }
 
 #[test]
-fn the_target_gets_no_bursts() {
-    // The options for four runners, and the rate at which each path should then be requested.
-    let cases: [(&str, &[(&str, f64)]); 6] = [
-        ("RATES=1", &[("/1", 4.0)]),
-        ("RATES=1,2", &[("/1", 4.0), ("/2", 8.0)]),
-        ("RATES=1 RAMP=yes", &[("/1", 4.0)]),
-        // The script already makes the runners take turns.
-        ("RATES=1 STAGGER=250", &[("/1", 4.0)]),
-        ("RATES=1 STAGGER=1000", &[("/1", 4.0)]),
-        ("RATES=4 --split", &[("/4", 4.0)]),
-    ];
-    for (options, paths) in cases {
-        let local = Local::default();
-        let options = format!("--runners 4 --output json {options}");
-        let output = local
-            .start(&[&script("arrivals.js")], &options)
-            .ends_with(0);
-        for (path, rate) in paths {
-            assert_even(&local.target, path, *rate, &format!("{options}: {output}"));
-        }
+fn each_runner_waits_for_its_turn() {
+    for Case { options, offsets, .. } in CASES {
+        let output = run(&Local::default(), &format!("DURATION=1s {options}"));
+        assert_turns(&output, &offsets);
         // No offsets suit the gaps of both rates exactly.
         let is_uneven = options.contains("RAMP") || options.contains("RATES=1,2");
         assert_eq!(output.contains("only --split is as even"), is_uneven, "{output}");
-        let needs_offsets = !options.contains("--split") && !options.contains("STAGGER=250");
-        assert_eq!(summary(&output)["tminus"]["interleaved"], needs_offsets, "{options}");
+        assert_eq!(summary(&output)["tminus"]["interleaved"], offsets != [0.0; 4], "{options}");
     }
 }
 
@@ -54,32 +83,22 @@ fn the_runners_of_each_script_take_turns_with_each_other() {
         file
     });
     let output = local
-        .start(&[&slow, &fast], "TMINUS_RUNNERS=slow=3,fast=2")
+        .start(&[&fast, &slow], "TMINUS_RUNNERS=fast=2,slow=3 --output json")
         .ends_with(0);
-    assert_even(&local.target, "/1", 3.0, &output);
-    assert_even(&local.target, "/2", 4.0, &output);
+    assert_turns(&output, &[0.0, 250.0, 0.0, 333.0, 666.0]);
     assert!(output.contains("so the load arrives as from one big k6"), "{output}");
 }
 
 #[test]
 fn the_turns_are_those_of_the_runners_that_came() {
     let run = Run::default();
-    let mut agents =
-        ["a", "b", "c"].map(|name| run.agent_with(&script("arrivals.js"), name, &["DURATION=4s"]));
-    let options = [
-        "--runners",
-        "12",
-        "--min-runners",
-        "3",
-        "--wait-for-others",
-        "0s",
-        "--lead",
-        "2s",
-        "--wait",
-    ];
-    let output = run.start(&options).ends_with(78);
-    agents.iter_mut().for_each(|agent| drop(agent.ends_with(0)));
-    assert_even(&run.target, "/1", 3.0, &output);
+    let _agents = ["a", "b", "c"].map(|name| run.agent_with(&script("arrivals.js"), name, &[]));
+    let options =
+        "--runners 12 --min-runners 3 --wait-for-others 0s --lead 1s --wait --output json";
+    let output = run
+        .start(&options.split(' ').collect::<Vec<_>>())
+        .ends_with(78);
+    assert_turns(&output, &[0.0, 333.0, 666.0]);
 }
 
 #[test]
@@ -90,33 +109,58 @@ fn a_trial_takes_turns_at_its_own_rate() {
     let output = local
         .start(&[&script("arrivals.js")], options)
         .ends_with(78);
-    assert_even(&local.target, "/8", 8.0, &output);
     assert_eq!(summary(&output)["tminus"]["interleaved"], true, "{output}");
+    let trial = fs::read_to_string(local.directory.path().join("out/trial-01/summary.json"));
+    assert_turns(&trial.unwrap().replace('\n', ""), &[0.0, 125.0, 250.0, 375.0]);
 }
 
 #[test]
 fn bursts_can_be_asked_for_and_are_not_compared_with_turns() {
     let local = Local::default();
-    let run = |options: &str| {
-        let options = format!("--runners 4 --history history --output json {options}");
-        let output = local
-            .start(&[&script("arrivals.js")], &options)
-            .ends_with(0);
-        summary(&output)["tminus"].take()
-    };
-    let bursts = run("--no-interleave");
-    let share = local.target.share_in_bursts("/1", 4.0);
-    assert!(share > FEW, "{share}: {bursts}");
-    assert_eq!(number(&bursts["runners"][3]["offset"]), 0.0);
+    let run = |options: &str| run(&local, &format!("DURATION=1s --history history {options}"));
+    assert_turns(&run("--no-interleave"), &[0.0; 4]);
 
-    let turns = run("");
-    assert_eq!(number(&turns["runners"][3]["offset"]), 750.0);
-    assert_eq!(turns["baseline"].as_array().map(Vec::len), Some(0), "{turns}");
+    let output = run("");
+    assert_turns(&output, &QUARTERS);
+    let baseline = &summary(&output)["tminus"]["baseline"];
+    assert_eq!(baseline.as_array().map(Vec::len), Some(0), "{output}");
     let page = fs::read_to_string(local.directory.path().join("history/history.html"));
     assert_eq!(page.unwrap().matches(": 1 run since").count(), 2);
 
     let saved = local.directory.path().join("turns.json");
     fs::copy(local.directory.path().join("out/summary.json"), saved).unwrap();
-    let notes = run("--no-interleave --baseline turns.json")["notes"].to_string();
+    let output = run("--no-interleave --baseline turns.json");
+    let notes = summary(&output)["tminus"]["notes"].to_string();
     assert!(notes.contains("only one of the runs interleaved"), "{notes}");
+}
+
+mod alone {
+    use super::*;
+
+    /// In lock-step, three quarters of the requests of four runners come in bursts.
+    const FEW: f64 = 0.3;
+
+    fn assert_no_bursts(Case { options, rates, .. }: &Case) {
+        let local = Local::default();
+        let output = run(&local, options);
+        for (path, rate) in *rates {
+            let share = local.target.share_in_bursts(path, *rate);
+            assert!(share < FEW, "{options}: {share} of {path} came in bursts: {output}");
+        }
+    }
+
+    #[test]
+    fn the_target_gets_no_bursts() {
+        assert_no_bursts(&CASES[0]);
+    }
+
+    #[test]
+    #[ignore = "slow: make test-slow"]
+    fn no_kind_of_rate_comes_in_bursts_unless_they_are_asked_for() {
+        CASES.iter().for_each(assert_no_bursts);
+
+        let local = Local::default();
+        let output = run(&local, "--no-interleave");
+        assert!(local.target.share_in_bursts("/1", 4.0) > FEW, "{output}");
+    }
 }
