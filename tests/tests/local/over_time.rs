@@ -20,8 +20,13 @@ fn latency(path: &str) -> Duration {
     Duration::from_millis(10 * runner + if path.contains("slow") { 100 } else { 0 })
 }
 
-fn slow(_: &str) -> Duration {
-    Duration::from_secs(1)
+/// A busy machine would have to add 1.5 s to make it 50% worse.
+fn usual(path: &str) -> Duration {
+    Duration::from_secs(if path.starts_with("/load/") { 3 } else { 0 })
+}
+
+fn slow(path: &str) -> Duration {
+    3 * usual(path)
 }
 
 fn scheduler(
@@ -192,7 +197,7 @@ fn names(junit: &str) -> Vec<&str> {
 fn a_run_is_compared_with_earlier_ones() {
     let directory = tempfile::tempdir().unwrap();
     let [usual, slow] =
-        [latency, slow].map(|latency| Target::start("127.0.0.1:0", latency).unwrap().url);
+        [usual, slow].map(|latency| Target::start("127.0.0.1:0", latency).unwrap().url);
     let run = |target: &str, options: &[&str], code| {
         let output = Process::start(&mut scheduler(&directory, target, "1", "load.js", options))
             .ends_with(code);
@@ -202,16 +207,19 @@ fn a_run_is_compared_with_earlier_ones() {
         (output, junit)
     };
     run(&usual, &[], 0);
-    // A busy machine can multiply the usual latency, so the usual target is only compared with the slow one.
     let compare = ["--baseline", "before.json", "--baseline-fail", "50%"];
+    let (_, same) = run(&usual, &compare, 0);
     let (output, worse) = run(&slow, &compare, 99);
     let (_, better) = run(&usual, &compare, 0);
     assert!(
         output.contains("COMPARED WITH EARLIER RUNS") && output.contains("http_req_duration p(95)"),
         "{output}"
     );
-    assert_eq!(names(&better), names(&worse));
-    assert!(worse.contains("<failure") && !better.contains("<failure"), "{worse}");
+    assert!(worse.contains("<failure"), "{worse}");
+    for passed in [same, better] {
+        assert_eq!(names(&passed), names(&worse));
+        assert!(!passed.contains("<failure"), "{passed}");
+    }
     let mut wrong = Process::start(&mut scheduler(
         &directory,
         &usual,
