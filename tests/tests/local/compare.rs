@@ -149,8 +149,8 @@ fn a_mistake_is_named_and_changes_no_run() {
     }
 }
 
-#[test]
-fn each_release_can_be_on_either_side() {
+/// Those that have a recorded result.
+fn releases() -> Vec<String> {
     let released = project().join("tests/released");
     let mut releases = Vec::new();
     for entry in fs::read_dir(&released).unwrap() {
@@ -160,10 +160,30 @@ fn each_release_can_be_on_either_side() {
         }
     }
     assert!(releases.iter().any(|release| release == "0.9.0"), "{releases:?}");
+    releases.sort();
+    releases
+}
+
+fn assert_can_be_compared(before: &str, after: &str) {
+    let output = compare(&project().join("tests/released"), &format!("{before} {after}"), 0);
+    assert!(output.contains("http_req_duration p(95)"), "{before} {after}: {output}");
+}
+
+#[test]
+fn each_release_can_be_on_either_side() {
+    for pair in releases().windows(2) {
+        assert_can_be_compared(&pair[0], &pair[1]);
+        assert_can_be_compared(&pair[1], &pair[0]);
+    }
+}
+
+#[test]
+#[ignore = "slow: make test-slow"]
+fn any_two_releases_can_be_compared() {
+    let releases = releases();
     for before in &releases {
         for after in releases.iter().filter(|after| *after != before) {
-            let output = compare(&released, &format!("{before} {after}"), 0);
-            assert!(output.contains("http_req_duration p(95)"), "{before} {after}: {output}");
+            assert_can_be_compared(before, after);
         }
     }
 }
