@@ -5,8 +5,6 @@
 set -euo pipefail
 
 tests=$(dirname "$0")
-# With dozens of pods on one machine, any runner can be seconds late.
-export TMINUS_LATE_TOLERANCE=1m
 # Kubernetes and kubectl take most of the CPU time, and need less if they collect garbage less often. No pod gets this.
 export GOGC=400
 
@@ -39,7 +37,6 @@ with_api_server() {
         --skip cut_off:: --skip arm64::
     # Waits for the end of the third cluster.
     flock "$TMINUS_THIRD_CLUSTER" true
-    unset TMINUS_LATE_TOLERANCE
     suite cluster --test-threads 1 alone::
 }
 
@@ -78,7 +75,6 @@ core_in_cluster() {
         shipped_job::the_job_of_0_1_runs_again
     )
     named_tests "${core[@]}"
-    unset TMINUS_LATE_TOLERANCE
     named_tests alone::six_pods_with_a_spike_and_a_rate_reach_the_target_together_in_each_stage
     named_tests baked_image::alone::a_starved_runner_and_a_slow_target_get_different_words
 }

@@ -1,5 +1,6 @@
 //! What the tests need: the programs, a target for the load, and processes that end with their test.
 
+pub mod busy_machine;
 pub mod clusters;
 pub mod daemon;
 pub mod forgetful;
@@ -31,6 +32,7 @@ use std::{env, fs};
 
 use serde_json::Value;
 
+pub use busy_machine::as_with_enough_cpu;
 pub use clusters::Clusters;
 pub use daemon::Daemon;
 pub use job::Job;
@@ -176,19 +178,4 @@ pub fn k6_has(feature: &str, since: [u32; 2]) -> bool {
 /// A k6 script of the tests, such as `load.js`.
 pub fn script(name: &str) -> PathBuf {
     project().join("tests/scripts").join(name)
-}
-
-/// A result's text with the verdict that it has on an idle machine. Tests share their cores, so any runner can be short
-/// of CPU.
-pub fn as_with_enough_cpu(text: &str) -> String {
-    const REASON: &str = ", but a runner was short of CPU";
-    let mut lines = String::new();
-    for line in text.split_inclusive('\n') {
-        if line.contains(REASON) {
-            lines += &line.replace(REASON, "").replacen("! ", "✓ ", 1);
-        } else {
-            lines += line;
-        }
-    }
-    lines
 }

@@ -10,6 +10,7 @@ use protocol::{Phase, Report};
 use serde_json::Value;
 use tempfile::TempDir;
 
+use crate::busy_machine::LATE_TOLERANCE;
 use crate::{Process, SkewedClock, Target, k6, program, script, until};
 
 /// The name of the run, and of its directory in the shared directory.
@@ -81,6 +82,8 @@ impl Run {
         let mut command = self.join(agent);
         command
             .env("TMINUS_NTP", "none")
+            // It would overrule the scheduler's.
+            .env_remove(LATE_TOLERANCE)
             .env("TARGET", &self.target.url)
             .env("DURATION", "2s")
             .args(["--runner", runner]);

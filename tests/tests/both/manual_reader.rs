@@ -125,8 +125,7 @@ impl Reader {
             .env("TMPDIR", directory)
             .env("KUBECONFIG", "missing")
             .env("TARGET", &self.local.target.url)
-            .env("TMINUS_NTP", "none")
-            .env("TMINUS_LATE_TOLERANCE", "1m");
+            .env("TMINUS_NTP", "none");
         shell
     }
 

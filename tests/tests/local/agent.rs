@@ -66,7 +66,8 @@ fn k6s_own_exit_code_is_kept() {
 #[test]
 fn a_late_runner_does_as_it_is_told() {
     let run = Run::default();
-    let mut scheduler = run.start(&["--runners", "1", "--lead", "1s", "--wait"]);
+    let mut scheduler =
+        run.start(&["--runners", "1", "--lead", "1s", "--late-tolerance", "1s", "--wait"]);
     let mut first = run.agent("first", &["DURATION=12s"]);
     run.wait_for("first", "running");
     // A start within a second is still on time.
@@ -93,7 +94,8 @@ fn a_late_runner_does_as_it_is_told() {
 fn a_runner_that_joined_late_fails_if_its_teardown_does() {
     let run = Run::default();
     let quorum = ["--runners", "2", "--min-runners", "1", "--wait-for-others", "1s"];
-    let mut scheduler = run.start(&[&quorum[..], &["--lead", "1s", "--wait"]].concat());
+    let timing = ["--lead", "1s", "--late-tolerance", "1s", "--wait"];
+    let mut scheduler = run.start(&[&quorum[..], &timing].concat());
     let _first = run.agent("first", &["DURATION=12s"]);
     run.wait_for("first", "running");
     // A start within a second is still on time.

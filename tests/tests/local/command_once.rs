@@ -306,7 +306,8 @@ fn a_command_hides_neither_a_warning_nor_a_failed_gate() {
         runs.push((line, code, colour, says, local, run));
     }
     for (line, code, colour, says, local, mut run) in runs {
-        let output = run.ends_with(code);
+        run.ends_with(code);
+        let output = run.exact_output();
         let summary = json(&local, "out/summary.json");
         let verdict = summary["tminus"]["verdict"].as_str().unwrap();
         assert!(verdict.contains(says), "{line}: {verdict}");

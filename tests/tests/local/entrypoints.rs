@@ -35,7 +35,7 @@ fn start_runner(
 
 /// Two runners that reach the verdict of one plain k6: together if they are measured, and otherwise each alone.
 fn options_for_two(mode: Mode) -> String {
-    format!("--runners 2 --late-tolerance 1m {}", mode.choose("--split", "--start-only"))
+    format!("--runners 2 {}", mode.choose("--split", "--start-only"))
 }
 
 /// What these two send.

@@ -74,7 +74,7 @@ fn the_planned_iterations_are_those_that_k6_starts() {
     for (options, copies) in [("--runners 2", 2.0), ("--runners 3 --split", 1.0)] {
         let local = Local::default();
         let script = write_script(local.directory.path(), &json!({"scenarios": scenarios}));
-        let options = format!("{options} --late-tolerance 1m --output json");
+        let options = format!("{options} --output json");
         let summary = summary(&local.start(&[&script], &options).ends_with(0));
         let rows = summary["tminus"]["scenarios"].as_array().unwrap();
         assert_eq!(rows.len(), 4);

@@ -183,7 +183,7 @@ fn an_abort_reaches_the_others_before_handle_summary_ends() {
     let cases = [("script", 108), ("k6", 99), ("agent", 99)];
     let started = cases.map(|(aborter, _)| {
         let local = Local::default();
-        let options = format!("ABORTER={aborter} --runners 2 --late-tolerance 1m");
+        let options = format!("ABORTER={aborter} --runners 2");
         // With this flag, k6 keeps its own summary on any machine.
         let options = format!("{options} -- --summary-export k6.json");
         (local.start(&[&script("gates/slow-summary.js")], &options), local)
@@ -206,8 +206,7 @@ fn a_long_test_calls_handle_summary_even_if_nobody_waits() {
     let run = Run::default();
     let agents =
         ["a", "b"].map(|name| run.agent_with(&script("long.js"), name, &["MOST_ORDERS=1000"]));
-    run.start(&["--runners", "2", "--lead", "1s", "--late-tolerance", "1m"])
-        .ends_with(0);
+    run.start(&["--runners", "2", "--lead", "1s"]).ends_with(0);
     for (mut agent, name) in agents.into_iter().zip(["a", "b"]) {
         let log = agent.ends_with(0);
         assert!(log.contains("k6 keeps no samples"), "{log}");
@@ -228,7 +227,7 @@ fn an_exception_is_not_blamed_for_a_failed_threshold() {
     let aborting = json!({"threshold": "count<99", "abortOnFail": true});
     let local = project(&json!({"thresholds": {"orders": [aborting, "count<1"]}}));
     local
-        .start(&[], "THROWS=1 orders.js --runners 2 --late-tolerance 1m")
+        .start(&[], "THROWS=1 orders.js --runners 2")
         .ends_with(99);
     assert_eq!(result(&local)["runners"][0]["status"], "exit code 99: thresholds failed");
 }

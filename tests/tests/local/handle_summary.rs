@@ -9,6 +9,7 @@ use std::process::{Command, Output, Stdio};
 use nix::sys::signal::Signal;
 use serde_json::Value;
 use tempfile::TempDir;
+use tminus_tests::busy_machine::tolerate_late_runners;
 use tminus_tests::{Local, k6, program, script, until};
 
 /// Runs `k6 run` with `report.js`. `runners`: 0 for plain k6.
@@ -24,7 +25,7 @@ fn run(directory: &Path, runners: usize, variables: &[(&str, &str)]) -> Output {
             .arg("--")
             .arg(k6());
     }
-    command
+    tolerate_late_runners(&mut command)
         .args(["run", "--user-agent=shopper"])
         .arg(script("handle_summary").join("report.js"))
         .current_dir(work)
@@ -170,7 +171,7 @@ fn a_signal_ends_the_wait_for_it_and_keeps_the_result() {
         target.url
     );
     fs::write(local.directory.path().join("slow.js"), code).unwrap();
-    let mut tminus = local.start(&[], "slow.js --runners 2 --late-tolerance 1m");
+    let mut tminus = local.start(&[], "slow.js --runners 2");
     until("handleSummary()", || target.requests("/began").pop());
     tminus.signal(Signal::SIGTERM);
     let output = tminus.ends_with(0);

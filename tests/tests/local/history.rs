@@ -86,7 +86,7 @@ fn neither_a_late_runner_nor_the_name_that_0_12_gave_switches_the_gate_off() {
     let directory = local.directory.path();
     fs::copy(script("late-login.js"), directory.join("shop.js")).unwrap();
     fs::write(directory.join("load.sh"), "k6 run shop.js").unwrap();
-    let options = "--runners 2 --setup k6 --late-tolerance 1m --history history --baseline-fail 50% -- sh load.sh --token hunter2";
+    let options = "--runners 2 --setup k6 --history history --baseline-fail 50% -- sh load.sh --token hunter2";
     local
         .start(&[], &format!("TIME=10 LOGIN=0 {options}"))
         .ends_with(0);
@@ -109,7 +109,7 @@ mod alone {
         let (recipe, _) = from_recipe.split_once("```").unwrap();
         recipe.replace(
             "tminus run -f job.yaml --name load-test -n load-test --results results",
-            r#""$0" local "$1" --runners 1 --late-tolerance 1m --results results/main"#,
+            r#""$0" local "$1" --runners 1 --results results/main"#,
         )
     }
 

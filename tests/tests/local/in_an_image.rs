@@ -12,7 +12,7 @@ fn start_hands_its_settings_to_agents_that_were_there_first() {
     let _agents =
         ["0", "1"].map(|index| run.agent_with(&script("rows.js"), index, &["--index", index]));
     run.wait_for("1", "starting");
-    let options = "--runners 2 --lead 1s --late-tolerance 1m --wait --split --setup once --threshold http_reqs{name:row}:count>11";
+    let options = "--runners 2 --lead 1s --wait --split --setup once --threshold http_reqs{name:row}:count>11";
     run.start(&options.split(' ').collect::<Vec<_>>())
         .ends_with(0);
     assert_eq!(run.target.rows("main"), (0..12).collect::<Vec<_>>());

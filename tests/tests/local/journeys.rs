@@ -107,8 +107,7 @@ fn check_percentiles(
 fn three_runners_have_the_groups_and_scenarios_of_one_big_k6() {
     let local =
         Local::with_latency(|path| Duration::from_millis(if path == "/pay/" { 10 } else { 1 }));
-    let mut command =
-        local.command(&[&script("journey.js")], "--runners 3 --split --late-tolerance 1m");
+    let mut command = local.command(&[&script("journey.js")], "--runners 3 --split");
     add_thresholds(&mut command);
     let log = Process::start(command.args(["--", "--out", "json=samples.json"])).ends_with(0);
     let read =
@@ -163,7 +162,7 @@ fn a_group_for_each_iteration_does_not_cost_the_result() {
         export default function () { group(`order ${__ITER} of a customer`, () => {}); }";
     fs::write(&path, code).unwrap();
     let output = local
-        .start(&[&path], "--runners 2 --late-tolerance 1m --output json")
+        .start(&[&path], "--runners 2 --output json")
         .ends_with(0);
     let summary = tminus_tests::run::summary(&output);
     let groups = summary["tminus"]["groups"].as_array().unwrap();

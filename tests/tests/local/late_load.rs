@@ -42,7 +42,7 @@ fn a_k6_that_answers_the_resume_late_makes_the_verdict_amber(mode: Mode) {
 fn many_services_get_a_note_if_many_vus_begin_at_once(mode: Mode) {
     for (options, notes) in [("VUS=130", 1), ("VUS=130 --split", 0), ("VUS=130 RAMP=1", 0)] {
         let local = Local::default();
-        let options = mode.with(&format!("--runners 2 --late-tolerance 1m {options}"));
+        let options = mode.with(&format!("--runners 2 {options}"));
         let mut command = local.command(&[&script("many-vus.js")], &options);
         for service in 0..1000 {
             command

@@ -3,6 +3,7 @@
 use std::env;
 use std::process::Command;
 
+use tminus_tests::busy_machine::tolerate_late_runners;
 use tminus_tests::{Local, project, script, until};
 
 /// tmux with one window, which ends with this value.
@@ -12,7 +13,7 @@ impl<'a> Terminal<'a> {
     fn start(local: &'a Local, program: &Command) -> Self {
         let terminal = Self(local);
         let mut tmux = terminal.tmux("new-session -d -x 80 -y 24");
-        tmux.env_remove("CI");
+        tolerate_late_runners(&mut tmux).env_remove("CI");
         for (name, value) in program.get_envs() {
             tmux.envs(value.map(|value| (name, value)));
         }

@@ -203,7 +203,7 @@ fn run_as_typed(commands: &[String]) {
     let shop = reader.start("exec python3 examples/shop.py 0");
     let url = until("the shop's address", || shop.output().strip_suffix('\n').map(str::to_owned));
     for command in commands {
-        let mut run = reader.start(&format!("TARGET={url} TMINUS_LATE_TOLERANCE=1m {command}"));
+        let mut run = reader.start(&format!("TARGET={url} {command}"));
         let code = run.code();
         let output = run.output();
         // Some examples are meant to fail a threshold, and any can on a busy machine.

@@ -37,7 +37,7 @@ fn run_in_old_container(mut command: Command) -> (i32, String) {
 #[test]
 fn a_program_that_cannot_start_a_thread_gives_advice() {
     let local = Local::default();
-    let options = "--runners 1 --late-tolerance 1m DURATION=1s";
+    let options = "--runners 1 DURATION=1s";
     let (code, output) = run_in_old_container(local.command(&[&script("load.js")], options));
     assert!(code == 0 || output.contains("update Docker"), "{output}");
     assert!(!output.contains("panicked"), "{output}");

@@ -8,7 +8,7 @@ use chrono::{SecondsFormat, Utc};
 use serde_json::Value;
 use tminus_tests::{Local, Process, k6};
 
-const TWO_RUNNERS: &str = "--runners 2 --late-tolerance 1m";
+const TWO_RUNNERS: &str = "--runners 2";
 
 fn with_script(code: &str) -> Local {
     let local = Local::default();

@@ -12,7 +12,7 @@ use tminus_tests::run::summary;
 /// If a runner began before that time.
 fn delay_of_first_request() -> TimeDelta {
     let run = Run::default();
-    let options = "--runners 2 --lead 1s --late-tolerance 1m --wait --output json";
+    let options = "--runners 2 --lead 1s --wait --output json";
     let mut scheduler = run.start(&options.split(' ').collect::<Vec<_>>());
     let _agents = ["a", "b"].map(|name| run.agent(name, &["DURATION=1s"]));
     let output = scheduler.ends_with(0);

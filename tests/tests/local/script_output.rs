@@ -6,6 +6,7 @@ use std::process::{Command, Stdio};
 
 use serde_json::Value;
 use tempfile::TempDir;
+use tminus_tests::busy_machine::tolerate_late_runners;
 use tminus_tests::{Mode, k6, program, script, test_in_both_modes};
 
 test_in_both_modes!(
@@ -51,7 +52,7 @@ impl Directory {
                 .arg("--")
                 .arg(k6());
         }
-        let output = command
+        let output = tolerate_late_runners(&mut command)
             .arg("run")
             .args(flags)
             .arg(script("script_output").join(name))

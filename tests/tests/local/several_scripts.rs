@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use tempfile::TempDir;
 use tminus_tests::run::summary;
-use tminus_tests::{Process, Target, as_with_enough_cpu, k6, program, script};
+use tminus_tests::{Process, Target, k6, program, script};
 
 /// `tminus local search.js checkout.js`
 fn run(directory: &Path, target: &Target, options: &[&str]) -> Process {
@@ -85,6 +85,6 @@ fn a_threshold_that_one_script_misses_fails_the_test_and_is_named_with_it() {
         (vec!["--runners", "search=2"], 64, "one for each script: search, checkout"),
     ] {
         let output = run(directory.path(), &target, &options).ends_with(code);
-        assert!(as_with_enough_cpu(&output).contains(last_line), "{options:?}: {output}");
+        assert!(output.contains(last_line), "{options:?}: {output}");
     }
 }

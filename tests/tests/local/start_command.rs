@@ -277,8 +277,7 @@ fn a_shell_completes_the_name_by_which_the_program_was_asked() {
 #[test]
 fn an_onlooker_sees_the_numbers_and_leaves_the_test_alone() {
     let run = Run::default();
-    let mut scheduler =
-        run.start(&["--runners", "2", "--lead", "1s", "--late-tolerance", "1m", "--wait"]);
+    let mut scheduler = run.start(&["--runners", "2", "--lead", "1s", "--wait"]);
     let _agents = ["a", "b"].map(|runner| run.agent(runner, &["DURATION=until-enough"]));
     run.wait_for("a", "running");
 

@@ -44,17 +44,7 @@ fn a_wait_that_the_script_plans_is_no_bad_start() {
 #[test]
 fn a_runner_that_is_held_up_is_behind_its_plan() {
     let run = Run::default();
-    let options = [
-        "--runners",
-        "2",
-        "--lead",
-        "4s",
-        "--late-tolerance",
-        "1m",
-        "--wait",
-        "--output",
-        "json",
-    ];
+    let options = ["--runners", "2", "--lead", "4s", "--wait", "--output", "json"];
     let mut scheduler = run.start(&options);
     let agents = ["a", "b"].map(|name| run.agent(name, &[]));
     let start_at: DateTime<Utc> = until("the start time", || {

@@ -45,7 +45,7 @@ fn a_later_command_gives_the_same_verdict() {
 #[test]
 fn a_pipe_does_not_hide_the_stop() {
     let local = Local::default();
-    let mut command = local.command(&[], "--runners 2 --late-tolerance 1m --output json");
+    let mut command = local.command(&[], "--runners 2 --output json");
     command
         .args(BRAKE)
         .args(["--", "sh", "-c", r#"k6 run "$0" | tee log"#]);

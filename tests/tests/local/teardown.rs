@@ -33,7 +33,7 @@ impl Run {
         let directory = TempDir::new().unwrap();
         let mut command = Command::new(program("tminus"));
         command
-            .args(["local", "--runners", "2", "--lead", "1s", "--late-tolerance", "1m"])
+            .args(["local", "--runners", "2", "--lead", "1s"])
             .args(mode.option())
             .args(["--dir", "out"])
             .args(options)
@@ -101,7 +101,7 @@ fn its_error_and_that_of_setup_take_no_secrets_into_the_result(mode: Mode) {
     for (variables, says) in cases {
         for function in ["setup", "teardown"] {
             let local = Local::default();
-            let options = format!("--runners 2 --late-tolerance 1m IN={function} {variables}");
+            let options = format!("--runners 2 IN={function} {variables}");
             local
                 .start(&[&script("leaks-in-setup.js")], &mode.with(&options))
                 .ends_with(255);
@@ -142,7 +142,7 @@ fn abort_before_slow_teardown(mode: Mode, setup: &str, signal: Option<Signal>) {
     let seconds = if signal.is_some() { 50 } else { 7 };
     let _failing = start_agent("a", "SECONDS_OF_TEARDOWN=7 ABORT=1");
     let aborted = start_agent("b", &format!("SECONDS_OF_TEARDOWN={seconds}"));
-    let options = mode.with("--runners 2 --lead 1s --late-tolerance 1m --wait --output json");
+    let options = mode.with("--runners 2 --lead 1s --wait --output json");
     let mut scheduler = run.start(&options.split(' ').collect::<Vec<_>>());
     if let Some(signal) = signal {
         until("its teardown()", || {

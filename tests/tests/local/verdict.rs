@@ -1,13 +1,13 @@
 //! A green result means what its reader thinks: the last lines say what k6 lets pass, and why a run has failed.
 
-use std::fs;
 use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
+use std::{fs, thread};
 
 use serde_json::Value;
 use tempfile::TempDir;
-use tminus_tests::{Local, Process, Target, as_with_enough_cpu, k6, k6_has, program, script};
+use tminus_tests::{Local, Process, Target, k6, k6_has, program, script};
 
 struct Case {
     script: &'static str,
@@ -223,7 +223,7 @@ fn the_last_lines_say_what_the_result_is_worth() {
         }
         for (case, mut run, directory) in started {
             let code = run.code();
-            let output = as_with_enough_cpu(&run.output());
+            let output = run.output();
             let says_all = case.says.iter().all(|text| output.contains(text));
             if code != case.code || !says_all {
                 let Case { script, variables, says, .. } = case;
@@ -301,13 +301,19 @@ fn rates_are_those_of_k6_however_the_load_ends() {
     if k6_has("exec.test.fail()", [1, 0]) {
         endings.push(("fail", 110));
     }
-    for (end, code) in endings {
-        let expected = rate_of_orders(&[], end, code);
-        for setup in ["--setup=early", "--setup=once"] {
-            let rate = rate_of_orders(&["local", "--runners=1", setup], end, code);
-            let difference = (rate / expected - 1.0).abs();
-            assert!(difference < 0.2, "{end}, {setup}: {rate}, with k6 alone {expected}");
+    thread::scope(|scope| {
+        for (end, code) in endings {
+            scope.spawn(move || assert_rate_is_that_of_k6(end, code));
         }
+    });
+}
+
+fn assert_rate_is_that_of_k6(end: &str, code: i32) {
+    let expected = rate_of_orders(&[], end, code);
+    for setup in ["--setup=early", "--setup=once"] {
+        let rate = rate_of_orders(&["local", "--runners=1", setup], end, code);
+        let difference = (rate / expected - 1.0).abs();
+        assert!(difference < 0.2, "{end}, {setup}: {rate}, with k6 alone {expected}");
     }
 }
 

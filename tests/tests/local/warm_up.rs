@@ -45,8 +45,7 @@ fn only_a_target_that_stays_slow_fails() {
     for some in cases.chunks(4) {
         let started = some.iter().map(|(options, ..)| {
             let local = cold_target();
-            let options = format!("{options} --late-tolerance 1m");
-            (local.start(&[&script("cold-target.js")], &options), local)
+            (local.start(&[&script("cold-target.js")], options), local)
         });
         for ((mut process, _local), (options, code, text)) in
             started.collect::<Vec<_>>().into_iter().zip(some)
@@ -74,8 +73,7 @@ fn a_rate_counts_both_the_requests_and_the_time_of_teardown() {
     // Each runner sends 8 requests a second, in the test and in its teardown() alike.
     for (runners, rate) in [(1, 8.0), (2, 16.0)] {
         let local = cold_target();
-        let options =
-            format!("CLEAN_UPS=16 --runners {runners} --skip-first 3s --late-tolerance 1m");
+        let options = format!("CLEAN_UPS=16 --runners {runners} --skip-first 3s");
         local
             .start(&[&script("cold-target.js")], &options)
             .ends_with(0);
@@ -93,7 +91,7 @@ fn failures_of_stages_end_as_in_a_cluster() {
         fs::create_dir(&directory).unwrap();
         Process::start(
             local
-                .command(&[], "--late-tolerance 1m")
+                .command(&[], "")
                 .args(arguments)
                 .current_dir(directory),
         )
@@ -110,8 +108,7 @@ fn the_cut_turns_no_failure_into_a_pass() {
     ];
     let started = cases.map(|(variables, ..)| {
         let local = Local::default();
-        let options =
-            format!("{variables} --runners 2 --split --skip-first 3s --late-tolerance 1m");
+        let options = format!("{variables} --runners 2 --split --skip-first 3s");
         (local.start(&[&script("early-failures.js")], &options), local)
     });
     for ((mut process, _local), (variables, code, text)) in started.into_iter().zip(cases) {
@@ -142,7 +139,7 @@ fn a_warm_up_says_what_it_reaches_and_tags_its_samples_and_ends_quietly() {
         export function setup() {{ if (__ENV.TMINUS_STAGE === 'main') throw new Error('enough'); }}"
     );
     fs::write(local.directory.path().join("ramp.js"), code).unwrap();
-    let options = "ramp.js --runners 2 --warm-up 25%,3s --late-tolerance 1m -- --out json";
+    let options = "ramp.js --runners 2 --warm-up 25%,3s -- --out json";
     let output = local.start(&[], options).ends_with(107);
     assert!(output.contains("at 2 of 10 VUs"), "{output}");
     assert!(!output.contains("interrupted"), "{output}");

@@ -71,9 +71,8 @@ fn clocks_that_are_wrong_or_step_during_the_test_do_not_change_the_result() {
         // With this latency, requests are under way at any moment.
         let target = Target::start("127.0.0.1:0", |_| Duration::from_millis(250));
         let run = Run { target: target.unwrap(), ..Run::default() };
-        let mut scheduler = run.start(&words(
-            "--runners 4 --lead 2s --late-tolerance 1m --wait --skip-first 3s --output json",
-        ));
+        let mut scheduler =
+            run.start(&words("--runners 4 --lead 2s --wait --skip-first 3s --output json"));
         let options = ["--ntp", ntp, "--skip-first", "3s"];
         // Without NTP, the clocks must agree at the start.
         let at_first = |ahead: f64| if ntp == "none" { 0.0 } else { ahead };
@@ -147,7 +146,7 @@ fn a_clock_that_is_set_while_its_runner_waits_does_not_move_the_start() {
 #[cfg_attr(not(target_arch = "x86_64"), ignore = "tests/skew.c needs x86-64")]
 fn a_clock_that_is_set_back_during_setup_does_not_delay_the_start() {
     let run = Run::default();
-    let mut scheduler = run.start(&words("--runners 2 --lead 1s --late-tolerance 1m --wait"));
+    let mut scheduler = run.start(&words("--runners 2 --lead 1s --wait"));
     let clock = SkewedClock::ahead_by(0.0);
     let _agents =
         [("quick", "SETUP_SECONDS=0"), ("slow", "SETUP_SECONDS=4")].map(|(name, setup)| {

@@ -3,7 +3,7 @@
 use std::fs;
 
 use tminus_tests::job::{apply, kubeconfig, kubectl};
-use tminus_tests::{as_with_enough_cpu, project};
+use tminus_tests::project;
 
 use super::{Reader, block};
 
@@ -40,10 +40,7 @@ fn the_pods_start_together_and_run_as_without_tminus() {
         .ends_with(64);
     assert!(refusal.contains("--min-load needs measurements"), "{refusal}");
     let output = reader.start("--stage main --wait").ends_with(0);
-    assert!(
-        as_with_enough_cpu(&output).contains("✓ passed: k6 succeeded in 3 of 3 runners"),
-        "{output}"
-    );
+    assert!(output.contains("✓ passed: k6 succeeded in 3 of 3 runners"), "{output}");
     assert!(reader.result()["tminus"]["spread"]["atMost"].is_number());
     assert_eq!(reader.json("../warmup/summary.json")["tminus"]["totals"]["requests"], 66);
     assert_eq!(reader.result()["tminus"]["totals"]["requests"], 15);
@@ -110,8 +107,5 @@ fn a_chart_can_bring_the_permissions_for_a_new_namespace() {
     reader.kubeconfig = kubeconfig("chart", "installer");
     reader.deploy_smallest_job("");
     let output = reader.start("--start-only --wait").ends_with(0);
-    assert!(
-        as_with_enough_cpu(&output).contains("✓ passed: k6 succeeded in 3 of 3 runners"),
-        "{output}"
-    );
+    assert!(output.contains("✓ passed: k6 succeeded in 3 of 3 runners"), "{output}");
 }

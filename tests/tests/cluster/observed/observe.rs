@@ -11,7 +11,7 @@ use tempfile::{NamedTempFile, TempDir};
 use tminus_tests::job::{apply, kubeconfig, kubectl};
 use tminus_tests::monitoring::Monitoring;
 use tminus_tests::schema::assert_valid;
-use tminus_tests::{Process, as_with_enough_cpu, program, project, script};
+use tminus_tests::{Process, program, project, script};
 
 /// Where pods reach this machine's NTP server.
 const NODE: &str = "10.89.0.1";
@@ -63,7 +63,7 @@ fn what_is_missing_is_only_a_note(pipeline: &NamedTempFile) {
             .trim_end()
             .lines()
             .last()
-            .is_some_and(|last| as_with_enough_cpu(last).contains("✓ passed")),
+            .is_some_and(|last| last.contains("✓ passed")),
         "{output}"
     );
 }
@@ -153,8 +153,6 @@ fn run(pipeline: &NamedTempFile, name: &str, results: &Path) -> Command {
         .arg("--agent")
         .arg(env::var_os("TMINUS_AGENT").expect("run `make test-cluster`"));
     command.env("KUBECONFIG", pipeline.path());
-    // The target and other tests keep the node's CPUs busy.
-    command.env("TMINUS_LATE_TOLERANCE", "1m");
     command
 }
 

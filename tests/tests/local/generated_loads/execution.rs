@@ -76,7 +76,7 @@ impl Execution {
 
     fn collect(mut tminus: Process, target: &Target, results: &Path) -> Self {
         let code = tminus.code();
-        let output = tminus.output();
+        let output = tminus.exact_output();
         let read = |name| {
             let content = fs::read_to_string(results.join(name));
             content.unwrap_or_else(|error| panic!("{name}: {error}\n{output}"))

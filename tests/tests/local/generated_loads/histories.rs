@@ -107,7 +107,7 @@ impl HistoryPlan {
             format!("{name}.js")
         };
         let options = format!(
-            "REGRESSION={regression} --runners {} {split} --late-tolerance 1m --history history --baseline-fail {GATE} {test}",
+            "REGRESSION={regression} --runners {} {split} --history history --baseline-fail {GATE} {test}",
             self.runners
         );
         let mut tminus = local.start(&[], &options);

@@ -157,10 +157,8 @@ impl LoadPlan {
 
     /// The options that only `tminus` has.
     pub fn options_of_test(&self) -> Vec<String> {
-        // A busy machine is no reason to fail.
-        let mut line = "--late-tolerance 1m ".to_owned();
         let threshold = format!("--threshold points:p(90)<{}", self.most_points);
-        line += self.mode.choose(threshold.as_str(), "--start-only");
+        let mut line = self.mode.choose(threshold, "--start-only".to_owned());
         if self.has_min_load {
             line += " --min-load 90%";
         }

@@ -1,0 +1,40 @@
+//! Tests share their cores, so any runner can be late or short of CPU. That must not change a test's result.
+//! [`Process`](crate::Process) applies both functions to each program.
+
+use std::process::Command;
+
+/// The variable of `--late-tolerance`.
+pub(crate) const LATE_TOLERANCE: &str = "TMINUS_LATE_TOLERANCE";
+
+/// Lets the runners of a command start a minute late, unless it sets or removes that variable itself. A test about
+/// lateness passes its own `--late-tolerance` to `tminus start`.
+pub fn tolerate_late_runners(command: &mut Command) -> &mut Command {
+    let has_own_value = command
+        .get_envs()
+        .any(|(name, _value)| name == LATE_TOLERANCE);
+    if !has_own_value {
+        command.env(LATE_TOLERANCE, "1m");
+    }
+    command
+}
+
+/// A result's text with the verdict that it has on an idle machine. Other warnings, and lines of JSON, stay as they are.
+pub fn as_with_enough_cpu(text: &str) -> String {
+    let lines: Vec<_> = text.split('\n').map(without_lack_of_cpu).collect();
+    lines.join("\n")
+}
+
+fn without_lack_of_cpu(line: &str) -> String {
+    const WARNING: &str = "a runner was short of CPU";
+    if line.starts_with('{') {
+        return line.to_owned();
+    }
+    let Some(before) = line.strip_suffix(WARNING) else {
+        return line.replace(&format!("{WARNING}, and "), "");
+    };
+    if let Some(green) = before.strip_suffix(", but ") {
+        return green.replacen("! ", "✓ ", 1);
+    }
+    let other_reasons = before.strip_suffix(", and ").or(before.strip_suffix("; "));
+    other_reasons.unwrap_or(line).to_owned()
+}
