@@ -10,8 +10,6 @@ CARGO_STATIC := RUSTFLAGS='-C target-feature=+crt-static' cargo build $(LOCKED) 
 # With --package instead of --workspace, cargo would build many dependencies a second time, with fewer features.
 CARGO_TEST := cargo test $(LOCKED) --workspace
 CARGO_BENCH := cargo bench $(LOCKED) --package tminus-tests
-# Most tests wait for k6 most of the time, so more of them run at once than there are cores.
-TEST_THREADS ?= 8
 # The released versions that `make test-compatibility` tests. CI takes the newest.
 RELEASES ?= $(shell tools/get.sh list-releases)
 # Runs the command that follows it in a test cluster, whose images have the programs of `cluster-programs`.
@@ -49,13 +47,19 @@ dist: build ## Packs both programs and the examples for any Linux: tminus-VERSIO
 		programs=$$(tools/build.sh $(ARCH) --release $(LOCKED)) && \
 		tools/dist.sh "$$programs" linux-$(ARCH) target/$(HOST)/release/tminus-scheduler; fi
 
+.PHONY: quick
+quick: ## Answers within two minutes: formatting, the unit tests, and a few runs with the real k6
+	cargo fmt --all --check
+	@tools/get.sh k6 >/dev/null
+	cargo build $(LOCKED) --workspace --bins --tests
+	tests/local-suites.sh quick
+
 .PHONY: test
 test: ## Runs the unit tests, and both programs with the real k6 and chronyd; with another k6: K6=/path/to/k6
 	@tools/get.sh chronyd tmux >/dev/null
 	@k6=$$(tools/get.sh k6) && "$$k6" version
 	cargo build $(LOCKED) --workspace --bins --tests
-	$(CARGO_TEST) --tests -- --test-threads $(TEST_THREADS) --skip alone::
-	$(CARGO_TEST) --test local -- --test-threads 1 alone::
+	tests/local-suites.sh all
 
 .PHONY: test-programs
 test-programs: ## Runs the black-box tests of `make test` on programs that are already built: TMINUS_PROGRAMS=DIRECTORY
@@ -66,15 +70,14 @@ test-programs: ## Runs the black-box tests of `make test` on programs that are a
 	@tools/get.sh chronyd tmux >/dev/null
 	@k6=$$(tools/get.sh k6) && "$$k6" version
 	cargo build $(LOCKED) --workspace --bins --test local
-	$(CARGO_TEST) --test local -- --test-threads $(TEST_THREADS) --skip alone::
-	$(CARGO_TEST) --test local -- --test-threads 1 alone::
+	tests/local-suites.sh black_box
 
 .PHONY: test-slow
 test-slow: ## Runs the few tests that are too slow for `make test`: whole searches for a limit, the manual's examples to their end, and the largest tables
 	@tools/get.sh k6 >/dev/null
 	cargo build $(LOCKED) --workspace --bins --tests
 	@# wrong_clocks is ignored where it cannot run.
-	$(CARGO_TEST) --tests -- --test-threads $(TEST_THREADS) --ignored --skip wrong_clocks:: --skip alone:: --skip shared_ntp_server::
+	$(CARGO_TEST) --tests -- --test-threads 8 --ignored --skip wrong_clocks:: --skip alone:: --skip shared_ntp_server::
 	$(CARGO_TEST) --test local -- --test-threads 1 --ignored --skip wrong_clocks:: alone::
 
 .PHONY: test-ntp
