@@ -2,8 +2,8 @@
 # Puts the programs that the demo, the tests and the checks need below .tools/, and prints their paths.
 # It gets each program once: what is already there stays as it is.
 #
-# usage: tools/get.sh k6|list-releases|released-VERSION|last-release-commit|last-release-optimized|chronyd|tmux|kubernetes|
-#                     metrics-server|prometheus|etcd|containerd|node|arm64|linting-cargo|linters|python-linters|
+# usage: tools/get.sh k6|list-releases|released-VERSION|last-release|last-release-commit|last-release-optimized|chronyd|tmux|
+#                     kubernetes|metrics-server|prometheus|etcd|containerd|node|arm64|linting-cargo|linters|python-linters|
 #                     cargo-deny|cargo-bolero|ntpsec|pipeline-runners
 #
 # K6=/path/to/k6 replaces k6, and KUBERNETES=1.29.4 chooses another of conda-forge's versions of Kubernetes.
@@ -283,6 +283,7 @@ for tool in "$@"; do
     case $tool in
         k6) get_k6 ;;
         list-releases) echo "${RELEASED[@]%=*}" ;;
+        last-release) echo "${RELEASED[-1]%=*}" ;;
         last-release-commit) echo "${RELEASED[-1]#*=}" ;;
         released-*) get_released "${tool#released-}" ;;
         last-release-optimized)
