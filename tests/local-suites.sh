@@ -38,7 +38,7 @@ beside_unit_tests() {
     env --default-signal=INT cargo test --workspace --lib --bins --no-fail-fast --quiet &>"$logs/unit" &
     "$@"
     wait $! || has_failed=true
-    cat "$logs/unit"
+    grep --invert-match --extended-regexp '^$|^running [0-9]+ tests?$| 0 passed; 0 failed' "$logs/unit"
 }
 
 parallel_tests() { local_tests --test-threads "$THREADS" --skip alone::; }
