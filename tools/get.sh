@@ -106,7 +106,8 @@ optimized() {
 get_released() {
     for release in "${RELEASED[@]}"; do
         if [[ ${release%=*} == "$1" ]]; then
-            get "released-$1" released "$1" "${release#*=}" --workspace --bin tminus-agent --bin tminus-scheduler
+            # There are no examples. Asking for them gives the dependencies the features that today's tests have built.
+            get "released-$1" released "$1" "${release#*=}" --workspace --bin tminus-agent --bin tminus-scheduler --examples
             echo ".tools/released-$1"
             return
         fi
