@@ -100,7 +100,7 @@ fn a_load_of_which_much_is_refused_does_not_hold() {
 
 #[test]
 fn a_search_reports_the_loads_that_arrived_and_notices_requests_without_an_answer() {
-    // The script has four VUs, so its load comes in quarters. It hangs from its 16th iteration on.
+    // The script has four VUs, so its load comes in quarters. It hangs from its 6th iteration on.
     let hangs = |path: &str| Duration::from_secs(if path == "/hangs" { 50 } else { 0 });
     let local = Local::with_latency(hangs);
     let mut search = local.start(&[&script("hangs-under-load.js")], "--find-limit --output json");
@@ -116,7 +116,7 @@ fn a_search_reports_the_loads_that_arrived_and_notices_requests_without_an_answe
     }
     // The light load that waits for a recovery is no trial.
     assert!(sent.round() <= local.target.all_requests().len() as f64, "{result}");
-    assert!((3.0..=3.25).contains(&number(&found["holds"])), "{found}");
+    assert!((1.0..=1.25).contains(&number(&found["holds"])), "{found}");
 }
 
 #[test]
