@@ -7,7 +7,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 
 # Most tests wait for k6 most of the time, so more of them run at once than there are cores.
-readonly THREADS=${TEST_THREADS:-16}
+readonly THREADS=${TEST_THREADS:-12}
 
 # A start, passed and failed runs in both modes, and the manual's links.
 readonly QUICK=(
