@@ -90,7 +90,13 @@ fn circumstances(runs: &ComparedRuns) -> Vec<ComparisonFinding> {
         let vus = before.iter().find_map(|run| other_vus(run, now));
         findings.push(ComparisonFinding::OtherLoad { vus, has_gate: allowed_change.is_some() });
     }
-    findings.extend(now.tminus.run.cut_short_at.map(ComparisonFinding::CutShort));
+    let of_baseline = before.iter().find_map(|run| run.tminus.run.cut_short_at);
+    findings.extend(
+        of_baseline.map(|second| ComparisonFinding::CutShort { second, is_new_run: false }),
+    );
+    let of_new_run = now.tminus.run.cut_short_at;
+    findings
+        .extend(of_new_run.map(|second| ComparisonFinding::CutShort { second, is_new_run: true }));
     if before.iter().any(|run| has_other_interleaving(run, now)) {
         findings.push(ComparisonFinding::OtherInterleaving);
     }

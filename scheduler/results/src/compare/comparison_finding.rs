@@ -31,8 +31,11 @@ pub enum ComparisonFinding {
         has_gate: bool,
     },
     Unlike(UnlikeRuns),
-    /// With `--start-only`, nothing finished in the new run after this second.
-    CutShort(u32),
+    /// With `--start-only`, nothing finished after this second in the new run, or else in the baseline.
+    CutShort {
+        second: u32,
+        is_new_run: bool,
+    },
     /// In all earlier runs, this share of requests or checks failed, so `--baseline-fail` judged no times or rates.
     Outage(f64),
     /// The new run's target was down from this second on, which the conclusion does not say.
@@ -103,7 +106,7 @@ impl ComparisonFinding {
             Self::Starved { .. }
             | Self::Incomplete(_)
             | Self::Unlike(_)
-            | Self::CutShort(_)
+            | Self::CutShort { .. }
             | Self::LeftOut(_)
             | Self::OtherInterleaving
             | Self::TooFewRuns(_) => false,

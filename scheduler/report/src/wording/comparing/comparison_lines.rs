@@ -72,8 +72,9 @@ fn finding_text(finding: &ComparisonFinding) -> String {
             number_text(*now)
         ),
         ComparisonFinding::Unlike(runs) => unlike_text(runs),
-        ComparisonFinding::CutShort(second) => {
-            format!("the new run hung or was aborted at {}", clock_text((*second).into()))
+        ComparisonFinding::CutShort { second, is_new_run } => {
+            let run = if *is_new_run { "the new run" } else { "the baseline" };
+            format!("{run} hung or was aborted at {}", clock_text((*second).into()))
         }
         ComparisonFinding::Outage(share) => format!(
             "{} of the baseline's requests or checks failed, so its times and rates were not judged",
