@@ -1,18 +1,19 @@
 //! Tests share their cores, so any runner can be late or short of CPU. That must not change a test's result.
 //! [`Process`](crate::Process) applies both functions to each program.
 
+use std::env;
 use std::process::Command;
 
 /// The variable of `--late-tolerance`.
 pub(crate) const LATE_TOLERANCE: &str = "TMINUS_LATE_TOLERANCE";
 
 /// Lets the runners of a command start a minute late, unless it sets or removes that variable itself. A test about
-/// lateness passes its own `--late-tolerance` to `tminus start`.
+/// lateness passes its own `--late-tolerance` to `tminus start`. The tests in `alone` inherit the usual value.
 pub fn tolerate_late_runners(command: &mut Command) -> &mut Command {
     let has_own_value = command
         .get_envs()
         .any(|(name, _value)| name == LATE_TOLERANCE);
-    if !has_own_value {
+    if !has_own_value && env::var_os(LATE_TOLERANCE).is_none() {
         command.env(LATE_TOLERANCE, "1m");
     }
     command
