@@ -208,7 +208,7 @@ fn verdict_kind(runs: &FinishedRuns) -> VerdictKind {
             ComparisonFinding::Incomplete(_)
                 | ComparisonFinding::OtherLoad { .. }
                 | ComparisonFinding::Unlike(_)
-                | ComparisonFinding::CutShort { .. }
+                | ComparisonFinding::CutShort { is_new_run: true, .. }
                 | ComparisonFinding::EndedDown { .. }
                 | ComparisonFinding::NoSteps { .. }
         )

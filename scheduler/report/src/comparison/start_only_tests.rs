@@ -196,8 +196,8 @@ fn a_run_that_hung_or_was_aborted_is_neither_better_nor_green() {
 }
 
 #[test]
-fn a_baseline_that_was_aborted_sets_no_bar() {
-    let said = compare(&json!({"cutShortAt": 4, "requestDuration": times(20, 40)}), &json!({}));
-    assert_eq!(said.change, Some(Change::Same));
+fn a_baseline_that_was_aborted_is_named_and_excuses_nothing() {
+    let said = compare(&json!({"cutShortAt": 4}), &json!({"failedRequests": 150}));
+    assert_eq!(said.change, Some(Change::Worse));
     assert_eq!(said.notes, ["the baseline hung or was aborted at 0:04"]);
 }

@@ -123,7 +123,7 @@ fn note_circumstances(values: &mut [ComparedValue], runs: &ComparedRuns) {
     let is_broken_now = runs.all_before(|old| is_broken(now, old));
     let was_broken = runs.all_before(|old| is_broken(old, now));
     let is_lighter_now = runs.all_before(|old| is_lighter(now, old) || now.ended_sooner_than(old));
-    let was_lighter = runs.all_before(|old| is_lighter(old, now) || old.ended_sooner_than(now));
+    let was_lighter = runs.all_before(|old| is_lighter(old, now));
     for value in values {
         if is_broken_now {
             value.false_gain = Some(Distortion::Failures);
