@@ -109,7 +109,7 @@ mod alone {
         let (recipe, _) = from_recipe.split_once("```").unwrap();
         recipe.replace(
             "tminus run -f job.yaml --name load-test -n load-test --results results",
-            r#""$0" local "$1" --runners 1 --results results/main"#,
+            r#""$0" local "$1" --runners 1 --late-tolerance 1m --results results/main"#,
         )
     }
 
