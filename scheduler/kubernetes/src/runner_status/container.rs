@@ -105,9 +105,13 @@ pub fn has_ended_like_k6(pod: &Pod, stage: &StageName) -> bool {
     let Some(container) = stage_container(pod, stage) else {
         return false;
     };
-    let mut statuses = container_statuses(pod).into_iter();
-    let status = statuses.find(|status| status.name == container.spec.name);
+    let status = status_by_name(pod, &container.spec.name);
     status.and_then(termination).is_some_and(may_be_end_of_test)
+}
+
+pub fn status_by_name<'a>(pod: &'a Pod, container: &str) -> Option<&'a ContainerStatus> {
+    let mut statuses = container_statuses(pod).into_iter();
+    statuses.find(|status| status.name == container)
 }
 
 fn may_be_end_of_test(end: &ContainerStateTerminated) -> bool {

@@ -73,8 +73,7 @@ fn finding_text(finding: &ComparisonFinding) -> String {
         ),
         ComparisonFinding::Unlike(runs) => unlike_text(runs),
         ComparisonFinding::CutShort { second, is_new_run } => {
-            let run = if *is_new_run { "the new run" } else { "the baseline" };
-            format!("{run} hung or was aborted at {}", clock_text((*second).into()))
+            format!("{} hung or was aborted at {}", side_name(*is_new_run), clock_text((*second).into()))
         }
         ComparisonFinding::Outage(share) => format!(
             "{} of the baseline's requests or checks failed, so its times and rates were not judged",
@@ -121,11 +120,17 @@ fn finding_text(finding: &ComparisonFinding) -> String {
     }
 }
 
+fn side_name(is_new_run: bool) -> &'static str {
+    if is_new_run { "the new run" } else { "the baseline" }
+}
+
 fn unlike_text(runs: &UnlikeRuns) -> String {
     let why = match runs {
         UnlikeRuns::Incomplete { is_new_run } => {
-            let run = if *is_new_run { "the new run" } else { "the baseline" };
-            format!("{run} lacks runners or their totals, or ended with an error")
+            format!(
+                "{} lacks runners or their totals, or ended with an error",
+                side_name(*is_new_run)
+            )
         }
         UnlikeRuns::OtherPlan { before, now } => {
             format!(
