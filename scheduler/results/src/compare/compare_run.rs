@@ -90,13 +90,12 @@ fn circumstances(runs: &ComparedRuns) -> Vec<ComparisonFinding> {
         let vus = before.iter().find_map(|run| other_vus(run, now));
         findings.push(ComparisonFinding::OtherLoad { vus, has_gate: allowed_change.is_some() });
     }
-    let of_baseline = before.iter().find_map(|run| run.tminus.run.cut_short_at);
-    findings.extend(
-        of_baseline.map(|second| ComparisonFinding::CutShort { second, is_new_run: false }),
-    );
-    let of_new_run = now.tminus.run.cut_short_at;
-    findings
-        .extend(of_new_run.map(|second| ComparisonFinding::CutShort { second, is_new_run: true }));
+    if let Some(second) = before.iter().find_map(|run| run.tminus.run.cut_short_at) {
+        findings.push(ComparisonFinding::CutShort { second, is_new_run: false });
+    }
+    if let Some(second) = now.tminus.run.cut_short_at {
+        findings.push(ComparisonFinding::CutShort { second, is_new_run: true });
+    }
     if before.iter().any(|run| has_other_interleaving(run, now)) {
         findings.push(ComparisonFinding::OtherInterleaving);
     }

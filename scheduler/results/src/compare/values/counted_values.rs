@@ -11,9 +11,14 @@ pub fn counted_values(runs: &ComparedRuns) -> Vec<ComparedValue> {
     };
     let requests = rate("successful requests", "rate", successful_rate);
     let iterations = rate("iterations", "rate", |run| run.metrics.value("iterations", "rate"));
-    let mut rates = requests.into_iter().chain(iterations);
-    let mut values: Vec<_> = rates.next().map(deciding).into_iter().collect();
-    values.extend(rates);
+    let mut values = Vec::new();
+    if let Some(requests) = requests {
+        values.push(deciding(requests));
+        values.extend(iterations);
+    } else {
+        // A test without HTTP has no other rate.
+        values.extend(iterations.map(deciding));
+    }
     values.extend(main_times(runs));
     values.extend(rate("requests at the peak", "rate", SummaryFile::peak_rate));
     values.extend(share_of_plan(runs));
