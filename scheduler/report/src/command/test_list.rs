@@ -3,10 +3,9 @@
 use std::{fs, io};
 
 use results::{OutputDirectory, RunMetadata};
-
-use super::test_of_command::TestOfCommand;
 use screen::Need::{Essential, Usual};
 
+use super::test_of_command::TestOfCommand;
 use crate::document::facts::{Fact, facts};
 use crate::document::table_builder::TableBuilder;
 use crate::document::{REMARK_COLUMN, Row, Table};

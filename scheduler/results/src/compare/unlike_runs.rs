@@ -7,7 +7,7 @@ use crate::summary_file::SummaryFile;
 
 #[derive(Debug, Clone)]
 pub enum UnlikeRuns {
-    /// The new run, or else the baseline, lacks runners or totals, or was cut short.
+    /// The new run, or else the baseline, lacks runners or totals, or ended with an error.
     Incomplete {
         is_new_run: bool,
     },

@@ -15,7 +15,7 @@ pub enum RunnerFinding {
     DidNotStart {
         status: Status,
         is_alone: bool,
-        /// Whether its k6 may have run without the agent, and so sent its load all the same.
+        /// Whether its k6 may have sent its load anyway, without the agent.
         may_have_bypassed_agent: bool,
     },
     Lost(Loss),

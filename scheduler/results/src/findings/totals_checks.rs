@@ -86,7 +86,7 @@ fn throws_often(senders: &[Sender], script: Option<&str>) -> bool {
 }
 
 fn has_finished_nothing(sender: &Sender) -> bool {
-    // If k6 runs setup() itself, the counters lack the load's first second too.
+    // If k6 runs setup() itself, the counters lack the requests of the load's first second too.
     let report = sender.runner.report.as_ref();
     let k6_runs_setup = report.is_some_and(|report| report.script.k6_runs_setup);
     let has_no_requests = match sender.runner.counters().filter(|_| !k6_runs_setup) {

@@ -9,7 +9,7 @@ use crate::{CompletedIterations, ScenarioRow};
 
 /// The scenarios of all runners together, script by script. Empty unless each script's plan is known.
 pub(crate) fn counted_plan(outcome: &Outcome) -> Vec<ScenarioRow> {
-    // Another runner's part stands in only for a runner that is missing.
+    // `scenario_rows` would take an old agent for a missing runner, and assume that it has the others' load.
     let mut reports = outcome
         .runners
         .iter()

@@ -308,7 +308,7 @@ mod tests {
     }
 
     #[test]
-    fn a_shortage_of_cpu_stands_beside_a_missed_threshold() {
+    fn a_shortage_of_cpu_is_named_next_to_a_missed_threshold() {
         let health = json!({"shortages": [{"kind": "noCpuLeft", "percentOfTime": 95, "sentence": SHORTAGE}]});
         let missed = json!({"orders": {"count": 1, "rate": 1, "thresholds": {"count>9": true}}});
         for (code, metrics, is_in_verdict) in
