@@ -36,6 +36,7 @@ readonly RELEASED=(
     0.16.0=b2c01a286f29c53821da725d2157b05c92d0d7d9
     0.17.0=a1fefafe1c481f6609b6e78b05724fbe9b5b47e0
     0.18.0=a73a3699853bcedc56e1e58bfb684726995e0480
+    0.19.0=ba797a15118aca320fb5ec89d10de8ab94a50995
 )
 
 # get DIRECTORY RECIPE [ARG]…: calls the function RECIPE to fill .tools/DIRECTORY, if there is no such directory yet.
