@@ -212,14 +212,34 @@ impl Executor {
         }
     }
 
-    /// For how many seconds it neither lowers its load nor ends. A number of iterations may be done at once.
+    /// For how many seconds it neither lowers its load nor ends. An arrival rate ends with its last arrival, and a
+    /// number of iterations may be done at once.
     pub fn seconds_until_first_drop(&self) -> f64 {
         let Corners(corners) = self.corners();
         let first_fall = corners
             .array_windows()
             .find(|[(_, before), (_, after)]| after < before);
         let its_start = first_fall.map(|[(second, _), _]| *second);
-        its_start.or(self.planned_seconds()).unwrap_or(0.0)
+        let end = self.seconds_with_arrivals().or(self.planned_seconds());
+        end.unwrap_or(0.0).min(its_start.unwrap_or(f64::INFINITY))
+    }
+
+    /// The whole seconds within which an arrival rate starts all iterations that are certain. None for any other executor.
+    fn seconds_with_arrivals(&self) -> Option<f64> {
+        let planned = self.planned_iterations()?;
+        let certain = planned.count - f64::from(planned.is_last_due_at_end);
+        let planned_seconds = self.planned_seconds()?;
+        let mut low = 0;
+        let mut high = planned_seconds.ceil() as u64;
+        while low < high {
+            let middle = low.midpoint(high);
+            if self.arrivals_within(middle as f64)? >= certain {
+                high = middle;
+            } else {
+                low = middle + 1;
+            }
+        }
+        Some(planned_seconds.min(low as f64))
     }
 
     /// Whether one of its stages takes VUs away.
@@ -411,6 +431,24 @@ mod tests {
         ] {
             let expected = PlannedIterations { count, is_last_due_at_end };
             assert_eq!(executor.planned_iterations(), Some(expected), "{executor:?}");
+        }
+    }
+
+    #[test]
+    fn an_arrival_rate_keeps_up_its_load_until_its_last_arrival() {
+        for (executor, expected) in [
+            (constant(10, "1s", "30s"), 30.0),
+            (constant(1, "1s", "30s"), 30.0),
+            (constant(10, "1s", "2.5s"), 2.5),
+            (constant(1, "1m0s", "14s"), 1.0),
+            (constant(1, "1m0s", "2m30s"), 121.0),
+            (ramp(&[("10s", 8), ("10s", 8)]), 20.0),
+            (ramp(&[("10s", 8), ("10s", 0)]), 10.0),
+            // The second of its two arrivals is due just when the time is over.
+            (ramp(&[("4s", 1)]), 3.0),
+            (ramp(&[("10s", 0)]), 0.0),
+        ] {
+            assert_eq!(executor.seconds_until_first_drop(), expected, "{executor:?}");
         }
     }
 
