@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use model::Outcome;
-use protocol::{AddedThreshold, Condition, Kind, RunnerResult, built_in_kind};
+use protocol::{AddedThreshold, Condition, Kind, RunnerResult, built_in_kind, tags_of_metric};
 use schemars::JsonSchema;
 use serde::Serialize;
 
@@ -169,7 +169,11 @@ pub fn judge_own_thresholds(
                 .flat_map(|runner| &runner.repeated_thresholds);
             script.is_some() && repeated.any(|text| *text == added.to_string())
         };
-        for threshold in judge_thresholds(&runners) {
+        for mut threshold in judge_thresholds(&runners) {
+            let needs_no_samples = watches_for_errors(&threshold.metric, &threshold.expression);
+            if threshold.verdict == ThresholdVerdict::NoSamples && needs_no_samples {
+                threshold.verdict = ThresholdVerdict::Passed;
+            }
             let added = added_thresholds
                 .iter()
                 .find(|added| threshold.is_same(added));
@@ -317,6 +321,19 @@ pub(crate) fn may_record_only_errors(rate: &str, condition: &Condition) -> bool 
     built_in_kind(rate).is_none() && condition.holds(0.0)
 }
 
+/// Whether a threshold's tags select only errors, and it holds for 0. A healthy target gives it no samples.
+pub(crate) fn watches_for_errors(metric: &str, expression: &str) -> bool {
+    // In gRPC, the status 0 means success.
+    let is_grpc = metric.starts_with("grpc_");
+    let selects_errors = |(name, value): &(String, String)| match name.as_str() {
+        "status" => !is_grpc && matches!(value.parse(), Ok(0 | 400..=599)),
+        "expected_response" => value == "false",
+        _ => false,
+    };
+    let holds_for_zero = Condition::parse(expression).is_some_and(|condition| condition.holds(0.0));
+    holds_for_zero && tags_of_metric(metric).iter().any(selects_errors)
+}
+
 /// Counts the runners in which k6 reported a threshold as failed. Runners without samples count too, because they can
 /// fail a threshold such as `count>5`.
 fn count_failing_runners(runners: &[&RunnerResult], metric: &str, expression: &str) -> usize {
@@ -462,6 +479,59 @@ mod tests {
                 result(json!({"metrics": {metric: {"passes": 0, "fails": 0, "value": 0}}}));
             let threshold = judge_threshold(&[&runner], metric, expression).unwrap();
             assert_eq!(threshold.verdict, verdict, "{metric}");
+        }
+    }
+
+    #[test]
+    fn only_a_scripts_own_threshold_on_errors_needs_no_samples() {
+        use ThresholdVerdict::{Failed, NoSamples, NotEvaluated, Passed};
+        let rate = json!({"passes": 0, "fails": 0, "value": 0});
+        let time =
+            json!({"count": 0, "avg": 0, "min": 0, "max": 0, "distribution": [0, 0, 0, 0, 0]});
+        let failures = json!({"passes": 3, "fails": 0, "value": 1});
+        for (metric, expression, values, as_own, as_added) in [
+            ("http_req_failed{status:500}", "rate==0", &rate, Passed, NotEvaluated),
+            (
+                "http_req_failed{name:pay, status: '0'}",
+                "rate<0.1",
+                &rate,
+                Passed,
+                NotEvaluated,
+            ),
+            ("http_req_duration{status:429}", "max>=0", &time, Passed, NotEvaluated),
+            (
+                "http_req_duration{expected_response:false}",
+                "max<9",
+                &time,
+                Passed,
+                NotEvaluated,
+            ),
+            ("http_req_failed{status:500}", "rate==0", &failures, Failed, Failed),
+            ("http_req_failed{status:500}", "rate>0.9", &rate, NoSamples, NotEvaluated),
+            ("http_req_duration{status:500}", "max>0", &time, Failed, Failed),
+            ("http_req_failed{status:5xx}", "rate==0", &rate, NoSamples, NotEvaluated),
+            ("http_req_failed{status:600}", "rate==0", &rate, NoSamples, NotEvaluated),
+            ("http_req_duration{status:200}", "max<9", &time, NoSamples, NotEvaluated),
+            (
+                "http_req_duration{expected_response:true}",
+                "max<9",
+                &time,
+                NoSamples,
+                NotEvaluated,
+            ),
+            ("grpc_req_duration{status:0}", "max<9", &time, NoSamples, NotEvaluated),
+        ] {
+            let mut reported = values.clone();
+            reported["thresholds"] = json!({expression: as_own == Failed});
+            let outcome =
+                samples::outcome(vec![samples::finished("a", 0, json!({metric: reported}))]);
+            let added = [parse_threshold(&format!("{metric}: {expression}")).unwrap()];
+            for (thresholds, expected) in [(&[][..], as_own), (&added, as_added)] {
+                let summary =
+                    samples::summary_in(&Context { thresholds, ..Context::default() }, &outcome);
+                let verdict = samples::measured(&summary).thresholds[0].verdict;
+                assert_eq!(verdict, expected, "{metric} {expression}");
+            }
         }
     }
 

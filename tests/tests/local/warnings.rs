@@ -98,3 +98,30 @@ fn a_result_that_nobody_waits_for_is_named_with_the_way_to_get_it() {
         .ends_with(99);
     assert!(!output.contains("warning"), "{output}");
 }
+
+test_in_both_modes!(a_threshold_against_one_status_needs_no_samples_and_excuses_no_other);
+
+fn a_threshold_against_one_status_needs_no_samples_and_excuses_no_other(mode: Mode) {
+    // The target answers `/refused/` with 503.
+    for (path, status, code, mark, words) in [
+        ("/", "503", 0, "✓", "passed"),
+        ("/", "5xx", 0, "!", "no samples"),
+        ("/refused/", "500", 0, "!", "requests failed"),
+        ("/refused/", "503", 99, "✗", "exit code 99"),
+    ] {
+        let local = Local::default();
+        let script = format!(
+            "import http from 'k6/http';
+             export const options = {{iterations: 20, thresholds: {{
+                 'http_req_failed{{status:{status}}}': ['rate==0'], 'http_req_duration{{status:429}}': ['max>=0'],
+             }}}};
+             export default () => {{ http.get(__ENV.TARGET + '{path}'); }}"
+        );
+        fs::write(local.directory.path().join("a.js"), script).unwrap();
+        let output = local
+            .start(&[], &mode.with("a.js --runners 2"))
+            .ends_with(code);
+        let verdict = output.trim_end().lines().last().unwrap();
+        assert!(verdict.starts_with(mark) && verdict.contains(words), "{output}");
+    }
+}

@@ -7,7 +7,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::summary::counted::Sender;
-use crate::thresholds::{may_record_only_errors, threshold_name};
+use crate::thresholds::{may_record_only_errors, threshold_name, watches_for_errors};
 
 /// Only forged reports have more.
 const MAX_THRESHOLDS: usize = 2000;
@@ -86,7 +86,7 @@ fn shared_doubt(of_runners: &[&ExportedThreshold]) -> Option<ThresholdDoubt> {
 }
 
 fn doubt(threshold: &ExportedThreshold) -> Option<ThresholdDoubt> {
-    if threshold.is_missed {
+    if threshold.is_missed || watches_for_errors(&threshold.metric, &threshold.expression) {
         return None;
     }
     let condition = Condition::parse(&threshold.expression)?;
