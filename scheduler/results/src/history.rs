@@ -128,6 +128,7 @@ impl History {
             Baselines::chosen(
                 options.baselines.to_vec(),
                 &TestId::new(test_name, &load.tested),
+                load.is_start_only,
                 options.is_in_suite(),
                 has_gate,
             )

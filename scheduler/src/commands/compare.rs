@@ -128,11 +128,15 @@ fn read_runs(path: &Path) -> Result<Vec<Baseline>, Error> {
     Baseline::read(path).map_err(|error| Error::Usage(format!("{}: {error}", path.display())))
 }
 
-/// A directory without `main` may have the result of one other stage.
+/// A directory without `main` may have the result of one other stage. If it has results of both modes, only the measured
+/// ones count.
 fn read_new_run(path: &Path) -> Result<Baseline, Error> {
     let has_result = |run: &Baseline| run.file.has_numbers() || run.file.has_held_no_load();
     let (mut results, others): (Vec<_>, Vec<_>) =
         read_runs(path)?.into_iter().partition(has_result);
+    if !results.iter().all(|run| run.file.is_start_only()) {
+        results.retain(|run| !run.file.is_start_only());
+    }
     let why = match (&results[..], &others[..]) {
         ([_only], _) => return Ok(results.remove(0)),
         ([first, ..], _) => {

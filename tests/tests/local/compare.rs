@@ -116,6 +116,19 @@ fn two_searches_are_compared_by_the_load_that_held() {
 }
 
 #[test]
+fn a_directory_with_both_modes_stands_for_its_measured_run() {
+    let folder = TempDir::new().unwrap();
+    let directory = folder.path();
+    let counted = json!({"metrics": {}, "tminus": {"stage": "main", "startOnly": true, "totals": {"requests": 9}}});
+    for (night, p95, failed) in [("before", 215, 4), ("now", 215, 4), ("slow", 900, 400)] {
+        write(directory, &format!("{night}/load/summary.json"), &stress_test(p95, failed));
+        write(directory, &format!("{night}/burst/summary.json"), &counted.to_string());
+    }
+    assert!(compare(directory, "before now --baseline-fail 10%", 0).contains("now: now/load"));
+    assert!(compare(directory, "before slow --baseline-fail 10%", 99).contains("now: slow/load"));
+}
+
+#[test]
 fn a_mistake_is_named_and_changes_no_run() {
     let folder = TempDir::new().unwrap();
     let directory = folder.path();

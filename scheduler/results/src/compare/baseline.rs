@@ -106,6 +106,7 @@ impl Baselines {
     pub fn chosen(
         mut runs: Vec<Baseline>,
         test: &TestId,
+        is_start_only: bool,
         is_in_suite: bool,
         has_gate: bool,
     ) -> Self {
@@ -126,11 +127,9 @@ impl Baselines {
             return Self { why_not_new, ..runs.into() };
         }
         let is_of_others = |run: &Baseline| TestId::from_file(&run.file).has_other_scripts(test);
-        if has_gate
-            || runs
-                .iter()
-                .any(|run| run.flaw.is_none() && !is_of_others(run))
-        {
+        let is_usable =
+            |run: &Baseline| run.flaw.is_none() && run.file.is_start_only() == is_start_only;
+        if has_gate || runs.iter().any(|run| is_usable(run) && !is_of_others(run)) {
             for run in &mut runs {
                 run.is_of_other_test = is_of_others(run);
             }
@@ -154,8 +153,14 @@ pub fn counterparts(runs: &[Baseline], test: &TestId) -> Vec<Baseline> {
     let mut found = with_identities(runs);
     // A file of k6 counts as a first test, unless it is no result at all.
     found.retain(|(run, _own)| !run.is_no_result());
-    test.keep_counterparts(&mut found, |(_run, own)| own, 1);
-    found.into_iter().map(|(run, _own)| run.clone()).collect()
+    // The modes are never compared, so a closer run of one must not hide those of the other.
+    let (mut counted, mut measured): (Vec<_>, Vec<_>) = found
+        .into_iter()
+        .partition(|(run, _own)| run.file.is_start_only());
+    test.keep_counterparts(&mut counted, |(_run, own)| own, 1);
+    test.keep_counterparts(&mut measured, |(_run, own)| own, 1);
+    let both = measured.into_iter().chain(counted);
+    both.map(|(run, _own)| run.clone()).collect()
 }
 
 /// Oldest first.
@@ -304,6 +309,37 @@ mod tests {
             (vec![night("11", 0), run("k6", json!({}))], Some(ForeignBaseline("k6".into()))),
         ] {
             assert_eq!(why_no_test_is_new(&runs), expected);
+        }
+    }
+
+    #[test]
+    fn a_run_of_the_other_mode_hides_no_baseline() {
+        let run = |subject: &str, script: &str, is_start_only: bool| {
+            let fields = json!({
+                "subject": subject, "stage": "main", "tested": {"scripts": [script]}, "startOnly": is_start_only,
+                "totals": {},
+            });
+            let summary =
+                json!({"metrics": {"iterations": {"count": 9, "rate": 1}}, "tminus": fields});
+            Baseline::chosen(subject, crate::samples::file(summary))
+        };
+        for is_start_only in [false, true] {
+            for (subject, script, is_in_suite) in [("b.js", "b.js", false), ("other", "a.js", true)]
+            {
+                let closer = run("own", "a.js", !is_start_only);
+                let test = TestId::from_file(&closer.file);
+                let runs = vec![closer, run(subject, script, is_start_only)];
+                let chosen = Baselines::chosen(runs, &test, is_start_only, is_in_suite, false);
+                let is_usable =
+                    |run: &&Baseline| run.why_unusable(None, None, is_start_only).is_none();
+                let used: Vec<_> = chosen
+                    .runs
+                    .iter()
+                    .filter(is_usable)
+                    .map(Baseline::name)
+                    .collect();
+                assert_eq!(used, [subject], "{is_start_only}");
+            }
         }
     }
 

@@ -31,7 +31,7 @@ pub enum ComparisonFinding {
         has_gate: bool,
     },
     Unlike(UnlikeRuns),
-    /// With `--start-only`, nothing finished after this second in the new run, or else in the baseline.
+    /// With `--start-only`, nothing succeeded after this second in the new run, or else in the baseline.
     CutShort {
         second: u32,
         is_new_run: bool,

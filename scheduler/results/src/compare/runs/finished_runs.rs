@@ -23,6 +23,7 @@ impl FinishedRuns {
         let baselines = Baselines::chosen(
             before,
             &TestId::from_file(&after.file),
+            after.file.is_start_only(),
             is_in_suite,
             allowed_change.is_some(),
         );

@@ -42,7 +42,10 @@ impl FinishedSuites {
             ));
         }
         tests.sort_by_key(|test| after.iter().position(|run| run.path == test.after.path));
-        let lacks_test = missing.iter().any(|run| run.flaw.is_none());
+        // A gate judges only measured tests.
+        let lacks_test = missing
+            .iter()
+            .any(|run| run.flaw.is_none() && !run.file.is_start_only());
         let has_ended_early = allowed_change.is_some() && has_failed && lacks_test;
         Self { name, tests, missing, has_ended_early }
     }
