@@ -40,6 +40,11 @@ impl Failure {
         &self.text[start..]
     }
 
+    /// k6 says `request timeout`, or `dial: i/o timeout` if the target did not accept the connection.
+    pub fn is_timeout(&self) -> bool {
+        self.reason().ends_with("timeout")
+    }
+
     pub fn text(&self) -> &str {
         &self.text
     }

@@ -36,23 +36,45 @@ fn log(summary: &Summary) -> String {
 }
 
 #[test]
-fn a_silence_has_a_line_and_is_amber_only_if_nothing_finishes_after_it() {
+fn a_silence_has_a_line_and_is_amber_only_if_nothing_succeeds_after_it() {
     let time = |seconds| json!({"secs": seconds, "nanos": 0});
     let hang = &[(12, 5), (28, 0)][..];
-    for (load, late_iterations, line, is_amber) in [
-        (&[(12, 5), (8, 0), (10, 5)][..], 0, "nothing finished from 0:12 to 0:20", false),
-        (hang, 0, "nothing finished from 0:12 to 0:40", true),
-        (hang, 1, "nothing finished from 0:12 to 0:40", false),
+    let with_timeouts = "nothing finished from 0:12 to 0:40, and all later requests failed";
+    for (load, late_iterations, timeouts, line, is_amber) in [
+        (
+            &[(12, 5), (8, 0), (10, 5)][..],
+            0,
+            0,
+            "nothing finished from 0:12 to 0:20",
+            false,
+        ),
+        (
+            &[(120, 5), (8, 0), (10, 5)][..],
+            1,
+            1,
+            "nothing finished from 2:00 to 2:08",
+            false,
+        ),
+        (hang, 0, 0, "nothing finished from 0:12 to 0:40", true),
+        (hang, 1, 0, "nothing finished from 0:12 to 0:40", false),
+        // The one failure may be that of teardown().
+        (hang, 2, 1, "nothing finished from 0:12 to 0:40", false),
+        (hang, 1, 1, with_timeouts, true),
     ] {
         let counted = counting("a", Phase::Finished, load)
             .counters()
             .unwrap()
             .total();
         let fields = json!({
-            "loadTimes": {"keptUpUntil": time(30), "cutOff": time(60)},
+            "loadTimes": {"keptUpUntil": time(130), "cutOff": time(160)},
             "loadDetails": {"medianIterationSeconds": 0.1},
+            "failureThresholds": [{"metric": "http_req_failed", "expression": "rate<0.05"}],
             // One request is that of teardown().
-            "totals": {"requests": counted.requests + 1, "iterations": counted.iterations + late_iterations},
+            "totals": {
+                "requests": counted.requests + timeouts + 1,
+                "failedRequests": counted.failed + timeouts,
+                "iterations": counted.iterations + late_iterations,
+            },
         });
         let summary = summary(vec![runner("a", load, fields)]);
         assert!(log(&summary).lines().any(|shown| shown == line), "{}", log(&summary));
@@ -213,6 +235,46 @@ fn a_threshold_that_judged_nothing_has_no_tick() {
         ),
         ("paid", "rate>0.9", [rate, rate], false, "? no samples in 2 runners", true),
         ("errors", "rate<0.1", [rate, rate], false, "✓ held in 2 of 2 runners", false),
+        (
+            "failed{status:500}",
+            "rate>0.9",
+            [rate, rate],
+            false,
+            "? no samples in 2 runners",
+            true,
+        ),
+        (
+            "http_req_failed{status:5xx}",
+            "rate==0",
+            [rate, rate],
+            false,
+            "? no samples in 2 runners",
+            true,
+        ),
+        (
+            "http_req_failed{status:500}",
+            "rate==0",
+            [rate, rate],
+            false,
+            "✓ held in 2 of 2 runners",
+            false,
+        ),
+        (
+            "http_req_failed{status:500}",
+            "rate==0",
+            [None, rate],
+            true,
+            "✗ missed in 2 of 2 runners",
+            false,
+        ),
+        (
+            "wait{status:429}",
+            "max>=0",
+            [zeros, zeros],
+            false,
+            "✓ held in 2 of 2 runners",
+            false,
+        ),
         ("wait", "max<9", [zeros, zeros], false, "? only zeros in 2 runners", false),
         ("wait", "max>9", [zeros, zeros], true, "✗ missed in 2 of 2 runners", false),
     ] {

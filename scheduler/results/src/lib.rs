@@ -50,7 +50,7 @@ pub use merge::runner_row::{MeasuredByRunner, RunnerRow};
 pub use merge::runner_thresholds::{RunnerThreshold, ThresholdDoubt};
 pub use merge::scenario_rows::{CompletedIterations, PartOfLoad, ScenarioRow};
 pub use merge::script_data::metrics_for_script;
-pub use merge::silence::Silence;
+pub use merge::silence::{Afterwards, Silence};
 pub use merge::stage_totals::{RangeOfRunners, StageTotals};
 pub use merge::test_load::TestLoad;
 pub use merge::unit::Unit;

@@ -1,11 +1,8 @@
 //! With `--start-only`, the rate over time comes from k6's own counters.
 
-use std::fs;
-use std::time::Duration;
-
 use serde_json::Value;
 use tminus_tests::run::summary;
-use tminus_tests::{Local, Run, Target, k6_has, script, until};
+use tminus_tests::{Run, k6_has, script, until};
 
 const START: [&str; 8] =
     ["--runners", "2", "--lead", "2s", "--start-only", "--wait", "--output", "json"];
@@ -41,29 +38,6 @@ fn status_and_the_result_have_the_load_without_setup_and_teardown() {
     assert!((1..=sent).contains(&sum(&result["series"]["requests"])), "{sent}: {result}");
     assert_eq!(sum(&result["series"]["failedRequests"]), 0, "{result}");
     assert_eq!(result["totals"]["failedRequests"], 4, "{result}");
-}
-
-#[test]
-fn a_target_that_stops_answering_is_amber() {
-    let latency = |path: &str| Duration::from_secs(if path == "/hung" { 60 } else { 0 });
-    let target = Target::start("127.0.0.1:0", latency).unwrap();
-    let code = format!(
-        "import http from 'k6/http'; import exec from 'k6/execution'; import {{ sleep }} from 'k6';
-         export const options = {{ scenarios: {{ a: {{ executor: 'constant-vus', duration: '14s', gracefulStop: '1s' }} }} }};
-         export default () => {{ http.get('{}' + (exec.instance.currentTestRunDuration < 8000 ? '/' : '/hung')); sleep(0.1); }}",
-        target.url
-    );
-    let local = Local::default();
-    fs::write(local.directory.path().join("a.js"), code).unwrap();
-    let output = local
-        .start(&[], "a.js --runners 2 --start-only")
-        .ends_with(0);
-    assert_eq!(target.requests("/hung").len(), 2);
-    let verdict = output.trim_end().lines().last().unwrap();
-    assert!(
-        verdict.starts_with("! passed") && verdict.contains("nothing finished from"),
-        "{output}"
-    );
 }
 
 #[test]

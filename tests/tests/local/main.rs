@@ -22,6 +22,7 @@ mod gates;
 mod generated_loads;
 mod green_builds;
 mod handle_summary;
+mod hangs;
 mod healthy_scripts;
 mod history;
 mod home_directory;

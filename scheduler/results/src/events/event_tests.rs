@@ -266,6 +266,34 @@ fn responses_that_never_resume_are_a_stall_only_if_the_plan_went_on_and_iteratio
 }
 
 #[test]
+fn timeouts_after_the_last_success_are_a_stall_however_short_they_are() {
+    let test = SimulatedTest { seconds: 20.0, ..shop(&[]) };
+    for (reason, failing_seconds, last_success, expected) in [
+        ("request timeout", &[25, 30, 35][..], 19, "stall 20-40"),
+        ("dial: i/o timeout", &[25, 30, 35], 19, "stall 20-40"),
+        ("request timeout", &[25, 30], 19, ""),
+        ("dial: connection refused", &[25, 30, 35], 19, ""),
+        // A light scenario has gone on, and some of its requests timed out.
+        ("request timeout", &[25, 30, 35], 33, ""),
+    ] {
+        let mut live = test.run(1);
+        live.timeline.intervals.resize(40, Default::default());
+        live.timeline.intervals[last_success].count_request(1.0, 0);
+        for second in failing_seconds {
+            let interval = &mut live.timeline.intervals[*second];
+            interval.count_request(1.0, 0);
+            interval.failed = 1;
+            interval.unanswered = 1;
+        }
+        live.failures
+            .insert(format!("GET /0: {reason}").into(), failing_seconds.len() as u64);
+        let scenario = Scenario { planned_seconds: Some(35.0), ..test.scenario() };
+        let text = text_of(find_events(&live, &[scenario], None, 1));
+        assert_eq!(text, expected, "{reason} at {failing_seconds:?}");
+    }
+}
+
+#[test]
 fn the_wait_for_the_last_iterations_is_no_rise() {
     let test = SimulatedTest { think: (5.0, 5.0), ..shop(&[(40, 99, None, AddedMs(3000.0))]) };
     assert!(!events_text(&test.run(1), &test).contains("slowing"));

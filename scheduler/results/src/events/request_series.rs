@@ -28,6 +28,8 @@ pub struct Requests<'a> {
     pub are_all_named: bool,
     /// Whether `by_name` has the failures too. Agents up to version 0.8 do not report them.
     pub has_named_failures: bool,
+    /// How many requests timed out in the whole test.
+    timeouts: u64,
     /// For each interval, whether an event has explained it.
     pub is_explained: Vec<bool>,
 }
@@ -59,8 +61,15 @@ impl<'a> Requests<'a> {
         let are_all_named = named_requests >= NAMED_SHARE * all.requests.iter().sum::<f64>();
         let are_failures_named = named_failures >= NAMED_SHARE * all.failed.iter().sum::<f64>();
         let single_names = live.requests.iter().filter(|(name, _)| *name != OTHERS);
+        let timeouts = live
+            .failures
+            .iter()
+            .filter(|(failure, _count)| failure.is_timeout());
         Self {
             timeline,
+            timeouts: timeouts
+                .map(|(_failure, count)| *count)
+                .fold(0, u64::saturating_add),
             totals: single_names.map(|(_name, totals)| totals).collect(),
             all,
             has_named_failures: are_failures_named && are_all_named,
@@ -76,6 +85,14 @@ impl<'a> Requests<'a> {
             let intervals = intervals_around(self.timeline, time);
             self.is_explained[intervals].fill(true);
         }
+    }
+
+    /// Over time, timeouts are counted together with refused connections. So this is an upper bound.
+    pub fn timeouts_after_last_success(&self) -> f64 {
+        let newest_first = self.timeline.intervals.iter().rev();
+        let last = newest_first.take_while(|interval| interval.successes() == 0);
+        let unanswered: f64 = last.map(|interval| interval.unanswered as f64).sum();
+        unanswered.min(self.timeouts as f64)
     }
 
     /// The whole test's totals of each name that has enough requests to show what is normal for it.

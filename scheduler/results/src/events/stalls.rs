@@ -19,7 +19,7 @@ const NORMAL_SECONDS: usize = 5;
 /// A request was *held* if it took half of the gap or this long, and [`HELD_FACTOR`] times as long as usual.
 const CERTAINLY_HELD_MS: f64 = 20_000.0;
 const HELD_FACTOR: f64 = 10.0;
-/// At least this many requests were held, or iterations hung.
+/// At least this many requests were held, timed out, or hung.
 const MIN_WAITING: f64 = 3.0;
 /// Held requests end within this time after a gap.
 const RELEASE_SECONDS: i64 = 2;
@@ -70,7 +70,7 @@ pub fn find_stalls(requests: &Requests, scenarios: &[Scenario]) -> Vec<TestEvent
     }
     let is_stall = |gap: &Gap| {
         has_held_requests(requests, &watched, gap, &is_elsewhere)
-            || (gap.is_last && has_hung_iterations(scenarios, gap))
+            || (gap.is_last && count_never_answered(requests, scenarios, gap) >= MIN_WAITING)
     };
     gaps.into_iter()
         .filter(is_stall)
@@ -149,8 +149,9 @@ fn had_more_to_do(scenario: &Scenario, gap: &Gap) -> bool {
     }
 }
 
-/// Requests that never end leave no samples, but k6 has to cut off their iterations.
-fn has_hung_iterations(scenarios: &[Scenario], gap: &Gap) -> bool {
+/// How many requests waited in vain in the last gap. Those that did not time out leave no samples, but k6 has to cut off
+/// their iterations.
+fn count_never_answered(requests: &Requests, scenarios: &[Scenario], gap: &Gap) -> f64 {
     let mut hung = 0.0;
     for scenario in scenarios {
         // If no iteration ever ended, they may all be sleeping.
@@ -158,7 +159,7 @@ fn has_hung_iterations(scenarios: &[Scenario], gap: &Gap) -> bool {
             hung += scenario.stuck_iterations() as f64;
         }
     }
-    hung >= MIN_WAITING
+    hung + requests.timeouts_after_last_success()
 }
 
 impl Successes {

@@ -1,7 +1,6 @@
 //! A finding is a fact about a test stage that the user should know. The [`Verdict`] follows from the
 //! findings alone, and the crate `report` puts them into words.
 
-use std::ops::Range;
 use std::rc::Rc;
 
 use chrono::{DateTime, Utc};
@@ -10,7 +9,7 @@ use protocol::{MissingTotals, RunnerName, StageName, Stop, Work};
 
 use crate::{
     ComparisonFinding, ExitReason, Failures, Mismatch, PartOfLoad, RunnerFinding, Severity,
-    Summary, TargetNote, TestEvent, Threshold, Unreported, Verdict,
+    Silence, Summary, TargetNote, TestEvent, Threshold, Unreported, Verdict,
 };
 
 #[derive(Debug, Clone)]
@@ -131,8 +130,8 @@ pub enum Finding {
     },
     /// No iteration and no request has finished.
     NothingFinished,
-    /// Nothing finished in these seconds after the start, or later.
-    Stalled(Range<usize>),
+    /// Nothing succeeded from the start of this silence on.
+    Stalled(Silence),
     /// These runners may have sent load, but have not reported how much.
     NoTotals(Vec<RunnerName>, MissingTotals),
 

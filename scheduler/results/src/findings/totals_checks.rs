@@ -10,7 +10,7 @@ use crate::failures::allowed_failures::{
     CHECKS, allows_failures, are_many_failed, covered_attempts,
 };
 use crate::summary::counted::Sender;
-use crate::{Attempted, Counted, EmptyThreshold, Failures, Finding, ThresholdDoubt};
+use crate::{Attempted, Counted, EmptyThreshold, Failures, Finding, Silence, ThresholdDoubt};
 
 /// A runner is weaker if it has dropped this many times the share that the strongest has.
 const WEAKER_FACTOR: f64 = 1.25;
@@ -26,11 +26,7 @@ pub(super) fn counted_doubts(counted: &Counted, kind: StageKind) -> Vec<Finding>
         findings.push(Finding::NothingFinished);
     }
     let silence = counted.load.as_ref().and_then(|load| load.silence.clone());
-    findings.extend(
-        silence
-            .filter(|silence| silence.is_stall)
-            .map(|stall| Finding::Stalled(stall.time)),
-    );
+    findings.extend(silence.filter(Silence::is_stall).map(Finding::Stalled));
     findings.extend(check_load(load_facts(counted)));
     findings.extend(missing_totals(senders));
     findings

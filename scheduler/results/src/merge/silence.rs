@@ -1,7 +1,7 @@
 //! Finds the times in which no request and no iteration finished, with `--start-only`.
 //!
 //! k6's counters cannot tell VUs that wait from VUs that sleep. So a silence counts only if neither the plan nor a usual
-//! iteration explains it, and is a stall only if nothing finishes from then until k6 ends.
+//! iteration explains it, and is a stall only if nothing succeeds from then until k6 ends.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -25,8 +25,17 @@ const INTERVALS_WITH_OLD_MESSAGES: usize = 2;
 pub struct Silence {
     /// In seconds after the start time.
     pub time: Range<usize>,
-    /// Whether no request and no iteration finished from then until k6 ended.
-    pub is_stall: bool,
+    pub afterwards: Afterwards,
+}
+
+/// What finished from the start of a silence until k6 ended.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Afterwards {
+    Nothing,
+    /// Requests finished, but each one failed. Their iterations are no successes either.
+    OnlyFailures,
+    /// Also if that is unknown.
+    Successes,
 }
 
 /// What is known of all runners besides their counts. Times are after the start time.
@@ -55,7 +64,11 @@ impl Silence {
     pub(crate) fn worst(timeline: &Timeline, counted: &CountedRunners) -> Option<Self> {
         let all = silences(timeline, &Circumstances::new(counted)?);
         all.into_iter()
-            .max_by_key(|silence| (silence.is_stall, silence.time.len()))
+            .max_by_key(|silence| (silence.is_stall(), silence.time.len()))
+    }
+
+    pub fn is_stall(&self) -> bool {
+        self.afterwards != Afterwards::Successes
     }
 }
 
@@ -110,12 +123,28 @@ impl Circumstances {
         is_planned || is_usual || has_messages
     }
 
-    /// Whether these first intervals have all the requests and iterations of the test.
-    fn has_all_finished_in(&self, intervals: &[Interval]) -> bool {
-        let requests: u64 = intervals.iter().map(|interval| interval.requests).sum();
-        let iterations: u64 = intervals.iter().map(|interval| interval.iterations).sum();
-        self.finished_in_all
-            .is_some_and(|all| all.requests == requests && all.iterations == iterations)
+    /// What finished after these first intervals of the test.
+    fn after(&self, first: &[Interval]) -> Afterwards {
+        let Some(all) = self.finished_in_all else {
+            return Afterwards::Successes;
+        };
+        let so_far = |count: fn(&Interval) -> u64| first.iter().map(count).sum();
+        let requests = all
+            .requests
+            .saturating_sub(so_far(|interval| interval.requests));
+        let failed = all
+            .failed
+            .saturating_sub(so_far(|interval| interval.failed));
+        let iterations = all
+            .iterations
+            .saturating_sub(so_far(|interval| interval.iterations));
+        if requests == 0 && iterations == 0 {
+            Afterwards::Nothing
+        } else if requests > 0 && failed >= requests {
+            Afterwards::OnlyFailures
+        } else {
+            Afterwards::Successes
+        }
     }
 }
 
@@ -124,15 +153,25 @@ fn median_iteration(report: &Report) -> Option<f64> {
     report.load_details.as_ref()?.median_iteration_seconds
 }
 
-/// Only k6's export has the iterations after the last reading. Its requests would include setup() and teardown().
+/// Only k6's export has the iterations after the last reading. Its requests would include setup() and teardown(), so
+/// they only show whether each of these iterations can have ended with a timeout.
 fn finished_in_all(report: &Report, work: &WorkOverTime) -> Option<Work> {
     let counted = work.total();
     if report.script.k6_runs_setup && report.lacks(Feature::FirstIterations) {
         // Its export always has more.
         return Some(counted);
     }
-    let exported_iterations = report.totals.as_ref()?.counts.iterations.unwrap_or(0);
-    Some(Work { iterations: counted.iterations.max(exported_iterations), ..counted })
+    let exported = report.totals.as_ref()?.counts.or(counted);
+    let last_failures = exported.failed.saturating_sub(counted.failed);
+    let last_iterations = exported.iterations.saturating_sub(counted.iterations);
+    let timeouts = if last_failures >= last_iterations { last_iterations } else { 0 };
+    let last = Work {
+        requests: timeouts,
+        failed: timeouts,
+        iterations: last_iterations,
+        dropped: 0,
+    };
+    Some(counted.plus(last))
 }
 
 /// If k6 runs setup() itself, or is resumed late, its load begins about a second before the first reading.
@@ -168,8 +207,7 @@ fn silences(timeline: &Timeline, known: &Circumstances) -> Vec<Silence> {
         let follows_load = before[0] == Activity::Busy && before.len() >= MIN_BUSY_INTERVALS;
         let is_silence = stretch[0] == Activity::Silent && stretch.len() >= MIN_SILENT_INTERVALS;
         if follows_load && is_silence && !known.is_explained(&time, *step) {
-            let is_stall = known.has_all_finished_in(&intervals[..first]);
-            found.push(Silence { time, is_stall });
+            found.push(Silence { time, afterwards: known.after(&intervals[..first]) });
         }
     }
     found
@@ -192,7 +230,7 @@ mod tests {
             ..Timeline::default()
         };
         let text = |silence: &Silence| {
-            format!("{:?}{}", silence.time, if silence.is_stall { "!" } else { "" })
+            format!("{:?}{}", silence.time, if silence.is_stall() { "!" } else { "" })
         };
         let texts: Vec<_> = silences(&timeline, known).iter().map(text).collect();
         texts.join(" ")
@@ -210,12 +248,19 @@ mod tests {
     }
 
     #[test]
-    fn a_silence_counts_if_nothing_explains_it_and_is_a_stall_if_nothing_follows_it() {
+    fn a_silence_counts_if_nothing_explains_it_and_is_a_stall_if_nothing_succeeds_after_it() {
         let usual = plan(12, 5);
         let unread = |time| Circumstances { unread: vec![time], ..usual.clone() };
         let in_all = |finished_in_all| Circumstances { finished_in_all, ..usual.clone() };
         let last_iteration = Work { requests: 5, iterations: 1, ..Work::default() };
+        let with_failures = |requests, failed| {
+            in_all(Some(Work { requests, failed, iterations: requests, dropped: 0 }))
+        };
         for (case, intervals, known, expected) in [
+            ("only timeouts", "rrrrr...x...x", with_failures(7, 2), "5..8!"),
+            ("timeouts as k6 ends", "rrrrr....", with_failures(7, 2), "5..9!"),
+            ("a success among timeouts", "rrrrr...xrx", with_failures(8, 2), "5..8"),
+            ("only earlier failures", "rxxrr...rr", with_failures(7, 2), "5..8"),
             ("cut off", "rrrrr..........", usual.clone(), "5..15!"),
             ("cut off early", "rrrrr...", usual.clone(), "5..8!"),
             ("timeouts", "rrrrr...xrrr", plan(12, 9), "5..8"),

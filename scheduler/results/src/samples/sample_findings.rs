@@ -78,7 +78,13 @@ fn stage_findings() -> Vec<(Finding, Severity)> {
             Warning,
         ),
         (Finding::NothingFinished, Warning),
-        (Finding::Stalled(8..55), Warning),
+        (
+            Finding::Stalled(crate::Silence {
+                time: 8..55,
+                afterwards: crate::Afterwards::Nothing,
+            }),
+            Warning,
+        ),
         (
             Finding::OldAgent {
                 runners: vec!["a".into()],

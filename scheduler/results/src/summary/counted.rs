@@ -108,10 +108,10 @@ impl Counted {
         self.load.as_ref().filter(|load| load.coverage.is_whole())
     }
 
-    /// The second after which nothing finished, if a hang or `abortOnFail` ended the load before its time.
+    /// The second after which nothing succeeded, if a hang or `abortOnFail` ended the load before its time.
     pub(crate) fn cut_short_at(&self) -> Option<u32> {
         let silence = self.load.as_ref().and_then(|load| load.silence.as_ref());
-        if let Some(stall) = silence.filter(|silence| silence.is_stall) {
+        if let Some(stall) = silence.filter(|silence| silence.is_stall()) {
             return Some(stall.time.start as u32);
         }
         let runners = || self.senders.iter().map(|sender| &sender.runner);

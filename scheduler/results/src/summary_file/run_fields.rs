@@ -53,7 +53,7 @@ pub struct RunFields {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<Vec<crate::RunnerThreshold>>")]
     pub runner_thresholds: Option<Value>,
-    /// Only with `--start-only`: the second after which nothing finished, because of a hang or of `abortOnFail`.
+    /// Only with `--start-only`: the second after which nothing succeeded, because of a hang or of `abortOnFail`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cut_short_at: Option<u32>,
     /// Whether any runner was short of CPU. None before 0.11, and with `--start-only` if an agent is older than 0.18.

@@ -156,7 +156,7 @@ pub fn warning_text(summary: &Summary, finding: &Finding) -> Option<String> {
         Finding::NothingFinished if !summary.verdict().has_failed() => {
             "no iteration and no request finished".to_owned()
         }
-        Finding::Stalled(seconds) => silence_text(seconds),
+        Finding::Stalled(silence) => silence_text(silence),
         Finding::TargetDisrupted => target_warning(summary)?,
         // The sentence already has what the conditions above leave out.
         Finding::LoadIncomplete(_)

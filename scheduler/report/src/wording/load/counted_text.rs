@@ -1,12 +1,11 @@
 //! The words for the load over time, with `--start-only`.
 
-use std::ops::Range;
-
 use model::Coverage;
 use program::units::{clock_text, number_text, percent_text};
 use protocol::RunnerName;
 use results::{
-    CompletedIterations, Counted, CountedRunner, LoadOverTime, MANY_FAILED_REQUESTS, Peak,
+    Afterwards, CompletedIterations, Counted, CountedRunner, LoadOverTime, MANY_FAILED_REQUESTS,
+    Peak, Silence,
 };
 
 use crate::wording::load::totals_text::{count_text, names_text};
@@ -38,10 +37,7 @@ fn plan_sentence(iterations: CompletedIterations) -> String {
 
 /// The peak, what it lacks, the longest silence, and how soon the runners had responses.
 fn load_sentences(load: &LoadOverTime) -> Vec<String> {
-    let silence = load
-        .silence
-        .as_ref()
-        .map(|silence| silence_text(&silence.time));
+    let silence = load.silence.as_ref().map(silence_text);
     let sentences =
         [peak_sentence(load), cut_short_sentence(load), silence, responses_sentence(load)];
     sentences.into_iter().flatten().collect()
@@ -88,12 +84,14 @@ pub fn failed_share_text(peak: Peak) -> Option<String> {
 }
 
 /// `nothing finished from 0:12 to 0:20`
-pub fn silence_text(seconds: &Range<usize>) -> String {
-    format!(
-        "nothing finished from {} to {}",
-        clock_text(seconds.start as i64),
-        clock_text(seconds.end as i64)
-    )
+pub fn silence_text(silence: &Silence) -> String {
+    let from = clock_text(silence.time.start as i64);
+    let to = clock_text(silence.time.end as i64);
+    let mut text = format!("nothing finished from {from} to {to}");
+    if silence.afterwards == Afterwards::OnlyFailures {
+        text += ", and all later requests failed";
+    }
+    text
 }
 
 fn cut_short_sentence(load: &LoadOverTime) -> Option<String> {
