@@ -183,10 +183,7 @@ impl History {
         });
         test.keep_counterparts(&mut comparable, |run| &run.test, ENOUGH_RUNS);
         if load.is_start_only {
-            // There is no gate to protect, and a team that tunes its service wants to know what its last change did.
-            let finished = comparable.iter().find(|run| run.file.has_finished());
-            let last = finished.or(comparable.first());
-            let runs: Vec<_> = last
+            let runs: Vec<_> = last_fair_run(&comparable, load)
                 .iter()
                 .map(|run| Baseline::from_history(run.file.clone()))
                 .collect();
@@ -234,6 +231,15 @@ impl History {
         let of_tests = self.runs.iter_mut().filter(|run| run.stage != WARM_UP);
         test_id::add_missing_orders(of_tests.map(|run| &mut run.test).collect());
     }
+}
+
+/// The baseline with `--start-only`. There is no gate to protect, and a team that tunes its service wants to know what
+/// its last change did. But any target would look better than it did to runners that were short of CPU.
+fn last_fair_run<'a>(newest_first: &[&'a PastRun], load: &LoadToCompare) -> Option<&'a PastRun> {
+    let mut finished = newest_first.iter().filter(|run| run.file.has_finished());
+    let mut last_ten = finished.clone().take(RUNS_IN_BASELINE);
+    let fair = last_ten.find(|run| load.is_short_of_cpu || !run.file.was_short_of_cpu());
+    fair.or(finished.next()).or(newest_first.first()).copied()
 }
 
 /// Removes the other runs, unless too few would be left to compare with.
@@ -318,6 +324,37 @@ mod tests {
                 .map(|run| &run.file.tminus.verdict)
                 .collect();
             assert_eq!(verdicts, [expected], "{last}");
+        }
+    }
+
+    #[test]
+    fn with_start_only_a_starved_run_is_the_baseline_only_beside_another_or_for_lack_of_a_better() {
+        // Each `s` is a starved run, and the oldest comes first.
+        for (runs, is_short_of_cpu, expected) in [
+            ("..ss", false, 1),
+            (".s.", false, 2),
+            ("..ss", true, 3),
+            ("s.", true, 1),
+            ("ss", false, 1),
+            (".sssssssss", false, 0),
+            (".ssssssssss", false, 10),
+        ] {
+            let counted = |(position, kind)| {
+                run(
+                    json!({"startOnly": true, "totals": {}, "started": position, "shortOfCpu": kind == 's'}),
+                )
+            };
+            let history = History {
+                runs: runs.chars().enumerate().map(counted).collect(),
+                ..History::default()
+            };
+            let load =
+                LoadToCompare { is_start_only: true, is_short_of_cpu, ..LoadToCompare::default() };
+            let found = history.comparable_runs("Job shop in new", "main", &load);
+            assert_eq!(
+                found.runs[0].file.tminus.run.started, expected,
+                "{runs}, {is_short_of_cpu}"
+            );
         }
     }
 

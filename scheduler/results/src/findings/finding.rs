@@ -207,6 +207,10 @@ pub enum Obstacle {
 }
 
 impl Finding {
+    pub(crate) fn is_shortage_of_cpu(&self) -> bool {
+        matches!(self, Self::Runner(_, RunnerFinding::Shortage(shortage)) if shortage.kind.is_of_cpu())
+    }
+
     pub fn event(&self) -> Option<&TestEvent> {
         match self {
             Self::Event(event) => Some(event),

@@ -14,7 +14,9 @@ use crate::merge::counted_plan::counted_plan;
 use crate::merge::scenario_rows::COMPLETE_SHARE;
 use crate::summary::run_metadata::script_files;
 use crate::summary_file::SummaryFile;
-use crate::{Assessment, CompletedIterations, EarlierTest, Mismatch, RunMetadata, ScenarioRow};
+use crate::{
+    Assessment, CompletedIterations, EarlierTest, Finding, Mismatch, RunMetadata, ScenarioRow,
+};
 
 /// An earlier run is not comparable if its share of completed iterations is lower than the new run's by more than this.
 /// Some tests fall a little short in each run, for example because k6 drops an iteration for each VU that it adds.
@@ -37,6 +39,7 @@ pub struct LoadToCompare {
     /// `--skip-first`
     pub skipped: Duration,
     pub is_start_only: bool,
+    pub is_short_of_cpu: bool,
 }
 
 impl LoadToCompare {
@@ -78,6 +81,7 @@ impl LoadToCompare {
             is_interleaved: outcome.is_interleaved(),
             skipped: merged.skipped(),
             is_start_only: outcome.is_start_only(),
+            is_short_of_cpu: assessment.findings.iter().any(Finding::is_shortage_of_cpu),
         }
     }
 }

@@ -67,7 +67,7 @@ impl Summary {
 
     /// None if that is unknown.
     fn was_short_of_cpu(&self) -> Option<bool> {
-        if self.findings.iter().any(is_shortage_of_cpu) {
+        if self.findings.iter().any(Finding::is_shortage_of_cpu) {
             return Some(true);
         }
         let mut started = self.runners.iter().filter(|runner| runner.has_started);
@@ -213,10 +213,6 @@ fn by_text<V: Copy>(failures: &BTreeMap<Failure, V>) -> BTreeMap<String, V> {
     entries
         .map(|(failure, value)| (failure.text().to_owned(), *value))
         .collect()
-}
-
-fn is_shortage_of_cpu(finding: &Finding) -> bool {
-    matches!(finding, Finding::Runner(_, RunnerFinding::Shortage(shortage)) if shortage.kind.is_of_cpu())
 }
 
 fn units_of_own_trends(merged: &MergedResult) -> BTreeMap<String, Unit> {
