@@ -34,7 +34,7 @@ use crate::files::result_files::{old_files, remove_old, write_files};
 use crate::html::STYLES_FILE;
 use crate::html::overlay_charts::overlay_charts;
 use crate::junit::junit_file::{self, Case, CaseStatus, Suite};
-use crate::junit::{by_name, difference_case};
+use crate::junit::{by_name, difference_case, name_earlier_runs};
 use crate::text::{marked_sentence, table_section, verdict_lines};
 use crate::wording::common::marks::{FAILED, NOTE, PASSED};
 use crate::wording::common::values::{date_text, quantity_text};
@@ -101,7 +101,11 @@ fn table_lines(runs: &FinishedRuns, window: Window) -> Vec<screen::Line> {
 }
 
 fn tables(runs: &FinishedRuns) -> [Table; 3] {
-    let differences = differences_table(&runs.comparison.differences, quantity_text);
+    let differences = differences_table(
+        &runs.comparison.differences,
+        &runs.comparison.earlier_runs(),
+        quantity_text,
+    );
     let mut rows = runs.comparison.differences.iter();
     let has_limits = rows.any(|row| row.value.topic == Topic::HighestLoad);
     let conclusion =
@@ -281,7 +285,9 @@ fn suite(runs: &FinishedRuns) -> Suite {
     for difference in by_name(&runs.comparison.differences) {
         cases.push(difference_case(difference, |value| quantity_text(difference, value)));
     }
-    Suite::new("compared with earlier runs", cases)
+    let mut suite = Suite::new("compared with earlier runs", cases);
+    name_earlier_runs(&mut suite, &runs.comparison.earlier_runs());
+    suite
 }
 
 pub(crate) fn summary_file(runs: &FinishedRuns) -> SummaryFile {
@@ -295,6 +301,7 @@ pub(crate) fn summary_file(runs: &FinishedRuns) -> SummaryFile {
         notes: notes(runs),
         change: change(runs),
         baseline: to_json(&runs.comparison.differences),
+        baseline_runs: to_json(&runs.comparison.earlier_runs()),
         baseline_steps: to_json(&runs.comparison.steps),
         compared: Some(ComparedPaths {
             before: before.collect(),

@@ -103,6 +103,8 @@ pub struct Table {
     pub rows: Vec<Row>,
     /// Follows the rows, and adds up all of them.
     pub total: Option<Box<Row>>,
+    /// A line right below the rows that says what a column means.
+    pub caption: Option<String>,
     /// A sentence below the table that says what its rows show.
     pub conclusion: Option<String>,
     /// Follows the conclusion in the log. People copy it, so it is never wrapped.
@@ -160,6 +162,11 @@ impl VerdictKind {
 }
 
 impl Table {
+    /// What follows the rows.
+    pub fn sentences(&self) -> impl Iterator<Item = &String> {
+        self.caption.iter().chain(&self.conclusion)
+    }
+
     /// Creates a table that only the HTML report shows, unless [`Self::with_rows_in_log`] is called. For columns that
     /// differ in importance or have totals, use [`table_builder::TableBuilder`].
     pub fn new(title: &str, headings: &[&str], rows: Vec<Row>) -> Self {
@@ -169,6 +176,7 @@ impl Table {
             columns: headings.iter().map(column).collect(),
             rows,
             total: None,
+            caption: None,
             conclusion: None,
             command: None,
             rows_in_log: 0,

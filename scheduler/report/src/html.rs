@@ -133,7 +133,7 @@ fn draw_table(table: &Table) -> Markup {
             section {
                 h2 { (table.title) }
                 (draw_rows(table))
-                @if let Some(conclusion) = &table.conclusion { p { (conclusion) } }
+                @for sentence in table.sentences() { p { (sentence) } }
             }
         }
     }
@@ -145,7 +145,7 @@ fn draw_wide_table(table: &Table) -> Markup {
         section {
             h2 { (table.title) }
             div.wide tabindex="0" { (draw_rows(table)) }
-            @if let Some(conclusion) = &table.conclusion { p { (conclusion) } }
+            @for sentence in table.sentences() { p { (sentence) } }
         }
     }
 }

@@ -10,8 +10,8 @@ use std::time::Duration;
 use protocol::checks;
 use quick_junit::SerializeError;
 use results::{
-    Counted, Difference, Finding, Measured, Numbers, RunnerFinding, RunnerThreshold, Summary,
-    Threshold, ThresholdVerdict,
+    Counted, Difference, EarlierRun, Finding, Measured, Numbers, RunnerFinding, RunnerThreshold,
+    Summary, Threshold, ThresholdVerdict,
 };
 
 use crate::document::errors;
@@ -23,6 +23,7 @@ use crate::junit::junit_file::{Case, Suite};
 use crate::wording::common::values::{
     MeasuredText, compared_value_text, comparison_text, measured_text, missing_runners_text,
 };
+use crate::wording::comparing::comparison_lines::earlier_runs_text;
 use crate::wording::judging::finding_lists::{complete_problems, shortages};
 use crate::wording::judging::obstacle_text::target_note_text;
 use crate::wording::judging::verdict::verdict;
@@ -58,6 +59,7 @@ fn suites_without_shortages(summary: &Summary) -> Vec<Suite> {
     for KeyMetric { name, text, .. } in key_metrics(summary) {
         runners.add_property(name, text);
     }
+    name_earlier_runs(&mut runners, &summary.earlier_runs);
     for finding in &summary.findings {
         if let Finding::OldResult(start_at) = finding {
             runners.add_property("old result", old_result_text(*start_at));
@@ -82,6 +84,12 @@ fn suites_without_shortages(summary: &Summary) -> Vec<Suite> {
         build_suite(summary, "checks", check_cases(summary, measured)),
         build_suite(summary, "compared with earlier runs", comparison_cases(summary, measured)),
     ]
+}
+
+pub(crate) fn name_earlier_runs(suite: &mut Suite, runs: &[EarlierRun]) {
+    if let Some(text) = earlier_runs_text(runs) {
+        suite.add_property("compared with", text);
+    }
 }
 
 /// Makes a suite of tests. `name`: what the tests are about, such as `thresholds`.

@@ -79,8 +79,8 @@ fn short_table(table: &Table) -> String {
         text += &format!("| | {rest} |\n");
     }
     text.extend(table.total.as_deref().map(row_text));
-    if let Some(conclusion) = &table.conclusion {
-        text += &format!("\n{}\n", escape_line(conclusion));
+    for sentence in table.sentences() {
+        text += &format!("\n{}\n", escape_line(sentence));
     }
     text
 }

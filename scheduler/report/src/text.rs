@@ -139,8 +139,8 @@ fn health_section(summary: &Summary, window: Window) -> Vec<Line> {
 
 pub(crate) fn table_section(table: &Table, window: Window) -> Vec<Line> {
     let mut lines = table_lines(table, window.columns);
-    if let Some(conclusion) = &table.conclusion {
-        lines.extend(marked_sentence("", conclusion, window));
+    for text in table.sentences() {
+        lines.extend(marked_sentence("", text, window));
     }
     if let Some(command) = &table.command {
         lines.push(Line::new(Tone::Plain, format!("  {command}")));

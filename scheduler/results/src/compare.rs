@@ -16,6 +16,7 @@ pub(crate) mod compared_value;
 pub(crate) mod comparison_finding;
 mod conclusion;
 pub(crate) mod difference;
+pub(crate) mod earlier_run;
 mod ending;
 mod gaps;
 pub(crate) mod gate_obstacle;

@@ -30,6 +30,7 @@ pub use compare::compare_steps::{ComparedSteps, StepPair};
 pub use compare::compared_value::{Distortion, Meaning, Quantity, Topic};
 pub use compare::comparison_finding::{ComparisonFinding, RunnerResource};
 pub use compare::difference::{Difference, main_latency};
+pub use compare::earlier_run::EarlierRun;
 pub use compare::gate_obstacle::GateObstacle;
 pub use compare::noise::{ENOUGH_RUNS, median};
 pub use compare::runs::finished_runs::FinishedRuns;

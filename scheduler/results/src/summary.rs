@@ -25,9 +25,9 @@ use crate::summary::run_metadata::unreachable_localhost;
 use crate::threshold_course::add_courses;
 use crate::thresholds::judge_own_thresholds;
 use crate::{
-    Assessment, Baselines, CompletedIterations, Counted, Difference, ExitReason, Finding, Measured,
-    MeasuredByRunner, MergedResult, Pipeline, RunMetadata, RunnerFinding, RunnerRow, ScenarioRow,
-    StageProblem, Step, TargetActivity, TestEvent, TestLoad, Verdict,
+    Assessment, Baselines, CompletedIterations, Counted, Difference, EarlierRun, ExitReason,
+    Finding, Measured, MeasuredByRunner, MergedResult, Pipeline, RunMetadata, RunnerFinding,
+    RunnerRow, ScenarioRow, StageProblem, Step, TargetActivity, TestEvent, TestLoad, Verdict,
 };
 use run_metadata::EarlierTest;
 
@@ -64,6 +64,8 @@ pub struct Summary {
     pub findings: Vec<Finding>,
     /// The comparison with earlier runs.
     pub differences: Vec<Difference>,
+    /// The runs of that comparison, oldest first.
+    pub earlier_runs: Vec<EarlierRun>,
     /// What was tested, and with what: the hosts, the versions of k6, and the pipeline.
     pub run_metadata: RunMetadata,
     /// What the target did during the test. `None` without `--observe` and `--prometheus`.
@@ -442,6 +444,7 @@ fn summary_without_findings(
         runners,
         findings: Vec::new(),
         differences: Vec::new(),
+        earlier_runs: Vec::new(),
         run_metadata: RunMetadata::default(),
         target: None,
     }

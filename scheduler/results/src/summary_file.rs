@@ -97,6 +97,10 @@ pub struct TminusFields {
     /// The compared values, in the order in which they decide. A search has a single one, or null.
     #[schemars(schema_with = "one_or_many::<crate::Difference>")]
     pub baseline: Value,
+    /// The earlier runs that `baseline` is about. Missing if a run was compared with none, in a search, and before 0.20.
+    #[schemars(with = "Vec<crate::EarlierRun>")]
+    #[serde(skip_serializing_if = "Value::is_null")]
+    pub baseline_runs: Value,
     /// Only if both sides have steps, and the same plan.
     #[schemars(with = "crate::ComparedSteps")]
     #[serde(skip_serializing_if = "Value::is_null")]

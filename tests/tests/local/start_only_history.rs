@@ -5,7 +5,9 @@ use std::process::Command;
 use std::time::Duration;
 
 use serde_json::Value;
-use tminus_tests::{Local, Process, program};
+use tminus_tests::{Local, Mode, Process, program, test_in_both_modes};
+
+test_in_both_modes!(each_output_says_which_runs_are_called_before);
 
 /// Each VU sends its requests one after the other, so all of them run, however slow this machine is.
 const SCRIPT: &str = "import http from 'k6/http';
@@ -92,4 +94,35 @@ fn a_run_is_compared_with_the_last_one_and_no_exit_code_depends_on_it() {
     let gate = "shop.js --runners 2 --baseline fast --baseline-fail 10%";
     let refusal = local.start(&[], gate).ends_with(64);
     assert!(refusal.contains("--baseline-fail has nothing to compare with"), "{refusal}");
+}
+
+fn each_output_says_which_runs_are_called_before(mode: Mode) {
+    let local = shop();
+    let first_build = "--history history GIT_COMMIT=4f2a9c1d77 BUILD_URL=https://ci.example.com/41";
+    run(&local, "first", &mode.with(first_build));
+    let log = run(&local, "second", &mode.with("--history history"));
+    let file = |path| serde_json::from_str::<Value>(&read(&local, path)).unwrap()["tminus"].clone();
+    let start = file("first/summary.json")["startAt"].clone();
+    let time = start.as_str().unwrap()[..19].replace('T', " ");
+    let files = ["second/summary.md", "second/report.html", "second/junit.xml"]
+        .map(|path| read(&local, path));
+    for output in files
+        .into_iter()
+        .chain([log, compare(&local, "first second", 0)])
+    {
+        // Markdown escapes punctuation.
+        let text = output.replace('\\', "");
+        assert!(
+            text.contains(&format!("the run of {time} UTC, commit 4f2a9c1d, build")),
+            "{output}"
+        );
+    }
+    assert_eq!(file("second/summary.json")["baselineRuns"][0]["startAt"], start);
+
+    run(&local, "third", &mode.with(""));
+    let several = compare(&local, "second first third", 0);
+    assert!(
+        several.contains(&format!("before: the median of 2 runs, from {time} UTC to")),
+        "{several}"
+    );
 }

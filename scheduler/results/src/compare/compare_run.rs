@@ -13,6 +13,7 @@ use super::compared_value::{Meaning, Quantity};
 use super::comparison_finding::{ComparisonFinding, RunnerResource};
 use super::conclusion::{Conclusion, conclude};
 use super::difference::{Difference, Gate, classify, main_latency};
+use super::earlier_run::EarlierRun;
 use super::ending::RunEnding;
 use super::gaps::gaps;
 use super::runs::usable_runs::usable_runs;
@@ -41,6 +42,13 @@ impl Comparison {
     /// None if nothing was compared.
     pub fn conclusion(&self) -> Option<Conclusion> {
         conclude(&self.differences)
+    }
+
+    /// The runs whose numbers are called "before", oldest first.
+    pub fn earlier_runs(&self) -> Vec<EarlierRun> {
+        let mut runs: Vec<_> = self.runs.iter().map(EarlierRun::from).collect();
+        runs.sort_by_key(|run| run.start_at);
+        runs
     }
 }
 

@@ -138,6 +138,7 @@ impl Summary {
             .filter(|_| self.complete_results() >= self.wanted);
         let file = self.file_without_words().for_comparison();
         let comparison = compare(&file, &context.baselines, allowed_change);
+        self.earlier_runs = comparison.earlier_runs();
         self.differences = comparison.differences;
         if let Numbers::Measured(measured) = &mut self.numbers {
             measured.compared_steps = comparison.steps;

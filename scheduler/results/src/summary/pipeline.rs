@@ -6,6 +6,7 @@ use std::process::{Command, Stdio};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+const COMMIT_DIGITS: usize = 8;
 /// Of GitHub, GitLab, Jenkins, CircleCI, Buildkite, Drone and Azure Pipelines.
 const COMMIT_VARIABLES: [&str; 7] = [
     "GITHUB_SHA",
@@ -43,6 +44,11 @@ impl Pipeline {
         let is_web =
             |address: &&str| address.starts_with("https://") || address.starts_with("http://");
         self.address.as_deref().filter(is_web)
+    }
+
+    /// As many digits of the commit as people read.
+    pub fn short_commit(&self) -> Option<String> {
+        Some(self.commit.as_ref()?.chars().take(COMMIT_DIGITS).collect())
     }
 
     /// Reads the pipeline from this process's environment variables. Empty outside a known build server.

@@ -48,6 +48,7 @@ impl Summary {
             stop: self.stop().cloned(),
             change: self.conclusion().map(|conclusion| conclusion.change),
             baseline: to_json(&self.differences),
+            baseline_runs: to_json(&(!self.earlier_runs.is_empty()).then_some(&self.earlier_runs)),
             ..file.tminus
         };
         file

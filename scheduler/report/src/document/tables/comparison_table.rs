@@ -1,14 +1,16 @@
 //! The table of this run's numbers next to those of earlier runs.
 
-use results::{Difference, Meaning, Quantity, Summary, Topic, main_latency};
+use results::{Difference, EarlierRun, Meaning, Quantity, Summary, Topic, main_latency};
 use screen::Need::{Essential, Spare, Usual};
 
 use crate::document::table_builder::TableBuilder;
 use crate::document::{Row, Table};
 use crate::wording::common::marks::difference_mark;
-use crate::wording::common::request_names::{shared_origin, without_origin};
+use crate::wording::common::request_names::{public_metric, shared_origin, without_origin};
 use crate::wording::common::values::{compared_value_text, comparison_text, quantity_text};
-use crate::wording::comparing::comparison_lines::{conclusion_text, load_unit, slowest_time_name};
+use crate::wording::comparing::comparison_lines::{
+    conclusion_text, earlier_runs_text, load_unit, slowest_time_name,
+};
 
 /// Beyond this, the log only counts the values that changed.
 const CHANGES_IN_LOG: usize = 50;
@@ -20,7 +22,7 @@ pub fn comparison(summary: &Summary) -> Table {
     };
     Table {
         conclusion: summary.conclusion().map(conclusion_text),
-        ..differences_table(&summary.differences, with_unit)
+        ..differences_table(&summary.differences, &summary.earlier_runs, with_unit)
     }
 }
 
@@ -28,6 +30,7 @@ pub fn comparison(summary: &Summary) -> Table {
 /// log shows only these, the limit, and the latency of all requests.
 pub fn differences_table(
     all: &[Difference],
+    earlier_runs: &[EarlierRun],
     with_unit: impl Fn(&Difference, f64) -> String,
 ) -> Table {
     let mut differences: Vec<_> = all.iter().collect();
@@ -63,9 +66,14 @@ pub fn differences_table(
     table.column("before", Usual, |row| text(row, row.before.median));
     table.column("now", Essential, |row| text(row, row.now));
     table.column("change", Essential, |row| comparison_text(row));
-    Table { minor_rows: "more values in the report", ..table.build() }
-        .without_idle_columns()
-        .with_rows_in_log(CHANGES_IN_LOG)
+    let caption = earlier_runs_text(earlier_runs).map(|runs| format!("before: {runs}"));
+    Table {
+        minor_rows: "more values in the report",
+        caption: caption.filter(|_| !all.is_empty()),
+        ..table.build()
+    }
+    .without_idle_columns()
+    .with_rows_in_log(CHANGES_IN_LOG)
 }
 
 fn difference_row(

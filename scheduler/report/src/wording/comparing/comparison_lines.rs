@@ -3,14 +3,15 @@
 mod conclusion_text;
 
 use program::units::{clock_text, counted, duration_text, number_text, percent_text};
+use protocol::clean::clean_text;
 use protocol::measurements::Scenario;
 use results::{
-    ComparisonFinding, Difference, ENOUGH_RUNS, GateObstacle, LeftOut, Quantity, RunnerResource,
-    ScenarioRow, Severity, Topic, UnlikeRuns,
+    ComparisonFinding, Difference, ENOUGH_RUNS, EarlierRun, GateObstacle, LeftOut, Quantity,
+    RunnerResource, ScenarioRow, Severity, Topic, UnlikeRuns,
 };
 
 use crate::wording::common::request_names::{public_metric, public_name};
-use crate::wording::common::values::change_text;
+use crate::wording::common::values::{change_text, date_text};
 use crate::wording::judging::obstacle_text::{ruled_out_text, unused_history_text};
 use conclusion_text::fact_text;
 pub use conclusion_text::{conclusion_text, load_unit};
@@ -118,6 +119,35 @@ fn finding_text(finding: &ComparisonFinding) -> String {
             format!("{path} itself failed with exit code {exit_code}")
         }
     }
+}
+
+/// `the run of 2027-01-04 19:00:05 UTC, commit 4f2a9c1d`, or `the median of 5 runs, from … to …`. None without any.
+///
+/// `runs`: oldest first.
+pub fn earlier_runs_text(runs: &[EarlierRun]) -> Option<String> {
+    if let [only] = runs {
+        return Some(earlier_run_text(only));
+    }
+    let mut text = format!("the median of {} runs", runs.len());
+    if let (Some(oldest), Some(newest)) = (runs.first()?.start_at, runs.last()?.start_at) {
+        text += &format!(", from {} to {}", date_text(oldest), date_text(newest));
+    }
+    Some(text)
+}
+
+fn earlier_run_text(run: &EarlierRun) -> String {
+    let mut text = match (run.start_at, &run.path) {
+        (Some(time), _) => format!("the run of {}", date_text(time)),
+        (None, Some(path)) => format!("the run in {path}"),
+        (None, None) => "a summary of k6 in the history".to_owned(),
+    };
+    if let Some(commit) = run.pipeline.short_commit() {
+        text += &format!(", commit {}", clean_text(&commit));
+    }
+    if let Some(link) = run.pipeline.link() {
+        text += &format!(", build {}", clean_text(link));
+    }
+    text
 }
 
 fn side_name(is_new_run: bool) -> &'static str {

@@ -1,0 +1,32 @@
+//! What a result keeps of each run that it was compared with.
+
+use chrono::{DateTime, Utc};
+use schemars::JsonSchema;
+use serde::Serialize;
+
+use super::baseline::Baseline;
+use crate::Pipeline;
+
+#[derive(Debug, Clone, Serialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct EarlierRun {
+    /// None for a file of k6.
+    pub start_at: Option<DateTime<Utc>>,
+    /// How the user named it. None if `--history` has chosen it.
+    pub path: Option<String>,
+    #[serde(flatten)]
+    pub pipeline: Pipeline,
+}
+
+impl From<&Baseline> for EarlierRun {
+    fn from(run: &Baseline) -> Self {
+        let tested = run.file.tminus.tested.as_ref();
+        Self {
+            start_at: run.file.tminus.start_at,
+            path: run.path.clone(),
+            pipeline: tested
+                .map(|tested| tested.pipeline.clone())
+                .unwrap_or_default(),
+        }
+    }
+}
