@@ -269,6 +269,43 @@ impl SummaryFile {
             .unwrap_or_default()
     }
 
+    /// A checksum of the script's code. None if that is unknown.
+    pub(crate) fn script_content(&self) -> Option<&str> {
+        self.tminus.tested.as_ref()?.content.as_deref()
+    }
+
+    /// When the last scenario was to stop starting iterations, in seconds. None unless each has a duration.
+    pub(crate) fn planned_end(&self) -> Option<f64> {
+        let mut latest: f64 = 0.0;
+        for scenario in &self.tminus.run.scenarios {
+            latest = latest.max(scenario.row.load.planned_end()?);
+        }
+        (latest > 0.0).then_some(latest)
+    }
+
+    /// Whether its load was cut short, and the other's later or not at all.
+    pub(crate) fn ended_sooner_than(&self, other: &Self) -> bool {
+        let other_end = other.cut_short_at().unwrap_or(u32::MAX);
+        self.cut_short_at().is_some_and(|end| end < other_end)
+    }
+
+    /// The second in which a threshold aborted the load, or with `--start-only` also that in which a hang began.
+    fn cut_short_at(&self) -> Option<u32> {
+        if self.is_start_only() {
+            return self.tminus.run.cut_short_at;
+        }
+        let ends = self
+            .tminus
+            .run
+            .scenarios
+            .iter()
+            .map(|scenario| scenario.row.load.end);
+        let end = ends.reduce(f64::max)?;
+        let has_missed_threshold = self.tminus.exit_code == Some(protocol::exit::THRESHOLDS);
+        let is_early = end + 1.0 < self.planned_end()?;
+        (has_missed_threshold && is_early).then_some(end as u32)
+    }
+
     /// `--skip-first`
     pub fn skipped(&self) -> Duration {
         Duration::try_from_secs_f64(self.tminus.skipped_seconds.unwrap_or(0.0)).unwrap_or_default()

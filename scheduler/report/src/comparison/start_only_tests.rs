@@ -69,19 +69,27 @@ fn failures_decide_first_then_the_rate_and_then_the_slowest_runners_times() {
             "better: the slowest runner's p(95) fell from 200ms to 100ms, but",
         ),
         (
-            json!({"requestsPerSecond": 120, "requestDuration": times(300, 600)}),
-            "better: the rate of successful requests rose from 100/s to 120/s, but",
+            json!({"iterationsPerSecond": 120, "requestDuration": times(300, 600)}),
+            "better: the rate of iterations rose from 100/s to 120/s, but",
+        ),
+        // Orders are polled more often.
+        (json!({"requests": 3000, "requestsPerSecond": 300}), "no clear change"),
+        // k6 waited for one late response.
+        (json!({"requestsPerSecond": 70, "iterationsPerSecond": 70}), "no clear change"),
+        (
+            json!({"iterations": 800, "iterationsPerSecond": 70}),
+            "worse: the rate of iterations fell from 100/s to 80/s",
         ),
         (
-            json!({"requestsPerSecond": 200, "failedRequests": 50}),
+            json!({"iterationsPerSecond": 200, "failedRequests": 50}),
             "worse: the rate of http_req_failed rose",
         ),
         (
-            json!({"requestsPerSecond": 200, "failedChecks": 50}),
+            json!({"iterationsPerSecond": 200, "failedChecks": 50}),
             "worse: the rate of checks fell",
         ),
         (
-            json!({"requestsPerSecond": 200, "iterationsThatThrew": 50}),
+            json!({"iterationsPerSecond": 200, "iterationsThatThrew": 50}),
             "worse: the rate of script_exceptions rose",
         ),
         (
@@ -96,15 +104,100 @@ fn failures_decide_first_then_the_rate_and_then_the_slowest_runners_times() {
 }
 
 #[test]
-fn a_test_without_http_is_compared_by_its_iterations() {
-    let run = |rate| json!({"totals": {"iterations": 1000, "iterationsPerSecond": rate, "requestDuration": {}}});
-    let said = compare(&run(100), &run(80));
-    assert_eq!(said.verdict, "worse: the rate of iterations fell from 100/s to 80/s");
+fn a_threshold_on_a_rate_or_a_count_is_a_failure_if_only_one_run_missed_it() {
+    let run = |thresholds: &[(&str, u32)], rate: u32| {
+        let as_json = |(expression, missed_in): &(&str, u32)| json!({"metric": "errors", "expression": expression, "missedIn": missed_in, "judgedIn": 2, "runners": 2});
+        let all: Vec<_> = thresholds.iter().map(as_json).collect();
+        json!({"runnerThresholds": all, "iterationsPerSecond": rate})
+    };
+    let missed = "worse: unlike before, the threshold errors rate<0.1 was missed";
+    let mut without_samples = run(&[("rate<0.1", 0)], 100);
+    without_samples["runnerThresholds"][0]["doubt"] = "noSamples".into();
+    for (before, now, verdict) in [
+        (run(&[("rate<0.1", 0)], 100), run(&[("rate<0.1", 1)], 900), missed),
+        (
+            run(&[(" count < 5", 2)], 900),
+            run(&[(" count < 5", 0)], 100),
+            "better: unlike before, the threshold errors",
+        ),
+        (
+            run(&[("count<5", 2), ("rate<0.1", 0)], 100),
+            run(&[("count<5", 0), ("rate<0.1", 1)], 100),
+            missed,
+        ),
+        (run(&[("rate<0.1", 1)], 100), run(&[("rate<0.1", 2)], 100), "no clear change"),
+        (run(&[("p(95)<5", 0)], 100), run(&[("p(95)<5", 2)], 100), "no clear change"),
+        (run(&[("rate<0.2", 0)], 100), run(&[("rate<0.1", 2)], 100), "no clear change"),
+        (run(&[("rate<0.1", 2)], 100), without_samples, "no clear change"),
+    ] {
+        let said = compare(&before, &now);
+        assert!(said.verdict.starts_with(verdict), "{now}: {}", said.verdict);
+        assert_eq!(said.exit_code, Some(0));
+    }
+}
+
+#[test]
+fn the_iterations_of_an_edited_script_are_only_shown() {
+    for (rate, median, change) in [
+        (100, 100, Change::Same),
+        (150, 100, Change::Same),
+        (50, 100, Change::Same),
+        (150, 200, Change::Worse),
+    ] {
+        let now = json!({
+            "tested": {"content": "new"}, "iterations": 10 * rate, "iterationsPerSecond": rate,
+            "requestDuration": times(median, 200),
+        });
+        let said = compare(&json!({"tested": {"content": "old"}}), &now);
+        assert_eq!(said.change, Some(change), "{}", said.verdict);
+        assert!(
+            matches!(&said.notes[..], [only] if only.starts_with("the script was edited")),
+            "{now}"
+        );
+    }
+}
+
+#[test]
+fn times_need_enough_requests_in_each_runner() {
+    for (fewest_requests, median, p95, change) in [
+        (200, 100, 300, Change::Worse),
+        (199, 100, 900, Change::Same),
+        (50, 120, 200, Change::Worse),
+        (49, 140, 200, Change::Same),
+        (49, 160, 200, Change::Worse),
+    ] {
+        let runners =
+            [fewest_requests, 800].map(|requests| json!({"totals": {"requests": requests}}));
+        let said = compare(
+            &json!({}),
+            &json!({"runners": runners, "requestDuration": times(median, p95)}),
+        );
+        assert_eq!(said.change, Some(change), "{fewest_requests}: {}", said.verdict);
+    }
+}
+
+#[test]
+fn a_test_of_another_protocol_is_never_better_by_its_iterations_or_its_login() {
+    let run = |rate: u32, login: u64| json!({"requests": 2, "iterations": 10 * rate, "iterationsPerSecond": rate, "requestDuration": times(login, login)});
+    for (now, verdict, is_amber) in [
+        (run(80, 10), "worse: the rate of iterations fell from 100/s to 80/s", true),
+        (run(100, 10), "no clear change", false),
+        (run(100, 900), "no clear change", false),
+        (
+            run(200, 100),
+            "no conclusion about the target: the rate of iterations rose",
+            true,
+        ),
+    ] {
+        let said = compare(&run(100, 100), &now);
+        assert!(said.verdict.starts_with(verdict), "{now}: {}", said.verdict);
+        assert_eq!(said.amber, is_amber, "{now}");
+    }
 }
 
 #[test]
 fn only_whole_runs_with_one_plan_get_a_conclusion() {
-    let slow = json!({"requestsPerSecond": 50});
+    let slow = json!({"requestDuration": times(300, 600)});
     for (other, note) in [
         (
             json!({"plan": plan(2000)}),
@@ -138,8 +231,7 @@ fn only_whole_runs_with_one_plan_get_a_conclusion() {
 
 #[test]
 fn a_result_without_a_plan_gets_a_conclusion_if_as_many_iterations_were_due() {
-    let old =
-        json!({"plan": null, "iterations": 801, "droppedIterations": 200, "requestsPerSecond": 80});
+    let old = json!({"plan": null, "iterations": 801, "droppedIterations": 200, "iterationsPerSecond": 80});
     assert_eq!(compare(&old, &json!({})).change, Some(Change::Better));
 }
 
@@ -181,7 +273,7 @@ fn a_run_that_hung_or_was_aborted_is_neither_better_nor_green() {
     for (mut now, change) in [
         (json!({}), Change::Same),
         (json!({"requestDuration": times(50, 100)}), Change::Same),
-        (json!({"requestsPerSecond": 50}), Change::Worse),
+        (json!({"iterations": 500, "iterationsPerSecond": 50}), Change::Worse),
     ] {
         now["cutShortAt"] = json!(9);
         let said = compare(&json!({}), &now);
@@ -189,8 +281,11 @@ fn a_run_that_hung_or_was_aborted_is_neither_better_nor_green() {
         assert_eq!(said.notes, ["the new run hung or was aborted at 0:09"]);
     }
     assert_eq!(
-        compare(&json!({"cutShortAt": 5, "requestsPerSecond": 50}), &json!({"cutShortAt": 9}))
-            .change,
+        compare(
+            &json!({"cutShortAt": 5, "iterations": 500, "iterationsPerSecond": 50}),
+            &json!({"cutShortAt": 9})
+        )
+        .change,
         Some(Change::Better)
     );
 }

@@ -97,6 +97,8 @@ fn circumstances(runs: &ComparedRuns) -> Vec<ComparisonFinding> {
     } else if !runs.have_same_plan() {
         let vus = before.iter().find_map(|run| other_vus(run, now));
         findings.push(ComparisonFinding::OtherLoad { vus, has_gate: allowed_change.is_some() });
+    } else if now.is_start_only() && runs.was_script_edited() {
+        findings.push(ComparisonFinding::EditedScript);
     }
     if let Some(second) = before.iter().find_map(|run| run.tminus.run.cut_short_at) {
         findings.push(ComparisonFinding::CutShort { second, is_new_run: false });

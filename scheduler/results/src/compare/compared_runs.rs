@@ -55,6 +55,21 @@ impl<'a> ComparedRuns<'a> {
         self.all_before(|run| may_have_same_load(run, self.now))
     }
 
+    /// Whether no run has over two iterations for each HTTP request. A test of WebSockets or gRPC may still log in by HTTP.
+    pub fn are_http_tests(&self) -> bool {
+        self.all().all(|run| {
+            let count = |metric| run.metrics.samples(metric).unwrap_or(0.0);
+            count("iterations") <= 2.0 * count("http_reqs")
+        })
+    }
+
+    /// False if a run does not know its script's code.
+    pub fn was_script_edited(&self) -> bool {
+        let now = self.now.script_content();
+        let mut before = self.before.iter().filter_map(|run| run.script_content());
+        now.is_some_and(|now| before.any(|content| content != now))
+    }
+
     pub fn follow_outage(&self) -> bool {
         self.all_before(|run| run.is_outage_beside(self.now))
     }

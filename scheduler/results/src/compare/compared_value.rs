@@ -8,7 +8,7 @@ use crate::events::{NOTICEABLE_MS, SLOW_FACTOR};
 /// For loads and failures, and for any number whose noise is known.
 pub const MIN_FACTOR: f64 = 1.1;
 pub const MEDIAN_FACTOR: f64 = 1.15;
-/// For the good requests per second at the highest load, or with `--start-only` in the whole test.
+/// For the good requests per second at the highest load, or with `--start-only` for the iterations per second.
 pub const CAPACITY_FACTOR: f64 = 1.15;
 pub const THROUGHPUT_FACTOR: f64 = 1.2;
 pub const PERCENTILE_FACTOR: f64 = 1.3;
@@ -60,6 +60,8 @@ pub enum Topic {
     Answers,
     /// How many iterations hung, if none did on one side.
     Hangs,
+    /// With `--start-only`, how many runners missed a threshold, if none did on one side.
+    Threshold,
     /// The failed requests or checks, if both sides were outages.
     Outage,
 }
@@ -93,6 +95,8 @@ pub enum Rank {
     Throughput,
     Time,
     TimeAtHighestLoad,
+    /// That of HTTP requests in a test of another protocol.
+    MinorTime,
     /// Under one percentage point.
     FewFailures,
     OnlyShown,
@@ -111,6 +115,12 @@ pub enum Distortion {
     Failures,
     LighterLoad,
     HeavierLoad,
+    /// The new run hung or was aborted, and the earlier ones got further.
+    EndedSooner,
+    /// An iteration may be other work now.
+    EditedScript,
+    /// With `--start-only`, only HTTP requests are counted as failed.
+    UncountedFailures,
     /// See [`UnlikeRuns`](crate::UnlikeRuns).
     UnlikeRuns,
 }
@@ -174,6 +184,13 @@ impl ComparedValue {
             }
             _ => self.now < self.before.median,
         }
+    }
+
+    /// Whether it has begun or ended: it is 0 in all runs of one side, and in none of the other.
+    pub fn is_zero_on_one_side(&self) -> bool {
+        let has_begun = self.now > 0.0 && self.before.highest == 0.0;
+        let has_ended = self.now == 0.0 && self.before.lowest > 0.0;
+        has_begun || has_ended
     }
 
     pub fn distortion(&self) -> Option<Distortion> {

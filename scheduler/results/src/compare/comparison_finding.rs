@@ -31,6 +31,8 @@ pub enum ComparisonFinding {
         has_gate: bool,
     },
     Unlike(UnlikeRuns),
+    /// With `--start-only`, so that the rate of iterations does not decide.
+    EditedScript,
     /// With `--start-only`, nothing succeeded after this second in the new run, or else in the baseline.
     CutShort {
         second: u32,
@@ -106,6 +108,7 @@ impl ComparisonFinding {
             Self::Starved { .. }
             | Self::Incomplete(_)
             | Self::Unlike(_)
+            | Self::EditedScript
             | Self::CutShort { .. }
             | Self::LeftOut(_)
             | Self::OtherInterleaving

@@ -32,7 +32,8 @@ pub struct Difference {
     /// Stress tests add `held_load` (in `iterations/s` or `users`), `good requests at the highest load`, `duration at
     /// the highest load`, `downtime`, and `failed requests`, `failed checks` and `duration` followed by `at light
     /// load`. Hangs add `hung iterations`, and two outages `failed requests or checks`. `--start-only` adds
-    /// `successful requests`, `requests at the peak` and `planned iterations run`, and has the slowest runner's times.
+    /// `successful requests`, `requests at the peak`, `planned iterations run`, and thresholds such as `errors
+    /// rate<0.01`, and has the slowest runner's times.
     pub metric: String,
     #[serde(rename = "method")]
     pub statistic: String,

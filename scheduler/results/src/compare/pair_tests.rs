@@ -62,12 +62,15 @@ fn as_start_only(name: &str, measured: &Value) -> Baseline {
         "requests": count("http_reqs", "count"),
         "requestsPerSecond": metrics["http_reqs"]["rate"],
         "failedRequests": count("http_req_failed", "passes"),
+        "iterations": count("iterations", "count"),
+        "iterationsPerSecond": metrics["iterations"]["rate"],
         "checks": count("checks", "passes") + count("checks", "fails"),
         "failedChecks": count("checks", "fails"),
         "requestDuration": {"med": time("med"), "p(95)": time("p(95)")},
     });
-    let fields =
-        json!({"stage": "main", "startOnly": true, "plan": [{"name": "load"}], "totals": totals});
+    let fields = json!({
+        "stage": "main", "startOnly": true, "plan": [{"name": "load"}], "totals": totals, "runners": [{"totals": totals}],
+    });
     let json = json!({"metrics": {}, "tminus": fields}).to_string();
     Baseline::chosen(name, SummaryFile::parse(json.into(), Path::new(name)).unwrap())
 }

@@ -45,9 +45,9 @@ fn are_plans_known(before: &SummaryFile, now: &SummaryFile) -> bool {
 
 /// Whether the same code was to run as many iterations. k6 may start one more in each runner, just as the time ends.
 fn have_same_work(before: &SummaryFile, now: &SummaryFile) -> bool {
-    let content = |run: &SummaryFile| run.tminus.tested.as_ref()?.content.clone();
     let (Some(due_before), Some(due_now)) = (due_iterations(before), due_iterations(now)) else {
         return false;
     };
-    content(before) == content(now) && (due_now - due_before).abs() <= now.tminus.run.started as f64
+    before.script_content() == now.script_content()
+        && (due_now - due_before).abs() <= now.tminus.run.started as f64
 }

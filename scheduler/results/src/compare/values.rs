@@ -18,14 +18,21 @@ use counted_values::counted_values;
 use failure_values::{checks, failed_requests, outage, own_failures, shares_of_parts};
 use limit_values::{has_checks_in_steps, limit_values, may_be_chance};
 use rate_values::{answers, hangs, rates};
-use time_values::{main_times, times_of_parts};
+use time_values::{main_metrics, main_times, times_of_parts, total_times};
 
 pub fn values(runs: &ComparedRuns, basis: &Basis) -> Vec<ComparedValue> {
-    match basis {
+    let mut values = match basis {
         Basis::Totals => values_for_totals(runs),
         Basis::Counts => values_for_counts(runs),
         Basis::Limits(tests) => values_for_limits(runs, tests),
+    };
+    // This comes last, so that it cannot change what the gate judges.
+    if runs.all_before(|old| runs.now.ended_sooner_than(old)) {
+        for value in &mut values {
+            value.false_gain.get_or_insert(Distortion::EndedSooner);
+        }
     }
+    values
 }
 
 fn values_for_totals(runs: &ComparedRuns) -> Vec<ComparedValue> {
@@ -35,8 +42,7 @@ fn values_for_totals(runs: &ComparedRuns) -> Vec<ComparedValue> {
     values.extend(checks(runs));
     values.extend(own_failures(runs));
     values.extend(shares_of_parts(runs));
-    values.extend(main_times(runs));
-    values.extend(times_of_parts(runs));
+    values.extend(total_times(runs));
     values.extend(rates(runs));
     note_circumstances(&mut values, runs);
     values.extend(outage(runs));
@@ -64,16 +70,25 @@ fn values_for_counts(runs: &ComparedRuns) -> Vec<ComparedValue> {
             value.false_loss = Some(Distortion::UnlikeRuns);
         }
     }
-    in_order(values)
+    let mut values = in_order(values);
+    // Thresholds and shares have no common size, so any new failures come before those that have ended.
+    values.sort_by_key(|value| (value.rank, value.rank == Rank::Failures && !is_breakage(value)));
+    values
 }
 
 fn values_for_limits(runs: &ComparedRuns, tests: &[StressTest]) -> Vec<ComparedValue> {
     let mut values = limit_values(tests);
     // A ramp that gets further may hang at a load that the other never had, so capacity decides first.
     values.extend(hangs(runs).map(|count| ComparedValue { rank: Rank::Time, ..count }));
-    let mut shown =
-        [failed_requests(runs), shares_of_parts(runs), main_times(runs), rates(runs)].concat();
-    for time in times_of_parts(runs) {
+    let main = main_metrics(runs, |_metric| true);
+    let mut shown = [
+        failed_requests(runs),
+        shares_of_parts(runs),
+        main_times(runs, &main),
+        rates(runs),
+    ]
+    .concat();
+    for time in times_of_parts(runs, &main) {
         if may_be_chance(&time, tests) {
             shown.push(time);
         } else {
@@ -122,7 +137,7 @@ fn note_circumstances(values: &mut [ComparedValue], runs: &ComparedRuns) {
     let is_broken = |run: &SummaryFile, other| run.is_outage() || run.is_outage_beside(other);
     let is_broken_now = runs.all_before(|old| is_broken(now, old));
     let was_broken = runs.all_before(|old| is_broken(old, now));
-    let is_lighter_now = runs.all_before(|old| is_lighter(now, old) || now.ended_sooner_than(old));
+    let is_lighter_now = runs.all_before(|old| is_lighter(now, old));
     let was_lighter = runs.all_before(|old| is_lighter(old, now));
     for value in values {
         if is_broken_now {
@@ -146,12 +161,14 @@ fn in_order(mut values: Vec<ComparedValue>) -> Vec<ComparedValue> {
             .cmp(&other.rank)
             .then(other.gap().total_cmp(&one.gap()))
     });
-    let is_breakage =
-        |value: &ComparedValue| value.rank <= Rank::Silence && value.meaning() == Meaning::Worse;
     if values.iter().any(is_breakage) {
         for value in values.iter_mut().filter(|value| value.rank > Rank::Silence) {
             value.false_gain = Some(Distortion::Failures);
         }
     }
     values
+}
+
+fn is_breakage(value: &ComparedValue) -> bool {
+    value.rank <= Rank::Silence && value.meaning() == Meaning::Worse
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use protocol::{Condition, Emptiness, ExportedThreshold};
 use schemars::JsonSchema;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::summary::counted::Sender;
 use crate::thresholds::{may_record_only_errors, threshold_name, watches_for_errors};
@@ -13,7 +13,7 @@ use crate::thresholds::{may_record_only_errors, threshold_name, watches_for_erro
 const MAX_THRESHOLDS: usize = 2000;
 
 /// A threshold that each k6 has judged by its own samples.
-#[derive(Debug, Clone, Serialize, JsonSchema)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct RunnerThreshold {
     /// None if all runners have the same script.
@@ -32,7 +32,7 @@ pub struct RunnerThreshold {
     pub doubt: Option<ThresholdDoubt>,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub enum ThresholdDoubt {
     /// Its Rate has no samples.

@@ -1,12 +1,14 @@
 //! Gives the result of a run with `--start-only` the metrics and scenarios that a comparison reads. They are never
 //! written, because programs would take the slowest runner's percentiles for those of all requests.
 
-use protocol::TotalCounts;
+use std::collections::BTreeMap;
+
+use protocol::{Condition, TotalCounts};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use super::{Metrics, SeriesFields, SummaryFile};
-use crate::{Peak, StageTotals};
+use super::{Metrics, RunFields, SeriesFields, SummaryFile};
+use crate::{Peak, RunnerThreshold, StageTotals};
 
 impl SummaryFile {
     pub fn is_start_only(&self) -> bool {
@@ -19,13 +21,18 @@ impl SummaryFile {
         self.metrics.has_any_samples() || run.totals.is_some() || run.series.is_some()
     }
 
-    /// Whether its load was cut short, and the other's later or not at all.
-    pub(crate) fn ended_sooner_than(&self, other: &Self) -> bool {
-        let other_end = other.tminus.run.cut_short_at.unwrap_or(u32::MAX);
-        self.tminus
-            .run
-            .cut_short_at
-            .is_some_and(|end| end < other_end)
+    /// By the name of each threshold on a `rate` or a `count`. One without samples has neither held nor been missed.
+    pub(crate) fn runners_that_missed(&self) -> BTreeMap<String, f64> {
+        let all: Vec<RunnerThreshold> =
+            read(self.tminus.run.runner_thresholds.as_ref()).unwrap_or_default();
+        let is_counting = |threshold: &RunnerThreshold| {
+            let condition = Condition::parse(&threshold.expression);
+            condition.is_some_and(|condition| matches!(condition.statistic, "rate" | "count"))
+        };
+        all.into_iter()
+            .filter(|threshold| threshold.doubt.is_none() && is_counting(threshold))
+            .map(|threshold| (threshold.name(), threshold.missed_in as f64))
+            .collect()
     }
 
     pub(crate) fn peak_rate(&self) -> Option<f64> {
@@ -46,6 +53,12 @@ impl SummaryFile {
                 self.metrics
                     .set("http_req_duration", statistic, range.highest);
             }
+            if let Some(requests) =
+                fewest_requests(run).filter(|_| !totals.request_duration.is_empty())
+            {
+                self.metrics
+                    .set("http_req_duration", "count", requests as f64);
+            }
         } else if let Some(series) = read(run.series.as_ref()) {
             self.metrics = metrics_of(add_up(&series));
         }
@@ -55,6 +68,15 @@ impl SummaryFile {
 
 fn read<Part: DeserializeOwned>(value: Option<&Value>) -> Option<Part> {
     Part::deserialize(value?).ok()
+}
+
+/// Those of the runner that has the fewest, because the slowest runner's times may rest on only these.
+fn fewest_requests(run: &RunFields) -> Option<u64> {
+    let runners = run.runners.as_array()?.iter();
+    runners
+        .filter_map(|runner| runner["totals"]["requests"].as_u64())
+        .filter(|count| *count > 0)
+        .min()
 }
 
 fn metrics_of(counts: TotalCounts) -> Metrics {

@@ -109,6 +109,7 @@ fn name(difference: &Difference, origin: Option<&str>) -> String {
         .map(|request| without_origin(request, origin));
     match (value.topic, request) {
         (Topic::HeldLoad, _) => format!("highest load that held, {}", load_unit(difference)),
+        (Topic::Threshold, _) => format!("runners that missed {}", public_metric(metric)),
         (Topic::HighestLoad, _) => "good/s at the highest load".to_owned(),
         (Topic::TimeAtHighestLoad, _) => format!("{statistic} at the highest load"),
         (Topic::LightLoad, Some(request)) => format!("{request} {statistic} at light load"),

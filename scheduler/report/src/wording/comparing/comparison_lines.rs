@@ -73,6 +73,9 @@ fn finding_text(finding: &ComparisonFinding) -> String {
             number_text(*now)
         ),
         ComparisonFinding::Unlike(runs) => unlike_text(runs),
+        ComparisonFinding::EditedScript => {
+            "the script was edited, so an iteration may be other work, and the rate of iterations is only shown".to_owned()
+        }
         ComparisonFinding::CutShort { second, is_new_run } => {
             format!("{} hung or was aborted at {}", side_name(*is_new_run), clock_text((*second).into()))
         }
@@ -260,6 +263,7 @@ fn value_name(difference: &Difference) -> String {
             format!("the {}", slowest_time_name(statistic))
         }
         (Topic::Counted, _) => format!("the {statistic} of {metric}"),
+        (Topic::Threshold, _) => format!("the threshold {}", public_metric(metric)),
         (Topic::Hangs, _) => format!("the number of {metric}"),
         (Topic::HeldLoad, _) => "the highest load that held".to_owned(),
         (Topic::Downtime, _) => "the downtime at the end".to_owned(),

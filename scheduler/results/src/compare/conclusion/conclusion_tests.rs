@@ -371,3 +371,63 @@ fn a_run_that_fails_the_gate_is_worse() {
         assert_eq!(comparison.conclusion().map(|it| it.change), Some(change));
     }
 }
+
+#[test]
+fn the_login_of_a_websocket_test_decides_last_and_only_by_a_jump() {
+    let run = |logins: u64, login: u64, handshake: u64| {
+        let time = |count, median| json!({"count": count, "med": median, "p(95)": median});
+        json!({"tminus": {"stage": "main"}, "metrics": {
+            "iterations": {"count": 1000, "rate": 100}, "http_reqs": {"count": logins, "rate": 1},
+            "http_req_duration": time(logins, login), "ws_connecting": time(1000, handshake),
+        }})
+    };
+    for (before, now, change, metric) in [
+        (run(2, 900, 60), run(2, 10, 100), Worse, "ws_connecting"),
+        (run(20, 900, 60), run(20, 10, 100), Worse, "ws_connecting"),
+        (run(2, 900, 60), run(2, 10, 60), Same, "ws_connecting"),
+        (run(20, 40, 60), run(20, 10, 60), Same, "ws_connecting"),
+        (run(20, 100, 60), run(20, 900, 60), Worse, "http_req_duration"),
+        // With a request in every other iteration, it is an HTTP test.
+        (run(500, 40, 60), run(500, 10, 60), Better, "http_req_duration"),
+    ] {
+        let conclusion = compared(&before, &now, None).conclusion().unwrap();
+        assert_eq!((conclusion.change, &*conclusion.fact.metric), (change, metric), "{now}");
+    }
+    let gated = compared(&run(2, 10, 60), &run(2, 900, 60), Some(0.1));
+    assert!(
+        gated
+            .differences
+            .iter()
+            .any(|row| row.fails && row.metric == "http_req_duration")
+    );
+}
+
+#[test]
+fn a_ramp_that_a_threshold_aborted_sooner_is_not_better() {
+    let ending = |mut run: Value, end: u64, exit_code: u8| {
+        run["tminus"]["exitCode"] = exit_code.into();
+        run["tminus"]["scenarios"] =
+            json!([{"name": "ramp", "plannedSeconds": 60, "loopingVus": 50, "end": end}]);
+        run
+    };
+    let steps = "✓0-10:5 ✓10-20:15 ✗20-30:20";
+    for (slow, quick) in [
+        (totals(200, 400, 0), totals(100, 200, 0)),
+        (stress(steps, 200), stress(steps, 100)),
+    ] {
+        for (end_before, end_now, exit_code, change) in [
+            (60, 30, 99, Same),
+            (40, 30, 99, Same),
+            (30, 40, 99, Better),
+            (61, 60, 99, Better),
+            (60, 30, 105, Better),
+        ] {
+            let before = ending(slow.clone(), end_before, 99);
+            let now = ending(quick.clone(), end_now, exit_code);
+            let said = compared(&before, &now, None).conclusion().unwrap();
+            assert_eq!(said.change, change, "{now}");
+        }
+        let loss = compared(&ending(quick, 60, 99), &ending(slow, 30, 99), Some(0.1));
+        assert!(loss.differences.iter().any(|row| row.fails));
+    }
+}

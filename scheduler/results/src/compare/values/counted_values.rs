@@ -1,40 +1,78 @@
-//! The rates and times of runs with `--start-only`.
+//! The thresholds, rates and times of runs with `--start-only`.
 
-use super::time_values::main_times;
+use std::collections::BTreeMap;
+
+use super::time_values::{HTTP_TIME, main_times};
 use crate::compare::compared_runs::ComparedRuns;
-use crate::compare::compared_value::{CAPACITY_FACTOR, ComparedValue, Margin, Quantity, Rank};
+use crate::compare::compared_value::{
+    CAPACITY_FACTOR, ComparedValue, Distortion, Margin, Quantity, Rank, Topic,
+};
 use crate::summary_file::SummaryFile;
 
 pub fn counted_values(runs: &ComparedRuns) -> Vec<ComparedValue> {
-    let rate = |metric: &str, statistic: &str, read: fn(&SummaryFile) -> Option<f64>| {
-        ComparedValue::new(metric, statistic, Quantity::Throughput, runs.all().map(read))
-    };
-    let requests = rate("successful requests", "rate", successful_rate);
-    let iterations = rate("iterations", "rate", |run| run.metrics.value("iterations", "rate"));
-    let mut values = Vec::new();
-    if let Some(requests) = requests {
-        values.push(deciding(requests));
-        values.extend(iterations);
-    } else {
-        // A test without HTTP has no other rate.
-        values.extend(iterations.map(deciding));
+    let mut values = missed_thresholds(runs);
+    values.extend(iterations(runs));
+    for time in main_times(runs, &[HTTP_TIME]) {
+        let rank = if runs.are_http_tests() { time.rank } else { Rank::OnlyShown };
+        values.push(ComparedValue { rank, ..time });
     }
-    values.extend(main_times(runs));
-    values.extend(rate("requests at the peak", "rate", SummaryFile::peak_rate));
+    // Polling, retries and redirects raise these too.
+    values.extend(rate(runs, "successful requests", successful_rate));
+    values.extend(rate(runs, "requests at the peak", SummaryFile::peak_rate));
     values.extend(share_of_plan(runs));
     values
+}
+
+/// Those that were missed on only one side. The totals lack a script's own Rates and Counters of errors.
+fn missed_thresholds(runs: &ComparedRuns) -> Vec<ComparedValue> {
+    let all: Vec<BTreeMap<String, f64>> =
+        runs.all().map(SummaryFile::runners_that_missed).collect();
+    let mut values = Vec::new();
+    for name in all[0].keys() {
+        let runners = all.iter().map(|run| run.get(name).copied());
+        let value = ComparedValue::new(name, "runners that missed it", Quantity::Faults, runners);
+        if let Some(value) = value.filter(ComparedValue::is_zero_on_one_side) {
+            values.push(ComparedValue { topic: Topic::Threshold, rank: Rank::Failures, ..value });
+        }
+    }
+    values
+}
+
+/// It decides before the times. Without a change it ranks among them, so that the largest difference is named.
+fn iterations(runs: &ComparedRuns) -> Option<ComparedValue> {
+    let mut value = rate(runs, "iterations", iteration_rate)?;
+    value.margin = Some(Margin::new(CAPACITY_FACTOR));
+    value.rank = if value.has_changed() { Rank::Throughput } else { Rank::Time };
+    if runs.was_script_edited() {
+        value.false_gain = Some(Distortion::EditedScript);
+        value.false_loss = Some(Distortion::EditedScript);
+    } else if !runs.are_http_tests() {
+        value.false_gain = Some(Distortion::UncountedFailures);
+    }
+    Some(value)
+}
+
+fn rate(
+    runs: &ComparedRuns,
+    metric: &str,
+    read: fn(&SummaryFile) -> Option<f64>,
+) -> Option<ComparedValue> {
+    ComparedValue::new(metric, "rate", Quantity::Throughput, runs.all().map(read))
+}
+
+/// k6's own rate includes setup(), teardown() and the wait for the last response. Here, the time ends with the plan.
+fn iteration_rate(run: &SummaryFile) -> Option<f64> {
+    let own_rate = run.metrics.value("iterations", "rate")?;
+    let count = run.metrics.value("iterations", "count").unwrap_or(0.0);
+    Some(
+        run.planned_end()
+            .map_or(own_rate, |seconds| own_rate.max(count / seconds)),
+    )
 }
 
 fn successful_rate(run: &SummaryFile) -> Option<f64> {
     let failed_share = run.metrics.value("http_req_failed", "rate").unwrap_or(0.0);
     Some(run.metrics.value("http_reqs", "rate")? * (1.0 - failed_share))
-}
-
-/// It decides before the times. Without a change it ranks among them, so that the largest difference is named.
-fn deciding(rate: ComparedValue) -> ComparedValue {
-    let with_margin = ComparedValue { margin: Some(Margin::new(CAPACITY_FACTOR)), ..rate };
-    let rank = if with_margin.has_changed() { Rank::Throughput } else { Rank::Time };
-    ComparedValue { rank, ..with_margin }
 }
 
 fn share_of_plan(runs: &ComparedRuns) -> Option<ComparedValue> {

@@ -81,9 +81,7 @@ pub fn answers(runs: &ComparedRuns) -> Option<ComparedValue> {
 pub fn hangs(runs: &ComparedRuns) -> Option<ComparedValue> {
     let counts = runs.all().map(hung_iterations);
     let value = ComparedValue::new("hung iterations", "count", Quantity::Faults, counts)?;
-    let have_begun = value.now > 0.0 && value.before.highest == 0.0;
-    let have_ended = value.now == 0.0 && value.before.lowest > 0.0;
-    (have_begun || have_ended).then_some(ComparedValue {
+    value.is_zero_on_one_side().then_some(ComparedValue {
         topic: Topic::Hangs,
         rank: Rank::Silence,
         ..value

@@ -17,10 +17,27 @@ use crate::summary_file::{Metrics, RequestFields};
 const TIMES_WITH_PAUSES: [&str; 3] =
     ["iteration_duration", "group_duration", "ws_session_duration"];
 
-/// The median and the main percentile of the requests' durations.
-pub fn main_times(runs: &ComparedRuns) -> Vec<ComparedValue> {
+pub const HTTP_TIME: &str = "http_req_duration";
+
+/// All times of runs that are compared by their totals. If these are not HTTP tests, their few HTTP requests, such as
+/// a login, decide only after all other times.
+pub fn total_times(runs: &ComparedRuns) -> Vec<ComparedValue> {
+    let are_http_tests = runs.are_http_tests();
+    let is_minor = |metric: &str| !are_http_tests && without_tags(metric) == HTTP_TIME;
+    let main = main_metrics(runs, |metric| !is_minor(metric));
+    let mut values = [main_times(runs, &main), times_of_parts(runs, &main)].concat();
+    for value in &mut values {
+        if value.rank == Rank::Time && is_minor(&value.metric) {
+            value.rank = Rank::MinorTime;
+        }
+    }
+    values
+}
+
+/// The median and the main percentile of each of the `main` metrics.
+pub fn main_times(runs: &ComparedRuns, main: &[&str]) -> Vec<ComparedValue> {
     let mut values = Vec::new();
-    for metric in main_metrics(runs) {
+    for metric in main {
         for value in trend(runs, metric) {
             let decides = value.statistic == "med"
                 || runs.whole().common_statistic(metric) == Some(&value.statistic);
@@ -35,12 +52,11 @@ pub fn main_times(runs: &ComparedRuns) -> Vec<ComparedValue> {
 }
 
 /// Single requests, scripts, tags and all other Trends. A quick or a rare one hides in the totals.
-pub fn times_of_parts(runs: &ComparedRuns) -> Vec<ComparedValue> {
+pub fn times_of_parts(runs: &ComparedRuns, main: &[&str]) -> Vec<ComparedValue> {
     let mut values = named_requests(runs);
     for script in runs.scripts() {
-        values.extend(percentile(runs, &script, "http_req_duration"));
+        values.extend(percentile(runs, &script, HTTP_TIME));
     }
-    let main = main_metrics(runs);
     let mut tagged = runs.tagged_metrics();
     tagged.retain(|metric| runs.unit(metric) == Some(Unit::Time));
     tagged.retain(|metric| !values.iter().any(|value| value.metric == **metric));
@@ -56,7 +72,10 @@ pub fn times_of_parts(runs: &ComparedRuns) -> Vec<ComparedValue> {
 }
 
 /// The durations of requests. A test without any has its other times, and those with pauses come last.
-fn main_metrics<'a>(runs: &ComparedRuns<'a>) -> Vec<&'a str> {
+pub fn main_metrics<'a>(
+    runs: &ComparedRuns<'a>,
+    may_be_main: impl Fn(&str) -> bool,
+) -> Vec<&'a str> {
     let preference = |metric: &&str| {
         // A WebSocket's duration is only that of its handshake.
         let protocol =
@@ -64,7 +83,7 @@ fn main_metrics<'a>(runs: &ComparedRuns<'a>) -> Vec<&'a str> {
         (protocol.is_some(), !has_pauses(metric))
     };
     let mut times: Vec<_> = main_trends(&runs.now.metrics).collect();
-    times.retain(|metric| runs.unit(metric) == Some(Unit::Time));
+    times.retain(|metric| may_be_main(metric) && runs.unit(metric) == Some(Unit::Time));
     times.retain(|metric| runs.whole().common_statistic(metric).is_some());
     let best = times.iter().map(preference).max();
     times.retain(|metric| Some(preference(metric)) == best);

@@ -35,6 +35,8 @@ pub fn fact_text(fact: &Difference) -> String {
         }
         (Topic::Answers, true) => "unlike before, no request has finished".to_owned(),
         (Topic::Answers, false) => "unlike before, the target has answered".to_owned(),
+        (Topic::Threshold, true) => format!("unlike before, {} was missed", value_name(fact)),
+        (Topic::Threshold, false) => format!("unlike before, {} held", value_name(fact)),
         (Topic::HeldLoad, _) => format!("{movement} {}", load_unit(fact)),
         _ => movement,
     }
@@ -57,6 +59,9 @@ fn closest_text(fact: &Difference) -> String {
         let reason = match distortion {
             Distortion::LighterLoad => "under a lighter load",
             Distortion::HeavierLoad => "under a heavier load",
+            Distortion::EndedSooner => "the new run ended sooner",
+            Distortion::EditedScript => "the script was edited",
+            Distortion::UncountedFailures => "without HTTP, quick failures would look the same",
             Distortion::UnlikeRuns => {
                 return "no conclusion about the target: the runs are not comparable".to_owned();
             }
