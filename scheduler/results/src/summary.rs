@@ -56,7 +56,7 @@ pub struct Summary {
     /// How many runners started.
     pub started: usize,
     pub runners: Vec<RunnerRow>,
-    /// How far from their plans the runners started. None if no runner reported its start.
+    /// How far from their start times the runners started. None if no runner reported its start.
     pub spread: Option<Spread>,
     /// Whether offsets spread the runners' arrivals.
     pub is_interleaved: bool,

@@ -1,4 +1,4 @@
-//! The result says how far each runner was from its plan.
+//! The result says how far each runner was from its start time.
 
 use std::thread::sleep;
 use std::time::Duration;

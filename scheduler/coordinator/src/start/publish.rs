@@ -40,7 +40,7 @@ impl<P: Backend> StageRun<'_, P> {
         let start_at = self.choose_start_time(now, lead)?;
         let plan = self.make_plan(start_at, offsets);
         let stage = &self.outcome.stage;
-        info!(%stage, start_at = %plan.start_at, runners = plan.runners, "plan");
+        info!(%stage, start_at = %plan.start_at, runners = plan.runners, "start time");
 
         // If publishing takes longer than this, the plan might not reach all runners before the start time. The caller
         // then tries again with a later one.

@@ -1,15 +1,15 @@
-//! How far from their plans the runners of a test stage started.
+//! How far from their start times the runners of a test stage started.
 
 use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::RunnerRow;
 
-/// How far from their plans the runners started, in milliseconds.
+/// How far from their start times the runners started, in milliseconds.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Spread {
-    /// By their own clocks, no runner was further from its plan, and no two were further apart than planned.
+    /// By their own clocks, no runner was further from its start time, and no two were further apart, offsets aside.
     pub measured: f64,
     /// The same if the clocks are as wrong as they can be. None if their errors are unknown.
     pub at_most: Option<f64>,
@@ -19,7 +19,7 @@ pub struct Spread {
     pub answered: Option<f64>,
 }
 
-/// Calculates how far from their plans the runners started. None if no runner reported its start.
+/// Calculates how far from their start times the runners started. None if no runner reported its start.
 ///
 /// `share_a_clock`: whether all runners are known to have one clock. The spread is then exact, even if the clock is wrong.
 pub fn spread(runners: &[RunnerRow], share_a_clock: bool) -> Option<Spread> {

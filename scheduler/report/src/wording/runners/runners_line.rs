@@ -1,9 +1,9 @@
-//! The line about a stage's runners: how many started, how long they ran, and how far from their plans they started.
+//! The line about a stage's runners: how many started, how long they ran, and how punctually they started.
 
 use program::units::{counted, duration_text};
 use results::{State, Summary};
 
-/// Returns a text such as `4 of 4 runners for 30.2s, each started within 2.9ms of its plan`.
+/// Returns a text such as `4 of 4 runners for 30.2s, each started within 2.9ms of its start time`.
 pub fn runners_line(summary: &Summary) -> String {
     let mut line = format!("{} of {}", summary.started, counted(summary.wanted, "runner"));
     // The test's duration is known only after the runners have ended and reported their results.
@@ -22,7 +22,7 @@ pub fn runners_line(summary: &Summary) -> String {
         && let Some(spread) = summary.spread
     {
         line += &format!(
-            ", each {} within {} of its plan",
+            ", each {} within {} of its start time",
             timed_event(summary),
             duration_text(spread.measured)
         );
@@ -56,7 +56,7 @@ fn timed_event(summary: &Summary) -> &'static str {
     }
 }
 
-/// Returns a text such as `main: 4 of 4 runners for 30.2s, each started within 2.9ms of its plan`.
+/// Returns a text such as `main: 4 of 4 runners for 30.2s, each started within 2.9ms of its start time`.
 pub fn runners_line_with_stage(summary: &Summary) -> String {
     format!("{}: {}", summary.stage_label, runners_line(summary))
 }
