@@ -64,7 +64,7 @@ fn main() {
     print_row("its last release", spreads(&by_release));
     print_row("loop of kubectl exec … k6 resume", spreads(&by_loop));
     print_row("the same loop in parallel", spreads(&by_parallel_loop));
-    draw(&by_loop, &by_today);
+    draw(&by_loop, &by_parallel_loop, &by_today);
     compare_large_tests();
 
     let nodes = [Node::add(2, 7), Node::add(3, -11)];
@@ -193,12 +193,17 @@ fn median_start(starts: &[Delays]) -> &Delays {
     sorted[sorted.len() / 2]
 }
 
-fn draw(by_loop: &[Delays], by_tminus: &[Delays]) {
+fn draw(by_loop: &[Delays], by_parallel_loop: &[Delays], by_tminus: &[Delays]) {
     let svg = picture::svg(&[
         picture::Start {
             method: "a loop of kubectl exec … k6 resume",
             colour: "#d1742b",
             delays: median_start(by_loop),
+        },
+        picture::Start {
+            method: "the same commands in parallel",
+            colour: "#a371f7",
+            delays: median_start(by_parallel_loop),
         },
         picture::Start { method: "tminus", colour: "#2f81f7", delays: median_start(by_tminus) },
     ]);
