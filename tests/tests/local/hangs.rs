@@ -32,7 +32,7 @@ fn a_target_that_stops_answering_is_amber(mode: Mode) {
     let options =
         "{scenarios: {a: {executor: 'constant-vus', duration: '14s', gracefulStop: '1s'}}}";
     let verdict = verdict(mode, options, "http.get(hangsAt8())");
-    let reason = mode.choose("hung", "nothing finished from");
+    let reason = mode.choose("2 iterations did not finish", "nothing finished from");
     assert!(verdict.starts_with("! passed") && verdict.contains(reason), "{verdict}");
 }
 
