@@ -198,6 +198,11 @@ fn no_file_of_the_user_is_lost_for_the_totals() {
         ),
         (
             "exec REAL \"$@\"",
+            "for (const key in data) data[key] = key === 'metrics' ? data[key] : undefined; return {'own.json': '{}'};",
+            false,
+        ),
+        (
+            "exec REAL \"$@\"",
             "delete data.metrics.data_sent; return {'own.json': '{}'};",
             true,
         ),

@@ -62,7 +62,7 @@ pub struct Write {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum WriteKind {
     Set,
-    /// The value is `undefined` or `null`.
+    /// The value can be `undefined` or `null`.
     Clear,
     Delete,
 }
@@ -229,8 +229,9 @@ impl ModuleReader<'_> {
     }
 
     fn read_assignment(&mut self, assignment: &AssignmentExpression) {
-        let member = assignment.left.as_member_expression();
-        let is_clearing = assignment.right.evaluate_to_undefined() || assignment.right.is_null();
+        let in_cast = assignment.left.get_expression().and_then(member_in);
+        let member = assignment.left.as_member_expression().or(in_cast);
+        let is_clearing = can_be_nullish(&assignment.right);
         self.add_write(member, if is_clearing { WriteKind::Clear } else { WriteKind::Set });
         if let AssignmentTarget::AssignmentTargetIdentifier(variable) = &assignment.left {
             self.add_sources(self.reference(variable), vec![UNKNOWN.into()]);
@@ -455,6 +456,24 @@ fn word_of(node: AstKind<'_>) -> Option<&str> {
         AstKind::StringLiteral(text) => Some(&text.value),
         AstKind::TemplateLiteral(template) => template.single_quasi().map(|text| text.as_str()),
         _ => None,
+    }
+}
+
+/// Whether an expression is written so that it can be `undefined` or `null`. Variables and calls are not followed.
+fn can_be_nullish(expression: &Expression) -> bool {
+    match expression.get_inner_expression() {
+        Expression::ConditionalExpression(choice) => {
+            can_be_nullish(&choice.consequent) || can_be_nullish(&choice.alternate)
+        }
+        // `kept[key] && value` gives its left side if that is missing. `||` and `??` never do.
+        Expression::LogicalExpression(choice) => {
+            choice.operator.is_and() || can_be_nullish(&choice.right)
+        }
+        Expression::AssignmentExpression(assignment) => can_be_nullish(&assignment.right),
+        Expression::SequenceExpression(list) => list.expressions.last().is_some_and(can_be_nullish),
+        // `kept?.[key]`
+        Expression::ChainExpression(_) => true,
+        other => other.evaluate_to_undefined() || other.is_null(),
     }
 }
 
