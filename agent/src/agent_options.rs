@@ -155,6 +155,15 @@ fn parse_store(text: &str) -> Result<StoreOption, &'static str> {
     Ok(StoreOption::Directory(absolute))
 }
 
+/// A colon would split an entry of the `PATH`. If it is in the name of the current directory, the relative path has none.
+fn without_colon(path: &Path) -> &Path {
+    if !path.to_string_lossy().contains(':') {
+        return path;
+    }
+    let current_directory = env::current_dir().unwrap_or_default();
+    path.strip_prefix(current_directory).unwrap_or(path)
+}
+
 impl RunOptions {
     /// Adds the settings that `tminus` has handed over.
     pub fn with_handed(&self, mut handed: StageSettings) -> Result<Self, SettingsError> {
@@ -208,7 +217,7 @@ impl RunOptions {
     /// as `npm run load` starts the agent instead of k6.
     pub fn directory_for_links(&self) -> PathBuf {
         let parent = match self.directory() {
-            Some(path) => path.join(&self.run),
+            Some(path) => without_colon(path).join(&self.run),
             // Every container has this directory, and any user can write there.
             None => "/dev/shm".into(),
         };

@@ -106,11 +106,13 @@ impl Samples {
     /// `has_only_seconds`: whether k6 is older than v0.44, and so rejects the setting `timeFormat=unix_nano`.
     pub fn value_of_out_flag(&self, has_only_seconds: bool) -> String {
         let mut pipe = self.pipe.display().to_string();
+        // k6 would read a comma as the start of the next setting.
+        let fits_into_flag = self.pipe.to_str().is_some_and(|path| !path.contains(','));
         // `write_end` is still open here, because k6 has not started yet.
         if let Some(write_end) = &*self.write_end.borrow()
-            && pipe.contains(',')
+            && !fits_into_flag
         {
-            // k6 would read the comma as the start of the next setting, so use another path to the same pipe.
+            // This is another path to the same pipe.
             pipe = format!("/proc/{}/fd/{}", process::id(), write_end.as_raw_fd());
         }
         if has_only_seconds {

@@ -128,11 +128,9 @@ pub async fn summarize(
         .permissions(Permissions::from_mode(0o644))
         .tempfile_in(directory)?;
     fs::write(&config_file, "{}")?;
-    let config_flag = format!("--config={}", config_file.path().display());
-    let mut added_flags = ADDED_FLAGS.to_vec();
-    added_flags.push(&config_flag);
 
-    let words = command_for_module(k6, archive, "run", &KEPT_FLAGS, &added_flags);
+    let mut words = command_for_module(k6, archive, "run", &KEPT_FLAGS, &ADDED_FLAGS);
+    words.extend(["--config".into(), config_file.path().into()]);
     // `module` is an archive, which k6 reads from its standard input.
     let module_as_stdin = module.or_nothing()?;
     let mut command = Command::new(&words[0]);

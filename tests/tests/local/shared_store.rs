@@ -1,11 +1,15 @@
 //! With `--store`, the directory may be a network share.
 
+use std::ffi::OsStr;
 use std::fs;
+use std::os::unix::ffi::OsStrExt;
 use std::process::Command;
 
-use tminus_tests::{Local, Mode, Process, Run, script, test_in_both_modes};
+use tempfile::TempDir;
+use tminus_tests::{Local, Mode, Process, Run, program, script, test_in_both_modes};
 
 test_in_both_modes!(k6_needs_no_temporary_file_of_the_agent_and_a_script_is_warned_of);
+test_in_both_modes!(a_relative_store_works_in_a_directory_of_any_name);
 
 fn k6_needs_no_temporary_file_of_the_agent_and_a_script_is_warned_of(mode: Mode) {
     for (words, warnings) in [(&["k6", "run"][..], 0), (&["sh", "-c", "k6 run \"$0\""], 1)] {
@@ -58,5 +62,42 @@ fn a_relative_store_works_if_k6_runs_in_another_directory() {
         agent.ends_with(0);
         scheduler.ends_with(0);
         assert!(run.load_of("a") > 0, "{words:?}");
+    }
+}
+
+fn a_relative_store_works_in_a_directory_of_any_name(mode: Mode) {
+    let code = "export default function () {}
+        export function handleSummary(data) { return { stdout: `${data.metrics.iterations.values.count} in all` }; }";
+    let commands = [("a", &["k6", "run"][..]), ("b", &["sh", "-c", "k6 run \"$0\""])];
+    for name in [&b"at 12:30"[..], b"Gr\xf6\xdfe"] {
+        let directory = TempDir::with_prefix(OsStr::from_bytes(name)).unwrap();
+        let machine = Local::default();
+        let k6_directory = machine.directory.path().join("bin");
+        let script = machine.directory.path().join("test.js");
+        fs::write(&script, code).unwrap();
+        let in_directory = |name_of_program| {
+            let mut command = Command::new(program(name_of_program));
+            command
+                .current_dir(&directory)
+                .envs([("TMINUS_STORE", "dir:."), ("TMINUS_RUN", "r")])
+                .env("PATH", format!("{}:/usr/bin:/bin", k6_directory.display()));
+            command
+        };
+        let agents = commands.map(|(runner, words)| {
+            let mut agent = in_directory("tminus-agent");
+            agent
+                .args(["--runner", runner, "--ntp=none", "--"])
+                .args(words);
+            Process::start(agent.arg(&script))
+        });
+        let mut start = in_directory("tminus");
+        start.args(["start", "--runners", "2", "--lead", "1s", "--wait"]);
+        let mut scheduler = Process::start(start.args(mode.option()));
+
+        let logs = agents.map(|mut agent| agent.ends_with(0)).concat();
+        let output = scheduler.ends_with(0);
+        // In a measured run, one more k6 calls handleSummary() with the numbers of both runners.
+        let has_summary = mode.choose(output.contains("2 in all"), logs.contains("1 in all"));
+        assert!(has_summary, "{logs}{output}");
     }
 }
