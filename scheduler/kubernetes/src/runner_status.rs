@@ -23,7 +23,10 @@ use model::{NextK6, RunnerEnd, RunnerState, Status, Stuck, Waiting};
 use protocol::{Phase, Refusal, Report, RunnerName, StageName};
 
 use crate::job_objects::{failure_reason, has_index_failed, is_suspended, pods_at_once, queue};
-use container::{NodeTime, container_status, failed_probe, has_ended_like_k6, slow_init_container};
+use container::{
+    NodeTime, can_bypass_agent, container_status, failed_probe, has_ended_like_k6,
+    slow_init_container,
+};
 use events::{Events, is_warning};
 pub use exit_message::see_log;
 use later_steps::status_before_further_test;
@@ -103,6 +106,7 @@ pub fn runners(stage: &StageName, cluster: &ClusterState) -> Vec<RunnerState> {
         };
         let mut runner = RunnerState::new(&name, report, status);
         runner.removal_reason = failed_probe(pod, stage, &events);
+        runner.can_bypass_agent = can_bypass_agent(pod, stage);
         runner.has_ended_like_k6 =
             runner.report.is_none() && !stage.is_further_test() && has_ended_like_k6(pod, stage);
         runners.push(runner);
@@ -269,6 +273,7 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
+    use crate::job_objects::{AGENT_MOUNT, BEFORE_SHELL_SCRIPT};
 
     /// The only runner of a Job, with this pod status.
     fn status(pod_status: Value, event: Value, reports: &[Report]) -> Status {
@@ -391,6 +396,52 @@ mod tests {
             let pod = json!({"spec": {"containers": [k6]}, "status": container(state.clone())});
             let pod = serde_json::from_value(pod).unwrap();
             assert_eq!(has_ended_like_k6(&pod, &StageName::main()), expected, "{state}");
+        }
+    }
+
+    #[test]
+    fn k6_may_have_sent_load_only_where_it_can_bypass_the_agent() {
+        let (official, own) = ("grafana/k6:2.2.0", "shop/load:1");
+        let waits = ["sh", "-c", "until wget -q http://shop; do sleep 2; done; k6 run a.js"];
+        let sets_path = ["sh", "-c", "PATH=/opt:$PATH k6 run a.js"];
+        // The last two are the answers while the container runs, and after it has exited with 0.
+        for (image, command, is_shipped, while_running, after_exit) in [
+            (official, &waits[..], true, false, false),
+            (official, &[], true, false, false),
+            (official, &["sh", "/tests/entrypoint.sh"], true, true, true),
+            (official, &["sh", "-c", "k6 run a.js; my-k6 run b.js"], true, true, true),
+            (official, &sets_path, true, true, true),
+            (own, &waits, true, false, true),
+            (own, &[AGENT_MOUNT, "--", "/opt/k6", "run"], true, false, false),
+            (own, &[], true, true, true),
+            (own, &["tminus-agent", "--", "./run.sh"], false, false, false),
+            (own, &BEFORE_SHELL_SCRIPT, false, false, false),
+            // The image may lack the agent.
+            (own, &[], false, true, true),
+        ] {
+            let k6 = json!({
+                "name": "k6",
+                "image": image,
+                "command": command,
+                "args": if command.is_empty() { vec!["run", "a.js"] } else { vec![] },
+                "env": [{"name": "TMINUS_RUN"}],
+                "volumeMounts": [{"name": "a", "mountPath": if is_shipped { AGENT_MOUNT } else { "/a" }}],
+            });
+            let running = json!({"running": {"startedAt": DateTime::UNIX_EPOCH}});
+            let ended = json!({"terminated": {"exitCode": 0}});
+            for (state, expected) in [(running, while_running), (ended, after_exit)] {
+                let pod = json!({"spec": {"containers": [k6]}, "status": container(state.clone())});
+                let cluster = ClusterState {
+                    job: Arc::default(),
+                    pods: vec![Arc::new(serde_json::from_value(pod).unwrap())],
+                    gone_pods: BTreeSet::new(),
+                    events: Vec::new(),
+                    reports: Vec::new(),
+                    now: DateTime::UNIX_EPOCH + TimeDelta::minutes(1),
+                };
+                let runner = &runners(&StageName::main(), &cluster)[0];
+                assert_eq!(runner.may_have_bypassed_agent(), expected, "{k6} {state}");
+            }
         }
     }
 

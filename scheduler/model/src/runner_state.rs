@@ -47,6 +47,8 @@ pub struct RunnerState {
     pub was_removed: bool,
     /// Whether it has no report, although its container has ended as k6 does after a test.
     pub has_ended_like_k6: bool,
+    /// Whether its container's command can start k6 without the agent.
+    pub can_bypass_agent: bool,
     /// `None` until its container comes to another `k6 run`.
     pub next_k6: Option<NextK6>,
     /// How far its clock is ahead of the other runners', if it turned out to be wrong after the start time was set.
@@ -173,6 +175,7 @@ impl RunnerState {
             reason_comes_within: None,
             was_removed: false,
             has_ended_like_k6: false,
+            can_bypass_agent: false,
             next_k6: None,
             clock_ahead: None,
             absences: Vec::new(),
@@ -243,8 +246,8 @@ impl RunnerState {
 
     /// Whether its container may have run k6 without the agent.
     pub fn may_have_bypassed_agent(&self) -> bool {
-        self.has_ended_like_k6
-            || matches!(self.status, Status::Waiting(Waiting::RunningWithoutReport(_)))
+        let is_overdue = matches!(self.status, Status::Waiting(Waiting::RunningWithoutReport(_)));
+        self.has_ended_like_k6 || (is_overdue && self.can_bypass_agent)
     }
 
     /// Whether its load has yet to end.

@@ -4,7 +4,8 @@
 use std::ffi::OsString;
 
 use program::K6Command;
-use program::guessed_k6::{FinalSleep, final_sleep, makes_load, read_command};
+use program::comments::has_name;
+use program::guessed_k6::{FinalSleep, final_sleep, k6_in_shell, makes_load, read_command};
 use protocol::{SettingsError, StageName, StageSettings, WARM_UP_VARIABLE};
 
 use k8s_openapi::api::batch::v1::Job;
@@ -29,6 +30,15 @@ pub struct PodContainer<'a> {
     pub is_init: bool,
     /// Its position in `initContainers` or in `containers`.
     index: usize,
+}
+
+/// Whether k6 can run in a container without the agent, as far as the pod's spec shows.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Bypass {
+    Impossible,
+    /// Only if the image has an unusual PATH, on which its own k6 comes before [`AGENT_MOUNT`].
+    Unlikely,
+    Possible,
 }
 
 /// The spec of the pods that a Job creates.
@@ -154,6 +164,32 @@ impl PodContainer<'_> {
         self.has_agent_as_k6() || self.line().contains(AGENT_PROGRAM)
     }
 
+    pub(crate) fn bypass(&self) -> Bypass {
+        let line = self.line();
+        if line.contains(AGENT_PROGRAM) || line.contains(AGENT_MOUNT) {
+            // Behind an agent, a k6 that bypasses it refuses to start.
+            return Bypass::Impossible;
+        }
+        let programs = k6_in_shell(&line);
+        let starts_plain_k6 = !programs.is_empty() && programs.iter().all(|name| name == "k6");
+        let changes_path = self.has_variable("PATH") || has_name(&line, "PATH");
+        if !self.has_agent_as_k6() || !starts_plain_k6 || changes_path {
+            Bypass::Possible
+        } else if self.has_official_image() {
+            Bypass::Impossible
+        } else if self.replaces_agent() {
+            Bypass::Unlikely
+        } else {
+            // Without a `command:`, the image's entrypoint may be any script.
+            Bypass::Possible
+        }
+    }
+
+    fn has_official_image(&self) -> bool {
+        let image = self.spec.image.as_deref().unwrap_or_default();
+        image.contains("grafana/k6")
+    }
+
     /// Converts a position in [`command()`](Self::command) to a position in the manifest, so that the caller can insert
     /// words there. Returns the field, `command` or `args`, and the index in that field's list.
     ///
@@ -198,9 +234,8 @@ impl PodContainer<'_> {
     /// Whether this is an init container whose k6 is to run at once, for example to seed data. Nothing in it waits for
     /// a start, or refers to tminus.
     pub fn is_plain_k6_before_test(&self) -> bool {
-        let image = self.spec.image.as_deref().unwrap_or_default();
         let lacks_agent =
-            self.runs_k6_without_agent() || (self.runs_k6() && image.contains("grafana/k6"));
+            self.runs_k6_without_agent() || (self.runs_k6() && self.has_official_image());
         let line = self.line();
         let mut words = line.split_whitespace();
         let is_paused = words.any(|word| word.starts_with("--paused") || word == "-p")

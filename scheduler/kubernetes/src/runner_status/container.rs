@@ -13,7 +13,8 @@ use super::exit_message::exit_message;
 use super::image_pull::status_of_pull;
 use super::{ended_without_code, waiting_or_stuck};
 use crate::job_objects::{
-    PodContainer, UNPACKING, container_statuses, containers, is_from_run, probes_of_k6, termination,
+    Bypass, PodContainer, UNPACKING, container_statuses, containers, is_from_run, probes_of_k6,
+    termination,
 };
 
 /// How long a running container counts as starting. Within this time, its tminus-agent should have read the script and
@@ -100,13 +101,19 @@ pub fn container_status(
     Status::Waiting(Waiting::ContainerNotStarted)
 }
 
+/// Whether a stage's container may be running k6 without the agent, if it runs and has no report.
+pub fn can_bypass_agent(pod: &Pod, stage: &StageName) -> bool {
+    stage_container(pod, stage).is_some_and(|container| container.bypass() == Bypass::Possible)
+}
+
 /// Whether a stage's container has ended as k6 does after a test.
 pub fn has_ended_like_k6(pod: &Pod, stage: &StageName) -> bool {
     let Some(container) = stage_container(pod, stage) else {
         return false;
     };
     let status = status_by_name(pod, &container.spec.name);
-    status.and_then(termination).is_some_and(may_be_end_of_test)
+    let end = status.and_then(termination);
+    end.is_some_and(|end| may_be_end_of_test(end, container.bypass()))
 }
 
 pub fn status_by_name<'a>(pod: &'a Pod, container: &str) -> Option<&'a ContainerStatus> {
@@ -114,10 +121,12 @@ pub fn status_by_name<'a>(pod: &'a Pod, container: &str) -> Option<&'a Container
     statuses.find(|status| status.name == container)
 }
 
-fn may_be_end_of_test(end: &ContainerStateTerminated) -> bool {
+fn may_be_end_of_test(end: &ContainerStateTerminated, bypass: Bypass) -> bool {
+    // An agent that has failed leaves a message, even if a shell hides its exit code.
+    let is_silent = end.message.as_deref().unwrap_or_default().trim().is_empty();
     match runner_end(end).meaning() {
-        // An agent that has failed leaves a message, even if a shell hides its exit code.
-        ExitMeaning::Passed => end.message.as_deref().unwrap_or_default().trim().is_empty(),
+        // A script can also end with 0 before it comes to k6.
+        ExitMeaning::Passed => is_silent && bypass != Bypass::Impossible,
         ExitMeaning::ThresholdFailed | ExitMeaning::FailedByScript => true,
         _ => false,
     }
