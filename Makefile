@@ -78,7 +78,7 @@ test-slow: ## Runs the few tests that are too slow for `make test`: whole search
 	cargo build $(LOCKED) --workspace --bins --tests
 	@# wrong_clocks is ignored where it cannot run.
 	$(CARGO_TEST) --tests -- --test-threads $(or $(TEST_THREADS),8) --ignored --skip wrong_clocks:: --skip alone:: --skip shared_ntp_server::
-	TMINUS_LATE_TOLERANCE=1s $(CARGO_TEST) --test local -- --test-threads 1 --ignored --skip wrong_clocks:: alone::
+	$(CARGO_TEST) --test local -- --test-threads 1 --ignored --skip wrong_clocks:: alone::
 
 .PHONY: test-ntp
 test-ntp: ## Starts 15 and then 40 runners that reach the real NTPsec from one address

@@ -37,7 +37,7 @@ with_api_server() {
         --skip cut_off:: --skip arm64::
     # Waits for the end of the third cluster.
     flock "$TMINUS_THIRD_CLUSTER" true
-    TMINUS_LATE_TOLERANCE=1s suite cluster --test-threads 1 alone::
+    suite cluster --test-threads 1 alone::
 }
 
 all() {
@@ -75,7 +75,6 @@ core_in_cluster() {
         shipped_job::the_job_of_0_1_runs_again
     )
     named_tests "${core[@]}"
-    export TMINUS_LATE_TOLERANCE=1s
     named_tests alone::six_pods_with_a_spike_and_a_rate_reach_the_target_together_in_each_stage
     named_tests baked_image::alone::a_starved_runner_and_a_slow_target_get_different_words
 }

@@ -42,7 +42,7 @@ beside_unit_tests() {
 }
 
 parallel_tests() { local_tests --test-threads "$THREADS" --skip alone::; }
-alone_tests() { TMINUS_LATE_TOLERANCE=1s local_tests --test-threads 1 alone::; }
+alone_tests() { local_tests --test-threads 1 alone::; }
 
 quick() {
     # The test harness ignores a name that no test has.

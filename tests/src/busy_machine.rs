@@ -1,22 +1,29 @@
 //! Tests share their cores, so any runner can be late or short of CPU. That must not change a test's result.
 //! [`Process`](crate::Process) applies both functions to each program.
 
-use std::env;
 use std::process::Command;
+use std::thread;
 
 /// The variable of `--late-tolerance`.
 pub(crate) const LATE_TOLERANCE: &str = "TMINUS_LATE_TOLERANCE";
 
 /// Lets the runners of a command start a minute late, unless it sets or removes that variable itself. A test about
-/// lateness passes its own `--late-tolerance` to `tminus start`. The tests in `alone` inherit the usual value.
+/// lateness passes its own `--late-tolerance` to `tminus start`. The tests in `alone` get the usual second.
 pub fn tolerate_late_runners(command: &mut Command) -> &mut Command {
     let has_own_value = command
         .get_envs()
         .any(|(name, _value)| name == LATE_TOLERANCE);
-    if !has_own_value && env::var_os(LATE_TOLERANCE).is_none() {
-        command.env(LATE_TOLERANCE, "1m");
+    if !has_own_value {
+        command.env(LATE_TOLERANCE, if is_test_alone() { "1s" } else { "1m" });
     }
     command
+}
+
+/// Each test's thread has the test's name. A thread that the test spawns has none, and so must set the variable itself.
+fn is_test_alone() -> bool {
+    thread::current()
+        .name()
+        .is_some_and(|name| name.contains("alone::"))
 }
 
 /// A result's text with the verdict that it has on an idle machine. Other warnings, and lines of JSON, stay as they are.

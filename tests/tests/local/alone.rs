@@ -1,7 +1,9 @@
 //! How far apart the runners reach the target. `make test` runs this by itself, because other tests would take the CPUs.
 
+use std::process::Command;
+
 use tminus_tests::run::summary;
-use tminus_tests::{Local, assert_median_start_is_together, number, script};
+use tminus_tests::{Local, Process, assert_median_start_is_together, number, script};
 
 #[test]
 fn six_runners_reach_the_target_together_in_each_stage() {
@@ -28,4 +30,10 @@ fn a_rate_beside_a_spike_does_not_spread_it() {
             local.target.start_of_spike("main", 4)
         })
     });
+}
+
+#[test]
+fn these_tests_have_the_usual_late_tolerance_however_they_are_started() {
+    let mut printenv = Process::start(Command::new("printenv").arg("TMINUS_LATE_TOLERANCE"));
+    assert_eq!(printenv.ends_with(0), "1s\n");
 }

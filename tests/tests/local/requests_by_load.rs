@@ -60,7 +60,7 @@ fn recorded_median(path: &str, start: Instant, step: &Value) -> f64 {
 
 fn check_table(shop: &str, queued: &[&str]) {
     let local = Local::with_latency(latency);
-    let options = format!("--runners 2 --split SHOP={shop}");
+    let options = format!("--runners 2 --split SHOP={shop} TMINUS_LATE_TOLERANCE=1s");
     let log = local
         .start(&[&script("journey-steps.js")], &options)
         .ends_with(0);
