@@ -7,7 +7,7 @@ use std::fs;
 
 use serde_json::Value;
 use tminus_tests::run::summary;
-use tminus_tests::{Local, Run, number, script};
+use tminus_tests::{Local, Run, Target, number, script};
 
 /// A load for four runners.
 struct Case {
@@ -75,43 +75,58 @@ fn each_runner_waits_for_its_turn() {
 
 #[test]
 fn the_runners_of_each_script_take_turns_with_each_other() {
-    let local = Local::default();
+    let output = run_two_scripts(&Local::default());
+    assert_turns(&output, &[0.0, 250.0, 0.0, 333.0, 666.0]);
+    assert!(output.contains("so the load arrives as from one big k6"), "{output}");
+}
+
+/// Three runners request `/1` once a second, and two request `/2` twice a second.
+fn run_two_scripts(local: &Local) -> String {
     let code = fs::read_to_string(script("arrivals.js")).unwrap();
     let [slow, fast] = [("slow.js", "'1'"), ("fast.js", "'2'")].map(|(name, rate)| {
         let file = local.directory.path().join(name);
         fs::write(&file, code.replace("__ENV.RATES", rate)).unwrap();
         file
     });
-    let output = local
+    local
         .start(&[&fast, &slow], "TMINUS_RUNNERS=fast=2,slow=3 --output json")
-        .ends_with(0);
-    assert_turns(&output, &[0.0, 250.0, 0.0, 333.0, 666.0]);
-    assert!(output.contains("so the load arrives as from one big k6"), "{output}");
+        .ends_with(0)
 }
 
 #[test]
 fn the_turns_are_those_of_the_runners_that_came() {
-    let run = Run::default();
-    let _agents = ["a", "b", "c"].map(|name| run.agent_with(&script("arrivals.js"), name, &[]));
+    assert_turns(&run_three_of_twelve(&Run::default()), &[0.0, 333.0, 666.0]);
+}
+
+fn run_three_of_twelve(run: &Run) -> String {
+    let agents =
+        ["a", "b", "c"].map(|name| run.agent_with(&script("arrivals.js"), name, &["DURATION=4s"]));
     let options =
         "--runners 12 --min-runners 3 --wait-for-others 0s --lead 1s --wait --output json";
     let output = run
         .start(&options.split(' ').collect::<Vec<_>>())
         .ends_with(78);
-    assert_turns(&output, &[0.0, 333.0, 666.0]);
+    for mut agent in agents {
+        agent.ends_with(0);
+    }
+    output
 }
 
 #[test]
 fn a_trial_takes_turns_at_its_own_rate() {
     let local = Local::default();
-    // The first trial is for a sixteenth of the load. That is one of the four VUs, so k6 sends a quarter of the rate.
-    let options = "--runners 4 --find-limit --trials 1 --output json RATES=8 VUS=4";
-    let output = local
-        .start(&[&script("arrivals.js")], options)
-        .ends_with(78);
+    let output = run_one_trial(&local);
     assert_eq!(summary(&output)["tminus"]["interleaved"], true, "{output}");
     let trial = fs::read_to_string(local.directory.path().join("out/trial-01/summary.json"));
     assert_turns(&trial.unwrap().replace('\n', ""), &[0.0, 125.0, 250.0, 375.0]);
+}
+
+/// The first trial is for a sixteenth of the load. That is one of the four VUs, so k6 sends a quarter of the rate.
+fn run_one_trial(local: &Local) -> String {
+    let options = "--runners 4 --find-limit --trials 1 --output json RATES=8 VUS=4";
+    local
+        .start(&[&script("arrivals.js")], options)
+        .ends_with(78)
 }
 
 #[test]
@@ -137,21 +152,51 @@ fn bursts_can_be_asked_for_and_are_not_compared_with_turns() {
 mod alone {
     use super::*;
 
-    /// In lock-step, three quarters of the requests of four runners come in bursts.
+    /// In lock-step, half of the requests of two runners come in bursts, and three quarters of those of four.
     const FEW: f64 = 0.3;
+
+    #[track_caller]
+    fn assert_even(target: &Target, path: &str, rate: f64, output: &str) {
+        let share = target.share_in_bursts(path, rate);
+        assert!(share < FEW, "{share} of the requests for {path} came in bursts: {output}");
+    }
 
     fn assert_no_bursts(Case { options, rates, .. }: &Case) {
         let local = Local::default();
         let output = run(&local, options);
         for (path, rate) in *rates {
-            let share = local.target.share_in_bursts(path, *rate);
-            assert!(share < FEW, "{options}: {share} of {path} came in bursts: {output}");
+            assert_even(&local.target, path, *rate, &format!("{options}: {output}"));
         }
     }
 
     #[test]
     fn the_target_gets_no_bursts() {
         assert_no_bursts(&CASES[0]);
+    }
+
+    #[test]
+    #[ignore = "slow: make test-slow"]
+    fn the_target_gets_no_bursts_from_several_scripts() {
+        let local = Local::default();
+        let output = run_two_scripts(&local);
+        assert_even(&local.target, "/1", 3.0, &output);
+        assert_even(&local.target, "/2", 4.0, &output);
+    }
+
+    #[test]
+    #[ignore = "slow: make test-slow"]
+    fn the_target_gets_no_bursts_if_runners_are_missing() {
+        let run = Run::default();
+        let output = run_three_of_twelve(&run);
+        assert_even(&run.target, "/1", 3.0, &output);
+    }
+
+    #[test]
+    #[ignore = "slow: make test-slow"]
+    fn the_target_gets_no_bursts_in_a_trial() {
+        let local = Local::default();
+        let output = run_one_trial(&local);
+        assert_even(&local.target, "/8", 8.0, &output);
     }
 
     #[test]
