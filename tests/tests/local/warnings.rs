@@ -11,7 +11,7 @@ test_in_both_modes!(a_runner_without_cpu_time_left_says_so);
 test_in_both_modes!(a_runner_without_files_for_its_connections_says_so);
 test_in_both_modes!(a_threshold_without_samples_has_a_tick_only_if_zero_is_a_measurement);
 
-/// That a runner with enough CPU time says nothing is not tested here: this machine may be busy with something else.
+/// That a runner with enough CPU time says nothing is tested in `alone`, because other tests keep this machine busy.
 fn a_runner_without_cpu_time_left_says_so(mode: Mode) {
     let directory = tempfile::tempdir().unwrap();
     let target = Target::start("127.0.0.1:0", |_| Duration::ZERO).unwrap();
@@ -97,4 +97,35 @@ fn a_result_that_nobody_waits_for_is_named_with_the_way_to_get_it() {
         .start(&[&["--runners", "1"], &awaited[..]].concat())
         .ends_with(99);
     assert!(!output.contains("warning"), "{output}");
+}
+
+/// The other tests read a verdict without its lack of CPU.
+mod alone {
+    use super::*;
+
+    test_in_both_modes!(an_idle_run_is_green, a_starved_run_is_amber);
+
+    fn an_idle_run_is_green(mode: Mode) {
+        let output = exact_output("arrivals.js", &mode.with("DURATION=5s"));
+        let verdict = mode
+            .choose("✓ passed: 1 of 1 threshold holds", "✓ passed: k6 succeeded in 1 of 1 runner");
+        assert_eq!(output.lines().last(), Some(verdict), "{output}");
+    }
+
+    fn a_starved_run_is_amber(mode: Mode) {
+        let vus = 4 * available_parallelism().unwrap().get();
+        let output = exact_output("calculates.js", &mode.with(&format!("VUS={vus}")));
+        let verdict = mode.choose(
+            "! passed, but a runner was short of CPU",
+            "! passed: k6 succeeded in 1 of 1 runner, but a runner was short of CPU",
+        );
+        assert_eq!(output.lines().last(), Some(verdict), "{output}");
+    }
+
+    fn exact_output(name: &str, options: &str) -> String {
+        let machine = Local::default();
+        let mut tminus = machine.start(&[&script(name)], &format!("--runners 1 {options}"));
+        tminus.ends_with(0);
+        tminus.exact_output()
+    }
 }
