@@ -11,11 +11,11 @@ use model::{Error, on_file};
 use oxc_span::SourceType;
 use program::K6Command;
 
-use crate::code_path::PathFinder;
+use crate::code_path::{CodePath, matching_files};
 use crate::directory_of;
 use crate::env_names::variables_of;
 use crate::module::{Module, is_proto, is_url};
-use crate::paths_in_code::{CodePath, matching_files};
+use crate::path_finder::PathFinder;
 use crate::project::Project;
 use crate::value::Value;
 

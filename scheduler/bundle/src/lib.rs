@@ -8,11 +8,11 @@ mod flag_files;
 mod module;
 mod needed_files;
 mod packed_by_k6;
-mod paths_in_code;
+mod path_finder;
 mod project;
 mod secret;
 mod value;
 
+pub use code_path::{absolute_without_dots, directory_of};
 pub use flag_files::{rewrite_paths, with_file_of_variable};
 pub use needed_files::{Bundle, BundleOptions, find_files};
-pub use paths_in_code::{absolute_without_dots, directory_of};
