@@ -134,11 +134,11 @@ async fn run_k6(
         Err(exit_code) => return ExitOrRestart::ExitWith(exit_code),
     };
 
-    let trigger = runner
+    let cause = runner
         .run_until_end(&mut process, &mut message_reader, signals)
         .await;
 
-    if let EndReason::Setup(error) = &trigger
+    if let EndReason::Setup(error) = &cause
         && runner.can_run_setup_later(error)
     {
         info!("k6 runs setup() after the start time: {error}");
@@ -147,7 +147,7 @@ async fn run_k6(
         process.wait_for_end().await;
         return ExitOrRestart::RestartWithLaterSetup;
     }
-    ExitOrRestart::ExitWith(runner.finish(trigger, &mut process, signals).await)
+    ExitOrRestart::ExitWith(runner.finish(cause, &mut process, signals).await)
 }
 
 /// If k6 does not start, this reports why, and returns the agent's exit code.
@@ -254,10 +254,10 @@ impl Runner<'_> {
     }
 
     /// Stops k6 if it still runs, reports the end, and returns the agent's exit code.
-    async fn finish(&self, trigger: EndReason, process: &mut Process, signals: &mut Signals) -> u8 {
+    async fn finish(&self, cause: EndReason, process: &mut Process, signals: &mut Signals) -> u8 {
         self.resources.end_load();
         // A failed request to k6 can mean that k6 has just died.
-        let has_request_failed = matches!(trigger, EndReason::Setup(_) | EndReason::NotResumed(_));
+        let has_request_failed = matches!(cause, EndReason::Setup(_) | EndReason::NotResumed(_));
         let exit_after_request = if has_request_failed {
             timeout(SILENT_K6_TIMEOUT, process.wait_for_end())
                 .await
@@ -266,18 +266,16 @@ impl Runner<'_> {
             None
         };
         let has_k6_died = exit_after_request.is_some();
-        let k6_exit = if let EndReason::K6Exited(k6_exit) = &trigger {
+        let k6_exit = if let EndReason::K6Exited(k6_exit) = &cause {
             k6_exit.clone()
         } else if let Some(k6_exit) = exit_after_request {
             k6_exit
         } else {
-            self.stop_k6(&trigger, process, signals).await
+            self.stop_k6(&cause, process, signals).await
         };
-        let has_setup_failed = matches!(trigger, EndReason::Setup(_));
+        let has_setup_failed = matches!(cause, EndReason::Setup(_));
         // Report this runner's result first, because the summary below needs the results of all runners.
-        let ended = self
-            .report_end(trigger, k6_exit, has_k6_died, signals)
-            .await;
+        let ended = self.report_end(cause, k6_exit, has_k6_died, signals).await;
         match self.numbers {
             Numbers::Measured(measuring) => {
                 self.summarize_and_return(measuring, ended, has_setup_failed, signals)

@@ -7,7 +7,7 @@ use crate::k6::K6Exit;
 
 pub struct EndFacts {
     /// What happened first. Unless that is k6's exit, the agent then stopped k6.
-    pub trigger: EndReason,
+    pub cause: EndReason,
     pub k6_exit: K6Exit,
     /// Whether k6 exited by itself right after a request to it had failed.
     pub has_k6_died: bool,
@@ -50,7 +50,7 @@ pub fn decide_end(facts: EndFacts) -> End {
         // abort may have arrived while the same threshold was already stopping k6 here.
         EndReason::Threshold(facts.failed_aborting_thresholds.join(", "))
     } else if !is_told_by_k6(&facts) {
-        facts.trigger
+        facts.cause
     } else if k6_exit.code == 0 && facts.agent_finds_failed_threshold {
         // The errors in k6's log are then those of iterations, which end no test.
         EndReason::FailedThresholds
@@ -68,7 +68,7 @@ pub fn decide_end(facts: EndFacts) -> End {
 
 /// Whether k6's exit says more than what happened first.
 fn is_told_by_k6(facts: &EndFacts) -> bool {
-    match facts.trigger {
+    match facts.cause {
         EndReason::K6Exited(_) | EndReason::TimeOver => true,
         // The abort may be the scheduler's answer to this k6's failure, and must not hide it.
         EndReason::Aborted(_) => facts.has_k6_failed || facts.k6_exit.code == exit::SCRIPT_ABORTED,
@@ -89,7 +89,7 @@ fn was_ended_by_threshold(facts: &EndFacts, k6_exit: &K6Exit) -> bool {
 fn exit_of_plain_k6(facts: &EndFacts) -> K6Exit {
     let mut k6_exit = facts.k6_exit.clone();
     let is_planned_stop =
-        matches!(facts.trigger, EndReason::TimeOver) && k6_exit.code == exit::STOPPED_BY_API;
+        matches!(facts.cause, EndReason::TimeOver) && k6_exit.code == exit::STOPPED_BY_API;
     let has_missed_in_warm_up =
         facts.is_warm_up && k6_exit.code == exit::THRESHOLDS && !k6_exit.ended_by_threshold;
     if is_planned_stop || has_missed_in_warm_up {
@@ -123,7 +123,7 @@ mod tests {
     use super::*;
 
     /// `also`: words for the facts that are true.
-    fn facts(trigger: EndReason, k6_code: u8, also: &str) -> EndFacts {
+    fn facts(cause: EndReason, k6_code: u8, also: &str) -> EndFacts {
         let has = |fact: &str| also.split(' ').any(|word| word == fact);
         let teardown = if has("teardown-threw") {
             TeardownEnd::Failed { exit_code: exit::SCRIPT_THREW, error: "no cart".to_owned() }
@@ -141,7 +141,7 @@ mod tests {
         };
         EndFacts {
             is_warm_up: false,
-            trigger,
+            cause,
             k6_exit,
             has_k6_died: has("died"),
             has_k6_failed: has("failed"),
@@ -163,7 +163,7 @@ mod tests {
         let signal = || EndReason::Signal(Signal::SIGTERM);
         let not_resumed = || EndReason::NotResumed("refused".to_owned());
         let by_threshold = "aborted by the threshold checks (abortOnFail)";
-        for (trigger, k6_code, also, exit_code, reason) in [
+        for (cause, k6_code, also, exit_code, reason) in [
             (exited(), 0, "", 0, ""),
             (exited(), 107, "", 107, "k6's error"),
             (exited(), 0, "threshold", 99, "thresholds failed"),
@@ -208,8 +208,8 @@ mod tests {
             ),
             (EndReason::Overloaded, 103, "threshold", exit::OVERLOADED, "overloaded"),
         ] {
-            let case = format!("{trigger}, {k6_code}, {also}");
-            let end = decide_end(facts(trigger, k6_code, also));
+            let case = format!("{cause}, {k6_code}, {also}");
+            let end = decide_end(facts(cause, k6_code, also));
             let explanation = end.reason_in_report.unwrap_or_default();
             assert_eq!(end.exit_code, exit_code, "{case}");
             assert!(explanation.starts_with(reason), "{case}: {explanation}");

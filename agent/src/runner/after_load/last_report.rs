@@ -28,7 +28,7 @@ impl Runner<'_> {
     /// [`EndFacts`] explains the arguments.
     pub async fn report_end(
         &self,
-        trigger: EndReason,
+        cause: EndReason,
         k6_exit: K6Exit,
         has_k6_died: bool,
         signals: &mut Signals,
@@ -44,7 +44,7 @@ impl Runner<'_> {
         let is_aborted_by_k6 = k6_exit.code == exit::THRESHOLDS && k6_exit.ended_by_threshold;
         let End { reason: end, exit_code, mut reason_in_report, k6_errors } =
             decide_end(EndFacts {
-                trigger,
+                cause,
                 k6_exit,
                 has_k6_died,
                 has_k6_failed: self.k6.has_failed(),
