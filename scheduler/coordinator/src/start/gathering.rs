@@ -34,7 +34,7 @@ pub struct Gathering {
     minimum_ready_timer: ConditionTimer,
     hopeless_timer: ConditionTimer,
     /// Only changes are logged.
-    logged_verdict: QuorumDecision,
+    logged_decision: QuorumDecision,
 }
 
 impl<P: Backend> StageRun<'_, P> {
@@ -60,13 +60,13 @@ impl<P: Backend> StageRun<'_, P> {
         gathering.minimum_ready_for = gathering
             .minimum_ready_timer
             .update(ready >= quorum.minimum);
-        let verdict = self.situation(gathering).quorum_verdict();
-        if verdict != gathering.logged_verdict {
-            info!(?verdict, ready, wanted = quorum.wanted, "quorum");
-            gathering.logged_verdict = verdict;
+        let decision = self.situation(gathering).quorum_decision();
+        if decision != gathering.logged_decision {
+            info!(verdict = ?decision, ready, wanted = quorum.wanted, "quorum");
+            gathering.logged_decision = decision;
         }
         // There is still hope while the Job is queued: Kueue may remove its pods, and admit it again later.
-        let is_hopeless = matches!(verdict, QuorumDecision::Impossible | QuorumDecision::Stuck)
+        let is_hopeless = matches!(decision, QuorumDecision::Impossible | QuorumDecision::Stuck)
             && !self.is_queued;
         gathering.hopeless_for = gathering.hopeless_timer.update(is_hopeless);
     }

@@ -46,7 +46,7 @@ impl Quorum {
     /// Decides whether the stage can start with these runners. Those that only have setup() left to run count as ready.
     ///
     /// `minimum_ready_for`: how long at least `minimum` runners have been ready.
-    pub fn verdict(&self, runners: &[RunnerState], minimum_ready_for: Duration) -> QuorumDecision {
+    pub fn decide(&self, runners: &[RunnerState], minimum_ready_for: Duration) -> QuorumDecision {
         let ready = count_ready(runners) + count_awaiting_setup(runners);
         if ready >= self.wanted {
             return QuorumDecision::Start;
@@ -140,7 +140,7 @@ mod tests {
         let ready = || Status::Ready;
         let ended = || Status::Ended(RunnerEnd { code: 107, ..RunnerEnd::killed(None) });
         let stuck = || Status::Stuck(Stuck::NeedsChange(String::new()));
-        for (statuses, seconds, verdict) in [
+        for (statuses, seconds, decision) in [
             (vec![], 99, QuorumDecision::Wait),
             (vec![ready(), ready(), ready()], 0, QuorumDecision::Start),
             (
@@ -168,8 +168,8 @@ mod tests {
                 .into_iter()
                 .map(|it| RunnerState::new(&"a".into(), None, it))
                 .collect();
-            let judged = quorum.verdict(&runners, Duration::from_secs(seconds));
-            assert_eq!(judged, verdict, "{runners:?}");
+            let decided = quorum.decide(&runners, Duration::from_secs(seconds));
+            assert_eq!(decided, decision, "{runners:?}");
         }
     }
 }

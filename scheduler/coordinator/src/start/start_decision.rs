@@ -74,7 +74,7 @@ pub enum Shortfall {
 }
 
 pub fn decide(situation: &Situation) -> Decision {
-    match situation.quorum_verdict() {
+    match situation.quorum_decision() {
         QuorumDecision::Wait => wait_or_time_out(situation),
         QuorumDecision::Start => next_step_to_start(situation),
         QuorumDecision::Impossible => wait_or_give_up(situation, Shortfall::Ended),
@@ -131,15 +131,15 @@ fn max_overtime(runners: &[RunnerState]) -> Duration {
 impl Situation<'_> {
     /// There is a quorum once all runners are ready, or `--min-runners` have been for `--wait-for-others`. A runner that
     /// lacks only setup() counts as ready.
-    pub fn quorum_verdict(&self) -> QuorumDecision {
+    pub fn quorum_decision(&self) -> QuorumDecision {
         if self.is_aborted_by_script {
             // One big k6 would end, so it does not matter whether the other runners are enough.
             QuorumDecision::Impossible
         } else if self.is_time_up || self.have_all_others_ended {
             // Nobody else will come, so the wait for the others is over.
-            self.quorum.verdict(self.runners, Duration::MAX)
+            self.quorum.decide(self.runners, Duration::MAX)
         } else {
-            self.quorum.verdict(self.runners, self.minimum_ready_for)
+            self.quorum.decide(self.runners, self.minimum_ready_for)
         }
     }
 

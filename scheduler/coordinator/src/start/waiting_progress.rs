@@ -32,13 +32,13 @@ impl<P: Backend> StageRun<'_, P> {
         let mut line = progress::line_before_plan(runners, self.run.settings.quorum.wanted, said);
         // Ask as if the wait for the last runners had just begun, so that `Wait` means that more may become ready.
         let minimum_ready_for = Duration::ZERO;
-        let verdict = self.run.settings.quorum.verdict(runners, minimum_ready_for);
+        let decision = self.run.settings.quorum.decide(runners, minimum_ready_for);
         // The result then says why.
-        let gives_up_soon = verdict == QuorumDecision::Impossible && !self.may_get_replacement();
+        let gives_up_soon = decision == QuorumDecision::Impossible && !self.may_get_replacement();
         if gives_up_soon {
             return;
         }
-        let may_become_ready = verdict == QuorumDecision::Wait;
+        let may_become_ready = decision == QuorumDecision::Wait;
         // A log gets a new line only if the text has changed, so add a time that changes every minute. Some build
         // servers end a job that prints nothing for ten minutes.
         if gathering.waited > SHOW_TIME_LEFT_AFTER && may_become_ready {
