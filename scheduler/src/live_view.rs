@@ -47,9 +47,9 @@ pub fn progress_hook(
 ) -> ProgressHook {
     let trial = run
         .settings()
-        .supervisor
+        .trial_hooks
         .as_ref()
-        .map(|supervisor| supervisor.title());
+        .map(|hooks| hooks.title());
     let screens = Screens {
         page: directory.map(|directory| LivePage::new(directory, target.clone())),
         progress: Progress::after_a_line(),

@@ -83,8 +83,8 @@ impl<P: Backend> StageRun<'_, P> {
 
     /// Fails if the runners would generate another load than `--find-limit` has asked for.
     fn check_load_of_trial(&self) -> Result<(), Error> {
-        match &self.run.settings.supervisor {
-            Some(supervisor) => supervisor.check_runners(&self.outcome),
+        match &self.run.settings.trial_hooks {
+            Some(trial_hooks) => trial_hooks.check_runners(&self.outcome),
             None => Ok(()),
         }
     }

@@ -198,10 +198,10 @@ impl<P: Backend> StageRun<'_, P> {
         }
     }
 
-    /// Aborts this run if its `supervisor` asks for that. The supervisor is the `--find-limit` search that started it.
+    /// Aborts this run if it is a trial, and the `--find-limit` search asks for that.
     fn abort_if_search_has_seen_enough(&self) {
-        if let Some(supervisor) = &self.run.settings.supervisor
-            && let Some(reason) = supervisor.reason_to_stop(&self.outcome.runners)
+        if let Some(trial_hooks) = &self.run.settings.trial_hooks
+            && let Some(reason) = trial_hooks.reason_to_stop(&self.outcome.runners)
         {
             self.run.notify_in_background(RunMessage::Abort(reason));
         }

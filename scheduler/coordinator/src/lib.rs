@@ -51,7 +51,7 @@ pub use backend::{Backend, Messages, Publishing, Snapshot};
 pub use clocks::machine_time::machine_now;
 pub use early_warnings::unheard_settings::RunnerSettings;
 pub use onlooker::{Onlooker, WatchEnd, WatchedStage};
-pub use run_settings::{Requirements, RunSettings, StageStart, Supervisor, WaitFor};
+pub use run_settings::{Requirements, RunSettings, StageStart, TrialHooks, WaitFor};
 pub use stage_options::{Others, StageOptions};
 pub use start::quorum::Quorum;
 pub use whole_run::{EndedStage, Run};

@@ -15,7 +15,7 @@ pub struct RunSettings {
     pub options: StageOptions,
     pub quorum: Quorum,
     /// `None` unless the run is a trial of `--find-limit`.
-    pub supervisor: Option<Rc<dyn Supervisor>>,
+    pub trial_hooks: Option<Rc<dyn TrialHooks>>,
     /// What a later scheduler needs in order to give the same verdict. It is stored with each stage.
     pub rules: Option<String>,
     /// The main test's settings, to hand over to the runners. None if this program starts their agents itself.
@@ -31,7 +31,7 @@ impl RunSettings {
         Self {
             options,
             quorum,
-            supervisor: None,
+            trial_hooks: None,
             rules: None,
             for_runners: None,
             reason_after_signal: STOPPED_BY_SIGNAL.to_owned(),
@@ -41,7 +41,7 @@ impl RunSettings {
 }
 
 /// The hooks with which `--find-limit` controls a *trial*: one of its runs, with part of the script's load.
-pub trait Supervisor {
+pub trait TrialHooks {
     /// Such as `trial 3`.
     fn title(&self) -> String;
 

@@ -68,7 +68,7 @@ impl<P: Backend> Run<P> {
 
     /// Whether this run is one of the trials of `--find-limit`.
     pub fn is_trial(&self) -> bool {
-        self.settings.supervisor.is_some()
+        self.settings.trial_hooks.is_some()
     }
 
     pub fn is_cancelled(&self) -> bool {

@@ -9,7 +9,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use chrono::Utc;
-use coordinator::Supervisor;
+use coordinator::TrialHooks;
 use futures_util::FutureExt;
 use model::Error;
 use program::terminal::{print_error_line, print_json};
@@ -65,11 +65,11 @@ struct Trials<RunTest> {
 ///
 /// `run_test`: runs the whole test once, as without `--find-limit`. Its arguments are
 /// - the options of this trial,
-/// - a supervisor: hooks through which the search can reject the run's runners or stop the run early,
+/// - the hooks through which the search can reject the run's runners or stop the run early,
 /// - the name of a directory for this trial's logs and results.
 pub async fn find_limit(
     options: SearchOptions,
-    run_test: impl AsyncFn(TestOptions, Rc<dyn Supervisor>, &str) -> Result<RunEnd, Error>,
+    run_test: impl AsyncFn(TestOptions, Rc<dyn TrialHooks>, &str) -> Result<RunEnd, Error>,
 ) -> Result<Search, Error> {
     check_baselines_of_search(&options.test.result, limit::search_json::STAGE)?;
     if options.test.result.min_load.is_some() {
@@ -112,7 +112,7 @@ pub async fn find_limit(
 
 impl<RunTest> Trials<RunTest>
 where
-    RunTest: AsyncFn(TestOptions, Rc<dyn Supervisor>, &str) -> Result<RunEnd, Error>,
+    RunTest: AsyncFn(TestOptions, Rc<dyn TrialHooks>, &str) -> Result<RunEnd, Error>,
 {
     /// Runs trials until the search is over. Fails if not even the first one could run.
     async fn run_all(&mut self) -> Result<SearchEnding, Error> {
@@ -156,7 +156,7 @@ where
     ) -> Result<Option<SearchEnding>, Error> {
         let number = self.search.trials.len() + 1;
         let began = Instant::now();
-        // The run gets this as its supervisor, and records in it what the runners report about the script.
+        // The run gets this as its hooks, and records in it what the runners report about the script.
         let trial = Rc::new(TrialRun::new(number, part));
         let name = format!("trial-{number:02}");
         let end = match self.run_test_once(&trial, &name).await {
@@ -255,8 +255,7 @@ where
         trial
             .has_added_threshold
             .set(!options.result.thresholds.is_empty());
-        let supervisor = trial.clone();
-        let end_or_error = (self.run_test)(options, supervisor, name).await;
+        let end_or_error = (self.run_test)(options, trial.clone(), name).await;
         // `--at` sets only the first trial's start time.
         self.options.test.stage.at = None;
         let end = end_or_error?;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
-use coordinator::{CONTAINER_EXIT_TIMEOUT, Quorum, Run, RunSettings, StageOptions, Supervisor};
+use coordinator::{CONTAINER_EXIT_TIMEOUT, Quorum, Run, RunSettings, StageOptions, TrialHooks};
 use futures_util::future::join_all;
 use kubernetes::jobs::{Jobs, Member};
 use kubernetes::observe::{Observation, ObservedCluster};
@@ -45,7 +45,7 @@ pub struct JobStart {
     /// What to observe of the system under test.
     pub target: ObserveOptions,
     /// The hooks with which `--find-limit` controls a trial. `None` for an ordinary run.
-    pub supervisor: Option<Rc<dyn Supervisor>>,
+    pub trial_hooks: Option<Rc<dyn TrialHooks>>,
     /// Why the run was aborted, if a signal stops this program.
     pub reason_after_signal: String,
 }
@@ -100,7 +100,7 @@ pub async fn start_jobs(mut start: JobStart, mut signals: Signals) -> Result<Run
     let run_settings = RunSettings {
         options: start.options.stage,
         quorum,
-        supervisor: start.supervisor,
+        trial_hooks: start.trial_hooks,
         rules: Some(stored_run.to_json()),
         for_runners: Some(settings),
         reason_after_signal: start.reason_after_signal,

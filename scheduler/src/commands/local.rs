@@ -17,7 +17,7 @@ use std::rc::Rc;
 use std::{env, fs};
 
 use chrono::Local;
-use coordinator::{Quorum, Run, RunSettings, Supervisor};
+use coordinator::{Quorum, Run, RunSettings, TrialHooks};
 use kubernetes::observe::Observation;
 use model::{Error, check};
 use program::find_k6::{find_k6, warning_of_repeated_script};
@@ -109,12 +109,10 @@ async fn run_test(options: LocalOptions, directory: &OutputDirectory) -> Result<
 }
 
 /// Runs the warm-up if there is one, and then the main test.
-///
-/// `supervisor`: lets `--find-limit` check the runners, and stop them early.
 async fn run_stages(
     options: LocalOptions,
     directory: &OutputDirectory,
-    supervisor: Option<Rc<dyn Supervisor>>,
+    trial_hooks: Option<Rc<dyn TrialHooks>>,
 ) -> Result<RunEnd, Error> {
     let stages = options.stages();
     let reads_input = options.scripts()?[0].command.iter().any(|word| word == "-");
@@ -125,7 +123,7 @@ async fn run_stages(
     let quorum = Quorum::new(&options.test.stage, runner_count(&options)?)?;
     let signals = Signals::listen();
     let machine = Machine::for_local(&options, directory)?;
-    let settings = RunSettings { supervisor, ..RunSettings::new(options.test.stage, quorum) };
+    let settings = RunSettings { trial_hooks, ..RunSettings::new(options.test.stage, quorum) };
     let mut run = Run::new(machine, settings, signals);
     let wait_for_end = true;
     // `--observe` needs a cluster.
@@ -147,10 +145,10 @@ async fn search(
     // Only the first run warms up.
     let warm_up = Cell::new(options.before.warm_up.clone());
     // `find_limit` calls the closure for each run of the test, with the `TestOptions` for that run.
-    find_limit(search_options, async |test, supervisor, name_of_run| {
+    find_limit(search_options, async |test, trial_hooks, name_of_run| {
         let mut options_of_run = LocalOptions { test, ..options.clone() };
         options_of_run.before.warm_up = warm_up.take();
-        run_stages(options_of_run, &directory.join(name_of_run), Some(supervisor)).await
+        run_stages(options_of_run, &directory.join(name_of_run), Some(trial_hooks)).await
     })
     .await
 }

@@ -5,7 +5,7 @@ use std::rc::Rc;
 use std::{env, fs};
 
 use chrono::Utc;
-use coordinator::{Quorum, STOPPED_BY_SIGNAL, StageOptions, Supervisor};
+use coordinator::{Quorum, STOPPED_BY_SIGNAL, StageOptions, TrialHooks};
 use kube::Client;
 use kubernetes::manifest::{Manifest, Package, ScriptFile};
 use kubernetes::{ClusterOptions, JobAddress};
@@ -85,9 +85,8 @@ async fn run_in_cluster(options: RunOptions) -> Result<ExitReason, Error> {
         return Ok(ExitReason::Aborted);
     }
     test.print_created()?;
-    // A supervisor is how `--find-limit` controls its trials. An ordinary run has none.
-    let supervisor = None;
-    let end = test.start(signals, supervisor).await?;
+    let trial_hooks = None;
+    let end = test.start(signals, trial_hooks).await?;
     Ok(end.verdict().reason())
 }
 
@@ -102,7 +101,7 @@ async fn search(
     let is_first_run = Cell::new(true);
 
     // `find_limit` calls this for each run of the test, and changes some of the user's `TestOptions` for it.
-    let run_test = async |test: TestOptions, supervisor: Rc<dyn Supervisor>, _name_of_run: &str| {
+    let run_test = async |test: TestOptions, hooks: Rc<dyn TrialHooks>, _name_of_run: &str| {
         // Listen before `prepare`, or a Ctrl-C during it would be missed: the search already catches signals, so
         // they no longer kill this process.
         let mut signals = Signals::listen();
@@ -120,7 +119,7 @@ async fn search(
             test.print_created()?;
             is_first_run.set(false);
         }
-        test.start(signals, Some(supervisor)).await
+        test.start(signals, Some(hooks)).await
     };
     Ok(find_limit(search_options, run_test).await?.exit_reason())
 }
@@ -321,14 +320,12 @@ impl LoadTest {
     }
 
     /// Starts the runners, and waits until they finish.
-    ///
-    /// `supervisor`: the hooks with which `--find-limit` controls a trial. `None` for an ordinary run.
     async fn start(
         self,
         signals: Signals,
-        supervisor: Option<Rc<dyn Supervisor>>,
+        trial_hooks: Option<Rc<dyn TrialHooks>>,
     ) -> Result<RunEnd, Error> {
-        let is_run_of_search = supervisor.is_some();
+        let is_run_of_search = trial_hooks.is_some();
         let addresses: Vec<_> = self
             .jobs
             .iter()
@@ -349,7 +346,7 @@ impl LoadTest {
             sharing: SharingOptions::default(),
             options: self.options.test,
             target: self.options.target,
-            supervisor,
+            trial_hooks,
             reason_after_signal: STOPPED_BY_SIGNAL.to_owned(),
         };
         let ended = start_jobs(start, signals).await;

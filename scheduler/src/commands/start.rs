@@ -87,8 +87,7 @@ pub async fn start(options: StartOptions) -> Result<ExitReason, Error> {
         sharing: options.sharing,
         options: options.test,
         target: options.target,
-        // Only the trials of `--find-limit` have a supervisor.
-        supervisor: None,
+        trial_hooks: None,
         reason_after_signal: reason_after_signal(),
     };
     let started = start_jobs(start, signals).await;

@@ -3,14 +3,14 @@
 
 use std::cell::Cell;
 
-use coordinator::Supervisor;
+use coordinator::TrialHooks;
 use model::{Error, Outcome, RunnerState, Status, check};
 use protocol::{ExitMeaning, Feature, LoadPart, Report};
 use report::finding_lists::{listed_line, problems};
 use results::search::RecoveryGoal;
 use results::{ExitReason, Finding, Obstacle, RunnerFinding, Summary};
 
-/// Supervises the run: rejects runners that would generate a different load, and may end the run early.
+/// Rejects runners that would generate a different load, and may end the run early.
 ///
 /// The search and the run share this value, so fields that change are in a `Cell`.
 #[derive(Debug)]
@@ -52,7 +52,7 @@ impl TrialRun {
     }
 }
 
-impl Supervisor for TrialRun {
+impl TrialHooks for TrialRun {
     fn title(&self) -> String {
         match self.recovery_goal {
             Some(_) => format!("recovery from trial {}", self.number),
