@@ -31,7 +31,7 @@ pub enum Message {
     /// How long the scheduler waits for enough runners before it publishes the start time. No runner gives up earlier.
     MaxWait(Duration),
     /// Only for later schedulers: the Jobs and options of the command that started this stage, as JSON.
-    Rules(String),
+    StoredRun(String),
     /// What the runners must know before they read the script. It comes before `MaxWait`, so a runner that finds only
     /// that knows that its scheduler is older than 0.10, and sends no settings.
     Settings(StageSettings),
@@ -93,7 +93,7 @@ impl Message {
             Self::Closed => (key_of_container("closed"), String::new()),
             Self::Abort(reason) => (key(ABORT), reason.clone()),
             Self::MaxWait(wait) => (key("max-wait"), serde_json::to_string(wait)?),
-            Self::Rules(json) => (key("rules"), json.clone()),
+            Self::StoredRun(json) => (key("rules"), json.clone()),
             Self::Settings(settings) => {
                 let variables: BTreeMap<_, _> = settings.variables().into_iter().collect();
                 (key("settings"), serde_json::to_string(&variables)?)
@@ -148,7 +148,7 @@ impl RunMessage {
 pub struct Published {
     pub plan: Option<Plan>,
     pub max_wait: Option<Duration>,
-    pub rules: Option<String>,
+    pub stored_run: Option<String>,
     pub settings: Option<StageSettings>,
     pub setup_follows: bool,
     pub set_up_now: bool,
@@ -180,7 +180,7 @@ impl Published {
         let container_entry =
             |name: &str| entries.get(&format!("{}.{name}", stage.for_container()));
         let mut published = Self {
-            rules: stage_entry("rules").cloned(),
+            stored_run: stage_entry("rules").cloned(),
             setup_follows: stage_entry("setup-follows").is_some(),
             set_up_now: stage_entry("setup-now").is_some(),
             tear_down: stage_entry("teardown").is_some(),

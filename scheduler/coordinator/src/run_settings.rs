@@ -17,7 +17,7 @@ pub struct RunSettings {
     /// `None` unless the run is a trial of `--find-limit`.
     pub trial_hooks: Option<Rc<dyn TrialHooks>>,
     /// What a later scheduler needs in order to give the same verdict. It is stored with each stage.
-    pub rules: Option<String>,
+    pub stored_run: Option<String>,
     /// The main test's settings, to hand over to the runners. None if this program starts their agents itself.
     pub for_runners: Option<StageSettings>,
     /// The reason that the runners and any other scheduler get when a signal stops this program.
@@ -32,7 +32,7 @@ impl RunSettings {
             options,
             quorum,
             trial_hooks: None,
-            rules: None,
+            stored_run: None,
             for_runners: None,
             reason_after_signal: STOPPED_BY_SIGNAL.to_owned(),
             longest_pause: CONTAINER_EXIT_TIMEOUT,

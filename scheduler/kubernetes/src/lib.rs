@@ -26,4 +26,4 @@ pub use job_options::{JobOptions, Resource, parse_resource};
 pub use observe::observe_options::{ObserveOptions, PodSelection, ServicePort, is_kubernetes_name};
 pub use quantity::{multiply, parse_quantity};
 pub use running_jobs::running_jobs;
-pub use watched_job::{WatchedJob, abort, end_unstarted_job, stored_rules};
+pub use watched_job::{WatchedJob, abort, end_unstarted_job, stored_run};

@@ -284,12 +284,12 @@ pub async fn abort(address: &JobAddress, why: &str) -> Result<bool, Error> {
     Ok(true)
 }
 
-/// The rules that are stored with a Job's first stage, as JSON. None if there are none.
-pub async fn stored_rules(address: &JobAddress) -> Result<Option<String>, Error> {
+/// The Jobs and options that are stored with a Job's first stage, as JSON. None if there are none.
+pub async fn stored_run(address: &JobAddress) -> Result<Option<String>, Error> {
     let client = client(&address.cluster).await?;
     let job = existing_job(&client, &address.name).await?;
     let stages = job_objects::stages(&job)?;
-    Ok(store(&client, &job).read(&stages[0]).await?.rules)
+    Ok(store(&client, &job).read(&stages[0]).await?.stored_run)
 }
 
 /// Ends a Job whose runners will never get a start time. This needs only the Job's address, so it works even if

@@ -101,7 +101,7 @@ pub async fn start_jobs(mut start: JobStart, mut signals: Signals) -> Result<Run
         options: start.options.stage,
         quorum,
         trial_hooks: start.trial_hooks,
-        rules: Some(stored_run.to_json()),
+        stored_run: Some(stored_run.to_json()),
         for_runners: Some(settings),
         reason_after_signal: start.reason_after_signal,
         longest_pause,

@@ -63,7 +63,7 @@ pub async fn start(options: StartOptions) -> Result<ExitReason, Error> {
         let stored_run = StoredRun::without_jobs(&test, sharing);
         let quorum = Quorum::new(&test.stage, runners)?;
         let settings = RunSettings {
-            rules: Some(stored_run.to_json()),
+            stored_run: Some(stored_run.to_json()),
             for_runners: Some(test.settings_to_hand_over(sharing, runners)),
             reason_after_signal: reason_after_signal(),
             ..RunSettings::new(test.stage, quorum)

@@ -70,7 +70,7 @@ impl StoredRun {
 
     /// None if no command has begun to start this stage, or if that was a tminus before 0.7.
     pub async fn read(messages: &Messages, stage: &StageName) -> Result<Option<Self>, Error> {
-        let Some(json) = messages.read(stage).await?.rules else {
+        let Some(json) = messages.read(stage).await?.stored_run else {
             return Ok(None);
         };
         Ok(serde_json::from_str(&json).map_err(StoreError::from)?)
@@ -78,7 +78,7 @@ impl StoredRun {
 
     /// None if the Job has none, or cannot be reached.
     pub async fn from_job(job: &JobAddress) -> Option<Self> {
-        let json = kubernetes::stored_rules(job).await.ok()??;
+        let json = kubernetes::stored_run(job).await.ok()??;
         serde_json::from_str(&json).ok()
     }
 

@@ -9,15 +9,16 @@ use crate::{Backend, Publishing, StageRun, machine_now};
 
 impl<P: Backend> StageRun<'_, P> {
     /// Returns a future that first waits for `delay`. Then it tells the runners how long this scheduler waits for them,
-    /// and that it will announce when to run setup(). Before that, it stores the run's rules and the runners' settings.
+    /// and that it will announce when to run setup(). Before that, it stores the run's options and the runners' settings.
     pub(super) fn greet_runners_after(&self, delay: Duration) -> Publishing<Published> {
         let stage = &self.outcome.stage;
         let send_further_tests = self
             .run
             .backend
             .publish(stage, Message::FurtherTests(self.rule_for_further_tests()));
-        let rules = self.run.settings.rules.clone();
-        let send_rules = rules.map(|rules| self.run.backend.publish(stage, Message::Rules(rules)));
+        let stored_run = self.run.settings.stored_run.clone();
+        let send_stored_run =
+            stored_run.map(|json| self.run.backend.publish(stage, Message::StoredRun(json)));
         let settings = self
             .run
             .settings
@@ -41,8 +42,8 @@ impl<P: Backend> StageRun<'_, P> {
         let send_max_wait = self.run.backend.publish(stage, Message::MaxWait(max_wait));
         Box::pin(async move {
             sleep(delay).await;
-            if let Some(send_rules) = send_rules {
-                send_rules.await?;
+            if let Some(send_stored_run) = send_stored_run {
+                send_stored_run.await?;
             }
             send_further_tests.await?;
             // The order matters: a runner that sees only `MaxWait` assumes that it gets no settings, and that setup()
