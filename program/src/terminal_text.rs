@@ -28,11 +28,11 @@ pub fn is_progress(line: &[u8]) -> bool {
 
 /// Whether this is the empty line with which k6 begins each block of progress lines.
 pub fn begins_progress(line: &[u8]) -> bool {
-    without_going_back(line) == END_OF_PROGRESS
+    without_cursor_up(line) == END_OF_PROGRESS
 }
 
 /// Removes the escape sequence that moves the cursor up from the beginning of a line.
-pub fn without_going_back(line: &[u8]) -> &[u8] {
+pub fn without_cursor_up(line: &[u8]) -> &[u8] {
     let Some(after_prefix) = line.strip_prefix(CURSOR_UP_PREFIX) else {
         return line;
     };
@@ -44,7 +44,7 @@ pub fn without_going_back(line: &[u8]) -> &[u8] {
 
 /// A line as plain text for a log: without colours, and without text that k6 has overwritten.
 pub fn plain_text(line: &str) -> String {
-    let mut text = without_terminal_commands(line);
+    let mut text = without_escape_sequences(line);
     // Keep what follows the last `\r`, because it overwrites the text before it. A `\r` at the very end does not count,
     // because it is part of the line break.
     match text.trim_end().rfind('\r') {
@@ -54,7 +54,7 @@ pub fn plain_text(line: &str) -> String {
 }
 
 /// A text without escape sequences, such as `\x1b[36m` for a colour.
-pub fn without_terminal_commands(line: &str) -> String {
+pub fn without_escape_sequences(line: &str) -> String {
     let mut text = String::new();
     let mut rest = line;
     while let Some((before, command)) = rest.split_once("\x1b[") {

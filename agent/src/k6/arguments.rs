@@ -73,13 +73,13 @@ pub struct AddedArguments<'a> {
     /// The name of the runner.
     pub runner: &'a str,
     /// Whether this is the only runner, so its samples need not be distinguished from others.
-    pub is_alone: bool,
+    pub is_only_runner: bool,
     /// The name of the runner's script, if the load test has several.
     pub script: Option<&'a str>,
     /// The stage's name, unless it is the main test.
     pub earlier_stage: Option<&'a str>,
     /// None if the runner generates the whole load.
-    pub part: Option<OwnSegment>,
+    pub segment: Option<OwnSegment>,
     /// When setup() runs, and in which runners.
     pub setup: Setup,
     /// Whether the agent runs teardown() instead of k6.
@@ -144,9 +144,9 @@ impl AddedArguments<'_> {
             // The agent runs teardown() through k6's API when all runners have finished the test.
             arguments.push("--no-teardown".into());
         }
-        if let Some(part) = self.part {
-            arguments.extend(segment_flags(part));
-            arguments.extend(self.rps_flag(part));
+        if let Some(segment) = self.segment {
+            arguments.extend(segment_flags(segment));
+            arguments.extend(self.rps_flag(segment));
         }
         arguments
     }
@@ -161,7 +161,7 @@ impl AddedArguments<'_> {
         {
             new_tags.push(("script", script));
         }
-        if !self.is_alone && !is_set_by_user("runner") {
+        if !self.is_only_runner && !is_set_by_user("runner") {
             new_tags.push(("runner", self.runner));
         }
         if let Some(stage) = self.earlier_stage
@@ -195,7 +195,7 @@ impl AddedArguments<'_> {
     ///
     /// Of 10 requests per second, three runners get 3, 3 and 4, which add up to 10. If they generate half of the load
     /// together, they get 1, 2 and 2.
-    fn rps_flag(&self, part: OwnSegment) -> Option<OsString> {
+    fn rps_flag(&self, segment: OwnSegment) -> Option<OsString> {
         let limit = self.options["rps"].as_u64()?;
         if limit == 0 {
             // For k6, 0 means no maximum.
@@ -203,10 +203,10 @@ impl AddedArguments<'_> {
         }
         // Round down the running total instead of each share, so that no request per second is lost to rounding.
         let total_before_runner = |index: u32| {
-            let (numerator, denominator) = part.segment_start(index);
+            let (numerator, denominator) = segment.segment_start(index);
             limit.saturating_mul(numerator) / denominator
         };
-        let own_limit = total_before_runner(part.index + 1) - total_before_runner(part.index);
+        let own_limit = total_before_runner(segment.index + 1) - total_before_runner(segment.index);
         // With more runners than requests per second, a runner's share can be 0. k6 would treat that as no maximum.
         Some(format!("--rps={}", own_limit.max(1)).into())
     }
@@ -224,21 +224,21 @@ fn default_config(k6_version: &str) -> DefaultConfig {
 
 /// Makes k6 generate a part of the load. For the first of three runners, that is the segment `0/3:1/3` of the sequence
 /// `0/3,1/3,2/3,3/3`.
-fn segment_flags(part: OwnSegment) -> Vec<OsString> {
+fn segment_flags(segment: OwnSegment) -> Vec<OsString> {
     // There is one more boundary than runners: the last one is where the last runner's segment ends.
-    let mut boundaries: Vec<_> = (0..=part.runners)
-        .map(|index| part.segment_start(index))
+    let mut boundaries: Vec<_> = (0..=segment.runners)
+        .map(|index| segment.segment_start(index))
         .map(|(numerator, denominator)| format!("{numerator}/{denominator}"))
         .collect();
-    let index = part.index as usize;
-    let segment = format!("{}:{}", boundaries[index], boundaries[index + 1]);
-    if part.load != LoadPart::WHOLE {
+    let index = segment.index as usize;
+    let range = format!("{}:{}", boundaries[index], boundaries[index + 1]);
+    if segment.load != LoadPart::WHOLE {
         // Add a last segment for the load that no runner generates. k6 needs it to spread the runners' load evenly.
         boundaries.push("1".to_owned());
     }
     vec![
         "--execution-segment".into(),
-        segment.into(),
+        range.into(),
         "--execution-segment-sequence".into(),
         boundaries.join(",").into(),
     ]
@@ -269,7 +269,7 @@ mod tests {
     struct Case {
         command: &'static str,
         options: Value,
-        part: Option<OwnSegment>,
+        segment: Option<OwnSegment>,
         expected: &'static str,
     }
 
@@ -281,43 +281,43 @@ mod tests {
             Case {
                 command: "k6 run a.js",
                 options: tags.clone(),
-                part: None,
+                segment: None,
                 expected: "--no-setup",
             },
             Case {
                 command: "k6 run a.js --out json=a",
                 options: tags,
-                part: None,
+                segment: None,
                 expected: "--tag team=shop --tag script=pay --tag runner=b --no-setup",
             },
             Case {
                 command: "k6 run a.js --out json=a",
                 options: json!({"tags": {"runner": "ci-7", "script": "a"}}),
-                part: None,
+                segment: None,
                 expected: "--no-setup",
             },
             Case {
                 command: "k6 run a.js",
                 options: json!({"rps": 10}),
-                part: Some(OwnSegment { index: 0, runners: 3, load: LoadPart::WHOLE }),
+                segment: Some(OwnSegment { index: 0, runners: 3, load: LoadPart::WHOLE }),
                 expected: "--no-setup --execution-segment 0/3:1/3 --execution-segment-sequence 0/3,1/3,2/3,3/3 --rps=3",
             },
             Case {
                 command: "k6 run a.js",
                 options: json!({"rps": 10}),
-                part: Some(OwnSegment { index: 2, runners: 3, load: LoadPart::WHOLE }),
+                segment: Some(OwnSegment { index: 2, runners: 3, load: LoadPart::WHOLE }),
                 expected: "--no-setup --execution-segment 2/3:3/3 --execution-segment-sequence 0/3,1/3,2/3,3/3 --rps=4",
             },
             Case {
                 command: "k6 run a.js",
                 options: json!({"rps": 10}),
-                part: Some(OwnSegment { index: 1, runners: 3, load: half }),
+                segment: Some(OwnSegment { index: 1, runners: 3, load: half }),
                 expected: "--no-setup --execution-segment 1/6:2/6 --execution-segment-sequence 0/6,1/6,2/6,3/6,1 --rps=2",
             },
             Case {
                 command: "k6 run a.js",
                 options: json!({"rps": 10}),
-                part: Some(OwnSegment { index: 0, runners: 1, load: half }),
+                segment: Some(OwnSegment { index: 0, runners: 1, load: half }),
                 expected: "--no-setup --execution-segment 0/2:1/2 --execution-segment-sequence 0/2,1/2,1 --rps=5",
             },
         ];
@@ -328,8 +328,8 @@ mod tests {
                 k6: &K6Command::with_program(words.collect(), 0),
                 options: &case.options,
                 runner: "b",
-                part: case.part,
-                is_alone: false,
+                segment: case.segment,
+                is_only_runner: false,
                 script: Some("pay"),
                 setup: Setup::Early,
                 runs_teardown: false,

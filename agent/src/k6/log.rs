@@ -7,7 +7,7 @@ pub mod errors_in_log;
 pub mod k6_terminal;
 pub mod log_entry;
 
-use program::terminal_text::{begins_progress, is_progress, plain_text, without_going_back};
+use program::terminal_text::{begins_progress, is_progress, plain_text, without_cursor_up};
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncWrite, AsyncWriteExt, BufReader, BufWriter};
 
 use super::log::errors_in_log::ErrorsInLog;
@@ -66,7 +66,7 @@ impl StdoutReader {
         } else if self.is_previous_line_hidden {
             // Remove k6's command to move the cursor up. The block that it wants to overwrite was hidden, so it would
             // overwrite other text.
-            *line = without_going_back(line).to_owned();
+            *line = without_cursor_up(line).to_owned();
         }
         self.is_previous_line_hidden = is_hidden;
     }

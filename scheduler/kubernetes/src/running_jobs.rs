@@ -5,7 +5,7 @@ use kube::api::ListParams;
 use kube::{Api, Client, ResourceExt};
 use model::Error;
 
-use crate::watched_job::messages_for_main_load;
+use crate::watched_job::messages_for_main_test;
 use crate::{ClusterOptions, client, job_objects};
 
 /// For each Job whose run is not over, the options that select it, such as `--job load-test -n shop`.
@@ -26,6 +26,6 @@ pub async fn running_jobs(cluster: &ClusterOptions) -> Result<Vec<String>, Error
 /// Whether a Job's run finished or was aborted. Its pods may still exist, for example if a sidecar never exits.
 pub(crate) async fn is_run_over(job: &Job, client: &Client) -> kube::Result<bool> {
     // `tminus` announces the end of a run, or its abort, in messages to the runners, which stay in the cluster.
-    let messages = messages_for_main_load(client, job).await?;
+    let messages = messages_for_main_test(client, job).await?;
     Ok(messages.is_run_complete() || messages.is_run_aborted)
 }

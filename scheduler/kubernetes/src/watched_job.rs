@@ -273,7 +273,7 @@ pub async fn abort(address: &JobAddress, why: &str) -> Result<bool, Error> {
     let job = existing_job(&client, &address.name).await?;
     // Check the messages too, because a sidecar keeps the Job running after the main test is over.
     if job_objects::is_over(&job)
-        || messages_for_main_load(&client, &job)
+        || messages_for_main_test(&client, &job)
             .await?
             .is_run_complete()
     {
@@ -319,7 +319,7 @@ async fn end_job(client: &Client, job: &Job) -> kube::Result<()> {
 
 /// The messages for a Job's main test. Empty if they cannot be parsed, which can happen if another version of `tminus`
 /// wrote them.
-pub async fn messages_for_main_load(client: &Client, job: &Job) -> kube::Result<Published> {
+pub async fn messages_for_main_test(client: &Client, job: &Job) -> kube::Result<Published> {
     let stages = job_objects::stages(job).unwrap_or_default();
     // The main test is the last stage. Any others are warm-ups.
     let main_stage = stages.last().cloned().unwrap_or(StageName::main());

@@ -17,7 +17,7 @@ use program::terminal::print_error_line;
 use protocol::StageName;
 use tokio::time::timeout;
 
-use super::job_end::{END_JOB_TIMEOUT, end_jobs, findings_of_pods};
+use super::job_end::{END_JOB_TIMEOUT, end_jobs, ends_shown_by_pods};
 use super::run_so_far::RunSoFar;
 use super::stages::{RunEnd, start_stages};
 use super::stored_run::StoredRun;
@@ -136,7 +136,7 @@ pub async fn start_jobs(mut start: JobStart, mut signals: Signals) -> Result<Run
         return Ok(end);
     }
     end_jobs(&mut run, outcome).await;
-    ended.add_ends_of_commands(findings_of_pods(run.backend(), &last_followed));
+    ended.add_ends_of_commands(ends_shown_by_pods(run.backend(), &last_followed));
     let end = ended.show(options);
     run.backend_mut().let_jobs_expire().await;
     Ok(end)

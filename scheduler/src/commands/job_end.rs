@@ -136,7 +136,7 @@ pub fn command_to_delete(member: &Member) -> String {
 }
 
 /// What only the pods show after the test. Skips runners that are already in `after_k6`.
-pub fn findings_of_pods(jobs: &Jobs, stage: &EndedStage) -> Vec<(RunnerName, AfterK6)> {
+pub fn ends_shown_by_pods(jobs: &Jobs, stage: &EndedStage) -> Vec<(RunnerName, AfterK6)> {
     let known: BTreeSet<_> = stage.after_k6.iter().map(|(name, _)| name).collect();
     let outcome = &stage.outcome;
     let runners: Vec<_> = outcome
@@ -144,26 +144,26 @@ pub fn findings_of_pods(jobs: &Jobs, stage: &EndedStage) -> Vec<(RunnerName, Aft
         .iter()
         .filter(|runner| outcome.has_taken_part(runner) && !known.contains(&runner.name))
         .collect();
-    let mut findings = Vec::new();
+    let mut ends = Vec::new();
     for member in jobs.members() {
         let Ok((job, pods)) = member.watched.job_and_pods() else { continue };
         for pod in pods {
-            let finding = if containers_with_second_load(&pod).is_empty() {
+            let end = if containers_with_second_load(&pod).is_empty() {
                 failure_after_stages(&pod, &job)
             } else {
                 Some(AfterK6::Refused(Refusal::OtherVersion))
             };
             let name = Some(RunnerName::new(pod.name_any()));
-            if let Some(finding) = finding
+            if let Some(end) = end
                 && let Some(runner) = runners
                     .iter()
                     .find(|runner| member.pod_of(&runner.name) == name)
             {
-                findings.push((runner.name.clone(), finding));
+                ends.push((runner.name.clone(), end));
             }
         }
     }
-    findings
+    ends
 }
 
 /// The names of the pods in this Job's cluster whose agent has reported.

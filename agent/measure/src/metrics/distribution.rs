@@ -28,7 +28,7 @@ pub struct Distribution {
     buckets: Vec<Bucket>,
     /// The samples that are in no bucket yet, each as its [`sort_key`].
     unsorted: Vec<i64>,
-    most_buckets: usize,
+    max_buckets: usize,
     /// The samples in a bucket differ only in this many of their lowest bits.
     ignored_bits: u32,
 }
@@ -50,7 +50,7 @@ impl Default for Distribution {
             sum: 0.0,
             buckets: Vec::new(),
             unsorted: Vec::new(),
-            most_buckets: MAX_BUCKETS_OF_ROW,
+            max_buckets: MAX_BUCKETS_OF_ROW,
             ignored_bits: IGNORED_BITS_AT_FIRST,
         }
     }
@@ -73,7 +73,7 @@ fn flip_if_negative(bits: i64) -> i64 {
 impl Distribution {
     /// For a metric, which thresholds may use.
     pub fn precise() -> Self {
-        Self { most_buckets: MAX_BUCKETS_OF_METRIC, ..Self::default() }
+        Self { max_buckets: MAX_BUCKETS_OF_METRIC, ..Self::default() }
     }
 
     pub fn add(&mut self, sample: f64) {
@@ -118,7 +118,7 @@ impl Distribution {
         self.merge(&new_buckets);
     }
 
-    /// Adds sorted buckets, and gives up as much precision as it takes to stay within `most_buckets`.
+    /// Adds sorted buckets, and gives up as much precision as it takes to stay within `max_buckets`.
     fn merge(&mut self, new_buckets: &[Bucket]) {
         let old_buckets = mem::take(&mut self.buckets);
         self.buckets.reserve(old_buckets.len() + new_buckets.len());
@@ -132,7 +132,7 @@ impl Distribution {
         for higher in old {
             self.append(higher);
         }
-        if self.buckets.len() > self.most_buckets {
+        if self.buckets.len() > self.max_buckets {
             self.ignored_bits += 1;
             self.merge(&[]);
         }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::str::Chars;
 
-use program::terminal_text::without_terminal_commands;
+use program::terminal_text::without_escape_sequences;
 use program::url_text::without_url_secrets;
 use protocol::ErrorSource;
 use serde_json::Value;
@@ -104,7 +104,7 @@ pub fn logged_message(line: &str) -> String {
 
 /// Removes line breaks, the colours that a script can log, and the secrets in URLs.
 fn plain_line(text: &str) -> String {
-    without_url_secrets(&without_terminal_commands(text))
+    without_url_secrets(&without_escape_sequences(text))
 }
 
 /// Where the fields begin in an entry for a terminal. They follow the last line of the message. None if it has none.

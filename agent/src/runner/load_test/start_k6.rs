@@ -47,13 +47,13 @@ impl LoadTest {
             k6: &self.command,
             options: &self.script.options,
             runner: &options.runner,
-            is_alone: options.is_only_runner(),
+            is_only_runner: options.is_only_runner(),
             script: options.settings.script.as_deref(),
             earlier_stage: options
                 .settings
                 .precedes_main_test()
                 .then_some(&options.stage),
-            part: OwnSegment::for_runner(options),
+            segment: OwnSegment::for_runner(options),
             setup: self.setup,
             runs_teardown: self.agent_runs_teardown(),
             has_no_thresholds: changes.has_no_thresholds,
