@@ -43,38 +43,8 @@ pub async fn start(options: StartOptions) -> Result<ExitReason, Error> {
         Some(counts) => Some(options.backend.count_runners(counts)?),
         None => None,
     };
-    // With `--store`, the runners are on this machine and communicate through a directory.
     if let Some((path, run_id)) = options.backend.directory() {
-        let machine = Machine::open(path, run_id)?;
-        let runners = runners.expect("clap requires --runners where there is no --job");
-        let mut stages = options.stages;
-        if stages.is_empty() {
-            stages.push(StageName::main());
-        }
-        let mut test = options.test;
-        let mut sharing = options.sharing;
-        if let Some(stored_run) = StoredRun::read(&machine.messages, &stages[0]).await? {
-            sharing.add_stored(stored_run.sharing);
-            if options.wait {
-                test = test.given.with_stored(&stored_run.options)?.test;
-            }
-            stored_run.pass_on_start_only(&mut test)?;
-        }
-        let stored_run = StoredRun::without_jobs(&test, sharing);
-        let quorum = Quorum::new(&test.stage, runners)?;
-        let settings = RunSettings {
-            stored_run: Some(stored_run.to_json()),
-            for_runners: Some(test.settings_to_hand_over(sharing, runners)),
-            reason_after_signal: reason_after_signal(),
-            ..RunSettings::new(test.stage, quorum)
-        };
-        let mut run = Run::new(machine, settings, signals);
-        let no_target = Observation::default();
-        // There is no Job that lists the runners' stages, so assume that they have none besides these.
-        let stages = Stage::named(&stages);
-        let (end, _last_followed) =
-            start_stages(&mut run, &test.result, &[], &stages, options.wait, &no_target).await?;
-        return Ok(end.show(&test.result).exit_reason());
+        return start_in_store(Machine::open(path, run_id)?, options, runners, signals).await;
     }
 
     let jobs = options.backend.jobs()?;
@@ -96,6 +66,44 @@ pub async fn start(options: StartOptions) -> Result<ExitReason, Error> {
         end_unstarted_jobs(&jobs, error).await;
     }
     Ok(started?.exit_reason())
+}
+
+/// With `--store`, the runners communicate through a directory.
+async fn start_in_store(
+    machine: Machine,
+    options: StartOptions,
+    runners: Option<usize>,
+    signals: Signals,
+) -> Result<ExitReason, Error> {
+    let runners = runners.expect("clap requires --runners where there is no --job");
+    let mut stages = options.stages;
+    if stages.is_empty() {
+        stages.push(StageName::main());
+    }
+    let mut test = options.test;
+    let mut sharing = options.sharing;
+    if let Some(stored_run) = StoredRun::read(&machine.messages, &stages[0]).await? {
+        sharing.add_stored(stored_run.sharing);
+        if options.wait {
+            test = test.given.with_stored(&stored_run.options)?.test;
+        }
+        stored_run.pass_on_start_only(&mut test)?;
+    }
+    let stored_run = StoredRun::without_jobs(&test, sharing);
+    let quorum = Quorum::new(&test.stage, runners)?;
+    let settings = RunSettings {
+        stored_run: Some(stored_run.to_json()),
+        for_runners: Some(test.settings_to_hand_over(sharing, runners)),
+        reason_after_signal: reason_after_signal(),
+        ..RunSettings::new(test.stage, quorum)
+    };
+    let mut run = Run::new(machine, settings, signals);
+    let no_target = Observation::default();
+    // There is no Job that lists the runners' stages, so assume that they have none besides these.
+    let stages = Stage::named(&stages);
+    let (end, _last_followed) =
+        start_stages(&mut run, &test.result, &[], &stages, options.wait, &no_target).await?;
+    Ok(end.show(&test.result).exit_reason())
 }
 
 /// Names this command, because the `tminus` of a pipeline shows this reason too.
