@@ -80,7 +80,7 @@ fn xml_attribute(text: &str, name: &str) -> String {
 
 #[test]
 fn today_compares_a_run_with_released_results() {
-    // In the released results, requests took 15 ms at most, so this run is slower.
+    // In the released results, requests took about 30 ms at most, so this run is slower.
     let latency = |_: &str| Duration::from_millis(100);
     let target = Target::start("127.0.0.1:0", latency).unwrap();
     let run = Run { target, ..Run::default() };
