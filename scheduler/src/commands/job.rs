@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
-use coordinator::{CONTAINER_EXIT_TIMEOUT, Quorum, Run, RunSettings, StageOptions, Supervisor};
+use coordinator::{CONTAINER_EXIT_TIMEOUT, Quorum, Run, RunSettings, StageOptions, TrialHooks};
 use futures_util::future::join_all;
 use kubernetes::jobs::{Jobs, Member};
 use kubernetes::observe::{Observation, ObservedCluster};
@@ -17,7 +17,7 @@ use program::terminal::print_error_line;
 use protocol::StageName;
 use tokio::time::timeout;
 
-use super::job_end::{END_JOB_TIMEOUT, end_jobs, findings_of_pods};
+use super::job_end::{END_JOB_TIMEOUT, end_jobs, ends_shown_by_pods};
 use super::run_so_far::RunSoFar;
 use super::stages::{RunEnd, start_stages};
 use super::stored_run::StoredRun;
@@ -45,7 +45,7 @@ pub struct JobStart {
     /// What to observe of the system under test.
     pub target: ObserveOptions,
     /// The hooks with which `--find-limit` controls a trial. `None` for an ordinary run.
-    pub supervisor: Option<Rc<dyn Supervisor>>,
+    pub trial_hooks: Option<Rc<dyn TrialHooks>>,
     /// Why the run was aborted, if a signal stops this program.
     pub reason_after_signal: String,
 }
@@ -100,8 +100,8 @@ pub async fn start_jobs(mut start: JobStart, mut signals: Signals) -> Result<Run
     let run_settings = RunSettings {
         options: start.options.stage,
         quorum,
-        supervisor: start.supervisor,
-        rules: Some(stored_run.to_json()),
+        trial_hooks: start.trial_hooks,
+        stored_run: Some(stored_run.to_json()),
         for_runners: Some(settings),
         reason_after_signal: start.reason_after_signal,
         longest_pause,
@@ -136,7 +136,7 @@ pub async fn start_jobs(mut start: JobStart, mut signals: Signals) -> Result<Run
         return Ok(end);
     }
     end_jobs(&mut run, outcome).await;
-    ended.add_ends_of_commands(findings_of_pods(run.backend(), &last_followed));
+    ended.add_ends_of_commands(ends_shown_by_pods(run.backend(), &last_followed));
     let end = ended.show(options);
     run.backend_mut().let_jobs_expire().await;
     Ok(end)
