@@ -140,7 +140,7 @@ fn is_quiet_flag(word: impl AsRef<OsStr>) -> bool {
 
 /// The options that a first pipeline needs. `-h` shows only these, and `--help` all.
 const COMMON_OPTIONS: &str = "file runners env split job wait image agent dry-run namespace context \
-    results threshold start-only min-runners max-wait lead at tests";
+    results history threshold start-only min-runners max-wait lead at tests";
 
 fn only_common_in_short_help(argument: Arg) -> Arg {
     let is_common = |name| COMMON_OPTIONS.split(' ').any(|common| common == name);

@@ -226,7 +226,11 @@ impl History {
 
     /// Gives each run the identity that it would have today.
     fn update_identities(&mut self) {
-        for run in &mut self.runs {
+        let unnamed = self
+            .runs
+            .iter_mut()
+            .filter(|run| run.file.history_name().is_none());
+        for run in unnamed {
             let is_before_0_14 = run.is_before_0_14();
             run.test.rename(&self.other_names, is_before_0_14);
         }

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::builder::{PathBufValueParser, TypedValueParser};
+use clap::builder::{NonEmptyStringValueParser, PathBufValueParser, TypedValueParser};
 use clap::{ArgGroup, Args};
 use program::Output;
 use protocol::{AddedThreshold, Condition, built_in_kind};
@@ -30,6 +30,10 @@ pub struct ResultOptions {
     /// runs that passed or only reached their limit, or with --start-only the last run, unless --baseline is given
     #[arg(long, value_name = "DIR", group = EARLIER_RUNS)]
     pub history: Option<PathBuf>,
+    /// The name that --history uses for this run instead of the Job's or the command's. Set it if that name changes
+    /// with each build
+    #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
+    pub history_name: Option<String>,
     /// Exit with 99 if a built-in k6 rate, or the p(95) of a Trend that measures time, has regressed by more than
     /// PERCENT, and by more than the earlier runs' noise. A stress test is judged by its steps instead
     #[arg(long, value_name = "PERCENT", requires = EARLIER_RUNS, value_parser = parse_percent)]

@@ -243,6 +243,8 @@ pub struct Context<'a> {
     pub passes_at_limit: bool,
     /// The tests that the same container or command has run before this one.
     pub earlier_tests: &'a [EarlierTest],
+    /// `--history-name`
+    pub history_name: Option<&'a str>,
     /// Shows the log of one runner.
     pub command_for_log: Option<String>,
 }
@@ -263,7 +265,7 @@ pub fn judge(outcome: &Outcome, assessment: Assessment, context: &Context) -> Su
         followed_to_end,
     } = assessment;
     let run_metadata = RunMetadata::new(&results, &merged.live_metrics, context.pipeline.clone())
-        .with_identity(outcome, context.earlier_tests);
+        .with_identity(outcome, context.earlier_tests, context.history_name);
     // In a cluster, failed requests to localhost suggest a wrong address. With `tminus local`, it is a valid target.
     let unreachable = unreachable_localhost(&merged.live_metrics).filter(|_| outcome.is_in_cluster);
     let mut numbers = Numbers::new(outcome, followed_to_end, || Measured {

@@ -265,6 +265,11 @@ impl SummaryFile {
             .unwrap_or_default()
     }
 
+    /// `--history-name`
+    pub(crate) fn history_name(&self) -> Option<&str> {
+        self.tminus.tested.as_ref()?.history_name.as_deref()
+    }
+
     /// `--skip-first`
     pub fn skipped(&self) -> Duration {
         Duration::try_from_secs_f64(self.tminus.skipped_seconds.unwrap_or(0.0)).unwrap_or_default()

@@ -125,9 +125,9 @@ impl LocalOptions {
         Ok(scripts)
     }
 
-    /// Lets `--history` find the command's earlier runs.
+    /// Lets `--history` find the command's earlier runs, unless `--history-name` says which those are.
     pub fn with_other_names(mut self) -> Self {
-        if self.scripts.is_empty() {
+        if self.scripts.is_empty() && self.test.result.history_name.is_none() {
             self.test.result.other_names = other_names(&self.command);
         }
         self

@@ -490,7 +490,8 @@ fn context<'a>(
     earlier_stages: &'a [Rc<Summary>],
 ) -> Context<'a> {
     let earlier_tests = &options.earlier_tests;
-    let load = LoadToCompare::for_stage(outcome, assessment, earlier_tests);
+    let history_name = options.history_name.as_deref();
+    let load = LoadToCompare::for_stage(outcome, assessment, earlier_tests, history_name);
     // Find the earlier runs to compare this one with.
     let baselines =
         history.baselines(options, &outcome.name_of_test(), &outcome.stage.for_container(), &load);
@@ -499,6 +500,7 @@ fn context<'a>(
         baselines,
         earlier_stages,
         earlier_tests,
+        history_name,
         pipeline,
         ..Context::default()
     };

@@ -99,6 +99,34 @@ fn neither_a_late_runner_nor_the_name_that_0_12_gave_switches_the_gate_off() {
     assert!(page.contains("4 runs since") && !page.contains("hunter2"), "{page}");
 }
 
+#[test]
+fn runs_with_one_history_name_belong_together_if_their_scripts_are_the_same() {
+    for mode in ["", "--start-only"] {
+        let local = Local::default();
+        let directory = local.directory.path();
+        for name in ["shop", "cart"] {
+            let code = format!("export default () => {{ console.log('{name}'); }};");
+            fs::write(directory.join(name).with_extension("js"), code).unwrap();
+        }
+        for (command, script, option, is_compared) in [
+            ("load", "shop.js", "", false),
+            ("load-2", "shop.js", "", false),
+            ("load-3", "shop.js", "--history-name load", true),
+            ("load-4", "shop.js", "--history-name load", true),
+            ("load-5", "cart.js", "--history-name load", false),
+        ] {
+            fs::write(directory.join(command), format!("k6 run {script}")).unwrap();
+            let options = format!("--runners 2 --history history {mode} {option} -- sh {command}");
+            let log = local.start(&[], &options).ends_with(0);
+            assert_eq!(log.contains("COMPARED WITH"), is_compared, "{command}: {log}");
+            let names_option = log.contains("give each run the same --history-name");
+            assert_eq!(names_option, !is_compared && command != "load", "{command}: {log}");
+        }
+        let page = fs::read_to_string(directory.join("history/history.html")).unwrap();
+        assert!(page.contains("3 runs since") && !page.contains("<h1>load-4"), "{page}");
+    }
+}
+
 mod alone {
     use super::*;
 

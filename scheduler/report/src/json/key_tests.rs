@@ -53,7 +53,11 @@ fn run() -> Value {
     lost.status = Status::Lost(samples::start_at());
     outcome.runners.push(lost);
     let earlier = samples::baseline(json!({"metrics": {"http_req_duration": {"p(95)": 9}}}));
-    let context = Context { baselines: vec![earlier].into(), ..Context::default() };
+    let context = Context {
+        baselines: vec![earlier].into(),
+        history_name: Some("a"),
+        ..Context::default()
+    };
     let mut summary = samples::summary_in(&context, &outcome);
     let error = json!({"source": "k6", "message": "a", "count": 1, "firstAt": 0});
     let errors = serde_json::from_value(json!({"mostFrequent": [error]}));

@@ -8,6 +8,7 @@ use protocol::Feature;
 use serde_json::Value;
 
 use super::TestId;
+use super::test_id::subject_with_name;
 use crate::compare::same_plan::{is_same_plan, is_similar_or_unknown};
 use crate::failures::outage::are_far_more;
 use crate::merge::counted_plan::counted_plan;
@@ -44,6 +45,7 @@ impl LoadToCompare {
         outcome: &Outcome,
         assessment: &Assessment,
         earlier_tests: &[EarlierTest],
+        history_name: Option<&str>,
     ) -> Self {
         let Assessment { results, merged, .. } = assessment;
         // An agent that reports no plan may have run an arrival rate, whose VUs depend on the target's speed.
@@ -67,7 +69,7 @@ impl LoadToCompare {
         };
         Self {
             tested: RunMetadata { scripts: script_files(results), ..RunMetadata::default() }
-                .with_identity(outcome, earlier_tests),
+                .with_identity(outcome, earlier_tests, history_name),
             scenarios,
             vus: merged.value("vus_max", "max").filter(|_| !is_plan_unknown),
             failed_share: merged
@@ -84,7 +86,7 @@ impl LoadToCompare {
 
 pub struct PastRun {
     pub start_at: DateTime<Utc>,
-    /// What was tested, such as `Job checkout in load-test`.
+    /// What was tested, such as `Job checkout in load-test`. With `--history-name`, it contains that name.
     pub test_name: String,
     pub test: TestId,
     pub stage: String,
@@ -120,7 +122,11 @@ impl PastRun {
         if file.tminus.run.steps.is_empty() {
             file.tminus.run.over_time = Vec::new();
         }
-        let test_name = file.tminus.subject.clone()?;
+        let subject = file.tminus.subject.as_deref()?;
+        let test_name = match file.history_name() {
+            Some(name) => subject_with_name(subject, name),
+            None => subject.to_owned(),
+        };
         Some(Self {
             start_at: file.tminus.start_at?,
             test: TestId::from_file(&file),
@@ -149,11 +155,11 @@ impl PastRun {
         tested.is_none_or(|tested| tested.order.is_none())
     }
 
-    /// Whether the Job or command with this name has run it, in this stage.
+    /// Whether the Job or command with this name has run it, in this stage. `--history-name` does not count.
     pub fn is_of(&self, test_name: &str, stage: &str) -> bool {
-        self.stage == stage
-            && TestId::from_file(&self.file)
-                .has_same_owner(&TestId::new(test_name, &RunMetadata::default()))
+        let id = |subject| TestId::new(subject, &RunMetadata::default());
+        let own_subject = self.file.tminus.subject.as_deref().unwrap_or_default();
+        self.stage == stage && id(own_subject).has_same_owner(&id(test_name))
     }
 
     /// The share of the planned iterations that were completed. `None` if the script does not plan a number of

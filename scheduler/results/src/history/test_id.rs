@@ -32,20 +32,18 @@ impl TestId {
     /// `subject`: the name in a result of any version, such as `a.js, b.js`, `Jobs a, b in shop of eu, us`, or
     /// `Job load, test 2, search.js in shop`.
     pub fn new(subject: &str, tested: &RunMetadata) -> Self {
-        let after_kind = subject
-            .strip_prefix("Job ")
-            .or(subject.strip_prefix("Jobs "));
-        let jobs_and_place = after_kind.and_then(|rest| rest.rsplit_once(" in "));
-        let (name, place) = jobs_and_place.unwrap_or((subject, ""));
-        let (_namespace, clusters) = place.split_once(" of ").unwrap_or_default();
-        let (list, number, script) = split_label(name).unwrap_or((name, 1, ""));
+        let Subject { names, number, script, place } = Subject::parse(subject);
+        let (_namespace, clusters) = place
+            .and_then(|place| place.split_once(" of "))
+            .unwrap_or_default();
+        let list = tested.history_name.as_deref().unwrap_or(names);
         let mut scripts = tested.scripts.clone();
         if scripts.is_empty() && !script.is_empty() {
             scripts.insert(script.to_owned());
         }
         Self {
             owner: Owner {
-                is_job: jobs_and_place.is_some(),
+                is_job: place.is_some(),
                 names: list.split(", ").map(str::to_owned).collect(),
                 clusters: clusters.to_owned(),
             },
@@ -144,6 +142,39 @@ impl TestId {
     }
 }
 
+/// The parts of a result's name, such as `Job load, test 2, search.js in shop of eu, us`.
+struct Subject<'a> {
+    /// Of its Jobs, its scripts or its command.
+    names: &'a str,
+    number: usize,
+    /// Empty for the first test of a suite.
+    script: &'a str,
+    /// The namespace and the clusters. None without a Job.
+    place: Option<&'a str>,
+}
+
+impl<'a> Subject<'a> {
+    fn parse(subject: &'a str) -> Self {
+        let after_kind = subject
+            .strip_prefix("Job ")
+            .or(subject.strip_prefix("Jobs "));
+        let (jobs, place) = after_kind.and_then(|rest| rest.rsplit_once(" in ")).unzip();
+        let name = jobs.unwrap_or(subject);
+        let (names, number, script) = split_label(name).unwrap_or((name, 1, ""));
+        Self { names, number, script, place }
+    }
+}
+
+/// What a result would be called if its Job or command had this name.
+pub(super) fn subject_with_name(subject: &str, name: &str) -> String {
+    let Subject { number, script, place, .. } = Subject::parse(subject);
+    let owner = match place {
+        Some(place) => format!("Job {name} in {place}"),
+        None => name.to_owned(),
+    };
+    model::name_in_suite(&owner, number, script)
+}
+
 /// The three parts of `load, test 2, search.js`.
 fn split_label(name: &str) -> Option<(&str, usize, &str)> {
     let (list, label) = name.split_once(", test ")?;
@@ -211,6 +242,24 @@ mod tests {
             ("load, test 2, a.js", "load, test 3, a.js", false),
         ] {
             assert_eq!(id(one).is_same(&id(other)), is_same, "{one}, {other}");
+        }
+    }
+
+    #[test]
+    fn a_history_name_replaces_only_the_name_of_the_job_or_command() {
+        let tested =
+            RunMetadata { history_name: Some("load".to_owned()), ..RunMetadata::default() };
+        for (subject, as_if) in [
+            ("Job load-42 in perf", "Job load in perf"),
+            ("Jobs a-42, b-42 in perf of eu, us", "Job load in perf of eu, us"),
+            ("Job load-42, test 2, a.js in perf", "Job load, test 2, a.js in perf"),
+            ("run 42", "load"),
+            ("load-42.sh, test 2, a.js", "load, test 2, a.js"),
+        ] {
+            let named = TestId::new(subject, &tested);
+            assert!(named.is_same(&id(as_if)), "{subject}");
+            assert!(!named.is_same(&id(subject)), "{subject}");
+            assert_eq!(subject_with_name(subject, "load"), as_if);
         }
     }
 

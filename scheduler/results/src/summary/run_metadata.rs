@@ -24,6 +24,9 @@ pub struct RunMetadata {
     pub content: Option<String>,
     /// None before 0.14.
     pub order: Option<Order>,
+    /// `--history-name`, which a history uses instead of the name of the Job or command.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub history_name: Option<String>,
     /// The versions of k6. Runners may have different ones.
     pub k6_versions: BTreeSet<String>,
     /// The names of the script's environment variables. Their values are left out, because they may be secrets.
@@ -63,12 +66,13 @@ impl Order {
 }
 
 impl RunMetadata {
-    /// Adds what tells this test from the others of its suite.
+    /// Adds what tells this test from the others of its suite and its history.
     #[must_use]
     pub(crate) fn with_identity(
         mut self,
         outcome: &Outcome,
         earlier_tests: &[EarlierTest],
+        history_name: Option<&str>,
     ) -> Self {
         if outcome.is_start_only() {
             // There are no results that could name them.
@@ -80,7 +84,12 @@ impl RunMetadata {
         }
         let content = outcome.script_content().map(str::to_owned);
         let order = Order::after(earlier_tests, &outcome.name_of_script(), content.as_deref());
-        Self { content, order: Some(order), ..self }
+        Self {
+            content,
+            order: Some(order),
+            history_name: history_name.map(str::to_owned),
+            ..self
+        }
     }
 
     /// `live_metrics`: the merged metrics of all runners, which list the requests by name.
