@@ -98,15 +98,19 @@ pub fn levels(values: &[f64]) -> Vec<Level> {
     levels
 }
 
-/// Whether the runs on both sides are nearer to their own level. Otherwise, two bad runs would borrow a good one to
-/// become a level, and the change would be blamed on the wrong build.
+/// Whether the two runs at the border, and enough runs on each side, are nearer to their own level. Otherwise, two bad
+/// runs would borrow a good one to become a level, and the change would be blamed on the wrong build.
 fn is_border(before: &[f64], after: &[f64]) -> bool {
     let (Some(last), Some(first)) = (before.last(), after.first()) else {
         return true;
     };
     let old = median(before);
     let new = median(after);
-    (last - old).abs() <= (last - new).abs() && (first - new).abs() <= (first - old).abs()
+    let is_old = |value: f64| (value - old).abs() <= (value - new).abs();
+    let is_new = |value: f64| (value - new).abs() <= (value - old).abs();
+    let old_runs = before.iter().filter(|value| is_old(**value)).count();
+    let new_runs = after.iter().filter(|value| is_new(**value)).count();
+    is_old(*last) && is_new(*first) && old_runs.min(new_runs) >= MIN_RUNS_PER_LEVEL
 }
 
 /// A way to divide some runs into levels.
@@ -180,6 +184,21 @@ mod tests {
         assert_eq!(starts(&slower[..22]), [0]);
         assert_eq!(starts(&slower[..24]), [0, 20]);
         assert_eq!(starts(&[]), [0; 0]);
+    }
+
+    #[test]
+    fn two_bad_nights_are_no_level_wherever_they_are() {
+        for (nights, expected) in [
+            ("....xx.", &[0][..]),
+            ("....x.x", &[0]),
+            (".xx....", &[0]),
+            ("....x.x....", &[0]),
+            ("....xxx.", &[0, 4]),
+        ] {
+            let failed_share = |night| if night == 'x' { 0.2 } else { 0.0 };
+            let values: Vec<_> = nights.chars().map(failed_share).collect();
+            assert_eq!(starts(&values), expected, "{nights}");
+        }
     }
 
     #[test]
