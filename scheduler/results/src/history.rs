@@ -17,7 +17,7 @@ use tracing::warn;
 
 pub use level::Level;
 pub use measure::{Measure, Reading};
-pub use past_run::{LoadToCompare, PastRun, RunStatus};
+pub use past_run::{LoadToCompare, PastRun, RunStatus, RunnerCount};
 pub use series::{Series, Shift};
 pub use test_history::{HistoryEvent, HistoryEventKind, TestHistory};
 pub use test_id::{OtherNames, TestId};
@@ -196,7 +196,7 @@ impl History {
             comparable.extend(of_k6);
         }
         // A run that fell short of its plan may have been overloaded, and would set the bar too low.
-        keep_only_if_enough(&mut comparable, |run| run.status() != RunStatus::Incomplete);
+        keep_only_if_enough(&mut comparable, PastRun::is_complete);
         // So would one whose runners added their own delays.
         keep_only_if_enough(&mut comparable, |run| !run.file.was_short_of_cpu());
         let latest = comparable.iter().take(RUNS_IN_BASELINE);

@@ -214,7 +214,7 @@ impl SummaryFile {
     }
 
     /// Whether all runners ran until the test or a threshold ended it, so that its numbers are about the target.
-    pub(crate) fn has_finished(&self) -> bool {
+    pub fn has_finished(&self) -> bool {
         matches!(self.tminus.exit_code, None | Some(0 | protocol::exit::THRESHOLDS))
             && !self.lacks_runners()
     }

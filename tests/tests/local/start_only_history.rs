@@ -84,6 +84,7 @@ fn a_run_is_compared_with_the_last_one_and_no_exit_code_depends_on_it() {
         "with --start-only: 3 runs",
         "95th percentile of the slowest runner",
         "<b>worse</b>",
+        ">runners</th>",
         "Stage main: 1 run",
     ] {
         assert!(page.contains(expected), "{expected}: {page}");

@@ -36,7 +36,7 @@ pub fn draw(runs: &[&PastRun], series: &Series, events: &[HistoryEvent]) -> Mark
             @if let Some(high) = reading.up_to {
                 line.range x1=(x) x2=(x) y1=(y) y2=(scale.y(high.min(cutoff))) {}
             }
-            circle.(verdict.class) cx=(x) cy=(y) r="4" {
+            circle.(verdict.class).hollow[!runs[*index].file.has_finished()] cx=(x) cy=(y) r="4" {
                 title { (run_time(runs[*index])) ": " (reading_text(measure, *reading)) "; " (verdict.text) }
             }
             // The table has the real value.

@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 use model::Outcome;
-use protocol::Feature;
+use protocol::{ExitMeaning, Feature, exit};
+use serde::Deserialize;
 use serde_json::Value;
 
 use super::TestId;
@@ -14,8 +15,11 @@ use crate::failures::outage::are_far_more;
 use crate::merge::counted_plan::counted_plan;
 use crate::merge::scenario_rows::COMPLETE_SHARE;
 use crate::summary::run_metadata::script_files;
-use crate::summary_file::SummaryFile;
-use crate::{Assessment, CompletedIterations, EarlierTest, Mismatch, RunMetadata, ScenarioRow};
+use crate::summary_file::{RunFields, SummaryFile};
+use crate::{
+    Assessment, CompletedIterations, EarlierTest, Mismatch, RunMetadata, RunnerResource,
+    ScenarioRow,
+};
 
 /// An earlier run is not comparable if its share of completed iterations is lower than the new run's by more than this.
 /// Some tests fall a little short in each run, for example because k6 drops an iteration for each VU that it adds.
@@ -91,27 +95,53 @@ pub struct PastRun {
     pub test: TestId,
     pub stage: String,
     pub exit_code: u8,
+    /// None for a search, and for k6's own files.
+    pub runners: Option<RunnerCount>,
     /// The `summary.json`. Its largest fields are removed to save memory, because there may be thousands of runs.
     pub file: SummaryFile,
 }
 
-/// How a run went, for comparisons.
+/// How a run ended, as its build showed it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RunStatus {
     Passed,
+    PassedWithWarnings,
     /// Only thresholds failed, above a load that held.
     FailedAtLimit,
     /// A value was worse than `--baseline-fail` allows.
     Regressed,
     /// It has exit code 99 for another reason.
     ThresholdFailed,
-    /// Load or runners were missing, or the run ended with an error.
-    Incomplete,
+    /// It has any other exit code.
+    FailedWith(u8),
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct RunnerCount {
+    /// How many started, and were not lost.
+    pub present: usize,
+    pub wanted: usize,
+}
+
+impl RunnerCount {
+    fn from_fields(run: &RunFields) -> Option<Self> {
+        let rows = run.runners.as_array().into_iter().flatten();
+        let lost = rows.filter(|row| was_lost(row)).count();
+        Some(Self { present: run.started.saturating_sub(lost), wanted: run.wanted? })
+    }
+}
+
+/// Whether a [`RunnerRow`](crate::RunnerRow) is of a runner that started, and was then stopped from outside or fell silent.
+fn was_lost(row: &Value) -> bool {
+    let has_started = row["lateness"].is_number();
+    let exit_code = u8::deserialize(&row["exitCode"]).ok();
+    has_started && exit_code.is_none_or(|code| ExitMeaning::from_code(code).was_stopped())
 }
 
 impl PastRun {
     /// `None` if this is not the `summary.json` of a test that started.
     pub fn read(mut file: SummaryFile) -> Option<Self> {
+        let runners = RunnerCount::from_fields(&file.tminus.run);
         // No comparison needs these.
         file.root_group = Value::Null;
         file.tminus.run.runners = Value::Null;
@@ -133,6 +163,7 @@ impl PastRun {
             test_name,
             stage: file.tminus.stage.clone()?,
             exit_code: file.tminus.exit_code?,
+            runners,
             file,
         })
     }
@@ -146,6 +177,7 @@ impl PastRun {
             test: TestId::from_file(&file),
             stage: protocol::MAIN.to_owned(),
             exit_code: file.tminus.exit_code.unwrap_or(0),
+            runners: None,
             file,
         }
     }
@@ -242,23 +274,45 @@ impl PastRun {
             && is_similar_or_unknown(self.file.metrics.value("vus_max", "max"), vus)
     }
 
-    pub fn status(&self) -> RunStatus {
+    /// Whether all runners ran to the end, and sent their load.
+    pub(super) fn is_complete(&self) -> bool {
         // A run can exit with 0 even if it completed too few iterations. Above a limit, that is expected.
         let lacks_load = self
             .made_share()
             .is_some_and(|share| share < COMPLETE_SHARE)
             && !self.file.has_limit();
-        if self.file.has_regression() {
+        self.file.has_finished() && !lacks_load
+    }
+
+    pub fn status(&self) -> RunStatus {
+        if self.exit_code == 0 {
+            if self.file.tminus.amber {
+                RunStatus::PassedWithWarnings
+            } else {
+                RunStatus::Passed
+            }
+        } else if self.exit_code != exit::THRESHOLDS {
+            RunStatus::FailedWith(self.exit_code)
+        } else if self.file.has_regression() {
             RunStatus::Regressed
-        } else if lacks_load || !self.file.has_finished() {
-            RunStatus::Incomplete
-        } else if self.exit_code == 0 {
-            RunStatus::Passed
         } else if self.file.has_failed_at_limit() {
             RunStatus::FailedAtLimit
         } else {
             RunStatus::ThresholdFailed
         }
+    }
+
+    /// What any of its runners ran short of, so that its numbers may not be the target's.
+    pub fn lacked_resources(&self) -> Vec<RunnerResource> {
+        let resources = [
+            (RunnerResource::Cpu, self.file.was_short_of_cpu()),
+            (RunnerResource::Ports, self.file.was_out_of_ports()),
+            (RunnerResource::OpenFiles, self.file.was_out_of_open_files()),
+        ];
+        resources
+            .into_iter()
+            .filter_map(|(resource, was_lacked)| was_lacked.then_some(resource))
+            .collect()
     }
 }
 

@@ -1,9 +1,11 @@
 //! The words of `history.html`.
 
 use program::units::{counted, number_text, short_duration_text};
+use protocol::exit;
+use results::RunnerResource;
 use results::compare::Change;
 use results::history::{
-    HistoryEvent, HistoryEventKind, Measure, PastRun, Reading, RunStatus, Shift,
+    HistoryEvent, HistoryEventKind, Measure, PastRun, Reading, RunStatus, RunnerCount, Shift,
 };
 
 use crate::wording::load::step_text::load_unit;
@@ -145,21 +147,64 @@ fn shift_text(Shift { measure, before, after, .. }: &Shift) -> String {
 }
 
 pub struct RunVerdict {
-    pub text: &'static str,
+    pub text: String,
     /// The class in report.css that sets its colour.
     pub class: &'static str,
 }
 
 pub fn run_verdict(run: &PastRun) -> RunVerdict {
     let (text, class) = match run.status() {
-        RunStatus::Passed if run.file.tminus.amber => ("passed with warnings", "doubtful"),
         RunStatus::Passed => ("passed", "passed"),
-        RunStatus::FailedAtLimit => ("reached its limit", "at-limit"),
+        RunStatus::PassedWithWarnings => ("passed with warnings", "doubtful"),
+        RunStatus::FailedAtLimit => ("failed at its limit", "failed"),
         RunStatus::Regressed => ("failed the gate", "failed"),
         RunStatus::ThresholdFailed => ("failed", "failed"),
-        RunStatus::Incomplete => ("not complete", "unfinished"),
+        RunStatus::FailedWith(exit::INCOMPLETE) => ("failed (incomplete)", "failed"),
+        RunStatus::FailedWith(exit::ABORTED) => ("failed (aborted)", "failed"),
+        RunStatus::FailedWith(code) => (&*format!("failed with exit code {code}"), "failed"),
     };
-    RunVerdict { text, class }
+    RunVerdict { text: text.to_owned(), class }
+}
+
+/// `4`, or `3 of 4`
+pub fn runner_count_text(RunnerCount { present, wanted }: RunnerCount) -> String {
+    if present == wanted {
+        wanted.to_string()
+    } else {
+        format!("{present} of {wanted}")
+    }
+}
+
+/// `short of CPU and ports`. None if the runners lacked nothing.
+pub fn shortage_text(run: &PastRun) -> Option<String> {
+    let names: Vec<_> = run
+        .lacked_resources()
+        .into_iter()
+        .map(resource_name)
+        .collect();
+    (!names.is_empty()).then(|| format!("short of {}", names.join(" and ")))
+}
+
+fn resource_name(resource: RunnerResource) -> &'static str {
+    match resource {
+        RunnerResource::Cpu => "CPU",
+        RunnerResource::Ports => "ports",
+        RunnerResource::OpenFiles => "open files",
+    }
+}
+
+/// Follows the sentence about a change between two runs. None if their runners lacked nothing.
+pub fn shortage_sentence(before: &PastRun, after: &PastRun) -> Option<String> {
+    let what = match (shortage_text(before), shortage_text(after)) {
+        (None, None) => return None,
+        (None, Some(now)) => format!("{now} in this run"),
+        (Some(earlier), None) => format!("{earlier} in the run before"),
+        (Some(earlier), Some(now)) if earlier == now => {
+            format!("{now} in this run and the one before")
+        }
+        (Some(earlier), Some(now)) => format!("{now} in this run, and {earlier} in the one before"),
+    };
+    Some(format!("A runner was {what}, so the cause may not be the target."))
 }
 
 /// With `--start-only`, each run was compared with the one before it, which shows a change before it has lasted.
