@@ -255,18 +255,18 @@ fn one_line_says_how_much_of_the_plan_ran() {
         (
             json!({"a": rate}),
             Some([119, 1]),
-            Some("ran 239 of 240 planned iterations (99%)"),
+            Some("ran 239 of 240 planned iterations (99%): k6 dropped 1"),
         ),
         (json!({"a": ramp}), Some([119, 0]), Some("ran 239 of 239 planned iterations")),
         (
             json!({"a": ramp}),
             Some([119, 1]),
-            Some("ran 239 of 240 planned iterations (99%)"),
+            Some("ran 239 of 240 planned iterations (99%): k6 dropped 1"),
         ),
         (
             json!({"a": rate, "b": rate}),
             Some([120, 0]),
-            Some("ran 240 of 480 planned iterations (50%)"),
+            Some("ran 240 of 480 planned iterations (50%): 240 did not finish"),
         ),
         (json!({"a": rate}), None, None),
         (json!({"a": looping}), Some([120, 0]), None),
@@ -283,5 +283,58 @@ fn one_line_says_how_much_of_the_plan_ran() {
         assert_eq!(log.lines().find(|line| line.starts_with("ran ")), expected, "{plan}: {log}");
         assert_eq!(json::render(&summary)["tminus"]["load"].is_object(), expected.is_some());
         assert_eq!(warnings_text(&summary), None);
+    }
+}
+
+#[test]
+fn the_log_the_verdict_and_junit_agree_on_the_plan() {
+    let rate = json!({"a": {"planned": 1520, "plannedSeconds": 6}});
+    let mixed = json!({"a": rate["a"], "b": {"loopingVus": 5}});
+    for (plan, [ran, dropped], in_case, warning) in [
+        (&rate, [1520, 0], Some("ran 1,520 of 1,520 planned iterations"), None),
+        (
+            &rate,
+            [1140, 0],
+            Some("ran 1,140 of 1,520 planned iterations (75%): 380 did not finish"),
+            None,
+        ),
+        (
+            &rate,
+            [1459, 69],
+            Some("ran 1,459 of 1,520 planned iterations (95%): k6 dropped 69"),
+            Some("k6 dropped 69 of 1,520 iterations"),
+        ),
+        (
+            &rate,
+            [760, 700],
+            Some(
+                "ran 760 of 1,520 planned iterations (50%): k6 dropped 700, and 60 did not finish",
+            ),
+            Some("k6 dropped 700 of 1,520 iterations"),
+        ),
+        (&mixed, [1520, 0], None, None),
+        (
+            &mixed,
+            [1459, 69],
+            Some("k6 dropped 69 of 1,528 iterations"),
+            Some("k6 dropped 69 of 1,528 iterations"),
+        ),
+    ] {
+        let totals = json!({"iterations": ran, "droppedIterations": dropped});
+        let only = runner("a", &[], json!({"totals": totals, "loadDetails": {"plan": plan}}));
+        let summary = summary(vec![only]);
+        assert_eq!(warnings_text(&summary).as_deref(), warning);
+        assert!(log(&summary).contains(in_case.unwrap_or_default()), "{}", log(&summary));
+        let cases = &junit::suites(&summary)[0].cases;
+        let case = cases
+            .iter()
+            .find(|case| case.name == "the planned load was made");
+        assert_eq!(case.map(|case| case.text.as_str()), in_case);
+        let status = if warning.is_some() {
+            CaseStatus::Warning
+        } else {
+            CaseStatus::Passed
+        };
+        assert!(case.is_none_or(|case| case.status == status), "{ran} {dropped}");
     }
 }

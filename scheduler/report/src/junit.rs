@@ -27,6 +27,7 @@ use crate::wording::judging::finding_lists::{complete_problems, shortages};
 use crate::wording::judging::obstacle_text::target_note_text;
 use crate::wording::judging::verdict::verdict;
 use crate::wording::judging::warnings::{exceptions_text, old_result_text, warning_text};
+use crate::wording::load::counted_text::plan_sentence;
 use crate::wording::load::target_lines::target_warning;
 use crate::wording::runners::runners_line::runners_line_with_stage;
 
@@ -36,6 +37,7 @@ pub fn render(summary: &Summary) -> Result<String, SerializeError> {
 
 /// The test that fails if any runner, or the stage as a whole, had a problem that has no test of its own.
 const ALL_RUNNERS_RAN: &str = "all runners ran";
+const PLANNED_LOAD: &str = "the planned load was made";
 
 pub(crate) fn suites(summary: &Summary) -> Vec<Suite> {
     let mut suites = suites_without_shortages(summary);
@@ -98,7 +100,10 @@ fn build_suite(summary: &Summary, name: &str, cases: Vec<Case>) -> Suite {
 
 fn runners_cases(summary: &Summary) -> Vec<Case> {
     let mut cases = vec![problems_case(summary)];
-    cases.extend(load_case(summary));
+    cases.extend(match &summary.numbers {
+        Numbers::Measured(measured) => measured_load_case(summary, measured),
+        Numbers::Counted(counted) => counted_load_case(summary, counted),
+    });
     cases.extend(exceptions_case(summary));
     if let Some(target) = &summary.target
         && !target.workloads.is_empty()
@@ -122,8 +127,8 @@ fn runners_cases(summary: &Summary) -> Vec<Case> {
 }
 
 /// None if the scripts plan no number of iterations.
-fn load_case(summary: &Summary) -> Option<Case> {
-    let load = summary.measured()?.completed_iterations?;
+fn measured_load_case(summary: &Summary, measured: &Measured) -> Option<Case> {
+    let load = measured.completed_iterations?;
     let mut status = Passed;
     let mut text = format!("{} of {} planned iterations", load.made, load.planned);
     for finding in &summary.findings {
@@ -139,7 +144,16 @@ fn load_case(summary: &Summary) -> Option<Case> {
             text += &format!("; {name}: {} of {}", part.iterations.made, part.iterations.planned);
         }
     }
-    Some(Case::new("the planned load was made", status, text))
+    Some(Case::new(PLANNED_LOAD, status, text))
+}
+
+/// None if it is unknown how much of the plan ran, and the verdict names no dropped iterations.
+fn counted_load_case(summary: &Summary, counted: &Counted) -> Option<Case> {
+    let mut findings = summary.findings.iter();
+    let many_dropped = findings.find(|finding| matches!(finding, Finding::ManyDropped { .. }));
+    let warning = many_dropped.and_then(|finding| warning_text(summary, finding));
+    let status = if warning.is_some() { Warning } else { Passed };
+    Some(Case::new(PLANNED_LOAD, status, plan_sentence(counted).or(warning)?))
 }
 
 /// None if no runner has looked for exceptions.

@@ -40,7 +40,12 @@ fn each_output_says_how_much_of_the_plan_ran() {
         let local = shop();
         let log = run(&local, "new", &format!("--start-only {options}"));
         let line = format!("ran {planned} of {planned} planned iterations");
-        for output in [log, read(&local, "new/summary.md"), read(&local, "new/report.html")] {
+        let files = ["new/summary.md", "new/report.html", "new/junit.xml"];
+        for output in files
+            .map(|path| read(&local, path))
+            .into_iter()
+            .chain([log])
+        {
             assert!(output.contains(&line), "{options}: {output}");
         }
         let result: Value = serde_json::from_str(&read(&local, "new/summary.json")).unwrap();

@@ -120,6 +120,8 @@ pub enum Finding {
     /// `weakest` has dropped a clearly larger share of its iterations than another runner.
     ManyDropped {
         work: Work,
+        /// None unless all dropped iterations belong to a known plan.
+        planned: Option<u64>,
         /// False if totals are missing, so that the true counts may be higher.
         is_exact: bool,
         weakest: Option<RunnerName>,

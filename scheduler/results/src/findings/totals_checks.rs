@@ -43,7 +43,7 @@ fn load_facts(counted: &Counted) -> LoadFacts {
         .map(|sender| sender.runner.script.as_deref())
         .collect();
     let mut facts = LoadFacts {
-        iterations: vec![vec![dropped_iterations(senders)]],
+        iterations: vec![vec![dropped_iterations(counted)]],
         exceptions: counted.iterations_that_threw(),
         are_exceptions_few: !scripts.iter().any(|script| throws_often(senders, *script)),
         lacks_exceptions: senders.iter().any(|sender| sender.exceptions().is_none()),
@@ -157,13 +157,18 @@ fn judged_failures(sender: &Sender, metric: &str, attempts: Attempts) -> Option<
     Some(covered_attempts(&tagged).failed)
 }
 
-fn dropped_iterations(senders: &[Sender]) -> MissingIterations {
+fn dropped_iterations(counted: &Counted) -> MissingIterations {
+    let senders = &counted.senders;
     let work: Work = senders.iter().map(Sender::at_least).sum();
     let is_exact = senders.iter().all(Sender::has_exact_counts);
+    let planned = counted
+        .completed_iterations
+        .filter(|_| counted.dropped_of_plan == work.dropped)
+        .map(|iterations| iterations.planned as u64);
     MissingIterations {
         due: work.due_iterations(),
         missing: work.dropped,
-        finding: Finding::ManyDropped { work, is_exact, weakest: weakest(senders) },
+        finding: Finding::ManyDropped { work, planned, is_exact, weakest: weakest(senders) },
     }
 }
 

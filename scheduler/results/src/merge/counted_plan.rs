@@ -4,8 +4,8 @@ use model::{Outcome, RunnerState};
 use protocol::{Feature, RunnerResult, Work};
 
 use super::scenario_rows::scenario_rows;
+use crate::ScenarioRow;
 use crate::summary::counted::Sender;
-use crate::{CompletedIterations, ScenarioRow};
 
 /// The scenarios of all runners together, script by script. Empty unless each script's plan is known.
 pub(crate) fn counted_plan(outcome: &Outcome) -> Vec<ScenarioRow> {
@@ -30,13 +30,10 @@ pub(crate) fn counted_plan(outcome: &Outcome) -> Vec<ScenarioRow> {
     plan
 }
 
-/// None if no script plans a number of iterations, or if a runner's totals are incomplete.
-pub(crate) fn completed_of_plan(
-    plan: &[ScenarioRow],
-    senders: &[Sender],
-) -> Option<CompletedIterations> {
+/// A row with k6's counts for each script that plans a number of iterations. Empty if a runner's totals are incomplete.
+pub(crate) fn scripts_with_plan(plan: &[ScenarioRow], senders: &[Sender]) -> Vec<ScenarioRow> {
     if senders.is_empty() || !senders.iter().all(Sender::has_exact_counts) {
-        return None;
+        return Vec::new();
     }
     // k6's totals do not tell a script's scenarios apart, so one with looping VUs makes its plan unknown.
     let mut scripts = Vec::new();
@@ -53,7 +50,8 @@ pub(crate) fn completed_of_plan(
         whole.load.dropped = work.dropped;
         scripts.push(whole);
     }
-    CompletedIterations::from_scenarios(&scripts, None)
+    scripts.retain(|script| script.load.planned.is_some());
+    scripts
 }
 
 fn runs(runner: &RunnerState, script: Option<&str>) -> bool {

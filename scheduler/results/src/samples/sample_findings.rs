@@ -72,6 +72,7 @@ fn stage_findings() -> Vec<(Finding, Severity)> {
         (
             Finding::ManyDropped {
                 work: Default::default(),
+                planned: None,
                 is_exact: true,
                 weakest: Some("a".into()),
             },

@@ -7,7 +7,7 @@ use protocol::{
 };
 
 use crate::findings::runner_checks::runner_end::too_late_by;
-use crate::merge::counted_plan::{completed_of_plan, counted_plan};
+use crate::merge::counted_plan::{counted_plan, scripts_with_plan};
 use crate::{CompletedIterations, LoadOverTime, RunnerThreshold, ScenarioRow, StageTotals};
 
 #[derive(Debug)]
@@ -26,6 +26,8 @@ pub struct Counted {
     pub(crate) plan: Vec<ScenarioRow>,
     /// None if the plan has no number of iterations, or the totals are incomplete.
     pub completed_iterations: Option<CompletedIterations>,
+    /// How many iterations k6 dropped in the scripts that `completed_iterations` is about.
+    pub dropped_of_plan: u64,
     /// None if k6 has counted nothing over time.
     pub load: Option<LoadOverTime>,
     /// Empty for the warm-up that tminus adds, in which a cold target is expected to miss them.
@@ -65,9 +67,12 @@ impl Counted {
             .map(|sender| sender.runner.name.clone())
             .collect();
         let scenarios = counted_plan(outcome);
+        // The warm-up that tminus adds may be stopped before its plan is done.
+        let scripts = scripts_with_plan(&scenarios, judging);
+        let dropped = scripts.iter().map(|script| script.load.dropped);
         Self {
-            // The warm-up that tminus adds may be stopped before its plan is done.
-            completed_iterations: completed_of_plan(&scenarios, judging),
+            completed_iterations: CompletedIterations::from_scenarios(&scripts, None),
+            dropped_of_plan: dropped.fold(0, u64::saturating_add),
             plan: scenarios,
             thresholds: RunnerThreshold::for_all_runners(judging),
             with_only_missed_thresholds,

@@ -150,8 +150,8 @@ pub fn warning_text(summary: &Summary, finding: &Finding) -> Option<String> {
         Finding::SkippedScenarios(names) => {
             format!("--skip-first left out all of {}", names.join(", "))
         }
-        Finding::ManyDropped { work, is_exact, weakest } => {
-            many_dropped_text(*work, *is_exact, weakest.as_ref())
+        Finding::ManyDropped { work, planned, is_exact, weakest } => {
+            many_dropped_text(*work, *planned, *is_exact, weakest.as_ref())
         }
         Finding::NothingFinished if !summary.verdict().has_failed() => {
             "no iteration and no request finished".to_owned()

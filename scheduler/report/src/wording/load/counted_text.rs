@@ -5,9 +5,7 @@ use std::ops::Range;
 use model::Coverage;
 use program::units::{clock_text, number_text, percent_text};
 use protocol::RunnerName;
-use results::{
-    CompletedIterations, Counted, CountedRunner, LoadOverTime, MANY_FAILED_REQUESTS, Peak,
-};
+use results::{Counted, CountedRunner, LoadOverTime, MANY_FAILED_REQUESTS, Peak};
 
 use crate::wording::load::totals_text::{count_text, names_text};
 
@@ -17,23 +15,39 @@ pub fn counted_sentences(counted: &Counted) -> Vec<String> {
         .as_ref()
         .map(load_sentences)
         .unwrap_or_default();
-    sentences.extend(counted.completed_iterations.map(plan_sentence));
+    sentences.extend(plan_sentence(counted));
     sentences
 }
 
-/// `ran 360 of 360 planned iterations`, or `ran 290 of 360 planned iterations (80%)`
-fn plan_sentence(iterations: CompletedIterations) -> String {
+/// `ran 360 of 360 planned iterations`, or `ran 290 of 360 planned iterations (80%): k6 dropped 60, and 10 did not finish`
+pub fn plan_sentence(counted: &Counted) -> Option<String> {
+    let iterations = counted.completed_iterations?;
     let made = count_text(iterations.made as u64);
     let planned = count_text(iterations.planned as u64);
     let mut text = format!("ran {made} of {planned} planned iteration");
     if iterations.planned > 1.0 {
         text += "s";
     }
-    if iterations.made < iterations.planned {
+    let missing = (iterations.planned - iterations.made) as u64;
+    if missing > 0 {
         // Round down, because 99.6% must not look like 100%.
-        text += &format!(" ({}%)", (100.0 * iterations.made / iterations.planned).floor());
+        let percent = (100.0 * iterations.made / iterations.planned).floor();
+        text += &format!(" ({percent}%): {}", missing_text(missing, counted.dropped_of_plan));
     }
-    text
+    Some(text)
+}
+
+/// k6's totals do not count the iterations that it cut off, so those are whatever remains.
+fn missing_text(missing: u64, dropped: u64) -> String {
+    let unfinished = missing.saturating_sub(dropped);
+    let mut parts = Vec::new();
+    if dropped > 0 {
+        parts.push(format!("k6 dropped {}", count_text(dropped)));
+    }
+    if unfinished > 0 {
+        parts.push(format!("{} did not finish", count_text(unfinished)));
+    }
+    parts.join(", and ")
 }
 
 /// The peak, what it lacks, the longest silence, and how soon the runners had responses.

@@ -13,10 +13,17 @@ pub const ADVICE_ON_GATE: &str = "to fail a test whose target is too slow, give 
 const MAX_NAMES: usize = 3;
 
 /// `k6 dropped 251 of 272 iterations, and load-1 was the weakest`
-pub fn many_dropped_text(work: Work, is_exact: bool, weakest: Option<&RunnerName>) -> String {
+pub fn many_dropped_text(
+    work: Work,
+    planned: Option<u64>,
+    is_exact: bool,
+    weakest: Option<&RunnerName>,
+) -> String {
     let dropped = count_text(work.dropped);
     let mut text = if is_exact && work.iterations > 0 {
-        format!("k6 dropped {dropped} of {} iterations", count_text(work.due_iterations()))
+        // Each k6 may start one iteration more than it plans, and counts none that it cuts off.
+        let all = planned.unwrap_or(work.due_iterations());
+        format!("k6 dropped {dropped} of {} iterations", count_text(all))
     } else {
         format!("k6 dropped at least {dropped} of its iterations")
     };
