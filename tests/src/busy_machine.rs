@@ -21,8 +21,26 @@ pub fn tolerate_late_runners(command: &mut Command) -> &mut Command {
 
 /// A result's text with the verdict that it has on an idle machine. Other warnings, and lines of JSON, stay as they are.
 pub fn as_with_enough_cpu(text: &str) -> String {
-    let lines: Vec<_> = text.split('\n').map(without_lack_of_cpu).collect();
+    let lines: Vec<_> = text
+        .split('\n')
+        .map(without_use_of_cpu)
+        .map(without_lack_of_cpu)
+        .collect();
     lines.join("\n")
+}
+
+/// Removes a last clause such as `this machine used 96% of its 2 CPUs`.
+fn without_use_of_cpu(line: &str) -> &str {
+    let Some(start) = line.rfind(", and ").max(line.rfind("; ")) else {
+        return line;
+    };
+    let (before, clause) = line.split_at(start);
+    let ends_with_cpus = clause.trim_end_matches('s').ends_with(" CPU");
+    if clause.contains(" used ") && ends_with_cpus {
+        before
+    } else {
+        line
+    }
 }
 
 fn without_lack_of_cpu(line: &str) -> String {

@@ -40,7 +40,7 @@ pub fn line_before_plan(runners: &[RunnerState], wanted: usize, said: &HashSet<S
 
 /// How much longer a wait can take: `up to 14 more min (--max-wait)`
 pub fn time_left(left: Duration) -> String {
-    let minutes = left.as_secs().div_ceil(60);
+    let minutes = left.as_secs().div_ceil(60).max(1);
     format!("up to {minutes} more min (--max-wait)")
 }
 
@@ -109,7 +109,7 @@ mod tests {
     #[test]
     fn a_wait_is_told_in_whole_minutes() {
         for (seconds, text) in [
-            (0, "up to 0 more"),
+            (0, "up to 1 more"),
             (1, "up to 1 more"),
             (60, "up to 1 more"),
             (890, "up to 15 more"),

@@ -338,3 +338,21 @@ fn the_log_the_verdict_and_junit_agree_on_the_plan() {
         assert!(case.is_none_or(|case| case.status == status), "{ran} {dropped}");
     }
 }
+
+#[test]
+fn a_runner_near_its_cpu_limit_is_named_once_next_to_dropped_iterations() {
+    let shortage = json!({"kind": "noCpuLeft", "percentOfTime": 95, "sentence": "had no CPU left"});
+    for (shortages, expected) in [
+        (json!([]), "k6 dropped 10 of 100 iterations, and a used 96% of its 2 CPUs"),
+        (
+            json!([shortage]),
+            "a runner was short of CPU, and k6 dropped 10 of 100 iterations",
+        ),
+    ] {
+        let health =
+            json!({"cpu": {"share": 0.96, "cpus": 2, "isLimit": true}, "shortages": shortages});
+        let totals = json!({"iterations": 90, "droppedIterations": 10});
+        let summary = summary(vec![runner("a", &[], json!({"totals": totals, "health": health}))]);
+        assert_eq!(warnings_text(&summary).unwrap(), expected);
+    }
+}

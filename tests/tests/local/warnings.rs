@@ -28,8 +28,8 @@ fn a_runner_without_cpu_time_left_says_so(mode: Mode) {
         .env("TARGET", target.url)
         .env("VUS", (4 * cpus).to_string());
     let output = Process::start(&mut scheduler).ends_with(0);
-    let has_said_so =
-        output.contains("this machine had no CPU left") && output.contains("which slowed runner-1");
+    let has_said_so = output.contains("this machine had no CPU left")
+        && output.contains("which may have slowed runner-1");
     assert!(has_said_so && output.contains("latencies may be too high"), "{output}");
     assert!(output.contains("this machine at its busiest: "), "{output}");
 }

@@ -271,7 +271,7 @@ mod tests {
             (
                 30,
                 vec![runner("a", "limit", 30), runner("d", "machine", 30)],
-                Some("which slowed d."),
+                Some("which may have slowed d."),
             ),
         ] {
             let outcome = samples::outcome(runners);

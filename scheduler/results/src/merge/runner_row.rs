@@ -205,6 +205,11 @@ impl RunnerRow {
         row
     }
 
+    /// None unless it used nearly all its CPU in its busiest 10 s.
+    pub fn cpu_near_limit(&self) -> Option<CpuUse> {
+        self.cpu.filter(|cpu| cpu.share > NEARLY_ALL_CPU)
+    }
+
     pub(crate) fn set_health(&mut self, health: &Health) {
         self.cpu = health.cpu;
         self.memory = health.memory;

@@ -5,6 +5,7 @@ use program::units::counted;
 use protocol::checks;
 use results::{
     Attempted, ExitReason, Failures, Finding, Numbers, RunnerFinding, Severity, Summary, Trouble,
+    Verdict,
 };
 
 use crate::wording::common::phrases::{
@@ -17,6 +18,7 @@ use crate::wording::load::counted_text::silence_text;
 use crate::wording::load::event_lines::event_warning;
 use crate::wording::load::target_lines::target_warning;
 use crate::wording::load::totals_text::{count_text, many_dropped_text};
+use crate::wording::runners::health_text::near_cpu_limit_text;
 
 const SHORT_OF_CPU: &str = "a runner was short of CPU";
 /// Two counts are of the same failures if they differ by at most one in this many.
@@ -41,6 +43,12 @@ pub fn warnings_text(summary: &Summary) -> Option<String> {
     let has_other_reason = texts.len() > 1 || summary.verdict().has_failed();
     if has_other_reason && !may_follow_from_lack_of_cpu(summary) {
         texts.retain(|text| text != SHORT_OF_CPU);
+    }
+    // A runner can drop iterations before it counts as short of CPU. A green verdict stays without a "but".
+    let is_green = summary.verdict() == Verdict::Passed;
+    let names_shortage = texts.iter().any(|text| text == SHORT_OF_CPU);
+    if may_follow_from_lack_of_cpu(summary) && !is_green && !names_shortage {
+        texts.extend(near_cpu_limit_text(&summary.runners));
     }
     (!texts.is_empty()).then(|| texts.join(", and "))
 }

@@ -91,7 +91,7 @@ fn limit_warning(runners: &[ShortRunner]) -> CpuWarning {
     }
 }
 
-/// `node-3 had no CPU left for about 80% of the time, which slowed load-1 and load-4. …`
+/// `node-3 had no CPU left for about 80% of the time, which may have slowed load-1 and load-4. …`
 fn machine_warning(runners: &[ShortRunner], is_local: bool) -> CpuWarning {
     let nodes: Option<BTreeSet<_>> = runners.iter().map(|runner| runner.node).collect();
     let (machines, is_one) = match nodes {
@@ -106,7 +106,7 @@ fn machine_warning(runners: &[ShortRunner], is_local: bool) -> CpuWarning {
         "Use larger machines, or run less on each"
     };
     let fact = format!(
-        "{machines} had no CPU left {}, which slowed {}",
+        "{machines} had no CPU left {}, which may have slowed {}",
         duration_text(runners),
         runners_text(runners)
     );
@@ -210,7 +210,7 @@ mod tests {
                 false,
                 &[
                     "r0 had to wait for a CPU for about 60% of the time. Raise its CPU limit of 100m",
-                    "a had no CPU left for up to 100% of the time, which slowed r1 and r2. Use a larger machine, or run less on it",
+                    "a had no CPU left for up to 100% of the time, which may have slowed r1 and r2. Use a larger machine, or run less on it",
                 ][..],
             ),
             (
@@ -222,14 +222,14 @@ mod tests {
                 [("a", NoCpuLeft, 80, machine), ("b", NoCpuLeft, 80, machine)].repeat(500),
                 false,
                 &[
-                    "a and b had no CPU left for about 80% of the time, which slowed r0 and 999 other runners. Use larger machines, or run less on each",
+                    "a and b had no CPU left for about 80% of the time, which may have slowed r0 and 999 other runners. Use larger machines, or run less on each",
                 ],
             ),
             (
                 vec![("", NoCpuLeft, 80, machine)],
                 true,
                 &[
-                    "this machine had no CPU left for about 80% of the time, which slowed r0. Use a larger machine, or run less on it",
+                    "this machine had no CPU left for about 80% of the time, which may have slowed r0. Use a larger machine, or run less on it",
                 ],
             ),
             (

@@ -47,6 +47,14 @@ fn busiest_line(runners: &[RunnerRow]) -> Option<String> {
     Some(line)
 }
 
+/// `load-2 used 96% of its 2 CPUs`. None if even the busiest runner had room left.
+pub fn near_cpu_limit_text(runners: &[RunnerRow]) -> Option<String> {
+    let busiest = *busiest_first(runners).first()?;
+    let used = cpu_use_text(busiest.cpu_near_limit()?, busiest);
+    let who = if busiest.is_local { "this machine" } else { &busiest.runner };
+    Some(format!("{who} used {used}"))
+}
+
 /// `load-2 used 99% of its 1 CPU for 3 s, from 0:50`, about the highest spike.
 fn spike_line(runners: &[RunnerRow]) -> Option<String> {
     let mut spikes: Vec<_> = runners
@@ -166,6 +174,7 @@ mod tests {
     use crate::junit::junit_file::CaseStatus;
     use crate::wording::judging::finding_lists::notes;
     use crate::wording::judging::verdict::verdict;
+    use crate::wording::judging::warnings::warnings_text;
     use crate::{json, junit};
 
     const SHORTAGE: &str = "had no CPU left for about 95% of the time";
@@ -330,6 +339,27 @@ mod tests {
                     .filter(|case| case.status == CaseStatus::Failed)
                     .collect();
                 assert!(matches!(&failed[..], [only] if only.text.ends_with(SHORTAGE)), "{code}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_runner_near_its_cpu_limit_is_named_next_to_a_missed_threshold() {
+        let missed = json!({"orders": {"count": 1, "rate": 1, "thresholds": {"count>9": true}}});
+        for (code, share, is_local, expected) in [
+            (exit::THRESHOLDS, 0.91, false, Some("a used 91% of its 16 CPUs")),
+            (exit::THRESHOLDS, 0.96, true, Some("this machine used 96% of its 16 CPUs")),
+            (exit::THRESHOLDS, 0.9, false, None),
+            (exit::SCRIPT_THREW, 0.96, false, None),
+            (0, 0.96, false, None),
+        ] {
+            for is_start_only in [false, true] {
+                let is_missed = code == exit::THRESHOLDS && !is_start_only;
+                let metrics = if is_missed { missed.clone() } else { json!({}) };
+                let runner = with_health(samples::finished("a", code, metrics), &limited(share, 1));
+                let summary = summary(vec![runner], is_start_only, is_local);
+                assert_eq!(summary.verdict().exit_code(), code);
+                assert_eq!(warnings_text(&summary).as_deref(), expected, "{code} {share}");
             }
         }
     }
