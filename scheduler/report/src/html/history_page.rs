@@ -265,12 +265,12 @@ mod tests {
             ),
             (
                 json!({"exitCode": 78, "runners": lost(None)}),
-                "failed (incomplete)|1 of 2",
+                "failed (incomplete)|2 (1 lost)",
                 "failed hollow",
             ),
             (
                 json!({"exitCode": 137, "runners": lost(Some(137))}),
-                "failed with exit code 137|1 of 2",
+                "failed with exit code 137|2 (1 lost)",
                 "failed hollow",
             ),
             (

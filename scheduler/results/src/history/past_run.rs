@@ -118,16 +118,17 @@ pub enum RunStatus {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RunnerCount {
-    /// How many started, and were not lost.
-    pub present: usize,
     pub wanted: usize,
+    pub started: usize,
+    /// How many of those that started were lost.
+    pub lost: usize,
 }
 
 impl RunnerCount {
     fn from_fields(run: &RunFields) -> Option<Self> {
         let rows = run.runners.as_array().into_iter().flatten();
         let lost = rows.filter(|row| was_lost(row)).count();
-        Some(Self { present: run.started.saturating_sub(lost), wanted: run.wanted? })
+        Some(Self { wanted: run.wanted?, started: run.started, lost })
     }
 }
 

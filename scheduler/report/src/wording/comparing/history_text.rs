@@ -166,13 +166,16 @@ pub fn run_verdict(run: &PastRun) -> RunVerdict {
     RunVerdict { text: text.to_owned(), class }
 }
 
-/// `4`, or `3 of 4`
-pub fn runner_count_text(RunnerCount { present, wanted }: RunnerCount) -> String {
-    if present == wanted {
-        wanted.to_string()
-    } else {
-        format!("{present} of {wanted}")
+/// `4`, `3 of 4` if one did not start, or `4 (1 lost)`
+pub fn runner_count_text(RunnerCount { wanted, started, lost }: RunnerCount) -> String {
+    let mut text = started.to_string();
+    if started != wanted {
+        text += &format!(" of {wanted}");
     }
+    if lost > 0 {
+        text += &format!(" ({lost} lost)");
+    }
+    text
 }
 
 /// `short of CPU and ports`. None if the runners lacked nothing.
