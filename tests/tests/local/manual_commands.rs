@@ -29,6 +29,7 @@ fn the_short_help_has_the_options_of_the_start() {
         for option in ["--min-runners <", "--max-wait <", "--lead <", "--at <", "--tests <"] {
             assert!(help.contains(option), "{option}: {help}");
         }
+        assert!(help.contains("--history <"), "{help}");
         assert!(!help.contains("--observe"), "{help}");
     }
 }
