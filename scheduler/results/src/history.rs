@@ -17,7 +17,7 @@ use tracing::warn;
 
 pub use level::Level;
 pub use measure::{Measure, Reading};
-pub use past_run::{LoadToCompare, PastRun, RunStatus};
+pub use past_run::{LoadToCompare, PastRun, RunStatus, RunnerCount};
 pub use series::{Series, Shift};
 pub use test_history::{HistoryEvent, HistoryEventKind, TestHistory};
 pub use test_id::{OtherNames, TestId};
@@ -194,7 +194,7 @@ impl History {
             comparable.extend(of_k6);
         }
         // A run that fell short of its plan may have been overloaded, and would set the bar too low.
-        keep_only_if_enough(&mut comparable, |run| run.status() != RunStatus::Incomplete);
+        keep_only_if_enough(&mut comparable, PastRun::is_complete);
         // So would one whose runners added their own delays.
         keep_only_if_enough(&mut comparable, |run| !run.file.was_short_of_cpu());
         let latest = comparable.iter().take(RUNS_IN_BASELINE);
@@ -224,7 +224,11 @@ impl History {
 
     /// Gives each run the identity that it would have today.
     fn update_identities(&mut self) {
-        for run in &mut self.runs {
+        let unnamed = self
+            .runs
+            .iter_mut()
+            .filter(|run| run.file.history_name().is_none());
+        for run in unnamed {
             let is_before_0_14 = run.is_before_0_14();
             run.test.rename(&self.other_names, is_before_0_14);
         }

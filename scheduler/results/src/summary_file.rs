@@ -218,7 +218,7 @@ impl SummaryFile {
     }
 
     /// Whether all runners ran until the test or a threshold ended it, so that its numbers are about the target.
-    pub(crate) fn has_finished(&self) -> bool {
+    pub fn has_finished(&self) -> bool {
         matches!(self.tminus.exit_code, None | Some(0 | protocol::exit::THRESHOLDS))
             && !self.lacks_runners()
     }
@@ -304,6 +304,11 @@ impl SummaryFile {
         let has_missed_threshold = self.tminus.exit_code == Some(protocol::exit::THRESHOLDS);
         let is_early = end + 1.0 < self.planned_end()?;
         (has_missed_threshold && is_early).then_some(end as u32)
+    }
+
+    /// `--history-name`
+    pub(crate) fn history_name(&self) -> Option<&str> {
+        self.tminus.tested.as_ref()?.history_name.as_deref()
     }
 
     /// `--skip-first`

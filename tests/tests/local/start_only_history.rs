@@ -42,7 +42,12 @@ fn each_output_says_how_much_of_the_plan_ran() {
         let local = shop();
         let log = run(&local, "new", &format!("--start-only {options}"));
         let line = format!("ran {planned} of {planned} planned iterations");
-        for output in [log, read(&local, "new/summary.md"), read(&local, "new/report.html")] {
+        let files = ["new/summary.md", "new/report.html", "new/junit.xml"];
+        for output in files
+            .map(|path| read(&local, path))
+            .into_iter()
+            .chain([log])
+        {
             assert!(output.contains(&line), "{options}: {output}");
         }
         let result: Value = serde_json::from_str(&read(&local, "new/summary.json")).unwrap();
@@ -86,6 +91,7 @@ fn a_run_is_compared_with_the_last_one_and_no_exit_code_depends_on_it() {
         "with --start-only: 3 runs",
         "95th percentile of the slowest runner",
         "<b>worse</b>",
+        ">runners</th>",
         "Stage main: 1 run",
     ] {
         assert!(page.contains(expected), "{expected}: {page}");

@@ -4,18 +4,21 @@ use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 use model::Outcome;
-use protocol::Feature;
+use protocol::{ExitMeaning, Feature, exit};
+use serde::Deserialize;
 use serde_json::Value;
 
 use super::TestId;
+use super::test_id::subject_with_name;
 use crate::compare::same_plan::{is_same_plan, is_similar_or_unknown};
 use crate::failures::outage::are_far_more;
 use crate::merge::counted_plan::counted_plan;
 use crate::merge::scenario_rows::COMPLETE_SHARE;
 use crate::summary::run_metadata::script_files;
-use crate::summary_file::SummaryFile;
+use crate::summary_file::{RunFields, SummaryFile};
 use crate::{
-    Assessment, CompletedIterations, EarlierTest, Finding, Mismatch, RunMetadata, ScenarioRow,
+    Assessment, CompletedIterations, EarlierTest, Finding, Mismatch, RunMetadata, RunnerResource,
+    ScenarioRow,
 };
 
 /// An earlier run is not comparable if its share of completed iterations is lower than the new run's by more than this.
@@ -47,6 +50,7 @@ impl LoadToCompare {
         outcome: &Outcome,
         assessment: &Assessment,
         earlier_tests: &[EarlierTest],
+        history_name: Option<&str>,
     ) -> Self {
         let Assessment { results, merged, .. } = assessment;
         // An agent that reports no plan may have run an arrival rate, whose VUs depend on the target's speed.
@@ -70,7 +74,7 @@ impl LoadToCompare {
         };
         Self {
             tested: RunMetadata { scripts: script_files(results), ..RunMetadata::default() }
-                .with_identity(outcome, earlier_tests),
+                .with_identity(outcome, earlier_tests, history_name),
             scenarios,
             vus: merged.value("vus_max", "max").filter(|_| !is_plan_unknown),
             failed_share: merged
@@ -88,32 +92,59 @@ impl LoadToCompare {
 
 pub struct PastRun {
     pub start_at: DateTime<Utc>,
-    /// What was tested, such as `Job checkout in load-test`.
+    /// What was tested, such as `Job checkout in load-test`. With `--history-name`, it contains that name.
     pub test_name: String,
     pub test: TestId,
     pub stage: String,
     pub exit_code: u8,
+    /// None for a search, and for k6's own files.
+    pub runners: Option<RunnerCount>,
     /// The `summary.json`. Its largest fields are removed to save memory, because there may be thousands of runs.
     pub file: SummaryFile,
 }
 
-/// How a run went, for comparisons.
+/// How a run ended, as its build showed it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RunStatus {
     Passed,
+    PassedWithWarnings,
     /// Only thresholds failed, above a load that held.
     FailedAtLimit,
     /// A value was worse than `--baseline-fail` allows.
     Regressed,
     /// It has exit code 99 for another reason.
     ThresholdFailed,
-    /// Load or runners were missing, or the run ended with an error.
-    Incomplete,
+    /// It has any other exit code.
+    FailedWith(u8),
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct RunnerCount {
+    pub wanted: usize,
+    pub started: usize,
+    /// How many of those that started were lost.
+    pub lost: usize,
+}
+
+impl RunnerCount {
+    fn from_fields(run: &RunFields) -> Option<Self> {
+        let rows = run.runners.as_array().into_iter().flatten();
+        let lost = rows.filter(|row| was_lost(row)).count();
+        Some(Self { wanted: run.wanted?, started: run.started, lost })
+    }
+}
+
+/// Whether a [`RunnerRow`](crate::RunnerRow) is of a runner that started, and was then stopped from outside or fell silent.
+fn was_lost(row: &Value) -> bool {
+    let has_started = row["lateness"].is_number();
+    let exit_code = u8::deserialize(&row["exitCode"]).ok();
+    has_started && exit_code.is_none_or(|code| ExitMeaning::from_code(code).was_stopped())
 }
 
 impl PastRun {
     /// `None` if this is not the `summary.json` of a test that started.
     pub fn read(mut file: SummaryFile) -> Option<Self> {
+        let runners = RunnerCount::from_fields(&file.tminus.run);
         // No comparison needs these.
         file.root_group = Value::Null;
         file.tminus.run.runners = Value::Null;
@@ -124,13 +155,18 @@ impl PastRun {
         if file.tminus.run.steps.is_empty() {
             file.tminus.run.over_time = Vec::new();
         }
-        let test_name = file.tminus.subject.clone()?;
+        let subject = file.tminus.subject.as_deref()?;
+        let test_name = match file.history_name() {
+            Some(name) => subject_with_name(subject, name),
+            None => subject.to_owned(),
+        };
         Some(Self {
             start_at: file.tminus.start_at?,
             test: TestId::from_file(&file),
             test_name,
             stage: file.tminus.stage.clone()?,
             exit_code: file.tminus.exit_code?,
+            runners,
             file,
         })
     }
@@ -144,6 +180,7 @@ impl PastRun {
             test: TestId::from_file(&file),
             stage: protocol::MAIN.to_owned(),
             exit_code: file.tminus.exit_code.unwrap_or(0),
+            runners: None,
             file,
         }
     }
@@ -153,11 +190,11 @@ impl PastRun {
         tested.is_none_or(|tested| tested.order.is_none())
     }
 
-    /// Whether the Job or command with this name has run it, in this stage.
+    /// Whether the Job or command with this name has run it, in this stage. `--history-name` does not count.
     pub fn is_of(&self, test_name: &str, stage: &str) -> bool {
-        self.stage == stage
-            && TestId::from_file(&self.file)
-                .has_same_owner(&TestId::new(test_name, &RunMetadata::default()))
+        let id = |subject| TestId::new(subject, &RunMetadata::default());
+        let own_subject = self.file.tminus.subject.as_deref().unwrap_or_default();
+        self.stage == stage && id(own_subject).has_same_owner(&id(test_name))
     }
 
     /// The share of the planned iterations that were completed. `None` if the script does not plan a number of
@@ -240,23 +277,45 @@ impl PastRun {
             && is_similar_or_unknown(self.file.metrics.value("vus_max", "max"), vus)
     }
 
-    pub fn status(&self) -> RunStatus {
+    /// Whether all runners ran to the end, and sent their load.
+    pub(super) fn is_complete(&self) -> bool {
         // A run can exit with 0 even if it completed too few iterations. Above a limit, that is expected.
         let lacks_load = self
             .made_share()
             .is_some_and(|share| share < COMPLETE_SHARE)
             && !self.file.has_limit();
-        if self.file.has_regression() {
+        self.file.has_finished() && !lacks_load
+    }
+
+    pub fn status(&self) -> RunStatus {
+        if self.exit_code == 0 {
+            if self.file.tminus.amber {
+                RunStatus::PassedWithWarnings
+            } else {
+                RunStatus::Passed
+            }
+        } else if self.exit_code != exit::THRESHOLDS {
+            RunStatus::FailedWith(self.exit_code)
+        } else if self.file.has_regression() {
             RunStatus::Regressed
-        } else if lacks_load || !self.file.has_finished() {
-            RunStatus::Incomplete
-        } else if self.exit_code == 0 {
-            RunStatus::Passed
         } else if self.file.has_failed_at_limit() {
             RunStatus::FailedAtLimit
         } else {
             RunStatus::ThresholdFailed
         }
+    }
+
+    /// What any of its runners ran short of, so that its numbers may not be the target's.
+    pub fn lacked_resources(&self) -> Vec<RunnerResource> {
+        let resources = [
+            (RunnerResource::Cpu, self.file.was_short_of_cpu()),
+            (RunnerResource::Ports, self.file.was_out_of_ports()),
+            (RunnerResource::OpenFiles, self.file.was_out_of_open_files()),
+        ];
+        resources
+            .into_iter()
+            .filter_map(|(resource, was_lacked)| was_lacked.then_some(resource))
+            .collect()
     }
 }
 
