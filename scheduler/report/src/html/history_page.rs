@@ -11,8 +11,6 @@ use crate::wording::comparing::history_text::{
     runner_count_text, shortage_sentence, shortage_text, value_text,
 };
 
-const COMMIT_DIGITS: usize = 8;
-
 /// Renders the page from the runs of all tests, which must be sorted oldest first.
 pub fn render(runs: &[PastRun]) -> String {
     let body = html! {
@@ -182,8 +180,7 @@ fn draw_run(test: &TestHistory, position: usize, columns: Columns) -> Markup {
 fn draw_commit(pipeline: &Pipeline) -> Markup {
     html! {
         @if let Some(commit) = &pipeline.commit {
-            @let digits: String = commit.chars().take(COMMIT_DIGITS).collect();
-            code title=(commit) { (digits) }
+            code title=(commit) { (pipeline.short_commit().unwrap_or_default()) }
         }
     }
 }
