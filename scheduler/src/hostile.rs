@@ -17,7 +17,7 @@ use protocol::measurements::{deflate, percentiles};
 use protocol::store::kubernetes;
 use protocol::{Phase, Plan, Published, Report, StageName, Start};
 use protocol::{ReportedEnd, ScriptPlan};
-use results::samples;
+use results::fixtures;
 use serde_json::{Value, json};
 
 /// Contains a browser script, a colour and a bell for a terminal, a character that XML forbids, and lines that look
@@ -93,7 +93,7 @@ fn plan() -> Plan {
     Plan {
         late_tolerance: Duration::ZERO,
         wrong_clocks: vec!["a".into()],
-        ..samples::plan()
+        ..fixtures::plan()
     }
 }
 
@@ -242,16 +242,16 @@ fn list_parts(value: &Value, path: &str, paths: &mut Vec<String>) {
 /// A runner's last report, with its result as JSON.
 fn report() -> Value {
     let start = Start {
-        at: samples::start_at(),
+        at: fixtures::start_at(),
         clock_error: Some(Duration::ZERO),
-        load_began_at: Some(samples::start_at()),
-        answered_at: Some(samples::start_at()),
-        confirmed_at: Some(samples::start_at()),
-        running_since: Some(samples::start_at()),
+        load_began_at: Some(fixtures::start_at()),
+        answered_at: Some(fixtures::start_at()),
+        confirmed_at: Some(fixtures::start_at()),
+        running_since: Some(fixtures::start_at()),
     };
     let report = Report {
         phase: Phase::Finished,
-        written_at: Some(samples::start_at()),
+        written_at: Some(fixtures::start_at()),
         start: Some(start),
         reason: Some(HARMFUL_TEXT.to_owned()),
         setup_parts: Some(1),
@@ -328,9 +328,9 @@ fn show(report: Report) {
     let why = HARMFUL_TEXT.to_owned();
     let without_report = Status::Waiting(Waiting::Because(why.clone()));
     let mut runner = RunnerState::new(&"a".into(), Some(Arc::new(report)), without_report);
-    runner.update_status(Some(samples::start_at()));
-    let honest = samples::finished("b", 0, json!({"http_reqs": {"count": 9, "rate": 3}}));
-    let killed = samples::with_status("c", Status::Ended(RunnerEnd::killed(Some(why))));
+    runner.update_status(Some(fixtures::start_at()));
+    let honest = fixtures::finished("b", 0, json!({"http_reqs": {"count": 9, "rate": 3}}));
+    let killed = fixtures::with_status("c", Status::Ended(RunnerEnd::killed(Some(why))));
     let runners = vec![runner, honest, killed];
     outputs::show(runners.clone(), Plan { is_start_only: true, ..plan() });
     outputs::show(runners, plan());

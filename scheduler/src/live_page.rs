@@ -89,7 +89,7 @@ mod tests {
 
     use model::{ReportedMetrics, RunnerState};
     use protocol::{Interval, Phase, Report, StageName, Timeline};
-    use results::samples;
+    use results::fixtures;
 
     use super::*;
 
@@ -104,7 +104,7 @@ mod tests {
             let interval = Interval { requests: 1, ..Interval::default() };
             report.recent.insert(second, interval);
         }
-        samples::from_report(report)
+        fixtures::from_report(report)
     }
 
     #[test]
@@ -118,9 +118,9 @@ mod tests {
         let mut report = Report::new(&StageName::main(), &"a".into());
         report.phase = Phase::Finished;
         report.result = Some(result.pack().unwrap());
-        let runners = [samples::from_report(report)];
+        let runners = [fixtures::from_report(report)];
         reported.collect(&runners);
-        let results = results_so_far(&Outcome { reported, ..samples::outcome(runners.into()) });
+        let results = results_so_far(&Outcome { reported, ..fixtures::outcome(runners.into()) });
         let live = results[0].live.as_ref().unwrap();
         assert_eq!(live.timeline.intervals.len(), 8);
     }
@@ -139,7 +139,7 @@ mod tests {
         reported.collect(&runners);
 
         let mut requests = Vec::new();
-        for result in results_so_far(&Outcome { reported, ..samples::outcome(runners.into()) }) {
+        for result in results_so_far(&Outcome { reported, ..fixtures::outcome(runners.into()) }) {
             let timeline = result.live.unwrap().timeline;
             let mut counts = Vec::new();
             for interval in &timeline.intervals {

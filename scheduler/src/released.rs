@@ -8,7 +8,7 @@ use k8s_openapi::api::core::v1::ConfigMap;
 use model::Outcome;
 use protocol::store::kubernetes;
 use protocol::{Published, StageName};
-use results::samples;
+use results::fixtures;
 use serde_json::Value;
 
 #[test]
@@ -45,12 +45,12 @@ fn check_result_of_run(directory: &Path) {
         if let Some(report) = kubernetes::report(&lease).unwrap()
             && report.stage == StageName::main()
         {
-            runners.push(samples::from_report(report));
+            runners.push(fixtures::from_report(report));
         }
     }
-    let outcome = Outcome { wanted: 2, plan: published.plan, ..samples::outcome(runners) };
+    let outcome = Outcome { wanted: 2, plan: published.plan, ..fixtures::outcome(runners) };
 
-    let summary = samples::summary(&outcome);
+    let summary = fixtures::summary(&outcome);
     assert_eq!(summary.verdict().exit_code(), 0, "{version}: {:?}", summary.findings);
     let today = report::json::render(&summary);
     let released: Value = serde_json::from_str(&read("summary.json")).unwrap();

@@ -47,20 +47,20 @@ impl Absences {
 mod tests {
     use std::time::Duration;
 
-    use model::samples;
+    use model::fixtures;
     use protocol::{Phase, Report, StageName};
 
     use super::*;
 
     fn at(second: u64) -> DateTime<Utc> {
-        samples::start_at() + Duration::from_secs(second)
+        fixtures::start_at() + Duration::from_secs(second)
     }
 
     fn runner(name: &str, reported_at: u64, now: u64) -> RunnerState {
         let mut report = Report::new(&StageName::main(), &name.into());
         report.phase = Phase::Running;
         report.written_at = Some(at(reported_at));
-        let mut runner = samples::from_report(report);
+        let mut runner = fixtures::from_report(report);
         runner.update_status(Some(at(now) - LOST_AFTER));
         runner
     }

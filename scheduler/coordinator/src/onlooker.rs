@@ -123,14 +123,14 @@ fn is_stage_over(published: &Published, runners: &[RunnerState]) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use model::{RunnerEnd, Waiting, samples};
+    use model::{RunnerEnd, Waiting, fixtures};
 
     use super::*;
 
     #[test]
     fn a_stage_is_over_when_no_runner_can_do_more() {
         let nothing = Published::default();
-        let started = Published { plan: samples::outcome(Vec::new()).plan, ..nothing.clone() };
+        let started = Published { plan: fixtures::outcome(Vec::new()).plan, ..nothing.clone() };
         let aborted = Published { abort: Some("why".to_owned()), ..nothing.clone() };
         let ended = || Status::Ended(RunnerEnd::killed(None));
         let waiting = || Status::Waiting(Waiting::Starting);
@@ -139,13 +139,13 @@ mod tests {
             (&nothing, vec![ended(), waiting()], false),
             (&nothing, vec![ended(), ended()], true),
             (&started, vec![ended(), Status::Running], false),
-            (&started, vec![Status::Lost(samples::start_at()), waiting()], true),
+            (&started, vec![Status::Lost(fixtures::start_at()), waiting()], true),
             (&aborted, vec![Status::Running], false),
             (&aborted, vec![waiting()], true),
         ] {
             let runners = statuses
                 .iter()
-                .map(|status| samples::with_status("a", status.clone()));
+                .map(|status| fixtures::with_status("a", status.clone()));
             let is_over = is_stage_over(published, &runners.collect::<Vec<_>>());
             assert_eq!(is_over, expected, "{published:?}, {statuses:?}");
         }

@@ -152,7 +152,7 @@ async fn run_tests(run: &mut Run<Connection>, mut stage: Stage) -> (Vec<SeenTest
         let start = StageStart { at: fixed_start.take(), ..StageStart::new(stage.clone()) };
         let mut test = StageRun::new(run, start, Box::new(|_, _| {}));
         test.start_and_follow().await;
-        let summary = results::samples::summary(&test.outcome);
+        let summary = results::fixtures::summary(&test.outcome);
         tests.push(SeenTest {
             plan: test.outcome.plan.clone(),
             runners: test.outcome.runners.clone(),

@@ -185,7 +185,7 @@ fn count_gone_pods(job: &Job, pods: &[Arc<Pod>]) -> usize {
 
 #[cfg(test)]
 mod tests {
-    use model::samples;
+    use model::fixtures;
     use protocol::Start;
     use serde_json::json;
 
@@ -210,7 +210,7 @@ mod tests {
         let mut reports = Vec::new();
         for name in names {
             let mut report = Report::new(&StageName::main(), &(*name).into());
-            report.start = Some(Start { at: samples::start_at(), ..Start::default() });
+            report.start = Some(Start { at: fixtures::start_at(), ..Start::default() });
             reports.push(Arc::new(report));
         }
         reports
@@ -268,7 +268,7 @@ mod tests {
                 known.update(&Job::default(), &[Arc::new(serde_json::from_value(pod).unwrap())]);
             }
             known.update(&Job::default(), &[]);
-            let mut runner = samples::with_status("a", Status::Running);
+            let mut runner = fixtures::with_status("a", Status::Running);
             known.describe(&mut runner);
             assert_eq!(runner.was_removed, was_removed, "{before} {during}");
         }
@@ -280,7 +280,7 @@ mod tests {
         let pod = Arc::new(serde_json::from_value(pod).unwrap());
         let mut known = KnownPods::new(&Job::default(), &[pod], &[]);
         known.update(&Job::default(), &[]);
-        let mut runner = samples::with_status("a", Status::Running);
+        let mut runner = fixtures::with_status("a", Status::Running);
         known.describe(&mut runner);
         assert_eq!(runner.node.as_deref(), Some("n2"));
     }

@@ -3,13 +3,13 @@
 
 mod counted_runners;
 mod error;
+#[cfg(any(test, feature = "fixtures"))]
+#[path = "runner_fixtures.rs"]
+pub mod fixtures;
 mod grouped_runners;
 mod outcome;
 mod reported_metrics;
 mod runner_state;
-#[cfg(any(test, feature = "samples"))]
-#[path = "sample_runners.rs"]
-pub mod samples;
 mod script_names;
 mod stage;
 mod summed_seconds;

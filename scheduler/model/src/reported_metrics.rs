@@ -266,7 +266,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::samples;
+    use crate::fixtures;
 
     #[test]
     fn a_result_with_thousands_of_invented_metrics_does_not_count() {
@@ -286,9 +286,9 @@ mod tests {
         {
             let mut reported = ReportedMetrics::default();
             reported.collect(&[
-                samples::finished("a", 0, result(0, 0)),
-                samples::finished("b", 0, result(invented_metrics, invented_thresholds)),
-                samples::finished("c", 0, result(0, 0)),
+                fixtures::finished("a", 0, result(0, 0)),
+                fixtures::finished("b", 0, result(invented_metrics, invented_thresholds)),
+                fixtures::finished("c", 0, result(0, 0)),
             ]);
             for (runner, counts) in [("a", true), ("b", counts), ("c", true)] {
                 assert_eq!(reported.results[&runner.into()].is_ok(), counts, "{runner}");
@@ -311,11 +311,11 @@ mod tests {
             let mut report = Report::new(&StageName::main(), &"a".into());
             report.phase = Phase::Running;
             report.requests = 9;
-            reported.collect(&[samples::from_report(report.clone())]);
+            reported.collect(&[fixtures::from_report(report.clone())]);
             report.phase = phase;
             report.requests = reported_now;
             report.result = result.map(|result| result.clone().pack().unwrap());
-            reported.collect(&[samples::from_report(report)]);
+            reported.collect(&[fixtures::from_report(report)]);
             let metrics = reported.for_runner(&"a".into()).unwrap();
             assert_eq!(metrics.requests, expected);
         }

@@ -1,9 +1,9 @@
 //! What a result says about a broken test with `--start-only`.
 
 use model::RunnerState;
-use model::samples::counting;
+use model::fixtures::counting;
 use protocol::{Phase, exit};
-use results::{Summary, samples};
+use results::{Summary, fixtures};
 use screen::{Window, plain_text};
 use serde_json::{Value, json};
 
@@ -22,13 +22,13 @@ fn runner(name: &str, load: &[(usize, u64)], fields: Value) -> RunnerState {
         .as_object_mut()
         .unwrap()
         .extend(fields.as_object().unwrap().clone());
-    samples::from_report(serde_json::from_value(report).unwrap())
+    fixtures::from_report(serde_json::from_value(report).unwrap())
 }
 
 fn summary(runners: Vec<RunnerState>) -> Summary {
-    let mut outcome = samples::outcome(runners);
+    let mut outcome = fixtures::outcome(runners);
     outcome.plan.as_mut().unwrap().is_start_only = true;
-    samples::summary(&outcome)
+    fixtures::summary(&outcome)
 }
 
 fn log(summary: &Summary) -> String {
@@ -182,7 +182,7 @@ fn one_line_says_what_an_old_agent_lacks() {
 
 #[test]
 fn only_a_missed_threshold_with_a_test_of_its_own_spares_all_runners_ran() {
-    let late = json!({"at": samples::start_at() + chrono::TimeDelta::seconds(5)});
+    let late = json!({"at": fixtures::start_at() + chrono::TimeDelta::seconds(5)});
     for (case, more, expected) in [
         ("missed", json!({}), &["checks rate>0.9"][..]),
         ("no export", json!({"totals": null}), &["all runners ran"]),

@@ -57,7 +57,7 @@ impl DrawnSeries {
 
 #[cfg(test)]
 mod tests {
-    use model::samples::counting;
+    use model::fixtures::counting;
     use protocol::Phase;
 
     use super::*;

@@ -4,7 +4,7 @@ mod excused_run;
 
 use model::{AfterK6, RunnerEnd};
 use protocol::exit;
-use results::{ExitReason, Finding, RunnerFinding, Severity, samples};
+use results::{ExitReason, Finding, RunnerFinding, Severity, fixtures};
 
 use excused_run::Shown;
 
@@ -91,7 +91,7 @@ fn failures() -> Vec<Failure> {
         at: None,
     })));
     all.push(Failure::FailedWarmUp);
-    for (finding, _severity) in samples::findings() {
+    for (finding, _severity) in fixtures::findings() {
         let is_listed_above = matches!(finding, Finding::ThresholdFailed(_) | Finding::Stopped(_));
         if finding.is_failure() && !is_listed_above {
             all.push(Failure::Other(finding));

@@ -185,7 +185,7 @@ fn draw_row(row: &Row) -> Markup {
 mod tests {
     use model::{Outcome, Status};
     use protocol::exit;
-    use results::{samples, summarize_so_far};
+    use results::{fixtures, summarize_so_far};
     use serde_json::json;
 
     use super::*;
@@ -200,22 +200,22 @@ mod tests {
 
     #[test]
     fn the_page_of_a_stage_that_is_not_over_tells_how_old_it_is() {
-        let started = samples::finished("a", 0, json!({}));
-        let waiting = samples::with_status("a", Status::Armed);
+        let started = fixtures::finished("a", 0, json!({}));
+        let waiting = fixtures::with_status("a", Status::Armed);
         for (runner, plan, name) in [
-            (started, Some(samples::plan()), "running"),
-            (waiting.clone(), Some(samples::plan()), "about_to_start"),
+            (started, Some(fixtures::plan()), "running"),
+            (waiting.clone(), Some(fixtures::plan()), "about_to_start"),
             (waiting, None, "waiting"),
         ] {
-            let outcome = Outcome { plan, ..samples::outcome(vec![runner]) };
+            let outcome = Outcome { plan, ..fixtures::outcome(vec![runner]) };
             let mut summary = summarize_so_far(&outcome, &[]);
             summary
                 .findings
                 .push(results::Finding::Progress("9 s, 1 running".to_owned()));
-            summary.made_at = samples::start_at();
+            summary.made_at = fixtures::start_at();
             insta::assert_snapshot!(name, header(&render(&document(&summary))));
         }
-        let page = render(&document(&samples::summary(&samples::outcome(Vec::new()))));
+        let page = render(&document(&fixtures::summary(&fixtures::outcome(Vec::new()))));
         assert!(!page.contains("This page was written at "), "{page}");
     }
 
@@ -226,10 +226,10 @@ mod tests {
             let metrics = json!({"http_req_duration": {
                 "count": 9, "avg": latency, "min": latency, "max": latency, "distribution": vec![latency; 5],
             }});
-            runners.push(samples::finished(&format!("fine-{latency}"), 0, metrics));
+            runners.push(fixtures::finished(&format!("fine-{latency}"), 0, metrics));
         }
-        runners.push(samples::not_started("late", exit::LATE, "too late"));
-        let page = render(&document(&samples::summary(&samples::outcome(runners))));
+        runners.push(fixtures::not_started("late", exit::LATE, "too late"));
+        let page = render(&document(&fixtures::summary(&fixtures::outcome(runners))));
 
         let (_, table_with_title) = page.split_once("<h2>Runners").unwrap();
         let (title, table) = table_with_title.split_once("</h2>").unwrap();

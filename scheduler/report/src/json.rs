@@ -54,7 +54,7 @@ fn events(summary: &Summary, measured: &Measured) -> Vec<EventFields> {
 
 #[cfg(test)]
 mod tests {
-    use results::samples;
+    use results::fixtures;
     use serde_json::json;
 
     use super::*;
@@ -70,8 +70,8 @@ mod tests {
             "http_req_waiting": waiting,
             "checks": {"passes": 1, "fails": 1, "value": 0.5},
         });
-        let outcome = samples::outcome(vec![samples::finished("a", 0, metrics)]);
-        let json = render(&samples::summary(&outcome));
+        let outcome = fixtures::outcome(vec![fixtures::finished("a", 0, metrics)]);
+        let json = render(&fixtures::summary(&outcome));
         for path in [
             "/metrics/http_reqs/rate",
             "/metrics/http_req_waiting/p(90)",

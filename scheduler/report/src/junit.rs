@@ -334,7 +334,7 @@ pub(crate) fn difference_case(difference: &Difference, with_unit: impl Fn(f64) -
 
 #[cfg(test)]
 mod tests {
-    use results::samples;
+    use results::fixtures;
     use serde_json::json;
 
     use super::*;
@@ -346,25 +346,25 @@ mod tests {
             "orders{page:\u{1b}[1m\u{ffff}}": {"count": 9, "rate": 3, "thresholds": {"count>10": true}},
             "checks{page:typo}": {"passes": 0, "fails": 0, "value": 0, "thresholds": {"rate>0.9": false}},
         });
-        let outcome = samples::outcome(vec![samples::finished("a", 0, metrics)]);
-        let mut summary = samples::summary(&outcome);
+        let outcome = fixtures::outcome(vec![fixtures::finished("a", 0, metrics)]);
+        let mut summary = fixtures::summary(&outcome);
         let check = json!({"path": "::pay::is < \u{7}1 s", "passes": 1, "fails": 2});
-        samples::measured_mut(&mut summary).merged.root_group = json!({"checks": {"it": check}});
+        fixtures::measured_mut(&mut summary).merged.root_group = json!({"checks": {"it": check}});
         insta::assert_snapshot!(render(&summary).unwrap());
     }
 
     #[test]
     fn a_threshold_that_fails_the_run_is_a_failed_test() {
         let metrics = json!({"orders": {"count": 9, "rate": 3, "thresholds": {"count>1": false}}});
-        let outcome = samples::outcome(vec![samples::finished("a", 0, metrics)]);
-        let mut summary = samples::summary(&outcome);
+        let outcome = fixtures::outcome(vec![fixtures::finished("a", 0, metrics)]);
+        let mut summary = fixtures::summary(&outcome);
         for (verdict, failures, skipped) in [
             (ThresholdVerdict::Passed, 0, 0),
             (ThresholdVerdict::Failed, 1, 0),
             (ThresholdVerdict::NotEvaluated, 1, 0),
             (ThresholdVerdict::NoSamples, 0, 1),
         ] {
-            samples::measured_mut(&mut summary).thresholds[0].verdict = verdict;
+            fixtures::measured_mut(&mut summary).thresholds[0].verdict = verdict;
             let file = render(&summary).unwrap();
             assert!(file.contains("orders count&gt;1"), "{verdict:?}: {file}");
             assert_eq!(file.matches("<failure").count(), failures, "{verdict:?}: {file}");

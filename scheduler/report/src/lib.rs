@@ -26,7 +26,7 @@ mod drawn_series;
 mod excuse_tests;
 mod files;
 #[cfg(test)]
-mod sample_shop;
+mod shop_fixture;
 
 use std::path::{Path, PathBuf};
 

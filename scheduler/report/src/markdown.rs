@@ -207,7 +207,7 @@ fn may_be_markup(before: Option<char>, char: char, after: Option<char>) -> bool 
 #[cfg(test)]
 mod tests {
     use comrak::{Options, markdown_to_html};
-    use results::{Finding, samples};
+    use results::{Finding, fixtures};
     use serde_json::json;
 
     use super::*;
@@ -238,8 +238,8 @@ mod tests {
             let metric = format!("orders{{page:{name}}}");
             let metrics =
                 json!({metric.clone(): {"count": 9, "rate": 3, "thresholds": {"count>10": true}}});
-            let outcome = samples::outcome(vec![samples::finished("a", 0, metrics)]);
-            let mut summary = samples::summary(&outcome);
+            let outcome = fixtures::outcome(vec![fixtures::finished("a", 0, metrics)]);
+            let mut summary = fixtures::summary(&outcome);
             name.clone_into(&mut summary.test_name);
             summary.findings.push(Finding::Progress(name.to_owned()));
             let html = html(&render(&document(&summary)));
@@ -267,8 +267,8 @@ mod tests {
             thresholds.insert(format!("count>{limit}"), json!(true));
         }
         let metrics = json!({"orders": {"count": 9, "rate": 3, "thresholds": thresholds}});
-        let outcome = samples::outcome(vec![samples::finished("a", 0, metrics)]);
-        let mut summary = samples::summary(&outcome);
+        let outcome = fixtures::outcome(vec![fixtures::finished("a", 0, metrics)]);
+        let mut summary = fixtures::summary(&outcome);
         for number in 0..100 {
             summary
                 .findings

@@ -260,7 +260,7 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::samples;
+    use crate::fixtures;
 
     fn scenarios(planned: u64) -> Value {
         json!([{"name": "shop", "planned": planned}])
@@ -275,7 +275,7 @@ mod tests {
         for (name, value) in changes.as_object().unwrap() {
             fields[name] = value.clone();
         }
-        PastRun::read(samples::file(json!({"tminus": fields}))).unwrap()
+        PastRun::read(fixtures::file(json!({"tminus": fields}))).unwrap()
     }
 
     #[test]
@@ -403,7 +403,7 @@ mod tests {
             ("✓1 ✓2", json!({}), false),
         ] {
             changes["exitCode"] = 99.into();
-            changes["steps"] = to_json(&samples::steps(marks));
+            changes["steps"] = to_json(&fixtures::steps(marks));
             let rows = json!([{"name": "shop", "planned": 100, "completed": 100}]);
             let scenarios = serde_json::from_value(rows).unwrap();
             let load = LoadToCompare { scenarios, ..LoadToCompare::default() };

@@ -7,6 +7,8 @@ pub mod compare;
 mod events;
 mod failures;
 mod findings;
+#[cfg(any(test, feature = "fixtures"))]
+pub mod fixtures;
 pub mod history;
 mod load_phase;
 mod merge;
@@ -14,8 +16,6 @@ mod observed;
 mod output_directory;
 mod request_limits;
 mod result_options;
-#[cfg(any(test, feature = "samples"))]
-pub mod samples;
 pub mod search;
 mod steps;
 mod summary;

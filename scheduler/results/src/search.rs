@@ -9,7 +9,7 @@
 
 mod answer;
 mod bounds;
-#[cfg(any(test, feature = "samples"))]
+#[cfg(any(test, feature = "fixtures"))]
 pub mod calculated_targets;
 mod failures;
 mod judge;

@@ -354,7 +354,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::{Context, ExitReason, samples};
+    use crate::{Context, ExitReason, fixtures};
 
     #[test]
     fn what_k6_would_not_understand_is_refused() {
@@ -373,7 +373,7 @@ mod tests {
     #[test]
     fn an_added_threshold_is_judged_or_fails_the_run() {
         let metrics = json!({"orders": {"count": 9, "rate": 3, "thresholds": {"count>5": false}}});
-        let outcome = samples::outcome(vec![samples::finished("a", 0, metrics)]);
+        let outcome = fixtures::outcome(vec![fixtures::finished("a", 0, metrics)]);
         for (added, reason, thresholds, problems) in [
             // The runner reported it like a script's own.
             ("orders: count>5", ExitReason::Passed, 1, 0),
@@ -383,9 +383,9 @@ mod tests {
         ] {
             let threshold = parse_threshold(added).unwrap();
             let context = Context { thresholds: &[threshold], ..Context::default() };
-            let summary = samples::summary_in(&context, &outcome);
+            let summary = fixtures::summary_in(&context, &outcome);
             assert_eq!(summary.verdict().reason(), reason, "{added}");
-            assert_eq!(samples::measured(&summary).thresholds.len(), thresholds, "{added}");
+            assert_eq!(fixtures::measured(&summary).thresholds.len(), thresholds, "{added}");
             assert_eq!(summary.findings.len(), problems, "{added}");
             assert_eq!(summary.has_passed_gates(), problems == 0, "{added}");
         }
@@ -399,13 +399,13 @@ mod tests {
         }});
         let with_samples =
             json!({"errors": {"passes": 3, "fails": 0, "value": 1, "thresholds": thresholds}});
-        let outcome = samples::outcome(vec![
-            samples::finished("a", 0, without_samples),
-            samples::finished("b", 99, with_samples),
+        let outcome = fixtures::outcome(vec![
+            fixtures::finished("a", 0, without_samples),
+            fixtures::finished("b", 99, with_samples),
         ]);
-        let summary = samples::summary(&outcome);
+        let summary = fixtures::summary(&outcome);
         assert_eq!(summary.verdict().reason(), ExitReason::ThresholdFailed);
-        assert_eq!(samples::measured(&summary).thresholds.len(), 1);
+        assert_eq!(fixtures::measured(&summary).thresholds.len(), 1);
     }
 
     #[test]
@@ -524,12 +524,12 @@ mod tests {
             let mut reported = values.clone();
             reported["thresholds"] = json!({expression: as_own == Failed});
             let outcome =
-                samples::outcome(vec![samples::finished("a", 0, json!({metric: reported}))]);
+                fixtures::outcome(vec![fixtures::finished("a", 0, json!({metric: reported}))]);
             let added = [parse_threshold(&format!("{metric}: {expression}")).unwrap()];
             for (thresholds, expected) in [(&[][..], as_own), (&added, as_added)] {
                 let summary =
-                    samples::summary_in(&Context { thresholds, ..Context::default() }, &outcome);
-                let verdict = samples::measured(&summary).thresholds[0].verdict;
+                    fixtures::summary_in(&Context { thresholds, ..Context::default() }, &outcome);
+                let verdict = fixtures::measured(&summary).thresholds[0].verdict;
                 assert_eq!(verdict, expected, "{metric} {expression}");
             }
         }
@@ -601,14 +601,14 @@ mod tests {
     #[test]
     fn a_scripts_threshold_is_judged_by_itself_even_if_it_is_added_too() {
         let metrics = json!({"orders": {"count": 3, "rate": 1, "thresholds": {"count>5": true}}});
-        let runners = ["a", "b"].map(|name| samples::finished(name, 0, metrics.clone()));
-        let mut outcome = samples::outcome_of_scripts(runners.into());
+        let runners = ["a", "b"].map(|name| fixtures::finished(name, 0, metrics.clone()));
+        let mut outcome = fixtures::outcome_of_scripts(runners.into());
         let mut results = outcome.reported.results.values_mut().flatten();
         results.next().unwrap().repeated_thresholds = vec!["orders: count>5".to_owned()];
         let added = parse_threshold("orders: count>5").unwrap();
         let summary =
-            samples::summary_in(&Context { thresholds: &[added], ..Context::default() }, &outcome);
-        let judged: Vec<_> = samples::measured(&summary)
+            fixtures::summary_in(&Context { thresholds: &[added], ..Context::default() }, &outcome);
+        let judged: Vec<_> = fixtures::measured(&summary)
             .thresholds
             .iter()
             .map(|threshold| (threshold.name(), threshold.has_failed()))

@@ -7,7 +7,7 @@ use program::terminal::harmless;
 use report::live::{self, LiveTest, ToldNews};
 use report::run_document;
 use report::text::MetricForm;
-use results::{Verdict, samples, summarize_so_far};
+use results::{Verdict, fixtures, summarize_so_far};
 use screen::{Window, plain_text};
 
 /// No result of a few runners needs more characters, however long their names are.
@@ -18,10 +18,10 @@ pub fn show(runners: Vec<RunnerState>, plan: protocol::Plan) {
     let wanted = 3;
     check_lines(&progress::line_before_plan(&runners, wanted, &Default::default()), 1);
     check_lines(&progress::status_of_all(&runners), 1);
-    let outcome = Outcome { plan: Some(plan), wanted, ..samples::outcome(runners) };
+    let outcome = Outcome { plan: Some(plan), wanted, ..fixtures::outcome(runners) };
     let since_start = TimeDelta::seconds(9);
     show_live(&outcome, since_start);
-    let summary = samples::summary(&outcome);
+    let summary = fixtures::summary(&outcome);
     let document = run_document::document(&summary);
     check_page(&report::html::render(&document));
     let verdicts = usize::from(summary.verdict() == Verdict::Passed);

@@ -191,7 +191,7 @@ mod tests {
                 .iter()
                 .map(|name| BTreeSet::from([(*name).to_owned()]));
             let checked =
-                check_scripts(&model::samples::outcome(vec![runner]), &sets.collect::<Vec<_>>());
+                check_scripts(&model::fixtures::outcome(vec![runner]), &sets.collect::<Vec<_>>());
             assert_eq!(checked.is_err(), is_refused, "{script:?} {of_baselines:?}");
         }
     }

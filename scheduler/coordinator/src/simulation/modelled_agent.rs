@@ -5,7 +5,7 @@ use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
-use model::samples;
+use model::fixtures;
 use protocol::{
     EndedK6, K6Return, LatePolicy, Phase, Plan, Published, RENEW_INTERVAL, Report, RunnerName,
     StageName, Start, exit, report_interval_during_load,
@@ -20,14 +20,14 @@ const DEADLINE: Duration = Duration::from_secs(200);
 const LAST_REPORT_TIMEOUT: Duration = Duration::from_secs(120);
 
 static PACKED_RESULT: LazyLock<Option<String>> = LazyLock::new(|| {
-    let finished = samples::finished("a", 0, serde_json::json!({}));
+    let finished = fixtures::finished("a", 0, serde_json::json!({}));
     finished.report?.result.clone()
 });
 
 static RESULT_WITH_FAILED_THRESHOLD: LazyLock<Option<String>> = LazyLock::new(|| {
     let metrics =
         serde_json::json!({"errors": {"count": 9, "rate": 3, "thresholds": {"count<1": true}}});
-    samples::finished("a", exit::THRESHOLDS, metrics)
+    fixtures::finished("a", exit::THRESHOLDS, metrics)
         .report?
         .result
         .clone()
@@ -75,7 +75,7 @@ pub struct ModelledAgent {
 
 /// What a right clock shows at this time of a history. This machine's clock is far from that.
 pub fn true_time(now: Duration) -> DateTime<Utc> {
-    samples::start_at() + now
+    fixtures::start_at() + now
 }
 
 impl ModelledAgent {

@@ -258,7 +258,7 @@ fn evenness(offsets: &[u64], period: u64) -> f64 {
 
 #[cfg(test)]
 mod tests {
-    use model::samples;
+    use model::fixtures;
     use protocol::{Phase, Report, StageName};
 
     use super::*;
@@ -338,7 +338,7 @@ mod tests {
             has_bursts: Some(false),
             ..Arrivals::default()
         });
-        RunnerState { script: Some(name[..1].to_owned()), ..samples::from_report(report) }
+        RunnerState { script: Some(name[..1].to_owned()), ..fixtures::from_report(report) }
     }
 
     #[test]
@@ -358,7 +358,7 @@ mod tests {
                 let mut report = Report::new(&StageName::main(), &name.into());
                 report.phase = Phase::Ready;
                 report.script.arrivals = Some(arrivals.clone());
-                samples::from_report(report)
+                fixtures::from_report(report)
             });
             let offsets = choose_offsets(&runners);
             let mut has_advised_split = false;

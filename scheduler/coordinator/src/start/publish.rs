@@ -184,13 +184,13 @@ fn longest_load(runners: &[RunnerState]) -> Option<Duration> {
 
 #[cfg(test)]
 mod tests {
-    use model::samples;
+    use model::fixtures;
 
     use super::*;
 
     #[test]
     fn the_clusters_must_confirm_a_plan_only_while_a_runner_still_needs_it() {
-        let plan = Plan { runners: 2, ..samples::plan() };
+        let plan = Plan { runners: 2, ..fixtures::plan() };
         for (second_runner, milliseconds_left, expected) in [
             (Status::Ready, 5_000, Some(2_500)),
             (Status::Ready, 600_000, Some(30_000)),
@@ -199,8 +199,8 @@ mod tests {
             (Status::Armed, 2, None),
         ] {
             let runners = [
-                samples::with_status("a", Status::Armed),
-                samples::with_status("b", second_runner),
+                fixtures::with_status("a", Status::Armed),
+                fixtures::with_status("b", second_runner),
             ];
             let time = time_to_share(&plan, &runners, Duration::from_millis(milliseconds_left));
             assert_eq!(time, expected.map(Duration::from_millis), "{milliseconds_left}");

@@ -36,7 +36,7 @@ impl RunnerSlots {
 
 #[cfg(test)]
 mod tests {
-    use model::samples;
+    use model::fixtures;
     use protocol::exit;
     use serde_json::json;
 
@@ -44,8 +44,8 @@ mod tests {
 
     #[test]
     fn the_first_runners_count_and_a_lost_one_is_replaced() {
-        let finished = |name| samples::finished(name, 0, json!({}));
-        let lost = |name| samples::finished(name, exit::SIGKILLED, json!({}));
+        let finished = |name| fixtures::finished(name, 0, json!({}));
+        let lost = |name| fixtures::finished(name, exit::SIGKILLED, json!({}));
         let mut slots = RunnerSlots::default();
         for (mut runners, expected) in [
             (vec![finished("m")], vec![]),

@@ -179,7 +179,7 @@ fn has_ended_without_report(runner: &RunnerState) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use model::{RunnerEnd, Waiting, samples};
+    use model::{RunnerEnd, Waiting, fixtures};
 
     use super::Decision::{
         GiveUp, Publish, RunSetup, TimeOut, WaitForMessages, WaitForRunners, WaitForSetupTime,
@@ -209,7 +209,7 @@ mod tests {
             "no-secret" => Status::Stuck(Stuck::NeedsChange(String::new())),
             _ => panic!("{state} is no state"),
         };
-        samples::with_status("a", status)
+        fixtures::with_status("a", status)
     }
 
     /// `seconds`: how long the runners have been as they are.

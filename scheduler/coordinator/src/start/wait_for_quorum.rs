@@ -104,7 +104,7 @@ mod tests {
     use std::path::Path;
 
     use clap::Parser;
-    use model::{Stage, samples};
+    use model::{Stage, fixtures};
     use program::Signals;
     use protocol::{Message, RunMessage, RunnerName, StageName, Store, exit, store};
     use tokio::time::Instant;
@@ -143,7 +143,7 @@ mod tests {
         }
 
         async fn poll(&mut self, _stage: &StageName) -> Result<Snapshot, Error> {
-            let removed = samples::not_started("a", exit::INTERRUPTED, "stopped by SIGTERM");
+            let removed = fixtures::not_started("a", exit::INTERRUPTED, "stopped by SIGTERM");
             Ok(Snapshot {
                 runners: vec![removed],
                 published: Published::default(),

@@ -112,7 +112,7 @@ fn end_since<'a>(
 mod tests {
     use std::sync::Arc;
 
-    use model::samples;
+    use model::fixtures;
     use serde_json::{Value, json};
 
     use super::*;
@@ -150,7 +150,7 @@ mod tests {
             (0, restarted("2100-01-01T00:00:00Z"), "3"),
             (0, restarted("1970-01-01T00:00:00Z"), "running"),
         ] {
-            let runner = samples::finished("a", reported, json!({}));
+            let runner = fixtures::finished("a", reported, json!({}));
             assert_eq!(judged(&runner, status.clone()), expected, "{reported} {status}");
         }
     }
@@ -158,9 +158,9 @@ mod tests {
     #[test]
     fn only_a_container_that_can_go_on_after_a_test_is_awaited() {
         let running = || json!({"state": {"running": {}}});
-        let mut runner = samples::finished("a", 0, json!({}));
+        let mut runner = fixtures::finished("a", 0, json!({}));
         Arc::make_mut(runner.report.as_mut().unwrap()).is_main_process = true;
         assert_eq!(judged(&runner, running()), "");
-        assert_eq!(judged(&samples::with_status("a", Status::Running), running()), "");
+        assert_eq!(judged(&fixtures::with_status("a", Status::Running), running()), "");
     }
 }

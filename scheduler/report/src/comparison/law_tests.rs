@@ -3,7 +3,7 @@
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use rand::{Rng, SeedableRng};
-use results::samples;
+use results::fixtures;
 use serde_json::{Value, json};
 
 use super::*;
@@ -87,7 +87,7 @@ impl Target {
             "checks": share(all - sum("failedChecks")),
         });
         let fields = json!({"stage": "main", "steps": steps, "byRequest": middle["byRequest"]});
-        Baseline::chosen("run", samples::file(json!({"metrics": metrics, "tminus": fields})))
+        Baseline::chosen("run", fixtures::file(json!({"metrics": metrics, "tminus": fields})))
     }
 }
 

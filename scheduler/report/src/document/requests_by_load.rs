@@ -208,7 +208,7 @@ pub fn missing_names_text(measured: &Measured) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use results::samples::{self, steps_with_requests};
+    use results::fixtures::{self, steps_with_requests};
     use results::{Finding, Medians, TestEvent, Trouble};
     use screen::plain_text;
 
@@ -217,8 +217,8 @@ mod tests {
     use crate::text::table_lines::table_lines;
 
     fn summary(marks: &str, rows: &[&str]) -> results::Summary {
-        let mut summary = samples::summary(&samples::outcome(Vec::new()));
-        samples::measured_mut(&mut summary).steps = steps_with_requests(marks, rows);
+        let mut summary = fixtures::summary(&fixtures::outcome(Vec::new()));
+        fixtures::measured_mut(&mut summary).steps = steps_with_requests(marks, rows);
         summary
     }
 
@@ -231,7 +231,7 @@ mod tests {
             "orders 500 500 600 1700 2500 3000 4000/20/1 5000 - 900",
         ];
         let summary = summary("✓1 ✓2 ✓3 ✓4 ✓5 ✓6 ✓7 ✗8 ✗9 ✓9→0", &rows);
-        let table = RequestsByLoad::new(samples::measured(&summary))
+        let table = RequestsByLoad::new(fixtures::measured(&summary))
             .unwrap()
             .short_table(80);
         let text = plain_text(&table_lines(&table, 80));
@@ -268,9 +268,9 @@ mod tests {
             [(50, 0, ""), (70, 9, "20 requests"), (50, 9, "9 failures")]
         {
             let mut summary = summary("✓1", &["a 30"]);
-            samples::measured_mut(&mut summary).steps[0].requests = requests;
-            samples::measured_mut(&mut summary).steps[0].failed = failed;
-            let text = missing_names_text(samples::measured(&summary)).unwrap_or_default();
+            fixtures::measured_mut(&mut summary).steps[0].requests = requests;
+            fixtures::measured_mut(&mut summary).steps[0].failed = failed;
+            let text = missing_names_text(fixtures::measured(&summary)).unwrap_or_default();
             assert!(text.contains(expected) && text.is_empty() == expected.is_empty(), "{text}");
         }
     }

@@ -194,10 +194,10 @@ fn conclusion(counted: &Counted) -> String {
 mod tests {
     use std::sync::Arc;
 
-    use model::samples::counting;
+    use model::fixtures::counting;
     use model::{RunnerEnd, RunnerState, Status};
     use protocol::Phase;
-    use results::{Verdict, samples};
+    use results::{Verdict, fixtures};
     use screen::{Window, plain_text};
     use serde_json::{Value, json};
 
@@ -207,7 +207,7 @@ mod tests {
     use crate::{json, junit};
 
     fn runner(index: usize, totals: Value) -> RunnerState {
-        let mut runner = samples::finished(&format!("load-{index}"), 0, json!({}));
+        let mut runner = fixtures::finished(&format!("load-{index}"), 0, json!({}));
         Arc::make_mut(runner.report.as_mut().unwrap()).totals =
             serde_json::from_value(totals).unwrap();
         runner
@@ -250,9 +250,9 @@ mod tests {
     }
 
     fn summary_of(runners: Vec<RunnerState>) -> Summary {
-        let mut outcome = samples::outcome(runners);
+        let mut outcome = fixtures::outcome(runners);
         outcome.plan.as_mut().unwrap().is_start_only = true;
-        samples::summary(&outcome)
+        fixtures::summary(&outcome)
     }
 
     fn pack(name: &str) -> RunnerState {
@@ -318,7 +318,7 @@ mod tests {
             .as_object_mut()
             .unwrap()
             .extend(fields.as_object().unwrap().clone());
-        let runner = samples::from_report(serde_json::from_value(report).unwrap());
+        let runner = fixtures::from_report(serde_json::from_value(report).unwrap());
         warnings_text(&summary_of(vec![runner])).unwrap_or_default()
     }
 

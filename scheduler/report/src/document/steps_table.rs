@@ -93,7 +93,7 @@ fn positions_in_log(steps: &[Step]) -> BTreeSet<usize> {
 
 #[cfg(test)]
 mod tests {
-    use results::samples::steps;
+    use results::fixtures::steps;
 
     use super::*;
 

@@ -284,7 +284,7 @@ fn metrics_table(
 
 #[cfg(test)]
 mod tests {
-    use results::samples;
+    use results::fixtures;
     use serde_json::json;
 
     use super::*;
@@ -294,7 +294,8 @@ mod tests {
         let trend = |count: u64| json!({"count": count, "avg": 5, "min": 5, "max": 5, "distribution": [5, 5, 5, 5, 5]});
         // A threshold names the HTTP request metric, so it exists without samples.
         let metrics = json!({"http_req_duration": trend(0), "grpc_req_duration": trend(9)});
-        let summary = samples::summary(&samples::outcome(vec![samples::finished("a", 0, metrics)]));
+        let summary =
+            fixtures::summary(&fixtures::outcome(vec![fixtures::finished("a", 0, metrics)]));
         let table = runners(&summary);
         assert_eq!(table.rows[0].cells[1], "9");
     }

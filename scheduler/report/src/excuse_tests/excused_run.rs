@@ -9,7 +9,7 @@ use protocol::{Interval, LiveMetrics, Report, RunnerResult, Stop, exit};
 use results::command::{CommandEnd, SuiteEnd};
 use results::summary_file::TminusFields;
 use results::{
-    ComparisonFinding, Context, Finding, Mismatch, Summary, assess_runners, judge, samples,
+    ComparisonFinding, Context, Finding, Mismatch, Summary, assess_runners, fixtures, judge,
 };
 use serde_json::{Value, json};
 
@@ -137,7 +137,7 @@ fn summary(excuse: Excuse, failure: Option<&Failure>) -> Summary {
         Some(Failure::AfterK6(after)) => after_k6.push(("b".into(), after.clone())),
         // These two findings come with numbers in the summary.
         Some(Failure::Other(Finding::LoadTooSmall(part))) => {
-            samples::measured_mut(&mut summary).completed_iterations = Some(part.iterations)
+            fixtures::measured_mut(&mut summary).completed_iterations = Some(part.iterations)
         }
         Some(Failure::Other(Finding::Comparison(ComparisonFinding::Regression(row)))) => {
             summary.differences.push(row.clone())
@@ -149,8 +149,8 @@ fn summary(excuse: Excuse, failure: Option<&Failure>) -> Summary {
 }
 
 fn failed_warm_up() -> Rc<Summary> {
-    let outcome = samples::outcome(vec![samples::finished("b", 0, json!({}))]);
-    Rc::new(samples::summary(&Outcome { wanted: 2, ..outcome }))
+    let outcome = fixtures::outcome(vec![fixtures::finished("b", 0, json!({}))]);
+    Rc::new(fixtures::summary(&Outcome { wanted: 2, ..outcome }))
 }
 
 fn stage(excuse: Excuse) -> Stage {
@@ -165,15 +165,15 @@ fn stage(excuse: Excuse) -> Stage {
 fn outcome(excuse: Excuse, failure: Option<&Failure>) -> Outcome {
     let (excused_runner, wanted) = match excuse {
         Excuse::MinRunnersInWarmUp | Excuse::PodReplacedInWarmUp => {
-            (Some(samples::finished(EXCUSED_RUNNER, exit::INTERRUPTED, json!({}))), 2)
+            (Some(fixtures::finished(EXCUSED_RUNNER, exit::INTERRUPTED, json!({}))), 2)
         }
         Excuse::PodReplacedBeforeStart => {
-            (Some(samples::not_started(EXCUSED_RUNNER, exit::SIGKILLED, "evicted")), 1)
+            (Some(fixtures::not_started(EXCUSED_RUNNER, exit::SIGKILLED, "evicted")), 1)
         }
-        Excuse::LateSkip => (Some(samples::not_started(EXCUSED_RUNNER, 0, "too late")), 1),
+        Excuse::LateSkip => (Some(fixtures::not_started(EXCUSED_RUNNER, 0, "too late")), 1),
         _ => (None, 1),
     };
-    let mut outcome = samples::outcome(
+    let mut outcome = fixtures::outcome(
         excused_runner
             .into_iter()
             .chain([measured_runner(excuse, failure)])
@@ -213,16 +213,19 @@ fn measured_runner(excuse: Excuse, failure: Option<&Failure>) -> RunnerState {
         }
     }
     let runner = runner_with(metrics, matches!(failure, Some(Failure::AbortOnFail(_))));
-    samples::with_tallies(runner, seconds_of(Missed::InTeardown).end, |metric, second| match metric
-    {
-        "found" if gives_way && seconds_of(Missed::AtHighestLoad).contains(&second) => {
-            vec![0.0; 10]
-        }
-        "found" if LOAD.contains(&second) => vec![1.0; 10],
-        "paid" if paid.contains(&second) => vec![1.0; 10],
-        "paid" if unpaid.contains(&second) => vec![0.0; 10],
-        _ => Vec::new(),
-    })
+    fixtures::with_tallies(
+        runner,
+        seconds_of(Missed::InTeardown).end,
+        |metric, second| match metric {
+            "found" if gives_way && seconds_of(Missed::AtHighestLoad).contains(&second) => {
+                vec![0.0; 10]
+            }
+            "found" if LOAD.contains(&second) => vec![1.0; 10],
+            "paid" if paid.contains(&second) => vec![1.0; 10],
+            "paid" if unpaid.contains(&second) => vec![0.0; 10],
+            _ => Vec::new(),
+        },
+    )
 }
 
 fn seconds_of(missed: Missed) -> Range<usize> {
@@ -259,9 +262,10 @@ fn runner_with(metrics: Value, is_aborted: bool) -> RunnerState {
         exceptions: Some(0),
         ..RunnerResult::default()
     };
-    let finished = samples::finished("b", if is_aborted { exit::THRESHOLDS } else { 0 }, json!({}));
+    let finished =
+        fixtures::finished("b", if is_aborted { exit::THRESHOLDS } else { 0 }, json!({}));
     let mut report = Report::clone(&finished.report.unwrap());
     report.end.ended_by_threshold = Some(is_aborted);
     report.result = Some(result.pack().unwrap());
-    samples::from_report(report)
+    fixtures::from_report(report)
 }

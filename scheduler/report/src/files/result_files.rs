@@ -156,13 +156,13 @@ pub(crate) fn old_files(path: &Path) -> Vec<&'static str> {
 mod tests {
     use std::fs;
 
-    use results::{samples, summarize_so_far};
+    use results::{fixtures, summarize_so_far};
 
     use super::*;
 
     #[test]
     fn a_file_that_cannot_be_written_leaves_no_old_one() {
-        let outcome = samples::outcome(Vec::new());
+        let outcome = fixtures::outcome(Vec::new());
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path();
         let results = OutputDirectory::named_by_user(path.to_owned());
@@ -170,7 +170,7 @@ mod tests {
         write_live(&unfinished, &results);
         // The new page cannot be written, as on a full disk.
         fs::create_dir(path.join("report.html.new")).unwrap();
-        write_result(&samples::summary(&outcome), &results).unwrap_err();
+        write_result(&fixtures::summary(&outcome), &results).unwrap_err();
         assert!(!path.join(HTML_REPORT_FILE).exists());
         for name in [JUNIT, JSON, MARKDOWN] {
             assert!(path.join(name).exists(), "{name}");
@@ -179,7 +179,7 @@ mod tests {
 
     #[test]
     fn what_an_earlier_run_has_left_is_removed_and_nothing_else() {
-        let outcome = samples::outcome(Vec::new());
+        let outcome = fixtures::outcome(Vec::new());
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path();
         let results = OutputDirectory::named_by_user(path.to_owned());
@@ -192,7 +192,7 @@ mod tests {
             names
         };
 
-        write_result(&samples::summary(&outcome), &results).unwrap();
+        write_result(&fixtures::summary(&outcome), &results).unwrap();
         assert_eq!(files(), [JUNIT, STYLES_FILE, HTML_REPORT_FILE, JSON, MARKDOWN]);
         remove_old(&results).unwrap();
         assert!(files().is_empty());

@@ -194,7 +194,7 @@ fn pipeline(run: &PastRun) -> Pipeline {
 
 #[cfg(test)]
 mod tests {
-    use results::samples;
+    use results::fixtures;
     use serde_json::{Value, json};
 
     use super::*;
@@ -202,7 +202,7 @@ mod tests {
     /// Six searches. The last three found a lower limit.
     fn page_with(address: &str) -> String {
         let search = |day: u32| {
-            PastRun::read(samples::file(json!({"tminus": {
+            PastRun::read(fixtures::file(json!({"tminus": {
                 "subject": "a.js", "stage": "find-limit", "startAt": format!("2026-12-{day}T02:00:00Z"), "exitCode": 0,
                 "limit": {"unit": "requests/s", "holds": if day < 13 { 40 } else { 32 }},
                 "tested": {"commit": format!("<i>{day}"), "pipeline": address},
@@ -231,7 +231,7 @@ mod tests {
             .unwrap()
             .extend(more.as_object().unwrap().clone());
         let metrics = json!({"http_req_duration": {"p(95)": p95}});
-        PastRun::read(samples::file(json!({"metrics": metrics, "tminus": fields}))).unwrap()
+        PastRun::read(fixtures::file(json!({"metrics": metrics, "tminus": fields}))).unwrap()
     }
 
     /// The text in the first element of this kind, with `|` after each cell, and `;` after each row.

@@ -8,12 +8,12 @@ use std::sync::Arc;
 use model::Status;
 use protocol::{CpuUse, MemoryUse};
 use results::summary_file::to_json;
-use results::{Baseline, Context, FinishedRuns, samples};
+use results::{Baseline, Context, FinishedRuns, fixtures};
 use serde_json::{Value, json};
 
 use super::render;
 use crate::comparison;
-use crate::sample_shop::Shop;
+use crate::shop_fixture::Shop;
 
 /// The keys of these objects are the user's names.
 const BY_NAME: [&str; 7] = [
@@ -50,18 +50,18 @@ fn run() -> Value {
     let mut outcome = Shop::Troubled.finished();
     let mut lost = Shop::Troubled.after(9).runners.remove(0);
     lost.name = "runner-4".into();
-    lost.status = Status::Lost(samples::start_at());
+    lost.status = Status::Lost(fixtures::start_at());
     outcome.runners.push(lost);
-    let earlier = samples::baseline(json!({"metrics": {"http_req_duration": {"p(95)": 9}}}));
+    let earlier = fixtures::baseline(json!({"metrics": {"http_req_duration": {"p(95)": 9}}}));
     let context = Context {
         baselines: vec![earlier].into(),
         history_name: Some("a"),
         ..Context::default()
     };
-    let mut summary = samples::summary_in(&context, &outcome);
+    let mut summary = fixtures::summary_in(&context, &outcome);
     let error = json!({"source": "k6", "message": "a", "count": 1, "firstAt": 0});
     let errors = serde_json::from_value(json!({"mostFrequent": [error]}));
-    samples::measured_mut(&mut summary)
+    fixtures::measured_mut(&mut summary)
         .merged
         .live_metrics
         .errors = errors.unwrap();
@@ -72,7 +72,7 @@ fn run() -> Value {
     runner.first_answer = Some(1.0);
     runner.cpu = Some(CpuUse { share: 0.5, cpus: 2.0, is_limit: true });
     runner.memory = Some(MemoryUse { bytes: 1, limit: Some(2) });
-    samples::measured_mut(&mut summary).thresholds[0].script = Some("a".to_owned());
+    fixtures::measured_mut(&mut summary).thresholds[0].script = Some("a".to_owned());
     render(&summary)
 }
 
@@ -81,7 +81,9 @@ fn other_kinds_of_metrics() -> Value {
         "checks": {"passes": 1, "fails": 1, "value": 0.5},
         "vus": {"value": 1, "min": 1, "max": 1},
     });
-    render(&samples::summary(&samples::outcome(vec![samples::finished("a", 0, metrics)])))
+    render(&fixtures::summary(&fixtures::outcome(vec![fixtures::finished(
+        "a", 0, metrics,
+    )])))
 }
 
 /// What only some runs, a search or a command have. Writing it again adds each key that is always written.
@@ -100,7 +102,7 @@ fn optional_parts() -> Value {
     let workload = json!({"pods": [{}], "atCpuLimit": [{}], "cpu": {}, "memory": {}, "events": [{"exitCode": 1}]});
     let step = json!({"byRequest": {"a": {}}});
     let script = json!({"metrics": run()["metrics"], "overTime": [{}]});
-    to_json(&samples::file(json!({"tminus": {
+    to_json(&fixtures::file(json!({"tminus": {
         "wanted": 1, "oldResult": true, "units": {"a": "time"}, "steps": [step], "coarserSteps": [step],
         "load": {"planned": 1, "made": 1}, "scenarios": [scenario], "scenarioTags": [requests], "groups": [group],
         "byRequest": {"a": requests}, "clusters": [{}], "scripts": [script],
@@ -115,14 +117,14 @@ fn comparison_of_steps() -> Value {
         let steps = json!([{"to": 9, "rate": [1, 1], "holds": true}]);
         Baseline::chosen(
             "a",
-            samples::file(json!({"metrics": metrics, "tminus": {"steps": steps}})),
+            fixtures::file(json!({"metrics": metrics, "tminus": {"steps": steps}})),
         )
     };
     to_json(&comparison::summary_file(&FinishedRuns::compare(vec![run(1)], run(2), None)))
 }
 
 fn start_only() -> Value {
-    let mut runner = model::samples::counting("a", protocol::Phase::Finished, &[(10, 1)]);
+    let mut runner = model::fixtures::counting("a", protocol::Phase::Finished, &[(10, 1)]);
     let totals = serde_json::from_value(json!({"requestDuration": {"p(95)": 1}}));
     let details =
         json!({"thresholds": [{"metric": "checks", "expression": "rate>0.9"}], "plan": {"a": {}}});
@@ -130,9 +132,9 @@ fn start_only() -> Value {
     report.totals = totals.unwrap();
     report.load_details = serde_json::from_value(details).unwrap();
     runner.script = Some("a".to_owned());
-    let mut outcome = samples::outcome(vec![runner]);
+    let mut outcome = fixtures::outcome(vec![runner]);
     outcome.plan.as_mut().unwrap().is_start_only = true;
-    render(&samples::summary(&outcome))
+    render(&fixtures::summary(&outcome))
 }
 
 fn todays_keys() -> BTreeSet<String> {

@@ -219,7 +219,7 @@ fn problem_news(second: i64, problem: &Problem) -> News {
 #[cfg(test)]
 mod tests {
     use chrono::TimeDelta;
-    use model::samples;
+    use model::fixtures;
     use protocol::exit;
     use serde_json::json;
 
@@ -228,8 +228,8 @@ mod tests {
 
     #[test]
     fn a_runner_is_a_loss_only_if_it_has_started_or_the_test_lacks_it() {
-        let evicted = samples::not_started("a", exit::SIGKILLED, "evicted");
-        let killed = samples::finished("a", exit::SIGKILLED, json!({}));
+        let evicted = fixtures::not_started("a", exit::SIGKILLED, "evicted");
+        let killed = fixtures::finished("a", exit::SIGKILLED, json!({}));
         // One other runner is running.
         for (case, gone, wanted, are_reports_current, losses) in [
             ("replaced", &evicted, 1, true, 0),
@@ -238,8 +238,8 @@ mod tests {
             ("started", &killed, 2, true, 1),
             ("started before an outage", &killed, 2, false, 1),
         ] {
-            let runners = vec![gone.clone(), samples::with_status("b", Status::Running)];
-            let outcome = Outcome { wanted, ..samples::outcome(runners) };
+            let runners = vec![gone.clone(), fixtures::with_status("b", Status::Running)];
+            let outcome = Outcome { wanted, ..fixtures::outcome(runners) };
             let mut test = LiveTest::default();
             let view = test.update(&outcome, None, TimeDelta::zero(), are_reports_current);
             assert_eq!(ToldNews::default().new_losses(&view).len(), losses, "{case}");
@@ -253,10 +253,10 @@ mod tests {
             let mut report =
                 json!(protocol::Report::new(&protocol::StageName::main(), &RunnerName::new(name)));
             report["phase"] = json!("running");
-            report["start"] = json!({"at": samples::start_at()});
-            report["writtenAt"] = json!(samples::start_at() + TimeDelta::seconds(seconds));
+            report["start"] = json!({"at": fixtures::start_at()});
+            report["writtenAt"] = json!(fixtures::start_at() + TimeDelta::seconds(seconds));
             report["health"] = json!({"shortages": [shortage]});
-            samples::from_report(serde_json::from_value(report).unwrap())
+            fixtures::from_report(serde_json::from_value(report).unwrap())
         };
         let mut told = ToldNews::default();
         for (elapsed, runners, expected) in [
@@ -274,7 +274,7 @@ mod tests {
                 Some("which may have slowed d."),
             ),
         ] {
-            let outcome = samples::outcome(runners);
+            let outcome = fixtures::outcome(runners);
             let mut test = LiveTest::default();
             let view = test.update(&outcome, None, TimeDelta::seconds(elapsed), true);
             let texts: Vec<_> = told.new_shortages(&view).iter().map(News::text).collect();

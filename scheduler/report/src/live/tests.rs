@@ -3,12 +3,12 @@
 use std::path::Path;
 
 use model::ReportedMetrics;
-use model::samples::{self, counting};
+use model::fixtures::{self, counting};
 use protocol::{MessageCounts, Phase};
 use screen::{Line, Window, plain_text};
 
 use super::*;
-use crate::sample_shop::Shop;
+use crate::shop_fixture::Shop;
 
 /// Looks at the shop when the runners have reported this many seconds, the last of which ended `age_ms` ago.
 fn look<T>(shop: Shop, seconds: u32, age_ms: i64, at: impl FnOnce(&LiveView) -> T) -> T {
@@ -153,7 +153,7 @@ fn with_start_only_the_rate_is_that_of_the_last_seconds_that_all_have_reported()
         (running(&[]), "0:23, 2 runners"),
     ] {
         let mut outcome =
-            samples::outcome(vec![counting("a", Phase::Running, &[(23, 1000)]), other]);
+            fixtures::outcome(vec![counting("a", Phase::Running, &[(23, 1000)]), other]);
         outcome.plan.as_mut().unwrap().is_start_only = true;
         outcome.reported = ReportedMetrics::default();
         let mut test = LiveTest::default();

@@ -89,7 +89,7 @@ fn number(value: f64) -> String {
 
 #[cfg(test)]
 mod tests {
-    use results::samples;
+    use results::fixtures;
     use serde_json::json;
 
     use super::*;
@@ -104,8 +104,9 @@ mod tests {
             "orders_left": {"value": 3, "min": 0, "max": 40},
             "size": trend,
         });
-        let summary = samples::summary(&samples::outcome(vec![samples::finished("a", 0, metrics)]));
-        let text = screen::plain_text(&lines(&samples::measured(&summary).merged));
+        let summary =
+            fixtures::summary(&fixtures::outcome(vec![fixtures::finished("a", 0, metrics)]));
+        let text = screen::plain_text(&lines(&fixtures::measured(&summary).merged));
         let expected = [
             "checks_total.......: 100000 25000/s",
             "checks_succeeded...: 99.99% 99999 out of 100000",

@@ -1,12 +1,12 @@
 //! Whole results, as people see them.
 
 use model::{Error, StageKind};
-use results::{Context, Finding, samples};
+use results::{Context, Finding, fixtures};
 use screen::plain_text;
 use serde_json::json;
 
 use super::*;
-use crate::sample_shop::Shop;
+use crate::shop_fixture::Shop;
 
 fn screen(summary: &Summary, window: Window) -> String {
     plain_text(&render(summary, MetricForm::Table, window).lines())
@@ -20,16 +20,16 @@ fn last_lines(summary: &Summary) -> Vec<String> {
 
 /// The troubled shop, held against three runs of the healthy one.
 fn regression() -> Summary {
-    let mut healthy = crate::json::render(&samples::summary(&Shop::Healthy.finished()));
+    let mut healthy = crate::json::render(&fixtures::summary(&Shop::Healthy.finished()));
     healthy["tminus"]["startAt"] = "2020-01-01T00:00:00Z".into();
-    let baselines = Vec::from([0; 3].map(|_| samples::baseline(healthy.clone()))).into();
+    let baselines = Vec::from([0; 3].map(|_| fixtures::baseline(healthy.clone()))).into();
     let context = Context { baselines, allowed_change: Some(0.1), ..Context::default() };
-    samples::summary_in(&context, &Shop::Troubled.finished())
+    fixtures::summary_in(&context, &Shop::Troubled.finished())
 }
 
 #[test]
 fn a_result_on_terminals_of_three_widths() {
-    let summary = samples::summary(&Shop::Troubled.finished());
+    let summary = fixtures::summary(&Shop::Troubled.finished());
     for columns in [60, 80, 120] {
         let text = screen(&summary, Window::terminal(columns, 24));
         insta::assert_snapshot!(format!("troubled_at_{columns}"), text);
@@ -38,7 +38,7 @@ fn a_result_on_terminals_of_three_widths() {
 
 #[test]
 fn a_healthy_result_in_a_log() {
-    insta::assert_snapshot!(screen(&samples::summary(&Shop::Healthy.finished()), Window::LOG));
+    insta::assert_snapshot!(screen(&fixtures::summary(&Shop::Healthy.finished()), Window::LOG));
 }
 
 #[test]
@@ -50,7 +50,7 @@ fn a_comparison_begins_with_its_worst_regression() {
 fn a_warm_up_is_short_and_labelled() {
     let mut outcome = Shop::Healthy.finished();
     (outcome.kind, outcome.stage) = (StageKind::AddedWarmUp, "warm-up".into());
-    insta::assert_snapshot!(screen(&samples::summary(&outcome), Window::terminal(80, 24)));
+    insta::assert_snapshot!(screen(&fixtures::summary(&outcome), Window::terminal(80, 24)));
 }
 
 #[test]
@@ -71,9 +71,9 @@ fn at_any_width_each_line_fits_and_the_numbers_are_whole() {
 #[test]
 fn the_verdict_says_why_a_test_was_aborted() {
     let orders = json!({"orders": {"count": 9, "rate": 3}});
-    let mut outcome = samples::outcome(vec![samples::finished("a", 0, orders)]);
+    let mut outcome = fixtures::outcome(vec![fixtures::finished("a", 0, orders)]);
     outcome.error = Some(Error::Aborted("enough".to_owned()));
-    let lines = last_lines(&samples::summary(&outcome));
+    let lines = last_lines(&fixtures::summary(&outcome));
     assert!(
         matches!(&lines[..], [verdict] if verdict.contains("aborted: enough")),
         "{lines:?}"
@@ -82,14 +82,14 @@ fn the_verdict_says_why_a_test_was_aborted() {
 
 #[test]
 fn why_a_stage_did_not_start_is_said_once() {
-    let failed = samples::not_started("a", 107, "no such file");
+    let failed = fixtures::not_started("a", 107, "no such file");
     for (runners, cause) in
         [(vec![failed], "no such file"), (vec![], "not enough runners are left")]
     {
-        let mut outcome = samples::outcome(runners);
+        let mut outcome = fixtures::outcome(runners);
         outcome.plan = None;
         outcome.error = Some(Error::Impossible);
-        let lines = last_lines(&samples::summary(&outcome));
+        let lines = last_lines(&fixtures::summary(&outcome));
         assert_eq!(lines.concat().matches(cause).count(), 1, "{lines:?}");
         assert!(lines.last().is_some_and(|verdict| verdict.contains(cause)), "{lines:?}");
     }
@@ -97,7 +97,7 @@ fn why_a_stage_did_not_start_is_said_once() {
 
 #[test]
 fn lines_that_are_left_out_are_counted() {
-    let mut summary = samples::summary(&samples::outcome(Vec::new()));
+    let mut summary = fixtures::summary(&fixtures::outcome(Vec::new()));
     for number in 0..13 {
         summary
             .findings

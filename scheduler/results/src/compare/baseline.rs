@@ -321,7 +321,7 @@ mod tests {
             });
             let summary =
                 json!({"metrics": {"iterations": {"count": 9, "rate": 1}}, "tminus": fields});
-            Baseline::chosen(subject, crate::samples::file(summary))
+            Baseline::chosen(subject, crate::fixtures::file(summary))
         };
         for is_start_only in [false, true] {
             for (subject, script, is_in_suite) in [("b.js", "b.js", false), ("other", "a.js", true)]

@@ -30,15 +30,16 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::samples;
+    use crate::fixtures;
 
     #[test]
     fn a_limit_is_compared_with_those_of_the_same_unit() {
         let before = |unit: &str, holds: u64| {
             let limit = json!({"unit": unit, "holds": holds, "fails": holds + 10});
-            samples::baseline(json!({"metrics": {}, "tminus": {"limit": limit, "exitCode": 0}}))
+            fixtures::baseline(json!({"metrics": {}, "tminus": {"limit": limit, "exitCode": 0}}))
         };
-        let of_another_run = samples::baseline(json!({"metrics": {}, "tminus": {"stage": "main"}}));
+        let of_another_run =
+            fixtures::baseline(json!({"metrics": {}, "tminus": {"stage": "main"}}));
         let mut baselines = vec![before("requests/s", 200), before("users", 10), of_another_run];
         let compared = compare_limit(170.0, "requests/s", &baselines, Some(0.1));
         assert!(compared.is_some_and(|it| it.lacks_runs && !it.fails), "one run may be chance");
@@ -55,7 +56,7 @@ mod tests {
         for (fails, exit_code) in [(json!(210), 0), (json!(null), 0), (json!(210), 78)] {
             let limit = json!({"unit": "requests/s", "holds": 200, "fails": fails});
             let search = json!({"metrics": {}, "tminus": {"limit": limit, "exitCode": exit_code}});
-            let baselines = vec![samples::baseline(search); 3];
+            let baselines = vec![fixtures::baseline(search); 3];
             let compared = compare_limit(170.0, "requests/s", &baselines, Some(0.1));
             assert!(compared.is_some_and(|it| it.fails), "{fails} {exit_code}");
         }

@@ -171,7 +171,7 @@ mod tests {
             (of_rate(100), None),
             (of_rate(200), Some([10.0, 20.0])),
         ] {
-            let [before, now] = [export(10, 10), now].map(crate::samples::file);
+            let [before, now] = [export(10, 10), now].map(crate::fixtures::file);
             assert_eq!(other_vus(&before, &now), expected, "{now:?}");
         }
     }

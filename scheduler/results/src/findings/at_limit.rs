@@ -180,7 +180,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::samples;
+    use crate::fixtures;
 
     /// `outcomes` has a character for each 10 s, which is a step: all samples are good (`+`), all are bad (`x`), or
     /// there are none. The last iteration ends at 55 s.
@@ -192,16 +192,19 @@ mod tests {
             b'x' => vec![0.0],
             _ => Vec::new(),
         };
-        let runner =
-            samples::with_tallies(samples::finished("a", 0, metrics), 10 * outcomes.len(), values);
-        let mut outcome = samples::outcome(vec![runner]);
+        let runner = fixtures::with_tallies(
+            fixtures::finished("a", 0, metrics),
+            10 * outcomes.len(),
+            values,
+        );
+        let mut outcome = fixtures::outcome(vec![runner]);
         for result in outcome.reported.results.values_mut().flatten() {
             result.agent_version = agent_version.to_owned();
             result.load_seconds = Some(55.0);
         }
-        let mut summary = samples::summary(&outcome);
-        let measured = samples::measured_mut(&mut summary);
-        measured.steps = samples::steps(marks);
+        let mut summary = fixtures::summary(&outcome);
+        let measured = fixtures::measured_mut(&mut summary);
+        measured.steps = fixtures::steps(marks);
         for (step, outcome) in measured.steps.iter_mut().zip(outcomes) {
             if *outcome == b'x' {
                 step.missed.push(measured.thresholds[0].name());
@@ -212,7 +215,7 @@ mod tests {
 
     fn check(marks: &str, outcomes: &str, agent_version: &str) -> Result<(), Unexcused> {
         let summary = stress_test(marks, outcomes, agent_version);
-        let measured = samples::measured(&summary);
+        let measured = fixtures::measured(&summary);
         measured.check_threshold(&measured.thresholds[0])
     }
 

@@ -52,7 +52,7 @@ mod tests {
     use model::{RunnerEnd, Stage};
 
     use super::*;
-    use crate::{ExitReason, RunnerFinding, StageProblem, samples};
+    use crate::{ExitReason, RunnerFinding, StageProblem, fixtures};
 
     fn runner_fails(code: u8) -> Finding {
         let end = RunnerEnd { code, reason: None, at: None };
@@ -69,7 +69,7 @@ mod tests {
     }
 
     fn earlier(stage: &str, finding: Finding) -> Finding {
-        let mut summary = samples::summary(&samples::outcome(Vec::new()));
+        let mut summary = fixtures::summary(&fixtures::outcome(Vec::new()));
         summary.kind = Stage::named(&[stage.into(), "main".into()])[0].kind;
         summary.findings = vec![finding];
         Finding::EarlierStage(Rc::new(summary))
@@ -112,9 +112,9 @@ mod tests {
     fn a_killed_runner_hides_no_stop_and_gives_no_script_its_exit_code() {
         let stop = protocol::Stop { threshold: "a".to_owned(), missed_from: 1, at: 31 };
         for (stop, of_run, for_scripts) in [(Some(stop), 99, 99), (None, 137, 78)] {
-            let killed = crate::samples::finished("a", 137, serde_json::json!({}));
-            let outcome = model::Outcome { stop, ..crate::samples::outcome(vec![killed]) };
-            let findings = crate::samples::summary(&outcome).findings;
+            let killed = crate::fixtures::finished("a", 137, serde_json::json!({}));
+            let outcome = model::Outcome { stop, ..crate::fixtures::outcome(vec![killed]) };
+            let findings = crate::fixtures::summary(&outcome).findings;
             assert_eq!(Verdict::from_findings(&findings).exit_code(), of_run);
             assert_eq!(Verdict::for_scripts(&findings).exit_code(), for_scripts);
         }

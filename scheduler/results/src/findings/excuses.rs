@@ -93,7 +93,7 @@ mod tests {
 
     use super::*;
     use crate::Verdict::{self, Doubtful, Failed};
-    use crate::samples;
+    use crate::fixtures;
 
     fn verdict(
         stage: &Stage,
@@ -101,10 +101,10 @@ mod tests {
         planned: usize,
         min_runners: Option<usize>,
     ) -> Verdict {
-        let mut outcome = samples::outcome(vec![samples::finished("a", 0, json!({})), second]);
+        let mut outcome = fixtures::outcome(vec![fixtures::finished("a", 0, json!({})), second]);
         outcome.kind = stage.kind;
         outcome.plan.as_mut().unwrap().runners = planned;
-        let mut summary = samples::summary(&outcome);
+        let mut summary = fixtures::summary(&outcome);
         summary.excuse_allowed_failures(stage, &outcome, min_runners);
         summary.verdict()
     }
@@ -115,8 +115,8 @@ mod tests {
 
     #[test]
     fn only_a_warm_up_can_do_without_the_runners_that_min_runners_spares() {
-        let waiting = || samples::with_status("b", Status::Waiting(Waiting::ContainerNotStarted));
-        let ended = |code| samples::finished("b", code, json!({}));
+        let waiting = || fixtures::with_status("b", Status::Waiting(Waiting::ContainerNotStarted));
+        let ended = |code| fixtures::finished("b", code, json!({}));
         let incomplete = Failed(ExitReason::Incomplete);
         for (stage, second, planned, min_runners, expected) in [
             (stage("warmup"), waiting(), 1, Some(1), Doubtful),
@@ -141,7 +141,7 @@ mod tests {
             (true, 107, Failed(ExitReason::Runner(107))),
         ] {
             let stage = Stage { may_miss_thresholds, ..stage("warmup") };
-            let second = samples::finished("b", code, missed.clone());
+            let second = fixtures::finished("b", code, missed.clone());
             assert_eq!(verdict(&stage, second, 2, None), expected, "{stage:?} {code}");
         }
     }
@@ -157,10 +157,10 @@ mod tests {
             (Stage::main(), exit::INTERRUPTED, &["b".into()], incomplete),
         ] {
             let runners = [("a", 0), ("b", code)]
-                .map(|(name, code)| samples::finished(name, code, json!({})));
-            let mut outcome = samples::outcome(runners.into());
+                .map(|(name, code)| fixtures::finished(name, code, json!({})));
+            let mut outcome = fixtures::outcome(runners.into());
             outcome.kind = stage.kind;
-            let mut summary = samples::summary(&outcome);
+            let mut summary = fixtures::summary(&outcome);
             summary.excuse_replaced_runners(replaced);
             assert_eq!(summary.verdict(), expected, "{stage:?} {code} {replaced:?}");
         }

@@ -340,11 +340,11 @@ fn severity_of_earlier_stage(stage: &Summary) -> Severity {
 
 #[cfg(test)]
 mod tests {
-    use crate::samples;
+    use crate::fixtures;
 
     #[test]
     fn each_finding_has_its_severity() {
-        for (finding, severity) in samples::findings() {
+        for (finding, severity) in fixtures::findings() {
             assert_eq!(finding.severity(), severity, "{finding:?}");
         }
     }

@@ -403,11 +403,11 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::{Context, ExitReason, samples};
+    use crate::{Context, ExitReason, fixtures};
 
     /// A runner that started 5 s before the others.
     fn first_runner() -> RunnerState {
-        let mut first = samples::finished("first", 0, json!({}));
+        let mut first = fixtures::finished("first", 0, json!({}));
         let report = first.report.as_mut().unwrap();
         let start = &mut Arc::make_mut(report).start;
         let start = start.as_mut().unwrap();
@@ -417,7 +417,7 @@ mod tests {
 
     fn findings_about_runners(outcome: &Outcome) -> Vec<RunnerFinding> {
         let mut findings = Vec::new();
-        for finding in samples::summary(outcome).findings {
+        for finding in fixtures::summary(outcome).findings {
             if let Finding::Runner(_, finding) = finding {
                 findings.push(finding);
             }
@@ -428,25 +428,25 @@ mod tests {
     #[test]
     fn a_single_runner_is_never_late() {
         let orders = json!({"orders": {"count": 50, "rate": 10}});
-        let mut outcome = samples::outcome(vec![samples::finished("a", 0, orders)]);
+        let mut outcome = fixtures::outcome(vec![fixtures::finished("a", 0, orders)]);
         let plan = outcome.plan.as_mut().unwrap();
         plan.start_at -= TimeDelta::seconds(5);
-        let summary = samples::summary(&outcome);
+        let summary = fixtures::summary(&outcome);
         assert!(summary.findings.is_empty());
-        assert_eq!(samples::measured(&summary).merged.load_seconds, 5.0);
+        assert_eq!(fixtures::measured(&summary).merged.load_seconds, 5.0);
     }
 
     #[test]
     fn the_time_of_the_load_includes_what_a_runner_has_missed() {
         // It made 50 orders in 5 s, and began 5 s after the start time as a replacement.
         let orders = json!({"orders": {"count": 50, "rate": 10}});
-        let runners = vec![first_runner(), samples::finished("a", 0, orders)];
-        let mut outcome = samples::outcome(runners);
+        let runners = vec![first_runner(), fixtures::finished("a", 0, orders)];
+        let mut outcome = fixtures::outcome(runners);
         let plan = outcome.plan.as_mut().unwrap();
         plan.start_at -= TimeDelta::seconds(5);
-        let summary = samples::summary(&outcome);
-        assert_eq!(samples::measured(&summary).merged.load_seconds, 10.0);
-        assert_eq!(samples::measured(&summary).merged.value("orders", "rate"), Some(5.0));
+        let summary = fixtures::summary(&outcome);
+        assert_eq!(fixtures::measured(&summary).merged.load_seconds, 10.0);
+        assert_eq!(fixtures::measured(&summary).merged.value("orders", "rate"), Some(5.0));
     }
 
     #[test]
@@ -454,14 +454,14 @@ mod tests {
         let requests = |count: u64| json!({"http_reqs": {"count": count, "rate": count}});
         let earlier = json!({"metrics": requests(20), "tminus": {"stage": "main"}});
         let context = Context {
-            baselines: vec![samples::baseline(earlier); 3].into(),
+            baselines: vec![fixtures::baseline(earlier); 3].into(),
             allowed_change: Some(0.1),
             ..Context::default()
         };
         for (wanted, reason) in [(1, ExitReason::ThresholdFailed), (2, ExitReason::Incomplete)] {
-            let mut outcome = samples::outcome(vec![samples::finished("a", 0, requests(10))]);
+            let mut outcome = fixtures::outcome(vec![fixtures::finished("a", 0, requests(10))]);
             outcome.wanted = wanted;
-            let summary = samples::summary_in(&context, &outcome);
+            let summary = fixtures::summary_in(&context, &outcome);
             let failures = summary.findings.iter().filter(|it| it.is_failure());
             assert_eq!(failures.count(), 1, "{:?}", summary.findings);
             assert_eq!(summary.verdict().reason(), reason);
@@ -471,9 +471,10 @@ mod tests {
     #[test]
     fn more_load_than_wanted_is_no_clean_pass() {
         for (wanted, third_code, expected) in [(3, 0, None), (2, 0, Some(3)), (2, 105, None)] {
-            let runner = |(name, code)| samples::finished(name, code, json!({}));
+            let runner = |(name, code)| fixtures::finished(name, code, json!({}));
             let runners = [("a", 0), ("b", 0), ("c", third_code)].map(runner);
-            let summary = samples::summary(&Outcome { wanted, ..samples::outcome(runners.into()) });
+            let summary =
+                fixtures::summary(&Outcome { wanted, ..fixtures::outcome(runners.into()) });
             let too_many = summary.findings.iter().find_map(|finding| match finding {
                 Finding::TooManyRunners(count) => Some(*count),
                 _ => None,
@@ -487,7 +488,7 @@ mod tests {
         let trend = |count: u64| json!({"count": count, "avg": 1, "min": 1, "max": 1, "p(95)": 1, "distribution": [1, 1, 1, 1, 1]});
         let earlier = json!({"metrics": {"pay": trend(5)}, "tminus": {"stage": "main"}});
         let context = Context {
-            baselines: vec![samples::baseline(earlier); 3].into(),
+            baselines: vec![fixtures::baseline(earlier); 3].into(),
             allowed_change: Some(0.1),
             ..Context::default()
         };
@@ -496,8 +497,8 @@ mod tests {
             (json!({"pay": trend(0)}), ExitReason::ThresholdFailed),
             (json!({}), ExitReason::ThresholdFailed),
         ] {
-            let outcome = samples::outcome(vec![samples::finished("a", 0, metrics)]);
-            assert_eq!(samples::summary_in(&context, &outcome).verdict().reason(), reason);
+            let outcome = fixtures::outcome(vec![fixtures::finished("a", 0, metrics)]);
+            assert_eq!(fixtures::summary_in(&context, &outcome).verdict().reason(), reason);
         }
     }
 
@@ -505,8 +506,8 @@ mod tests {
     fn a_late_runner_is_late_whatever_its_thresholds_say() {
         let orders = json!({"orders": {"count": 9, "rate": 3, "thresholds": {"count>10": true}}});
         for (code, metrics) in [(0, json!({})), (exit::THRESHOLDS, orders)] {
-            let runners = vec![first_runner(), samples::finished("a", code, metrics)];
-            let mut outcome = samples::outcome(runners);
+            let runners = vec![first_runner(), fixtures::finished("a", code, metrics)];
+            let mut outcome = fixtures::outcome(runners);
             assert_eq!(findings_about_runners(&outcome), []);
 
             // An earlier start time makes the runner late.
@@ -523,14 +524,14 @@ mod tests {
             (Some(0), vec![]),
             (Some(5), vec![RunnerFinding::ResumedLate { seconds: 5.0 }]),
         ] {
-            let mut runner = samples::finished("a", 0, json!({}));
+            let mut runner = fixtures::finished("a", 0, json!({}));
             let report = Arc::make_mut(runner.report.as_mut().unwrap());
             let start = report.start.as_mut().unwrap();
             start.confirmed_at =
                 answered_after.map(|seconds| start.at + TimeDelta::seconds(seconds));
-            let outcome = samples::outcome(vec![runner, samples::finished("b", 0, json!({}))]);
+            let outcome = fixtures::outcome(vec![runner, fixtures::finished("b", 0, json!({}))]);
             assert_eq!(findings_about_runners(&outcome), expected);
-            assert_eq!(samples::summary(&outcome).verdict().exit_code(), 0);
+            assert_eq!(fixtures::summary(&outcome).verdict().exit_code(), 0);
         }
     }
 }

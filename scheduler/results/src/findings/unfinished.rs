@@ -117,18 +117,18 @@ mod tests {
     use model::{RunnerEnd, Status};
     use protocol::{Phase, Report, StageName, Start};
 
-    use crate::samples;
+    use crate::fixtures;
 
     #[test]
     fn the_iterations_of_a_killed_runner_stay_without_requests() {
         let mut report = Report::new(&StageName::main(), &"a".into());
         report.phase = Phase::Running;
-        report.start = Some(Start { at: samples::start_at(), ..Start::default() });
+        report.start = Some(Start { at: fixtures::start_at(), ..Start::default() });
         report.iterations = Some(50);
-        let mut killed = samples::from_report(report);
+        let mut killed = fixtures::from_report(report);
         killed.status = Status::Ended(RunnerEnd::killed(None));
-        let summary = samples::summary(&samples::outcome(vec![killed]));
-        let value = |metric: &str| samples::measured(&summary).merged.value(metric, "count");
+        let summary = fixtures::summary(&fixtures::outcome(vec![killed]));
+        let value = |metric: &str| fixtures::measured(&summary).merged.value(metric, "count");
         assert_eq!(value("iterations"), Some(50.0));
         assert_eq!(value("http_reqs"), None);
     }

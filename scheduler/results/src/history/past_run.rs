@@ -324,7 +324,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::samples;
+    use crate::fixtures;
 
     fn rows(scenarios: Value) -> Vec<ScenarioRow> {
         serde_json::from_value(scenarios).unwrap()
@@ -339,7 +339,7 @@ mod tests {
             (json!(30), 0.28, true),
             (json!(100), 1.0, false),
         ] {
-            let before = PastRun::read(samples::file(json!({
+            let before = PastRun::read(fixtures::file(json!({
                 "metrics": {"iterations": {"count": 100}},
                 "tminus": {
                     "subject": "shop", "stage": "main", "startAt": "2026-12-22T19:00:00Z", "exitCode": 0,
@@ -366,7 +366,7 @@ mod tests {
                     "load": planned.map(|planned| json!({"planned": planned, "made": planned})),
                 },
             });
-            PastRun::read(samples::file(summary)).unwrap()
+            PastRun::read(fixtures::file(summary)).unwrap()
         };
         for (planned_before, planned_iterations, vus, failed_share, is_same) in [
             (Some(100), Some(101.0), Some(4.0), None, true),

@@ -226,18 +226,18 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::samples;
+    use crate::fixtures;
 
     /// A stress test that served this many requests per second. `p` after the number is another plan, `t` another
     /// threshold, `a` an abort, and `h` lets one more step hold.
     fn night(word: &str) -> PastRun {
         let capacity: f64 = word.trim_end_matches(char::is_alphabetic).parse().unwrap();
-        let mut steps = samples::steps("✓10 ✗20 ✗90");
+        let mut steps = fixtures::steps("✓10 ✗20 ✗90");
         steps[0].holds = Some(capacity > 0.0);
         steps[1].holds = Some(word.ends_with('h'));
         steps[2].good_per_second = capacity;
         let threshold = if word.ends_with('t') { "med<9" } else { "med<50" };
-        let file = samples::file(json!({
+        let file = fixtures::file(json!({
             "metrics": {"http_req_duration": {"med": capacity, "thresholds": {threshold: true}}},
             "tminus": {
                 "subject": "a.js", "stage": "main", "startAt": "2026-12-22T19:00:00Z", "steps": steps,

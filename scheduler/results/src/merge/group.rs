@@ -72,7 +72,7 @@ mod tests {
     use protocol::{Phase, Report, StageName};
     use serde_json::json;
 
-    use crate::samples;
+    use crate::fixtures;
 
     #[test]
     fn each_cluster_has_a_group_if_there_are_several() {
@@ -80,13 +80,13 @@ mod tests {
         for (cluster, count) in [("eu", 2), ("eu", 3), ("us", 4)] {
             let metrics = json!({"http_reqs": {"count": count, "rate": 1}});
             let name = format!("{cluster}/{count}");
-            let mut runner = samples::finished(&name, 0, metrics);
+            let mut runner = fixtures::finished(&name, 0, metrics);
             runner.cluster = Some(cluster.to_owned());
             runners.push(runner);
         }
-        let summary = samples::summary(&samples::outcome(runners.clone()));
+        let summary = fixtures::summary(&fixtures::outcome(runners.clone()));
         let mut groups = Vec::new();
-        for group in &samples::measured(&summary).clusters {
+        for group in &fixtures::measured(&summary).clusters {
             let requests = group.merged.value("http_reqs", "count");
             groups.push((group.name.as_str(), group.started, requests));
         }
@@ -95,19 +95,19 @@ mod tests {
         // This one was killed right after its start, before it could report it.
         let mut report = Report::new(&StageName::main(), &"us/killed".into());
         report.phase = Phase::Armed;
-        let mut killed = samples::from_report(report);
-        let killed_at = Some(samples::start_at() + TimeDelta::seconds(1));
+        let mut killed = fixtures::from_report(report);
+        let killed_at = Some(fixtures::start_at() + TimeDelta::seconds(1));
         killed.status = Status::Ended(RunnerEnd { at: killed_at, ..RunnerEnd::killed(None) });
         killed.cluster = Some("us".to_owned());
         let with_killed =
-            samples::summary(&samples::outcome([runners.clone(), vec![killed]].concat()));
+            fixtures::summary(&fixtures::outcome([runners.clone(), vec![killed]].concat()));
         assert_eq!(with_killed.started, 4);
-        assert_eq!(samples::measured(&with_killed).clusters[1].started, 2);
+        assert_eq!(fixtures::measured(&with_killed).clusters[1].started, 2);
 
         for runner in &mut runners {
             runner.cluster = None;
         }
-        let summary = samples::summary(&samples::outcome(runners));
-        assert!(samples::measured(&summary).clusters.is_empty());
+        let summary = fixtures::summary(&fixtures::outcome(runners));
+        assert!(fixtures::measured(&summary).clusters.is_empty());
     }
 }

@@ -113,7 +113,7 @@ pub(super) fn is_cut_short(runner: &RunnerState, work: &WorkOverTime) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use model::samples::counting;
+    use model::fixtures::counting;
     use protocol::Phase;
 
     use super::*;

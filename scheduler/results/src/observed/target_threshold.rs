@@ -72,7 +72,7 @@ mod tests {
     use super::*;
     use crate::ThresholdVerdict::{Failed, NotEvaluated, Passed};
     use crate::thresholds::parse_threshold;
-    use crate::{Context, Workload, assess_runners, judge, samples};
+    use crate::{Context, Workload, assess_runners, fixtures, judge};
 
     #[test]
     fn a_threshold_on_restarts_passes_only_if_they_were_counted() {
@@ -90,7 +90,7 @@ mod tests {
             ("target_restarts: count<3", Some(false), NotEvaluated),
             ("target_restarts: count<3", None, NotEvaluated),
         ] {
-            let outcome = samples::outcome(vec![samples::finished("a", 0, json!({}))]);
+            let outcome = fixtures::outcome(vec![fixtures::finished("a", 0, json!({}))]);
             let mut assessment = assess_runners(&outcome, outcome.reported.results.clone(), true);
             assessment.target = were_watched.map(|are_all_events_known| TargetActivity {
                 workloads: vec![workload("cart", 2), workload("db", 0)],
@@ -100,7 +100,7 @@ mod tests {
             let thresholds = &[parse_threshold(text).unwrap()];
             let summary =
                 judge(&outcome, assessment, &Context { thresholds, ..Context::default() });
-            assert_eq!(samples::measured(&summary).thresholds[0].verdict, verdict, "{text}");
+            assert_eq!(fixtures::measured(&summary).thresholds[0].verdict, verdict, "{text}");
             assert_eq!(
                 summary.verdict().exit_code(),
                 if verdict == Passed { 0 } else { 99 },

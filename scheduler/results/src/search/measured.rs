@@ -393,13 +393,13 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::samples;
+    use crate::fixtures;
 
     #[test]
     fn an_overloaded_runner_is_the_limit_even_if_a_threshold_failed() {
         let orders = json!({"orders": {"count": 9, "rate": 3, "thresholds": {"count<5": true}}});
-        let outcome = samples::outcome(vec![samples::finished("a", exit::OVERLOADED, orders)]);
-        let measured = Measurements::from_summary(&samples::summary(&outcome)).unwrap();
+        let outcome = fixtures::outcome(vec![fixtures::finished("a", exit::OVERLOADED, orders)]);
+        let measured = Measurements::from_summary(&fixtures::summary(&outcome)).unwrap();
         assert!(measured.failed_test.is_some());
         assert_eq!(measured.missing_runner, Some(MissingRunner::Overloaded));
     }
@@ -412,8 +412,8 @@ mod tests {
             (vec![NoCpuLeft], None, true),
             (vec![NoCpuLeft, Ports], Some(Ports), true),
         ] {
-            let outcome = samples::outcome(vec![samples::finished("a", 0, json!({}))]);
-            let mut summary = samples::summary(&outcome);
+            let outcome = fixtures::outcome(vec![fixtures::finished("a", 0, json!({}))]);
+            let mut summary = fixtures::summary(&outcome);
             let measured = summary.runners[0].measured.as_mut();
             let measured = measured.unwrap();
             measured.cpu_use = Some(0.1);
@@ -429,7 +429,7 @@ mod tests {
         // k6 sent 100 requests in setup(), and then requests for 10 s.
         let metrics = json!({"http_reqs": {"count": 500, "rate": 12.5}});
         let mut summary =
-            samples::summary(&samples::outcome(vec![samples::finished("a", 0, metrics)]));
+            fixtures::summary(&fixtures::outcome(vec![fixtures::finished("a", 0, metrics)]));
         for (end, requests, interrupted, sent_and_served) in [
             (10.0, 400, 0, (40.0, 40.0)),
             // The target needed twice the time, or never answered a quarter.
@@ -437,7 +437,7 @@ mod tests {
             (40.0, 300, 100, (40.0, 30.0)),
         ] {
             let planned_seconds = Some(10.0);
-            samples::measured_mut(&mut summary).scenarios[0].load =
+            fixtures::measured_mut(&mut summary).scenarios[0].load =
                 Scenario { planned_seconds, end, requests, interrupted, ..Scenario::default() };
             let measured = Measurements::from_summary(&summary).unwrap();
             assert_eq!((measured.sent_rate, measured.rate), sent_and_served);

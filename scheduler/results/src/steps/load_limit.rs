@@ -115,7 +115,7 @@ fn first_highest<'a>(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::samples::steps;
+    use crate::fixtures::steps;
 
     fn text(limit: Option<LoadLimit>) -> String {
         let limit = limit.unwrap();

@@ -98,7 +98,7 @@ impl CoursePoint {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::samples::steps_with_requests;
+    use crate::fixtures::steps_with_requests;
 
     #[test]
     fn requests_are_ordered_by_their_first_change_and_its_size() {

@@ -9,13 +9,13 @@ use protocol::{Interval, LatencyHistogram, LiveMetrics, Report, RunnerResult, Ti
 use serde_json::{Value, json};
 
 use super::*;
-use crate::{Finding, StepDoubt, TestEvent, Trouble, samples};
+use crate::{Finding, StepDoubt, TestEvent, Trouble, fixtures};
 
 const STAIRS: &[(u32, u32)] = &[(0, 0), (5, 10), (20, 10), (25, 20), (40, 20), (45, 0)];
 
 /// A runner with an arrival rate and the threshold `p(95)<500`, which sends 10 requests/s whatever it plans.
 #[derive(Clone)]
-struct Sample {
+struct Fixture {
     /// Empty for an old agent.
     corners: &'static [(u32, u32)],
     seconds: usize,
@@ -30,10 +30,10 @@ struct Sample {
     exit_code: u8,
 }
 
-fn sample(corners: &'static [(u32, u32)], slow: Range<usize>) -> Sample {
+fn fixture(corners: &'static [(u32, u32)], slow: Range<usize>) -> Fixture {
     let seconds = corners[corners.len() - 1].0 as usize;
     let metric = "http_req_duration";
-    Sample {
+    Fixture {
         corners,
         seconds,
         slow,
@@ -46,7 +46,7 @@ fn sample(corners: &'static [(u32, u32)], slow: Range<usize>) -> Sample {
     }
 }
 
-impl Sample {
+impl Fixture {
     fn stopped_at(self, seconds: usize) -> Self {
         Self { seconds, exit_code: exit::INTERRUPTED, ..self }
     }
@@ -97,10 +97,10 @@ impl Sample {
             live: Some(LiveMetrics { timeline: self.timeline(), ..LiveMetrics::default() }),
             ..RunnerResult::default()
         };
-        let finished = samples::finished(name, self.exit_code, json!({}));
+        let finished = fixtures::finished(name, self.exit_code, json!({}));
         let mut report = Report::clone(finished.report.as_ref().unwrap());
         report.result = Some(result.pack().unwrap());
-        samples::from_report(report)
+        fixtures::from_report(report)
     }
 }
 
@@ -121,77 +121,77 @@ fn text(steps: &[Step]) -> String {
 }
 
 fn steps_of(outcome: &Outcome) -> String {
-    text(samples::summary(outcome).steps())
+    text(fixtures::summary(outcome).steps())
 }
 
 #[test]
 fn a_plan_is_cut_into_steps_and_each_is_judged() {
     let spike = &[(0, 5), (10, 5), (11, 50), (20, 50), (21, 5), (40, 5)];
-    let stairs = || sample(STAIRS, 25..45);
+    let stairs = || fixture(STAIRS, 25..45);
     for (runner, expected) in [
-        (sample(&[(0, 9), (10, 9), (30, 9)], 0..0), ""),
+        (fixture(&[(0, 9), (10, 9), (30, 9)], 0..0), ""),
         (stairs(), "✓10 5-20, ✗20 25-40"),
-        (Sample { skipped: 8, ..stairs() }, "✓10 8-20, ✗20 25-40"),
+        (Fixture { skipped: 8, ..stairs() }, "✓10 8-20, ✗20 25-40"),
         (stairs().stopped_at(33), "✓10 5-20, ✗20 25-33"),
         (stairs().stopped_at(23), "✓10 5-20, ✓10→16 20-23"),
-        (sample(spike, 12..26), "✓5 0-10, ✗50 11-20, ✗5 21-26, ✓5 26-40"),
-        (sample(spike, 12..40), "✓5 0-10, ✗50 11-20, ✗5 21-40"),
-        (sample(spike, 12..22), "✓5 0-10, ✗50 11-20, ✗5 21-22, ✓5 22-40"),
+        (fixture(spike, 12..26), "✓5 0-10, ✗50 11-20, ✗5 21-26, ✓5 26-40"),
+        (fixture(spike, 12..40), "✓5 0-10, ✗50 11-20, ✗5 21-40"),
+        (fixture(spike, 12..22), "✓5 0-10, ✗50 11-20, ✗5 21-22, ✓5 22-40"),
         // Only a plateau that is missed shows the way up. That of `STAIRS` has too few requests.
-        (sample(&[(0, 0), (9, 30), (30, 30), (35, 0)], 0..0), "✓30 9-30"),
+        (fixture(&[(0, 0), (9, 30), (30, 30), (35, 0)], 0..0), "✓30 9-30"),
         (
-            sample(&[(0, 0), (9, 30), (30, 30), (35, 0)], 7..30),
+            fixture(&[(0, 0), (9, 30), (30, 30), (35, 0)], 7..30),
             "✓0→10 0-3, ✓10→20 3-6, ✗20→30 6-9, ✗30 9-30",
         ),
         (
-            sample(&[(0, 10), (9, 10), (18, 40), (30, 40), (39, 70), (50, 70)], 16..50),
+            fixture(&[(0, 10), (9, 10), (18, 40), (30, 40), (39, 70), (50, 70)], 16..50),
             "✓10 0-9, ✓10→20 9-12, ✓20→30 12-15, ✗30→40 15-18, ✗40 18-30, ✗70 39-50",
         ),
         // A cold start is no backlog.
-        (sample(spike, 0..3), "✗5 0-10, ✓50 11-20, ✓5 21-40"),
+        (fixture(spike, 0..3), "✗5 0-10, ✓50 11-20, ✓5 21-40"),
         (
-            sample(&[(0, 0), (10, 20), (50, 0)], 0..0),
+            fixture(&[(0, 0), (10, 20), (50, 0)], 0..0),
             "✓0→10 0-5, ✓10→20 5-10, ✓20→0 10-50",
         ),
         (
-            Sample { skipped: 28, ..sample(&[(0, 0), (3600, 3600)], 37..40).stopped_at(40) },
+            Fixture { skipped: 28, ..fixture(&[(0, 0), (3600, 3600)], 37..40).stopped_at(40) },
             "✓28→34 28-34, ✗34→40 34-40",
         ),
         // Shorter steps would have too few requests for a mark.
         (
-            sample(&[(0, 0), (40, 40)], 9..12).stopped_at(12),
+            fixture(&[(0, 0), (40, 40)], 9..12).stopped_at(12),
             "✓0→4 0-4, ✓4→8 4-8, ✗8→12 8-12",
         ),
         // Intervals of 32 s: one straddles the end of the first plateau, and the second plateau has none.
         (
-            sample(&[(0, 1), (90, 1), (90, 2), (120, 2), (120, 3), (4000, 3)], 90..4000),
+            fixture(&[(0, 1), (90, 1), (90, 2), (120, 2), (120, 3), (4000, 3)], 90..4000),
             "✓1 0-90, ✗3 120-4000",
         ),
-        (Sample { dropping: 17..40, ..sample(STAIRS, 0..0) }, "✓10 5-20, 20 25-40"),
-        (Sample { dropping: 17..40, ..stairs() }, "✓10 5-20, ✗20 25-40"),
+        (Fixture { dropping: 17..40, ..fixture(STAIRS, 0..0) }, "✓10 5-20, 20 25-40"),
+        (Fixture { dropping: 17..40, ..stairs() }, "✓10 5-20, ✗20 25-40"),
         (
-            Sample { metric: "http_req_duration{name:/cart}", ..stairs() },
+            Fixture { metric: "http_req_duration{name:/cart}", ..stairs() },
             "✓10 5-20, ✗20 25-40",
         ),
         (
-            Sample { metric: "http_req_duration{name:/home}", ..stairs() },
+            Fixture { metric: "http_req_duration{name:/home}", ..stairs() },
             "✓10 5-20, ✓20 25-40",
         ),
         // A crashed target answers quickly.
-        (Sample { failing: 38..45, ..sample(STAIRS, 0..0) }, "✓10 5-20, 20 25-40"),
+        (Fixture { failing: 38..45, ..fixture(STAIRS, 0..0) }, "✓10 5-20, 20 25-40"),
         (
-            Sample { failing: 12..26, ..sample(spike, 0..0) },
+            Fixture { failing: 12..26, ..fixture(spike, 0..0) },
             "✓5 0-10, 50 11-20, 5 21-26, ✓5 26-40",
         ),
-        (Sample { metric: "own_trend", ..stairs() }, "10 5-20, 20 25-40"),
+        (Fixture { metric: "own_trend", ..stairs() }, "10 5-20, 20 25-40"),
     ] {
-        assert_eq!(steps_of(&samples::outcome(vec![runner.runner("a")])), expected);
+        assert_eq!(steps_of(&fixtures::outcome(vec![runner.runner("a")])), expected);
     }
 }
 
 /// A runner on the stairs with ten samples per second for each threshold, which is given with its verdict, and with
 /// the seconds in which one of these samples is bad.
-fn runner_with_tallies(stairs: &Sample, thresholds: &[(&str, bool, Range<usize>)]) -> RunnerState {
+fn runner_with_tallies(stairs: &Fixture, thresholds: &[(&str, bool, Range<usize>)]) -> RunnerState {
     let mut metrics = json!({});
     for (threshold, has_failed, _bad_seconds) in thresholds {
         let (name, expression) = threshold.split_once(' ').unwrap();
@@ -205,7 +205,7 @@ fn runner_with_tallies(stairs: &Sample, thresholds: &[(&str, bool, Range<usize>)
         };
         metrics[name]["thresholds"] = json!({expression: has_failed});
     }
-    samples::with_tallies(stairs.runner_with("a", metrics), 45, |metric, second| {
+    fixtures::with_tallies(stairs.runner_with("a", metrics), 45, |metric, second| {
         let mut values = vec![0.0; 10];
         for (threshold, _has_failed, bad_seconds) in thresholds {
             if threshold.starts_with(&format!("{metric} ")) && bad_seconds.contains(&second) {
@@ -223,8 +223,8 @@ fn runner_with_tallies(stairs: &Sample, thresholds: &[(&str, bool, Range<usize>)
 
 #[test]
 fn each_threshold_on_a_trend_or_a_rate_judges_the_steps() {
-    let healthy = sample(STAIRS, 0..0);
-    let failing = Sample { failing: 35..40, ..sample(STAIRS, 0..0) };
+    let healthy = fixture(STAIRS, 0..0);
+    let failing = Fixture { failing: 35..40, ..fixture(STAIRS, 0..0) };
     let fine = || ("took{page:a} p(95)<500", false, 0..0);
     for (stairs, thresholds, expected, missed) in [
         (&healthy, vec![fine()], "✓10 5-20, ✓20 25-40", ""),
@@ -295,7 +295,7 @@ fn each_threshold_on_a_trend_or_a_rate_judges_the_steps() {
         ),
     ] {
         let runner = runner_with_tallies(stairs, &thresholds);
-        let steps = samples::summary(&samples::outcome(vec![runner]))
+        let steps = fixtures::summary(&fixtures::outcome(vec![runner]))
             .steps()
             .to_vec();
         assert_eq!(text(&steps), expected, "{thresholds:?}");
@@ -305,49 +305,49 @@ fn each_threshold_on_a_trend_or_a_rate_judges_the_steps() {
 
 #[test]
 fn a_step_holds_only_with_the_load_of_all_runners() {
-    let healthy = || sample(STAIRS, 0..0);
+    let healthy = || fixture(STAIRS, 0..0);
     let mut late = Report::clone(&healthy().runner("b").report.unwrap());
     late.start.as_mut().unwrap().at += TimeDelta::seconds(4);
     for (other, expected) in [
         (healthy().runner("b"), "✓20 5-20, ✓40 25-40"),
-        (Sample { corners: &[], ..healthy() }.runner("b"), "✓20 5-20, ✓40 25-40"),
+        (Fixture { corners: &[], ..healthy() }.runner("b"), "✓20 5-20, ✓40 25-40"),
         (healthy().stopped_at(30).runner("b"), "✓20 5-20, 40 25-40"),
-        (samples::from_report(late), "20 5-20, 40 25-40"),
-        (samples::not_started("b", 107, "it threw"), "✓10 5-20, ✓20 25-40"),
+        (fixtures::from_report(late), "20 5-20, 40 25-40"),
+        (fixtures::not_started("b", 107, "it threw"), "✓10 5-20, ✓20 25-40"),
     ] {
-        assert_eq!(steps_of(&samples::outcome(vec![healthy().runner("a"), other])), expected);
+        assert_eq!(steps_of(&fixtures::outcome(vec![healthy().runner("a"), other])), expected);
     }
     let aborted = vec![healthy().stopped_at(33).runner("a"), healthy().stopped_at(35).runner("b")];
-    assert_eq!(steps_of(&samples::outcome(aborted)), "✓20 5-20, ✓40 25-33");
+    assert_eq!(steps_of(&fixtures::outcome(aborted)), "✓20 5-20, ✓40 25-33");
 }
 
 #[test]
 fn each_threshold_sees_only_its_own_script() {
-    let slow = || sample(&[(0, 1), (45, 1)], 25..45);
+    let slow = || fixture(&[(0, 1), (45, 1)], 25..45);
     for (other, expected) in [
         (slow(), "✓11 5-20, ✓11→15 20-22, 15→17 22-23, ✓17→21 23-25, ✗21 25-40"),
-        (Sample { metric: "own_trend", ..slow() }, "✓11 5-20, ✓21 25-40"),
-        (Sample { corners: &[], ..slow() }, ""),
+        (Fixture { metric: "own_trend", ..slow() }, "✓11 5-20, ✓21 25-40"),
+        (Fixture { corners: &[], ..slow() }, ""),
     ] {
-        let runners = vec![sample(STAIRS, 0..0).runner("a"), other.runner("b")];
-        assert_eq!(steps_of(&samples::outcome_of_scripts(runners)), expected);
+        let runners = vec![fixture(STAIRS, 0..0).runner("a"), other.runner("b")];
+        assert_eq!(steps_of(&fixtures::outcome_of_scripts(runners)), expected);
     }
 }
 
 #[test]
 fn the_samples_that_aborted_a_test_count_for_its_last_step() {
     // The load ended after 33.4 s.
-    let aborted = sample(STAIRS, 0..0).stopped_at(33);
+    let aborted = fixture(STAIRS, 0..0).stopped_at(33);
     let runner = runner_with_tallies(&aborted, &[("errors rate==0", true, 33..34)]);
-    assert_eq!(steps_of(&samples::outcome(vec![runner])), "✓10 5-20, ✗20 25-33");
+    assert_eq!(steps_of(&fixtures::outcome(vec![runner])), "✓10 5-20, ✗20 25-33");
 }
 
 #[test]
 fn the_steps_end_at_an_abort_even_if_its_threshold_holds_again() {
-    let ended_early = Sample { seconds: 33, exit_code: exit::THRESHOLDS, ..sample(STAIRS, 0..0) };
+    let ended_early = Fixture { seconds: 33, exit_code: exit::THRESHOLDS, ..fixture(STAIRS, 0..0) };
     for (aborts_on_fail, end) in [(true, 33), (false, 40)] {
-        let runner = Sample { aborts_on_fail, ..ended_early.clone() }.runner("a");
-        assert_eq!(samples::summary(&samples::outcome(vec![runner])).steps()[1].to, end);
+        let runner = Fixture { aborts_on_fail, ..ended_early.clone() }.runner("a");
+        assert_eq!(fixtures::summary(&fixtures::outcome(vec![runner])).steps()[1].to, end);
     }
 }
 
@@ -374,8 +374,8 @@ fn errors_that_no_threshold_is_about_withhold_the_mark() {
         (without_cart, 0, None),
     ] {
         let mut summary =
-            samples::summary(&samples::outcome(vec![sample(STAIRS, 0..0).runner("a")]));
-        let intervals = &mut samples::measured_mut(&mut summary)
+            fixtures::summary(&fixtures::outcome(vec![fixture(STAIRS, 0..0).runner("a")]));
+        let intervals = &mut fixtures::measured_mut(&mut summary)
             .merged
             .live_metrics
             .timeline
@@ -388,12 +388,13 @@ fn errors_that_no_threshold_is_about_withhold_the_mark() {
 }
 
 fn found_steps(summary: &crate::Summary) -> (Vec<Step>, Vec<Step>) {
-    find_steps(samples::measured(summary), &summary.findings, summary.kind)
+    find_steps(fixtures::measured(summary), &summary.findings, summary.kind)
 }
 
 #[test]
 fn a_stall_withholds_the_mark_and_a_warm_up_has_no_steps() {
-    let mut summary = samples::summary(&samples::outcome(vec![sample(STAIRS, 0..0).runner("a")]));
+    let mut summary =
+        fixtures::summary(&fixtures::outcome(vec![fixture(STAIRS, 0..0).runner("a")]));
     let trouble = Trouble::Stall { has_successes: false, has_failures: false, script: None };
     summary
         .findings

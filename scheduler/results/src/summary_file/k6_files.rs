@@ -100,7 +100,7 @@ fn has_failed_threshold(metric: &Value) -> bool {
 mod tests {
     use super::*;
     use crate::summary_file::to_json;
-    use crate::{Unit, samples};
+    use crate::{Unit, fixtures};
 
     #[test]
     fn both_of_k6s_summaries_say_the_same() {
@@ -121,7 +121,7 @@ mod tests {
         }});
         let [exported, handled] = [exported, handled].map(|mut summary| {
             convert(&mut summary);
-            samples::file(summary)
+            fixtures::file(summary)
         });
         assert_eq!(to_json(&exported.metrics), to_json(&handled.metrics));
         assert_eq!([exported.tminus.exit_code, handled.tminus.exit_code], [Some(99); 2]);

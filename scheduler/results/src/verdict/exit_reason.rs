@@ -186,12 +186,12 @@ mod tests {
 
     #[test]
     fn a_threshold_that_ends_a_runner_before_the_start_hides_no_other_failure() {
-        let mut by_threshold = model::samples::not_started("a", exit::THRESHOLDS, "abortOnFail");
+        let mut by_threshold = model::fixtures::not_started("a", exit::THRESHOLDS, "abortOnFail");
         let report = Arc::make_mut(by_threshold.report.as_mut().unwrap());
         report.end.ended_by_threshold = Some(true);
         for (code_of_other, expected) in [(exit::ABORTED, 99), (107, 107)] {
             let runners =
-                [by_threshold.clone(), model::samples::not_started("b", code_of_other, "")];
+                [by_threshold.clone(), model::fixtures::not_started("b", code_of_other, "")];
             let reason = ExitReason::for_stage(&Error::Impossible, false, &runners);
             assert_eq!(reason.exit_code(), expected);
         }
@@ -213,7 +213,7 @@ mod tests {
             (Error::Impossible, false, exit::ABORTED, NoQuorum),
         ] {
             let end = model::RunnerEnd { code: code_of_runner, reason: None, at: None };
-            let runner = model::samples::with_status("a", Status::Ended(end));
+            let runner = model::fixtures::with_status("a", Status::Ended(end));
             let reason = ExitReason::for_stage(&error, had_start_time, &[runner]);
             assert_eq!(reason, expected, "{error:?} {code_of_runner}");
         }

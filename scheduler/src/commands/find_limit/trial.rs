@@ -203,7 +203,7 @@ mod tests {
 
     use model::Waiting;
     use protocol::{Phase, ScaledLoad, StageName, VERSION, exit};
-    use results::samples;
+    use results::fixtures;
     use serde_json::json;
 
     use super::*;
@@ -223,7 +223,7 @@ mod tests {
         runner.update_status(None);
         let part = LoadPart { numerator: 1, denominator: 16 };
         let trial = TrialRun::new(1, part);
-        let outcome = samples::outcome(vec![runner]);
+        let outcome = fixtures::outcome(vec![runner]);
         trial
             .check_runners(&outcome)
             .map_err(|error| error.to_string())
@@ -240,8 +240,8 @@ mod tests {
             (exit::HUNG, true),
         ] {
             let metrics = json!({"iterations": {"count": 9, "rate": 3}});
-            let outcome = samples::outcome(vec![samples::finished("a", code, metrics)]);
-            let failure = failure_of_run(&samples::summary(&outcome));
+            let outcome = fixtures::outcome(vec![fixtures::finished("a", code, metrics)]);
+            let failure = failure_of_run(&fixtures::summary(&outcome));
             assert_eq!(failure.is_none(), is_useful, "{code}: {failure:?}");
         }
     }
@@ -256,7 +256,7 @@ mod tests {
             (Obstacle::ExceptionsNotCounted, false),
         ] {
             let mut summary =
-                samples::summary(&samples::outcome(vec![samples::finished("a", 0, json!({}))]));
+                fixtures::summary(&fixtures::outcome(vec![fixtures::finished("a", 0, json!({}))]));
             let threshold = results::Demand::AddedThreshold("orders: avg<1".to_owned());
             summary
                 .findings

@@ -190,7 +190,7 @@ pub fn date_text(time: DateTime<Utc>) -> String {
 
 #[cfg(test)]
 mod tests {
-    use results::{MeasuredByRunner, RunnerRow, samples};
+    use results::{MeasuredByRunner, RunnerRow, fixtures};
     use serde_json::json;
 
     use super::*;
@@ -198,9 +198,9 @@ mod tests {
     #[test]
     fn a_runner_with_infinite_samples_is_missing_in_a_threshold() {
         let metrics = json!({"orders": {"count": 9, "rate": 3, "thresholds": {"count>5": false}}});
-        let outcome = samples::outcome(vec![samples::finished("a", 0, metrics)]);
-        let mut summary = samples::summary(&outcome);
-        assert_eq!(missing_runners_text(&summary, samples::measured(&summary), "orders"), None);
+        let outcome = fixtures::outcome(vec![fixtures::finished("a", 0, metrics)]);
+        let mut summary = fixtures::summary(&outcome);
+        assert_eq!(missing_runners_text(&summary, fixtures::measured(&summary), "orders"), None);
         let measured = MeasuredByRunner {
             missing_metrics: vec!["orders".to_owned()],
             ..MeasuredByRunner::default()
@@ -209,9 +209,9 @@ mod tests {
             RunnerRow { runner: "b".into(), measured: Some(measured), ..RunnerRow::default() };
         summary.runners.push(runner);
         assert_eq!(
-            missing_runners_text(&summary, samples::measured(&summary), "orders").as_deref(),
+            missing_runners_text(&summary, fixtures::measured(&summary), "orders").as_deref(),
             Some("without b")
         );
-        assert_eq!(missing_runners_text(&summary, samples::measured(&summary), "http_reqs"), None);
+        assert_eq!(missing_runners_text(&summary, fixtures::measured(&summary), "http_reqs"), None);
     }
 }

@@ -217,7 +217,7 @@ mod tests {
     use chrono::TimeDelta;
     use model::{Error, Status};
     use protocol::exit;
-    use results::{Verdict, samples};
+    use results::{Verdict, fixtures};
     use serde_json::json;
 
     use crate::wording::judging::finding_lists::{notes, problems};
@@ -225,44 +225,44 @@ mod tests {
     #[test]
     fn a_runner_that_did_not_start_is_shown_with_the_reason() {
         let too_late = "too late for the start time, so it did not run the test (--late skip)";
-        let ready = samples::with_status("a", Status::Ready);
+        let ready = fixtures::with_status("a", Status::Ready);
         let why_ready = "it was ready, but never received the start time";
         let succeeded = 0;
         for (runner, why) in [
-            (samples::not_started("a", succeeded, too_late), too_late),
-            (samples::not_started("a", exit::LATE, "too late"), "exit code 74: too late"),
+            (fixtures::not_started("a", succeeded, too_late), too_late),
+            (fixtures::not_started("a", exit::LATE, "too late"), "exit code 74: too late"),
             (ready, why_ready),
         ] {
-            let mut outcome = samples::outcome(vec![runner]);
-            let summary = samples::summary(&outcome);
+            let mut outcome = fixtures::outcome(vec![runner]);
+            let summary = fixtures::summary(&outcome);
             assert_eq!(problems(&summary), [format!("a: did not start: {why}")]);
             assert!(summary.runners[0].has_problem);
 
             // If enough others started, Kubernetes replaced this one.
             outcome.wanted = 0;
-            assert!(samples::summary(&outcome).findings.is_empty());
+            assert!(fixtures::summary(&outcome).findings.is_empty());
         }
     }
 
     #[test]
     fn a_ready_runner_is_no_problem_if_the_others_have_prevented_the_start() {
-        let ready = samples::with_status("a", Status::Ready);
-        let failed = samples::not_started("b", 107, "no such file");
-        let mut outcome = samples::outcome(vec![ready, failed]);
+        let ready = fixtures::with_status("a", Status::Ready);
+        let failed = fixtures::not_started("b", 107, "no such file");
+        let mut outcome = fixtures::outcome(vec![ready, failed]);
         outcome.plan = None;
         outcome.error = Some(Error::Impossible);
-        let summary = samples::summary(&outcome);
+        let summary = fixtures::summary(&outcome);
         assert_eq!(problems(&summary), ["b: did not start: exit code 107: no such file"]);
         assert!(!summary.runners[0].has_problem && summary.runners[1].has_problem);
     }
 
     #[test]
     fn a_runner_that_came_back_is_named_with_its_node_and_the_time() {
-        let at = |second| samples::start_at() + TimeDelta::seconds(second);
-        let mut runner = samples::finished("a", 0, json!({}));
+        let at = |second| fixtures::start_at() + TimeDelta::seconds(second);
+        let mut runner = fixtures::finished("a", 0, json!({}));
         runner.node = Some("n2".to_owned());
         runner.absences = vec![at(-90)..at(-50), at(-3)..at(40), at(70)..at(115)];
-        let summary = samples::summary(&samples::outcome(vec![runner]));
+        let summary = fixtures::summary(&fixtures::outcome(vec![runner]));
         let [note] = &notes(&summary)[..] else {
             panic!("{:?}", summary.findings);
         };

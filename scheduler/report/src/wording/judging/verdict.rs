@@ -315,7 +315,7 @@ fn failed_threshold_text(measured: &Measured, threshold: &Threshold) -> String {
 #[cfg(test)]
 mod tests {
     use model::RunnerEnd;
-    use results::samples;
+    use results::fixtures;
     use serde_json::{Value, json};
 
     use super::*;
@@ -360,21 +360,21 @@ mod tests {
                 "incomplete, exit code 78: 1 runner never appeared; 1 of 2 runners has a result; based on those, 1 of 1 threshold holds",
             ),
         ] {
-            let mut outcome = samples::outcome(vec![samples::finished("a", exit_code, metrics)]);
+            let mut outcome = fixtures::outcome(vec![fixtures::finished("a", exit_code, metrics)]);
             outcome.wanted = wanted_runners;
-            assert_eq!(verdict(&samples::summary(&outcome)), expected);
+            assert_eq!(verdict(&fixtures::summary(&outcome)), expected);
         }
     }
 
     #[test]
     fn the_verdict_names_the_runner_whose_exit_code_it_has() {
-        let killed = samples::not_started("a", 137, "Error");
-        let failed = samples::not_started("b", 107, "no such file");
-        let mut outcome = samples::outcome(vec![killed, failed]);
+        let killed = fixtures::not_started("a", 137, "Error");
+        let failed = fixtures::not_started("b", 107, "no such file");
+        let mut outcome = fixtures::outcome(vec![killed, failed]);
         outcome.plan = None;
         outcome.error = Some(model::Error::Impossible);
         assert_eq!(
-            verdict(&samples::summary(&outcome)),
+            verdict(&fixtures::summary(&outcome)),
             "failed with exit code 107: b: did not start: no such file"
         );
     }
@@ -382,25 +382,25 @@ mod tests {
     #[test]
     fn a_pod_that_is_gone_has_no_exit_code() {
         let end = RunnerEnd::killed(Some("pod evicted".to_owned()));
-        let mut outcome = samples::outcome(vec![samples::with_status("a", Status::Ended(end))]);
+        let mut outcome = fixtures::outcome(vec![fixtures::with_status("a", Status::Ended(end))]);
         outcome.plan = None;
         outcome.error = Some(model::Error::Impossible);
-        let text = verdict(&samples::summary(&outcome));
+        let text = verdict(&fixtures::summary(&outcome));
         assert!(text.ends_with("a: did not start: pod evicted"), "{text}");
     }
 
     #[test]
     fn only_pods_with_an_agent_are_known_not_to_have_run_the_main_test() {
         let exited = Status::Ended(RunnerEnd { code: 0, reason: None, at: None });
-        let mut without_agent = samples::with_status("a", exited);
+        let mut without_agent = fixtures::with_status("a", exited);
         without_agent.update_status(None);
         for (runner, is_known) in
-            [(samples::not_started("a", 107, "no file"), true), (without_agent, false)]
+            [(fixtures::not_started("a", 107, "no file"), true), (without_agent, false)]
         {
-            let mut outcome = samples::outcome(vec![runner]);
+            let mut outcome = fixtures::outcome(vec![runner]);
             outcome.plan = None;
             outcome.error = Some(model::Error::Stuck);
-            let summary = samples::summary(&outcome);
+            let summary = fixtures::summary(&outcome);
             let text = earlier_stage_text(&summary, &summary);
             assert_eq!(text.contains("did not run"), is_known, "{text}");
         }
@@ -416,25 +416,25 @@ mod tests {
             ("max<3", "✓1 ✓2", "not <3; 5 of 9 checks failed"),
             ("max>3", "✓1 ✗2", "holds, but 5 of 9 checks failed"),
         ] {
-            let runner = samples::finished("a", 0, metrics(json!({threshold: false})));
-            let mut summary = samples::summary(&samples::outcome(vec![runner]));
-            samples::measured_mut(&mut summary).steps = samples::steps(marks);
+            let runner = fixtures::finished("a", 0, metrics(json!({threshold: false})));
+            let mut summary = fixtures::summary(&fixtures::outcome(vec![runner]));
+            fixtures::measured_mut(&mut summary).steps = fixtures::steps(marks);
             summary
                 .findings
-                .push(samples::many_failed(results::Attempted::Checks, 5, 9));
+                .push(fixtures::many_failed(results::Attempted::Checks, 5, 9));
             assert!(verdict(&summary).ends_with(ending), "{}", verdict(&summary));
         }
     }
 
     #[test]
     fn markdown_has_no_body_of_a_response() {
-        let mut outcome = samples::outcome(vec![samples::not_started(
+        let mut outcome = fixtures::outcome(vec![fixtures::not_started(
             "a",
             107,
             r#"no login: {"token":"hidden"}"#,
         )]);
         outcome.plan = None;
-        let summary = samples::summary(&outcome);
+        let summary = fixtures::summary(&outcome);
         let markdown = crate::markdown::render(&crate::document::run_document::document(&summary));
         let heading = markdown.lines().next().unwrap_or_default();
         assert!(heading.contains("no login") && !markdown.contains("hidden"), "{markdown}");

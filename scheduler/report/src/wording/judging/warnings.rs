@@ -343,14 +343,14 @@ pub fn old_result_text(start_at: DateTime<Utc>) -> String {
 #[cfg(test)]
 mod tests {
     use protocol::Attempts;
-    use results::{TestEvent, samples};
+    use results::{TestEvent, fixtures};
 
     use super::*;
 
     #[test]
     fn each_warning_has_words() {
-        let mut summary = samples::summary(&samples::outcome(Vec::new()));
-        for (finding, _severity) in samples::findings() {
+        let mut summary = fixtures::summary(&fixtures::outcome(Vec::new()));
+        for (finding, _severity) in fixtures::findings() {
             // The words about the target come from its recording, which this summary lacks.
             let needs_recording = matches!(finding, Finding::TargetDisrupted);
             let has_words = finding.severity() == Severity::Warning && !needs_recording;
@@ -367,15 +367,15 @@ mod tests {
             is_expected: false,
         };
         for (failed, parts) in [(60, 1), (65, 1), (90, 4)] {
-            let mut summary = samples::summary(&samples::outcome(Vec::new()));
+            let mut summary = fixtures::summary(&fixtures::outcome(Vec::new()));
             let check = serde_json::json!({"path": "::ok", "passes": 9, "fails": failed});
-            samples::measured_mut(&mut summary).merged.root_group =
+            fixtures::measured_mut(&mut summary).merged.root_group =
                 serde_json::json!({"checks": {"a": check, "b": check}});
             summary.findings = vec![
                 Finding::Event(TestEvent { trouble, time: 9..12, request: None }),
                 Finding::Exceptions { count: failed, are_all_counted: true },
-                samples::many_failed(Attempted::Checks, 2 * failed, 480),
-                samples::many_failed(Attempted::Requests(protocol::Protocol::Http), failed, 240),
+                fixtures::many_failed(Attempted::Checks, 2 * failed, 480),
+                fixtures::many_failed(Attempted::Requests(protocol::Protocol::Http), failed, 240),
             ];
             let text = warnings_text(&summary).unwrap_or_default();
             assert_eq!(text.split(", and ").count(), parts, "{text}");

@@ -121,7 +121,7 @@ fn rise_text(Medians { usual, raised }: Medians) -> String {
 #[cfg(test)]
 mod tests {
     use protocol::Interval;
-    use results::{Finding, samples};
+    use results::{Finding, fixtures};
     use serde_json::json;
 
     use super::*;
@@ -136,8 +136,8 @@ mod tests {
     /// A test of a minute. Each event lasts 5 s from this second on.
     fn summary(events: &[(Trouble, i64, Option<&str>)]) -> Summary {
         let mut summary =
-            samples::summary(&samples::outcome(vec![samples::finished("a", 0, json!({}))]));
-        let live = &mut samples::measured_mut(&mut summary).merged.live_metrics;
+            fixtures::summary(&fixtures::outcome(vec![fixtures::finished("a", 0, json!({}))]));
+        let live = &mut fixtures::measured_mut(&mut summary).merged.live_metrics;
         live.timeline.intervals = vec![Interval { requests: 1, ..Interval::default() }; 60];
         live.requests.insert(SEARCH.to_owned(), Interval::default());
         for (trouble, second, request) in events.iter().copied() {

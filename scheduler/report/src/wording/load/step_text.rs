@@ -231,7 +231,7 @@ fn missed_elsewhere_text(steps: &[Step], thresholds: &[Threshold]) -> Option<Str
 
 #[cfg(test)]
 mod tests {
-    use results::samples::{self, steps};
+    use results::fixtures::{self, steps};
     use serde_json::json;
 
     use super::*;
@@ -303,11 +303,11 @@ mod tests {
                 "a med<50 held at 1 iter./s. errors rate<0.1 failed, but in none of these steps.",
             ),
         ] {
-            let runner = samples::finished("a", 99, metrics);
-            let runner = samples::with_tallies(runner, 1, |_metric, _second| vec![1.0]);
-            let summary = samples::summary(&samples::outcome(vec![runner]));
+            let runner = fixtures::finished("a", 99, metrics);
+            let runner = fixtures::with_tallies(runner, 1, |_metric, _second| vec![1.0]);
+            let summary = fixtures::summary(&fixtures::outcome(vec![runner]));
             assert_eq!(
-                steps_sentence(&steps(marks), &samples::measured(&summary).thresholds).as_deref(),
+                steps_sentence(&steps(marks), &fixtures::measured(&summary).thresholds).as_deref(),
                 Some(expected)
             );
         }
@@ -326,11 +326,12 @@ mod tests {
             ),
         ] {
             let rate = json!({"passes": 4.0 * share, "fails": 2, "value": share, "thresholds": {"rate<0.1": share > 0.1}});
-            let runner = samples::finished("a", 0, json!({"errors": rate}));
+            let runner = fixtures::finished("a", 0, json!({"errors": rate}));
             let mut report = protocol::Report::clone(&runner.report.unwrap());
             report.version = "0.10.0".to_owned();
-            let summary = samples::summary(&samples::outcome(vec![samples::from_report(report)]));
-            let sentence = steps_sentence(&steps("?1"), &samples::measured(&summary).thresholds)
+            let summary =
+                fixtures::summary(&fixtures::outcome(vec![fixtures::from_report(report)]));
+            let sentence = steps_sentence(&steps("?1"), &fixtures::measured(&summary).thresholds)
                 .unwrap_or_default();
             assert!(sentence.ends_with(expected), "{sentence}");
         }

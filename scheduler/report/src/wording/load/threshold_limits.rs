@@ -88,7 +88,7 @@ mod tests {
     use std::collections::BTreeMap;
 
     use protocol::{Interval, LatencyHistogram, LiveMetrics, Report, RunnerResult, Timeline};
-    use results::samples;
+    use results::fixtures;
     use serde_json::json;
 
     use super::*;
@@ -136,16 +136,16 @@ mod tests {
             live: Some(LiveMetrics { timeline, requests, ..LiveMetrics::default() }),
             ..RunnerResult::default()
         };
-        let mut runner = samples::finished("a", 99, json!({}));
+        let mut runner = fixtures::finished("a", 99, json!({}));
         let mut report = Report::clone(runner.report.as_ref().unwrap());
         report.result = Some(result.pack().unwrap());
         runner.report = Some(report.into());
-        let summary = samples::summary(&samples::outcome(vec![runner]));
+        let summary = fixtures::summary(&fixtures::outcome(vec![runner]));
         assert_eq!(
             misses(
-                &samples::measured(&summary).thresholds[0],
+                &fixtures::measured(&summary).thresholds[0],
                 &summary,
-                samples::measured(&summary)
+                fixtures::measured(&summary)
             ),
             []
         );
@@ -189,12 +189,12 @@ mod tests {
             live: Some(LiveMetrics { timeline: timeline(), ..LiveMetrics::default() }),
             ..RunnerResult::default()
         };
-        let finished = samples::finished("a", 99, json!({}));
+        let finished = fixtures::finished("a", 99, json!({}));
         let mut report = Report::clone(finished.report.as_ref().unwrap());
         report.result = Some(result.pack().unwrap());
-        let old_agent = samples::from_report(report);
+        let old_agent = fixtures::from_report(report);
         let new_agent =
-            samples::with_tallies(old_agent.clone(), 8, |metric, second| match metric {
+            fixtures::with_tallies(old_agent.clone(), 8, |metric, second| match metric {
                 "errors" | "http_req_failed" => vec![f64::from(second >= 6)],
                 _ => vec![if (2..4).contains(&second) { 10.0 } else { 900.0 }],
             });
@@ -202,11 +202,11 @@ mod tests {
         let failing = "from 0:06 to the end";
         // An old agent's timeline has neither the highest latency nor the script's own metrics.
         for (runner, of_max, of_errors) in [(old_agent, "", ""), (new_agent, slow, failing)] {
-            let summary = samples::summary(&samples::outcome(vec![runner]));
+            let summary = fixtures::summary(&fixtures::outcome(vec![runner]));
             let mut missed = BTreeMap::new();
-            for threshold in &samples::measured(&summary).thresholds {
+            for threshold in &fixtures::measured(&summary).thresholds {
                 let text = stretches_text(
-                    &misses(threshold, &summary, samples::measured(&summary)),
+                    &misses(threshold, &summary, fixtures::measured(&summary)),
                     &timeline(),
                 );
                 missed.insert(threshold.expression.as_str(), text.unwrap_or_default());

@@ -167,7 +167,7 @@ mod tests {
 
     use model::{RunnerEnd, RunnerState, Status};
     use protocol::{RunnerResult, exit};
-    use results::{MeasuredByRunner, Summary, Verdict, samples};
+    use results::{MeasuredByRunner, Summary, Verdict, fixtures};
     use serde_json::{Value, json};
 
     use super::*;
@@ -187,7 +187,7 @@ mod tests {
     }
 
     fn runners(healths: &[Value]) -> Vec<RunnerState> {
-        let finished = |index| samples::finished(&format!("load-{index}"), 0, json!({}));
+        let finished = |index| fixtures::finished(&format!("load-{index}"), 0, json!({}));
         let numbered = healths.iter().enumerate();
         numbered
             .map(|(index, health)| with_health(finished(index), health))
@@ -195,10 +195,10 @@ mod tests {
     }
 
     fn summary(runners: Vec<RunnerState>, is_start_only: bool, is_local: bool) -> Summary {
-        let mut outcome = samples::outcome(runners);
+        let mut outcome = fixtures::outcome(runners);
         outcome.plan.as_mut().unwrap().is_start_only = is_start_only;
         outcome.share_a_clock = is_local;
-        samples::summary(&outcome)
+        fixtures::summary(&outcome)
     }
 
     /// The limits are 16 CPUs and 27 GiB.
@@ -293,7 +293,7 @@ mod tests {
         let result: RunnerResult =
             serde_json::from_value(json!({"live": {"lacked": [SHORTAGE]}})).unwrap();
         let ended = |code| {
-            let mut runner = samples::finished("a", code, json!({}));
+            let mut runner = fixtures::finished("a", code, json!({}));
             Arc::make_mut(runner.report.as_mut().unwrap()).result = result.clone().pack().ok();
             with_health(runner, &health)
         };
@@ -325,7 +325,7 @@ mod tests {
         {
             for is_start_only in [false, true] {
                 let measured = if is_start_only { json!({}) } else { metrics.clone() };
-                let runner = samples::finished("a", code, measured);
+                let runner = fixtures::finished("a", code, measured);
                 let summary = summary(vec![with_health(runner, &health)], is_start_only, false);
                 assert_eq!(summary.verdict().exit_code(), code);
                 assert_eq!(
@@ -356,7 +356,8 @@ mod tests {
             for is_start_only in [false, true] {
                 let is_missed = code == exit::THRESHOLDS && !is_start_only;
                 let metrics = if is_missed { missed.clone() } else { json!({}) };
-                let runner = with_health(samples::finished("a", code, metrics), &limited(share, 1));
+                let runner =
+                    with_health(fixtures::finished("a", code, metrics), &limited(share, 1));
                 let summary = summary(vec![runner], is_start_only, is_local);
                 assert_eq!(summary.verdict().exit_code(), code);
                 assert_eq!(warnings_text(&summary).as_deref(), expected, "{code} {share}");

@@ -3,7 +3,7 @@
 use protocol::measurements::percentiles;
 use serde_json::{Value, json};
 
-use crate::{Context, ENOUGH_RUNS, samples};
+use crate::{Context, ENOUGH_RUNS, fixtures};
 
 /// Makes a metric whose compared number is the argument.
 type MetricWith = fn(f64) -> Value;
@@ -26,13 +26,13 @@ fn trend(time: f64) -> Value {
 fn regressions(metric: &str, before: Value, now: Value) -> Vec<String> {
     let script = json!({"script": "pay", "metrics": {metric: before}});
     let earlier = json!({"metrics": {metric: before}, "tminus": {"scripts": [script]}});
-    let baselines = vec![samples::baseline(earlier); ENOUGH_RUNS].into();
+    let baselines = vec![fixtures::baseline(earlier); ENOUGH_RUNS].into();
     let context = Context { baselines, allowed_change: Some(0.1), ..Context::default() };
-    let outcome = samples::outcome_of_scripts(vec![
-        samples::finished("browse", 0, json!({})),
-        samples::finished("pay", 0, json!({metric: now})),
+    let outcome = fixtures::outcome_of_scripts(vec![
+        fixtures::finished("browse", 0, json!({})),
+        fixtures::finished("pay", 0, json!({metric: now})),
     ]);
-    let summary = samples::summary_in(&context, &outcome);
+    let summary = fixtures::summary_in(&context, &outcome);
     let failed = summary.differences.iter().filter(|it| it.fails);
     let mut names: Vec<_> = failed.map(|it| it.metric.clone()).collect();
     names.sort();

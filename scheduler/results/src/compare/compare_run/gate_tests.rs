@@ -4,14 +4,14 @@ use serde_json::{Value, json};
 
 use super::compare;
 use crate::merge::percentile::exact_percentile;
-use crate::{Baseline, Baselines, Context, ExitReason, Mismatch, Verdict, samples};
+use crate::{Baseline, Baselines, Context, ExitReason, Mismatch, Verdict, fixtures};
 
 const RED: Verdict = Verdict::Failed(ExitReason::ThresholdFailed);
 const AMBER: Verdict = Verdict::Doubtful;
 const GREEN: Verdict = Verdict::Passed;
 
 fn chosen(file: Value) -> Baseline {
-    Baseline::chosen("old.json", samples::file(file))
+    Baseline::chosen("old.json", fixtures::file(file))
 }
 
 fn latency(p95: u64) -> Value {
@@ -21,7 +21,7 @@ fn latency(p95: u64) -> Value {
 /// `finding`: the beginning of the first one. Empty if there must be none.
 #[track_caller]
 fn check(now: Value, baselines: Baselines, limit: Option<f64>, verdict: Verdict, finding: &str) {
-    let findings = compare(&samples::file(now.clone()), &baselines, limit).findings;
+    let findings = compare(&fixtures::file(now.clone()), &baselines, limit).findings;
     let found = Verdict::from_severities(findings.iter().map(|finding| finding.severity()));
     let text = format!("{findings:?}");
     assert_eq!((found, findings.is_empty()), (verdict, finding.is_empty()), "{now}: {text}");
@@ -47,7 +47,7 @@ fn a_history_says_how_much_it_can_tell() {
     ] {
         let runs: Vec<_> = before
             .iter()
-            .map(|p95| samples::baseline(latency(*p95)))
+            .map(|p95| fixtures::baseline(latency(*p95)))
             .collect();
         check(latency(now), runs.into(), limit, verdict, finding);
     }
@@ -117,7 +117,13 @@ fn a_latency_that_is_gone_is_named_without_a_gate_too() {
 #[test]
 fn more_refused_websockets_fail_the_run() {
     let run = |failed: u64| json!({"tminus": {"protocols": {"websocket": {"requests": 40, "failed": failed}}}});
-    check(run(20), vec![samples::baseline(run(0)); 3].into(), Some(0.1), RED, "Regression");
+    check(
+        run(20),
+        vec![fixtures::baseline(run(0)); 3].into(),
+        Some(0.1),
+        RED,
+        "Regression",
+    );
 }
 
 #[test]
@@ -125,14 +131,14 @@ fn a_small_script_does_not_hide_in_the_sum() {
     let checks = |good: u64, bad: u64| json!({"checks": {"passes": good, "fails": bad, "value": good as f64 / (good + bad) as f64}});
     let pay = json!({"script": "pay", "metrics": checks(3, 0)});
     let before = json!({"metrics": checks(1003, 0), "tminus": {"scripts": [pay]}});
-    let baselines = vec![samples::baseline(before); 3].into();
+    let baselines = vec![fixtures::baseline(before); 3].into();
     let context = Context { baselines, allowed_change: Some(0.1), ..Context::default() };
     for (pay, has_passed) in [(checks(3, 0), true), (checks(0, 3), false), (json!({}), false)] {
-        let outcome = samples::outcome_of_scripts(vec![
-            samples::finished("browse", 0, checks(1000, 0)),
-            samples::finished("pay", 0, pay.clone()),
+        let outcome = fixtures::outcome_of_scripts(vec![
+            fixtures::finished("browse", 0, checks(1000, 0)),
+            fixtures::finished("pay", 0, pay.clone()),
         ]);
-        let summary = samples::summary_in(&context, &outcome);
+        let summary = fixtures::summary_in(&context, &outcome);
         assert_eq!(summary.has_passed_gates(), has_passed, "{pay}");
     }
 }

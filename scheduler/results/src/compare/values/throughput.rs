@@ -92,7 +92,7 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::samples;
+    use crate::fixtures;
 
     /// `seconds`: how long an iteration takes on average. k6's own rate is always 19.
     fn run(scenarios: &[Value], seconds: f64) -> SummaryFile {
@@ -103,7 +103,7 @@ mod tests {
         let iterations = json!({"count": count.max(1.0), "rate": 19});
         let metrics =
             json!({"iterations": iterations, "iteration_duration": {"avg": 1e3 * seconds}});
-        samples::file(json!({"metrics": metrics, "tminus": {"scenarios": scenarios}}))
+        fixtures::file(json!({"metrics": metrics, "tminus": {"scenarios": scenarios}}))
     }
 
     #[test]

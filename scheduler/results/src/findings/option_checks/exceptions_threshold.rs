@@ -43,7 +43,7 @@ mod tests {
     use crate::Verdict::{Doubtful, Failed, Passed};
     use crate::search::Measurements;
     use crate::thresholds::parse_threshold;
-    use crate::{Context, samples};
+    use crate::{Context, fixtures};
 
     #[test]
     fn a_threshold_on_exceptions_passes_only_if_all_runners_counted_them() {
@@ -56,15 +56,15 @@ mod tests {
             ("rate<1", [Some(0), Some(0)], json!({}), Failed(ThresholdFailed)),
             ("count==0", [Some(0), Some(2)], own_metric, Doubtful),
         ] {
-            let runners = ["a", "b"].map(|name| samples::finished(name, 0, metrics.clone()));
-            let mut outcome = samples::outcome(runners.into());
+            let runners = ["a", "b"].map(|name| fixtures::finished(name, 0, metrics.clone()));
+            let mut outcome = fixtures::outcome(runners.into());
             for (result, count) in outcome.reported.results.values_mut().flatten().zip(counts) {
                 result.exceptions = count;
             }
             let thresholds =
                 &[parse_threshold(&format!("script_exceptions: {condition}")).unwrap()];
             let summary =
-                samples::summary_in(&Context { thresholds, ..Context::default() }, &outcome);
+                fixtures::summary_in(&Context { thresholds, ..Context::default() }, &outcome);
             assert_eq!(summary.verdict(), expected, "{condition} {counts:?}");
             if condition == "count==0" {
                 let fails_trial = Measurements::from_summary(&summary)

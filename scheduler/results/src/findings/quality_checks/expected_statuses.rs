@@ -95,7 +95,7 @@ mod tests {
 
     use super::*;
     use crate::findings::doubts::doubts;
-    use crate::{Verdict, samples};
+    use crate::{Verdict, fixtures};
 
     /// A test with 3,000 requests, whose `failures` all come within one second. Its `thresholds` hold.
     fn findings(
@@ -109,11 +109,11 @@ mod tests {
             metrics[metric] =
                 json!({"passes": 1, "fails": 1, "value": 0.5, "thresholds": {"rate<1": false}});
         }
-        let runner = samples::finished("a", 0, metrics);
-        let mut summary = samples::summary(&samples::outcome(vec![runner]));
-        samples::measured_mut(&mut summary).merged.root_group =
+        let runner = fixtures::finished("a", 0, metrics);
+        let mut summary = fixtures::summary(&fixtures::outcome(vec![runner]));
+        fixtures::measured_mut(&mut summary).merged.root_group =
             json!({"checks": {"ok": {"path": "::ok", "passes": 3000, "fails": failed_checks}}});
-        let live = &mut samples::measured_mut(&mut summary).merged.live_metrics;
+        let live = &mut fixtures::measured_mut(&mut summary).merged.live_metrics;
         live.timeline.intervals = vec![Interval { requests: 100, ..Interval::default() }; 30];
         for (status, count) in failures {
             live.failures

@@ -171,7 +171,7 @@ mod tests {
 
     use super::*;
     use crate::findings::doubts::doubts;
-    use crate::{Finding, RequestRow, Summary, Verdict, samples};
+    use crate::{Finding, RequestRow, Summary, Verdict, fixtures};
 
     fn many_failures(summary: &Summary) -> Vec<Failures> {
         let failures_of = |finding| match finding {
@@ -196,11 +196,11 @@ mod tests {
             (requests(3, 0, json!({})), Verdict::Doubtful),
             (requests(1, 2, json!({"rate<0.5": false})), Verdict::Passed),
         ] {
-            let outcome = samples::outcome_of_scripts(vec![
-                samples::finished("browse", 0, requests(0, 1000, json!({}))),
-                samples::finished("pay", 0, pay.clone()),
+            let outcome = fixtures::outcome_of_scripts(vec![
+                fixtures::finished("browse", 0, requests(0, 1000, json!({}))),
+                fixtures::finished("pay", 0, pay.clone()),
             ]);
-            assert_eq!(samples::summary(&outcome).verdict(), expected, "{pay}");
+            assert_eq!(fixtures::summary(&outcome).verdict(), expected, "{pay}");
         }
     }
 
@@ -217,9 +217,9 @@ mod tests {
             let failed = if limited_metric.contains("browse") { 0 } else { 2 };
             metrics[limited_metric] = failure_rate(failed, 998, json!({"rate<0.5": false}));
             let mut summary =
-                samples::summary(&samples::outcome(vec![samples::finished("a", 0, metrics)]));
+                fixtures::summary(&fixtures::outcome(vec![fixtures::finished("a", 0, metrics)]));
             let name = "pay".to_owned();
-            samples::measured_mut(&mut summary).merged.scenarios = vec![RequestRow {
+            fixtures::measured_mut(&mut summary).merged.scenarios = vec![RequestRow {
                 name,
                 requests: requests_of_pay,
                 failed: 2,
@@ -250,7 +250,7 @@ mod tests {
                     failure_rate(*failed, 40, json!({expression: false}));
             }
             let summary =
-                samples::summary(&samples::outcome(vec![samples::finished("a", 0, metrics)]));
+                fixtures::summary(&fixtures::outcome(vec![fixtures::finished("a", 0, metrics)]));
             let findings = many_failures(&summary);
             assert_eq!(findings.len(), usize::from(is_named), "{limited:?} {expression}");
         }
@@ -261,8 +261,8 @@ mod tests {
         for (passes, fails, expected) in
             [(249, 1, ""), (0, 3, "paid"), (99, 1, "paid"), (0, 50, "all")]
         {
-            let mut summary = samples::summary(&samples::outcome(Vec::new()));
-            samples::measured_mut(&mut summary).merged.root_group = json!({"checks": {
+            let mut summary = fixtures::summary(&fixtures::outcome(Vec::new()));
+            fixtures::measured_mut(&mut summary).merged.root_group = json!({"checks": {
                 "found": {"path": "::found", "passes": 1000, "fails": 0},
                 "paid": {"path": "::paid", "passes": passes, "fails": fails},
             }});
@@ -284,7 +284,7 @@ mod tests {
                 "http_req_failed{scenario:stress}": failure_rate(100, 400, json!({"rate<0.5": false})),
             });
             let mut summary =
-                samples::summary(&samples::outcome(vec![samples::finished("a", 0, metrics)]));
+                fixtures::summary(&fixtures::outcome(vec![fixtures::finished("a", 0, metrics)]));
             for (name, failed) in [("stress", 100), ("normal", failed_elsewhere)] {
                 let row = RequestRow {
                     name: name.to_owned(),
@@ -292,7 +292,7 @@ mod tests {
                     failed,
                     ..RequestRow::default()
                 };
-                samples::measured_mut(&mut summary)
+                fixtures::measured_mut(&mut summary)
                     .merged
                     .scenarios
                     .push(row);

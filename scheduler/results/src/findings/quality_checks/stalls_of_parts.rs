@@ -81,7 +81,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::samples;
+    use crate::fixtures;
 
     /// `pay` gets no response from 10 s to 17 s, and the next ones have taken this long.
     fn with_gap(milliseconds_after_gap: f64) -> LiveMetrics {
@@ -104,15 +104,15 @@ mod tests {
 
     #[test]
     fn the_stall_of_a_script_is_named_once() {
-        let runners = ["browse", "buy"].map(|name| samples::finished(name, 0, json!({})));
-        let mut summary = samples::summary(&samples::outcome_of_scripts(runners.into()));
-        samples::measured_mut(&mut summary).scripts[1]
+        let runners = ["browse", "buy"].map(|name| fixtures::finished(name, 0, json!({})));
+        let mut summary = fixtures::summary(&fixtures::outcome_of_scripts(runners.into()));
+        fixtures::measured_mut(&mut summary).scripts[1]
             .merged
             .live_metrics = with_gap(7000.0);
         let trouble = Trouble::Stall { has_successes: false, has_failures: false, script: Some(1) };
         let mut events = Vec::new();
         for _ in 0..2 {
-            add_stalls_of_parts(samples::measured(&summary), &mut events);
+            add_stalls_of_parts(fixtures::measured(&summary), &mut events);
             assert_eq!(events, [TestEvent { trouble, time: 10..17, request: None }]);
         }
     }

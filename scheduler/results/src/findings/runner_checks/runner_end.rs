@@ -182,18 +182,18 @@ mod tests {
     use protocol::{Report, StageName, exit};
 
     use super::*;
-    use crate::samples;
+    use crate::fixtures;
 
     #[test]
     fn a_runner_is_lost_when_it_is_killed_and_not_when_its_restart_is_refused() {
-        let second = |second| Some(samples::start_at() + TimeDelta::seconds(second));
+        let second = |second| Some(fixtures::start_at() + TimeDelta::seconds(second));
         for (code, node_ahead, lost_at) in [
             (exit::SIGKILLED, 0, second(26)),
             (exit::SIGKILLED, 30, second(26)),
             (exit::ALREADY_STARTED, 0, second(9)),
         ] {
             let end = RunnerEnd { code, reason: None, at: second(26 + node_ahead) };
-            let mut runner = samples::with_status("a", Status::Ended(end));
+            let mut runner = fixtures::with_status("a", Status::Ended(end));
             runner.report = Some(Arc::new(Report {
                 written_at: second(9),
                 clock_moved_milliseconds: Some(-1000 * node_ahead),

@@ -6,7 +6,7 @@ use protocol::{Interval, LatencyHistogram};
 use results::EventKind::{Added, Evicted, Exited, KilledForMemory, NotReady, Removed};
 use results::{
     Allowance, Context, ObservedPods, PodEvent, PodRecord, Reading, Recording, UsageRecord,
-    assess_runners, judge, samples,
+    assess_runners, fixtures, judge,
 };
 use serde_json::json;
 
@@ -66,8 +66,8 @@ fn summary(recording: &Recording, threshold: &str) -> Summary {
     let trend = json!({
         "count": 3, "avg": 900, "min": 900, "max": 900, "distribution": vec![900; 5], "thresholds": {threshold: false},
     });
-    let runner = samples::finished("a", 0, json!({"http_req_duration": trend}));
-    let outcome = samples::outcome(vec![runner]);
+    let runner = fixtures::finished("a", 0, json!({"http_req_duration": trend}));
+    let outcome = fixtures::outcome(vec![runner]);
     let mut assessment = assess_runners(&outcome, outcome.reported.results.clone(), true);
     let intervals = &mut assessment.merged.live_metrics.timeline.intervals;
     for second in TEST {

@@ -11,7 +11,7 @@ use protocol::{
     Attempts, Highlights, Interval, LatencyHistogram, LiveMetrics, Phase, Problem, ProblemSource,
     Protocol, Report, RunnerResult, StageName, Start,
 };
-use results::samples;
+use results::fixtures;
 use serde_json::json;
 
 pub const SECONDS: u32 = 45;
@@ -43,7 +43,7 @@ impl Shop {
             report.phase = Phase::Finished;
             report.end.exit_code = Some(0);
             report.result = Some(self.result().pack().unwrap());
-            samples::from_report(report)
+            fixtures::from_report(report)
         }))
     }
 
@@ -51,7 +51,7 @@ impl Shop {
     pub fn after(self, seconds: u32) -> Outcome {
         outcome(RUNNERS.map(|name| {
             let mut report = running_report(name);
-            report.written_at = Some(samples::start_at() + TimeDelta::seconds(seconds.into()));
+            report.written_at = Some(fixtures::start_at() + TimeDelta::seconds(seconds.into()));
             report.recent = (0..seconds)
                 .map(|second| (second, self.interval(second)))
                 .collect();
@@ -69,7 +69,7 @@ impl Shop {
                 .into_iter()
                 .collect();
             report.highlights = Some(Highlights { requests, has_other_requests: false, problems });
-            samples::from_report(report)
+            fixtures::from_report(report)
         }))
     }
 
@@ -192,7 +192,7 @@ fn count(request: &Request, interval: &mut Interval) {
 fn running_report(runner: &str) -> Report {
     let mut report = Report::new(&StageName::main(), &runner.into());
     report.phase = Phase::Running;
-    report.start = Some(Start { at: samples::start_at(), ..Start::default() });
+    report.start = Some(Start { at: fixtures::start_at(), ..Start::default() });
     report.script.planned_duration = Some(Duration::from_secs(SECONDS.into()));
     report
 }
@@ -201,6 +201,6 @@ fn outcome(runners: [RunnerState; 3]) -> Outcome {
     Outcome {
         test_name: "shop.js".to_owned(),
         shows_stage: false,
-        ..samples::outcome(runners.into())
+        ..fixtures::outcome(runners.into())
     }
 }

@@ -1,13 +1,13 @@
 //! Examples for tests: results, and the runners that they come from.
 
-mod sample_findings;
-mod sample_steps;
+mod finding_fixtures;
+mod step_fixtures;
 
-pub use model::samples::*;
+pub use finding_fixtures::{findings, many_failed};
+pub use model::fixtures::*;
 use model::{Outcome, RunnerState, ScriptRunners};
 use protocol::{Condition, Report, RunnerResult, TallyRule};
-pub use sample_findings::{findings, many_failed};
-pub use sample_steps::{steps, steps_with_requests};
+pub use step_fixtures::{steps, steps_with_requests};
 
 use crate::summary_file::SummaryFile;
 use crate::{Baseline, Context, Measured, Numbers, Summary, assess_runners, judge};
