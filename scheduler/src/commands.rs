@@ -6,6 +6,7 @@ mod compare;
 mod find_limit;
 mod job;
 mod job_end;
+mod judge_stage;
 mod local;
 mod run;
 mod run_so_far;

@@ -4,17 +4,16 @@ use std::rc::Rc;
 
 use coordinator::{Backend, EndedStage, Others, Run, StageRun, StageStart, WaitFor};
 use kubernetes::observe::Observation;
-use model::{AfterK6, Error, Outcome, Stage, StageKind, Status, on_file};
+use model::{AfterK6, Error, Outcome, Stage, StageKind, on_file};
 use program::terminal::print_error_line;
-use program::warn_once;
-use protocol::{RunnerName, ScriptSummary, StageName, exit};
-use results::history::{History, LoadToCompare};
+use protocol::{RunnerName, ScriptSummary, StageName};
+use results::history::History;
 use results::{
-    Assessment, Context, ExitReason, Pipeline, ResultOptions, Summary, TargetActivity, Verdict,
-    assess_runners, judge, metrics_for_script, summarize_not_started,
+    ExitReason, ResultOptions, Summary, Verdict, metrics_for_script, summarize_not_started,
 };
 
 use super::before_load::{check_gates, requirements};
+use super::judge_stage::{judge_again, judge_stage};
 use super::stage_result::{Extras, StageEnding, StageResult, results_directory, write_files};
 use super::suite::Suite;
 use crate::live_view;
@@ -249,26 +248,6 @@ async fn run_earlier_stage(
     Ok((!goes_on).then_some(ended))
 }
 
-/// Evaluates the stored reports of a stage that is over, without showing or writing its result.
-async fn judge_again(
-    run: &mut Run<impl Backend>,
-    options: &ResultOptions,
-    start: &StageStart,
-) -> (Summary, EndedStage) {
-    let mut stage = StageRun::new(run, start.clone(), Box::new(|_outcome, _activity| {}));
-    stage.start_and_follow().await;
-    stage.mark_as_current();
-    let mut summary =
-        judge_stage(&mut stage, options, start, &[], &Observation::default(), &History::default())
-            .await;
-    // The other command has already waited for the containers.
-    let has_waited = true;
-    stage.read_ends_of_commands(has_waited).await;
-    let ended = stage.end();
-    summary.add_ends_of_commands(&ended.after_k6);
-    (summary, ended)
-}
-
 fn were_runners_stopped(outcome: &Outcome) -> bool {
     outcome.error.is_some() || outcome.aborted_for.is_some()
 }
@@ -361,50 +340,6 @@ async fn run_stage(
     Ok((StageResult { summary, ending, has_further_test }, ended))
 }
 
-/// Evaluates a stage whose runners are no longer followed.
-async fn judge_stage(
-    stage: &mut StageRun<'_, impl Backend>,
-    options: &ResultOptions,
-    start: &StageStart,
-    earlier: &[Rc<Summary>],
-    target: &Observation,
-    history: &History,
-) -> Summary {
-    let mut assessment = assess(stage, start.wait_for);
-    if target.is_wanted() && start.wait_for == WaitFor::AllEnded {
-        assessment.target = target_activity(stage, &assessment, target).await;
-    }
-    let mut context = context(stage.outcome(), &assessment, options, history, earlier);
-    context.is_split = stage.is_split();
-    context.command_for_log = command_for_log(stage);
-    let mut summary = judge(stage.outcome(), assessment, &context);
-    summary.excuse_allowed_failures(
-        &start.stage,
-        stage.outcome(),
-        stage.run().settings().options.min_runners,
-    );
-    summary.excuse_replaced_runners(&stage.replaced_runners());
-    summary
-}
-
-/// Shows the log of a runner that has failed, or else of any other.
-fn command_for_log(stage: &StageRun<'_, impl Backend>) -> Option<String> {
-    let mut runners: Vec<_> = stage.outcome().runners.iter().collect();
-    // Without a report, its container may never have started.
-    runners.retain(|runner| runner.report.is_some() && !runner.was_removed);
-    runners.sort_by_key(|runner| {
-        let has_failed =
-            matches!(&runner.status, Status::Ended(end) if ![0, exit::ABORTED].contains(&end.code));
-        (!stage.outcome().has_taken_part(runner), !has_failed)
-    });
-    runners.iter().find_map(|runner| {
-        stage
-            .run()
-            .backend()
-            .command_for_log(&runner.name, &stage.outcome().stage)
-    })
-}
-
 /// Forgets this stage among the earlier runs, and returns whether it was one of them. Its file stays.
 fn remove_from_history(history: &mut History, outcome: &Outcome) -> bool {
     let Some(plan) = &outcome.plan else {
@@ -416,38 +351,6 @@ fn remove_from_history(history: &mut History, outcome: &Outcome) -> bool {
             && run.start_at == plan.start_at)
     });
     history.runs.len() < runs_before
-}
-
-/// What the target did during a finished stage. None if no runner started.
-async fn target_activity(
-    stage: &mut StageRun<'_, impl Backend>,
-    assessment: &Assessment,
-    target: &Observation,
-) -> Option<TargetActivity> {
-    let test_period = assessment.time_of_test(stage.outcome())?;
-    // Metrics lag behind. Waiting for them after a warm-up would delay the main test.
-    if stage.outcome().is_main_test() {
-        // After an abort, the user wants the result at once.
-        let ran_to_end = stage.outcome().error.is_none();
-        let fetch_last_metrics = async {
-            if ran_to_end {
-                target.wait_for_last_metrics(&test_period).await;
-            }
-            target.query_prometheus(&test_period).await;
-        };
-        stage
-            .wait_unless_stopped("waiting for the target's last metrics", fetch_last_metrics)
-            .await;
-    }
-    target.recording().has_missed_start = stage.outcome().was_under_way;
-    let activity = TargetActivity::new(&target.recording(), &test_period);
-    if stage.run().is_trial() {
-        // The log does not show a trial's result, so its notes would go unseen.
-        for note in &activity.notes {
-            warn_once(report::target_note_text(note));
-        }
-    }
-    Some(activity)
 }
 
 /// Asks a runner to call the script's handleSummary() with the merged metrics, and returns what it returns. If there
@@ -468,57 +371,6 @@ async fn call_handle_summaries(
         }
     }
     script_summaries
-}
-
-/// Evaluates the runners of a finished stage.
-fn assess(stage: &mut StageRun<'_, impl Backend>, wait_for: WaitFor) -> Assessment {
-    let mut results = stage.take_results();
-    let were_followed_to_end = wait_for == WaitFor::AllEnded;
-    if !were_followed_to_end {
-        // A short test's results may have arrived already. Ignore them, so that the outcome does not depend on timing.
-        results.clear();
-    }
-    assess_runners(stage.outcome(), results, were_followed_to_end)
-}
-
-/// What the options demand of a stage, and the earlier runs to compare it with.
-fn context<'a>(
-    outcome: &Outcome,
-    assessment: &Assessment,
-    options: &'a ResultOptions,
-    history: &History,
-    earlier_stages: &'a [Rc<Summary>],
-) -> Context<'a> {
-    let earlier_tests = &options.earlier_tests;
-    let history_name = options.history_name.as_deref();
-    let load = LoadToCompare::for_stage(outcome, assessment, earlier_tests, history_name);
-    // Find the earlier runs to compare this one with.
-    let baselines =
-        history.baselines(options, &outcome.name_of_test(), &outcome.stage.for_container(), &load);
-    let pipeline = Pipeline::from_environment();
-    let mut context = Context {
-        baselines,
-        earlier_stages,
-        earlier_tests,
-        history_name,
-        pipeline,
-        ..Context::default()
-    };
-    // The user's requirements apply only to the main test.
-    if outcome.is_main_test() {
-        context.allowed_change = options.baseline_fail;
-        context.passes_at_limit = options.pass_at_limit;
-        context.min_load = options.min_load;
-        context.skip_first = options.skip_first;
-        context.thresholds = &options.thresholds;
-    } else if outcome.kind != StageKind::AddedWarmUp {
-        // Nobody expects them in the stage of `--warm-up`.
-        context.options_not_applied = options.gates();
-        context
-            .options_not_applied
-            .extend(options.skip_first.map(|_| "--skip-first"));
-    }
-    context
 }
 
 /// The result of a stage that did not start because the last of the `earlier` ones failed.
