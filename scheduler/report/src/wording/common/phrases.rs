@@ -48,3 +48,19 @@ pub fn shown_count(all: usize, most: usize) -> usize {
         all.min(most)
     }
 }
+
+/// An agent words its shortages for one runner.
+pub fn in_plural(predicate: &str) -> String {
+    let mut text = predicate.to_owned();
+    for (singular, plural) in [
+        ("was ", "were "),
+        ("so it may", "so they may"),
+        ("its machine", "their machines"),
+        ("its CPU", "their CPU"),
+        ("its limit", "their limit"),
+        ("its samples", "their samples"),
+    ] {
+        text = text.replace(singular, plural);
+    }
+    text
+}

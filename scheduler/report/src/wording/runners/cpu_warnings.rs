@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use model::GroupedRunners;
 use protocol::{CpuCause, RunnerName, RunnerShortage};
 
-use super::runner_text::in_plural;
+use crate::wording::common::phrases::in_plural;
 
 pub struct ShortRunner<'a> {
     pub name: &'a RunnerName,

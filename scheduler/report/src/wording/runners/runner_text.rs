@@ -9,6 +9,7 @@ use protocol::{Attempts, ClockSteps, RunnerName, exit};
 use results::{AbortingThreshold, Loss, RunnerFinding, RunnerRow};
 
 use super::cpu_warnings::{ShortRunner, cpu_warnings};
+use crate::wording::common::phrases::in_plural;
 
 /// A line for each text, with the runners that it applies to, such as `runner-1, runner-2: started 2.0 s late`.
 ///
@@ -56,22 +57,6 @@ fn is_predicate(finding: &RunnerFinding) -> bool {
             | RunnerFinding::Overloaded { .. }
             | RunnerFinding::HasMostFailures { .. }
     )
-}
-
-/// An agent words its shortages for one runner.
-pub(super) fn in_plural(predicate: &str) -> String {
-    let mut text = predicate.to_owned();
-    for (singular, plural) in [
-        ("was ", "were "),
-        ("so it may", "so they may"),
-        ("its machine", "their machines"),
-        ("its CPU", "their CPU"),
-        ("its limit", "their limit"),
-        ("its samples", "their samples"),
-    ] {
-        text = text.replace(singular, plural);
-    }
-    text
 }
 
 /// The line of one finding, with all runners of which the same can be said. None if there is nothing to say.
