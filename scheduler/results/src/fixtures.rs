@@ -9,8 +9,11 @@ use model::{Outcome, RunnerState, ScriptRunners};
 use protocol::{Condition, Report, RunnerResult, TallyRule};
 pub use step_fixtures::{steps, steps_with_requests};
 
+use crate::compare::baseline::Baseline;
+use crate::findings::runner_checks::assess_runners;
+use crate::summary::measured::Measured;
+use crate::summary::{Context, Numbers, Summary, judge};
 use crate::summary_file::SummaryFile;
-use crate::{Baseline, Context, Measured, Numbers, Summary, assess_runners, judge};
 
 /// The result of a stage whose runners were followed to their ends.
 pub fn summary(outcome: &Outcome) -> Summary {

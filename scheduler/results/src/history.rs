@@ -22,9 +22,12 @@ pub use series::{Series, Shift};
 pub use test_history::{HistoryEvent, HistoryEventKind, TestHistory};
 pub use test_id::{OtherNames, TestId};
 
+use crate::compare::baseline::{Baseline, Baselines, LeftOut, Mismatch};
+use crate::compare::noise::ENOUGH_RUNS;
 use crate::compare::runs::run_files::{FoundRun, read_collection};
+use crate::output_directory::OutputDirectory;
+use crate::result_options::ResultOptions;
 use crate::summary_file::{SummaryFile, to_json};
-use crate::{Baseline, Baselines, ENOUGH_RUNS, LeftOut, Mismatch, OutputDirectory, ResultOptions};
 
 /// How many earlier runs a new run is compared with, unless the user chooses them with `--baseline`.
 const RUNS_IN_BASELINE: usize = 10;
@@ -460,7 +463,7 @@ mod tests {
             let scenarios = serde_json::from_value(rows).unwrap();
             let scripts = BTreeSet::from(["shop.js".to_owned()]);
             let load = LoadToCompare {
-                tested: crate::RunMetadata { scripts, ..Default::default() },
+                tested: crate::summary::run_metadata::RunMetadata { scripts, ..Default::default() },
                 scenarios,
                 ..LoadToCompare::default()
             };

@@ -2,7 +2,7 @@
 
 use protocol::{Condition, Interval, LatencyHistogram, Tally, TallyRule};
 
-use crate::Threshold;
+use crate::thresholds::Threshold;
 
 /// A threshold on the latency or on the failures of requests.
 pub struct Limit<'a> {

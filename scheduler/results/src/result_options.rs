@@ -8,11 +8,13 @@ use clap::{ArgGroup, Args};
 use program::Output;
 use protocol::{AddedThreshold, Condition, built_in_kind};
 
+use crate::compare::baseline::Baseline;
 use crate::compare::runs::chosen_runs::{ChosenRuns, EARLIER_RUNS};
 use crate::history::OtherNames;
+use crate::observed::target_threshold::is_about_target;
+use crate::output_directory::OutputDirectory;
 use crate::summary::run_metadata::EarlierTest;
 use crate::thresholds::parse_threshold;
-use crate::{Baseline, OutputDirectory, is_about_target};
 
 /// What a stage must achieve, and what becomes of its result.
 #[derive(Debug, Clone, Args)]

@@ -35,9 +35,11 @@ pub use next::{SearchStep, next_step};
 pub use recovery::RecoveryGoal;
 pub use trial_verdict::{TrialVerdict, Weakness};
 
+use crate::compare::baseline::Mismatch;
+use crate::compare::difference::Difference;
 use crate::history::LoadToCompare;
+use crate::summary::run_metadata::RunMetadata;
 use crate::summary_file::SummaryFile;
-use crate::{Difference, Mismatch, RunMetadata};
 
 /// The state of a search.
 pub struct Search {

@@ -21,8 +21,9 @@ use std::ops::Range;
 use model::StageKind;
 use protocol::measurements::LoadShape;
 
+use crate::findings::finding::Finding;
 use crate::load_phase::{LoadPhase, load_phases};
-use crate::{Finding, Measured};
+use crate::summary::measured::Measured;
 use load_limit::LoadLimit;
 use step::Step;
 use step_marks::StepJudge;

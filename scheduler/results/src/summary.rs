@@ -15,20 +15,33 @@ use chrono::{DateTime, SubsecRound, Utc};
 use model::{AfterK6, Error, Outcome, StageKind};
 use protocol::{AddedThreshold, RunnerName, RunnerResult, StageName, Stop};
 
+use crate::compare::baseline::Baselines;
+use crate::compare::difference::Difference;
+use crate::compare::earlier_run::EarlierRun;
+use crate::events::TestEvent;
 use crate::findings::deciding::deciding_finding;
 use crate::findings::doubts::doubts;
+use crate::findings::finding::{Finding, StageProblem};
 use crate::findings::option_checks::check_demands;
+use crate::findings::runner_checks::Assessment;
+use crate::findings::runner_finding::RunnerFinding;
 use crate::merge::group::{groups_by_cluster, groups_by_script};
+use crate::merge::merged_result::MergedResult;
+use crate::merge::runner_row::{MeasuredByRunner, RunnerRow};
+use crate::merge::scenario_rows::{CompletedIterations, ScenarioRow};
 use crate::merge::start_spread::{Spread, spread};
+use crate::merge::test_load::TestLoad;
+use crate::observed::target_activity::TargetActivity;
 use crate::steps::find_steps;
-use crate::summary::run_metadata::unreachable_localhost;
+use crate::steps::step::Step;
+use crate::summary::counted::Counted;
+use crate::summary::measured::Measured;
+use crate::summary::pipeline::Pipeline;
+use crate::summary::run_metadata::{RunMetadata, unreachable_localhost};
 use crate::threshold_course::add_courses;
 use crate::thresholds::judge_own_thresholds;
-use crate::{
-    Assessment, Baselines, CompletedIterations, Counted, Difference, EarlierRun, ExitReason,
-    Finding, Measured, MeasuredByRunner, MergedResult, Pipeline, RunMetadata, RunnerFinding,
-    RunnerRow, ScenarioRow, StageProblem, Step, TargetActivity, TestEvent, TestLoad, Verdict,
-};
+use crate::verdict::Verdict;
+use crate::verdict::exit_reason::ExitReason;
 use run_metadata::EarlierTest;
 
 #[derive(Debug)]

@@ -7,7 +7,12 @@ use std::ops::Range;
 use protocol::{Condition, Feature, Kind, Protocol, RunnerResult, Tallies, Tally, TallyRule};
 
 use crate::merge::group::results_of;
-use crate::{Measured, MergedResult, RunnerRow, Step, Threshold, limit};
+use crate::merge::merged_result::MergedResult;
+use crate::merge::runner_row::RunnerRow;
+use crate::request_limits::limit;
+use crate::steps::step::Step;
+use crate::summary::measured::Measured;
+use crate::thresholds::Threshold;
 
 /// How a threshold's samples were spread over the test.
 #[derive(Debug, Clone)]

@@ -7,10 +7,12 @@ use protocol::{AddedThreshold, Condition, Kind, RunnerResult, built_in_kind, tag
 use schemars::JsonSchema;
 use serde::Serialize;
 
+use crate::findings::finding::Obstacle;
+use crate::findings::runner_checks::Assessment;
 use crate::merge::merge_metrics::{merged_value, metric_kind, metrics_with_samples};
 use crate::merge::percentile::Estimate;
 use crate::observed::target_threshold::check_target_threshold;
-use crate::{Assessment, Obstacle, ThresholdCourse};
+use crate::threshold_course::ThresholdCourse;
 
 /// The statistics for thresholds in k6, except percentiles.
 const STATISTICS: [&str; 7] = ["count", "rate", "value", "avg", "min", "med", "max"];
@@ -354,7 +356,9 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::{Context, ExitReason, fixtures};
+    use crate::fixtures;
+    use crate::summary::Context;
+    use crate::verdict::exit_reason::ExitReason;
 
     #[test]
     fn what_k6_would_not_understand_is_refused() {

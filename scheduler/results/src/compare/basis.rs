@@ -2,8 +2,9 @@
 
 use super::compared_value::MIN_FACTOR;
 use super::same_plan::may_have_same_load;
+use crate::steps::load_limit::{LimitRange, LoadLimit};
+use crate::steps::step::Step;
 use crate::summary_file::SummaryFile;
-use crate::{LimitRange, LoadLimit, Step};
 
 pub enum Basis<'a> {
     Totals,

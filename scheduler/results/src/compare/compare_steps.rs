@@ -5,8 +5,9 @@ use serde::Serialize;
 
 use super::basis::{is_judged, load_limit};
 use super::noise::median;
+use crate::steps::load_measure::LoadMeasure;
+use crate::steps::step::Step;
 use crate::summary_file::SummaryFile;
-use crate::{LoadMeasure, Step};
 
 #[derive(Debug, Clone, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]

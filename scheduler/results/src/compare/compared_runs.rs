@@ -8,7 +8,7 @@ use protocol::without_tags;
 
 use super::compared_value::{ComparedValue, Quantity, fewest};
 use super::same_plan::may_have_same_load;
-use crate::Unit;
+use crate::merge::unit::Unit;
 use crate::summary_file::{Metrics, SummaryFile};
 
 /// k6's own Counters where a lower rate is worse.

@@ -3,7 +3,9 @@
 use super::baseline::{LeftOut, Mismatch};
 use super::difference::Difference;
 use super::gate_obstacle::GateObstacle;
-use crate::{ExitReason, Severity, UnlikeRuns};
+use crate::compare::unlike_runs::UnlikeRuns;
+use crate::verdict::Severity;
+use crate::verdict::exit_reason::ExitReason;
 
 /// `has_gate` says whether `--baseline-fail` is given.
 #[derive(Debug, Clone)]

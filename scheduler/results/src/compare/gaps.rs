@@ -5,7 +5,7 @@ use protocol::clean::clean_text;
 use super::compared_runs::{ComparedRuns, Part, SHARES, THROUGHPUTS, main_trends};
 use super::comparison_finding::ComparisonFinding;
 use super::gate_obstacle::GateObstacle;
-use crate::Unit;
+use crate::merge::unit::Unit;
 
 pub fn gaps(runs: &ComparedRuns, has_values: bool) -> Vec<ComparisonFinding> {
     let whole = runs.whole();

@@ -6,8 +6,9 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
+use crate::compare::baseline::Baseline;
+use crate::compare::runs::finished_runs::FinishedRuns;
 use crate::summary_file::{SummaryFile, to_json};
-use crate::{Baseline, FinishedRuns};
 
 fn read(name: &str) -> String {
     let pairs = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/pairs");

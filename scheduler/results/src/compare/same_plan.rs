@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use protocol::measurements::Scenario;
 
-use crate::ScenarioRow;
+use crate::merge::scenario_rows::ScenarioRow;
 use crate::summary_file::SummaryFile;
 
 /// Two runs are comparable if their loads differ by at most this share.

@@ -2,7 +2,7 @@
 
 use super::compared_runs::ComparedRuns;
 use super::same_plan::due_iterations;
-use crate::ScenarioRow;
+use crate::merge::scenario_rows::ScenarioRow;
 use crate::summary_file::SummaryFile;
 
 #[derive(Debug, Clone)]

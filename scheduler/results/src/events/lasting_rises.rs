@@ -13,7 +13,7 @@ use super::named_latencies::{
 use super::request_series::Requests;
 use super::slow_times::slow_times;
 use super::{TestEvent, Trouble, intervals_of, seconds_of};
-use crate::TestLoad;
+use crate::merge::test_load::TestLoad;
 
 /// In a rise, most requests take this many times as long as usual. That is less than in a slow time, because a gradual
 /// rise has raised the usual latency too.

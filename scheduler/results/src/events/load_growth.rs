@@ -5,8 +5,8 @@ use std::ops::Range;
 use protocol::measurements::Scenario;
 use protocol::{Interval, Timeline};
 
-use crate::TestLoad;
 use crate::load_phase::{Load, LoadPhase, load_phases};
+use crate::merge::test_load::TestLoad;
 
 /// From this factor on, the load has grown.
 const GROWTH_FACTOR: f64 = 1.2;

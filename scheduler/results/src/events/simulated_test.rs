@@ -8,7 +8,7 @@ use protocol::{Interval, LatencyHistogram, LiveMetrics};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 
-use crate::TestLoad;
+use crate::merge::test_load::TestLoad;
 
 #[derive(Debug, Clone)]
 pub struct SimulatedTest {

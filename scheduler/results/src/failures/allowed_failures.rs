@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use protocol::{Attempts, Condition, tags_of_metric, without_tags};
 
-use crate::{Measured, Threshold};
+use crate::summary::measured::Measured;
+use crate::thresholds::Threshold;
 
 /// A few failures are normal. From this share on, they need a threshold that allows them.
 pub const MANY_FAILED_REQUESTS: f64 = 0.01;

@@ -6,10 +6,14 @@
 
 use protocol::{Kind, Stop};
 
-use crate::{
-    Finding, LimitRange, LoadLimit, Measured, Numbers, RunnerFinding, Step, Summary, Threshold,
-    ThresholdCourse, ThresholdVerdict, Unexcused,
-};
+use crate::findings::finding::{Finding, Unexcused};
+use crate::findings::runner_finding::RunnerFinding;
+use crate::steps::load_limit::{LimitRange, LoadLimit};
+use crate::steps::step::Step;
+use crate::summary::measured::Measured;
+use crate::summary::{Numbers, Summary};
+use crate::threshold_course::ThresholdCourse;
+use crate::thresholds::{Threshold, ThresholdVerdict};
 
 impl Summary {
     /// Applies `--pass-at-limit`. Call this when all else is judged.
@@ -221,8 +225,8 @@ mod tests {
 
     #[test]
     fn a_miss_only_after_the_peak_is_excused_with_a_warning() {
-        use crate::ExitReason::ThresholdFailed;
-        use crate::Verdict::{Doubtful, Failed, Passed};
+        use crate::verdict::Verdict::{Doubtful, Failed, Passed};
+        use crate::verdict::exit_reason::ExitReason::ThresholdFailed;
         for (case, marks, outcomes, expected) in [
             ("at the peak", "✓10 ✗30", "+x", Passed),
             ("at the peak and after it", "✓10 ✗30 ✗10", "+xx", Passed),

@@ -5,7 +5,9 @@ use program::posing::K6_IS_OUT_OF_REACH;
 use protocol::{RunnerName, exit};
 use serde::{Deserialize, Serialize};
 
-use crate::{ExitReason, RunnerFinding, Severity, Verdict};
+use crate::findings::runner_finding::RunnerFinding;
+use crate::verdict::exit_reason::ExitReason;
+use crate::verdict::{Severity, Verdict};
 
 /// How the user's command ended.
 #[derive(Debug, Clone, PartialEq, Eq)]

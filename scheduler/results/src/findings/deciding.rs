@@ -2,7 +2,10 @@
 
 use std::ptr;
 
-use crate::{ExitReason, Finding, RunnerFinding, Severity, Verdict};
+use crate::findings::finding::Finding;
+use crate::findings::runner_finding::RunnerFinding;
+use crate::verdict::exit_reason::ExitReason;
+use crate::verdict::{Severity, Verdict};
 
 impl Verdict {
     pub fn from_findings(findings: &[Finding]) -> Self {
@@ -52,7 +55,10 @@ mod tests {
     use model::{RunnerEnd, Stage};
 
     use super::*;
-    use crate::{ExitReason, RunnerFinding, StageProblem, fixtures};
+    use crate::findings::finding::StageProblem;
+    use crate::findings::runner_finding::RunnerFinding;
+    use crate::fixtures;
+    use crate::verdict::exit_reason::ExitReason;
 
     fn runner_fails(code: u8) -> Finding {
         let end = RunnerEnd { code, reason: None, at: None };

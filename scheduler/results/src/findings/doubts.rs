@@ -2,7 +2,9 @@
 
 use super::quality_checks::measured_doubts;
 use super::totals_checks::counted_doubts;
-use crate::{Finding, Numbers, Summary, Workload};
+use crate::findings::finding::Finding;
+use crate::observed::target_workload::Workload;
+use crate::summary::{Numbers, Summary};
 
 /// In the order in which a verdict names them.
 pub(crate) fn doubts(summary: &Summary) -> Vec<Finding> {

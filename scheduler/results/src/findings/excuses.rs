@@ -5,7 +5,11 @@ use std::mem;
 use model::{Outcome, Stage};
 use protocol::{RunnerName, exit};
 
-use crate::{ExitReason, Finding, RunnerFinding, Severity, Summary};
+use crate::findings::finding::Finding;
+use crate::findings::runner_finding::RunnerFinding;
+use crate::summary::Summary;
+use crate::verdict::Severity;
+use crate::verdict::exit_reason::ExitReason;
 
 impl Summary {
     /// `min_runners`: this command's `--min-runners`.
@@ -92,8 +96,8 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::Verdict::{self, Doubtful, Failed};
     use crate::fixtures;
+    use crate::verdict::Verdict::{self, Doubtful, Failed};
 
     fn verdict(
         stage: &Stage,

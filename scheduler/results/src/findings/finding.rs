@@ -7,10 +7,19 @@ use chrono::{DateTime, Utc};
 use model::StageKind;
 use protocol::{MissingTotals, RunnerName, StageName, Stop, Work};
 
-use crate::{
-    ComparisonFinding, ExitReason, Failures, Mismatch, PartOfLoad, RunnerFinding, Severity,
-    Silence, Summary, TargetNote, TestEvent, Threshold, Unreported, Verdict,
-};
+use crate::compare::baseline::Mismatch;
+use crate::compare::comparison_finding::ComparisonFinding;
+use crate::events::TestEvent;
+use crate::findings::load_checks::Failures;
+use crate::findings::old_agents::Unreported;
+use crate::findings::runner_finding::RunnerFinding;
+use crate::merge::scenario_rows::PartOfLoad;
+use crate::merge::silence::Silence;
+use crate::observed::target_notes::TargetNote;
+use crate::summary::Summary;
+use crate::thresholds::Threshold;
+use crate::verdict::exit_reason::ExitReason;
+use crate::verdict::{Severity, Verdict};
 
 #[derive(Debug, Clone)]
 pub enum Finding {

@@ -4,7 +4,7 @@
 use protocol::{Attempts, Protocol};
 
 use crate::failures::allowed_failures::are_many_failed;
-use crate::{EmptyThreshold, Finding};
+use crate::findings::finding::{EmptyThreshold, Finding};
 
 /// What is known about a stage's load. What a source cannot know stays empty.
 #[derive(Default)]

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use model::Outcome;
 use protocol::Feature;
 
-use crate::Finding;
+use crate::findings::finding::Finding;
 
 /// What an agent may be too old to report.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

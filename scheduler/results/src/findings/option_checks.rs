@@ -9,14 +9,16 @@ use protocol::{AddedThreshold, Feature, Kind, RunnerResult, tags_of_metric};
 
 use crate::compare::compare_run::compare;
 use crate::compare::{Conclusion, conclude};
-use crate::merge::scenario_rows::too_small_parts;
-use crate::observed::target_threshold::judge_target_threshold;
-use crate::thresholds::judge_added_threshold;
-use crate::{
-    CompletedIterations, Context, Counted, Demand, Finding, Measured, Numbers, Obstacle,
-    RunnerFinding, RunnerRow, Summary, TargetActivity, Threshold, ThresholdVerdict,
-    is_about_target,
-};
+use crate::findings::finding::{Demand, Finding, Obstacle};
+use crate::findings::runner_finding::RunnerFinding;
+use crate::merge::runner_row::RunnerRow;
+use crate::merge::scenario_rows::{CompletedIterations, too_small_parts};
+use crate::observed::target_activity::TargetActivity;
+use crate::observed::target_threshold::{is_about_target, judge_target_threshold};
+use crate::summary::counted::Counted;
+use crate::summary::measured::Measured;
+use crate::summary::{Context, Numbers, Summary};
+use crate::thresholds::{Threshold, ThresholdVerdict, judge_added_threshold};
 use exceptions_threshold::judge_exceptions_threshold;
 
 /// Evaluates `--threshold`, `--min-load` and `--skip-first`, and adds a finding for each threshold that has failed.

@@ -10,11 +10,13 @@ use model::StageKind;
 
 use super::load_checks::{Levels, LoadFacts, MissingIterations, check_load};
 use crate::events::find_events;
-use crate::merge::scenario_rows::parts_of_load;
-use crate::{
-    CompletedIterations, EmptyThreshold, Finding, Measured, PartOfLoad, RunnerFinding, RunnerRow,
-    ScenarioRow, Summary, ThresholdVerdict,
-};
+use crate::findings::finding::{EmptyThreshold, Finding};
+use crate::findings::runner_finding::RunnerFinding;
+use crate::merge::runner_row::RunnerRow;
+use crate::merge::scenario_rows::{CompletedIterations, PartOfLoad, ScenarioRow, parts_of_load};
+use crate::summary::Summary;
+use crate::summary::measured::Measured;
+use crate::thresholds::ThresholdVerdict;
 use expected_statuses::{advice_on_statuses, mark_expected_bursts};
 use failing_runners::failing_runners;
 use many_failures::{failed_checks, failed_requests};

@@ -11,7 +11,9 @@ use std::ops::Range;
 use model::{Outcome, Results, RunnerState, Status};
 use protocol::{ExitMeaning, Health, RunnerName, RunnerResult, RunnerShortage};
 
+use crate::findings::finding::Finding;
 use crate::findings::old_agents::old_agents;
+use crate::findings::runner_finding::RunnerFinding;
 use crate::findings::runner_timing::{
     correct_times, finding_about_absences, findings_about_timing,
 };
@@ -19,10 +21,11 @@ use crate::findings::unfinished::{UnfinishedRunner, add_partial_results};
 use crate::findings::unknown_types::findings_about_types;
 use crate::merge::group::results_of;
 use crate::merge::merge_metrics::metrics_of_mixed_types;
-use crate::merge::runner_row::{lateness, was_aborted_because_of_another};
-use crate::merge::scenario_rows::{idle_scenarios, scenario_rows};
+use crate::merge::merged_result::MergedResult;
+use crate::merge::runner_row::{RunnerRow, lateness, was_aborted_because_of_another};
+use crate::merge::scenario_rows::{ScenarioRow, idle_scenarios, scenario_rows};
+use crate::observed::target_activity::TargetActivity;
 use crate::summary::unix_seconds;
-use crate::{Finding, MergedResult, RunnerFinding, RunnerRow, ScenarioRow, TargetActivity};
 use runner_end::{assess_end, late_resume};
 
 /// What is known about all runners of a stage.
@@ -403,7 +406,9 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::{Context, ExitReason, fixtures};
+    use crate::fixtures;
+    use crate::summary::Context;
+    use crate::verdict::exit_reason::ExitReason;
 
     /// A runner that started 5 s before the others.
     fn first_runner() -> RunnerState {

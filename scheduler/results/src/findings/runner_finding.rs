@@ -5,7 +5,9 @@ use std::ops::Range;
 use model::{AfterK6, RunnerEnd, Status};
 use protocol::{Attempts, ClockSteps, ExitMeaning, Refusal, RunnerShortage};
 
-use crate::{ExitReason, Severity, Threshold, Verdict};
+use crate::thresholds::Threshold;
+use crate::verdict::exit_reason::ExitReason;
+use crate::verdict::{Severity, Verdict};
 
 #[derive(Debug, Clone, PartialEq)]
 pub enum RunnerFinding {

@@ -4,7 +4,7 @@ use chrono::TimeDelta;
 use model::RunnerState;
 use protocol::{Plan, RunnerResult, Tallies};
 
-use crate::RunnerFinding;
+use crate::findings::runner_finding::RunnerFinding;
 
 /// What there is to say about the clock, the lag and the time series of a runner that has started.
 pub fn findings_about_timing(runner: &RunnerState) -> Vec<RunnerFinding> {

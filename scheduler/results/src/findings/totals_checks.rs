@@ -9,8 +9,11 @@ use super::load_checks::{LoadFacts, MissingIterations, check_load};
 use crate::failures::allowed_failures::{
     CHECKS, allows_failures, are_many_failed, covered_attempts,
 };
-use crate::summary::counted::Sender;
-use crate::{Attempted, Counted, EmptyThreshold, Failures, Finding, Silence, ThresholdDoubt};
+use crate::findings::finding::{EmptyThreshold, Finding};
+use crate::findings::load_checks::{Attempted, Failures};
+use crate::merge::runner_thresholds::ThresholdDoubt;
+use crate::merge::silence::Silence;
+use crate::summary::counted::{Counted, Sender};
 
 /// A runner is weaker if it has dropped this many times the share that the strongest has.
 const WEAKER_FACTOR: f64 = 1.25;

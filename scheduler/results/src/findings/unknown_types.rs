@@ -2,7 +2,7 @@
 
 use protocol::{Condition, Kind, Metric, RunnerResult};
 
-use crate::RunnerFinding;
+use crate::findings::runner_finding::RunnerFinding;
 
 /// A threshold on a metric of an unknown type fails the run. Without thresholds, such a metric only gets a note.
 pub fn findings_about_types(result: &RunnerResult) -> Vec<RunnerFinding> {
@@ -51,7 +51,8 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::{ExitReason, Severity};
+    use crate::verdict::Severity;
+    use crate::verdict::exit_reason::ExitReason;
 
     fn trend(count: u64, threshold: &str) -> Value {
         json!({"metrics": {"errors": {"count": count, "avg": 1, "thresholds": {threshold: false}}}})

@@ -2,13 +2,13 @@
 
 use super::PastRun;
 use super::level::MIN_CHANGE;
-use crate::LoadMeasure;
 use crate::compare::basis::StressTest;
 use crate::compare::compared_value::{
     CAPACITY_FACTOR, MIN_FACTOR, Margin, ROUGH_MEDIAN_FACTOR, THROUGHPUT_FACTOR, fewest,
 };
 use crate::compare::values::limit_values::light_requests;
 use crate::failures::outage::are_most;
+use crate::steps::load_measure::LoadMeasure;
 
 /// A share must change by a tenth of a percentage point, or a stray failure would be news.
 const MIN_SHARE: f64 = 0.001;

@@ -222,7 +222,7 @@ pub struct OtherNames {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::EarlierTest;
+    use crate::summary::run_metadata::EarlierTest;
 
     fn id(subject: &str) -> TestId {
         TestId::new(subject, &RunMetadata::default())

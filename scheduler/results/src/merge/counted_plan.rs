@@ -4,7 +4,7 @@ use model::{Outcome, RunnerState};
 use protocol::{Feature, RunnerResult, Work};
 
 use super::scenario_rows::scenario_rows;
-use crate::ScenarioRow;
+use crate::merge::scenario_rows::ScenarioRow;
 use crate::summary::counted::Sender;
 
 /// The scenarios of all runners together, script by script. Empty unless each script's plan is known.

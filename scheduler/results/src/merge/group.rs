@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, HashSet};
 
 use protocol::RunnerResult;
 
-use crate::{MergedResult, RunnerRow};
+use crate::merge::merged_result::MergedResult;
+use crate::merge::runner_row::RunnerRow;
 
 /// The runners of one script, or of one cluster.
 #[derive(Debug, Clone)]

@@ -5,7 +5,7 @@ use protocol::{Plan, RunnerName, Timeline, WorkOverTime};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::Silence;
+use crate::merge::silence::Silence;
 
 /// Over this time, k6's counters are within about 1% of what a target sees.
 const PEAK_SECONDS: usize = 10;

@@ -243,7 +243,7 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::Finding;
+    use crate::findings::finding::Finding;
     use crate::findings::load_checks::{LoadFacts, check_load};
     use crate::findings::quality_checks::missing_iterations;
 

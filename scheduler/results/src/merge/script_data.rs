@@ -3,8 +3,9 @@
 use protocol::Kind;
 use serde_json::{Map, Value, json};
 
+use crate::merge::merged_result::MergedResult;
 use crate::merge::unit::Unit;
-use crate::{MergedResult, Threshold};
+use crate::thresholds::Threshold;
 
 /// Returns the measured part of handleSummary()'s argument. The runner that calls handleSummary() adds the rest, such
 /// as what setup() returned.

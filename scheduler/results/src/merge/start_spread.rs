@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::RunnerRow;
+use crate::merge::runner_row::RunnerRow;
 
 /// How far from their start times the runners started, in milliseconds.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize, JsonSchema)]

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use crate::Query;
+use crate::observed::target_activity::Query;
 
 #[derive(Default)]
 pub struct Recording {

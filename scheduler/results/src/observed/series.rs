@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use crate::Reading;
+use crate::observed::recording::Reading;
 
 /// From this share of its limit on, a container counts as being at the limit. CPU use is an average over some seconds,
 /// and a container that averages 90% is already throttled in about a quarter of the kernel's periods.

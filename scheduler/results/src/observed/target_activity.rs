@@ -4,8 +4,10 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use crate::observed::target_notes::{are_all_events_known, target_notes};
-use crate::{ObservedPods, Reading, Recording, TargetNote, UsageSeries, Workload};
+use crate::observed::recording::{ObservedPods, Reading, Recording};
+use crate::observed::series::UsageSeries;
+use crate::observed::target_notes::{TargetNote, are_all_events_known, target_notes};
+use crate::observed::target_workload::Workload;
 
 #[derive(Debug, Default)]
 pub struct TargetActivity {

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use crate::{ObservedPods, Recording};
+use crate::observed::recording::{ObservedPods, Recording};
 
 /// By default, metrics-server measures once a minute, so a much longer time without any reading is worth a note.
 const MAX_USUAL_GAP_SECONDS: i64 = 90;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use crate::PodRecord;
+use crate::observed::recording::PodRecord;
 
 /// Kubernetes cuts its times to whole seconds, so two things that happen together can seem this far apart.
 pub const SAME_MOMENT_SECONDS: i64 = 2;

@@ -2,8 +2,10 @@
 
 use protocol::{AddedThreshold, Condition, without_tags};
 
+use crate::findings::finding::Obstacle;
 use crate::merge::percentile::Estimate;
-use crate::{Obstacle, TargetActivity, Threshold, ThresholdVerdict};
+use crate::observed::target_activity::TargetActivity;
+use crate::thresholds::{Threshold, ThresholdVerdict};
 
 const TARGET_RESTARTS: &str = "target_restarts";
 
@@ -70,9 +72,12 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::ThresholdVerdict::{Failed, NotEvaluated, Passed};
+    use crate::findings::runner_checks::assess_runners;
+    use crate::fixtures;
+    use crate::observed::target_workload::Workload;
+    use crate::summary::{Context, judge};
+    use crate::thresholds::ThresholdVerdict::{Failed, NotEvaluated, Passed};
     use crate::thresholds::parse_threshold;
-    use crate::{Context, Workload, assess_runners, fixtures, judge};
 
     #[test]
     fn a_threshold_on_restarts_passes_only_if_they_were_counted() {

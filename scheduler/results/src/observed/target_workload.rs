@@ -5,10 +5,9 @@ use std::collections::BTreeMap;
 use std::iter::once;
 use std::ops::Range;
 
-use crate::{
-    EventKind, PodEvent, PodHistory, PodId, PodRecord, SAME_MOMENT_SECONDS, UsageRecord,
-    UsageSeries,
-};
+use crate::observed::recording::{EventKind, PodEvent, PodId, PodRecord, UsageRecord};
+use crate::observed::series::UsageSeries;
+use crate::observed::target_pods::{PodHistory, SAME_MOMENT_SECONDS};
 
 /// A container is crash-looping after this many restarts, for as long as it never runs for `CRASH_LOOP_SECONDS`.
 const CRASH_LOOP_RESTARTS: usize = 2;

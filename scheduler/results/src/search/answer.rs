@@ -7,7 +7,7 @@ use protocol::LoadPart;
 
 use super::bounds::Bounds;
 use super::{Search, Trial, TrialVerdict, Weakness};
-use crate::ExitReason;
+use crate::verdict::exit_reason::ExitReason;
 
 /// Why a search ended.
 #[derive(Debug, Clone, PartialEq, Eq)]

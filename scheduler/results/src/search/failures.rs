@@ -7,7 +7,7 @@
 use protocol::RunnerName;
 
 use super::Trial;
-use crate::RunnerFinding;
+use crate::findings::runner_finding::RunnerFinding;
 
 /// How far the share of failures can rise above the usual share before the load counts as too high. If 10% fail under a
 /// light load, a heavier load is too high only if more than 15% fail.

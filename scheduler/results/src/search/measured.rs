@@ -4,11 +4,16 @@ use protocol::measurements::{Scenario, peak_rate};
 use protocol::{Attempts, ExitMeaning, Kind, Protocol, RunnerName, Shortage, exit};
 
 use super::failures::{FailedShares, TrialFailure};
+use crate::findings::finding::Finding;
+use crate::findings::runner_finding::RunnerFinding;
+use crate::merge::runner_row::{MeasuredByRunner, RunnerRow};
 use crate::merge::scenario_rows::idle_scenarios;
-use crate::{
-    EventKind, Finding, Measured, MeasuredByRunner, RunnerFinding, RunnerRow, Summary,
-    TargetActivity, Threshold, ThresholdVerdict, is_about_target,
-};
+use crate::observed::recording::EventKind;
+use crate::observed::target_activity::TargetActivity;
+use crate::observed::target_threshold::is_about_target;
+use crate::summary::Summary;
+use crate::summary::measured::Measured;
+use crate::thresholds::{Threshold, ThresholdVerdict};
 
 /// If k6 uses more than this share of the CPU time, a CPU shortage is blamed on the load, not on other programs.
 const HIGH_CPU_SHARE: f64 = 0.4;

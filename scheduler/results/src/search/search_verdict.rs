@@ -1,7 +1,8 @@
 //! The verdict of a whole search.
 
 use super::Search;
-use crate::{Difference, Severity, Verdict};
+use crate::compare::difference::Difference;
+use crate::verdict::{Severity, Verdict};
 
 impl Verdict {
     pub fn for_search(search: &Search) -> Self {
@@ -20,7 +21,7 @@ impl Verdict {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Mismatch;
+    use crate::compare::baseline::Mismatch;
     use crate::search::calculated_targets::{answers, search_on};
 
     #[test]

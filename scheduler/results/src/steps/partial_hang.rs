@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::{Finding, Measured};
+use crate::findings::finding::Finding;
+use crate::summary::measured::Measured;
 
 /// One or two iterations can hang on a healthy target.
 const MIN_HUNG: u64 = 3;

@@ -11,8 +11,12 @@ use crate::failures::allowed_failures::{
     CHECKS, FailureAllowance, are_many_failed, covered_attempts,
 };
 use crate::failures::outage::are_most;
+use crate::findings::finding::Finding;
 use crate::load_phase::LoadPhase;
-use crate::{Finding, Measured, TestLoad, Threshold, ThresholdCourse};
+use crate::merge::test_load::TestLoad;
+use crate::summary::measured::Measured;
+use crate::threshold_course::ThresholdCourse;
+use crate::thresholds::Threshold;
 
 /// With fewer samples, a threshold that holds does not show that the target can take a load.
 pub const MIN_SAMPLES: u64 = 20;

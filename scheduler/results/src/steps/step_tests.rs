@@ -9,7 +9,10 @@ use protocol::{Interval, LatencyHistogram, LiveMetrics, Report, RunnerResult, Ti
 use serde_json::{Value, json};
 
 use super::*;
-use crate::{Finding, StepDoubt, TestEvent, Trouble, fixtures};
+use crate::events::{TestEvent, Trouble};
+use crate::findings::finding::Finding;
+use crate::fixtures;
+use crate::steps::step::StepDoubt;
 
 const STAIRS: &[(u32, u32)] = &[(0, 0), (5, 10), (20, 10), (25, 20), (40, 20), (45, 0)];
 
@@ -387,7 +390,7 @@ fn errors_that_no_threshold_is_about_withhold_the_mark() {
     }
 }
 
-fn found_steps(summary: &crate::Summary) -> (Vec<Step>, Vec<Step>) {
+fn found_steps(summary: &crate::summary::Summary) -> (Vec<Step>, Vec<Step>) {
     find_steps(fixtures::measured(summary), &summary.findings, summary.kind)
 }
 

@@ -2,7 +2,8 @@
 
 use protocol::measurements::Scenario;
 
-use crate::{Measured, MergedResult, RequestRow};
+use crate::merge::merged_result::{MergedResult, RequestRow};
+use crate::summary::measured::Measured;
 
 pub struct ScenarioWithRequests<'a> {
     /// None if all runners have the same script.

@@ -8,7 +8,10 @@ use protocol::{
 
 use crate::findings::runner_checks::runner_end::too_late_by;
 use crate::merge::counted_plan::{counted_plan, scripts_with_plan};
-use crate::{CompletedIterations, LoadOverTime, RunnerThreshold, ScenarioRow, StageTotals};
+use crate::merge::load_over_time::LoadOverTime;
+use crate::merge::runner_thresholds::RunnerThreshold;
+use crate::merge::scenario_rows::{CompletedIterations, ScenarioRow};
+use crate::merge::stage_totals::StageTotals;
 
 #[derive(Debug)]
 pub struct Counted {

@@ -8,7 +8,7 @@ use protocol::{LiveMetrics, RunnerResult};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::Pipeline;
+use crate::summary::pipeline::Pipeline;
 
 /// How many hosts are named at most.
 const MAX_HOSTS: usize = 5;

@@ -6,17 +6,24 @@ use std::collections::BTreeMap;
 use protocol::{Failure, Interval, Kind, Shortage, Timeline, built_in_kind};
 use serde_json::Value;
 
-use crate::merge::group::{groups_by_cluster, groups_by_script};
-use crate::merge::merged_result::Latency;
+use crate::findings::finding::Finding;
+use crate::findings::runner_finding::RunnerFinding;
+use crate::merge::group::{RunnerGroup, groups_by_cluster, groups_by_script};
+use crate::merge::load_over_time::LoadOverTime;
+use crate::merge::merged_result::{Latency, MergedResult, RequestRow, TREND_STATISTICS};
+use crate::merge::runner_row::RunnerRow;
+use crate::merge::scenario_rows::ScenarioRow;
+use crate::merge::unit::Unit;
+use crate::summary::counted::Counted;
+use crate::summary::measured::Measured;
+use crate::summary::{Numbers, Summary};
 use crate::summary_file::{
     ClusterFields, FileKind, GroupFields, IntervalFields, LatencyFields, MetricFields, Metrics,
     NamedRequests, PlanFields, RequestCounts, RequestFields, RunFields, RunnersFields,
     ScenarioFields, ScriptFields, SeriesFields, SummaryFile, TminusFields, to_json,
 };
-use crate::{
-    Counted, Finding, LoadOverTime, Measured, MergedResult, Numbers, RequestRow, RunnerFinding,
-    RunnerGroup, RunnerRow, ScenarioRow, Summary, TREND_STATISTICS, Threshold, Unit, Verdict,
-};
+use crate::thresholds::Threshold;
+use crate::verdict::Verdict;
 
 impl Summary {
     pub fn file_without_words(&self) -> SummaryFile {

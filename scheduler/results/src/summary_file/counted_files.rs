@@ -8,7 +8,9 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::{Metrics, RunFields, SeriesFields, SummaryFile};
-use crate::{Peak, RunnerThreshold, StageTotals};
+use crate::merge::load_over_time::Peak;
+use crate::merge::runner_thresholds::RunnerThreshold;
+use crate::merge::stage_totals::StageTotals;
 
 impl SummaryFile {
     pub fn is_start_only(&self) -> bool {

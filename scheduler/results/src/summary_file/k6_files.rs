@@ -99,8 +99,9 @@ fn has_failed_threshold(metric: &Value) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::fixtures;
+    use crate::merge::unit::Unit;
     use crate::summary_file::to_json;
-    use crate::{Unit, fixtures};
 
     #[test]
     fn both_of_k6s_summaries_say_the_same() {

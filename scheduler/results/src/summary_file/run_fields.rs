@@ -9,7 +9,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::{Metrics, TargetFields, or_default};
-use crate::{CompletedIterations, ScenarioRow, Step, Trouble, Unit};
+use crate::events::Trouble;
+use crate::merge::scenario_rows::{CompletedIterations, ScenarioRow};
+use crate::merge::unit::Unit;
+use crate::steps::step::Step;
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
@@ -17,13 +20,13 @@ pub struct RunFields {
     /// How many runners should have started.
     pub wanted: Option<usize>,
     pub started: usize,
-    #[schemars(with = "Vec<crate::RunnerRow>")]
+    #[schemars(with = "Vec<crate::merge::runner_row::RunnerRow>")]
     pub runners: Value,
     #[schemars(with = "Vec<crate::findings::unfinished::UnfinishedRunner>")]
     pub unfinished: Value,
     #[schemars(with = "Option<crate::merge::start_spread::Spread>")]
     pub spread: Value,
-    #[schemars(with = "Vec<crate::Threshold>")]
+    #[schemars(with = "Vec<crate::thresholds::Threshold>")]
     pub thresholds: Value,
     #[schemars(with = "Option<protocol::LoggedErrors>")]
     pub errors: Value,
@@ -39,7 +42,7 @@ pub struct RunFields {
     pub plan: Option<Value>,
     /// Only with `--start-only`, and if each runner that sent load has its own.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "Option<crate::StageTotals>")]
+    #[schemars(with = "Option<crate::merge::stage_totals::StageTotals>")]
     pub totals: Option<Value>,
     /// Only with `--start-only`, and if k6's counters are known of each runner that sent load.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -47,11 +50,11 @@ pub struct RunFields {
     pub series: Option<Value>,
     /// Only with a `series` that has requests, and at least 10 s.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "Option<crate::Peak>")]
+    #[schemars(with = "Option<crate::merge::load_over_time::Peak>")]
     pub peak: Option<Value>,
     /// Only with `--start-only`, and if k6's export has any.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "Option<Vec<crate::RunnerThreshold>>")]
+    #[schemars(with = "Option<Vec<crate::merge::runner_thresholds::RunnerThreshold>>")]
     pub runner_thresholds: Option<Value>,
     /// Only with `--start-only`: the second after which nothing succeeded, because of a hang or of `abortOnFail`.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -3,8 +3,12 @@
 use serde_json::{Value, json};
 
 use super::compare;
+use crate::compare::baseline::{Baseline, Baselines, Mismatch};
+use crate::fixtures;
 use crate::merge::percentile::exact_percentile;
-use crate::{Baseline, Baselines, Context, ExitReason, Mismatch, Verdict, fixtures};
+use crate::summary::Context;
+use crate::verdict::Verdict;
+use crate::verdict::exit_reason::ExitReason;
 
 const RED: Verdict = Verdict::Failed(ExitReason::ThresholdFailed);
 const AMBER: Verdict = Verdict::Doubtful;

@@ -5,9 +5,10 @@ use std::path::Path;
 use serde_json::{Value, json};
 
 use super::Change::{self, Better, Same, Worse};
+use crate::compare::baseline::Baseline;
 use crate::compare::compare_run::{Comparison, compare};
+use crate::compare::compared_value::Meaning;
 use crate::summary_file::SummaryFile;
-use crate::{Baseline, Meaning};
 
 fn compared(before: &Value, now: &Value, limit: Option<f64>) -> Comparison {
     let read = |json: &Value| SummaryFile::parse(json.to_string().into(), Path::new("a")).unwrap();

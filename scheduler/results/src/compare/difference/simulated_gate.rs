@@ -8,7 +8,7 @@ use rand::{Rng, SeedableRng};
 
 use super::Quantity;
 use super::tests::difference;
-use crate::ENOUGH_RUNS;
+use crate::compare::noise::ENOUGH_RUNS;
 
 const HISTORIES: usize = 200;
 const NIGHTS: usize = 60;

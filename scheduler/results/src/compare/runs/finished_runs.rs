@@ -1,13 +1,13 @@
 //! `tminus compare`: the comparison of `--baseline`, for runs that are all over.
 
 use super::usable_runs::{leave_out, usable_runs};
-use crate::Verdict;
 use crate::compare::baseline::{Baseline, Baselines};
 use crate::compare::compare_limit::compare_limit;
 use crate::compare::compare_run::{Comparison, compare, regressions};
 use crate::compare::comparison_finding::ComparisonFinding;
 use crate::history::TestId;
 use crate::summary_file::SummaryFile;
+use crate::verdict::Verdict;
 
 pub struct FinishedRuns {
     /// The run that is compared with the others.

@@ -3,7 +3,9 @@
 use crate::compare::baseline::{
     Baseline, Baselines, counterparts, why_no_test_is_new, with_identities,
 };
-use crate::{ExitReason, FinishedRuns, Severity, Verdict};
+use crate::compare::runs::finished_runs::FinishedRuns;
+use crate::verdict::exit_reason::ExitReason;
+use crate::verdict::{Severity, Verdict};
 
 pub struct FinishedSuites {
     /// As the user named the new suite.

@@ -14,8 +14,9 @@ use crate::compare::compared_value::{
 };
 use crate::compare::ending::RunEnding;
 use crate::steps::MIN_SAMPLES;
+use crate::steps::load_measure::LoadMeasure;
+use crate::steps::step::{Step, StepRequests};
 use crate::summary_file::RequestFields;
-use crate::{LoadMeasure, Step, StepRequests};
 
 /// `tests`: the new run first, here and below.
 pub fn limit_values(tests: &[StressTest]) -> Vec<ComparedValue> {

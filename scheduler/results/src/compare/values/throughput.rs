@@ -7,8 +7,8 @@
 use protocol::measurements::Scenario;
 
 use crate::compare::compared_runs::ComparedRuns;
+use crate::merge::scenario_rows::{CompletedIterations, ScenarioRow};
 use crate::summary_file::SummaryFile;
-use crate::{CompletedIterations, ScenarioRow};
 
 /// A Counter's rate in each run, the new one first.
 pub fn rates_of(metric: &str, runs: &ComparedRuns) -> Vec<Option<f64>> {

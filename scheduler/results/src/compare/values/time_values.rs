@@ -3,13 +3,13 @@
 use protocol::clean::clean_text;
 use protocol::{Protocol, duration_metric, percent_of, without_tags};
 
-use crate::Unit;
 use crate::compare::compared_runs::{ComparedRuns, Part, main_trends};
 use crate::compare::compared_value::{
     ComparedValue, Distortion, MEDIAN_FACTOR, Margin, PERCENTILE_FACTOR, Quantity,
     ROUGH_MEDIAN_FACTOR, Rank, SAMPLES_FOR_MEDIAN, SAMPLES_FOR_PERCENTILE, fewest,
 };
 use crate::failures::outage::are_most;
+use crate::merge::unit::Unit;
 use crate::steps::request_courses::MIN_SAMPLES_OF_NAME;
 use crate::summary_file::{Metrics, RequestFields};
 

@@ -8,8 +8,11 @@ use protocol::measurements::SETUP;
 use protocol::{Kind, RunnerResult};
 
 use super::DemandCheck;
+use crate::findings::finding::{Demand, Finding, Obstacle};
+use crate::findings::runner_finding::RunnerFinding;
 use crate::merge::merge_metrics::metric_kind;
-use crate::{Demand, Finding, Obstacle, RunnerFinding, ScenarioRow, Threshold, ThresholdVerdict};
+use crate::merge::scenario_rows::ScenarioRow;
+use crate::thresholds::{Threshold, ThresholdVerdict};
 
 impl DemandCheck<'_> {
     /// `wanted`: the user's `--skip-first`. The runners may have a cut without it.

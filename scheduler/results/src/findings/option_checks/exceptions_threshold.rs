@@ -2,8 +2,10 @@
 
 use protocol::{AddedThreshold, Condition, SCRIPT_EXCEPTIONS};
 
+use crate::findings::finding::Obstacle;
 use crate::merge::percentile::Estimate;
-use crate::{Measured, Obstacle, Threshold, ThresholdVerdict};
+use crate::summary::measured::Measured;
+use crate::thresholds::{Threshold, ThresholdVerdict};
 
 impl Measured {
     /// Whether a threshold's metric stands for the exceptions that the runners count. A script's own metric wins.
@@ -39,11 +41,12 @@ pub fn judge_exceptions_threshold(
 mod tests {
     use serde_json::json;
 
-    use crate::ExitReason::ThresholdFailed;
-    use crate::Verdict::{Doubtful, Failed, Passed};
+    use crate::fixtures;
     use crate::search::Measurements;
+    use crate::summary::Context;
     use crate::thresholds::parse_threshold;
-    use crate::{Context, fixtures};
+    use crate::verdict::Verdict::{Doubtful, Failed, Passed};
+    use crate::verdict::exit_reason::ExitReason::ThresholdFailed;
 
     #[test]
     fn a_threshold_on_exceptions_passes_only_if_all_runners_counted_them() {

@@ -4,9 +4,12 @@ use protocol::{FailureCause, Protocol, checks};
 
 use super::expected_answers::{have_all_checks_passed, is_grpc_answer};
 use super::many_failures::unlimited_failures;
-use crate::events::FEWEST_FAILURES_OF_BURST;
+use crate::events::{FEWEST_FAILURES_OF_BURST, TestEvent, Trouble};
 use crate::failures::allowed_failures::allowing_thresholds;
-use crate::{Attempted, Finding, Measured, MergedResult, TestEvent, Trouble};
+use crate::findings::finding::Finding;
+use crate::findings::load_checks::Attempted;
+use crate::merge::merged_result::MergedResult;
+use crate::summary::measured::Measured;
 
 /// Marks the bursts as expected if the unexpected failures of the whole test are too few for one.
 pub fn mark_expected_bursts(measured: &Measured, events: &mut [TestEvent]) {
@@ -95,7 +98,8 @@ mod tests {
 
     use super::*;
     use crate::findings::doubts::doubts;
-    use crate::{Verdict, fixtures};
+    use crate::fixtures;
+    use crate::verdict::Verdict;
 
     /// A test with 3,000 requests, whose `failures` all come within one second. Its `thresholds` hold.
     fn findings(

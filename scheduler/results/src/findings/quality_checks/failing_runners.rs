@@ -5,7 +5,10 @@
 
 use protocol::Attempts;
 
-use crate::{Finding, Measured, MeasuredByRunner, RunnerFinding, RunnerRow};
+use crate::findings::finding::Finding;
+use crate::findings::runner_finding::RunnerFinding;
+use crate::merge::runner_row::{MeasuredByRunner, RunnerRow};
+use crate::summary::measured::Measured;
 
 /// Fewer failures can be in one runner by chance.
 const MIN_FAILURES: u64 = 10;

@@ -7,8 +7,9 @@ use super::expected_answers::are_grpc_failures_expected;
 use crate::failures::allowed_failures::{
     CHECKS, allowing_thresholds, covered_attempts, is_limited,
 };
-use crate::findings::load_checks::Levels;
-use crate::{Attempted, Failures, Measured, MergedResult};
+use crate::findings::load_checks::{Attempted, Failures, Levels};
+use crate::merge::merged_result::MergedResult;
+use crate::summary::measured::Measured;
 
 /// All checks together, and each single one.
 pub fn failed_checks(measured: &Measured) -> Levels<Failures> {
@@ -171,7 +172,11 @@ mod tests {
 
     use super::*;
     use crate::findings::doubts::doubts;
-    use crate::{Finding, RequestRow, Summary, Verdict, fixtures};
+    use crate::findings::finding::Finding;
+    use crate::fixtures;
+    use crate::merge::merged_result::RequestRow;
+    use crate::summary::Summary;
+    use crate::verdict::Verdict;
 
     fn many_failures(summary: &Summary) -> Vec<Failures> {
         let failures_of = |finding| match finding {

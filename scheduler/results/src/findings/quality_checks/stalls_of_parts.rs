@@ -3,8 +3,8 @@
 use protocol::measurements::Scenario;
 use protocol::{Interval, LiveMetrics, OTHERS, Timeline};
 
-use crate::events::find_events;
-use crate::{Measured, TestEvent, Trouble};
+use crate::events::{TestEvent, Trouble, find_events};
+use crate::summary::measured::Measured;
 
 /// Adds them to the events of the whole test, and keeps these in the order of time.
 pub fn add_stalls_of_parts(measured: &Measured, events: &mut Vec<TestEvent>) {

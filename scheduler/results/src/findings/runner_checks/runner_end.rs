@@ -4,9 +4,10 @@ use chrono::{DateTime, TimeDelta, Utc};
 use model::{Outcome, RunnerEnd, RunnerState, Status};
 use protocol::{ExitMeaning, Plan, RunnerResult};
 
+use crate::findings::runner_finding::{AbortingThreshold, Loss, RunnerFinding};
+use crate::merge::merged_result::MergedResult;
 use crate::merge::runner_row::{lateness, was_aborted_because_of_another};
-use crate::thresholds::{confirms_failed_threshold, failed_aborting_thresholds};
-use crate::{AbortingThreshold, Loss, MergedResult, RunnerFinding, Threshold};
+use crate::thresholds::{Threshold, confirms_failed_threshold, failed_aborting_thresholds};
 
 /// If a threshold with abortOnFail stopped at most this many runners, each one's message shows when it stopped, and at
 /// which value. With more runners, the messages omit that, so that they are identical and can be shown as one line.
