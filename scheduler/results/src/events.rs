@@ -22,7 +22,7 @@ use std::ops::Range;
 use protocol::measurements::Scenario;
 use protocol::{Attempts, LiveMetrics, Timeline};
 
-use crate::compare::noise::median;
+use crate::merge::percentile::median;
 use crate::merge::test_load::TestLoad;
 pub(crate) use failure_bursts::MIN_FAILURES as FEWEST_FAILURES_OF_BURST;
 use failure_bursts::find_failure_bursts;

@@ -5,7 +5,6 @@ mod measure;
 mod past_run;
 mod series;
 mod test_history;
-pub(crate) mod test_id;
 
 use std::collections::BTreeSet;
 use std::io;
@@ -20,7 +19,6 @@ pub use measure::{Measure, Reading};
 pub use past_run::{LoadToCompare, PastRun, RunStatus, RunnerCount};
 pub use series::{Series, Shift};
 pub use test_history::{HistoryEvent, HistoryEventKind, TestHistory};
-pub use test_id::{OtherNames, TestId};
 
 use crate::compare::baseline::{Baseline, Baselines, LeftOut, Mismatch};
 use crate::compare::noise::ENOUGH_RUNS;
@@ -28,6 +26,7 @@ use crate::compare::runs::run_files::{FoundRun, read_collection};
 use crate::output_directory::OutputDirectory;
 use crate::result_options::ResultOptions;
 use crate::summary_file::{SummaryFile, to_json};
+use crate::test_id::{OtherNames, TestId, add_missing_orders};
 
 /// How many earlier runs a new run is compared with, unless the user chooses them with `--baseline`.
 const RUNS_IN_BASELINE: usize = 10;
@@ -236,7 +235,7 @@ impl History {
             run.test.rename(&self.other_names, is_before_0_14);
         }
         let of_tests = self.runs.iter_mut().filter(|run| run.stage != WARM_UP);
-        test_id::add_missing_orders(of_tests.map(|run| &mut run.test).collect());
+        add_missing_orders(of_tests.map(|run| &mut run.test).collect());
     }
 }
 
@@ -463,7 +462,7 @@ mod tests {
             let scenarios = serde_json::from_value(rows).unwrap();
             let scripts = BTreeSet::from(["shop.js".to_owned()]);
             let load = LoadToCompare {
-                tested: crate::summary::run_metadata::RunMetadata { scripts, ..Default::default() },
+                tested: crate::run_metadata::RunMetadata { scripts, ..Default::default() },
                 scenarios,
                 ..LoadToCompare::default()
             };

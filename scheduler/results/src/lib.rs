@@ -2,25 +2,46 @@
 //!
 //! [`assess_runners`] evaluates each runner. [`judge`] then evaluates the whole stage, and returns a [`Summary`]. That
 //! is plain data, which the crate `report` formats. Its [`Verdict`] is a function of its [`Finding`]s.
+//!
+//! The modules are layers. Each builds on those before it:
+//!
+//! - `verdict`: passed, amber or failed, and the exit code
+//! - `output_directory`: where results are written
+//! - `run_metadata`: what was tested, and in which build
+//! - `merge`: the runners' numbers, added up
+//! - `thresholds`: which thresholds hold, and which failures they allow
+//! - `observed`: what the target's pods did
+//! - `events`: stalls, bursts of failures, and slow times
+//! - `steps`: the result at each load
+//! - `summary_file`: the content of `summary.json`
+//! - `test_id`: which results belong to the same test
+//! - `compare`: the differences from earlier runs
+//! - `findings`: what the user should know, and how severe that is
+//! - `summary`: the whole result of a stage
+//! - `result_options`: the options that ask for all this
+//! - `history`: the runs in a `--history` directory
+//! - `search`: the next load of `--find-limit`
+//!
+//! Some imports run against this order. [`judge`] fills in a [`Summary`] part by part, so the rules in `thresholds`,
+//! `steps` and `findings` name the parts that they read, such as [`Measured`]. And the schema in `summary_file` names
+//! the types that write its keys.
 
 pub mod compare;
 mod events;
-mod failures;
 mod findings;
 #[cfg(any(test, feature = "fixtures"))]
 pub mod fixtures;
 pub mod history;
-mod load_phase;
 mod merge;
 mod observed;
 mod output_directory;
-mod request_limits;
 mod result_options;
+mod run_metadata;
 pub mod search;
 mod steps;
 mod summary;
 pub mod summary_file;
-mod threshold_course;
+mod test_id;
 mod thresholds;
 mod verdict;
 
@@ -32,13 +53,12 @@ pub use compare::comparison_finding::{ComparisonFinding, RunnerResource};
 pub use compare::difference::{Difference, main_latency};
 pub use compare::earlier_run::EarlierRun;
 pub use compare::gate_obstacle::GateObstacle;
-pub use compare::noise::{ENOUGH_RUNS, median};
+pub use compare::noise::ENOUGH_RUNS;
 pub use compare::runs::finished_runs::FinishedRuns;
 pub use compare::unlike_runs::UnlikeRuns;
 pub use events::{Medians, TestEvent, Trouble, Unanswered, unanswered_times};
-pub use failures::allowed_failures::MANY_FAILED_REQUESTS;
 pub use findings::command;
-pub use findings::finding::{Demand, EmptyThreshold, Finding, Obstacle, StageProblem, Unexcused};
+pub use findings::finding::{Demand, EmptyThreshold, Finding, StageProblem, Unexcused};
 pub use findings::load_checks::{Attempted, Failures};
 pub use findings::old_agents::Unreported;
 pub use findings::runner_checks::{Assessment, assess_runners};
@@ -47,10 +67,9 @@ pub use merge::dropped_iterations::DroppedIterations;
 pub use merge::group::RunnerGroup;
 pub use merge::load_over_time::{CountedRunner, LoadOverTime, Peak};
 pub use merge::merged_result::{MergedResult, RequestRow, TREND_STATISTICS};
+pub use merge::percentile::median;
 pub use merge::runner_row::{MeasuredByRunner, RunnerRow};
-pub use merge::runner_thresholds::{RunnerThreshold, ThresholdDoubt};
 pub use merge::scenario_rows::{CompletedIterations, PartOfLoad, ScenarioRow};
-pub use merge::script_data::metrics_for_script;
 pub use merge::silence::{Afterwards, Silence};
 pub use merge::stage_totals::{RangeOfRunners, StageTotals};
 pub use merge::test_load::TestLoad;
@@ -65,8 +84,9 @@ pub use observed::target_pods::{PodCount, PodHistory, SAME_MOMENT_SECONDS};
 pub use observed::target_threshold::is_about_target;
 pub use observed::target_workload::{Workload, WorkloadEvent};
 pub use output_directory::OutputDirectory;
-pub use request_limits::{Limit, LimitedMetric, is_named, limit};
 pub use result_options::{ResultOptions, parse_percent};
+pub use run_metadata::pipeline::Pipeline;
+pub use run_metadata::{EarlierTest, RunMetadata};
 pub use steps::load_limit::{LimitRange, LoadLimit};
 pub use steps::load_measure::LoadMeasure;
 pub use steps::request_courses::{CoursePoint, RequestCourse, request_courses};
@@ -75,12 +95,16 @@ pub use steps::turning_points::TurningPoints;
 pub use summary::by_script::ScenarioWithRequests;
 pub use summary::counted::Counted;
 pub use summary::measured::Measured;
-pub use summary::pipeline::Pipeline;
-pub use summary::run_metadata::{EarlierTest, RunMetadata};
+pub use summary::script_data::metrics_for_script;
 pub use summary::{
     Context, Numbers, State, Summary, judge, summarize_not_started, summarize_so_far,
 };
-pub use threshold_course::ThresholdCourse;
+pub use test_id::{OtherNames, TestId};
+pub use thresholds::allowed_failures::MANY_FAILED_REQUESTS;
+pub use thresholds::obstacle::Obstacle;
+pub use thresholds::request_limits::{Limit, LimitedMetric, is_named, limit};
+pub use thresholds::runner_thresholds::{RunnerThreshold, ThresholdDoubt};
+pub use thresholds::threshold_course::ThresholdCourse;
 pub use thresholds::{Threshold, ThresholdVerdict};
 pub use verdict::exit_reason::ExitReason;
 pub use verdict::{Severity, Verdict};

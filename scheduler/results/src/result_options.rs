@@ -10,11 +10,14 @@ use protocol::{AddedThreshold, Condition, built_in_kind};
 
 use crate::compare::baseline::Baseline;
 use crate::compare::runs::chosen_runs::{ChosenRuns, EARLIER_RUNS};
-use crate::history::OtherNames;
+use crate::observed::target_threshold::check_target_threshold;
 use crate::observed::target_threshold::is_about_target;
 use crate::output_directory::OutputDirectory;
-use crate::summary::run_metadata::EarlierTest;
-use crate::thresholds::parse_threshold;
+use crate::run_metadata::EarlierTest;
+use crate::test_id::OtherNames;
+
+/// The statistics for thresholds in k6, except percentiles.
+const STATISTICS: [&str; 7] = ["count", "rate", "value", "avg", "min", "med", "max"];
 
 /// What a stage must achieve, and what becomes of its result.
 #[derive(Debug, Clone, Args)]
@@ -137,6 +140,25 @@ fn parse_share(text: &str) -> Result<f64, &'static str> {
     Ok(share)
 }
 
+/// Reads a threshold that the user adds, such as `http_req_duration: p(95)<500`.
+pub fn parse_threshold(text: &str) -> Result<AddedThreshold, String> {
+    let threshold: AddedThreshold = text.parse()?;
+    let expression = &threshold.expression;
+    let Some(condition) = Condition::parse(expression) else {
+        return Err(format!("`{expression}` is not a condition: write it like p(95)<500"));
+    };
+    let statistic = condition.statistic;
+    check_target_threshold(&threshold.metric, statistic)?;
+    let is_percentile = statistic.starts_with("p(") && statistic.ends_with(')');
+    if !is_percentile && !STATISTICS.contains(&statistic) {
+        let known = STATISTICS.join(", ");
+        return Err(format!(
+            "k6 does not support `{statistic}`: use {known} or a percentile such as p(95)"
+        ));
+    }
+    Ok(threshold)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -154,6 +176,20 @@ mod tests {
             ("-5%", None),
         ] {
             assert_eq!(parse_share(text).ok(), expected, "{text}");
+        }
+    }
+
+    #[test]
+    fn what_k6_would_not_understand_is_refused() {
+        for (text, is_right) in [
+            ("http_req_duration{name:a}: p(99.9) < 1_000", true),
+            ("checks: rate>0.9", true),
+            ("checks: rat>0.9", false),
+            ("took: q(95)<1", false),
+            ("checks: rate", false),
+            ("rate>0.9", false),
+        ] {
+            assert_eq!(parse_threshold(text).is_ok(), is_right, "{text}");
         }
     }
 }

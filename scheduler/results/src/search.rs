@@ -38,7 +38,7 @@ pub use trial_verdict::{TrialVerdict, Weakness};
 use crate::compare::baseline::Mismatch;
 use crate::compare::difference::Difference;
 use crate::history::LoadToCompare;
-use crate::summary::run_metadata::RunMetadata;
+use crate::run_metadata::RunMetadata;
 use crate::summary_file::SummaryFile;
 
 /// The state of a search.

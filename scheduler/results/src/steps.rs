@@ -6,11 +6,10 @@
 
 pub mod load_limit;
 pub mod load_measure;
-pub(crate) mod old_steps;
 mod partial_hang;
 pub mod request_courses;
 pub mod step;
-mod step_marks;
+pub(crate) mod step_marks;
 #[cfg(test)]
 mod step_tests;
 mod step_times;
@@ -22,7 +21,7 @@ use model::StageKind;
 use protocol::measurements::LoadShape;
 
 use crate::findings::finding::Finding;
-use crate::load_phase::{LoadPhase, load_phases};
+use crate::merge::load_phase::{LoadPhase, load_phases};
 use crate::summary::measured::Measured;
 use load_limit::LoadLimit;
 use step::Step;

@@ -3,15 +3,14 @@
 pub(crate) mod by_script;
 pub mod counted;
 pub mod measured;
-pub mod pipeline;
-pub mod run_metadata;
+pub mod script_data;
 mod to_file;
 
 use std::ops::Range;
 use std::rc::Rc;
 use std::time::Duration;
 
-use chrono::{DateTime, SubsecRound, Utc};
+use chrono::{DateTime, Utc};
 use model::{AfterK6, Error, Outcome, StageKind};
 use protocol::{AddedThreshold, RunnerName, RunnerResult, StageName, Stop};
 
@@ -23,7 +22,7 @@ use crate::findings::deciding::deciding_finding;
 use crate::findings::doubts::doubts;
 use crate::findings::finding::{Finding, StageProblem};
 use crate::findings::option_checks::check_demands;
-use crate::findings::runner_checks::Assessment;
+use crate::findings::runner_checks::{Assessment, unix_seconds};
 use crate::findings::runner_finding::RunnerFinding;
 use crate::merge::group::{groups_by_cluster, groups_by_script};
 use crate::merge::merged_result::MergedResult;
@@ -32,17 +31,16 @@ use crate::merge::scenario_rows::{CompletedIterations, ScenarioRow};
 use crate::merge::start_spread::{Spread, spread};
 use crate::merge::test_load::TestLoad;
 use crate::observed::target_activity::TargetActivity;
+use crate::run_metadata::pipeline::Pipeline;
+use crate::run_metadata::{EarlierTest, RunMetadata, unreachable_localhost};
 use crate::steps::find_steps;
 use crate::steps::step::Step;
 use crate::summary::counted::Counted;
 use crate::summary::measured::Measured;
-use crate::summary::pipeline::Pipeline;
-use crate::summary::run_metadata::{RunMetadata, unreachable_localhost};
-use crate::threshold_course::add_courses;
 use crate::thresholds::judge_own_thresholds;
+use crate::thresholds::threshold_course::add_courses;
 use crate::verdict::Verdict;
 use crate::verdict::exit_reason::ExitReason;
-use run_metadata::EarlierTest;
 
 #[derive(Debug)]
 pub struct Summary {
@@ -405,12 +403,6 @@ pub fn summarize_not_started(outcome: &Outcome, earlier_stages: &[Rc<Summary>]) 
         findings,
         ..summary_without_findings(outcome, State::Ended, Vec::new(), numbers)
     }
-}
-
-/// The time of a test that lasted this many seconds.
-pub(crate) fn unix_seconds(start_at: DateTime<Utc>, seconds: f64) -> Range<i64> {
-    let start = start_at.round_subsecs(0).timestamp();
-    start..start + i64::from(seconds.ceil() as u32)
 }
 
 /// Summarizes an unfinished stage. It has no thresholds and checks yet, because runners report them at the end.

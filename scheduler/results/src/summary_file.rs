@@ -6,6 +6,9 @@
 mod counted_files;
 mod k6_files;
 mod metric_fields;
+mod old_steps;
+pub(crate) mod outage;
+pub(crate) mod own_failures;
 mod read_file;
 mod run_fields;
 #[cfg(test)]
@@ -37,7 +40,7 @@ pub use target_fields::{
 
 use crate::merge::scenario_rows::ScenarioRow;
 use crate::merge::unit::{Unit, built_in_unit};
-use crate::summary::run_metadata::RunMetadata;
+use crate::run_metadata::RunMetadata;
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]

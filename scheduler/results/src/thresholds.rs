@@ -1,4 +1,12 @@
 //! Evaluates thresholds over the samples of all runners: the script's own, and those from `--threshold`.
+//!
+//! In: the runners' results. Out: whether each threshold holds, in the whole test and over time.
+
+pub mod allowed_failures;
+pub mod obstacle;
+pub mod request_limits;
+pub mod runner_thresholds;
+pub mod threshold_course;
 
 use std::collections::BTreeSet;
 
@@ -7,15 +15,11 @@ use protocol::{AddedThreshold, Condition, Kind, RunnerResult, built_in_kind, tag
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::findings::finding::Obstacle;
 use crate::findings::runner_checks::Assessment;
 use crate::merge::merge_metrics::{merged_value, metric_kind, metrics_with_samples};
 use crate::merge::percentile::Estimate;
-use crate::observed::target_threshold::check_target_threshold;
-use crate::threshold_course::ThresholdCourse;
-
-/// The statistics for thresholds in k6, except percentiles.
-const STATISTICS: [&str; 7] = ["count", "rate", "value", "avg", "min", "med", "max"];
+use crate::thresholds::obstacle::Obstacle;
+use crate::thresholds::threshold_course::ThresholdCourse;
 
 #[derive(Debug, Clone, Serialize, JsonSchema)]
 pub struct Threshold {
@@ -134,25 +138,6 @@ pub(crate) fn threshold_name(script: Option<&str>, metric: &str, expression: &st
         Some(script) => format!("{script}: {metric} {expression}"),
         None => format!("{metric} {expression}"),
     }
-}
-
-/// Reads a threshold that the user adds, such as `http_req_duration: p(95)<500`.
-pub fn parse_threshold(text: &str) -> Result<AddedThreshold, String> {
-    let threshold: AddedThreshold = text.parse()?;
-    let expression = &threshold.expression;
-    let Some(condition) = Condition::parse(expression) else {
-        return Err(format!("`{expression}` is not a condition: write it like p(95)<500"));
-    };
-    let statistic = condition.statistic;
-    check_target_threshold(&threshold.metric, statistic)?;
-    let is_percentile = statistic.starts_with("p(") && statistic.ends_with(')');
-    if !is_percentile && !STATISTICS.contains(&statistic) {
-        let known = STATISTICS.join(", ");
-        return Err(format!(
-            "k6 does not support `{statistic}`: use {known} or a percentile such as p(95)"
-        ));
-    }
-    Ok(threshold)
 }
 
 /// Evaluates the scripts' own thresholds, each over the runners of its script.
@@ -357,22 +342,9 @@ mod tests {
 
     use super::*;
     use crate::fixtures;
+    use crate::result_options::parse_threshold;
     use crate::summary::Context;
     use crate::verdict::exit_reason::ExitReason;
-
-    #[test]
-    fn what_k6_would_not_understand_is_refused() {
-        for (text, is_right) in [
-            ("http_req_duration{name:a}: p(99.9) < 1_000", true),
-            ("checks: rate>0.9", true),
-            ("checks: rat>0.9", false),
-            ("took: q(95)<1", false),
-            ("checks: rate", false),
-            ("rate>0.9", false),
-        ] {
-            assert_eq!(parse_threshold(text).is_ok(), is_right, "{text}");
-        }
-    }
 
     #[test]
     fn an_added_threshold_is_judged_or_fails_the_run() {

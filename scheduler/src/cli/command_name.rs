@@ -3,7 +3,7 @@
 use std::ffi::OsString;
 use std::path::Path;
 
-use results::history::OtherNames;
+use results::OtherNames;
 
 use super::script_position::is_script;
 

@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use model::{Error, check};
 use protocol::clean::clean_text;
 use report::{ADVICE_ON_GATE, Pages, comparison};
+use results::TestId;
 use results::compare::{FinishedSuites, is_failed_run, tests_of_suite};
-use results::history::TestId;
 use results::{Baseline, ComparisonFinding, ExitReason, FinishedRuns, OutputDirectory};
 
 use super::check_writable;

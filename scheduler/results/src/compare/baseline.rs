@@ -10,8 +10,8 @@ use protocol::clean::clean_text;
 use super::gate_obstacle::GateObstacle;
 use super::noise::ENOUGH_RUNS;
 use super::runs::run_files::{FoundRun, read_path};
-use crate::history::test_id::{TestId, add_missing_orders};
 use crate::summary_file::SummaryFile;
+use crate::test_id::{TestId, add_missing_orders};
 
 #[derive(Debug, Clone)]
 pub struct Baseline {

@@ -4,7 +4,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::basis::{is_judged, load_limit};
-use super::noise::median;
+use crate::merge::percentile::median;
 use crate::steps::load_measure::LoadMeasure;
 use crate::steps::step::Step;
 use crate::summary_file::SummaryFile;

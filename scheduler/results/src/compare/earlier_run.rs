@@ -5,7 +5,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::baseline::Baseline;
-use crate::summary::pipeline::Pipeline;
+use crate::run_metadata::pipeline::Pipeline;
 
 #[derive(Debug, Clone, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]

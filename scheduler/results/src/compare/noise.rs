@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::merge::percentile::exact_percentile;
+use crate::merge::percentile::median;
 
 /// How many earlier runs it takes to know how much results usually vary.
 pub const ENOUGH_RUNS: usize = 3;
@@ -60,11 +60,6 @@ impl EarlierValues {
     pub(super) fn is_beyond_noise(&self, now: f64) -> bool {
         (now - self.median).abs() > self.noise
     }
-}
-
-/// The median of some values. 0 if there are no values.
-pub fn median(values: &[f64]) -> f64 {
-    exact_percentile(values.to_vec(), 50.0)
 }
 
 /// Whether chance explains this `count` of failures, after the `earlier` counts among as many `attempts`. It

@@ -5,7 +5,7 @@ use std::ops::Range;
 use protocol::measurements::Scenario;
 use protocol::{Interval, Timeline};
 
-use crate::load_phase::{Load, LoadPhase, load_phases};
+use crate::merge::load_phase::{Load, LoadPhase, load_phases};
 use crate::merge::test_load::TestLoad;
 
 /// From this factor on, the load has grown.

@@ -9,7 +9,7 @@ use protocol::measurements::Scenario;
 
 use super::request_series::{RequestSeries, Requests, usual_latency};
 use super::{TestEvent, Trouble, intervals_of, seconds_of};
-use crate::compare::noise::median;
+use crate::merge::percentile::median;
 
 const MIN_GAP_SECONDS: usize = 3;
 /// In a gap, successes stay below this share of a typical second's.

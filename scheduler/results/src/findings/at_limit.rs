@@ -12,7 +12,7 @@ use crate::steps::load_limit::{LimitRange, LoadLimit};
 use crate::steps::step::Step;
 use crate::summary::measured::Measured;
 use crate::summary::{Numbers, Summary};
-use crate::threshold_course::ThresholdCourse;
+use crate::thresholds::threshold_course::ThresholdCourse;
 use crate::thresholds::{Threshold, ThresholdVerdict};
 
 impl Summary {

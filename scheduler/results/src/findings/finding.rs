@@ -18,6 +18,7 @@ use crate::merge::silence::Silence;
 use crate::observed::target_notes::TargetNote;
 use crate::summary::Summary;
 use crate::thresholds::Threshold;
+use crate::thresholds::obstacle::Obstacle;
 use crate::verdict::exit_reason::ExitReason;
 use crate::verdict::{Severity, Verdict};
 
@@ -192,29 +193,6 @@ pub enum Demand {
     AddedThreshold(String),
     MinLoad,
     SkipFirst,
-}
-
-/// Why a [`Demand`] could not be evaluated.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Obstacle {
-    NoSamples,
-    AllSamplesSkipped,
-    /// It fails in this scenario or in setup(), which `--skip-first` left out entirely.
-    FailedBeforeCut(String),
-    NoSuchStatistic,
-    MixedTypes,
-    NotMeasured,
-    TagsNotMeasured,
-    NotObserved,
-    NotObservedThroughout,
-    NoSuchWorkload,
-    ExceptionsNotCounted,
-    AgentCountsNoPlan,
-    NoPlan,
-    CutNotApplied,
-    /// After a step of its clock, a runner could not tell when some samples were measured.
-    UnplacedSamples,
-    NoLoadAfterCut,
 }
 
 impl Finding {

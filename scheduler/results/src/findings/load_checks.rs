@@ -3,8 +3,8 @@
 
 use protocol::{Attempts, Protocol};
 
-use crate::failures::allowed_failures::are_many_failed;
 use crate::findings::finding::{EmptyThreshold, Finding};
+use crate::thresholds::allowed_failures::are_many_failed;
 
 /// What is known about a stage's load. What a source cannot know stays empty.
 #[derive(Default)]

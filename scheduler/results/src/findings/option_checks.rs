@@ -9,7 +9,7 @@ use protocol::{AddedThreshold, Feature, Kind, RunnerResult, tags_of_metric};
 
 use crate::compare::compare_run::compare;
 use crate::compare::{Conclusion, conclude};
-use crate::findings::finding::{Demand, Finding, Obstacle};
+use crate::findings::finding::{Demand, Finding};
 use crate::findings::runner_finding::RunnerFinding;
 use crate::merge::runner_row::RunnerRow;
 use crate::merge::scenario_rows::{CompletedIterations, too_small_parts};
@@ -18,6 +18,7 @@ use crate::observed::target_threshold::{is_about_target, judge_target_threshold}
 use crate::summary::counted::Counted;
 use crate::summary::measured::Measured;
 use crate::summary::{Context, Numbers, Summary};
+use crate::thresholds::obstacle::Obstacle;
 use crate::thresholds::{Threshold, ThresholdVerdict, judge_added_threshold};
 use exceptions_threshold::judge_exceptions_threshold;
 

@@ -8,6 +8,7 @@ pub(crate) mod runner_end;
 use std::collections::HashMap;
 use std::ops::Range;
 
+use chrono::{DateTime, SubsecRound, Utc};
 use model::{Outcome, Results, RunnerState, Status};
 use protocol::{ExitMeaning, Health, RunnerName, RunnerResult, RunnerShortage};
 
@@ -25,7 +26,6 @@ use crate::merge::merged_result::MergedResult;
 use crate::merge::runner_row::{RunnerRow, lateness, was_aborted_because_of_another};
 use crate::merge::scenario_rows::{ScenarioRow, idle_scenarios, scenario_rows};
 use crate::observed::target_activity::TargetActivity;
-use crate::summary::unix_seconds;
 use runner_end::{assess_end, late_resume};
 
 /// What is known about all runners of a stage.
@@ -395,6 +395,12 @@ fn why_without_result(runner: &RunnerState) -> String {
         .removal_reason
         .clone()
         .unwrap_or("its last report never arrived".to_owned())
+}
+
+/// The time of a test that lasted this many seconds.
+pub(crate) fn unix_seconds(start_at: DateTime<Utc>, seconds: f64) -> Range<i64> {
+    let start = start_at.round_subsecs(0).timestamp();
+    start..start + i64::from(seconds.ceil() as u32)
 }
 
 #[cfg(test)]

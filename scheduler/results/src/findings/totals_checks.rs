@@ -6,14 +6,15 @@ use model::StageKind;
 use protocol::{Attempts, Feature, Protocol, RunnerName, TotalCounts, Work};
 
 use super::load_checks::{LoadFacts, MissingIterations, check_load};
-use crate::failures::allowed_failures::{
-    CHECKS, allows_failures, are_many_failed, covered_attempts,
-};
 use crate::findings::finding::{EmptyThreshold, Finding};
 use crate::findings::load_checks::{Attempted, Failures};
-use crate::merge::runner_thresholds::ThresholdDoubt;
+use crate::merge::sender::Sender;
 use crate::merge::silence::Silence;
-use crate::summary::counted::{Counted, Sender};
+use crate::summary::counted::Counted;
+use crate::thresholds::allowed_failures::{
+    CHECKS, allows_failures, are_many_failed, covered_attempts,
+};
+use crate::thresholds::runner_thresholds::ThresholdDoubt;
 
 /// A runner is weaker if it has dropped this many times the share that the strongest has.
 const WEAKER_FACTOR: f64 = 1.25;

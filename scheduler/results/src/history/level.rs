@@ -6,7 +6,7 @@
 use std::ops::Range;
 
 use crate::compare::compared_value::{MIN_FACTOR, Margin};
-use crate::compare::noise::median;
+use crate::merge::percentile::median;
 
 /// A level needs at least this many runs, so that one bad run does not count as a change.
 pub const MIN_RUNS_PER_LEVEL: usize = 3;

@@ -7,8 +7,8 @@ use crate::compare::compared_value::{
     CAPACITY_FACTOR, MIN_FACTOR, Margin, ROUGH_MEDIAN_FACTOR, THROUGHPUT_FACTOR, fewest,
 };
 use crate::compare::values::limit_values::light_requests;
-use crate::failures::outage::are_most;
 use crate::steps::load_measure::LoadMeasure;
+use crate::thresholds::allowed_failures::are_most;
 
 /// A share must change by a tenth of a percentage point, or a stray failure would be news.
 const MIN_SHARE: f64 = 0.001;

@@ -8,18 +8,17 @@ use protocol::{ExitMeaning, Feature, exit};
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::TestId;
-use super::test_id::subject_with_name;
 use crate::compare::baseline::Mismatch;
 use crate::compare::comparison_finding::RunnerResource;
 use crate::compare::same_plan::{is_same_plan, is_similar_or_unknown};
-use crate::failures::outage::are_far_more;
 use crate::findings::finding::Finding;
 use crate::findings::runner_checks::Assessment;
 use crate::merge::counted_plan::counted_plan;
 use crate::merge::scenario_rows::{COMPLETE_SHARE, CompletedIterations, ScenarioRow};
-use crate::summary::run_metadata::{EarlierTest, RunMetadata, script_files};
+use crate::run_metadata::{EarlierTest, RunMetadata, script_files};
+use crate::summary_file::outage::are_far_more;
 use crate::summary_file::{RunFields, SummaryFile};
+use crate::test_id::{TestId, subject_with_name};
 
 /// An earlier run is not comparable if its share of completed iterations is lower than the new run's by more than this.
 /// Some tests fall a little short in each run, for example because k6 drops an iteration for each VU that it adds.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::level::{Level, levels};
 use super::{Measure, Reading};
-use crate::compare::noise::median;
+use crate::merge::percentile::median;
 
 /// Fewer runs of one plan do not show what is usual.
 const MIN_RUNS_TO_JUDGE: usize = 5;

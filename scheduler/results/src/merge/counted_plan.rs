@@ -5,7 +5,7 @@ use protocol::{Feature, RunnerResult, Work};
 
 use super::scenario_rows::scenario_rows;
 use crate::merge::scenario_rows::ScenarioRow;
-use crate::summary::counted::Sender;
+use crate::merge::sender::Sender;
 
 /// The scenarios of all runners together, script by script. Empty unless each script's plan is known.
 pub(crate) fn counted_plan(outcome: &Outcome) -> Vec<ScenarioRow> {

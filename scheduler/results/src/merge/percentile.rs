@@ -329,6 +329,11 @@ impl Distribution<'_> {
     }
 }
 
+/// The median of some values. 0 if there are no values.
+pub fn median(values: &[f64]) -> f64 {
+    exact_percentile(values.to_vec(), 50.0)
+}
+
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeMap;

@@ -2,9 +2,9 @@
 
 use protocol::{AddedThreshold, Condition, without_tags};
 
-use crate::findings::finding::Obstacle;
 use crate::merge::percentile::Estimate;
 use crate::observed::target_activity::TargetActivity;
+use crate::thresholds::obstacle::Obstacle;
 use crate::thresholds::{Threshold, ThresholdVerdict};
 
 const TARGET_RESTARTS: &str = "target_restarts";
@@ -75,9 +75,9 @@ mod tests {
     use crate::findings::runner_checks::assess_runners;
     use crate::fixtures;
     use crate::observed::target_workload::Workload;
+    use crate::result_options::parse_threshold;
     use crate::summary::{Context, judge};
     use crate::thresholds::ThresholdVerdict::{Failed, NotEvaluated, Passed};
-    use crate::thresholds::parse_threshold;
 
     #[test]
     fn a_threshold_on_restarts_passes_only_if_they_were_counted() {

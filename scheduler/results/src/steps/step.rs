@@ -7,7 +7,7 @@ use protocol::measurements::LoadShape;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::load_phase::LoadPhase;
+use crate::merge::load_phase::LoadPhase;
 
 /// A plateau, or a part of a ramp. Requests count by their end.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]

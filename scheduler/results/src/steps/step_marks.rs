@@ -7,16 +7,15 @@ use protocol::{Attempts, Interval, Timeline, without_tags};
 
 use super::partial_hang::hung_from;
 use super::step::{Step, StepDoubt};
-use crate::failures::allowed_failures::{
-    CHECKS, FailureAllowance, are_many_failed, covered_attempts,
-};
-use crate::failures::outage::are_most;
 use crate::findings::finding::Finding;
-use crate::load_phase::LoadPhase;
+use crate::merge::load_phase::LoadPhase;
 use crate::merge::test_load::TestLoad;
 use crate::summary::measured::Measured;
-use crate::threshold_course::ThresholdCourse;
 use crate::thresholds::Threshold;
+use crate::thresholds::allowed_failures::{
+    CHECKS, FailureAllowance, are_many_failed, are_most, covered_attempts,
+};
+use crate::thresholds::threshold_course::ThresholdCourse;
 
 /// With fewer samples, a threshold that holds does not show that the target can take a load.
 pub const MIN_SAMPLES: u64 = 20;

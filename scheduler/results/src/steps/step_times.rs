@@ -5,7 +5,7 @@
 
 use std::ops::Range;
 
-use crate::load_phase::LoadPhase;
+use crate::merge::load_phase::LoadPhase;
 
 /// A rising ramp that lasts for the whole test is cut into this many steps.
 const STEPS_OF_LONGEST_RAMP: f64 = 10.0;
@@ -157,7 +157,7 @@ mod tests {
     use protocol::measurements::{Corners, LoadShape};
 
     use super::*;
-    use crate::load_phase::load_phases;
+    use crate::merge::load_phase::load_phases;
 
     #[test]
     fn a_run_that_was_aborted_earlier_has_the_steps_of_a_longer_one() {

@@ -2,16 +2,17 @@
 
 use model::{Outcome, RunnerState, StageKind, Status};
 use protocol::{
-    ExitMeaning, ExportedThreshold, Feature, LoadDetails, MissingTotals, Phase, RunnerName,
-    RunnerTotals, TotalCounts, Work, WorkOverTime,
+    ExitMeaning, Feature, MissingTotals, Phase, RunnerName, RunnerTotals, TotalCounts, Work,
+    WorkOverTime,
 };
 
 use crate::findings::runner_checks::runner_end::too_late_by;
 use crate::merge::counted_plan::{counted_plan, scripts_with_plan};
 use crate::merge::load_over_time::LoadOverTime;
-use crate::merge::runner_thresholds::RunnerThreshold;
 use crate::merge::scenario_rows::{CompletedIterations, ScenarioRow};
+use crate::merge::sender::{Sender, counted};
 use crate::merge::stage_totals::StageTotals;
+use crate::thresholds::runner_thresholds::RunnerThreshold;
 
 #[derive(Debug)]
 pub struct Counted {
@@ -39,13 +40,6 @@ pub struct Counted {
     pub with_only_missed_thresholds: Vec<RunnerName>,
 }
 
-/// A runner that may have sent load.
-#[derive(Debug)]
-pub(crate) struct Sender {
-    pub runner: RunnerState,
-    pub totals: Result<RunnerTotals, MissingTotals>,
-}
-
 impl Counted {
     /// `followed_to_end`: whether `tminus` waited until the runners ended.
     pub(crate) fn new(outcome: &Outcome, followed_to_end: bool) -> Self {
@@ -66,7 +60,7 @@ impl Counted {
         };
         let with_only_missed_thresholds = judging
             .iter()
-            .filter(|sender| sender.has_only_missed_thresholds(outcome))
+            .filter(|sender| has_only_missed_thresholds(sender, outcome))
             .map(|sender| sender.runner.name.clone())
             .collect();
         let scenarios = counted_plan(outcome);
@@ -144,50 +138,18 @@ impl Counted {
     }
 }
 
-impl Sender {
-    pub fn exceptions(&self) -> Option<u64> {
-        self.details()?.exceptions
-    }
-
-    /// Empty unless the export is its own.
-    pub fn thresholds(&self) -> &[ExportedThreshold] {
-        let details = self.details().filter(|_| self.totals.is_ok());
-        details.map_or(&[], |details| &details.thresholds)
-    }
-
-    fn details(&self) -> Option<&LoadDetails> {
-        self.runner.report.as_ref()?.load_details.as_ref()
-    }
-
-    fn has_only_missed_thresholds(&self, outcome: &Outcome) -> bool {
-        let runner = &self.runner;
-        let has_their_code = matches!(&runner.status, Status::Ended(end) if end.meaning() == ExitMeaning::ThresholdFailed);
-        let is_late = outcome
-            .plan
-            .as_ref()
-            .is_some_and(|plan| too_late_by(runner, plan, outcome).is_some());
-        let has_missed_any = self
-            .thresholds()
-            .iter()
-            .any(|threshold| threshold.is_missed);
-        has_their_code && has_missed_any && !is_late && !runner.ended_by_threshold()
-    }
-
-    pub fn exported(&self) -> TotalCounts {
-        self.totals
-            .as_ref()
-            .map(|totals| totals.counts)
-            .unwrap_or_default()
-    }
-
-    /// Each count from the totals, or else from the counters.
-    pub fn at_least(&self) -> Work {
-        self.exported().or(counted(&self.runner))
-    }
-
-    pub fn has_exact_counts(&self) -> bool {
-        self.totals.is_ok() && self.at_least() == self.exported().or(Work::default())
-    }
+fn has_only_missed_thresholds(sender: &Sender, outcome: &Outcome) -> bool {
+    let runner = &sender.runner;
+    let has_their_code = matches!(&runner.status, Status::Ended(end) if end.meaning() == ExitMeaning::ThresholdFailed);
+    let is_late = outcome
+        .plan
+        .as_ref()
+        .is_some_and(|plan| too_late_by(runner, plan, outcome).is_some());
+    let has_missed_any = sender
+        .thresholds()
+        .iter()
+        .any(|threshold| threshold.is_missed);
+    has_their_code && has_missed_any && !is_late && !runner.ended_by_threshold()
 }
 
 fn own_totals(runner: &RunnerState, all: &[RunnerState]) -> Result<RunnerTotals, MissingTotals> {
@@ -220,14 +182,6 @@ fn reported_totals(runner: &RunnerState) -> Result<&RunnerTotals, MissingTotals>
         MissingTotals::NoLastReport
     };
     report.totals.as_ref().ok_or(cause)
-}
-
-/// What k6's counters had reached in the last whole second of the load.
-fn counted(runner: &RunnerState) -> Work {
-    runner
-        .counters()
-        .map(WorkOverTime::total)
-        .unwrap_or_default()
 }
 
 fn add_up(senders: &[Sender]) -> Option<StageTotals> {

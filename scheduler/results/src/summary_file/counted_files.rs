@@ -9,8 +9,8 @@ use serde_json::Value;
 
 use super::{Metrics, RunFields, SeriesFields, SummaryFile};
 use crate::merge::load_over_time::Peak;
-use crate::merge::runner_thresholds::RunnerThreshold;
 use crate::merge::stage_totals::StageTotals;
+use crate::thresholds::runner_thresholds::RunnerThreshold;
 
 impl SummaryFile {
     pub fn is_start_only(&self) -> bool {

@@ -11,7 +11,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::{SummaryFile, k6_files};
-use crate::steps::old_steps::add_doubts_to_old_steps;
+use crate::summary_file::old_steps::add_doubts_to_old_steps;
 
 const FILE_THAT_IS_MEANT: &str =
     "use the summary.json in the --results of an earlier run, or k6's --summary-export";

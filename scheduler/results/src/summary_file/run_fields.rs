@@ -54,7 +54,7 @@ pub struct RunFields {
     pub peak: Option<Value>,
     /// Only with `--start-only`, and if k6's export has any.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "Option<Vec<crate::merge::runner_thresholds::RunnerThreshold>>")]
+    #[schemars(with = "Option<Vec<crate::thresholds::runner_thresholds::RunnerThreshold>>")]
     pub runner_thresholds: Option<Value>,
     /// Only with `--start-only`: the second after which nothing succeeded, because of a hang or of `abortOnFail`.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -5,8 +5,8 @@ use crate::compare::baseline::{Baseline, Baselines};
 use crate::compare::compare_limit::compare_limit;
 use crate::compare::compare_run::{Comparison, compare, regressions};
 use crate::compare::comparison_finding::ComparisonFinding;
-use crate::history::TestId;
 use crate::summary_file::SummaryFile;
+use crate::test_id::TestId;
 use crate::verdict::Verdict;
 
 pub struct FinishedRuns {

@@ -8,8 +8,8 @@ use std::{fs, io};
 
 use protocol::MAIN;
 
-use crate::history::test_id::TestId;
 use crate::summary_file::SummaryFile;
+use crate::test_id::TestId;
 
 const SUMMARY: &str = "summary.json";
 /// A directory with this page is a collection, even if it has a `summary.json` too.

@@ -4,10 +4,9 @@ use protocol::{Attempts, Protocol, SCRIPT_EXCEPTIONS, without_tags};
 
 use crate::compare::compared_runs::{ComparedRuns, Part, SHARES};
 use crate::compare::compared_value::{ComparedValue, Quantity, Rank, Topic, fewest};
-use crate::failures::allowed_failures::{CHECKS, MANY_FAILED_REQUESTS};
-use crate::failures::outage::are_most;
-use crate::failures::own_failures::{exceptions, failure_metrics};
 use crate::summary_file::SummaryFile;
+use crate::summary_file::own_failures::{exceptions, failure_metrics};
+use crate::thresholds::allowed_failures::{CHECKS, MANY_FAILED_REQUESTS, are_most};
 
 pub fn failed_requests(runs: &ComparedRuns) -> Vec<ComparedValue> {
     let mut shares = Vec::new();

@@ -6,8 +6,8 @@ use crate::compare::compared_runs::{ComparedRuns, THROUGHPUTS};
 use crate::compare::compared_value::{
     ComparedValue, Distortion, Margin, Quantity, Rank, SAMPLES_FOR_MEDIAN, THROUGHPUT_FACTOR, Topic,
 };
-use crate::failures::outage::are_far_more;
 use crate::summary_file::SummaryFile;
+use crate::summary_file::outage::are_far_more;
 
 /// These fall if the target stops answering. `http_reqs` also falls if a change has made requests unnecessary.
 const RATES_OF_ANSWERS: [&str; 3] =

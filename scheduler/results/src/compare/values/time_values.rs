@@ -8,10 +8,10 @@ use crate::compare::compared_value::{
     ComparedValue, Distortion, MEDIAN_FACTOR, Margin, PERCENTILE_FACTOR, Quantity,
     ROUGH_MEDIAN_FACTOR, Rank, SAMPLES_FOR_MEDIAN, SAMPLES_FOR_PERCENTILE, fewest,
 };
-use crate::failures::outage::are_most;
 use crate::merge::unit::Unit;
 use crate::steps::request_courses::MIN_SAMPLES_OF_NAME;
 use crate::summary_file::{Metrics, RequestFields};
+use crate::thresholds::allowed_failures::are_most;
 
 /// These times include the script's own `sleep()`, which is often random.
 const TIMES_WITH_PAUSES: [&str; 3] =

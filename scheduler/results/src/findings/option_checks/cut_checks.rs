@@ -8,10 +8,11 @@ use protocol::measurements::SETUP;
 use protocol::{Kind, RunnerResult};
 
 use super::DemandCheck;
-use crate::findings::finding::{Demand, Finding, Obstacle};
+use crate::findings::finding::{Demand, Finding};
 use crate::findings::runner_finding::RunnerFinding;
 use crate::merge::merge_metrics::metric_kind;
 use crate::merge::scenario_rows::ScenarioRow;
+use crate::thresholds::obstacle::Obstacle;
 use crate::thresholds::{Threshold, ThresholdVerdict};
 
 impl DemandCheck<'_> {

@@ -2,9 +2,9 @@
 
 use protocol::{AddedThreshold, Condition, SCRIPT_EXCEPTIONS};
 
-use crate::findings::finding::Obstacle;
 use crate::merge::percentile::Estimate;
 use crate::summary::measured::Measured;
+use crate::thresholds::obstacle::Obstacle;
 use crate::thresholds::{Threshold, ThresholdVerdict};
 
 impl Measured {
@@ -42,9 +42,9 @@ mod tests {
     use serde_json::json;
 
     use crate::fixtures;
+    use crate::result_options::parse_threshold;
     use crate::search::Measurements;
     use crate::summary::Context;
-    use crate::thresholds::parse_threshold;
     use crate::verdict::Verdict::{Doubtful, Failed, Passed};
     use crate::verdict::exit_reason::ExitReason::ThresholdFailed;
 

@@ -5,9 +5,9 @@
 
 use protocol::{FailureCause, Protocol, checks};
 
-use crate::failures::allowed_failures::{CHECKS, are_many_failed, is_limited};
 use crate::merge::merged_result::MergedResult;
 use crate::summary::measured::Measured;
+use crate::thresholds::allowed_failures::{CHECKS, are_many_failed, is_limited};
 
 const GRPC_NOT_FOUND: u16 = 5;
 const GRPC_ALREADY_EXISTS: u16 = 6;

@@ -5,11 +5,11 @@ use protocol::{FailureCause, Protocol, checks};
 use super::expected_answers::{have_all_checks_passed, is_grpc_answer};
 use super::many_failures::unlimited_failures;
 use crate::events::{FEWEST_FAILURES_OF_BURST, TestEvent, Trouble};
-use crate::failures::allowed_failures::allowing_thresholds;
 use crate::findings::finding::Finding;
 use crate::findings::load_checks::Attempted;
 use crate::merge::merged_result::MergedResult;
 use crate::summary::measured::Measured;
+use crate::thresholds::allowed_failures::allowing_thresholds;
 
 /// Marks the bursts as expected if the unexpected failures of the whole test are too few for one.
 pub fn mark_expected_bursts(measured: &Measured, events: &mut [TestEvent]) {

@@ -4,12 +4,12 @@ use protocol::measurements::ALL_SCENARIOS;
 use protocol::{Attempts, Protocol, checks};
 
 use super::expected_answers::are_grpc_failures_expected;
-use crate::failures::allowed_failures::{
-    CHECKS, allowing_thresholds, covered_attempts, is_limited,
-};
 use crate::findings::load_checks::{Attempted, Failures, Levels};
 use crate::merge::merged_result::MergedResult;
 use crate::summary::measured::Measured;
+use crate::thresholds::allowed_failures::{
+    CHECKS, allowing_thresholds, covered_attempts, is_limited,
+};
 
 /// All checks together, and each single one.
 pub fn failed_checks(measured: &Measured) -> Levels<Failures> {

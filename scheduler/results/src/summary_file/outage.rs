@@ -1,10 +1,9 @@
 //! Whether a run was an outage. Failures are often quick, so they flatter its times and rates.
 
-use crate::failures::own_failures::own_failed_share;
 use crate::summary_file::SummaryFile;
+use crate::summary_file::own_failures::own_failed_share;
+use crate::thresholds::allowed_failures::are_most;
 
-/// From this share on, the median is that of the failures.
-const HALF: f64 = 0.5;
 /// Many scripts check a response's time besides its status, so half of the checks fail on a target that is only slow.
 const NEARLY_ALL: f64 = 0.9;
 /// A share of failures that exceeds another by more than this distorts the other numbers.
@@ -50,11 +49,6 @@ impl SummaryFile {
         let failed_checks = 1.0 - self.metrics.value("checks", "rate").unwrap_or(1.0);
         failed_checks.max(own_failed_share(self))
     }
-}
-
-/// Whether failures dominate a run, a step, or the requests of one name.
-pub fn are_most(failed_share: f64) -> bool {
-    failed_share >= HALF
 }
 
 pub fn are_far_more(failed_share: f64, other_share: f64) -> bool {

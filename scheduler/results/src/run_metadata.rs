@@ -1,5 +1,7 @@
 //! Records the circumstances of a test, such as the hosts, the k6 version and the commit, for later comparisons.
 
+pub mod pipeline;
+
 use std::collections::BTreeSet;
 
 use model::Outcome;
@@ -8,7 +10,7 @@ use protocol::{LiveMetrics, RunnerResult};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::summary::pipeline::Pipeline;
+use crate::run_metadata::pipeline::Pipeline;
 
 /// How many hosts are named at most.
 const MAX_HOSTS: usize = 5;

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::summary::run_metadata::{Order, RunMetadata};
+use crate::run_metadata::{Order, RunMetadata};
 use crate::summary_file::SummaryFile;
 
 #[derive(Debug, Clone, Default)]
@@ -222,7 +222,7 @@ pub struct OtherNames {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::summary::run_metadata::EarlierTest;
+    use crate::run_metadata::EarlierTest;
 
     fn id(subject: &str) -> TestId {
         TestId::new(subject, &RunMetadata::default())

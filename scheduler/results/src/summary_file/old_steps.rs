@@ -2,10 +2,10 @@
 
 use protocol::Attempts;
 
-use super::step::StepDoubt;
-use super::step_marks::{MAX_DROPPED_SHARE, are_too_many_failed};
-use crate::failures::allowed_failures::FailureAllowance;
+use crate::steps::step::StepDoubt;
+use crate::steps::step_marks::{MAX_DROPPED_SHARE, are_too_many_failed};
 use crate::summary_file::SummaryFile;
+use crate::thresholds::allowed_failures::FailureAllowance;
 
 /// Gives the steps of such a file the doubts that they would have today.
 pub fn add_doubts_to_old_steps(file: &mut SummaryFile) {

@@ -10,6 +10,9 @@ use crate::thresholds::Threshold;
 /// A few failures are normal. From this share on, they need a threshold that allows them.
 pub const MANY_FAILED_REQUESTS: f64 = 0.01;
 
+/// From this share on, the median is that of the failures.
+const HALF: f64 = 0.5;
+
 pub const CHECKS: &str = "checks";
 
 /// What a threshold says about the failures among its samples.
@@ -47,6 +50,11 @@ pub fn are_many_failed(attempts: Attempts) -> bool {
     attempts
         .failed_share()
         .is_some_and(|share| share >= MANY_FAILED_REQUESTS)
+}
+
+/// Whether failures dominate a run, a step, or the requests of one name.
+pub fn are_most(failed_share: f64) -> bool {
+    failed_share >= HALF
 }
 
 /// Whether a threshold on `selection`, which may have tags, allows any failures in this metric.

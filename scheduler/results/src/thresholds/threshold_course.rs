@@ -9,10 +9,10 @@ use protocol::{Condition, Feature, Kind, Protocol, RunnerResult, Tallies, Tally,
 use crate::merge::group::results_of;
 use crate::merge::merged_result::MergedResult;
 use crate::merge::runner_row::RunnerRow;
-use crate::request_limits::limit;
 use crate::steps::step::Step;
 use crate::summary::measured::Measured;
 use crate::thresholds::Threshold;
+use crate::thresholds::request_limits::limit;
 
 /// How a threshold's samples were spread over the test.
 #[derive(Debug, Clone)]

@@ -6,7 +6,7 @@ use protocol::{Condition, Emptiness, ExportedThreshold};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::summary::counted::Sender;
+use crate::merge::sender::Sender;
 use crate::thresholds::{may_record_only_errors, threshold_name, watches_for_errors};
 
 /// Only forged reports have more.

@@ -1,0 +1,53 @@
+//! What one runner's k6 has counted, with `--start-only`.
+
+use model::RunnerState;
+use protocol::{
+    ExportedThreshold, LoadDetails, MissingTotals, RunnerTotals, TotalCounts, Work, WorkOverTime,
+};
+
+/// A runner that may have sent load.
+#[derive(Debug)]
+pub(crate) struct Sender {
+    pub runner: RunnerState,
+    pub totals: Result<RunnerTotals, MissingTotals>,
+}
+
+impl Sender {
+    pub fn exceptions(&self) -> Option<u64> {
+        self.details()?.exceptions
+    }
+
+    /// Empty unless the export is its own.
+    pub fn thresholds(&self) -> &[ExportedThreshold] {
+        let details = self.details().filter(|_| self.totals.is_ok());
+        details.map_or(&[], |details| &details.thresholds)
+    }
+
+    fn details(&self) -> Option<&LoadDetails> {
+        self.runner.report.as_ref()?.load_details.as_ref()
+    }
+
+    pub fn exported(&self) -> TotalCounts {
+        self.totals
+            .as_ref()
+            .map(|totals| totals.counts)
+            .unwrap_or_default()
+    }
+
+    /// Each count from the totals, or else from the counters.
+    pub fn at_least(&self) -> Work {
+        self.exported().or(counted(&self.runner))
+    }
+
+    pub fn has_exact_counts(&self) -> bool {
+        self.totals.is_ok() && self.at_least() == self.exported().or(Work::default())
+    }
+}
+
+/// What k6's counters had reached in the last whole second of the load.
+pub fn counted(runner: &RunnerState) -> Work {
+    runner
+        .counters()
+        .map(WorkOverTime::total)
+        .unwrap_or_default()
+}
