@@ -302,8 +302,8 @@ pub struct ClockSource {
     /// NTP server, or else this machine's clock, with the kernel's estimate of its error if there is one
     #[arg(value_name = "SOURCE", long, default_value = "auto")]
     pub ntp: TimeSource,
-    /// Do not start if the clock could be off by more than this [default: 50ms, but `--ntp auto` accepts a less
-    /// accurate clock]
+    /// Do not start if the clock could be off by more than this [default: 50ms, but with `--ntp auto` the agent
+    /// starts anyway, by the node's clock]
     #[arg(value_name = "TIME", long, value_parser = humantime::parse_duration)]
     pub max_clock_error: Option<Duration>,
     /// Do not start if the clock's error is unknown or too large, even with `--ntp auto`

@@ -273,7 +273,7 @@ pub struct StartOptions {
     /// Test stages to start, one after another [default: the pods' warm-ups and main test]
     #[arg(value_name = "NAME", long = "stage", value_delimiter = ',')]
     pub stages: Vec<StageName>,
-    /// Wait until the main test has finished, and merge the runners' results. A Job's warm-up is always awaited
+    /// Wait until the main test has finished, and show its result. A Job's warm-up is always awaited
     #[arg(long)]
     pub wait: bool,
     /// Number of runners [default: as many pods as the Job runs at once]

@@ -29,7 +29,7 @@ pub struct StageOptions {
     /// --max-wait for each. If fewer run, the run fails
     #[arg(value_name = "N", long, value_parser = RangedU64ValueParser::<usize>::new().range(1..))]
     pub tests: Option<usize>,
-    /// How long to wait for runners. setup() may finish later
+    /// How long to wait for the runners. If enough of them are in setup() by then, they get the time to finish it
     #[arg(value_name = "TIME", long, value_parser = humantime::parse_duration, default_value = "15m")]
     pub max_wait: Duration,
     /// Time between the last runner becoming ready and the start, at least 1s
@@ -38,7 +38,7 @@ pub struct StageOptions {
     /// Start at a fixed time, such as 2030-01-31T12:00:00Z
     #[arg(value_name = "TIME", long, value_parser = parse_time)]
     pub at: Option<DateTime<Utc>>,
-    /// Let runners with an arrival rate keep the same beat, so that their requests arrive in bursts
+    /// Do not let runners with an arrival rate take turns. Their requests then arrive together, in bursts
     #[arg(long)]
     pub no_interleave: bool,
     /// If a runner is not ready at the start time: `refuse` = exit with an error, `join` = start anyway, `skip` = exit
@@ -52,8 +52,8 @@ pub struct StageOptions {
     #[arg(value_name = "POLICY", long, default_value = "continue")]
     pub on_lost: Others,
     /// If k6 fails in a runner: `continue` with the others, or `abort` them. Only with `continue` does the main test
-    /// follow a failed warm-up [default: abort after exec.test.abort(), an overload or a failed threshold with
-    /// abortOnFail; after other failures, the other runners finish]
+    /// follow a failed warm-up [default: the other runners finish, unless k6 was stopped by exec.test.abort(), by an
+    /// overload, or by a threshold with abortOnFail]
     #[arg(value_name = "POLICY", long)]
     pub on_failure: Option<Others>,
     /// Stop the test, and exit with 99, if the last 10 s of all runners keep missing a threshold for some time, such as

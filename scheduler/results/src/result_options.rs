@@ -31,20 +31,20 @@ pub struct ResultOptions {
     pub results: Option<OutputDirectory>,
     #[command(flatten)]
     pub baselines: ChosenRuns,
-    /// Save the result in this directory, and chart all saved results in DIR/history.html. Compares with the last 10
-    /// runs that passed or only reached their limit, or with --start-only the last run, unless --baseline is given
+    /// Save the result in this directory, and chart all saved results in DIR/history.html. The result is compared
+    /// with suitable earlier runs from there, unless --baseline is given
     #[arg(long, value_name = "DIR", group = EARLIER_RUNS)]
     pub history: Option<PathBuf>,
     /// The name that --history uses for this run instead of the Job's or the command's. Set it if that name changes
     /// with each build
     #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
     pub history_name: Option<String>,
-    /// Exit with 99 if a built-in k6 rate, or the p(95) of a Trend that measures time, has regressed by more than
-    /// PERCENT, and by more than the earlier runs' noise. A stress test is judged by its steps instead
+    /// Exit with 99 if failures, throughput or the p(95) of a time got worse by more than PERCENT, and by more than
+    /// the earlier runs vary. A stress test is judged by its steps instead
     #[arg(long, value_name = "PERCENT", requires = EARLIER_RUNS, value_parser = parse_percent)]
     pub baseline_fail: Option<f64>,
-    /// Pass a stress test that misses its thresholds in or after its overload, if a lighter load held. Other failures
-    /// still fail it
+    /// Pass a stress test if a lighter load held, and it misses its thresholds only once the target is overloaded.
+    /// Other failures still fail the test
     #[arg(long)]
     pub pass_at_limit: bool,
     /// A threshold in addition to the script's own, such as 'http_req_duration: p(95)<500'. It applies to all runners

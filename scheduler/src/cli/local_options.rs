@@ -36,7 +36,7 @@ pub struct LocalOptions {
     #[arg(long, value_name = "WHEN", default_value = "early")]
     pub setup: String,
     /// How often a COMMAND runs: `once` = each `k6 run` in it becomes a test with all runners, `per-runner` = in each
-    /// runner, with TMINUS_INDEX [default: per-runner if its code mentions TMINUS_INDEX or TMINUS_RUNNER]
+    /// runner, with TMINUS_INDEX [default: per-runner if the command's code mentions TMINUS_INDEX or TMINUS_RUNNER]
     #[arg(long, value_name = "MODE")]
     pub command_runs: Option<CommandRuns>,
     /// Directory for logs and results [default: tminus-local/TIME]
