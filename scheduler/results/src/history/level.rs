@@ -108,7 +108,13 @@ fn is_border(before: &[f64], after: &[f64]) -> bool {
     let new = median(after);
     let is_old = |value: f64| (value - old).abs() <= (value - new).abs();
     let is_new = |value: f64| (value - new).abs() <= (value - old).abs();
-    let old_runs = before.iter().filter(|value| is_old(**value)).count();
+    // The old level gets no more runs, so an outlier in it must not hide the change for good.
+    let is_at_new_level =
+        |value: f64| !is_old(value) && !Margin::new(MIN_FACTOR).separates(value, new);
+    let old_runs = before
+        .iter()
+        .filter(|value| !is_at_new_level(**value))
+        .count();
     let new_runs = after.iter().filter(|value| is_new(**value)).count();
     is_old(*last) && is_new(*first) && old_runs.min(new_runs) >= MIN_RUNS_PER_LEVEL
 }
@@ -199,6 +205,11 @@ mod tests {
             let values: Vec<_> = nights.chars().map(failed_share).collect();
             assert_eq!(starts(&values), expected, "{nights}");
         }
+    }
+
+    #[test]
+    fn an_outlier_among_the_first_three_runs_hides_no_change() {
+        assert_eq!(starts(&[100.0, 170.0, 100.0, 200.0, 200.0, 200.0, 200.0]), [0, 3]);
     }
 
     #[test]
