@@ -465,9 +465,10 @@ fn can_be_nullish(expression: &Expression) -> bool {
         Expression::ConditionalExpression(choice) => {
             can_be_nullish(&choice.consequent) || can_be_nullish(&choice.alternate)
         }
-        // `kept[key] && value` gives its left side if that is missing. `||` and `??` never do.
+        // `&&` gives its left side if that is missing. `||` and `??` never do.
         Expression::LogicalExpression(choice) => {
-            choice.operator.is_and() || can_be_nullish(&choice.right)
+            let may_give_left = choice.operator.is_and() && can_be_nullish(&choice.left);
+            may_give_left || can_be_nullish(&choice.right)
         }
         Expression::AssignmentExpression(assignment) => can_be_nullish(&assignment.right),
         Expression::SequenceExpression(list) => list.expressions.last().is_some_and(can_be_nullish),
