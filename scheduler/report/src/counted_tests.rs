@@ -392,11 +392,7 @@ fn the_log_the_verdict_and_junit_agree_on_the_plan() {
             .iter()
             .find(|case| case.name == "the planned load was made");
         assert_eq!(case.map(|case| case.text.as_str()), in_case);
-        let status = if warning.is_some() {
-            CaseStatus::Warning
-        } else {
-            CaseStatus::Passed
-        };
+        let status = if ran < 1520 { CaseStatus::Warning } else { CaseStatus::Passed };
         assert!(case.is_none_or(|case| case.status == status), "{ran} {dropped}");
     }
 }

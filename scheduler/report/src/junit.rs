@@ -160,7 +160,11 @@ fn counted_load_case(summary: &Summary, counted: &Counted) -> Option<Case> {
     let mut findings = summary.findings.iter();
     let many_dropped = findings.find(|finding| matches!(finding, Finding::ManyDropped { .. }));
     let warning = many_dropped.and_then(|finding| warning_text(summary, finding));
-    let status = if warning.is_some() { Warning } else { Passed };
+    // k6's totals cannot tell iterations that were cut off from those that never began.
+    let is_short = counted
+        .completed_iterations
+        .is_some_and(|load| !load.is_complete());
+    let status = if warning.is_some() || is_short { Warning } else { Passed };
     Some(Case::new(PLANNED_LOAD, status, plan_sentence(counted).or(warning)?))
 }
 
