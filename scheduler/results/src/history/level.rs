@@ -209,7 +209,8 @@ mod tests {
 
     #[test]
     fn an_outlier_among_the_first_three_runs_hides_no_change() {
-        assert_eq!(starts(&[100.0, 170.0, 100.0, 200.0, 200.0, 200.0, 200.0]), [0, 3]);
+        let values = [&[100.0, 170.0, 100.0][..], &[200.0; 6]].concat();
+        assert_eq!(starts(&values), [0, 3]);
     }
 
     #[test]
