@@ -40,26 +40,27 @@ fn a_silence_has_a_line_and_is_amber_only_if_nothing_succeeds_after_it() {
     let time = |seconds| json!({"secs": seconds, "nanos": 0});
     let hang = &[(12, 5), (28, 0)][..];
     let with_timeouts = "nothing finished from 0:12 to 0:40, and all later requests failed";
-    for (load, late_iterations, timeouts, line, is_amber) in [
+    let until_end = "nothing finished from 0:12 to 0:40";
+    // What only k6's export has: further iterations, further failures, and the longest request in seconds.
+    for (load, [late_iterations, timeouts, longest], line, is_amber) in [
         (
             &[(12, 5), (8, 0), (10, 5)][..],
-            0,
-            0,
+            [0, 0, 8],
             "nothing finished from 0:12 to 0:20",
             false,
         ),
         (
-            &[(120, 5), (8, 0), (10, 5)][..],
-            1,
-            1,
+            &[(120, 5), (8, 0), (10, 5)],
+            [1, 1, 8],
             "nothing finished from 2:00 to 2:08",
             false,
         ),
-        (hang, 0, 0, "nothing finished from 0:12 to 0:40", true),
-        (hang, 1, 0, "nothing finished from 0:12 to 0:40", false),
-        // The one failure may be that of teardown().
-        (hang, 2, 1, "nothing finished from 0:12 to 0:40", false),
-        (hang, 1, 1, with_timeouts, true),
+        (hang, [0, 0, 1], until_end, true),
+        (hang, [1, 0, 28], until_end, false),
+        (hang, [1, 1, 28], with_timeouts, true),
+        // In these two, the failure may be that of teardown().
+        (hang, [2, 1, 28], until_end, false),
+        (hang, [1, 1, 1], until_end, false),
     ] {
         let counted = counting("a", Phase::Finished, load)
             .counters()
@@ -74,6 +75,7 @@ fn a_silence_has_a_line_and_is_amber_only_if_nothing_succeeds_after_it() {
                 "requests": counted.requests + timeouts + 1,
                 "failedRequests": counted.failed + timeouts,
                 "iterations": counted.iterations + late_iterations,
+                "requestDuration": {"max": 1000 * longest},
             },
         });
         let summary = summary(vec![runner("a", load, fields)]);

@@ -14,6 +14,8 @@ use super::load_over_time::is_cut_short;
 /// Something must have finished in each of this many intervals before a silence.
 const MIN_BUSY_INTERVALS: usize = 5;
 const MIN_SILENT_INTERVALS: usize = 3;
+/// A shorter timeout hardly leaves that many intervals silent.
+const MIN_TIMEOUT_MS: f64 = 2000.0;
 /// Some scenario must plan to keep up its load for this long after a silence begins.
 const MIN_TIME_BEFORE_DROP: Duration = Duration::from_secs(3);
 /// A silence must be longer than this many median iterations of every runner.
@@ -161,17 +163,14 @@ fn finished_in_all(report: &Report, work: &WorkOverTime) -> Option<Work> {
         // Its export always has more.
         return Some(counted);
     }
-    let exported = report.totals.as_ref()?.counts.or(counted);
-    let last_failures = exported.failed.saturating_sub(counted.failed);
-    let last_iterations = exported.iterations.saturating_sub(counted.iterations);
-    let timeouts = if last_failures >= last_iterations { last_iterations } else { 0 };
-    let last = Work {
-        requests: timeouts,
-        failed: timeouts,
-        iterations: last_iterations,
-        dropped: 0,
-    };
-    Some(counted.plus(last))
+    let totals = report.totals.as_ref()?;
+    let exported = totals.counts.or(counted);
+    let iterations = exported.iterations.saturating_sub(counted.iterations);
+    let has_enough_failures = exported.failed.saturating_sub(counted.failed) >= iterations;
+    let longest_ms = totals.request_duration.get("max");
+    let has_waited = longest_ms.is_none_or(|time| *time >= MIN_TIMEOUT_MS);
+    let timeouts = if has_enough_failures && has_waited { iterations } else { 0 };
+    Some(counted.plus(Work { requests: timeouts, failed: timeouts, iterations, dropped: 0 }))
 }
 
 /// If k6 runs setup() itself, or is resumed late, its load begins about a second before the first reading.
