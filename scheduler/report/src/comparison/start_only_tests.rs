@@ -178,7 +178,7 @@ fn times_need_enough_requests_in_each_runner() {
 
 #[test]
 fn a_test_of_another_protocol_is_never_better_by_its_iterations_or_its_login() {
-    let run = |rate: u32, login: u64| json!({"requests": 2, "iterations": 10 * rate, "iterationsPerSecond": rate, "requestDuration": times(login, login)});
+    let run = |rate: u32, login: u64| json!({"requests": 2, "runners": [{"totals": {"requests": 1}}], "iterations": 10 * rate, "iterationsPerSecond": rate, "requestDuration": times(login, login)});
     for (now, verdict, is_amber) in [
         (run(80, 10), "worse: the rate of iterations fell from 100/s to 80/s", true),
         (run(100, 10), "no clear change", false),
@@ -193,6 +193,30 @@ fn a_test_of_another_protocol_is_never_better_by_its_iterations_or_its_login() {
         assert!(said.verdict.starts_with(verdict), "{now}: {}", said.verdict);
         assert_eq!(said.amber, is_amber, "{now}");
     }
+}
+
+#[test]
+fn a_much_slower_api_beside_websockets_gets_no_tick() {
+    let run = |median: u64| json!({"requests": 140, "runners": [{"totals": {"requests": 70}}], "requestDuration": times(median, median)});
+    let said = compare(&run(60), &run(400));
+    assert!(
+        said.verdict
+            .starts_with("no conclusion about the target: the slowest runner's median rose"),
+        "{}",
+        said.verdict
+    );
+    assert!(said.amber);
+}
+
+#[test]
+fn a_stray_failure_of_the_baseline_makes_no_slower_run_better() {
+    let run = |failed: u32, median: u64| {
+        let threshold = json!({"metric": "checks", "expression": "rate==1", "missedIn": failed.min(1), "judgedIn": 2, "runners": 2});
+        json!({"runnerThresholds": [threshold], "failedChecks": failed, "requestDuration": times(median, median)})
+    };
+    assert_eq!(compare(&run(1, 60), &run(0, 400)).change, Some(Change::Worse));
+    assert_eq!(compare(&run(300, 60), &run(0, 400)).change, Some(Change::Better));
+    assert_eq!(compare(&run(0, 400), &run(1, 60)).change, Some(Change::Worse));
 }
 
 #[test]

@@ -121,6 +121,8 @@ pub enum Distortion {
     EditedScript,
     /// With `--start-only`, only HTTP requests are counted as failed.
     UncountedFailures,
+    /// With `--start-only`, only HTTP requests are timed, and these are a small part of the test.
+    FewHttpRequests,
     /// See [`UnlikeRuns`](crate::UnlikeRuns).
     UnlikeRuns,
 }

@@ -23,8 +23,8 @@ impl SummaryFile {
         self.metrics.has_any_samples() || run.totals.is_some() || run.series.is_some()
     }
 
-    /// By the name of each threshold on a `rate` or a `count`. One without samples has neither held nor been missed.
-    pub(crate) fn runners_that_missed(&self) -> BTreeMap<String, f64> {
+    /// The thresholds on a `rate` or a `count`, by name. One without samples has neither held nor been missed.
+    pub(crate) fn counting_thresholds(&self) -> BTreeMap<String, RunnerThreshold> {
         let all: Vec<RunnerThreshold> =
             read(self.tminus.run.runner_thresholds.as_ref()).unwrap_or_default();
         let is_counting = |threshold: &RunnerThreshold| {
@@ -33,7 +33,7 @@ impl SummaryFile {
         };
         all.into_iter()
             .filter(|threshold| threshold.doubt.is_none() && is_counting(threshold))
-            .map(|threshold| (threshold.name(), threshold.missed_in as f64))
+            .map(|threshold| (threshold.name(), threshold))
             .collect()
     }
 

@@ -374,7 +374,7 @@ fn a_run_that_fails_the_gate_is_worse() {
 }
 
 #[test]
-fn the_login_of_a_websocket_test_decides_last_and_only_by_a_jump() {
+fn the_login_of_a_websocket_test_counts_only_if_it_jumps_and_hides_no_loss() {
     let run = |logins: u64, login: u64, handshake: u64| {
         let time = |count, median| json!({"count": count, "med": median, "p(95)": median});
         json!({"tminus": {"stage": "main"}, "metrics": {
@@ -388,6 +388,7 @@ fn the_login_of_a_websocket_test_decides_last_and_only_by_a_jump() {
         (run(2, 900, 60), run(2, 10, 60), Same, "ws_connecting"),
         (run(20, 40, 60), run(20, 10, 60), Same, "ws_connecting"),
         (run(20, 100, 60), run(20, 900, 60), Worse, "http_req_duration"),
+        (run(20, 100, 60), run(20, 900, 20), Worse, "http_req_duration"),
         // With a request in every other iteration, it is an HTTP test.
         (run(500, 40, 60), run(500, 10, 60), Better, "http_req_duration"),
     ] {

@@ -1,20 +1,26 @@
 //! The thresholds, rates and times of runs with `--start-only`.
 
-use std::collections::BTreeMap;
+use protocol::without_tags;
 
-use super::time_values::{HTTP_TIME, main_times};
-use crate::compare::compared_runs::ComparedRuns;
+use super::time_values::{HTTP_TIME, deciding_by_jump, main_times};
+use crate::compare::compared_runs::{ComparedRuns, SHARES};
 use crate::compare::compared_value::{
     CAPACITY_FACTOR, ComparedValue, Distortion, Margin, Quantity, Rank, Topic,
 };
 use crate::summary_file::SummaryFile;
+use crate::thresholds::runner_thresholds::RunnerThreshold;
 
 pub fn counted_values(runs: &ComparedRuns) -> Vec<ComparedValue> {
     let mut values = missed_thresholds(runs);
     values.extend(iterations(runs));
     for time in main_times(runs, &[HTTP_TIME]) {
-        let rank = if runs.are_http_tests() { time.rank } else { Rank::OnlyShown };
-        values.push(ComparedValue { rank, ..time });
+        if runs.are_http_tests() {
+            values.push(time);
+        } else if time.statistic == "med" {
+            values.push(of_few_requests(time));
+        } else {
+            values.push(ComparedValue { rank: Rank::OnlyShown, ..time });
+        }
     }
     // Polling, retries and redirects raise these too.
     values.extend(rate(runs, "successful requests", successful_rate));
@@ -25,14 +31,16 @@ pub fn counted_values(runs: &ComparedRuns) -> Vec<ComparedValue> {
 
 /// Those that were missed on only one side. The totals lack a script's own Rates and Counters of errors.
 fn missed_thresholds(runs: &ComparedRuns) -> Vec<ComparedValue> {
-    let all: Vec<BTreeMap<String, f64>> =
-        runs.all().map(SummaryFile::runners_that_missed).collect();
+    let all: Vec<_> = runs.all().map(SummaryFile::counting_thresholds).collect();
     let mut values = Vec::new();
-    for name in all[0].keys() {
-        let runners = all.iter().map(|run| run.get(name).copied());
+    for (name, RunnerThreshold { metric, .. }) in &all[0] {
+        let runners = all.iter().map(|run| Some(run.get(name)?.missed_in as f64));
         let value = ComparedValue::new(name, "runners that missed it", Quantity::Faults, runners);
         if let Some(value) = value.filter(ComparedValue::is_zero_on_one_side) {
-            values.push(ComparedValue { topic: Topic::Threshold, rank: Rank::Failures, ..value });
+            // One stray failure can miss `checks: rate==1`. k6's own shares show whether more than that was repaired.
+            let decides = value.is_loss() || !SHARES.contains(&without_tags(metric));
+            let rank = if decides { Rank::Failures } else { Rank::OnlyShown };
+            values.push(ComparedValue { topic: Topic::Threshold, rank, ..value });
         }
     }
     values
@@ -50,6 +58,16 @@ fn iterations(runs: &ComparedRuns) -> Option<ComparedValue> {
         value.false_gain = Some(Distortion::UncountedFailures);
     }
     Some(value)
+}
+
+/// It may be that of a login, so it never decides. But if it has jumped, the runs are not alike either.
+fn of_few_requests(time: ComparedValue) -> ComparedValue {
+    ComparedValue {
+        rank: Rank::MinorTime,
+        false_gain: Some(Distortion::FewHttpRequests),
+        false_loss: Some(Distortion::FewHttpRequests),
+        ..deciding_by_jump(time)
+    }
 }
 
 fn rate(

@@ -5,7 +5,7 @@ use protocol::{Protocol, duration_metric, percent_of, without_tags};
 
 use crate::compare::compared_runs::{ComparedRuns, Part, main_trends};
 use crate::compare::compared_value::{
-    ComparedValue, Distortion, MEDIAN_FACTOR, Margin, PERCENTILE_FACTOR, Quantity,
+    ComparedValue, Distortion, MEDIAN_FACTOR, Margin, Meaning, PERCENTILE_FACTOR, Quantity,
     ROUGH_MEDIAN_FACTOR, Rank, SAMPLES_FOR_MEDIAN, SAMPLES_FOR_PERCENTILE, fewest,
 };
 use crate::merge::unit::Unit;
@@ -20,14 +20,15 @@ const TIMES_WITH_PAUSES: [&str; 3] =
 pub const HTTP_TIME: &str = "http_req_duration";
 
 /// All times of runs that are compared by their totals. If these are not HTTP tests, their few HTTP requests, such as
-/// a login, decide only after all other times.
+/// a login, count only if they jump, and their gain decides only after all other times.
 pub fn total_times(runs: &ComparedRuns) -> Vec<ComparedValue> {
     let are_http_tests = runs.are_http_tests();
     let is_minor = |metric: &str| !are_http_tests && without_tags(metric) == HTTP_TIME;
     let main = main_metrics(runs, |metric| !is_minor(metric));
     let mut values = [main_times(runs, &main), times_of_parts(runs, &main)].concat();
     for value in &mut values {
-        if value.rank == Rank::Time && is_minor(&value.metric) {
+        let is_slower = value.meaning() == Meaning::Worse;
+        if value.rank == Rank::Time && is_minor(&value.metric) && !is_slower {
             value.rank = Rank::MinorTime;
         }
     }
@@ -154,7 +155,7 @@ fn with_margin(value: ComparedValue) -> ComparedValue {
     ComparedValue { margin: factor.map(margin), ..value }
 }
 
-fn deciding_by_jump(median: ComparedValue) -> ComparedValue {
+pub fn deciding_by_jump(median: ComparedValue) -> ComparedValue {
     ComparedValue { rank: Rank::Time, ..with_jump(median, MIN_SAMPLES_OF_NAME as f64) }
 }
 
