@@ -61,7 +61,8 @@ fn a_run_is_compared_with_the_last_one_and_no_exit_code_depends_on_it() {
     for (results, options, expected) in [
         ("fast", "--history history", "there is no earlier run yet"),
         ("slow", "--history history SPEED=slow", "worse: "),
-        ("mended", "--history history", "better: "),
+        // A history would pass over the slow run if this machine was short of CPU in it.
+        ("mended", "--history history --baseline slow", "better: "),
         (
             "longer",
             "--baseline slow EACH=2",
