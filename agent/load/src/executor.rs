@@ -219,9 +219,12 @@ impl Executor {
         let first_fall = corners
             .array_windows()
             .find(|[(_, before), (_, after)]| after < before);
-        let its_start = first_fall.map(|[(second, _), _]| *second);
-        let end = self.seconds_with_arrivals().or(self.planned_seconds());
-        end.unwrap_or(0.0).min(its_start.unwrap_or(f64::INFINITY))
+        let seconds_with_load = self.seconds_with_arrivals().or(self.planned_seconds());
+        let end = seconds_with_load.unwrap_or(0.0);
+        match first_fall {
+            Some([(start_of_fall, _), _]) => end.min(*start_of_fall),
+            None => end,
+        }
     }
 
     /// The whole seconds within which an arrival rate starts all iterations that are certain. None for any other executor.
@@ -229,6 +232,7 @@ impl Executor {
         let planned = self.planned_iterations()?;
         let certain = planned.count - f64::from(planned.is_last_due_at_end);
         let planned_seconds = self.planned_seconds()?;
+        // Search by halves for the first second by which all of them are due.
         let mut low = 0;
         let mut high = planned_seconds.ceil() as u64;
         while low < high {

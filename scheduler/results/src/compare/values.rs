@@ -72,7 +72,10 @@ fn values_for_counts(runs: &ComparedRuns) -> Vec<ComparedValue> {
     }
     let mut values = in_order(values);
     // Thresholds and shares have no common size, so any new failures come before those that have ended.
-    values.sort_by_key(|value| (value.rank, value.rank == Rank::Failures && !is_breakage(value)));
+    values.sort_by_key(|value| {
+        let follows_new_failures = value.rank == Rank::Failures && !is_breakage(value);
+        (value.rank, follows_new_failures)
+    });
     values
 }
 
