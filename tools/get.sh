@@ -38,6 +38,7 @@ readonly RELEASED=(
     0.18.0=a73a3699853bcedc56e1e58bfb684726995e0480
     0.19.0=ba797a15118aca320fb5ec89d10de8ab94a50995
     0.20.0=c0a1f94c42d919b6f6f8033f581ec1dd44c2d3e5
+    0.21.0=a20a3d6be76d335b2fc9a356d26e0ff8e3dc3577
 )
 
 # get DIRECTORY RECIPE [ARG]…: calls the function RECIPE to fill .tools/DIRECTORY, if there is no such directory yet.
