@@ -32,9 +32,8 @@ use std::path::{Path, PathBuf};
 
 use program::Output;
 use program::terminal::{print_error_line, print_json};
-use results::history::History;
 use results::summary_file::SummaryFile;
-use results::{OutputDirectory, Summary};
+use results::{OutputDirectory, ResultOptions, Summary};
 use screen::Stream;
 use tracing::warn;
 
@@ -67,13 +66,11 @@ pub fn write_result(summary: &Summary, directory: Option<&OutputDirectory>) -> O
 ///
 /// `summary`: builds the content of `summary.json`. It is called only if needed, because it is slow for many runners.
 pub fn keep_in_history(
-    history: &mut History,
+    options: &ResultOptions,
     summary: impl FnOnce() -> SummaryFile,
 ) -> Option<PathBuf> {
-    let directory = history.directory.clone()?;
-    history
-        .add(summary(), &directory)
-        .and_then(|()| result_files::write_history(&history.runs, &directory))
+    let directory = options.history_directory()?;
+    result_files::write_history(summary(), &directory, options)
         .inspect_err(|error| {
             warn!("the result cannot be saved in {}: {error}", directory.path().display());
         })

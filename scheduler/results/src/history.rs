@@ -32,11 +32,9 @@ use crate::test_id::{OtherNames, TestId, add_missing_orders};
 /// How many earlier runs a new run is compared with, unless the user chooses them with `--baseline`.
 const RUNS_IN_BASELINE: usize = 10;
 
-/// The results of earlier runs. Empty without `--history`, and then no result is saved.
+/// The results of earlier runs. Empty without `--history`.
 #[derive(Default)]
 pub struct History {
-    /// `None` without `--history`.
-    pub directory: Option<OutputDirectory>,
     /// The runs of all tests, oldest first.
     pub runs: Vec<PastRun>,
     /// k6's own summaries, in the order of their names. They name no test and no time, so no chart has them.
@@ -49,12 +47,11 @@ pub struct History {
 impl History {
     /// Fails if the `--history` directory can neither give earlier runs nor keep this one. Call this before the test.
     pub fn check(options: &ResultOptions) -> io::Result<()> {
-        let Some(path) = &options.history else {
+        let Some(directory) = options.history_directory() else {
             return Ok(());
         };
-        let directory = options.output_directory(path.clone());
         // A build may get a history only to compare with.
-        let history = Self::read(directory.clone(), options.results.as_ref())?;
+        let history = Self::read(&directory, options.results.as_ref())?;
         for files in LeftOut::among(&history.skipped, |run| run.flaw.clone()) {
             warn_once(format!(
                 "--history skips {}, because {}",
@@ -70,23 +67,26 @@ impl History {
 
     /// Reads the results in the `--history` directory. If that fails, warns and continues without a history.
     pub fn from_options(options: &ResultOptions) -> Self {
-        let Some(path) = &options.history else {
+        let Some(directory) = options.history_directory() else {
             return Self::default();
         };
-        let directory = options.output_directory(path.clone());
-        let mut history = Self::read(directory, options.results.as_ref()).unwrap_or_else(|error| {
-            warn!("--history {}: {error}", path.display());
+        Self::load(&directory, options).unwrap_or_else(|error| {
+            warn!("--history {}: {error}", directory.path().display());
             Self::default()
-        });
+        })
+    }
+
+    pub fn load(directory: &OutputDirectory, options: &ResultOptions) -> io::Result<Self> {
+        let mut history = Self::read(directory, options.results.as_ref())?;
         history.other_names = options.other_names.clone();
         history.update_identities();
-        history
+        Ok(history)
     }
 
     /// Creates the directory if it is missing, as it is before the first run.
     ///
     /// `results`: where the new run writes. That may be inside the history, but has no earlier run.
-    fn read(directory: OutputDirectory, results: Option<&OutputDirectory>) -> io::Result<Self> {
+    fn read(directory: &OutputDirectory, results: Option<&OutputDirectory>) -> io::Result<Self> {
         directory.create()?;
         let own = results.and_then(|results| results.path().canonicalize().ok());
         let mut history = Self::default();
@@ -97,7 +97,7 @@ impl History {
             }
         }
         history.runs.sort_by_key(|run| run.start_at);
-        Ok(Self { directory: Some(directory), ..history })
+        Ok(history)
     }
 
     fn sort_in(&mut self, FoundRun { path, file, .. }: FoundRun) {
@@ -203,7 +203,7 @@ impl History {
     }
 
     /// Saves a `summary.json`, unless the test never started and so measured nothing.
-    pub fn add(&mut self, summary: SummaryFile, directory: &OutputDirectory) -> io::Result<()> {
+    pub fn save(summary: SummaryFile, directory: &OutputDirectory) -> io::Result<()> {
         let json = serde_json::to_vec_pretty(&to_json(&summary))?;
         let Some(run) = PastRun::read(summary.for_comparison()) else {
             // The test never started.
@@ -214,10 +214,7 @@ impl History {
         let time = run.start_at.format("%Y-%m-%dT%H-%M-%S%.3fZ");
         let number = rand::random::<u16>();
         let name = format!("{time}-{number:04x}-{}.json", run.stage);
-        directory.write(name, &json)?;
-        self.runs.push(run);
-        self.update_identities();
-        Ok(())
+        directory.write(name, &json)
     }
 
     /// Gives each run the identity that it would have today.
@@ -318,7 +315,7 @@ mod tests {
             fs::write(path, to_json(&run.file).to_string()).unwrap();
         }
         let directory = OutputDirectory::named_by_user(folder.path().to_owned());
-        let history = History::read(directory, None).unwrap();
+        let history = History::read(&directory, None).unwrap();
         let found = history.comparable_runs("Job shop in new", "main", &LoadToCompare::default());
         let days: BTreeSet<_> = found
             .runs
@@ -419,7 +416,7 @@ mod tests {
             fs::write(path, json.to_string()).unwrap();
         }
         let directory = OutputDirectory::named_by_user(folder.path().to_owned());
-        let history = History::read(directory, None).unwrap();
+        let history = History::read(&directory, None).unwrap();
         let load = LoadToCompare { is_interleaved: true, ..LoadToCompare::default() };
         let used = |stage| history.comparable_runs("a.js", stage, &load).runs.len();
         assert_eq!([used("main"), used("warm-up")], [1, 0]);

@@ -104,7 +104,7 @@ impl OutputDirectory {
 
     /// Creates the directory if it does not exist, and fails if no file can be created in it.
     pub fn check_writable(&self) -> io::Result<()> {
-        let name = format!(".tminus-{:08x}", rand::random::<u32>());
+        let name = temporary_name();
         self.create_file(&name)?;
         self.remove(&name)
     }
@@ -112,25 +112,24 @@ impl OutputDirectory {
     /// Creates an empty file in this directory, and replaces an existing file or link of that name.
     pub fn create_file(&self, name: &str) -> io::Result<File> {
         let directory = self.open(IfMissing::Create)?;
-        create_file(&directory, OsStr::new(name))
+        create_file(&directory, name)
     }
 
     /// Writes a file in this directory atomically: readers get either the old content or the new one.
     pub fn write(&self, name: impl AsRef<OsStr>, content: &[u8]) -> io::Result<()> {
         let directory = self.open(IfMissing::Create)?;
         let name = name.as_ref();
-        let mut temporary_name = name.to_owned();
-        temporary_name.push(".new");
         // Write under a temporary name first, because renaming is atomic and writing is not.
-        let written = create_file(&directory, &temporary_name)?.write_all(content);
-        if let Err(error) = written {
+        let temporary = temporary_name();
+        let written = create_file(&directory, &temporary)?
+            .write_all(content)
+            // If `name` is a link, this replaces the link itself, not its target.
+            .and_then(|()| Ok(renameat(&directory, temporary.as_str(), &directory, name)?));
+        if written.is_err() {
             // The disk may be full, and half a file would only waste space.
-            let _ = unlinkat(&directory, temporary_name.as_os_str(), UnlinkatFlags::NoRemoveDir);
-            return Err(error);
+            let _ = unlinkat(&directory, temporary.as_str(), UnlinkatFlags::NoRemoveDir);
         }
-        // If `name` is a link, this replaces the link itself, not its target.
-        renameat(&directory, temporary_name.as_os_str(), &directory, name)?;
-        Ok(())
+        written
     }
 
     /// Removes a file in this directory, or a subdirectory with its contents. Does nothing if neither exists.
@@ -185,8 +184,13 @@ impl OutputDirectory {
     }
 }
 
+/// It is random, because several builds may write to one directory at the same time.
+fn temporary_name() -> String {
+    format!(".tminus-{:08x}", rand::random::<u32>())
+}
+
 /// Creates an empty file, replacing an existing file or link.
-fn create_file(directory: &OwnedFd, name: &OsStr) -> io::Result<File> {
+fn create_file(directory: &OwnedFd, name: &str) -> io::Result<File> {
     match unlinkat(directory, name, UnlinkatFlags::NoRemoveDir) {
         Ok(()) | Err(Errno::ENOENT) => {}
         Err(error) => return Err(error.into()),
@@ -237,7 +241,7 @@ mod tests {
         fs::write(path("outside/keep.txt"), "mine").unwrap();
         // The directory itself may be a link.
         symlink("real", path("results")).unwrap();
-        for link in ["report.txt", "report.txt.new", "runner-1.log"] {
+        for link in ["report.txt", "runner-1.log"] {
             symlink(path("outside/keep.txt"), path("real").join(link)).unwrap();
         }
         symlink(path("outside"), path("real/main")).unwrap();

@@ -100,6 +100,10 @@ impl ResultOptions {
             .collect()
     }
 
+    pub fn history_directory(&self) -> Option<OutputDirectory> {
+        Some(self.output_directory(self.history.clone()?))
+    }
+
     /// Creates the `OutputDirectory` for another output directory, such as `--history`. Symbolic links inside `--results`
     /// are refused, and that also applies to this directory if it is in there.
     pub fn output_directory(&self, path: PathBuf) -> OutputDirectory {

@@ -314,7 +314,7 @@ where
 
     /// Compares the result with earlier searches, and shows it.
     fn finish(&mut self) {
-        let mut history = History::from_options(&self.options.test.result);
+        let history = History::from_options(&self.options.test.result);
         // Compare before writing the files and the history, because both contain the difference.
         if let Some(max_load) = self.search.limit() {
             self.compare(max_load, &history);
@@ -325,7 +325,7 @@ where
         let mut pages = Pages::default();
         if has_name {
             let summary = || limit::search_json::summary_file(&self.search);
-            pages.history = report::keep_in_history(&mut history, summary);
+            pages.history = report::keep_in_history(&self.options.test.result, summary);
         }
         let results = self.options.test.result.results.as_ref();
         pages.report = results.map(|directory| directory.path().join(report::HTML_REPORT_FILE));

@@ -6,7 +6,6 @@ use protocol::{ScriptSummary, StageName};
 use report::command_result::directory_of_test;
 use report::subdirectory;
 use report::{Destination, Pages};
-use results::history::History;
 use results::{OutputDirectory, ResultOptions, Summary};
 
 pub struct StageResult {
@@ -29,8 +28,8 @@ pub enum StageEnding {
 
 /// What goes with the result of a stage that was followed.
 pub struct Extras {
-    /// None if the result has no place in the history, or is already there.
-    pub history: Option<History>,
+    /// False if the result has no place in the history, or is already there.
+    pub is_for_history: bool,
     /// What each script's handleSummary() returned. The only script of a test has no name.
     pub script_summaries: Vec<(Option<String>, ScriptSummary)>,
     /// Names the logs that contain more than the terminal has shown.
@@ -87,9 +86,8 @@ fn show_followed(
         report: report::write_result(summary, directory.as_ref()),
         history: None,
     };
-    if let Some(mut history) = extras.history {
-        pages.history =
-            report::keep_in_history(&mut history, || report::json::summary_file(summary));
+    if extras.is_for_history {
+        pages.history = report::keep_in_history(options, || report::json::summary_file(summary));
     }
     let mut has_script_printed = false;
     for (script, returned) in &extras.script_summaries {

@@ -332,7 +332,7 @@ async fn run_stage(
         return Ok((StageResult { summary, ending: StageEnding::Trial, has_further_test }, ended));
     }
     let extras = Extras {
-        history: (summary.has_numbers() && !is_in_history).then_some(history),
+        is_for_history: summary.has_numbers() && !is_in_history,
         script_summaries,
         logs: run.backend_mut().finish_output(),
     };
@@ -342,7 +342,8 @@ async fn run_stage(
 
 /// Forgets this stage among the earlier runs, and returns whether it was one of them. Its file stays.
 fn remove_from_history(history: &mut History, outcome: &Outcome) -> bool {
-    let Some(plan) = &outcome.plan else {
+    // A stage that has begun under this command is new, even if `--at` gave another run the same start time.
+    let Some(plan) = outcome.plan.as_ref().filter(|_| outcome.was_under_way) else {
         return false;
     };
     let runs_before = history.runs.len();

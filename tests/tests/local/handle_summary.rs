@@ -116,7 +116,6 @@ fn links_below_the_results_are_not_followed() {
         ("handleSummary/report.html", "outside/keep.txt"),
         ("handleSummary", "outside"),
         ("summary.json", "outside/keep.txt"),
-        ("report.html.new", "outside/keep.txt"),
         ("runner-1.log", "outside/keep.txt"),
     ] {
         let directory = TempDir::new().unwrap();

@@ -3,7 +3,9 @@
 use std::fs;
 use std::path::Path;
 use std::process::{Command, Stdio};
+use std::time::Duration;
 
+use chrono::Utc;
 use serde_json::Value;
 use tempfile::TempDir;
 use tminus_tests::{Limited, Local, Overload, Process, k6, program, project, script};
@@ -62,6 +64,28 @@ fn earlier_runs_are_kept_and_compared() {
     let page = fs::read_to_string(history.join("history.html")).unwrap();
     assert!(page.contains("is-silent.js") && page.contains("2 runs since"), "{page}");
     assert!(history.join("report.css").exists());
+}
+
+#[test]
+fn builds_with_one_start_time_each_get_their_row() {
+    let shared = TempDir::new().unwrap();
+    let script = shared.path().join("shop.js");
+    let code = "import { sleep } from 'k6'; export default () => sleep(Number(__ENV.PAUSE));";
+    fs::write(&script, code).unwrap();
+    let history = shared.path().join("history");
+    let at = (Utc::now() + Duration::from_secs(25)).format("%FT%TZ");
+    // Two end together, and the third finds them in the history.
+    let builds = [0, 0, 4].map(|pause| {
+        let local = Local::default();
+        let options =
+            format!("PAUSE={pause} --runners 2 --at {at} --history {}", history.display());
+        (local.start(&[&script], &options), local)
+    });
+    for (mut build, _local) in builds {
+        build.ends_with(0);
+    }
+    let page = fs::read_to_string(history.join("history.html")).unwrap();
+    assert!(page.contains("3 runs since"), "{page}");
 }
 
 /// Turns the only run of a history into the three that a gate needs, and gives them this name.

@@ -1,13 +1,14 @@
 //! The files of a result: HTML and Markdown for people, JUnit for build servers, and JSON for other programs.
 //! `--results` sets their directory.
 
-use std::io;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use anyhow::{Context, Result};
 use program::warn_once;
-use results::history::PastRun;
-use results::{OutputDirectory, Summary};
+use results::history::History;
+use results::summary_file::SummaryFile;
+use results::{OutputDirectory, ResultOptions, Summary};
 use serde_json::Value;
 
 use super::file_names::{HTML_REPORT_FILE, JSON, JUNIT, MARKDOWN, shows_tminus};
@@ -104,11 +105,30 @@ pub fn write_live(summary: &Summary, directory: &OutputDirectory) {
     }
 }
 
-/// Writes the page about earlier runs, and returns its path.
-pub fn write_history(runs: &[PastRun], directory: &OutputDirectory) -> io::Result<PathBuf> {
+/// Saves a run in the history, and writes the page about all its runs. Returns the page's path.
+pub fn write_history(
+    summary: SummaryFile,
+    directory: &OutputDirectory,
+    options: &ResultOptions,
+) -> io::Result<PathBuf> {
+    History::save(summary, directory)?;
     directory.write(STYLES_FILE, STYLES.as_bytes())?;
-    directory.write(HISTORY, html::history_page::render(runs).as_bytes())?;
-    Ok(directory.path().join(HISTORY))
+    loop {
+        let saved = count_saved_runs(directory)?;
+        let page = html::history_page::render(&History::load(directory, options)?.runs);
+        directory.write(HISTORY, page.as_bytes())?;
+        // Otherwise another build has ended meanwhile, and this page may have replaced one that had its run.
+        if count_saved_runs(directory)? == saved {
+            return Ok(directory.path().join(HISTORY));
+        }
+    }
+}
+
+fn count_saved_runs(directory: &OutputDirectory) -> io::Result<usize> {
+    let entries = fs::read_dir(directory.path())?.flatten();
+    Ok(entries
+        .filter(|entry| entry.path().extension() == Some("json".as_ref()))
+        .count())
 }
 
 fn write_page(page: &str, directory: &OutputDirectory) -> Result<()> {
@@ -154,8 +174,6 @@ pub(crate) fn old_files(path: &Path) -> Vec<&'static str> {
 
 #[cfg(test)]
 mod tests {
-    use std::fs;
-
     use results::{fixtures, summarize_so_far};
 
     use super::*;
@@ -169,7 +187,8 @@ mod tests {
         let unfinished = summarize_so_far(&outcome, &[]);
         write_live(&unfinished, &results);
         // The new page cannot be written, as on a full disk.
-        fs::create_dir(path.join("report.html.new")).unwrap();
+        fs::remove_file(path.join(STYLES_FILE)).unwrap();
+        fs::create_dir(path.join(STYLES_FILE)).unwrap();
         write_result(&fixtures::summary(&outcome), &results).unwrap_err();
         assert!(!path.join(HTML_REPORT_FILE).exists());
         for name in [JUNIT, JSON, MARKDOWN] {
