@@ -17,8 +17,8 @@ WORKDIR /src
 COPY . .
 RUN ["cargo", "build", "--release", "--locked", "--package", "tminus-scheduler", "--package", "tminus-agent"]
 # Both names of the program are in the image, and only one file. `run` brings the agent along.
-RUN mkdir /programs && cp target/release/tminus-scheduler target/release/tminus-agent /programs && \
-    ln -s tminus-scheduler /programs/tminus
+RUN mkdir /programs && cp target/release/tminus target/release/tminus-agent /programs && \
+    ln -s tminus /programs/tminus-scheduler
 
 # GitHub's actions/cache runs the image's tar. With BusyBox's, it saves nothing, and only warns.
 FROM ${ALPINE_IMAGE} AS with-gnu-tar

@@ -138,7 +138,7 @@ build_images() {
     # The Dockerfiles call these to compile, which has been done. tests/images.sh compiles what they really copy.
     printf '#!/bin/sh\n' | tee busybox/bin/apk >busybox/bin/cargo
     chmod +x busybox/bin/{apk,cargo}
-    for name in tminus-agent tminus-scheduler; do
+    for name in tminus-agent tminus; do
         strip -o "source/target/release/$name" "$programs/$name"
         # The shared libraries, of which a static program has none.
         ldd "$programs/$name" | grep -o '/[^ ]*' | xargs -r cp --parents --dereference -t busybox || true

@@ -4,8 +4,8 @@
 #
 # usage: tools/dist.sh DIRECTORY [SYSTEM-ARCH [SCHEDULER]]
 #
-# DIRECTORY has tminus-scheduler, and tminus-agent for its own system or for others, such as tminus-agent-arm64. SYSTEM-ARCH is
-# linux-amd64, for instance; without it, it is that of this machine. For another one, SCHEDULER is a tminus-scheduler that runs
+# DIRECTORY has tminus, and tminus-agent for its own system or for others, such as tminus-agent-arm64. SYSTEM-ARCH is
+# linux-amd64, for instance; without it, it is that of this machine. For another one, SCHEDULER is a tminus that runs
 # here, and prints the version and the completions.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -17,7 +17,7 @@ case $(uname -m) in
     *) here=linux-$(uname -m) ;;
 esac
 system=${2:-$here}
-scheduler=${3:-$programs/tminus-scheduler}
+scheduler=${3:-$programs/tminus}
 case $system in
     linux-amd64) target=x86_64-unknown-linux-musl ;;
     linux-arm64) target=aarch64-unknown-linux-musl ;;
@@ -29,11 +29,11 @@ version=$("$scheduler" --version | cut -d ' ' -f 2)
 staged=$(mktemp -d)
 trap 'rm -r "$staged"' EXIT
 mkdir "$staged/bin"
-for program in "$programs"/tminus-{scheduler,agent,agent-amd64,agent-arm64}; do
+for program in "$programs"/tminus{,-agent,-agent-amd64,-agent-arm64}; do
     [[ ! -f $program ]] || install -t "$staged/bin" "$program"
 done
 # The same program has two names. Neither is a link, as krew unpacks no links.
-install "$programs/tminus-scheduler" "$staged/bin/tminus"
+install "$programs/tminus" "$staged/bin/tminus-scheduler"
 install -D -m 644 -t "$staged/share/doc/tminus" LICENSE docs/summary.schema.json
 install -D -m 644 -t "$staged/share/doc/tminus/examples" examples/*
 name=tminus-$version-$system

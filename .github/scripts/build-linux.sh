@@ -14,7 +14,7 @@ for program in agent scheduler; do
     image=tminus-$program:$architecture
     docker save --output "image-$program-$architecture.tar" "$image"
     container=$(docker create "$image")
-    docker cp "$container:/usr/local/bin/tminus-$program" "tminus-$program-linux-$architecture"
+    docker cp --follow-link "$container:/usr/local/bin/tminus-$program" "tminus-$program-linux-$architecture"
 done
 # Only for test-programs.sh. It is not published.
 docker cp "$(docker create "tminus-agent:$architecture"):/usr/bin/k6" "k6-linux-$architecture"

@@ -5,5 +5,5 @@ cd "$(dirname "$0")/../.."
 
 rustup target add aarch64-apple-darwin x86_64-apple-darwin
 cargo build --release --locked --package tminus-scheduler --target aarch64-apple-darwin --target x86_64-apple-darwin
-cp target/aarch64-apple-darwin/release/tminus-scheduler tminus-scheduler-darwin-arm64
-cp target/x86_64-apple-darwin/release/tminus-scheduler tminus-scheduler-darwin-amd64
+cp target/aarch64-apple-darwin/release/tminus tminus-scheduler-darwin-arm64
+cp target/x86_64-apple-darwin/release/tminus tminus-scheduler-darwin-amd64

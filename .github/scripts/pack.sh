@@ -14,7 +14,7 @@ trap 'rm -r "$programs"' EXIT
 chmod +x tminus-{agent,scheduler}-*
 for system in {linux,darwin}-{amd64,arm64}; do
     mkdir "$programs/$system"
-    cp "tminus-scheduler-$system" "$programs/$system/tminus-scheduler"
+    cp "tminus-scheduler-$system" "$programs/$system/tminus"
     # Each archive has the agents for the nodes of both architectures.
     for architecture in amd64 arm64; do
         [[ $system == "linux-$architecture" ]] && name=tminus-agent || name=tminus-agent-$architecture

@@ -10,7 +10,6 @@ trap 'rm -r "$directory"' EXIT
 chmod o+x "$directory"
 mkdir "$directory/programs"
 install "$1" "$directory/programs/tminus"
-install "$1" "$directory/programs/tminus-scheduler"
 install "$2" "$directory/programs/tminus-agent"
 install "$3" "$directory/k6"
 

@@ -29,10 +29,10 @@ use cli::{
 use commands::K6Call;
 
 const NAME: &str = "tminus";
-/// The name of this program up to 0.4. It still works.
-const OLD_NAME: &str = "tminus-scheduler";
+/// The archive and the image have this program under a second name.
+const SECOND_NAME: &str = "tminus-scheduler";
 
-/// The main function of both binaries, `tminus` and `tminus-scheduler`.
+/// The main function of `tminus`.
 // Use only the main thread: the agents of `tminus local` ask Linux to signal them when their parent exits, and Linux
 // takes the thread that spawned them as the parent.
 #[tokio::main(flavor = "current_thread")]
@@ -121,9 +121,9 @@ fn exit_code(command_result: Result<ExitReason, Error>) -> ExitCode {
     reason.exit_code().into()
 }
 
-/// The command name for shell completions: the old name if this binary was started under it, otherwise `tminus`.
+/// The command name for shell completions: the one under which this program was started.
 fn name_of_program() -> &'static str {
     let path = env::args_os().next().unwrap_or_default();
-    let is_old_name = Path::new(&path).file_name() == Some(OsStr::new(OLD_NAME));
-    if is_old_name { OLD_NAME } else { NAME }
+    let is_second_name = Path::new(&path).file_name() == Some(OsStr::new(SECOND_NAME));
+    if is_second_name { SECOND_NAME } else { NAME }
 }

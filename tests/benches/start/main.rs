@@ -159,7 +159,7 @@ fn delay_of_first_request(vus: &str) -> Duration {
 
 /// Runs a script without an arrival rate, with both programs from this directory.
 fn run_with(programs: &Path, job: &Job, options: &[&str]) {
-    let mut command = Command::new(programs.join("tminus-scheduler"));
+    let mut command = Command::new(programs.join("tminus"));
     command
         .arg("run")
         .arg(script("load.js"))

@@ -1,6 +1,7 @@
 //! The scheduler: when a stage starts, and what is said of it.
 
 use std::fs;
+use std::os::unix::process::CommandExt;
 use std::process::Command;
 use std::thread;
 
@@ -268,8 +269,9 @@ fn another_scheduler_goes_on_after_any_write_of_one_that_is_killed() {
 #[test]
 fn a_shell_completes_the_name_by_which_the_program_was_asked() {
     for name in ["tminus", "tminus-scheduler"] {
-        let mut command = Command::new(program(name));
-        let completion = Process::start(command.args(["completion", "bash"])).ends_with(0);
+        let mut command = Command::new(program("tminus"));
+        command.arg0(name).args(["completion", "bash"]);
+        let completion = Process::start(&mut command).ends_with(0);
         assert!(completion.contains(&format!(" default {name}\n")), "{completion}");
     }
 }

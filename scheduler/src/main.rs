@@ -1,4 +1,4 @@
-//! `tminus`, by the name that people type.
+//! `tminus`. The library has all of its code.
 
 use std::process::ExitCode;
 
