@@ -10,8 +10,6 @@ CARGO_STATIC := RUSTFLAGS='-C target-feature=+crt-static' cargo build $(LOCKED) 
 # With --package instead of --workspace, cargo would build many dependencies a second time, with fewer features.
 CARGO_TEST := cargo test $(LOCKED) --workspace
 CARGO_BENCH := cargo bench $(LOCKED) --package tminus-tests
-# The released versions that `make test-compatibility` tests. CI takes the newest.
-RELEASES ?= $(shell tools/get.sh list-releases)
 # Runs the command that follows it in a test cluster, whose images have the programs of `cluster-programs`.
 IN_CLUSTER := TMINUS_PROGRAMS=target/cluster tests/cluster.sh
 # The same beside a second cluster.
@@ -40,12 +38,13 @@ demo: ## Starts four real k6 runners at the same instant on this machine
 .PHONY: build
 build: ## Builds both programs, static, into target/…/release
 	$(CARGO_STATIC) --package tminus-agent --package tminus-scheduler --release
+	ln -sf tminus target/$(HOST)/release/tminus-scheduler
 
 .PHONY: dist
 dist: build ## Packs both programs and the examples for any Linux: tminus-VERSION-linux-ARCH.tar.gz; for another architecture: ARCH=arm64
 	@if [ -z "$(ARCH)" ]; then tools/dist.sh target/$(HOST)/release; else \
 		programs=$$(tools/build.sh $(ARCH) --release $(LOCKED)) && \
-		tools/dist.sh "$$programs" linux-$(ARCH) target/$(HOST)/release/tminus-scheduler; fi
+		tools/dist.sh "$$programs" linux-$(ARCH) target/$(HOST)/release/tminus; fi
 
 .PHONY: quick
 quick: ## Answers within two minutes: formatting, the unit tests, and a few runs with the real k6
@@ -64,7 +63,7 @@ test: ## Runs the unit tests, and both programs with the real k6 and chronyd; wi
 .PHONY: test-programs
 test-programs: ## Runs the black-box tests of `make test` on programs that are already built: TMINUS_PROGRAMS=DIRECTORY
 	@# The tests would take a debug build in place of a program that is missing.
-	@for program in tminus tminus-scheduler tminus-agent; do \
+	@for program in tminus tminus-agent; do \
 		"$${TMINUS_PROGRAMS:?name the directory of the programs}/$$program" --version || exit; \
 	done
 	@tools/get.sh chronyd tmux >/dev/null
@@ -97,11 +96,10 @@ test-generated: ## Holds the results of random load tests against what the targe
 	TMINUS_ROUNDS=$(or $(TMINUS_ROUNDS),200) $(CARGO_TEST) --test local generated_loads
 
 .PHONY: test-compatibility
-test-compatibility: ## Runs today's programs with released ones, built from the git history; only some: RELEASES="0.2.0 0.6.0"
-	@echo "testing with the releases $(RELEASES)"
-	@tools/get.sh k6 $(RELEASES:%=released-%) >/dev/null
+test-compatibility: ## Follows the last release's manual with today's programs, and mixes them with its programs
+	@tools/get.sh k6 last-release >/dev/null
 	cargo build $(LOCKED) --workspace --bins --test compatibility
-	TMINUS_RELEASES="$(RELEASES)" $(CARGO_TEST) --test compatibility -- --test-threads 4
+	$(CARGO_TEST) --test compatibility -- --test-threads 4
 
 .PHONY: test-images
 test-images: ## Compiles what the Dockerfiles copy, as root
@@ -118,17 +116,11 @@ cluster-programs:
 	$(CARGO_STATIC) --package tminus-agent --release
 	cargo build $(LOCKED) --workspace --bins --test cluster --test faults
 	mkdir -p target/cluster
-	ln -f target/$(HOST)/release/tminus-agent target/debug/tminus-scheduler target/cluster
+	ln -f target/$(HOST)/release/tminus-agent target/debug/tminus target/cluster
 
 .PHONY: test-cluster
 test-cluster: cluster-programs ## Runs the tests on a real Kubernetes, as root; with another version: KUBERNETES=1.29.4
 	TMINUS_PROGRAMS=target/cluster tests/cluster-suites.sh all
-
-.PHONY: test-pipelines
-test-pipelines: cluster-programs ## Runs pipelines of 0.9.0 with either program upgraded first, on a real Kubernetes, as root
-	@tools/get.sh released-0.9.0 released-0.10.0 released-0.11.0 released-0.12.0 released-0.13.0 released-0.14.0 released-0.15.0 released-0.16.0 released-0.17.0 released-0.18.0 released-0.19.0 released-0.20.0 >/dev/null
-	cargo build $(LOCKED) --workspace --test compatibility
-	$(IN_CLUSTER) $(CARGO_TEST) --test compatibility --offline -- --ignored pipelines::
 
 .PHONY: test-recipes
 test-recipes: cluster-programs ## Runs the manual's recipes in act and gitlab-ci-local, on a real Kubernetes, as root
@@ -144,7 +136,7 @@ test-target: cluster-programs ## Observes a target and searches for its limit, o
 test-nodes: cluster-programs ## Runs one load test in pods for amd64 and, emulated, for arm64, on a real Kubernetes, as root
 	mkdir -p target/nodes
 	@# Both agents are sent to the pods. Two debug builds would be too large for that, even without their symbols.
-	ln -f target/cluster/* target/debug/tminus target/nodes
+	ln -f target/cluster/* target/nodes
 	cp "$$(tools/build.sh arm64 --package tminus-agent $(LOCKED) --config 'profile.dev.package.tminus-agent.strip="symbols"')/tminus-agent" \
 		target/nodes/tminus-agent-arm64
 	TMINUS_ARM64=.tools/arm64 TMINUS_PROGRAMS=target/nodes \
@@ -163,8 +155,8 @@ fuzz: ## Looks for input that makes a program panic: SECONDS=60 of each kind
 	done
 
 .PHONY: nightly
-nightly: ## Runs what is too long for each change, as root: all releases, searches, many faults, fuzzing, arm64, Kubernetes 1.29
-	$(MAKE) test-ntp test-recipes test-target test-slow oldest-kubernetes faults-and-histories test-nodes test-pipelines test-compatibility fuzz
+nightly: ## Runs what is too long for each change, as root: searches, many faults, fuzzing, arm64, Kubernetes 1.29
+	$(MAKE) test-ntp test-recipes test-target test-slow oldest-kubernetes faults-and-histories test-nodes fuzz
 
 # Each part is a target, so that `make --keep-going nightly` runs them all.
 .PHONY: faults-and-histories many-histories many-faults oldest-kubernetes

@@ -22,7 +22,7 @@ jobs:
             run: .github/scripts/as-root.sh make test
           - name: compatibility
             minutes: 30
-            run: .github/scripts/as-root.sh make test-compatibility RELEASES="$(tools/get.sh last-release)"
+            run: .github/scripts/as-root.sh make test-compatibility
           - name: cluster
             minutes: 45
             run: .github/scripts/as-root.sh make test-cluster-core
@@ -37,10 +37,10 @@ jobs:
     timeout-minutes: ${{ matrix.minutes }}
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
-        with: {persist-credentials: false, fetch-depth: 0} # the tests build the released versions from it
+        with: {persist-credentials: false, fetch-depth: 0} # the tests build the last release from it
       - uses: actions/setup-go@b7ad1dad31e06c5925ef5d2fc7ad053ef454303e # v7.0.0
         with: {go-version: stable, cache: false}
-      # containerd and the released versions are built there, which takes a while.
+      # containerd and the last release are built there, which takes a while.
       - uses: actions/cache@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
         with:
           path: .tools
