@@ -38,9 +38,7 @@ record warm-up 0 warm.js --warm-up 50%
 record suite 0 -- sh suite.sh
 record search 0 limit.js --find-limit
 LIMIT=1 record failed 99 failing.js
-if tminus local --help | grep --quiet -- --start-only; then
-    record start-only 0 counted.js --start-only
-fi
+record start-only 0 counted.js --start-only
 
-# Pages and logs are for people. No later release reads them.
-find results history -type f \( -name '*.json' -o -name junit.xml \) -exec cp --parents -t "$recorded" {} +
+# No later release reads the pages or the logs. The result of a trial is that of any run.
+find results history -name '*.json' ! -path '*/trial-*' -exec cp --parents -t "$recorded" {} +
