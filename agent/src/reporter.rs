@@ -268,7 +268,7 @@ impl<'a> Reporter<'a> {
             && published
                 .plan
                 .as_ref()
-                .is_some_and(StartPlan::wants_each_second);
+                .is_some_and(|plan| plan.wants_each_second);
         is_wanted.then(|| self.live_numbers.time_until_next_second())
     }
 
@@ -355,7 +355,7 @@ impl<'a> Reporter<'a> {
         self.live_numbers
             .add_to_report(&mut report, resumed_at, plan, self.reported_seconds.get());
         let newest_second = report.recent.keys().next_back().copied();
-        if plan.is_some_and(|plan| plan.reads_packed_metrics) && !report.recent.is_empty() {
+        if !report.recent.is_empty() {
             report.pack_recent();
         }
         self.store.publish_report(&report).await?;

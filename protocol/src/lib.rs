@@ -8,8 +8,7 @@
 //! - A [`Report`] is a runner's status report to the scheduler.
 //! - The [`Store`] carries messages and reports.
 //!
-//! Users' images may contain older agents, which also read and write these documents. So each new field must be
-//! optional, with a default that is correct for documents from those agents. `old_agents.rs` lists what they lack.
+//! Users' images may contain an agent of another release. Both programs must have the same format.
 
 pub mod exit;
 mod further_tests;
@@ -52,7 +51,6 @@ pub use report::k6_totals::{
     FailureThreshold, MAX_FAILURE_THRESHOLDS, MissingTotals, RunnerTotals, TotalCounts,
 };
 pub use report::load_details::{Emptiness, ExportedRate, ExportedThreshold, LoadDetails};
-pub use report::old_agents::Feature;
 pub use report::repeated_number::RepeatedNumber;
 pub use report::reported_end::ReportedEnd;
 pub use report::runner_health::{CpuSpike, CpuUse, Health, MemoryUse, SPIKE_DURATION};
@@ -71,9 +69,7 @@ pub use stage_settings::{
     LOAD_VARIABLE, RUNNERS_VARIABLE, SKIP_VARIABLE, SPLIT_VARIABLE, SettingsError, Setup,
     StageSettings, WARM_UP_VARIABLE,
 };
-pub use start_plan::{
-    LatePolicy, LiveReports, MAX_OFFSET, Offsets, SharedSetup, StartPlan, WrongClock,
-};
+pub use start_plan::{LatePolicy, MAX_OFFSET, Offsets, SharedSetup, StartPlan, WrongClock};
 pub use store::{Message, Published, RunMessage, Store, StoreError};
 pub use thresholds::added_threshold::{
     AddedThreshold, SCRIPT_EXCEPTIONS, tag_list, tags_of_metric, without_tags,

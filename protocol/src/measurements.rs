@@ -28,7 +28,7 @@ pub use checks::{Check, checks, in_one_group, is_in_one_group, keep_worst_checks
 pub use load_shape::{Corners, LoadShape};
 pub use made_with::MadeWith;
 pub use packing::{deflate, inflate};
-pub use scenario::{ALL_SCENARIOS, EARLY_END_SECONDS, PlannedLoad, Scenario, Scenarios, peak_rate};
+pub use scenario::{ALL_SCENARIOS, EARLY_END_SECONDS, Scenario, Scenarios, peak_rate};
 pub use trend_stats::{FEW_SAMPLES, USUAL_STATS, percent_of, percentiles, quantiles};
 pub use uneven_split::{ScenarioVus, UnevenSplit, VuShare};
 pub use vu_ramps::VuRamps;
@@ -36,21 +36,16 @@ pub use vu_ramps::VuRamps;
 /// Stands for setup() among the names of scenarios.
 pub const SETUP: &str = "setup()";
 
-use crate::{LiveMetrics, RunnerName, RunnerShortage, Tallies, TalliesByThreshold};
+use crate::{LiveMetrics, RunnerName, Tallies, TalliesByThreshold};
 
 /// A runner's result. `metrics` and `root_group` have the names and the structure of k6's `--summary-export`.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RunnerResult {
     pub runner: RunnerName,
-    /// From the report that contained this result.
-    #[serde(skip)]
-    pub agent_version: String,
     pub metrics: BTreeMap<String, Metric>,
     /// The script's groups and checks, as k6 writes them: a group contains its checks and further groups.
     pub root_group: Value,
-    /// The number of requests over time. Only tminus 0.2 needs this field: later versions find the numbers in `live`.
-    pub requests: RequestCounts,
     /// Each metric's unit: `time` or `data`. Metrics of plain numbers are not in this map.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub units: BTreeMap<String, String>,
@@ -62,10 +57,10 @@ pub struct RunnerResult {
     pub time_unit: Option<String>,
     /// What each scenario planned and did.
     pub scenarios: Scenarios,
-    /// The load that its scenarios plan over time. None if that is unknown, and in results up to version 0.9.
+    /// The load that its scenarios plan over time. None if that is unknown.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub load_shape: Option<LoadShape>,
-    /// The thresholds on Trends and Rates over time. Empty in results up to version 0.10.
+    /// The thresholds on Trends and Rates over time.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub tallies: TalliesByThreshold,
     /// The durations of each kind of request in `live`, as Trends.
@@ -74,9 +69,6 @@ pub struct RunnerResult {
     /// The requests by protocol, scenario and group.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub breakdown: Option<Breakdown>,
-    /// The [`Metric::samples`] of `metrics` while the result is packed. tminus up to 0.6 rejects a list in a metric.
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub packed_samples: BTreeMap<String, Vec<f64>>,
     /// The thresholds from `--threshold` that the script has too, such as `checks: rate>0.9`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub repeated_thresholds: Vec<String>,
@@ -90,9 +82,6 @@ pub struct RunnerResult {
     /// samples fail them, or [`SETUP`].
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub skipped_failures: BTreeMap<String, Vec<String>>,
-    /// What versions 0.4 to 0.6 have instead of `scenarios`. None if the script plans no number of iterations.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub planned: Option<PlannedLoad>,
     /// How many iterations threw an exception. None if they were not counted.
     #[serde(rename = "threw", skip_serializing_if = "Option::is_none")]
     pub exceptions: Option<u64>,
@@ -127,9 +116,6 @@ pub struct RunnerResult {
     /// The metrics that k6 sent while it ran. None if it could not send any.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub live: Option<LiveMetrics>,
-    /// What the runner was short of, which can inflate its latencies. It is sent among the remarks in `live`.
-    #[serde(skip)]
-    pub shortages: Vec<RunnerShortage>,
     /// A sentence for the user about what is missing because the result was too large. None if it is complete.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub left_out: Option<String>,
@@ -201,14 +187,6 @@ impl RunnerResult {
 
 fn is_zero(value: &f64) -> bool {
     *value == 0.0
-}
-
-/// How many requests finished in each interval since the start time.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
-pub struct RequestCounts {
-    /// The length of an interval in seconds.
-    step: usize,
-    counts: Vec<u64>,
 }
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]

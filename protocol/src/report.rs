@@ -6,7 +6,6 @@ pub mod clock_steps;
 pub mod k6_counters;
 pub mod k6_totals;
 pub mod load_details;
-pub mod old_agents;
 pub mod repeated_number;
 pub mod reported_end;
 pub mod runner_health;
@@ -81,7 +80,7 @@ pub struct Report {
     /// Negative if it moved it back.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clock_moved_milliseconds: Option<i64>,
-    /// How far the runner's clock is ahead of its machine's now. None before 0.19.
+    /// How far the runner's clock is ahead of its machine's now. None until it is measured.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clock_correction_milliseconds: Option<i64>,
     /// None until the test starts.
@@ -113,7 +112,7 @@ pub struct Report {
     /// The longest such lag since the start time.
     #[serde(default, skip_serializing_if = "Duration::is_zero")]
     pub longest_lag: Duration,
-    /// None until the test starts, and before 0.18.
+    /// None until the test starts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub health: Option<Health>,
     /// See [`K6_IS_SILENT_AFTER`].
@@ -137,11 +136,11 @@ pub struct Report {
     /// What k6 measured in each of the last seconds. The key 0 is the first second after the start time.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub recent: BTreeMap<u32, Interval>,
-    /// `recent`, compressed to about a fifth. It is sent instead of `recent` if the scheduler is new enough to read it.
-    /// The size matters, because etcd keeps every version of a report for some minutes.
+    /// `recent`, compressed to about a fifth. It is sent instead of `recent`. The size matters, because etcd keeps every
+    /// version of a report for some minutes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub packed_recent: Option<String>,
-    /// None unless the test is running, and the plan has [`LiveReports`](crate::LiveReports).
+    /// None unless the test is running.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub highlights: Option<Highlights>,
     /// `highlights`, compressed like `packed_recent`.
@@ -151,8 +150,7 @@ pub struct Report {
     /// into a Lease. This is how many parts this runner has stored, which may be 0. None without `--setup once`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub setup_parts: Option<usize>,
-    /// Whether this runner is ready except for setup(), which it is about to run, or is running. Agents before 0.6 run
-    /// setup() as soon as they can, and do not report this.
+    /// Whether this runner is ready except for setup(), which it is about to run, or is running.
     #[serde(default, skip_serializing_if = "is_false")]
     pub awaits_setup: bool,
     /// The script's `setupTimeout`. None unless this runner is going to run setup() before the start time.
@@ -164,7 +162,7 @@ pub struct Report {
     /// The [`RunnerResult`](crate::RunnerResult), packed into a text. Only a runner's last report contains it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub result: Option<String>,
-    /// In place of `result`, with `--start-only`. None before 0.16, or if k6 has exported no summary.
+    /// In place of `result`, with `--start-only`. None if k6 has exported no summary.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub totals: Option<RunnerTotals>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -172,10 +170,10 @@ pub struct Report {
     /// Only in the last report, with `--start-only`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub failure_thresholds: Vec<FailureThreshold>,
-    /// Only in the last report, with `--start-only`. None before 0.18.
+    /// Only in the last report, with `--start-only`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub load_details: Option<LoadDetails>,
-    /// In place of `recent`, with `--start-only`. None before 0.17, or if k6 counts nothing.
+    /// In place of `recent`, with `--start-only`. None if k6 counts nothing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub counters: Option<WorkOverTime>,
 }
@@ -208,7 +206,7 @@ pub struct Start {
     pub at: DateTime<Utc>,
     /// That clock's largest possible error. None if it is unknown.
     pub clock_error: Option<Duration>,
-    /// When k6 answered that request. None before 0.15, and if a short test has ended without an answer.
+    /// When k6 answered that request. None if a short test has ended without an answer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub confirmed_at: Option<DateTime<Utc>>,
     /// When the runner sent its first request, or began its first iteration if it makes no requests. None until that
@@ -256,18 +254,14 @@ impl Report {
     pub fn has_ended_load(&self) -> bool {
         self.end.awaits_teardown
             || self.end.failed_before_teardown
-            || self.end.ended_by_threshold == Some(true)
+            || self.end.ended_by_threshold
             || self.end.exit_code.is_some()
     }
 
     /// How far the runner's clock is ahead of its machine's, which dates the end of a container or a process. Zero if
-    /// that is unknown, as before 0.9.
+    /// that is unknown.
     pub fn clock_correction(&self) -> TimeDelta {
-        // The two are equal unless the machine's clock was set.
-        let milliseconds = self
-            .clock_correction_milliseconds
-            .or(self.clock_moved_milliseconds)
-            .unwrap_or(0);
+        let milliseconds = self.clock_correction_milliseconds.unwrap_or(0);
         TimeDelta::milliseconds(milliseconds.clamp(-MAX_CORRECTION_MS, MAX_CORRECTION_MS))
     }
 
@@ -316,7 +310,6 @@ impl Report {
         if !has_plausible_times || !has_valid_names {
             return Ok(None);
         }
-        report.upgrade();
         report.clean();
         Ok(Some(report))
     }
@@ -366,8 +359,6 @@ impl Report {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
 
     #[test]
@@ -382,32 +373,5 @@ mod tests {
         let json = serde_json::to_string(&report).unwrap();
         let read = Report::read(&json).unwrap();
         assert_eq!(read.unwrap().recent, metrics);
-    }
-
-    #[test]
-    fn no_value_that_only_describes_a_runner_makes_its_report_unreadable() {
-        let new = "fromNewerAgent";
-        for (field, value) in [
-            (
-                "health",
-                json!({"shortages": [{"kind": new, "cause": {"kind": new, "more": 1}, "sentence": "had no disk left"}]}),
-            ),
-            ("repeatedNumber", json!(new)),
-            ("unevenSplit", json!({"numberWithGaps": new})),
-            ("missingTotals", json!(new)),
-            ("loadDetails", json!({"thresholds": [{"emptiness": new}]})),
-            ("refusal", json!(new)),
-            ("highlights", json!({"problems": [{"source": new, "text": "", "firstAt": 0}]})),
-        ] {
-            let mut report = json!(Report::new(&StageName::main(), &"a".into()));
-            report[field] = value;
-            let read = Report::read(&report.to_string());
-            assert!(
-                matches!(&read, Ok(Some(read)) if !json!(read)[field].is_null()),
-                "{field}: {read:?}"
-            );
-        }
-        // This one is in the packed result.
-        assert!(serde_json::from_value::<crate::ErrorSource>(json!(new)).is_ok());
     }
 }

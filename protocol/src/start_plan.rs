@@ -35,7 +35,7 @@ pub struct StartPlan {
     #[serde(rename = "tearsDown", default, skip_serializing_if = "Option::is_none")]
     pub runner_for_teardown: Option<RunnerName>,
     /// Whether the scheduler announces when the load of all runners is over, so that each one's teardown() can wait for
-    /// that. Schedulers before 0.7 do so only with `--setup once`.
+    /// that.
     #[serde(default)]
     pub announces_teardown: bool,
     /// Whether the scheduler publishes a [`Message::Verdict`](crate::Message::Verdict) for the runners that await one.
@@ -50,7 +50,7 @@ pub struct StartPlan {
     /// Runners that must not start, because their pods are being removed. A shell keeps that signal from its `k6`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub left_out: Vec<RunnerName>,
-    /// How long the load of any runner can last. None if that is unknown, and in plans up to 0.6.0.
+    /// How long the load of any runner can last. None if that is unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub longest_load: Option<Duration>,
     /// The runner that calls the script's handleSummary() an extra time, with the merged metrics of all runners.
@@ -69,32 +69,15 @@ pub struct StartPlan {
         skip_serializing_if = "Vec::is_empty"
     )]
     pub runners_for_script_summaries: Vec<RunnerName>,
-    /// Whether runners may compress the live metrics in their status reports, into
-    /// [`Report::packed_recent`](crate::Report::packed_recent). Schedulers before version 0.5 cannot read that.
-    #[serde(default, rename = "readsPackedFigures")]
-    pub reads_packed_metrics: bool,
-    /// How often the scheduler wants reports during the test. None up to 0.8.0.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub live_reports: Option<LiveReports>,
+    /// Whether runners report each second of the test as soon as it is over.
+    #[serde(default)]
+    pub wants_each_second: bool,
     /// Empty if the runners have no arrival rate, or if the user wants bursts.
     #[serde(default, skip_serializing_if = "Offsets::is_empty")]
     pub offsets: Offsets,
 }
 
-/// What a scheduler asks of the reports during the test, if it shows their [`Highlights`](crate::Highlights) and lets
-/// each report correct the seconds of the one before.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub struct LiveReports {
-    /// Whether each second is reported as soon as it is over.
-    pub each_second: bool,
-}
-
 impl StartPlan {
-    pub fn wants_each_second(&self) -> bool {
-        self.live_reports.is_some_and(|wanted| wanted.each_second)
-    }
-
     /// Whether a runner is to call handleSummary(). The plan names one for the whole test, or one for each script.
     pub fn is_chosen_for_summary(&self, runner: &RunnerName) -> bool {
         self.runner_for_summary.as_ref() == Some(runner)

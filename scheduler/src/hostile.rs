@@ -134,11 +134,9 @@ fn result() -> Value {
             HARMFUL_TEXT: {"value": 1, "min": 1, "max": 1},
         },
         "root_group": {"checks": {HARMFUL_TEXT: {"path": HARMFUL_TEXT, "passes": 8, "fails": 1}}},
-        "requests": {"step": 1, "counts": [4, 5]},
         "units": {"http_req_duration": "time"},
         "trend_stats": ["p(95)", "max"],
         "time_unit": "s",
-        "planned": {"iterations": 20.0, "has_other_scenarios": true},
         "load_shape": {"vus": [[0, 1], [2, 1]], "rate": [[0, 5], [2, 5], [4, 0]]},
         "threw": 3,
         "cpu_use": 0.5,
@@ -156,7 +154,6 @@ fn result() -> Value {
             "errors": {"others": 2, "mostFrequent": [
                 {"source": "exception", "message": HARMFUL_TEXT, "place": HARMFUL_TEXT, "count": 3, "firstAt": 1.5},
             ]},
-            "lacked": ["was short of memory"],
         },
         "left_out": HARMFUL_TEXT,
     })
@@ -260,7 +257,7 @@ fn report() -> Value {
         end: ReportedEnd {
             exit_code: Some(0),
             note_on_teardown: Some(HARMFUL_TEXT.to_owned()),
-            ended_by_threshold: Some(true),
+            ended_by_threshold: true,
             summary_parts: Some(1),
             ..ReportedEnd::default()
         },
@@ -285,8 +282,7 @@ fn report() -> Value {
         json!({"seconds": 10, "intervals": seconds, "recent": seconds, "respondedWithin": 1});
     report["counters"]["unread"] = json!([{"start": 0, "end": 3}]);
     report["counters"]["lastMessage"] = json!(1);
-    report["loadTimes"] =
-        json!({"keptUpUntil": {"secs": 9, "nanos": 0}, "cutOff": {"secs": 9, "nanos": 0}});
+    report["loadTimes"] = json!({"keptUpUntil": {"secs": 9, "nanos": 0}});
     report["loadDetails"] = json!({
         "exceptions": 1,
         "medianIterationSeconds": 0.1,

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use kubernetes::observe::Observation;
 use model::{Outcome, seconds_reported_by_all};
-use protocol::{LiveMetrics, RunnerResult, StartPlan};
+use protocol::{LiveMetrics, RunnerResult};
 use report::live::{News, RequestTotals};
 use results::{Finding, OutputDirectory, TargetActivity, summarize_so_far};
 use tokio::time::Instant;
@@ -38,7 +38,7 @@ impl LivePage {
         let has_each_second = outcome
             .plan
             .as_ref()
-            .is_some_and(StartPlan::wants_each_second);
+            .is_some_and(|plan| plan.wants_each_second);
         let interval = if has_each_second { WRITTEN_EACH_SECOND } else { WRITTEN_OTHERWISE };
         self.written_at
             .is_none_or(|written_at| written_at.elapsed() > interval)
@@ -100,9 +100,6 @@ mod tests {
     fn runner(name: &str, phase: Phase, seconds: Range<u32>) -> RunnerState {
         let mut report = Report::new(&StageName::main(), &name.into());
         report.phase = phase;
-        if name == "of-0-2" {
-            report.version = "0.2.0".to_owned();
-        }
         for second in seconds {
             let interval = Interval { requests: 1, ..Interval::default() };
             report.recent.insert(second, interval);
@@ -137,7 +134,6 @@ mod tests {
             runner("a", Phase::Running, 3..9),
             runner("b", Phase::Running, 0..7),
             runner("ended", Phase::Finished, 0..2),
-            runner("of-0-2", Phase::Running, 0..0),
         ];
         reported.collect(&runners);
 
@@ -150,7 +146,7 @@ mod tests {
             }
             requests.push((result.runner.to_string(), counts));
         }
-        let expected = [("a", 7), ("b", 7), ("ended", 2), ("of-0-2", 0)]
+        let expected = [("a", 7), ("b", 7), ("ended", 2)]
             .map(|(name, seconds)| (name.to_owned(), vec![1; seconds]));
         assert_eq!(requests, expected);
     }

@@ -33,7 +33,6 @@ impl ScriptLoad {
         }
         let segment = self.segment.clone();
         let start_time = Duration::try_from_secs_f64(start_time).unwrap_or_default();
-        let has_bursts = Some(has_bursts);
         let mut arrivals =
             Arrivals { intervals, has_ramp, has_bursts, is_off_beat, start_time, segment };
         arrivals.clean();
@@ -101,7 +100,7 @@ mod tests {
             let load = ScriptLoad::from_options(&json!({"scenarios": scenarios}));
             let arrivals = load.arrivals(Some(part));
             assert_eq!(arrivals.offset_range(), range.map(Duration::from_millis), "{rates:?}");
-            assert_eq!(arrivals.has_bursts, Some(has_bursts), "{rates:?}");
+            assert_eq!(arrivals.has_bursts, has_bursts, "{rates:?}");
         }
     }
 

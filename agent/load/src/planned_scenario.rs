@@ -113,7 +113,6 @@ impl ScenarioLoad {
 
 #[cfg(test)]
 mod tests {
-    use protocol::measurements::PlannedLoad;
     use serde_json::{Value, json};
 
     use super::*;
@@ -184,10 +183,9 @@ mod tests {
                 Some((load, runners)) => script.plan(load, runners).into_iter(),
                 None => script.plan_as_written().into_iter(),
             };
-            let load = PlannedLoad::from_scenarios(
-                &plans.map(|plan| (plan.load.name, plan.scenario)).collect(),
-            );
-            let load = load.map(|load| (load.iterations, load.has_other_scenarios));
+            let planned: Vec<_> = plans.map(|plan| plan.scenario.planned).collect();
+            let iterations = planned.iter().flatten().copied().reduce(|a, b| a + b);
+            let load = iterations.map(|iterations| (iterations, planned.contains(&None)));
             assert_eq!(load, expected, "{options}");
         }
     }

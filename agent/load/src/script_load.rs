@@ -162,10 +162,7 @@ impl ScriptLoad {
         let first_drop = |scenario: &ScenarioLoad| {
             Some(scenario.start_seconds + scenario.executor.seconds_until_first_drop())
         };
-        Some(LoadTimes {
-            kept_up_until: self.latest(first_drop)?,
-            cut_off: self.longest_duration()?,
-        })
+        Some(LoadTimes { kept_up_until: self.latest(first_drop)? })
     }
 
     fn latest(&self, end_of: fn(&ScenarioLoad) -> Option<f64>) -> Option<Duration> {
@@ -324,7 +321,8 @@ mod tests {
         ] {
             let load =
                 ScriptLoad::from_options(&json!({"scenarios": {"short": short, "long": long}}));
-            let LoadTimes { kept_up_until, cut_off } = load.times().unwrap();
+            let kept_up_until = load.times().unwrap().kept_up_until;
+            let cut_off = load.longest_duration().unwrap();
             assert_eq!((kept_up_until.as_secs(), cut_off.as_secs()), expected, "{long}");
         }
     }

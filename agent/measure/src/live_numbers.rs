@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use program::lock;
 use protocol::{
-    ErrorSource, Highlights, Interval, LiveReports, LoggedError, MAX_HIGHLIGHTED_REQUESTS,
-    NEWEST_PROBLEMS, Problem, ProblemSource, Report,
+    ErrorSource, Highlights, Interval, LoggedError, MAX_HIGHLIGHTED_REQUESTS, NEWEST_PROBLEMS,
+    Problem, ProblemSource, Report,
 };
 
 use crate::metrics::{Metrics, RECENT_SECONDS};
@@ -23,7 +23,7 @@ const REPEATED_SECONDS: u32 = 3;
 pub fn add_live_numbers(
     report: &mut Report,
     samples: &Samples,
-    live_reports: Option<LiveReports>,
+    is_each_second: bool,
     reported_seconds: u32,
 ) {
     report.lag = samples.times().lasting_lag();
@@ -34,19 +34,15 @@ pub fn add_live_numbers(
         metrics.over_time.seconds_after_start(newest_sample),
         report.lag,
     );
-    // Schedulers up to 0.8.0 get as many seconds as they always did.
-    let known_to_scheduler = if live_reports.is_some() { reported_seconds } else { 0 };
     report.recent = metrics
         .over_time
-        .seconds(seconds_to_report(complete, known_to_scheduler));
+        .seconds(seconds_to_report(complete, reported_seconds));
     (report.requests, report.failed_requests) = metrics.request_counts();
     report.iterations = Some(metrics.iterations);
-    if let Some(LiveReports { each_second }) = live_reports {
-        // With many runners, each byte counts for the API server.
-        let most_requests = MAX_HIGHLIGHTED_REQUESTS / if each_second { 1 } else { 2 };
-        let errors = lock(&samples.newest_errors);
-        report.highlights = Some(highlights(&metrics, &errors, most_requests));
-    }
+    // With many runners, each byte counts for the API server.
+    let most_requests = MAX_HIGHLIGHTED_REQUESTS / if is_each_second { 1 } else { 2 };
+    let errors = lock(&samples.newest_errors);
+    report.highlights = Some(highlights(&metrics, &errors, most_requests));
 }
 
 /// How long it takes until another second of the test is complete.

@@ -23,7 +23,7 @@ mod tests;
 mod threshold_tallies;
 
 use load::PlannedScenario;
-use protocol::{LiveMetrics, Protocol};
+use protocol::{LiveMetrics, Protocol, RunnerShortage};
 
 use connection_tags::ConnectionTags;
 pub use distribution::Distribution;
@@ -333,16 +333,15 @@ impl Metrics {
         (attempts.requests, attempts.failed)
     }
 
+    /// Set if most failed requests failed because the runner could not open a connection.
+    pub fn shortage_of_connections(&self) -> Option<RunnerShortage> {
+        self.requests.shortage_of_connections()
+    }
+
     /// Returns the numbers by request and over time, and forgets the timeline. Call this after k6 exits.
     pub fn take_requests_and_timeline(&mut self) -> LiveMetrics {
         let timeline = self.over_time.take();
-        // tminus up to 0.17 looks for the shortages here, and not in the report.
-        let mut remarks = Vec::new();
-        if let Some(watch) = &self.over_time.resource_watch {
-            let shortages = watch.health().shortages.into_iter();
-            remarks.extend(shortages.map(|shortage| shortage.sentence));
-        }
-        let mut live = LiveMetrics { timeline, remarks, ..LiveMetrics::default() };
+        let mut live = LiveMetrics { timeline, ..LiveMetrics::default() };
         self.requests.merge_unimportant_names();
         self.requests
             .write_to(&mut live, |time| self.over_time.seconds_after_start(time));

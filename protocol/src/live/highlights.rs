@@ -47,7 +47,6 @@ pub enum ProblemSource {
     Check,
     Exception,
     /// Any other error in k6's log.
-    #[serde(other)]
     Log,
 }
 

@@ -7,7 +7,7 @@ use std::mem;
 use serde::{Deserialize, Serialize};
 
 use super::timeline::names_over_time::most_frequent_names;
-use crate::{FEW_NAMES, Failure, Interval, LoggedErrors, Protocol, ProtocolCounts, Timeline};
+use crate::{Failure, Interval, LoggedErrors, Protocol, ProtocolCounts, Timeline};
 
 /// How many request names, and how many failure reasons, are kept for all runners together. Each runner reports at most
 /// 100, but these may all differ between runners, for example if the URLs contain the names of products.
@@ -20,8 +20,6 @@ pub const OTHERS: &str = "others";
 #[serde(default)]
 pub struct LiveMetrics {
     pub timeline: Timeline,
-    /// Whether a runner's timeline has its most frequent names to the end, however many there are.
-    pub has_frequent_names: bool,
     /// The totals for each request name, such as `GET /orders`. Each `Interval` here covers the whole test.
     pub requests: BTreeMap<String, Interval>,
     /// How many requests failed for each reason, such as `GET /orders: status 503`.
@@ -32,16 +30,11 @@ pub struct LiveMetrics {
     pub protocols: ProtocolCounts,
     /// The errors in k6's log.
     pub errors: LoggedErrors,
-    /// Warnings about the runner, which `tminus` prints after its name, such as `was short of memory: raise its limit`.
-    /// Unpacking moves those about a shortage to [`RunnerResult::shortages`](crate::RunnerResult::shortages).
-    #[serde(rename = "lacked")]
-    pub remarks: Vec<String>,
 }
 
 impl LiveMetrics {
     /// Adds up the metrics of several runners.
     pub fn from_runners<'a>(runners: impl Iterator<Item = &'a Self>) -> Self {
-        // `remarks` stays empty, because each remark is about a single runner.
         let mut all = Self::default();
         let mut timelines = Vec::new();
         let mut errors = Vec::new();
@@ -83,17 +76,6 @@ impl LiveMetrics {
     pub fn keep_frequent_names(&mut self) {
         self.timeline
             .keep_names(&most_frequent_names(&[&self.timeline]));
-        self.has_frequent_names = true;
-    }
-
-    /// Up to version 0.9, a runner stops recording names over time as soon as it has seen more than [`FEW_NAMES`].
-    pub(crate) fn forget_incomplete_names(&mut self) {
-        if self.requests.len() > FEW_NAMES && !self.has_frequent_names {
-            self.timeline
-                .intervals
-                .iter_mut()
-                .for_each(Interval::forget_names);
-        }
     }
 
     /// The reasons why requests failed, each with the number of these requests, the most frequent one first.

@@ -18,8 +18,6 @@ pub const FEW_NAMES: usize = 20;
 /// A timeline has at most 240 intervals. Each is 1 s long. If the test takes more than 4 minutes, each becomes 2 s
 /// long, after 8 minutes 4 s, and so on.
 pub(crate) const MAX_INTERVALS: usize = 240;
-/// How many intervals a received timeline may have. Runners of version 0.2 send up to this many.
-const MAX_RECEIVED_INTERVALS: usize = 1000;
 /// An interval length of about 12 days, in seconds. No real test gets intervals this long.
 pub(crate) const IMPOSSIBLE_STEP: usize = 1 << 20;
 /// With longer intervals, which a test gets after 8.5 hours, a number for each second would make the result too large.
@@ -335,7 +333,7 @@ impl Timeline {
         self.step.is_power_of_two()
             && self.step < IMPOSSIBLE_STEP
             && self.skipped.as_secs() < u32::MAX.into()
-            && self.intervals.len() <= MAX_RECEIVED_INTERVALS
+            && self.intervals.len() <= MAX_INTERVALS
     }
 
     /// Adds empty intervals until there are at least this many.

@@ -20,10 +20,8 @@ pub struct Arrivals {
     /// with its peak.
     pub intervals: Vec<Duration>,
     pub has_ramp: bool,
-    /// Whether `intervals` lacks a rate, because its offsets would spread the start of a scenario without a rate. None
-    /// in reports from 0.7.0, whose agents list all rates.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub has_bursts: Option<bool>,
+    /// Whether `intervals` lacks a rate, because its offsets would spread the start of a scenario without a rate.
+    pub has_bursts: bool,
     /// Whether iterations do not begin at whole intervals after the offset, for another reason than a ramp.
     pub is_off_beat: bool,
     /// The earliest `startTime` of these scenarios. A script may give each runner another one.
@@ -38,14 +36,6 @@ impl Arrivals {
     /// Offsets are shorter than this: the longest interval, or [`MAX_OFFSET`]. None without an arrival rate.
     pub fn offset_range(&self) -> Option<Duration> {
         Some(MAX_OFFSET.min(*self.intervals.last()?))
-    }
-
-    /// Whether these are from an agent that asks for long offsets whatever other scenarios its script has.
-    pub fn may_spread_the_start(&self) -> bool {
-        self.has_bursts.is_none()
-            && self
-                .offset_range()
-                .is_some_and(|range| range > MAX_OFFSET_BESIDE_OTHER_SCENARIOS)
     }
 
     /// Whether offsets can spread these arrivals for the whole test. They suit only a ramp's peak, and cannot fill an

@@ -10,9 +10,8 @@ use flate2::Compression;
 use flate2::read::{DeflateDecoder, DeflateEncoder};
 
 use super::trend_stats::{COARSE_PERCENTILES, FEW_SAMPLES, percentiles, quantiles};
-use super::{Breakdown, Kind, Metric, RequestCounts, RunnerResult, keep_worst_checks};
+use super::{Breakdown, Kind, Metric, RunnerResult, keep_worst_checks};
 use crate::store::LEASE_CAPACITY;
-use crate::{Interval, Timeline};
 
 /// The maximum size of a result in JSON, before it is compressed. Most are about 20 kB. Without a maximum, a small text
 /// in an annotation could fill the memory of `tminus` when it is unpacked.
@@ -25,16 +24,6 @@ const FEW_INTERVALS: usize = 60;
 impl RunnerResult {
     /// Turns the result into a text for an annotation. Omits details if the result is too large for that.
     pub fn pack(mut self) -> anyhow::Result<String> {
-        // `live` holds the metrics over time. tminus 0.2 cannot read it, and expects the request counts in `requests`.
-        if let Some(live) = &self.live {
-            self.requests = RequestCounts::from(&live.timeline);
-        }
-        for (name, metric) in &mut self.metrics {
-            if !metric.samples.is_empty() {
-                self.packed_samples
-                    .insert(name.clone(), mem::take(&mut metric.samples));
-            }
-        }
         loop {
             let json = serde_json::to_vec(&self)?;
             let packed = deflate(&json)?;
@@ -91,7 +80,6 @@ impl RunnerResult {
     /// Leaves it to the distributions and the histograms to show percentiles. Returns false if that changes nothing.
     fn leave_out_exact_values(&mut self) -> bool {
         let mut had_any = !mem::take(&mut self.request_durations).is_empty();
-        had_any |= !mem::take(&mut self.packed_samples).is_empty();
         for metric in self.metrics.values_mut() {
             had_any |= !mem::take(&mut metric.samples).is_empty();
         }
@@ -150,16 +138,10 @@ impl RunnerResult {
             Some(format!("its result was too large: {} were omitted", left_out.join(" and ")));
     }
 
-    /// Reads the output of [`pack`](Self::pack), perhaps from an older version.
+    /// Reads the output of [`pack`](Self::pack).
     pub fn unpack(packed: &str) -> anyhow::Result<Self> {
         let json = inflate(packed, MAX_JSON_BYTES)?;
         let mut result: Self = serde_json::from_slice(&json)?;
-        result.upgrade_layout();
-        for (name, samples) in mem::take(&mut result.packed_samples) {
-            if let Some(metric) = result.metrics.get_mut(&name) {
-                metric.samples = samples;
-            }
-        }
         let mut metrics = result
             .metrics
             .values()
@@ -170,7 +152,7 @@ impl RunnerResult {
             .live
             .as_ref()
             .is_none_or(|live| live.timeline.is_sound());
-        ensure!(are_metrics_sound && is_timeline_sound, "it was not written by this version");
+        ensure!(are_metrics_sound && is_timeline_sound, "it is damaged");
         // Runners are not trusted, so make the texts safe to show and the numbers safe to calculate with.
         result.clean();
         Ok(result)
@@ -187,7 +169,7 @@ impl Metric {
         };
         let all_percentiles: Vec<f64> = percentiles().collect();
         if percentile_values.len() != all_percentiles.len() {
-            // This Trend already has only a few percentiles, as in some results of old agents.
+            // This Trend already has only a few percentiles.
             return;
         }
         let mut kept = vec![*min];
@@ -200,8 +182,7 @@ impl Metric {
         self.distribution = kept;
     }
 
-    /// Whether it is safe to calculate with this metric. It is not if the result is damaged, or comes from a version
-    /// that reports different percentiles.
+    /// Whether it is safe to calculate with this metric. It is not if the result is damaged.
     pub(super) fn is_sound(&self) -> bool {
         let distribution = &self.distribution;
         if self.kind() != Kind::Trend {
@@ -216,28 +197,6 @@ impl Metric {
             && distribution.is_sorted()
             && distribution.first().copied() == self.get("min")
             && distribution.last().copied() == self.get("max")
-    }
-}
-
-impl From<&Timeline> for RequestCounts {
-    fn from(timeline: &Timeline) -> Self {
-        let counts = timeline
-            .intervals
-            .iter()
-            .map(|interval| interval.requests)
-            .collect();
-        Self { step: timeline.step, counts }
-    }
-}
-
-impl From<RequestCounts> for Timeline {
-    fn from(requests: RequestCounts) -> Self {
-        let intervals = requests
-            .counts
-            .into_iter()
-            .map(|count| Interval { requests: count, ..Interval::default() })
-            .collect();
-        Self { step: requests.step, intervals, ..Self::default() }
     }
 }
 
@@ -266,8 +225,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::LiveMetrics;
-    use crate::{Check, LatencyHistogram, checks};
+    use crate::{Check, Interval, LatencyHistogram, LiveMetrics, Timeline, checks};
 
     #[test]
     fn a_long_test_of_many_requests_has_longer_intervals() {

@@ -15,13 +15,10 @@ use crate::report::clean::{
     clean_count, clean_map, clean_metric_name, clean_names, clean_number, clean_text, clean_texts,
     is_statistic_of_trend,
 };
-use crate::report::shortage::take_shortages;
 use crate::{
     Failure, Interval, LatencyHistogram, LiveMetrics, LoadDetails, Report, Tallies, WorkOverTime,
 };
 
-/// How many of a runner's warnings, such as `was short of memory`, are kept. A real runner sends only a few.
-const MAX_REMARKS: usize = 10;
 /// How many scenarios of a runner are kept. Real scripts have far fewer.
 const MAX_SCENARIOS: usize = 1000;
 /// No test takes longer: about 30 years, in seconds.
@@ -83,9 +80,6 @@ impl RunnerResult {
         }
         // `clean_texts` accepts an `Option` as well as a list.
         clean_texts(&mut self.time_unit);
-        if let Some(load) = &mut self.planned {
-            load.iterations = clean_number(load.iterations).max(0.0);
-        }
         self.exceptions = self.exceptions.map(clean_count);
         if let Some(made_with) = &mut self.made_with {
             made_with.clean();
@@ -107,7 +101,6 @@ impl RunnerResult {
         clean_texts(&mut self.thresholds_unknown);
         if let Some(live) = &mut self.live {
             live.clean();
-            self.shortages = take_shortages(&mut live.remarks);
         }
         clean_texts(&mut self.left_out);
     }
@@ -131,13 +124,10 @@ impl LiveMetrics {
         let seconds = self.timeline.intervals.len() * self.timeline.step;
         self.timeline.successes_by_second.truncate(seconds);
         self.timeline.failures_by_second.truncate(seconds);
-        self.forget_incomplete_names();
         clean_map(&mut self.requests, Interval::clean);
         read_failures(&mut self.failures, &self.requests, clean_count);
         read_failures(&mut self.first_failures, &self.requests, clean_number);
         self.errors.clean();
-        self.remarks.truncate(MAX_REMARKS);
-        clean_texts(&mut self.remarks);
     }
 }
 
@@ -264,7 +254,6 @@ impl RunnerResult {
             + map_memory(&self.skipped_failures, |texts| texts_memory(texts))
             + map_memory(&self.units, String::len)
             + map_memory(&self.aborting_thresholds, |texts| texts_memory(texts))
-            + texts_memory(self.shortages.iter().map(|shortage| &shortage.sentence))
             + texts_memory(&self.missing_metrics);
         if let Some(breakdown) = &self.breakdown {
             sum += map_memory(&breakdown.protocols, RequestSums::memory)
@@ -287,7 +276,6 @@ impl RunnerResult {
             sum += map_memory(&live.requests, Interval::memory)
                 + failures_memory(&live.failures)
                 + failures_memory(&live.first_failures)
-                + texts_memory(&live.remarks)
                 + size_of_val(&live.timeline.successes_by_second[..])
                 + size_of_val(&live.timeline.failures_by_second[..]);
             for error in &live.errors.most_frequent {

@@ -60,9 +60,6 @@ pub struct Scenario {
     pub stuck: Option<u64>,
     /// What versions 0.7 and 0.8 have instead of `stuck`: whether the interruptions are normal.
     pub has_long_iterations: bool,
-    /// Whether an old agent took part, which overlooks a few hung iterations among many that are cut off.
-    #[serde(skip)]
-    pub may_hide_hangs: bool,
 }
 
 impl Scenario {
@@ -91,7 +88,6 @@ impl Scenario {
         self.interrupted = self.interrupted.saturating_add(other.interrupted);
         self.skipped = self.skipped.saturating_add(other.skipped);
         self.has_long_iterations |= other.has_long_iterations;
-        self.may_hide_hangs |= other.may_hide_hangs;
     }
 
     /// Multiplies what is planned, for example to include runners that could not report their part.
@@ -137,16 +133,8 @@ impl Scenario {
     }
 
     /// How many iterations of an arrival rate are known to have been under way as usual when its planned end cut them off.
+    /// If no iteration ever completed, nothing shows what is usual.
     pub fn cut_by_planned_end(&self) -> u64 {
-        if self.may_hide_hangs {
-            0
-        } else {
-            self.seemingly_cut_by_planned_end()
-        }
-    }
-
-    /// The same, if the agents have noticed every hang. If no iteration ever completed, nothing shows what is usual.
-    pub fn seemingly_cut_by_planned_end(&self) -> u64 {
         let has_reached_end = self
             .planned_end()
             .is_some_and(|planned_end| self.end >= planned_end - EARLY_END_SECONDS);
@@ -227,26 +215,6 @@ fn seconds_of_rate(scenario: &Scenario) -> f64 {
     match scenario.planned_seconds {
         Some(_) => scenario.sending_seconds(),
         None => scenario.sending_seconds().max(1.0),
-    }
-}
-
-/// What versions 0.4 to 0.6 know of a script's plan.
-#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
-pub struct PlannedLoad {
-    /// How many iterations this runner should run.
-    pub iterations: f64,
-    /// Whether the script also has scenarios whose number of iterations is unknown.
-    pub has_other_scenarios: bool,
-}
-
-impl PlannedLoad {
-    /// None if no scenario plans a number of iterations.
-    pub fn from_scenarios(scenarios: &Scenarios) -> Option<Self> {
-        let plans = || scenarios.values().map(|scenario| scenario.planned);
-        Some(Self {
-            iterations: plans().flatten().reduce(|a, b| a + b)?,
-            has_other_scenarios: plans().any(|planned| planned.is_none()),
-        })
     }
 }
 

@@ -14,9 +14,6 @@ pub const FEW_SAMPLES: u64 = 200;
 /// If a runner's result is too large with all [`percentiles`], it keeps only these.
 pub(super) const COARSE_PERCENTILES: [f64; 8] = [10.0, 25.0, 50.0, 75.0, 90.0, 95.0, 99.0, 99.9];
 
-/// The percentiles that k6's REST API returns. Agents up to 0.4 fall back to that API for some Trends.
-const API_PERCENTILES: [f64; 3] = [50.0, 90.0, 95.0];
-
 /// The percentiles that a runner reports: 0.5, 1, 1.5, … up to 99.99. The steps get smaller towards the top, because
 /// the latencies of the slowest requests differ most.
 pub fn percentiles() -> impl Iterator<Item = f64> {
@@ -35,15 +32,14 @@ pub fn percentiles() -> impl Iterator<Item = f64> {
 /// A Trend's `distribution` is a sorted list: its minimum, its percentiles and its maximum. This returns the quantile
 /// of each of these values: 0 for the minimum, 0.5 for the median, and 1 for the maximum.
 ///
-/// A runner reports one of three fixed lists, each of a different length. So the number of values shows which list it
+/// A runner reports one of two fixed lists, each of a different length. So the number of values shows which list it
 /// is. For any other number, this returns no quantiles.
 pub fn quantiles(number_of_values: usize) -> &'static [f64] {
-    static LISTS: LazyLock<[Vec<f64>; 3]> = LazyLock::new(|| {
+    static LISTS: LazyLock<[Vec<f64>; 2]> = LazyLock::new(|| {
         let all_percentiles: Vec<f64> = percentiles().collect();
         [
             quantiles_with_min_and_max(&all_percentiles),
             quantiles_with_min_and_max(&COARSE_PERCENTILES),
-            quantiles_with_min_and_max(&API_PERCENTILES),
         ]
     });
     for list in LISTS.iter() {

@@ -49,13 +49,9 @@ pub enum MissingTotals {
     WrapperNamesExport,
     NotWritten,
     Unreadable,
-    // Only `tminus` can tell the next three.
+    // Only `tminus` can tell the next two.
     NoLastReport,
     SharedExport,
-    OldAgent,
-    /// The agent is of 0.16, which gives no cause, or has one that this version does not know.
-    #[serde(other)]
-    Unknown,
 }
 
 /// A script's threshold on `http_req_failed` or `checks`. Its texts are never shown.

@@ -24,7 +24,7 @@ pub struct LoadDetails {
     pub median_iteration_seconds: Option<f64>,
     /// Empty without k6's export.
     pub thresholds: Vec<ExportedThreshold>,
-    /// This runner's part of each scenario, in which nothing is counted. Empty before 0.19, or if it is unknown.
+    /// This runner's part of each scenario, in which nothing is counted. Empty if it is unknown.
     pub plan: Scenarios,
 }
 
@@ -36,10 +36,10 @@ pub struct ExportedThreshold {
     pub metric: String,
     pub expression: String,
     pub is_missed: bool,
-    /// None if its metric has samples or is a Counter, and before 0.19.
+    /// None if its metric has samples or is a Counter.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub emptiness: Option<Emptiness>,
-    /// The statistic that the expression names. None if the export lacks it. This and what follows are new in 0.21.
+    /// The statistic that the expression names. None if the export lacks it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub value: Option<f64>,
     /// The sum of its metric, if that is a Counter.
@@ -67,9 +67,6 @@ pub enum Emptiness {
     RateWithoutSamples,
     /// A Trend or a Gauge looks the same without samples as with samples of 0.
     OnlyZeros,
-    /// One that only a newer agent knows.
-    #[serde(other)]
-    Unknown,
 }
 
 impl LoadDetails {

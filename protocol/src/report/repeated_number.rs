@@ -16,9 +16,6 @@ pub enum RepeatedNumber {
     IdInTest,
     /// `exec.scenario.iterationInTest`
     IterationInTest,
-    /// One that only a newer agent looks for.
-    #[serde(other)]
-    Unknown,
 }
 
 impl RepeatedNumber {
@@ -38,7 +35,6 @@ impl RepeatedNumber {
             Self::IterationInInstance => "scenario.iterationInInstance",
             Self::IdInTest => "idInTest",
             Self::IterationInTest => "iterationInTest",
-            Self::Unknown => "a number of k6",
         }
     }
 

@@ -11,9 +11,9 @@ pub struct ReportedEnd {
     /// Whether k6 generates no more load, for whatever reason. It may still run teardown() or write its summary.
     #[serde(default, skip_serializing_if = "is_false")]
     pub is_past_load: bool,
-    /// Whether a threshold with abortOnFail stopped k6 early. None until the test is over.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub ended_by_threshold: Option<bool>,
+    /// Whether a threshold with abortOnFail stopped k6 early.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub ended_by_threshold: bool,
     /// Whether this runner is going to exit with an error after teardown() and its summary, for example after `exec.test.abort()`.
     #[serde(default, skip_serializing_if = "is_false")]
     pub failed_before_teardown: bool,

@@ -18,7 +18,7 @@ pub struct ScriptPlan {
     /// The name of the script's file. None if that is unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub script_file: Option<String>,
-    /// A checksum of the script's code, with the modules that it imports. None before 0.14.
+    /// A checksum of the script's code, with the modules that it imports. None if it is unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub script_content: Option<String>,
     /// The longest time that the test can take, as k6 writes it: `10m30s`.
@@ -33,7 +33,7 @@ pub struct ScriptPlan {
     /// is unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub script_duration: Option<Duration>,
-    /// None before 0.18, or if the load is unknown or has no end.
+    /// None if the load is unknown or has no end.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub load_times: Option<LoadTimes>,
     /// Whether any of the script's scenarios plans a number of iterations. None if that is unknown.
@@ -42,14 +42,13 @@ pub struct ScriptPlan {
     /// A number by which the script picks data, and that has the same values in the script's other runners.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub repeated_number: Option<RepeatedNumber>,
-    /// Whether the runner has `--split`. Agents before 0.14 do not say so.
+    /// Whether the runner has `--split`.
     #[serde(default, skip_serializing_if = "super::is_false")]
     pub is_split: bool,
     /// Set if `--split` cannot divide the script's VUs evenly, and that does harm.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub uneven_split: Option<UnevenSplit>,
-    /// Set if the runner was told to generate only a part of the script's load, as with `--find-limit`. Agents before
-    /// 0.4 cannot do that, and never set it.
+    /// Set if the runner was told to generate only a part of the script's load, as with `--find-limit`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub scaled_load: Option<ScaledLoad>,
     /// Set if this runner's warm-up ends far below the peak of a ramp.
@@ -58,9 +57,9 @@ pub struct ScriptPlan {
     /// How much of the test's beginning this runner leaves out (`--skip-first`).
     #[serde(default, skip_serializing_if = "Duration::is_zero")]
     pub skipped: Duration,
-    /// The beat of this runner's arrival rates. None if its agent cannot start at an offset.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub arrivals: Option<Arrivals>,
+    /// The beat of this runner's arrival rates.
+    #[serde(default)]
+    pub arrivals: Arrivals,
     /// Whether k6 runs setup() itself, after the start time.
     #[serde(default, skip_serializing_if = "super::is_false")]
     pub k6_runs_setup: bool,
@@ -75,8 +74,6 @@ pub struct ScriptPlan {
 pub struct LoadTimes {
     /// Until then, some scenario has neither lowered its load nor ended.
     pub kept_up_until: Duration,
-    /// When k6 cuts off the last iterations, at the latest. Only tminus 0.18 uses this, and requires it.
-    pub cut_off: Duration,
 }
 
 /// How far a ramp gets before it is stopped. Both numbers are VUs, or for a rate, iterations per minute.
@@ -96,21 +93,16 @@ pub struct ScaledLoad {
     pub part: LoadPart,
     /// Whether the test has thresholds that can show when the load is too high. True if that is unknown.
     pub has_thresholds: bool,
-    /// Whether a scenario starts iterations at its own rate, however long responses take. Up to 0.6.0: whether all do.
+    /// Whether a scenario starts iterations at its own rate, however long responses take.
     pub has_arrival_rate: bool,
     /// How many VUs the script's largest scenario has. k6 can divide the load no finer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub most_vus: Option<u64>,
-    /// How long k6 keeps starting iterations. `None` if the script does not specify it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub planned_milliseconds: Option<u64>,
 }
 
 impl ScriptPlan {
     pub(super) fn clean(&mut self) {
-        if let Some(arrivals) = &mut self.arrivals {
-            arrivals.clean();
-        }
+        self.arrivals.clean();
         if let Some(split) = &mut self.uneven_split {
             split.clean();
         }
@@ -127,7 +119,7 @@ impl ScriptPlan {
         self.planned_duration = self.planned_duration.filter(|time| *time < longest_test);
         self.load_times = self
             .load_times
-            .filter(|times| times.kept_up_until.max(times.cut_off) < longest_test);
+            .filter(|times| times.kept_up_until < longest_test);
         self.planned_iterations = self.planned_iterations.map(clean_count);
     }
 }

@@ -56,7 +56,6 @@ pub enum ErrorSource {
     /// The script called `console.error`.
     Console,
     /// k6 itself, for instance one of its outputs.
-    #[serde(other)]
     K6,
 }
 

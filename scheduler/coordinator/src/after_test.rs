@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use model::{AfterK6, Error, GroupedRunners, NextK6, Outcome, RunnerState, Status};
 use program::terminal::erase_block;
-use protocol::{Feature, FurtherTests, MAX_TESTS, Message, Phase, Refusal, RunnerName};
+use protocol::{FurtherTests, MAX_TESTS, Message, Phase, Refusal, RunnerName};
 use tokio::time::{Instant, sleep};
 
 use crate::follow::MAX_SILENCE;
@@ -82,16 +82,6 @@ impl<P: Backend> StageRun<'_, P> {
         self.published.further_tests == Some(FurtherTests::Accepted)
     }
 
-    /// Whether the runners understand a [`Message::Abort`].
-    pub(super) fn can_abort_single_test(&self) -> bool {
-        let mut reports = self
-            .outcome
-            .runners
-            .iter()
-            .flat_map(|runner| &runner.report);
-        self.outcome.is_main_test() && !reports.any(|report| report.lacks(Feature::Suites))
-    }
-
     /// Whether the test did not start because k6 failed behind a script, which decides itself whether it goes on.
     fn has_only_k6_failed_to_start(&self) -> bool {
         let can_go_on = |runner: &RunnerState| match (&runner.status, &runner.report) {
@@ -104,7 +94,7 @@ impl<P: Backend> StageRun<'_, P> {
         };
         matches!(self.outcome.error, Some(Error::Impossible))
             && self.accepts_further_tests()
-            && self.can_abort_single_test()
+            && self.outcome.is_main_test()
             && self.outcome.runners.iter().all(can_go_on)
     }
 

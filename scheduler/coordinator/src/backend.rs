@@ -4,13 +4,9 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use model::{AfterK6, Error, Outcome, RunnerState, ScriptRunners, Stage, StageKind};
-use protocol::{
-    Message, Published, RunMessage, RunnerName, StageName, StageSettings, StartPlan, Store,
-};
+use protocol::{Message, Published, RunMessage, RunnerName, StageName, StartPlan, Store};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
-
-use crate::RunnerSettings;
 
 /// The state of a stage at one moment.
 pub struct Snapshot {
@@ -105,16 +101,6 @@ pub trait Backend {
     /// Whether an API server has rejected this program's login, and no reports can arrive for that reason.
     fn is_login_rejected(&self) -> bool {
         false
-    }
-
-    /// A runner's settings in the current stage, and in the later ones that are known to have the same agent.
-    fn settings_of(
-        &self,
-        _runner: &RunnerName,
-        outcome: &Outcome,
-        of_main_test: &StageSettings,
-    ) -> Vec<RunnerSettings> {
-        vec![RunnerSettings { wanted: outcome.kind.settings(of_main_test), own: None }]
     }
 
     /// Returns the current state of a stage.

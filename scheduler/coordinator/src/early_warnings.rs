@@ -2,6 +2,7 @@
 //!
 //! In: what the ready runners report about their script and settings. Out: warnings, or a refusal to start.
 
+mod earlier_settings;
 pub mod memory_notes;
 mod repeated_numbers;
 mod repeated_scripts;
@@ -9,16 +10,15 @@ mod same_test;
 mod service_links;
 mod settings_check;
 mod split_warnings;
-pub mod unheard_settings;
 
 use std::sync::Once;
 
-use model::{Error, RunnerState, StageKind};
+use model::{Error, StageKind};
 use program::warn_once;
 
 use crate::start::interleave;
 use crate::start::start_decision::Decision;
-use crate::{Backend, StageRun, setup_turns};
+use crate::{Backend, StageRun};
 use service_links::note_on_service_links;
 
 impl<P: Backend> StageRun<'_, P> {
@@ -35,9 +35,7 @@ impl<P: Backend> StageRun<'_, P> {
         match decision {
             Decision::GiveUp(_) => Ok(()),
             // Warnings wait for the quorum, so that each names all of its runners.
-            Decision::WaitForRunners | Decision::TimeOut => {
-                self.check_settings().map(|_warnings| ())
-            }
+            Decision::WaitForRunners | Decision::TimeOut => self.check_settings(),
             Decision::WaitForSetupTime | Decision::RunSetup => self.check_test(),
             Decision::WaitForMessages | Decision::Publish => {
                 self.check_test()?;
@@ -49,7 +47,7 @@ impl<P: Backend> StageRun<'_, P> {
     /// Checks the settings and the script, once enough runners have read them.
     fn check_test(&self) -> Result<(), Error> {
         let outcome = &self.outcome;
-        self.check_settings()?.into_iter().for_each(warn_once);
+        self.check_settings()?;
         settings_check::check_requirements(outcome, &self.start.requirements)?;
         repeated_numbers::warnings(outcome)
             .into_iter()
@@ -60,25 +58,18 @@ impl<P: Backend> StageRun<'_, P> {
         Ok(())
     }
 
-    /// Fails if a runner would not apply the settings. Returns warnings if one may not.
-    fn check_settings(&self) -> Result<Vec<String>, Error> {
+    /// Fails if a runner would not apply the settings.
+    fn check_settings(&self) -> Result<(), Error> {
         let outcome = &self.outcome;
-        let mut warnings = Vec::new();
-        if let Some(settings) = &self.run.settings.for_runners {
-            if let Some(handed) = self.published.settings.clone() {
-                unheard_settings::check_earlier_settings(outcome.kind.settings(settings), handed)?;
-            }
-            let settings_of = |runner: &RunnerState| {
-                self.run
-                    .backend
-                    .settings_of(&runner.name, outcome, settings)
-            };
-            warnings = unheard_settings::check_old_agents(&outcome.runners, settings_of)?;
+        if let Some(settings) = &self.run.settings.for_runners
+            && let Some(handed) = &self.published.settings
+        {
+            earlier_settings::check(&outcome.kind.settings(settings), handed)?;
         }
         if let Some(skipped) = self.start.requirements.skip_first {
             settings_check::check_cut(&outcome.runners, outcome.kind, skipped)?;
         }
-        Ok(warnings)
+        Ok(())
     }
 
     /// Fails if the runners would generate another load than `--find-limit` has asked for.
@@ -100,9 +91,6 @@ impl<P: Backend> StageRun<'_, P> {
             // All stages have the same pods.
             static SAID: Once = Once::new();
             SAID.call_once(|| self.say(note));
-        }
-        for note in setup_turns::notes_on_old_agents(&self.outcome.runners, &self.published) {
-            self.say(&note);
         }
         if let Some(run) = self.outcome.kind.added_run(self.run.is_trial())
             && self
@@ -128,22 +116,16 @@ impl<P: Backend> StageRun<'_, P> {
                 warn_once(note);
             }
         }
-        if !self.run.settings.options.no_interleave {
-            let runners = &self.outcome.runners;
-            let mut notes = interleave::notes_on_old_agents(runners);
-            notes.extend(interleave::note_on_bursts(runners));
-            for note in notes {
-                // Only once, because this is the same in each trial of `--find-limit`.
-                warn_once(note);
-            }
+        if !self.run.settings.options.no_interleave
+            && let Some(note) = interleave::note_on_bursts(&self.outcome.runners)
+        {
+            // Only once, because this is the same in each trial of `--find-limit`.
+            warn_once(note);
         }
     }
 
     fn warn_of_memory(&mut self) {
         if self.run.settings.options.start_only {
-            memory_notes::warnings_of_measuring(&self.outcome.runners)
-                .into_iter()
-                .for_each(warn_once);
             return;
         }
         for warning in memory_notes::warnings_of_kept_samples(&self.outcome.runners) {

@@ -9,10 +9,9 @@ use chrono::{SecondsFormat, TimeDelta};
 use model::{Error, RunnerState, Status, SummedSeconds, name_with_node};
 use program::units::counted;
 use program::warn_once;
-use protocol::{Feature, Message, Phase, RunMessage, RunnerName, exit};
+use protocol::{Message, Phase, RunMessage, RunnerName, exit};
 
 use crate::brake::Brake;
-use crate::brake::stop_condition::StopCondition;
 use crate::early_warnings::memory_notes;
 use crate::start::interleave::line_about_offsets;
 use crate::whole_run::stop_in_background;
@@ -48,7 +47,6 @@ impl<P: Backend> StageRun<'_, P> {
         let mut report_times_before = Vec::new();
         let mut seconds = SummedSeconds::default();
         let mut brake = Brake::new(&self.run.settings.options.stop_if_missed);
-        self.warn_of_unguarded_runners();
         loop {
             self.update_runners_and_messages().await?;
             self.announce_wrong_clocks().await?;
@@ -178,26 +176,6 @@ impl<P: Backend> StageRun<'_, P> {
         Ok(())
     }
 
-    fn warn_of_unguarded_runners(&self) {
-        let conditions = &self.run.settings.options.stop_if_missed;
-        if conditions.is_empty() {
-            return;
-        }
-        let counts_responses = conditions.iter().any(StopCondition::counts_responses);
-        for runner in &self.outcome.runners {
-            let Some(report) = &runner.report else { continue };
-            let gap = if report.lacks(Feature::LiveMetrics) {
-                "whose requests --stop-if-missed cannot see"
-            } else if counts_responses && report.lacks(Feature::UnansweredRequests) {
-                "whose timeouts count as http_reqs for --stop-if-missed: watch http_req_failed too"
-            } else {
-                continue;
-            };
-            warn_once(format!("{} has tminus-agent {}, {gap}", runner.name, report.version));
-            return;
-        }
-    }
-
     /// Aborts this run if it is a trial, and the `--find-limit` search asks for that.
     fn abort_if_search_has_seen_enough(&self) {
         if let Some(trial_hooks) = &self.run.settings.trial_hooks
@@ -296,7 +274,7 @@ impl<P: Backend> StageRun<'_, P> {
         }
         if let Some(reason) = reason {
             self.say(&format!("aborting the others: {reason}"));
-            if self.can_abort_single_test() {
+            if self.outcome.is_main_test() {
                 stop_in_background(
                     self.run
                         .backend

@@ -49,7 +49,6 @@ use start::runner_slots::RunnerSlots;
 pub use after_test::CONTAINER_EXIT_TIMEOUT;
 pub use backend::{Backend, Messages, Publishing, Snapshot};
 pub use clocks::machine_time::machine_now;
-pub use early_warnings::unheard_settings::RunnerSettings;
 pub use onlooker::{Onlooker, WatchEnd, WatchedStage};
 pub use run_settings::{Requirements, RunSettings, StageStart, TrialHooks, WaitFor};
 pub use stage_options::{Others, StageOptions};
@@ -157,21 +156,12 @@ impl<'a, P: Backend> StageRun<'a, P> {
 
     /// Whether the runners share the script's load.
     pub fn is_split(&self) -> bool {
-        let handed = self.run.settings.for_runners.clone().unwrap_or_default();
-        let mut runners = self.outcome.runners.iter();
-        let started = runners.find(|runner| runner.reported_start().is_some());
-        started.is_some_and(|runner| {
-            let says_so = runner
-                .report
-                .as_ref()
-                .is_some_and(|report| report.script.is_split);
-            let of_stages = self
-                .run
-                .backend
-                .settings_of(&runner.name, &self.outcome, &handed);
-            let own = of_stages.first().and_then(|settings| settings.own.as_ref());
-            says_so || handed.split || own.is_some_and(|own| own.split)
-        })
+        let mut reports = self
+            .outcome
+            .runners
+            .iter()
+            .flat_map(|runner| &runner.report);
+        reports.any(|report| report.start.is_some() && report.script.is_split)
     }
 
     /// Starts the stage and follows its runners. `outcome` then contains the result.

@@ -2,9 +2,7 @@
 
 use std::time::Duration;
 
-use model::{
-    Error, LOST_AFTER, RENEWALS_UNTIL_LOST, ReportedMetrics, RunnerState, Status, Waiting,
-};
+use model::{Error, LOST_AFTER, RENEWALS_UNTIL_LOST, RunnerState, Status, Waiting};
 use program::units::counted;
 use protocol::RunMessage;
 use tokio::time::{Instant, sleep};
@@ -89,12 +87,7 @@ impl<P: Backend> StageRun<'_, P> {
             screen::forbid_block();
         }
         // Add the metrics that are new in the runners' reports.
-        if self.outcome.is_start_only() {
-            // Old agents measure anyway, but their numbers may be only a part of the load.
-            self.outcome.reported = ReportedMetrics::default();
-        } else {
-            self.outcome.reported.collect(&runners);
-        }
+        self.outcome.reported.collect(&runners);
         self.outcome.runners = runners;
         self.outcome.is_login_rejected = self.run.backend.is_login_rejected();
         self.published = snapshot.published;

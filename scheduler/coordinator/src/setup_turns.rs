@@ -1,8 +1,8 @@
 //! `--setup once`: one runner runs setup() for all, and one runs teardown(). tminus chooses these runners, and
 //! announces its choice in messages to all runners. `Published` contains the messages sent so far.
 
-use model::{GroupedRunners, RunnerState, Status};
-use protocol::{Feature, Message, Published, RunnerName, SharedSetup};
+use model::{RunnerState, Status};
+use protocol::{Message, Published, RunnerName, SharedSetup};
 
 /// Returns the next message that the runners need to share one setup(): first which runner should run it, then where the
 /// others find its data. `None` if there is no new message, or no runner has `--setup once`.
@@ -45,24 +45,6 @@ pub fn next_message_for_setup_once(
     // Attempts count from 0, and each earlier one chose one runner.
     let attempt = chosen_before.len();
     Some(Message::SetUp { attempt, runner: runner.clone() })
-}
-
-/// Returns lines for the user about the runners that run setup() themselves despite `--setup once`, because their agent
-/// is too old to share it.
-pub fn notes_on_old_agents(runners: &[RunnerState], published: &Published) -> Vec<String> {
-    let mut old_agents = GroupedRunners::default();
-    let is_shared = published.setup_data.is_some();
-    for runner in runners {
-        if is_shared
-            && let Some(report) = &runner.report
-            && report.lacks(Feature::SharedSetup)
-        {
-            let version = &report.version;
-            old_agents
-                .add(runner, format!("has tminus-agent {version}, which cannot share setup()"));
-        }
-    }
-    old_agents.lines()
 }
 
 /// Chooses the runner that runs teardown() for all. Prefers the one that ran setup(), and falls back to the first ready
@@ -138,25 +120,6 @@ mod tests {
 
         published.setup_data = Some(data);
         assert_eq!(next_message_for_setup_once(&runners, &published), None);
-    }
-
-    #[test]
-    fn an_agent_of_0_2_is_named_if_the_others_share_setup() {
-        let mut runners = Vec::new();
-        for (name, version) in [("a", "0.3.0"), ("b", "0.2.0"), ("c", "0.20.1")] {
-            let mut report = Report::new(&StageName::main(), &name.into());
-            report.version = version.to_owned();
-            runners.push(RunnerState::new(&name.into(), Some(Arc::new(report)), Status::Ready));
-        }
-        let mut published = Published::default();
-        let no_notes: [&str; 0] = [];
-        assert_eq!(notes_on_old_agents(&runners, &published), no_notes);
-
-        published.setup_data = Some(SharedSetup { runner: "a".into(), parts: 1 });
-        assert_eq!(
-            notes_on_old_agents(&runners, &published),
-            ["b: has tminus-agent 0.2.0, which cannot share setup()"]
-        );
     }
 
     #[test]

@@ -14,12 +14,12 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::slice;
 use std::time::Duration;
 
-use coordinator::{Backend, Messages, Publishing, RunnerSettings, Snapshot};
+use coordinator::{Backend, Messages, Publishing, Snapshot};
 use futures_util::future::join_all;
 use kube::ResourceExt;
 use model::{AfterK6, Error, Outcome, RunnerState, ScriptRunners, Stage, StageKind, check};
 use program::guessed_k6::{ignores_failure_of_k6, starts_k6_in_shell};
-use protocol::{Message, Published, RunMessage, RunnerName, StageName, StageSettings, StartPlan};
+use protocol::{Message, Published, RunMessage, RunnerName, StageName, StartPlan};
 use tokio::time::timeout;
 
 use crate::{JobAddress, WatchedJob, job_objects};
@@ -359,16 +359,6 @@ impl Backend for Jobs {
             .collect()
     }
 
-    fn settings_of(
-        &self,
-        runner: &RunnerName,
-        outcome: &Outcome,
-        of_main_test: &StageSettings,
-    ) -> Vec<RunnerSettings> {
-        let (member, _pod) = self.job_and_pod_of(runner);
-        self.settings_from_stage(member, &outcome.stage, of_main_test)
-    }
-
     fn awaited_containers(&self, outcome: &Outcome, waited: Duration) -> Vec<(RunnerName, String)> {
         self.members
             .iter()
@@ -496,7 +486,7 @@ impl Backend for Jobs {
         for member in recipients {
             let message_for_job = match &message {
                 Message::Settings(settings) => {
-                    Message::Settings(self.settings_to_send(member, stage, settings))
+                    Message::Settings(self.settings_of_job(member, settings))
                 }
                 other => other.clone(),
             };

@@ -96,10 +96,9 @@ impl ReportedMetrics {
                 continue;
             }
             let memory_per_runner = MEMORY_FOR_RESULTS / runners.len();
-            let mut result =
+            let result =
                 read_result(&runner.name, packed_result, memory_per_runner, &mut self.names);
-            if let Ok(usable_result) = &mut result {
-                usable_result.upgrade(report);
+            if let Ok(usable_result) = &result {
                 metrics.add_result(usable_result);
             }
             self.results.insert(runner.name.clone(), result);

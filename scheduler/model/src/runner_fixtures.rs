@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chrono::{DateTime, TimeDelta, Utc};
+use protocol::measurements::{ALL_SCENARIOS, Scenario};
 use protocol::{
     LatePolicy, Offsets, Phase, Report, RunnerResult, StageName, Start, StartPlan, VERSION, Work,
     WorkOverTime,
@@ -35,8 +36,7 @@ pub fn plan() -> StartPlan {
         longest_load: None,
         runner_for_summary: None,
         runners_for_script_summaries: Vec::new(),
-        reads_packed_metrics: true,
-        live_reports: None,
+        wants_each_second: false,
         offsets: Offsets::default(),
     }
 }
@@ -84,15 +84,35 @@ pub fn not_started(name: &str, exit_code: u8, reason: &str) -> RunnerState {
 
 /// A runner that started on time, and ended with this code. `metrics`: in the form of k6's summary.
 pub fn finished(name: &str, exit_code: u8, metrics: Value) -> RunnerState {
-    let result = RunnerResult {
+    let mut result = RunnerResult {
         metrics: serde_json::from_value(metrics).expect("they are metrics"),
         exceptions: Some(0),
         ..RunnerResult::default()
     };
+    complete(&mut result);
     let mut report = last_report(name, exit_code);
     report.start = Some(Start { at: start_at(), ..Start::default() });
     report.result = Some(result.pack().expect("it is small"));
     from_report(report)
+}
+
+/// Adds what every agent sends beside its metrics: their units, and a scenario that has all of the load.
+pub fn complete(result: &mut RunnerResult) {
+    for name in result.metrics.keys() {
+        if name.starts_with("data_") {
+            result.units.insert(name.clone(), "data".to_owned());
+        } else if name.starts_with("http_req_") || name.ends_with("duration") {
+            result.units.insert(name.clone(), "time".to_owned());
+        }
+    }
+    let scenario = Scenario {
+        end: result.load_seconds(),
+        requests: result.count_of("http_reqs"),
+        completed: result.count_of("iterations"),
+        dropped: result.count_of("dropped_iterations"),
+        ..Scenario::default()
+    };
+    result.scenarios.insert(ALL_SCENARIOS.to_owned(), scenario);
 }
 
 /// What a runner reports when it ends.

@@ -11,8 +11,8 @@ use std::time::Duration;
 use chrono::{DateTime, TimeDelta, Utc};
 use protocol::clean::{clean_text, first_clean_line};
 use protocol::{
-    ExitMeaning, Feature, OVERLOADED_FROM_LAG, Phase, RENEW_INTERVAL, Refusal, Report, RunnerName,
-    Start, StartPlan, WorkOverTime, exit,
+    ExitMeaning, OVERLOADED_FROM_LAG, Phase, RENEW_INTERVAL, Refusal, Report, RunnerName, Start,
+    StartPlan, WorkOverTime, exit,
 };
 
 /// An agent renews its report every few seconds, even if nothing changed. A runner that misses this many renewals is
@@ -288,7 +288,7 @@ impl RunnerState {
     pub fn ended_by_threshold(&self) -> bool {
         self.report
             .as_ref()
-            .is_some_and(|report| report.end.ended_by_threshold == Some(true))
+            .is_some_and(|report| report.end.ended_by_threshold)
     }
 
     /// Whether k6's samples reach the runner's agent too late at the moment.
@@ -327,7 +327,7 @@ impl RunnerState {
         else {
             return false;
         };
-        !report.is_main_process && !report.lacks(Feature::MainProcess)
+        !report.is_main_process
     }
 
     pub fn has_ended_without_abort(&self) -> bool {
@@ -462,7 +462,7 @@ fn reported_status(report: &Report) -> Status {
 
 /// What a runner that is still starting is waiting for.
 fn why_not_ready(report: &Report) -> Waiting {
-    // Agents before 0.6 never set `awaits_setup`. With `--setup once`, they show the same by setting `setup_parts`.
+    // With `--setup once`, a runner sets only `setup_parts`.
     let awaits_setup = report.awaits_setup || report.setup_parts.is_some();
     if awaits_setup {
         return Waiting::Setup;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use protocol::{Feature, Interval};
+use protocol::Interval;
 
 use crate::{MetricsOfRunner, ReportedMetrics, RunnerState, Status};
 
@@ -58,10 +58,9 @@ pub fn reporting_runners<'a>(
 ) -> impl Iterator<Item = (&'a RunnerState, &'a MetricsOfRunner)> {
     runners.iter().filter_map(|runner| {
         let is_active = matches!(runner.status, Status::Armed | Status::Running);
-        let reports_seconds = !runner.report.as_ref()?.lacks(Feature::LiveMetrics);
         let metrics = reported.for_runner(&runner.name)?;
         // The seconds of a runner with a wrong clock are not those of the others.
-        (is_active && reports_seconds && runner.clock_ahead.is_none()).then_some((runner, metrics))
+        (is_active && runner.clock_ahead.is_none()).then_some((runner, metrics))
     })
 }
 

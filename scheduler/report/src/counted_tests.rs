@@ -68,7 +68,7 @@ fn a_silence_has_a_line_and_is_amber_only_if_nothing_succeeds_after_it() {
             .unwrap()
             .total();
         let fields = json!({
-            "loadTimes": {"keptUpUntil": time(130), "cutOff": time(160)},
+            "loadTimes": {"keptUpUntil": time(130)},
             "loadDetails": {"medianIterationSeconds": 0.1},
             "failureThresholds": [{"metric": "http_req_failed", "expression": "rate<0.05"}],
             // One request is that of teardown().
@@ -85,19 +85,6 @@ fn a_silence_has_a_line_and_is_amber_only_if_nothing_succeeds_after_it() {
         assert_eq!(json::render(&summary)["tminus"]["cutShortAt"], json!(is_amber.then_some(12)));
         assert_eq!(summary.verdict().exit_code(), 0);
     }
-}
-
-#[test]
-fn a_hang_is_amber_although_an_old_agent_left_out_its_first_iterations() {
-    let time = json!({"secs": 30, "nanos": 0});
-    let fields = json!({
-        "version": "0.18.0",
-        "k6RunsSetup": true,
-        "loadTimes": {"keptUpUntil": time, "cutOff": time},
-        "loadDetails": {"medianIterationSeconds": 0.1},
-    });
-    let summary = summary(vec![runner("a", &[(12, 5), (18, 0)], fields)]);
-    assert_eq!(warnings_text(&summary).unwrap(), "nothing finished from 0:12 to 0:30");
 }
 
 #[test]
@@ -166,20 +153,6 @@ fn readings_that_end_before_the_load_are_named() {
         let counters = json!({"seconds": 13, "intervals": vec![[5, 0, 5, 0]; 13], "unread": [5..unread_until]});
         let log = log(&summary(vec![runner("a", &[], json!({"counters": counters}))]));
         assert_eq!(log.contains("after 0:13, the rate may lack load from a"), is_named, "{log}");
-    }
-}
-
-#[test]
-fn one_line_says_what_an_old_agent_lacks() {
-    for (version, expected) in [
-        ("0.16.0", "the rate over time, the"),
-        ("0.17.0", "exceptions, "),
-        ("0.18.0", "the planned load, "),
-    ] {
-        let old = |name| runner(name, &[(2, 5)], json!({"version": version}));
-        let notes = notes(&summary(vec![old("a"), old("bb"), runner("ccc", &[(2, 5)], json!({}))]));
-        let beginning = format!("a, bb: tminus-agent {version} is too old for {expected}");
-        assert!(matches!(&notes[..], [only] if only.starts_with(&beginning)), "{notes:?}");
     }
 }
 

@@ -148,7 +148,6 @@ fn covers_finding(finding: &Finding) -> Vec<Excuse> {
         | Finding::NeedsWait(_)
         | Finding::OptionsNotApplied { .. }
         | Finding::LoadIncomplete(_)
-        | Finding::UnjudgedInterruptions(_)
         | Finding::Stuck(_)
         | Finding::Exceptions { .. }
         | Finding::UnreadableLogs { .. }
@@ -163,7 +162,6 @@ fn covers_finding(finding: &Finding) -> Vec<Excuse> {
         | Finding::ManyFailed(_)
         | Finding::NothingFinished
         | Finding::Stalled(_)
-        | Finding::OldAgent { .. }
         | Finding::FewExceptions { .. }
         | Finding::NoTotals(..)
         | Finding::TargetDisrupted
@@ -200,8 +198,7 @@ fn covers_runner_finding(finding: &RunnerFinding) -> Vec<Excuse> {
         | RunnerFinding::WrongClock { .. }
         | RunnerFinding::ThresholdsUnknown(_)
         | RunnerFinding::InfiniteValues(_)
-        | RunnerFinding::TypeOfThresholdUnknown { .. }
-        | RunnerFinding::MistakenForTrend(_) => vec![CommandDropsCode],
+        | RunnerFinding::TypeOfThresholdUnknown { .. } => vec![CommandDropsCode],
         RunnerFinding::Absent { .. }
         | RunnerFinding::IgnoredThresholds(_)
         | RunnerFinding::CutShort

@@ -10,7 +10,6 @@ pub mod doubts;
 pub mod excuses;
 pub mod find_steps;
 pub mod load_checks;
-mod old_agents;
 pub mod option_checks;
 pub mod quality_checks;
 pub mod runner_checks;

@@ -135,7 +135,8 @@ fn add_numbers_of_runner(row: &mut RunnerRow, numbers: &Numbers, results: &[Runn
         Numbers::Measured(measured) => {
             let seconds_per_interval = measured.merged.live_metrics.timeline.step;
             let result = results.iter().find(|result| result.runner == row.runner);
-            row.measured = result.map(|result| MeasuredByRunner::new(result, seconds_per_interval));
+            row.measured = result
+                .map(|result| MeasuredByRunner::new(result, &row.shortages, seconds_per_interval));
         }
         Numbers::Counted(counted) => row.totals = counted.totals_of(&row.runner),
     }

@@ -65,7 +65,7 @@ pub use differences::earlier_run::EarlierRun;
 pub use differences::noise::ENOUGH_RUNS;
 pub use events::{Medians, TestEvent, Trouble, Unanswered, unanswered_times};
 pub use findings::failure_counts::{Attempted, Failures};
-pub use findings::finding::{Demand, EmptyThreshold, Finding, StageProblem, Unexcused, Unreported};
+pub use findings::finding::{Demand, EmptyThreshold, Finding, StageProblem, Unexcused};
 pub use findings::runner_finding::{AbortingThreshold, Loss, RunnerFinding};
 pub use judging::{judge, summarize_not_started, summarize_so_far};
 pub use merge::dropped_iterations::DroppedIterations;

@@ -57,9 +57,6 @@ pub struct Threshold {
     /// None if it cannot be judged for a part of the test.
     #[serde(skip)]
     pub course: Option<ThresholdCourse>,
-    /// The version of an agent that is too old to report that course.
-    #[serde(skip)]
-    pub agent_without_course: Option<String>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, JsonSchema)]
@@ -98,7 +95,6 @@ impl Threshold {
             failing_runners: 0,
             is_added: false,
             course: None,
-            agent_without_course: None,
         }
     }
 
@@ -256,7 +252,7 @@ pub fn failed_aborting_thresholds(result: &RunnerResult) -> Vec<Threshold> {
 /// Whether a threshold has abortOnFail, or may have it. Call this only for a runner that such a threshold stopped.
 fn may_abort(threshold: &Threshold, result: &RunnerResult) -> bool {
     if result.aborting_thresholds.is_empty() {
-        // The result must be from an old agent, which does not list them. Any threshold may be the one.
+        // The runner could not read the script's options. Any threshold may be the one.
         return true;
     }
     result
@@ -268,7 +264,7 @@ fn may_abort(threshold: &Threshold, result: &RunnerResult) -> bool {
 /// Evaluates one threshold. None if no runner has its metric, or if its syntax is invalid.
 fn judge_threshold(runners: &[&RunnerResult], metric: &str, expression: &str) -> Option<Threshold> {
     let condition = Condition::parse(expression)?;
-    // With several scripts or old agents, nobody could refuse this before the load.
+    // With several scripts, nobody could refuse this before the load.
     let kind = metric_kind(runners, metric);
     if kind == Some(Kind::Rate) && condition.mistake(kind).is_some() {
         return None;
@@ -587,7 +583,7 @@ mod tests {
                 .map(Threshold::name)
                 .collect()
         };
-        // An old agent does not list them.
+        // A runner that could not read the script's options does not list them.
         assert_eq!(names(&runner), ["orders count>5", "orders count>7"]);
         let aborting = ["count>1", "count>7"].map(str::to_owned);
         runner

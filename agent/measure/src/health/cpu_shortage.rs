@@ -112,23 +112,13 @@ impl CpuFindings {
 }
 
 fn cpu_shortage(kind: Shortage, share: f64, cause: CpuCause) -> RunnerShortage {
-    // Round to a multiple of 5%, so that similar runners report the same sentence, which `tminus` shows only once.
+    // Round to a multiple of 5%, so that similar runners report the same number.
     let percent = (share * 100.0 / 5.0).round() as u32 * 5;
-    // tminus up to 0.18 shows this sentence.
-    let sentence = format!(
-        "{kind} for about {percent}% of the time, so it may be the bottleneck, and latencies may be too high. {}",
-        advice(kind, cause)
-    );
-    RunnerShortage { kind, percent_of_time: Some(percent), cause: Some(cause), sentence }
-}
-
-fn advice(kind: Shortage, cause: CpuCause) -> String {
-    if let CpuCause::Limit { millicores } = cause {
-        format!("Raise its CPU limit of {millicores}m")
-    } else if kind == Shortage::NoCpuLeft {
-        "Use larger machines, or run less on each".to_owned()
-    } else {
-        "Run fewer other programs on its machine".to_owned()
+    RunnerShortage {
+        kind,
+        percent_of_time: Some(percent),
+        cause: Some(cause),
+        sentence: String::new(),
     }
 }
 
@@ -152,39 +142,39 @@ mod tests {
             // k6 needs more CPU time than its machine has.
             (
                 &CpuFindings { busy_machine_share: 0.96, ..enough },
-                Some(("had no CPU left for about 95%", "Use larger machines")),
+                Some((Shortage::NoCpuLeft, 95, CpuCause::Machine)),
             ),
             (
                 &CpuFindings { busy_machine_share: 0.96, waiting_share: 0.15, ..enough },
-                Some(("had no CPU left for about 95%", "Use larger machines")),
+                Some((Shortage::NoCpuLeft, 95, CpuCause::Machine)),
             ),
             // Other programs need the CPUs now and then.
             (
                 &CpuFindings { waiting_share: 0.15, ..enough },
-                Some(("had to wait for a CPU for about 15%", "Run fewer other programs")),
+                Some((Shortage::WaitedForCpu, 15, CpuCause::Machine)),
             ),
             // The kernel pauses k6 at its limit. Other programs may need the machine as well.
             (
                 &CpuFindings { waiting_share: 0.62, used_up_limit_share: 1.0, ..limited },
-                Some(("had to wait for a CPU for about 60%", "Raise its CPU limit of 80m")),
+                Some((Shortage::WaitedForCpu, 60, CpuCause::Limit { millicores: 80 })),
             ),
             (
                 &CpuFindings { waiting_share: 0.15, busy_machine_share: 1.0, ..limited },
-                Some(("had to wait for a CPU for about 15%", "Raise its CPU limit of 80m")),
+                Some((Shortage::WaitedForCpu, 15, CpuCause::Limit { millicores: 80 })),
             ),
             // k6 v2 computes on only two threads, so the kernel need not pause it.
             (
                 &CpuFindings { used_up_limit_share: 1.0, limit: Some(2000), ..enough },
-                Some(("had no CPU left for about 100%", "Raise its CPU limit of 2000m")),
+                Some((Shortage::NoCpuLeft, 100, CpuCause::Limit { millicores: 2000 })),
             ),
         ] {
+            let expected =
+                expected.map(|(kind, percent, cause)| (kind, Some(percent), Some(cause)));
             let shortage = findings.shortage();
-            let Some((what_happened, advice)) = expected else {
-                assert_eq!(shortage, None);
-                continue;
-            };
-            let shortage = shortage.unwrap().sentence;
-            assert!(shortage.starts_with(what_happened) && shortage.contains(advice), "{shortage}");
+            assert_eq!(
+                shortage.map(|found| (found.kind, found.percent_of_time, found.cause)),
+                expected
+            );
         }
     }
 

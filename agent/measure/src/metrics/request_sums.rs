@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use protocol::measurements::{Breakdown, GroupSums, RequestSums};
 use protocol::{
     Attempts, Failure, FollowedNames, Interval, LatencyHistogram, LiveMetrics, Metric, OTHERS,
-    Protocol,
+    Protocol, RunnerShortage,
 };
 
 use super::by_name::{ByName, MAX_NAMES, Sums};
@@ -161,9 +161,10 @@ impl Requests {
             let attempts = Attempts { requests: totals.count(), failed: totals.failed };
             live.protocols.add(*protocol, attempts);
         }
-        let shortage = self.missing_connections.shortage(self.attempts().failed);
-        live.remarks
-            .extend(shortage.map(|shortage| shortage.sentence));
+    }
+
+    pub fn shortage_of_connections(&self) -> Option<RunnerShortage> {
+        self.missing_connections.shortage(self.attempts().failed)
     }
 
     /// A Trend for each name.

@@ -35,7 +35,7 @@ impl Runner<'_> {
         let meaning = ExitMeaning::from_code(end.exit_code(0));
         self.report_load(awaits_teardown, |report| {
             report.end.failed_before_teardown = meaning.is_failure();
-            report.end.ended_by_threshold = Some(matches!(end, EndReason::Threshold(_)));
+            report.end.ended_by_threshold = matches!(end, EndReason::Threshold(_));
             report.reason = end.explanation();
             if matches!(end, EndReason::Overloaded) {
                 report.end.exit_code = Some(exit::OVERLOADED);

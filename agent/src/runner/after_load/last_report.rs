@@ -93,7 +93,7 @@ impl Runner<'_> {
             report.end.exit_code = Some(exit_code);
             report.reason = reason_in_report;
             report.end.ended_by_threshold =
-                Some(is_aborted_by_k6 || matches!(end, EndReason::Threshold(_)));
+                is_aborted_by_k6 || matches!(end, EndReason::Threshold(_));
             report.end.has_setup_failed = self.has_setup_failed(&end, numbers.has_iterations);
             report.end.awaits_metrics = awaits_merged_metrics;
             report.end.awaits_verdict = awaits_verdict;

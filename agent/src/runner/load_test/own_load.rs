@@ -39,7 +39,7 @@ impl LoadTest {
             scaled_load: self.scaled_load(options),
             ramp_foot: self.ramp_foot(options),
             skipped: options.settings.skipped().unwrap_or_default(),
-            arrivals: Some(self.arrivals(options)),
+            arrivals: self.arrivals(options),
             k6_runs_setup: self.k6_runs_setup(),
             service_variable_copies: self.service_variable_copies(options),
         }
@@ -108,9 +108,6 @@ impl LoadTest {
             has_thresholds: !self.thresholds.is_empty() || are_thresholds_unknown,
             has_arrival_rate: load.has_arrival_rate(),
             most_vus: load.vus_of_largest_scenario(),
-            planned_milliseconds: load
-                .planned_duration()
-                .map(|duration| duration.as_millis() as u64),
         })
     }
 

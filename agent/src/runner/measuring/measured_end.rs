@@ -6,7 +6,7 @@ use measure::health::{Cgroup, cpu_use_of_k6};
 use measure::metrics::TestTime;
 use measure::{SteadyTime, TENTH_OF_SECOND};
 use program::steady_clock::steady_now;
-use protocol::measurements::{MadeWith, PlannedLoad};
+use protocol::measurements::MadeWith;
 use protocol::{RunnerResult, StartPlan, Timeline};
 use tokio::time::Instant;
 
@@ -47,6 +47,7 @@ impl Measuring<'_> {
             .metrics()
             .scenarios
             .has_interrupted_iterations();
+        let shortage_of_connections = self.samples.metrics().shortage_of_connections();
         FinalNumbers {
             failed_aborting_thresholds: failed_aborting_thresholds(&result),
             agent_finds_failed_threshold: self.agent_finds_failed_threshold(&result),
@@ -54,7 +55,7 @@ impl Measuring<'_> {
             is_chosen_for_summary: self.is_chosen_for_summary(plan),
             result: Some(result),
             counted: None,
-            shortage_of_connections: None,
+            shortage_of_connections,
         }
     }
 
@@ -75,7 +76,6 @@ impl Measuring<'_> {
             // A runner that started after the others (`--late join`) stops with them, and so completes less.
             scenario.planned = scenario.planned.map(|planned| planned * load.share_of_time);
         }
-        result.planned = PlannedLoad::from_scenarios(&result.scenarios);
         result.load_shape = self.test.load_shape(self.options, &result.scenarios);
         result.repeated_thresholds = self.test.repeated_thresholds(self.options);
         result.time_unit = script_options["summaryTimeUnit"]

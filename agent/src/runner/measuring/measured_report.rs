@@ -25,8 +25,8 @@ impl Measuring<'_> {
         report.has_many_series = self.samples.metrics().series_count.has_many();
         report.clock_steps = self.samples.times().clock_steps();
         if report.phase == Phase::Running {
-            let live_reports = plan.and_then(|plan| plan.live_reports);
-            add_live_numbers(report, &self.samples, live_reports, reported_seconds);
+            let is_each_second = plan.is_some_and(|plan| plan.wants_each_second);
+            add_live_numbers(report, &self.samples, is_each_second, reported_seconds);
         }
     }
 

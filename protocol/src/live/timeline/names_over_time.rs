@@ -68,7 +68,6 @@ mod tests {
         }
         live.timeline.add(0, &interval);
         live.keep_frequent_names();
-        live.forget_incomplete_names();
         let kept: Vec<_> = live.timeline.total().by_name.into_keys().collect();
         assert_eq!(
             kept,

@@ -85,11 +85,7 @@ impl StopCondition {
         format!("{} {}", self.threshold.metric, self.threshold.expression)
     }
 
-    pub(crate) fn counts_responses(&self) -> bool {
-        matches!(self.judged, Judged::RequestCount)
-    }
-
-    /// For a condition that says when to stop, such as `p(95)>1000`. It is not refused, because 0.11 takes it.
+    /// For a condition that says when to stop, such as `p(95)>1000`.
     pub(crate) fn warning_if_reversed(&self) -> Option<String> {
         let opposites: &[(&str, &str)] = match self.judged {
             Judged::Latencies(_) => &[(">=", "<"), (">", "<")],

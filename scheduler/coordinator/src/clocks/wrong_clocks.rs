@@ -24,7 +24,7 @@ impl<P: Backend> StageRun<'_, P> {
             .is_some_and(|time| time > TimeDelta::zero());
         let should_not_wait = match runner.status {
             Status::Ready => true,
-            // An agent up to 0.7.0 follows a step of its clock even after it has got the start time.
+            // With a right clock, it would have started by now.
             Status::Armed => is_past_start || runner.clock_ahead.is_some(),
             _ => false,
         };

@@ -1,7 +1,6 @@
 //! What users must know about what k6 keeps in memory: samples for a summary of its own, and time series.
 
 use model::{GroupedRunners, RunnerState};
-use protocol::Feature;
 
 use crate::WaitFor;
 
@@ -42,26 +41,4 @@ pub fn warning_of_many_series(runners: &[RunnerState]) -> Option<&'static str> {
         "a runner's memory grows with each new URL or tag value, and k6 already keeps 100,000 time series: give \
          requests with an ID in their URL the tag `name`, and keep IDs out of tags",
     )
-}
-
-/// Names the runners that are too old for `--start-only`.
-pub fn warnings_of_measuring(runners: &[RunnerState]) -> Vec<String> {
-    let mut grouped = GroupedRunners::default();
-    for runner in runners {
-        if let Some(report) = &runner.report
-            && report.lacks(Feature::StartOnly)
-        {
-            let version = &report.version;
-            let summary = if report.samples_may_not_fit && report.has_no_summary {
-                ", and turns k6's summary off"
-            } else {
-                ""
-            };
-            let text = format!(
-                "tminus-agent {version} measures despite --start-only{summary}: use 0.14 or later"
-            );
-            grouped.add(runner, text);
-        }
-    }
-    grouped.lines()
 }

@@ -34,7 +34,6 @@ fn warning(script: &str, number: RepeatedNumber) -> String {
             "write exec.scenario.iterationInTest, which is unique with --split"
         }
         RepeatedNumber::IdInTest | RepeatedNumber::IterationInTest => "use --split",
-        RepeatedNumber::Unknown => "use one that is unique",
     };
     format!(
         "{script} reads {name}, which has the same values in each runner. If it picks accounts or rows, {advice}, or \

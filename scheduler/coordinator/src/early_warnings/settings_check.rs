@@ -7,7 +7,7 @@ use std::time::Duration;
 use model::{Error, GroupedRunners, Outcome, RunnerState, StageKind, Status, Waiting, check};
 use protocol::RampFoot;
 use protocol::clean::clean_text;
-use protocol::{Feature, Report, SKIP_VARIABLE};
+use protocol::{Report, SKIP_VARIABLE};
 
 use crate::Requirements;
 
@@ -15,13 +15,7 @@ use crate::Requirements;
 pub fn warnings_of_warm_up(runners: &[RunnerState]) -> Vec<String> {
     let mut warnings = GroupedRunners::default();
     for (runner, report) in prepared(runners) {
-        if report.lacks(Feature::WarmUp) {
-            let version = &report.version;
-            let text = format!(
-                "tminus-agent {version} does not know --warm-up, so it may run the whole test, with its thresholds"
-            );
-            warnings.add(runner, text);
-        } else if let Some(RampFoot { reached, peak, is_rate }) = report.script.ramp_foot {
+        if let Some(RampFoot { reached, peak, is_rate }) = report.script.ramp_foot {
             let unit = if is_rate { "iterations per minute" } else { "VUs" };
             let text = format!(
                 "the warm-up ends early in a ramp, at {reached} of {peak} {unit}: give it more time, or use \
@@ -40,11 +34,7 @@ pub fn check_cut(runners: &[RunnerState], kind: StageKind, skipped: Duration) ->
         return Ok(());
     }
     for (runner, report) in prepared(runners) {
-        let is_too_old = report.lacks(Feature::WarmUp) && !skipped.is_zero();
-        let has_other_cut = !report.lacks(Feature::ReportedCut) && report.script.skipped != skipped;
-        let why = if is_too_old {
-            format!("it has tminus-agent {}, and needs 0.7 or later", report.version)
-        } else if has_other_cut && kind == StageKind::Main {
+        let why = if report.script.skipped != skipped && kind == StageKind::Main {
             format!("start its agent with {SKIP_VARIABLE}={}", humantime::format_duration(skipped))
         } else if let Some(planned) = report.script.script_duration
             && planned <= skipped
@@ -132,24 +122,19 @@ fn prepared(runners: &[RunnerState]) -> impl Iterator<Item = (&RunnerState, &Rep
 mod tests {
     use std::sync::Arc;
 
-    use protocol::{StageName, VERSION};
+    use protocol::StageName;
 
     use super::*;
 
     #[test]
     fn a_runner_that_would_not_make_the_cut_is_refused() {
-        for (version, seconds, kind, expected) in [
-            (VERSION, 30, StageKind::Main, ""),
-            (VERSION, 0, StageKind::Main, "TMINUS_SKIP_FIRST=30s"),
-            (VERSION, 20, StageKind::Main, "TMINUS_SKIP_FIRST=30s"),
-            (VERSION, 0, StageKind::AddedWarmUp, ""),
-            ("0.7.0", 0, StageKind::Main, ""),
-            ("0.6.0", 0, StageKind::Main, "needs 0.7"),
-            ("0.6.0", 0, StageKind::AddedWarmUp, "needs 0.7"),
-            ("0.6.0", 0, StageKind::OwnWarmUp, ""),
+        for (seconds, kind, expected) in [
+            (30, StageKind::Main, ""),
+            (0, StageKind::Main, "TMINUS_SKIP_FIRST=30s"),
+            (20, StageKind::Main, "TMINUS_SKIP_FIRST=30s"),
+            (0, StageKind::AddedWarmUp, ""),
         ] {
             let mut report = Report::new(&StageName::main(), &"a".into());
-            report.version = version.to_owned();
             report.script.skipped = Duration::from_secs(seconds);
             let runner = RunnerState::new(&"a".into(), Some(Arc::new(report)), Status::Ready);
             let checked = check_cut(&[runner], kind, Duration::from_secs(30));
@@ -158,7 +143,7 @@ mod tests {
                 .map(|error| error.to_string())
                 .unwrap_or_default();
             assert!(mistake.contains(expected), "{mistake}");
-            assert_eq!(mistake.is_empty(), expected.is_empty(), "{version} {kind:?}: {mistake}");
+            assert_eq!(mistake.is_empty(), expected.is_empty(), "{kind:?}: {mistake}");
         }
     }
 

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
 use std::time::Duration;
 
-use model::{GroupedRunners, RunnerState, Status};
+use model::{RunnerState, Status};
 use program::units::duration_text;
 use protocol::measurements::Arrivals;
 use protocol::{MAX_OFFSET, Offsets, RunnerName};
@@ -29,17 +29,12 @@ const NEARLY_EVEN: f64 = 0.9;
 pub fn choose_offsets(runners: &[RunnerState]) -> Offsets {
     let mut offsets = Offsets::default();
     for (pattern, with_this_pattern) in group_by_pattern(ready(runners)) {
-        // Old agents start without an offset, so leave the first turn, which is at 0, to them.
-        let is_old_agent = |runner: &RunnerState| {
-            runner.script == *pattern.script && arrivals_of(runner).is_none()
-        };
-        let taken = usize::from(ready(runners).any(is_old_agent));
-        let turns = interleave(pattern.intervals, taken + with_this_pattern.len());
+        let turns = interleave(pattern.intervals, with_this_pattern.len());
         let start_times = with_this_pattern
             .iter()
             .map(|(_name, start_time)| *start_time);
         let first_start_time = start_times.min().unwrap_or_default();
-        for ((name, start_time), turn) in with_this_pattern.into_iter().zip(&turns[taken..]) {
+        for ((name, start_time), turn) in with_this_pattern.into_iter().zip(&turns) {
             let own_delay = start_time - first_start_time;
             offsets.set(name.clone(), wait_for_turn(*turn, own_delay, pattern.range));
         }
@@ -103,8 +98,6 @@ pub fn line_about_offsets(
     let mut once = |advice| if mem::replace(has_advised_split, true) { "" } else { advice };
     let effect = if !arrivals.all(Arrivals::can_be_even) {
         once("; with a ramp or a rate under 1/s, only --split is as even as one k6")
-    } else if ready(runners).any(|runner| arrivals_of(runner).is_none()) {
-        ", except for those with an old agent"
     } else if !is_like_one_k6(offsets, runners) {
         once("; with this load, only --split is as even as one k6")
     } else {
@@ -115,8 +108,7 @@ pub fn line_about_offsets(
 
 /// Whether these offsets give the arrivals of each rate equal gaps.
 fn is_like_one_k6(offsets: &Offsets, runners: &[RunnerState]) -> bool {
-    let is_irregular =
-        |arrivals: &Arrivals| arrivals.is_off_beat || arrivals.has_bursts == Some(true);
+    let is_irregular = |arrivals: &Arrivals| arrivals.is_off_beat || arrivals.has_bursts;
     if runners.iter().filter_map(arrivals_of).any(is_irregular) {
         return false;
     }
@@ -148,7 +140,7 @@ pub fn note_on_bursts(runners: &[RunnerState]) -> Option<String> {
     let mut burst_sizes = BTreeMap::new();
     for runner in ready(runners) {
         if let Some(arrivals) = arrivals_of(runner)
-            && arrivals.has_bursts == Some(true)
+            && arrivals.has_bursts
         {
             *burst_sizes
                 .entry((&runner.script, &arrivals.segment))
@@ -164,48 +156,14 @@ pub fn note_on_bursts(runners: &[RunnerState]) -> Option<String> {
     })
 }
 
-/// Returns lines for the user about the runners whose agent is too old to start at the right offset.
-pub fn notes_on_old_agents(runners: &[RunnerState]) -> Vec<String> {
-    let mut old_agents = GroupedRunners::default();
-    for runner in ready(runners) {
-        let Some(report) = &runner.report else {
-            continue;
-        };
-        let flaw = match &report.script.arrivals {
-            None => "cannot interleave arrivals, so an arrival rate may send requests in bursts",
-            Some(arrivals) if arrivals.may_spread_the_start() => {
-                "delays a scenario without a rate by its offset too: if the script has one, use --no-interleave"
-            }
-            Some(_) => continue,
-        };
-        if may_share_a_pattern(runner, runners) {
-            old_agents.add(runner, format!("tminus-agent {} {flaw}", report.version));
-        }
-    }
-    old_agents.lines()
-}
-
-/// Whether another runner has the same script, and that script may have an arrival rate. Old agents do not say so.
-fn may_share_a_pattern(runner: &RunnerState, runners: &[RunnerState]) -> bool {
-    let mut with_same_script = 0;
-    for other in ready(runners).filter(|other| other.script == runner.script) {
-        if arrivals_of(other).is_some_and(|arrivals| arrivals.intervals.is_empty()) {
-            return false;
-        }
-        with_same_script += 1;
-    }
-    with_same_script > 1
-}
-
 fn ready(runners: &[RunnerState]) -> impl Iterator<Item = &RunnerState> {
     runners
         .iter()
         .filter(|runner| runner.status == Status::Ready)
 }
 
-/// None if the runner's agent is older than 0.7.
 fn arrivals_of(runner: &RunnerState) -> Option<&Arrivals> {
-    runner.report.as_ref()?.script.arrivals.as_ref()
+    Some(&runner.report.as_ref()?.script.arrivals)
 }
 
 /// Returns an offset for each of `runners` runners that all start iterations at these intervals. The first is 0.
@@ -328,16 +286,15 @@ mod tests {
         }
     }
 
-    /// A ready runner whose name begins with its script's. `rates` is None for an old agent.
-    fn runner(name: &str, rates: Option<&[f64]>, segment: Option<&str>) -> RunnerState {
+    /// A ready runner whose name begins with its script's.
+    fn runner(name: &str, rates: &[f64], segment: Option<&str>) -> RunnerState {
         let mut report = Report::new(&StageName::main(), &name.into());
         report.phase = Phase::Ready;
-        report.script.arrivals = rates.map(|rates| Arrivals {
+        report.script.arrivals = Arrivals {
             intervals: intervals_of(rates),
             segment: segment.map(str::to_owned),
-            has_bursts: Some(false),
             ..Arrivals::default()
-        });
+        };
         RunnerState { script: Some(name[..1].to_owned()), ..fixtures::from_report(report) }
     }
 
@@ -352,12 +309,12 @@ mod tests {
             (with_rates(&[0.5]), false, false),
             (Arrivals { has_ramp: true, ..even.clone() }, false, false),
             (Arrivals { is_off_beat: true, ..even.clone() }, false, false),
-            (Arrivals { has_bursts: Some(true), ..even.clone() }, false, true),
+            (Arrivals { has_bursts: true, ..even.clone() }, false, true),
         ] {
             let runners = ["a", "b", "c", "d"].map(|name| {
                 let mut report = Report::new(&StageName::main(), &name.into());
                 report.phase = Phase::Ready;
-                report.script.arrivals = Some(arrivals.clone());
+                report.script.arrivals = arrivals.clone();
                 fixtures::from_report(report)
             });
             let offsets = choose_offsets(&runners);
@@ -374,44 +331,30 @@ mod tests {
 
     #[test]
     fn only_ready_runners_with_the_same_beat_take_turns() {
-        let by_rate = |name| runner(name, Some(&[1.0]), None);
-        let by_users = |name| runner(name, Some(&[]), None);
-        let in_segment = |name, segment| runner(name, Some(&[1.0]), Some(segment));
-        let old = |name| runner(name, None, None);
+        let by_rate = |name| runner(name, &[1.0], None);
+        let by_users = |name| runner(name, &[], None);
+        let in_segment = |name, segment| runner(name, &[1.0], Some(segment));
         let not_ready = RunnerState { status: Status::Running, ..by_rate("a9") };
-        let has_note = true;
         let cases = [
-            (
-                vec![by_rate("a1"), not_ready, by_rate("a2")],
-                vec![Some(0), None, Some(500)],
-                !has_note,
-            ),
+            (vec![by_rate("a1"), not_ready, by_rate("a2")], vec![Some(0), None, Some(500)]),
             (
                 vec![by_rate("a1"), by_rate("b1"), by_rate("b2")],
                 vec![Some(0), Some(0), Some(500)],
-                !has_note,
             ),
-            (vec![by_users("a1"), by_users("a2")], vec![None, None], !has_note),
+            (vec![by_users("a1"), by_users("a2")], vec![None, None]),
             (
                 vec![in_segment("a1", "0:1/2"), in_segment("a2", "1/2:1")],
                 vec![Some(0), Some(0)],
-                !has_note,
             ),
             (
                 vec![in_segment("a1", "0:1/2"), in_segment("a2", "0:1/2")],
                 vec![Some(0), Some(500)],
-                !has_note,
             ),
-            (vec![by_rate("a1"), old("a2")], vec![Some(500), None], has_note),
-            (vec![old("a1"), old("a2")], vec![None, None], has_note),
-            (vec![by_users("a1"), old("a2")], vec![None, None], !has_note),
-            (vec![by_rate("a1"), old("b1")], vec![Some(0), None], !has_note),
         ];
-        for (runners, expected, has_note) in cases {
+        for (runners, expected) in cases {
             let offsets = choose_offsets(&runners);
             let milliseconds = |runner: &RunnerState| Some(offsets.get(&runner.name)?.as_millis());
             assert_eq!(runners.iter().map(milliseconds).collect::<Vec<_>>(), expected);
-            assert_eq!(notes_on_old_agents(&runners).len(), usize::from(has_note), "{expected:?}");
         }
     }
 }

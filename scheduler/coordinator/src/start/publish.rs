@@ -7,8 +7,7 @@ use chrono::{DateTime, Utc};
 use model::{Error, RunnerState, Status};
 use program::warn_once;
 use protocol::{
-    LatePolicy, LiveReports, MAX_RUNNERS_FOR_EACH_SECOND, Message, Offsets, RunnerName, StartPlan,
-    VERSION,
+    LatePolicy, MAX_RUNNERS_FOR_EACH_SECOND, Message, Offsets, RunnerName, StartPlan, VERSION,
 };
 use tokio::time::timeout;
 use tracing::info;
@@ -97,11 +96,7 @@ impl<P: Backend> StageRun<'_, P> {
             longest_load: longest_load(runners),
             runner_for_summary,
             runners_for_script_summaries,
-            // Runners can compress the metrics in their reports. Schedulers before 0.5 could not read that.
-            reads_packed_metrics: true,
-            live_reports: Some(LiveReports {
-                each_second: self.run.settings.quorum.wanted <= MAX_RUNNERS_FOR_EACH_SECOND,
-            }),
+            wants_each_second: self.run.settings.quorum.wanted <= MAX_RUNNERS_FOR_EACH_SECOND,
             offsets,
         }
     }

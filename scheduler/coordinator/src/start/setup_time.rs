@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use chrono::{DateTime, SecondsFormat, SubsecRound, TimeDelta, Utc};
 use model::{Error, RunnerState, Status, Waiting};
-use program::warn_once;
 use protocol::Message;
 use tracing::info;
 
@@ -17,11 +16,6 @@ impl<P: Backend> StageRun<'_, P> {
     /// Sends the next messages that the runners need for setup(). Call this after each poll until they have run it.
     pub(super) async fn run_setup(&mut self) -> Result<(), Error> {
         if !self.published.set_up_now {
-            if self.start.at.is_some() && self.setup_at().is_none() {
-                warn_once(
-                    "setup() runs now, and not shortly before --at: that needs tminus-agent 0.8 or later",
-                );
-            }
             self.publish(Message::SetUpNow).await?;
         }
         let runners = &self.outcome.runners;
@@ -58,22 +52,22 @@ impl<P: Backend> StageRun<'_, P> {
     /// None if setup() runs as soon as enough runners are ready.
     fn setup_at(&self) -> Option<DateTime<Utc>> {
         let lead = self.run.settings.options.lead.max(MIN_LEAD);
-        time_for_setup(&self.outcome.runners, self.start.at?, lead)
+        Some(time_for_setup(&self.outcome.runners, self.start.at?, lead))
     }
 }
 
-/// The last moment from which even the slowest setup() ends in time. None if a runner's agent is too old to wait for it.
+/// The last moment from which even the slowest setup() ends in time.
 fn time_for_setup(
     runners: &[RunnerState],
     start_at: DateTime<Utc>,
     lead: Duration,
-) -> Option<DateTime<Utc>> {
-    let mut longest = Duration::ZERO;
-    for runner in runners {
-        if runner.status == Status::Waiting(Waiting::Setup) {
-            longest = longest.max(runner.report.as_ref()?.setup_timeout?);
-        }
-    }
+) -> DateTime<Utc> {
+    let longest = runners
+        .iter()
+        .filter(|runner| runner.status == Status::Waiting(Waiting::Setup))
+        .filter_map(|runner| runner.report.as_ref()?.setup_timeout)
+        .max()
+        .unwrap_or_default();
     let needed = longest
         .saturating_add(lead)
         .saturating_add(TIME_AROUND_SETUP);
@@ -81,7 +75,7 @@ fn time_for_setup(
     let setup_at = start_at
         .checked_sub_signed(needed)
         .unwrap_or(DateTime::UNIX_EPOCH);
-    Some(setup_at.trunc_subsecs(0))
+    setup_at.trunc_subsecs(0)
 }
 
 #[cfg(test)]
@@ -100,13 +94,9 @@ mod tests {
             RunnerState::new(&"a".into(), Some(Arc::new(report)), Status::Waiting(Waiting::Setup))
         };
         let start_at = DateTime::UNIX_EPOCH + Duration::from_secs(1000);
-        for (timeouts, expected) in [
-            ([Some(3), Some(60)], Some(930)),
-            ([Some(3), Some(u64::MAX)], Some(0)),
-            ([Some(3), None], None),
-        ] {
+        for (timeouts, expected) in [([Some(3), Some(60)], 930), ([Some(3), Some(u64::MAX)], 0)] {
             let setup_at = time_for_setup(&timeouts.map(runner), start_at, Duration::from_secs(5));
-            assert_eq!(setup_at.map(|time| time.timestamp()), expected, "{timeouts:?}");
+            assert_eq!(setup_at.timestamp(), expected, "{timeouts:?}");
         }
     }
 }

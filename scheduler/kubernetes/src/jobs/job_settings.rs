@@ -1,11 +1,10 @@
 //! The settings of each Job's runners: those of the command, and the Job's place in the load test.
 
-use coordinator::RunnerSettings;
 use kube::ResourceExt;
 use model::{Error, Stage, check};
 use program::units::counted;
 use program::warn_once;
-use protocol::{RUNNERS_VARIABLE, SPLIT_VARIABLE, SettingsError, StageName, StageSettings};
+use protocol::{RUNNERS_VARIABLE, SPLIT_VARIABLE, SettingsError, StageSettings};
 
 use super::{Jobs, Member};
 use crate::job_objects::{
@@ -51,27 +50,12 @@ impl Jobs {
         Ok(())
     }
 
-    /// Leaves the number of runners out if the Job has another one, because an agent of 0.10 would refuse to start.
-    pub(super) fn settings_to_send(
+    /// `of_command`: its `runners` are those of all Jobs. A Job's runners count only those that have the same script.
+    pub(super) fn settings_of_job(
         &self,
         member: &Member,
-        stage: &StageName,
         of_command: &StageSettings,
     ) -> StageSettings {
-        let mut settings = self.settings_of_job(member, of_command);
-        let mut containers = member.stage_containers().into_iter();
-        if let Some(container) =
-            containers.find(|container| container.stage() == Some(stage.for_container()))
-            && let Ok(own) = container.settings()
-            && own.miscounts_runners(&settings)
-        {
-            settings.runners = None;
-        }
-        settings
-    }
-
-    /// `of_command`: its `runners` are those of all Jobs. A Job's runners count only those that have the same script.
-    fn settings_of_job(&self, member: &Member, of_command: &StageSettings) -> StageSettings {
         let has_same_script = |other: &Member| other.script() == member.script();
         let is_before = |other: &Member| {
             has_same_script(other)
@@ -100,39 +84,6 @@ impl Jobs {
             script: self.has_several_scripts.then(|| member.script()),
             ..of_command.clone()
         }
-    }
-
-    /// The settings of a Job's stage, and of its later stages that have the same image.
-    pub(super) fn settings_from_stage(
-        &self,
-        member: &Member,
-        current: &StageName,
-        of_main_test: &StageSettings,
-    ) -> Vec<RunnerSettings> {
-        let all_stages = self.stages_with_containers(member).into_iter();
-        let remaining: Vec<_> = all_stages
-            .skip_while(|(stage, _)| stage.name != current.for_container())
-            .collect();
-        let image = remaining
-            .first()
-            .map(|(_, container)| &container.spec.image);
-        let mut settings = Vec::new();
-        for (stage, container) in &remaining {
-            if Some(&container.spec.image) != image {
-                continue;
-            }
-            let wanted = self.settings_of_job(member, &stage.kind.settings(of_main_test));
-            let mut own = container.settings().unwrap_or_default();
-            // Assuming these is safe: an agent reports its cut, and refuses to split without the number of runners.
-            if container.may_set("skip-first") {
-                own.skip_first = wanted.skip_first;
-            }
-            if own.split {
-                own.runners = wanted.runners;
-            }
-            settings.push(RunnerSettings { wanted, own: Some(own) });
-        }
-        settings
     }
 
     pub(super) fn stages_with_containers<'a>(

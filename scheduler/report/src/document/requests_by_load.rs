@@ -201,7 +201,7 @@ pub fn missing_names_text(measured: &Measured) -> Option<String> {
     let reason = if measured.merged.requests.len() > FEW_NAMES {
         format!("only the {FEW_NAMES} most frequent names are followed, and no rarer ones")
     } else {
-        "a runner has an old tminus-agent, or its result is incomplete".to_owned()
+        "a runner's result is incomplete".to_owned()
     };
     Some(format!("The steps have no name for {unnamed}: {reason}."))
 }

@@ -90,7 +90,7 @@ pub fn threshold_text(threshold: &RunnerThreshold) -> String {
             (Some(Emptiness::RateWithoutSamples), _) => format!("no samples in {runners}"),
             (Some(Emptiness::OnlyZeros), Some(_)) => format!("only zeros in {runners}"),
             (Some(Emptiness::OnlyZeros), None) => format!("no samples above 0 in {runners}"),
-            (Some(Emptiness::Unknown) | None, _) => format!("held in {judged_in} of {runners}"),
+            (None, _) => format!("held in {judged_in} of {runners}"),
         }
     };
     match threshold.runners.saturating_sub(threshold.judged_in) {
@@ -276,7 +276,7 @@ mod tests {
             ("late", counting("b", Phase::Finished, &[(3, 0), (9, 1000)])),
             ("unanswered", counting("b", Phase::Finished, &[(250, 0)])),
             ("killed", killed),
-            ("older agent", runner(1, Value::Null)),
+            ("no counters", runner(1, Value::Null)),
         ];
         let texts = tests.map(|(name, other)| {
             let summary = summary_of(vec![pack("a"), other]);
@@ -347,14 +347,6 @@ mod tests {
                 "failureThresholds": [{"metric": metric, "expression": expression, "failed": failed}],
             });
             assert_eq!(doubts(&fields), expected, "{fields}");
-        }
-    }
-
-    #[test]
-    fn an_older_agent_may_have_a_threshold_unless_everything_failed() {
-        for (failed, expected) in [(199, ""), (200, "200 of 200 requests failed")] {
-            let totals = json!({"requests": 200, "failedRequests": failed, "iterations": 200});
-            assert_eq!(doubts(&json!({"version": "0.16.0", "totals": totals})), expected);
         }
     }
 

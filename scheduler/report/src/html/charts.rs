@@ -58,7 +58,7 @@ fn measured_charts(summary: &Summary, measured: &Measured) -> PageCharts {
     let timeline = &series.timeline;
     let has_results = summary.state == State::Ended && summary.has_results();
     if timeline.intervals.is_empty() && has_results {
-        let why = "There are no metrics over time: k6 generated no load, or the runners' tminus-agent is older than 0.5.";
+        let why = "There are no metrics over time: k6 generated no load.";
         return PageCharts { others: html! { p { (why) } }, ..PageCharts::default() };
     }
     let no_target = TargetActivity::default();

@@ -18,7 +18,6 @@ impl RequestTotals {
     pub fn for_all_runners(outcome: &Outcome) -> Vec<Self> {
         let mut sums: BTreeMap<&String, Interval> = BTreeMap::new();
         let mut shortened_lists = Vec::new();
-        let mut has_unlisted_runner = false;
         for (_runner, metrics) in outcome.reported.all_runners() {
             let listed = &metrics.highlights.requests;
             for (name, totals) in listed {
@@ -27,14 +26,11 @@ impl RequestTotals {
             if metrics.highlights.has_other_requests {
                 shortened_lists.push(listed);
             }
-            // Agents before 0.9 list no requests.
-            has_unlisted_runner |= listed.is_empty() && metrics.requests > 0;
         }
         let mut rows: Vec<_> = sums
             .into_iter()
             .map(|(name, totals)| {
-                let is_in_all_lists = shortened_lists.iter().all(|list| list.contains_key(name));
-                let is_complete = is_in_all_lists && !has_unlisted_runner;
+                let is_complete = shortened_lists.iter().all(|list| list.contains_key(name));
                 Self { name: name.clone(), totals, is_complete }
             })
             .collect();

@@ -185,7 +185,6 @@ fn steps_above_held_load(steps: &[Step]) -> Result<Vec<&Step>, Unexcused> {
 
 #[cfg(test)]
 mod tests {
-    use protocol::VERSION;
     use serde_json::json;
 
     use super::*;
@@ -193,7 +192,7 @@ mod tests {
 
     /// `outcomes` has a character for each 10 s, which is a step: all samples are good (`+`), all are bad (`x`), or
     /// there are none. The last iteration ends at 55 s.
-    fn stress_test(marks: &str, outcomes: &str, agent_version: &str) -> Summary {
+    fn stress_test(marks: &str, outcomes: &str) -> Summary {
         let metrics = json!({"paid": {"passes": 1, "fails": 1, "value": 0.5, "thresholds": {"rate>0.7": true}}});
         let outcomes = outcomes.as_bytes();
         let values = |_metric: &str, second: usize| match outcomes[second / 10] {
@@ -208,7 +207,6 @@ mod tests {
         );
         let mut outcome = fixtures::outcome(vec![runner]);
         for result in outcome.reported.results.values_mut().flatten() {
-            result.agent_version = agent_version.to_owned();
             result.load_seconds = Some(55.0);
         }
         let mut summary = fixtures::summary(&outcome);
@@ -222,8 +220,8 @@ mod tests {
         summary
     }
 
-    fn check(marks: &str, outcomes: &str, agent_version: &str) -> Result<(), Unexcused> {
-        let summary = stress_test(marks, outcomes, agent_version);
+    fn check(marks: &str, outcomes: &str) -> Result<(), Unexcused> {
+        let summary = stress_test(marks, outcomes);
         let measured = fixtures::measured(&summary);
         measured.check_threshold(&measured.thresholds[0])
     }
@@ -240,7 +238,7 @@ mod tests {
             ("a recovery", "✓10 ✗30 ✗10 ✓10 ✓10", "++x++", Doubtful),
             ("a recovery's own", "✓19→20 ✗50 ✗20", "  x", Failed(ThresholdFailed)),
         ] {
-            let mut summary = stress_test(marks, outcomes, VERSION);
+            let mut summary = stress_test(marks, outcomes);
             summary.excuse_limit();
             assert_eq!(summary.verdict(), expected, "{case}");
         }
@@ -261,13 +259,7 @@ mod tests {
             ("at every load", "✗10 ✗30", "xx", Err(NoLimit)),
             ("after a peak that held", "✓10 ✓30", "++x", Err(NoLimit)),
         ] {
-            assert_eq!(check(marks, outcomes, VERSION), expected, "{case}");
+            assert_eq!(check(marks, outcomes), expected, "{case}");
         }
-    }
-
-    #[test]
-    fn what_an_old_agent_tallied_after_its_load_is_from_teardown() {
-        assert_eq!(check("✓10 ✗30", "++  x", "0.14.0"), Ok(()));
-        assert_eq!(check("✓10 ✗30", "++    x", "0.14.0"), Err(Unexcused::MissedElsewhere));
     }
 }

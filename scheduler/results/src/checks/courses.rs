@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::mem;
 
-use protocol::{Condition, Feature, Kind, Protocol, RunnerResult, Tallies, TallyRule};
+use protocol::{Condition, Kind, Protocol, RunnerResult, Tallies, TallyRule};
 
 use crate::merge::group::results_of;
 use crate::merge::merged_result::MergedResult;
@@ -34,22 +34,14 @@ pub(crate) fn add_courses(
             continue;
         };
         let reported = reported_tallies(threshold, runners);
-        // A timeline includes teardown(), and so do the tallies of some older agents.
+        // A timeline includes teardown().
         let teardown_from = runners
             .iter()
-            .filter(|runner| reported.is_none() || runner.lacks(Feature::TalliesWithoutTeardown))
             .map(|runner| runner.load_seconds() as usize)
-            .min();
+            .min()
+            .filter(|_| reported.is_none());
         let tallies = reported.or_else(|| tallies_from_timeline(threshold, &rule, merged));
-        match tallies {
-            Some(tallies) => {
-                threshold.course = Some(ThresholdCourse { rule, tallies, teardown_from })
-            }
-            None => {
-                let old = runners.iter().find(|runner| runner.lacks(Feature::Tallies));
-                threshold.agent_without_course = old.map(|runner| runner.agent_version.clone());
-            }
-        }
+        threshold.course = tallies.map(|tallies| ThresholdCourse { rule, tallies, teardown_from });
     }
     measured.thresholds = thresholds;
 }
@@ -62,7 +54,7 @@ fn rule(threshold: &Threshold, merged: &MergedResult) -> Option<TallyRule> {
     TallyRule::for_condition(&Condition::parse(&threshold.expression)?)
 }
 
-/// None if a runner has samples of the metric, but no tallies: it was lost, or has an old agent or too many thresholds.
+/// None if a runner has samples of the metric, but no tallies: it was lost, or has too many thresholds.
 fn reported_tallies(threshold: &Threshold, runners: &[&RunnerResult]) -> Option<Tallies> {
     let Threshold { metric, expression, .. } = threshold;
     let mut sum = Tallies::default();

@@ -11,8 +11,6 @@ use crate::thresholds::allowed_failures::are_many_failed;
 #[derive(Default)]
 pub(crate) struct LoadFacts {
     pub iterations: Levels<MissingIterations>,
-    /// How many missing iterations may only have been cut off by the planned end.
-    pub unjudged_interruptions: Option<u64>,
     /// How many iterations hung until k6 cut them off.
     pub stuck_iterations: Option<u64>,
     /// How many iterations threw an exception that no threshold allows.
@@ -50,9 +48,6 @@ impl MissingIterations {
 pub(crate) fn check_load(facts: LoadFacts) -> Vec<Finding> {
     let incomplete = widest_with(facts.iterations, MissingIterations::are_many);
     let mut findings: Vec<_> = incomplete.into_iter().map(|part| part.finding).collect();
-    if !findings.is_empty() {
-        findings.extend(any(facts.unjudged_interruptions).map(Finding::UnjudgedInterruptions));
-    }
     findings.extend(any(facts.stuck_iterations).map(Finding::Stuck));
     if let Some(count) = any(facts.exceptions) {
         let are_all_counted = !facts.lacks_exceptions;

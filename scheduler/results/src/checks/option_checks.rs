@@ -5,7 +5,7 @@ mod cut_checks;
 mod exceptions_threshold;
 
 use protocol::measurements::ALL_SCENARIOS;
-use protocol::{AddedThreshold, Feature, Kind, RunnerResult, tags_of_metric};
+use protocol::{AddedThreshold, Kind, RunnerResult, tags_of_metric};
 
 use crate::checks::context::Context;
 use crate::findings::finding::{Demand, Finding};
@@ -45,7 +45,7 @@ pub(crate) fn check_demands(summary: &mut Summary, results: &[&RunnerResult], co
     };
     if check.measured.complete_results() > 0 {
         check.check_added_thresholds(results, context);
-        check.check_min_load(results, context);
+        check.check_min_load(context);
         check.check_cut(results, context.skip_first);
         if !context.options_not_applied.is_empty() {
             check.findings.push(Finding::OptionsNotApplied {
@@ -196,7 +196,7 @@ impl DemandCheck<'_> {
     }
 
     /// `--min-load` applies to each script, and does not pass without a planned load to compare with.
-    fn check_min_load(&mut self, results: &[&RunnerResult], context: &Context) {
+    fn check_min_load(&mut self, context: &Context) {
         if context.min_load.is_none() {
             return;
         }
@@ -208,16 +208,8 @@ impl DemandCheck<'_> {
             return;
         }
         if self.measured.completed_iterations.is_none() {
-            let has_old_agent = results
-                .iter()
-                .any(|result| result.lacks(Feature::PlannedLoad));
-            let obstacle = if has_old_agent {
-                Obstacle::AgentCountsNoPlan
-            } else {
-                Obstacle::NoPlan
-            };
             self.findings
-                .push(Finding::NotEvaluated(Demand::MinLoad, obstacle));
+                .push(Finding::NotEvaluated(Demand::MinLoad, Obstacle::NoPlan));
             return;
         }
         for script in &self.measured.scripts {

@@ -56,17 +56,11 @@ fn load_facts(summary: &Summary, measured: &Measured) -> LoadFacts {
         measured.means_exceptions(&threshold.metric)
             && threshold.verdict == ThresholdVerdict::Passed
     });
-    let of_old_agents = measured
-        .scenarios
-        .iter()
-        .filter(|row| row.load.may_hide_hangs);
-    let interruptions = of_old_agents.map(|row| row.load.seemingly_cut_by_planned_end());
     let unreadable_logs = unreadable_logs(summary, measured);
     let mut failures = vec![failed_checks(measured)];
     failures.extend(failed_requests(measured));
     LoadFacts {
         iterations: missing_iterations(&measured.scenarios, measured.completed_iterations),
-        unjudged_interruptions: interruptions.reduce(u64::saturating_add),
         // An abort cuts off all iterations, however young they are.
         stuck_iterations: stuck_iterations(measured, summary.kind)
             .filter(|_| !was_aborted(summary)),

@@ -9,9 +9,8 @@ use std::collections::HashMap;
 use std::ops::Range;
 
 use model::{Outcome, Results, RunnerState, Status};
-use protocol::{ExitMeaning, Health, RunnerName, RunnerResult, RunnerShortage};
+use protocol::{ExitMeaning, Health, RunnerName, RunnerResult};
 
-use crate::checks::old_agents::old_agents;
 use crate::checks::runner_timing::{correct_times, finding_about_absences, findings_about_timing};
 use crate::checks::unknown_types::findings_about_types;
 use crate::findings::finding::Finding;
@@ -139,7 +138,6 @@ impl Assessment {
         self.findings.extend(setup_failed_in_some(outcome));
         self.findings.extend(setup_after_start(outcome));
         self.findings.extend(aborted_before_load(outcome));
-        self.findings.extend(old_agents(outcome));
     }
 
     fn add_scenarios(&mut self, outcome: &Outcome) {
@@ -239,22 +237,18 @@ impl Assessment {
         }
     }
 
-    /// Adds a runner's result, and a finding for each remark in it.
+    /// Adds a runner's result, and the findings about it.
     fn add_result(&mut self, runner: &RunnerState, mut result: RunnerResult, outcome: &Outcome) {
         if let Some(ahead) = runner.clock_ahead {
             correct_times(&mut result, ahead);
         }
-        // A result repeats the shortages of its report, for older versions of tminus.
-        let in_report = health_of(runner).map_or(&[][..], |health| &health.shortages);
-        let is_new =
-            |shortage: &&RunnerShortage| in_report.iter().all(|other| other.kind != shortage.kind);
-        let shortages = result.shortages.iter().filter(is_new).cloned();
-        let mut findings: Vec<_> = shortages.map(RunnerFinding::Shortage).collect();
-        for remark in result.live.iter().flat_map(|live| &live.remarks) {
-            findings.push(RunnerFinding::Remark(remark.clone()));
-        }
         // If the result was too large for a status report, parts are missing.
-        findings.extend(result.left_out.clone().map(RunnerFinding::Remark));
+        let mut findings: Vec<_> = result
+            .left_out
+            .iter()
+            .cloned()
+            .map(RunnerFinding::Remark)
+            .collect();
         // A threshold that cannot be evaluated over all runners fails the run. But if a script has only one runner,
         // that runner's k6 has all samples, and its own evaluation is enough.
         let runners_of_script = outcome.wanted_for(runner.script.as_deref());

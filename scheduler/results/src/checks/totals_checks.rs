@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use model::StageKind;
-use protocol::{Attempts, Feature, Protocol, RunnerName, TotalCounts, Work};
+use protocol::{Attempts, Protocol, RunnerName, TotalCounts, Work};
 
 use super::load_checks::{LoadFacts, MissingIterations, check_load};
 use crate::findings::failure_counts::{Attempted, Failures};
@@ -134,13 +134,9 @@ fn own_attempts(sender: &Sender, attempted: &Attempted) -> (&'static str, Attemp
     )
 }
 
-/// How many failures a runner's thresholds cover. None if that is unknown: the agent is too old, or a tagged threshold
-/// has no count.
+/// How many failures a runner's thresholds cover. None if that is unknown, as if a tagged threshold has no count.
 fn judged_failures(sender: &Sender, metric: &str, attempts: Attempts) -> Option<u64> {
     let report = sender.runner.report.as_ref()?;
-    if report.lacks(Feature::FailureThresholds) {
-        return None;
-    }
     let allowing: Vec<_> = report
         .failure_thresholds
         .iter()

@@ -51,11 +51,6 @@ pub enum Finding {
     SetupAfterStart,
     /// A threshold with abortOnFail ended a k6 that was still paused.
     AbortedBeforeLoad,
-    OldAgent {
-        runners: Vec<RunnerName>,
-        version: String,
-        unreported: Vec<Unreported>,
-    },
     /// One runner's end aborted the others. Contains its name, and what happened to it.
     AbortedFor(String),
 
@@ -98,8 +93,6 @@ pub enum Finding {
 
     // The load.
     LoadIncomplete(PartOfLoad),
-    /// This many interrupted iterations are missing load only because an old agent cannot show that none hung.
-    UnjudgedInterruptions(u64),
     /// This many iterations hung until k6 cut them off.
     Stuck(u64),
     Exceptions {
@@ -182,19 +175,6 @@ pub enum Unexcused {
     MissedElsewhere,
     /// By `--stop-if-missed`.
     StoppedElsewhere,
-}
-
-/// What an agent may be too old to report.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Unreported {
-    Rate,
-    /// Which of them its thresholds allow.
-    Failures,
-    /// Also silences and thresholds.
-    Exceptions,
-    /// Also thresholds without samples, and a lack of ports or open files.
-    Plan,
-    Health,
 }
 
 /// Something that a test must satisfy.
@@ -280,7 +260,6 @@ impl Finding {
             | Self::SetupFailedInSome { .. }
             | Self::SetupAfterStart
             | Self::AbortedBeforeLoad
-            | Self::UnjudgedInterruptions(_)
             | Self::UnlistedStatus(_)
             | Self::PartialRows(_)
             | Self::UnreachableLocalhost(_)
@@ -288,7 +267,6 @@ impl Finding {
             | Self::MixedTypes(_)
             | Self::FewExceptions { .. }
             | Self::NoTotals(..)
-            | Self::OldAgent { .. }
             | Self::TargetNotObserved(_) => Severity::Note,
         }
     }

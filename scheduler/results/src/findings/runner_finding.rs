@@ -73,8 +73,6 @@ pub enum RunnerFinding {
         metrics: Vec<String>,
         reason: String,
     },
-    /// This metric is reported as a Trend, but has a threshold that only another type can have.
-    MistakenForTrend(String),
     /// The last error in k6's log, from an agent that lists no errors.
     LoggedError(String),
     /// It was short of a resource, which may have inflated its latencies.
@@ -162,8 +160,7 @@ impl RunnerFinding {
             Self::EndedByThreshold { .. }
             | Self::ThresholdsUnknown(_)
             | Self::InfiniteValues(_)
-            | Self::TypeOfThresholdUnknown { .. }
-            | Self::MistakenForTrend(_) => Severity::Failure(ExitReason::ThresholdFailed),
+            | Self::TypeOfThresholdUnknown { .. } => Severity::Failure(ExitReason::ThresholdFailed),
             Self::ClockSet(steps) if steps.largest_at_second < 0 => Severity::Note,
             Self::Absent { .. }
             | Self::ResumedLate { .. }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 use model::{Outcome, is_named_as_warm_up};
-use protocol::{ExitMeaning, Feature, exit};
+use protocol::{ExitMeaning, exit};
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -58,10 +58,6 @@ impl LoadToCompare {
         history_name: Option<&str>,
     ) -> Self {
         let Assessment { results, merged, .. } = assessment;
-        // An agent that reports no plan may have run an arrival rate, whose VUs depend on the target's speed.
-        let is_plan_unknown = results
-            .iter()
-            .any(|result| result.lacks(Feature::PlannedLoad));
         let failed_http_share = merged.value("http_req_failed", "rate");
         let exceptions = results.iter().filter_map(|result| result.exceptions);
         let exceptions: f64 = exceptions.map(|count| count as f64).sum();
@@ -86,7 +82,7 @@ impl LoadToCompare {
             tested: RunMetadata { scripts: script_files(results), ..RunMetadata::default() }
                 .with_identity(outcome, earlier_tests, history_name),
             scenarios,
-            vus: merged.value("vus_max", "max").filter(|_| !is_plan_unknown),
+            vus: merged.value("vus_max", "max"),
             failed_share: merged
                 .live_metrics
                 .protocols

@@ -1,7 +1,7 @@
 //! The planned load with `--start-only`, and how much of it the runners ran.
 
 use model::{Outcome, RunnerState};
-use protocol::{Feature, RunnerResult, Work};
+use protocol::{RunnerResult, Work};
 
 use super::scenario_rows::scenario_rows;
 use crate::merge::scenario_rows::ScenarioRow;
@@ -9,14 +9,6 @@ use crate::merge::sender::Sender;
 
 /// The scenarios of all runners together, script by script. Empty unless each script's plan is known.
 pub(crate) fn counted_plan(outcome: &Outcome) -> Vec<ScenarioRow> {
-    // `scenario_rows` would take an old agent for a missing runner, and assume that this runner has the others' load.
-    let mut reports = outcome
-        .runners
-        .iter()
-        .filter_map(|runner| runner.report.as_ref());
-    if reports.any(|report| report.lacks(Feature::CountedPlan)) {
-        return Vec::new();
-    }
     let mut plan = Vec::new();
     for script in outcome.script_names() {
         let runners = outcome.runners.iter().filter(|runner| runs(runner, script));

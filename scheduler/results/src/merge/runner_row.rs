@@ -5,7 +5,7 @@ use std::cmp::Ordering;
 use chrono::{DateTime, TimeDelta, Utc};
 use model::{Outcome, RunnerState, Status};
 use protocol::{
-    Attempts, CpuSpike, CpuUse, ExitMeaning, FailureCause, Feature, Health, MemoryUse, RunnerName,
+    Attempts, CpuSpike, CpuUse, ExitMeaning, FailureCause, Health, MemoryUse, RunnerName,
     RunnerResult, RunnerTotals, Shortage, StartPlan, Work,
 };
 use schemars::JsonSchema;
@@ -72,7 +72,7 @@ pub struct RunnerRow {
     /// Only with `--start-only`, and if the runner could read k6's summary.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub totals: Option<RunnerTotals>,
-    /// None if it is unknown, as with an agent before 0.18.
+    /// None if it is unknown.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cpu: Option<CpuUse>,
     /// Set if it used over 90% of its CPU in its busiest 3 s, but not in its busiest 10 s. The time is after the start time.
@@ -81,6 +81,9 @@ pub struct RunnerRow {
     /// None if it is unknown.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub memory: Option<MemoryUse>,
+    /// The resources that the runner lacked, such as CPU or memory. Its latencies may then be too high.
+    #[serde(skip)]
+    pub shortages: Vec<Shortage>,
     /// Whether the runner would have reported a shortage of CPU or memory, even without a result.
     #[serde(skip)]
     pub has_health: bool,
@@ -100,8 +103,6 @@ pub struct MeasuredByRunner {
     pub kept_out: u64,
     /// The 95th percentile of the runner's request durations, in milliseconds.
     pub p95: Option<f64>,
-    /// The resources that the runner lacked, such as CPU or memory. Its latencies may then be too high.
-    pub shortages: Vec<Shortage>,
     /// The share of each interval of the test that the runner spent waiting for a CPU, in percent. Empty unless the
     /// runner was short of CPU time.
     pub waits_for_cpu: Vec<f64>,
@@ -109,23 +110,18 @@ pub struct MeasuredByRunner {
     pub cpu_use: Option<f64>,
     /// The metrics with thresholds that this runner could not report.
     pub missing_metrics: Vec<String>,
-    /// Whether the runner could not see the exceptions in k6's log. False if its agent never looks for them.
+    /// Whether the runner could not see the exceptions in k6's log.
     pub has_unreadable_log: bool,
 }
 
 impl MeasuredByRunner {
     /// `seconds_per_interval`: the length of each interval in `waits_for_cpu`. Pass the length that the merged time
     /// series uses, so that both line up.
-    pub fn new(result: &RunnerResult, seconds_per_interval: usize) -> Self {
+    pub fn new(result: &RunnerResult, shortages: &[Shortage], seconds_per_interval: usize) -> Self {
         let mut measured = Self {
-            shortages: result
-                .shortages
-                .iter()
-                .map(|shortage| shortage.kind)
-                .collect(),
             cpu_use: result.cpu_use,
             missing_metrics: result.missing_metrics.clone(),
-            has_unreadable_log: result.exceptions.is_none() && !result.lacks(Feature::Exceptions),
+            has_unreadable_log: result.exceptions.is_none(),
             ..Self::default()
         };
         let requests = all_requests(&[result]);
@@ -137,7 +133,7 @@ impl MeasuredByRunner {
         if let Some(live) = &result.live {
             measured.kept_out = live.count_failures(may_depend_on_sender);
         }
-        if measured.shortages.contains(&Shortage::WaitedForCpu)
+        if shortages.contains(&Shortage::WaitedForCpu)
             && let Some(live) = &result.live
         {
             // If the runner's own intervals are shorter than `seconds_per_interval`, neighbouring ones are merged.
@@ -214,6 +210,11 @@ impl RunnerRow {
         self.cpu = health.cpu;
         self.memory = health.memory;
         self.has_health = true;
+        self.shortages = health
+            .shortages
+            .iter()
+            .map(|shortage| shortage.kind)
+            .collect();
         let has_room = health.cpu.is_some_and(|cpu| cpu.share <= NEARLY_ALL_CPU);
         if let Some(spike) = health.spike
             && spike.used.share > NEARLY_ALL_CPU

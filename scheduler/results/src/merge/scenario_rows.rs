@@ -311,17 +311,6 @@ mod tests {
             result(json!({"scenarios": {"pay": pay, "browse": {"completed": 500}}}))
         };
         let killed = result(json!({"metrics": {"iterations": {"count": 7, "rate": 1}}}));
-        let old_mix = |dropped: u64| {
-            let mut old = result(json!({
-                "planned": {"iterations": 20, "has_other_scenarios": true},
-                "metrics": {
-                    "iterations": {"count": 30, "rate": 3},
-                    "dropped_iterations": {"count": dropped, "rate": 3},
-                },
-            }));
-            old.upgrade(&protocol::Report::default());
-            old
-        };
         for (runners, wanted, expected) in [
             (vec![pays(100.0, 30), pays(100.0, 31)], 2, Some((200.0, 61.0))),
             (vec![pays(30.0, 31)], 1, Some((30.0, 30.0))),
@@ -332,7 +321,6 @@ mod tests {
             (vec![pays(30.0, 30), killed.clone()], 2, Some((60.0, 37.0))),
             (vec![mix(20), killed.clone()], 2, Some((40.0, 20.0))),
             (vec![killed], 1, None),
-            (vec![old_mix(15), old_mix(0)], 2, Some((40.0, 25.0))),
         ] {
             let results: Vec<_> = runners.iter().collect();
             let rows = scenario_rows(None, &results, wanted);
@@ -357,11 +345,6 @@ mod tests {
             ("some were dropped", Scenario { completed: 30, dropped: 4, ..healthy }, 36.0),
             ("they hung", Scenario { stuck: Some(6), ..healthy }, 34.0),
             ("an old agent cannot tell", Scenario { stuck: None, ..healthy }, 34.0),
-            (
-                "one of 0.10 may miss a hang",
-                Scenario { may_hide_hangs: true, ..healthy },
-                34.0,
-            ),
             ("aborted", Scenario { end: 19.0, ..healthy }, 34.0),
             ("maxDuration was over", Scenario { planned_seconds: None, ..healthy }, 34.0),
             ("none ever ended", Scenario { completed: 0, interrupted: 40, ..healthy }, 0.0),

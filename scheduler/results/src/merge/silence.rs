@@ -7,7 +7,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use model::{CountedRunners, RunnerState};
-use protocol::{Feature, Interval, Report, Timeline, Work, WorkOverTime};
+use protocol::{Interval, Report, Timeline, Work, WorkOverTime};
 
 use super::sender::is_cut_short;
 
@@ -160,10 +160,6 @@ fn median_iteration(report: &Report) -> Option<f64> {
 /// ended with a timeout.
 fn finished_in_all(report: &Report, work: &WorkOverTime) -> Option<Work> {
     let counted = work.total();
-    if report.script.k6_runs_setup && report.lacks(Feature::FirstIterations) {
-        // This agent's counters lack the first iterations, so k6's export always has more.
-        return Some(counted);
-    }
     let totals = report.totals.as_ref()?;
     let exported = totals.counts.or(counted);
     let iterations = exported.iterations.saturating_sub(counted.iterations);

@@ -237,11 +237,13 @@ fn measured_by_runners(summary: &Summary) -> impl Iterator<Item = &MeasuredByRun
 
 /// The runners' shortages as two lists: those caused by their own load, and those caused by other programs.
 fn shortages(summary: &Summary) -> (Vec<Shortage>, Vec<Shortage>) {
-    let all_shortages =
-        measured_by_runners(summary).flat_map(|measured| measured.shortages.clone());
+    let all_shortages = summary
+        .runners
+        .iter()
+        .flat_map(|runner| runner.shortages.clone());
     let is_due_to_load = |shortage: &Shortage| match shortage {
         // A runner does not share these with other programs.
-        Shortage::Memory | Shortage::Ports | Shortage::OpenFiles | Shortage::Unknown => true,
+        Shortage::Memory | Shortage::Ports | Shortage::OpenFiles => true,
         // The CPUs are shared, so blame the load only if k6 itself used much of their time.
         Shortage::NoCpuLeft | Shortage::WaitedForCpu => is_k6_busy(summary),
     };
@@ -259,7 +261,7 @@ fn requests_of_load(measured: &Measured) -> Attempts {
             .for_each(|row| sum.add(row.attempts()));
         return sum;
     }
-    // Old agents and killed runners have no sums by scenario, and some not even a timeline.
+    // Killed runners have no sums by scenario, and some not even a timeline.
     let timeline = &merged.live_metrics.timeline;
     if timeline.intervals.is_empty() || !timeline.skipped.is_zero() {
         return merged.all_requests.attempts();
@@ -456,7 +458,7 @@ mod tests {
             let measured = summary.runners[0].measured.as_mut();
             let measured = measured.unwrap();
             measured.cpu_use = Some(0.1);
-            measured.shortages = shortages;
+            summary.runners[0].shortages = shortages;
             let measured = Measurements::from_summary(&summary).unwrap();
             assert_eq!(measured.shortage, shortage);
             assert_eq!(measured.had_busy_neighbours, had_busy_neighbours);

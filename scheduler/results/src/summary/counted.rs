@@ -2,8 +2,7 @@
 
 use model::{Outcome, RunnerState, StageKind, Status};
 use protocol::{
-    ExitMeaning, Feature, MissingTotals, Phase, RunnerName, RunnerTotals, TotalCounts, Work,
-    WorkOverTime,
+    ExitMeaning, MissingTotals, RunnerName, RunnerTotals, TotalCounts, Work, WorkOverTime,
 };
 
 use crate::merge::counted_plan::{counted_plan, scripts_with_plan};
@@ -174,13 +173,8 @@ fn own_totals(runner: &RunnerState, all: &[RunnerState]) -> Result<RunnerTotals,
 
 fn reported_totals(runner: &RunnerState) -> Result<&RunnerTotals, MissingTotals> {
     let report = runner.report.as_ref().ok_or(MissingTotals::NoLastReport)?;
-    let cause = if report.lacks(Feature::Totals) {
-        MissingTotals::OldAgent
-    } else if report.phase == Phase::Finished {
-        report.missing_totals.unwrap_or(MissingTotals::Unknown)
-    } else {
-        MissingTotals::NoLastReport
-    };
+    // Only a last report says why it has no totals.
+    let cause = report.missing_totals.unwrap_or(MissingTotals::NoLastReport);
     report.totals.as_ref().ok_or(cause)
 }
 

@@ -21,7 +21,6 @@ pub enum Obstacle {
     NotObservedThroughout,
     NoSuchWorkload,
     ExceptionsNotCounted,
-    AgentCountsNoPlan,
     NoPlan,
     CutNotApplied,
     /// After a step of its clock, a runner could not tell when some samples were measured.

@@ -113,6 +113,5 @@ fn doubt(threshold: &ExportedThreshold) -> Option<ThresholdDoubt> {
         }
         Emptiness::RateWithoutSamples => Some(ThresholdDoubt::NoSamples),
         Emptiness::OnlyZeros => Some(ThresholdDoubt::OnlyZeros),
-        Emptiness::Unknown => None,
     }
 }

@@ -188,7 +188,7 @@ mod tests {
     fn a_threshold_that_ends_a_runner_before_the_start_hides_no_other_failure() {
         let mut by_threshold = model::fixtures::not_started("a", exit::THRESHOLDS, "abortOnFail");
         let report = Arc::make_mut(by_threshold.report.as_mut().unwrap());
-        report.end.ended_by_threshold = Some(true);
+        report.end.ended_by_threshold = true;
         for (code_of_other, expected) in [(exit::ABORTED, 99), (107, 107)] {
             let runners =
                 [by_threshold.clone(), model::fixtures::not_started("b", code_of_other, "")];

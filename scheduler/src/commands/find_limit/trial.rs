@@ -5,7 +5,7 @@ use std::cell::Cell;
 
 use coordinator::TrialHooks;
 use model::{Error, Outcome, RunnerState, Status, check};
-use protocol::{ExitMeaning, Feature, LoadPart, Report};
+use protocol::{ExitMeaning, LoadPart};
 use report::finding_lists::{listed_line, problems};
 use results::search::RecoveryGoal;
 use results::{ExitReason, Finding, Obstacle, RunnerFinding, Summary};
@@ -73,8 +73,11 @@ impl TrialHooks for TrialRun {
                 continue;
             }
             let Some(load) = &report.script.scaled_load else {
-                let why = why_not_scalable(report);
-                return Err(Error::Usage(format!("{} {why}", runner.name)));
+                // Agents scale the load with k6's execution segment, which they cannot do if the user has set one.
+                return Err(Error::Usage(format!(
+                    "{} cannot scale its load: leave out --execution-segment, because --find-limit sets it",
+                    runner.name
+                )));
             };
             // The parts can differ if the user sets TMINUS_LOAD, for example with `-e`. `--warm-up` has its own.
             check(
@@ -110,18 +113,6 @@ impl TrialHooks for TrialRun {
         self.has_recovered.set(true);
         Some("the target has recovered".to_owned())
     }
-}
-
-/// Why a runner cannot generate only part of the script's load. Such a runner reports no `scaled_load`.
-fn why_not_scalable(report: &Report) -> String {
-    if report.lacks(Feature::ScaledLoad) {
-        let version = &report.version;
-        return format!(
-            "has tminus-agent {version}, which cannot scale its load: --find-limit needs 0.4 or later"
-        );
-    }
-    // Newer agents scale the load with k6's execution segment, which they cannot do if the user has set one.
-    "cannot scale its load: leave out --execution-segment, because --find-limit sets it".to_owned()
 }
 
 /// Why a run's result cannot be used: the run could not start, was not followed to its end, could not
@@ -202,7 +193,7 @@ mod tests {
     use std::sync::Arc;
 
     use model::Waiting;
-    use protocol::{Phase, ScaledLoad, StageName, VERSION, exit};
+    use protocol::{Phase, Report, ScaledLoad, StageName, exit};
     use results::fixtures;
     use serde_json::json;
 
@@ -210,9 +201,8 @@ mod tests {
 
     /// Checks a runner in a trial that should generate a sixteenth of the load. `scaled_load`: the load that the runner
     /// reports.
-    fn check_runner(version: &str, scaled_load: Option<ScaledLoad>) -> Result<(), String> {
+    fn check_runner(scaled_load: Option<ScaledLoad>) -> Result<(), String> {
         let mut report = Report::new(&StageName::main(), &"a".into());
-        report.version = version.to_owned();
         report.phase = Phase::Ready;
         report.script.scaled_load = scaled_load;
         let mut runner = RunnerState::new(
@@ -269,25 +259,16 @@ mod tests {
     fn runners_that_would_make_another_load_are_refused_before_it() {
         let load = |text: &str, has_thresholds| {
             let part = text.parse().unwrap();
-            Some(ScaledLoad {
-                part,
-                has_thresholds,
-                has_arrival_rate: true,
-                most_vus: None,
-                planned_milliseconds: None,
-            })
+            Some(ScaledLoad { part, has_thresholds, has_arrival_rate: true, most_vus: None })
         };
-        for (version, scaled_load, expected) in [
-            (VERSION, load("1/16", true), ""),
-            ("0.2.0", None, "a has tminus-agent 0.2.0, which cannot scale its load"),
-            ("0.3.0", None, "a has tminus-agent 0.3.0, which cannot scale its load"),
-            ("0.4.0", None, "leave out --execution-segment"),
-            (VERSION, None, "leave out --execution-segment"),
-            (VERSION, load("1/16", false), "the script has no thresholds"),
+        for (scaled_load, expected) in [
+            (load("1/16", true), ""),
+            (None, "leave out --execution-segment"),
+            (load("1/16", false), "the script has no thresholds"),
             // The user sets TMINUS_LOAD.
-            (VERSION, load("1/2", true), "a generates 1/2 of the load, not 1/16"),
+            (load("1/2", true), "a generates 1/2 of the load, not 1/16"),
         ] {
-            let checked = check_runner(version, scaled_load);
+            let checked = check_runner(scaled_load);
             let mistake = checked.err().unwrap_or_default();
             assert!(mistake.contains(expected), "{mistake}");
             assert_eq!(mistake.is_empty(), expected.is_empty(), "{mistake}");

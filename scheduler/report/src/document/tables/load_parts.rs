@@ -121,14 +121,14 @@ fn with_prefix(prefix: Option<&str>, name: &str) -> String {
     prefix.map_or(name.to_owned(), |prefix| format!("{prefix}: {name}"))
 }
 
-/// Old agents and killed runners do not report their requests by scenario and group.
+/// Killed runners do not report their requests by scenario and group.
 fn title(measured: &Measured, name: &str) -> String {
     let known = measured.merged.runners_with_breakdown;
     let all = measured.merged.runners;
     if known == all {
         name.to_owned()
     } else if known == 0 {
-        format!("{name}, without their requests: that needs tminus-agent 0.8")
+        format!("{name}, without their requests")
     } else {
         format!("{name}, with the requests of {known} of {all} runners")
     }

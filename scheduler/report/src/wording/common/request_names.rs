@@ -4,7 +4,7 @@
 use program::url_text::name_without_secrets;
 use protocol::error_message::{without_body, without_random_words};
 
-/// The name of a check for the verdict and for Markdown, which people pass on. Old agents leave even its URLs whole.
+/// The name of a check for the verdict and for Markdown, which people pass on.
 pub fn public_name(name: &str) -> String {
     without_random_words(&without_body(&name_without_secrets(name)))
 }

@@ -2,14 +2,14 @@
 
 use program::units::counted;
 use protocol::RunnerName;
-use results::{DroppedIterations, Finding, RunnerFinding, Summary, Unexcused, Unreported};
+use results::{DroppedIterations, Finding, RunnerFinding, Summary, Unexcused};
 
 use crate::wording::common::phrases::{options_not_applied_text, with_name};
 use crate::wording::common::request_names::public_metric;
 use crate::wording::comparing::comparison_lines::comparison_line;
 use crate::wording::judging::obstacle_text::{not_evaluated_text, target_note_text};
 use crate::wording::judging::warnings::exceptions_text;
-use crate::wording::load::totals_text::{ADVICE_ON_DROPS, names_text, no_totals_text};
+use crate::wording::load::totals_text::{ADVICE_ON_DROPS, no_totals_text};
 use crate::wording::runners::runner_text::line_of_finding;
 
 /// The line of one finding, with all runners of which the same can be said. None if it has no line.
@@ -93,11 +93,6 @@ pub(super) fn line(summary: &Summary, finding: &Finding, names_stage: bool) -> O
             let text = format!("completed {} of {} planned iterations", load.made, load.planned);
             with_name(part.name.as_deref(), text + &dropped_text(part.dropped))
         }
-        Finding::UnjudgedInterruptions(count) => format!(
-            "the missing load includes {} that the planned end cut off: tminus-agent before 0.11 cannot rule out a \
-             hang, so rebuild the image",
-            counted(*count as usize, "iteration")
-        ),
         Finding::Stuck(count) => format!(
             "k6 interrupted {} that had waited far longer than usual, for a response or in sleep(): unanswered \
              requests are in no metric",
@@ -132,7 +127,6 @@ pub(super) fn line(summary: &Summary, finding: &Finding, names_stage: bool) -> O
         Finding::ManyDropped { .. } if !summary.verdict().has_failed() => ADVICE_ON_DROPS.to_owned(),
         Finding::FewExceptions { count, are_all_counted } => exceptions_text(summary, *count, *are_all_counted),
         Finding::NoTotals(runners, cause) => no_totals_text(runners, *cause),
-        Finding::OldAgent { runners, version, unreported } => old_agent_text(runners, version, unreported),
         // `runner_lines` groups these.
         Finding::Runner(..) => return None,
         // The verdict and the tables show these.
@@ -151,29 +145,6 @@ pub(super) fn line(summary: &Summary, finding: &Finding, names_stage: bool) -> O
         | Finding::Event(_)
         | Finding::TargetDisrupted => return None,
     })
-}
-
-fn old_agent_text(runners: &[RunnerName], version: &str, unreported: &[Unreported]) -> String {
-    let mut topics = Vec::new();
-    for topic in unreported {
-        topics.extend_from_slice(match topic {
-            Unreported::Rate => &["the rate over time"],
-            Unreported::Failures => &["the share of failures"],
-            Unreported::Exceptions => &["exceptions", "silences", "single thresholds"],
-            Unreported::Plan => {
-                &["the planned load", "thresholds without samples", "a lack of ports"]
-            }
-            Unreported::Health => &["the use of CPU and memory"],
-        });
-    }
-    let list = match &topics[..] {
-        [others @ .., last] if !others.is_empty() => format!("{}, and {last}", others.join(", ")),
-        _ => topics.concat(),
-    };
-    format!(
-        "{}: tminus-agent {version} is too old for {list}: upgrade it to 0.19 or later",
-        names_text(runners)
-    )
 }
 
 fn unexcused_text(why: Unexcused) -> &'static str {

@@ -25,7 +25,7 @@ pub fn not_evaluated_text(demand: &Demand, obstacle: &Obstacle) -> String {
         Obstacle::NotMeasured => "the metric was not measured",
         Obstacle::TagsNotMeasured => {
             "the metric was not measured. Metrics with tags are measured only for the script's own thresholds, and \
-             for a --threshold that is given before the start, with tminus-agent 0.4 or later"
+             for a --threshold that is given before the start"
         }
         Obstacle::NotObserved => "it needs --observe",
         Obstacle::NotObservedThroughout => {
@@ -33,11 +33,8 @@ pub fn not_evaluated_text(demand: &Demand, obstacle: &Obstacle) -> String {
         }
         Obstacle::NoSuchWorkload => "--observe found no such workload",
         Obstacle::ExceptionsNotCounted => "not all runners could count the exceptions in k6's log",
-        Obstacle::AgentCountsNoPlan => "it needs tminus-agent 0.4 or later",
         Obstacle::NoPlan => "no scenario plans its iterations",
-        Obstacle::CutNotApplied => {
-            "not all runners applied --skip-first, which needs tminus-agent 0.7 and TMINUS_SKIP_FIRST"
-        }
+        Obstacle::CutNotApplied => "not all runners applied --skip-first",
         Obstacle::UnplacedSamples => {
             "a runner's clock was set, and some of its samples may be on either side of the cut"
         }

@@ -191,7 +191,6 @@ pub fn warning_text(summary: &Summary, finding: &Finding) -> Option<String> {
         | Finding::ScriptWithoutPlan(_)
         | Finding::NotEvaluated(..)
         | Finding::NeedsWait(_)
-        | Finding::UnjudgedInterruptions(_)
         | Finding::UnlistedStatus(_)
         | Finding::PartialRows(_)
         | Finding::UnreachableLocalhost(_)
@@ -199,7 +198,6 @@ pub fn warning_text(summary: &Summary, finding: &Finding) -> Option<String> {
         | Finding::MixedTypes(_)
         | Finding::FewExceptions { .. }
         | Finding::NoTotals(..)
-        | Finding::OldAgent { .. }
         | Finding::TargetNotObserved(_) => return None,
     })
 }
@@ -246,7 +244,6 @@ fn runner_warning(summary: &Summary, finding: &RunnerFinding) -> Option<String> 
         | RunnerFinding::InfiniteValues(_)
         | RunnerFinding::TypeOfThresholdUnknown { .. }
         | RunnerFinding::TypesUnknown { .. }
-        | RunnerFinding::MistakenForTrend(_)
         | RunnerFinding::LoggedError(_)
         | RunnerFinding::WrongClock { .. }
         | RunnerFinding::CutShort

@@ -200,22 +200,15 @@ fn doubt_text(step: &Step) -> Option<String> {
     Some(text)
 }
 
-/// Names a threshold that cannot judge the steps, if it fails the test, or if a newer agent would help.
+/// Names a threshold that fails the test, but cannot judge the steps.
 fn unjudged_text(thresholds: &[Threshold]) -> Option<String> {
-    let failed = thresholds.iter().find(|it| it.has_failed_at_unknown_time());
-    let threshold = failed.or(thresholds
+    let failed = thresholds
         .iter()
-        .find(|it| it.agent_without_course.is_some()))?;
-    let name = public_metric(&threshold.name());
-    let known = match &threshold.agent_without_course {
-        Some(version) => format!("tminus-agent {version} knows it only for the whole test"),
-        None => "is known only for the whole test".to_owned(),
-    };
-    Some(if failed.is_some() {
-        format!("No step has a ✓, because {name} failed, and {known}.")
-    } else {
-        format!("No step is judged by {name}, because {known}.")
-    })
+        .find(|threshold| threshold.has_failed_at_unknown_time())?;
+    let name = public_metric(&failed.name());
+    Some(format!(
+        "No step has a ✓, because {name} failed, and is known only for the whole test."
+    ))
 }
 
 /// Names a threshold that fails the test, if no step is missed.
@@ -310,30 +303,6 @@ mod tests {
                 steps_sentence(&steps(marks), &fixtures::measured(&summary).thresholds).as_deref(),
                 Some(expected)
             );
-        }
-    }
-
-    #[test]
-    fn an_agent_that_cannot_tally_a_threshold_is_named() {
-        for (share, expected) in [
-            (
-                0.0,
-                "No step is judged by errors rate<0.1, because tminus-agent 0.10.0 knows it only for the whole test.",
-            ),
-            (
-                0.5,
-                "because errors rate<0.1 failed, and tminus-agent 0.10.0 knows it only for the whole test.",
-            ),
-        ] {
-            let rate = json!({"passes": 4.0 * share, "fails": 2, "value": share, "thresholds": {"rate<0.1": share > 0.1}});
-            let runner = fixtures::finished("a", 0, json!({"errors": rate}));
-            let mut report = protocol::Report::clone(&runner.report.unwrap());
-            report.version = "0.10.0".to_owned();
-            let summary =
-                fixtures::summary(&fixtures::outcome(vec![fixtures::from_report(report)]));
-            let sentence = steps_sentence(&steps("?1"), &fixtures::measured(&summary).thresholds)
-                .unwrap_or_default();
-            assert!(sentence.ends_with(expected), "{sentence}");
         }
     }
 

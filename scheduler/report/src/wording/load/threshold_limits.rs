@@ -192,16 +192,18 @@ mod tests {
         let finished = fixtures::finished("a", 99, json!({}));
         let mut report = Report::clone(finished.report.as_ref().unwrap());
         report.result = Some(result.pack().unwrap());
-        let old_agent = fixtures::from_report(report);
-        let new_agent =
-            fixtures::with_tallies(old_agent.clone(), 8, |metric, second| match metric {
+        let without_tallies = fixtures::from_report(report);
+        let with_tallies =
+            fixtures::with_tallies(without_tallies.clone(), 8, |metric, second| match metric {
                 "errors" | "http_req_failed" => vec![f64::from(second >= 6)],
                 _ => vec![if (2..4).contains(&second) { 10.0 } else { 900.0 }],
             });
         let slow = "from 0:00 to 0:02 and from 0:04 to the end";
         let failing = "from 0:06 to the end";
-        // An old agent's timeline has neither the highest latency nor the script's own metrics.
-        for (runner, of_max, of_errors) in [(old_agent, "", ""), (new_agent, slow, failing)] {
+        // A timeline has neither the highest latency nor the script's own metrics.
+        for (runner, of_max, of_errors) in
+            [(without_tallies, "", ""), (with_tallies, slow, failing)]
+        {
             let summary = fixtures::summary(&fixtures::outcome(vec![runner]));
             let mut missed = BTreeMap::new();
             for threshold in &fixtures::measured(&summary).thresholds {

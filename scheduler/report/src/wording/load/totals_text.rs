@@ -45,8 +45,6 @@ pub fn no_totals_text(runners: &[RunnerName], cause: MissingTotals) -> String {
         MissingTotals::Unreadable => "k6's export is unreadable, in its new format, or over 64 MB",
         MissingTotals::NoLastReport => "no final status report arrived",
         MissingTotals::SharedExport => "they export to the same file",
-        MissingTotals::OldAgent => "that needs tminus-agent 0.16 or later",
-        MissingTotals::Unknown => "that needs k6's own, unchanged summary",
     };
     format!("no totals from {}: {why}", names_text(runners))
 }

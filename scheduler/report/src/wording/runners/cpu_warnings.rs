@@ -2,10 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use model::GroupedRunners;
 use protocol::{CpuCause, RunnerName, RunnerShortage};
-
-use crate::wording::common::phrases::in_plural;
 
 pub struct ShortRunner<'a> {
     pub name: &'a RunnerName,
@@ -18,8 +15,6 @@ pub struct ShortRunner<'a> {
 pub enum SharedCause {
     Limit,
     Machine,
-    /// Their agents name no known cause, but have this sentence, apart from its percentage.
-    Sentence(String),
 }
 
 pub struct CpuWarning {
@@ -43,7 +38,6 @@ pub fn cpu_warnings(runners: Vec<ShortRunner>, is_local: bool) -> Vec<CpuWarning
         .map(|(cause, runners)| match cause {
             SharedCause::Limit => limit_warning(&runners),
             SharedCause::Machine => machine_warning(&runners, is_local),
-            SharedCause::Sentence(_) => agents_warning(cause, &runners),
         })
         .collect()
 }
@@ -51,12 +45,7 @@ pub fn cpu_warnings(runners: Vec<ShortRunner>, is_local: bool) -> Vec<CpuWarning
 fn shared_cause(shortage: &RunnerShortage) -> SharedCause {
     match shortage.cause {
         Some(CpuCause::Limit { .. }) => SharedCause::Limit,
-        Some(CpuCause::Machine) => SharedCause::Machine,
-        Some(CpuCause::Unknown) | None => SharedCause::Sentence(shortage.sentence.replacen(
-            &percent(shortage).to_string(),
-            "",
-            1,
-        )),
+        Some(CpuCause::Machine) | None => SharedCause::Machine,
     }
 }
 
@@ -119,27 +108,6 @@ fn machine_warning(runners: &[ShortRunner], is_local: bool) -> CpuWarning {
     }
 }
 
-/// The sentence of the runner that was short of CPU for the longest time.
-fn agents_warning(cause: SharedCause, runners: &[ShortRunner]) -> CpuWarning {
-    let shortages = runners.iter().map(|runner| runner.shortage);
-    let longest = shortages.max_by_key(|shortage| percent(shortage));
-    let mut sentence = longest
-        .map(|shortage| shortage.sentence.clone())
-        .unwrap_or_default();
-    if runners
-        .iter()
-        .any(|runner| runner.shortage.sentence != sentence)
-    {
-        sentence = sentence.replacen("for about", "for up to", 1);
-    }
-    let mut grouped = GroupedRunners::default();
-    for runner in runners {
-        grouped.add_by_name(runner.name, runner.node, sentence.clone());
-    }
-    let text = grouped.sentences(in_plural).concat();
-    CpuWarning { cause, so_far: format!("so far, {text}"), of_result: text }
-}
-
 /// `for about 60% of the time`, or `for up to 60% of the time`
 fn duration_text(runners: &[ShortRunner]) -> String {
     let percents: BTreeSet<_> = runners
@@ -179,7 +147,7 @@ mod tests {
     fn texts(runners: &[(&str, Shortage, u32, Option<CpuCause>)], is_local: bool) -> Vec<String> {
         let mut reported = Vec::new();
         for (index, &(node, kind, percent, cause)) in runners.iter().enumerate() {
-            let sentence = format!("{kind} for about {percent}% of the time");
+            let sentence = String::new();
             let shortage = RunnerShortage { kind, percent_of_time: Some(percent), cause, sentence };
             let known_node = (!node.is_empty()).then_some(node);
             reported.push((RunnerName::new(format!("r{index}")), known_node, shortage));
@@ -230,20 +198,6 @@ mod tests {
                 true,
                 &[
                     "this machine had no CPU left for about 80% of the time, which may have slowed r0. Use a larger machine, or run less on it",
-                ],
-            ),
-            (
-                vec![
-                    ("", NoCpuLeft, 80, None),
-                    ("", NoCpuLeft, 95, None),
-                    ("", WaitedForCpu, 10, None),
-                    ("", WaitedForCpu, 99, limit(50)),
-                ],
-                false,
-                &[
-                    "r3 had to wait for a CPU for about 99% of the time. Raise its CPU limit of 50m",
-                    "r0 and r1 had no CPU left for up to 95% of the time",
-                    "r2 had to wait for a CPU for about 10% of the time",
                 ],
             ),
         ] {

@@ -166,7 +166,7 @@ mod tests {
     use std::sync::Arc;
 
     use model::{RunnerEnd, RunnerState, Status};
-    use protocol::{RunnerResult, exit};
+    use protocol::exit;
     use results::{MeasuredByRunner, Summary, Verdict, fixtures};
     use serde_json::{Value, json};
 
@@ -287,14 +287,11 @@ mod tests {
 
     #[test]
     fn a_shortage_is_told_once_however_the_runner_ends() {
-        let shortage = json!({"kind": "noCpuLeft", "percentOfTime": 95, "sentence": SHORTAGE});
+        let shortage = json!({"kind": "noCpuLeft", "percentOfTime": 95});
         let mut health = limited(1.0, 1);
         health["shortages"] = json!([shortage]);
-        let result: RunnerResult =
-            serde_json::from_value(json!({"live": {"lacked": [SHORTAGE]}})).unwrap();
         let ended = |code| {
-            let mut runner = fixtures::finished("a", code, json!({}));
-            Arc::make_mut(runner.report.as_mut().unwrap()).result = result.clone().pack().ok();
+            let runner = fixtures::finished("a", code, json!({}));
             with_health(runner, &health)
         };
         let mut killed = ended(0);
@@ -318,7 +315,7 @@ mod tests {
 
     #[test]
     fn a_shortage_of_cpu_is_named_next_to_a_missed_threshold() {
-        let health = json!({"shortages": [{"kind": "noCpuLeft", "percentOfTime": 95, "sentence": SHORTAGE}]});
+        let health = json!({"shortages": [{"kind": "noCpuLeft", "percentOfTime": 95}]});
         let missed = json!({"orders": {"count": 1, "rate": 1, "thresholds": {"count>9": true}}});
         for (code, metrics, is_in_verdict) in
             [(exit::THRESHOLDS, missed, true), (exit::SCRIPT_THREW, json!({}), false)]

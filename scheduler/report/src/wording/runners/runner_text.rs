@@ -129,12 +129,7 @@ fn text(finding: &RunnerFinding, known_code: Option<u8>) -> Option<String> {
         RunnerFinding::TypesUnknown { metrics, reason } => {
             format!("its result lacks {}, because the type is unknown: {reason}", metrics.join(", "))
         }
-        RunnerFinding::MistakenForTrend(metric) => format!(
-            "the thresholds on {metric} cannot be evaluated, because they do not fit a Trend. If it is not one, \
-             update tminus-agent"
-        ),
         RunnerFinding::LoggedError(error) => format!("k6 logged errors: {error}"),
-        // The runner's own remark says more.
         RunnerFinding::Shortage(shortage) => shortage.sentence.clone(),
         RunnerFinding::Overloaded { lag_seconds } => format!(
             "was overloaded, and its samples came up to {lag_seconds} s late: use more runners, with less load on each, or --start-only"
@@ -308,19 +303,13 @@ mod tests {
     #[test]
     fn a_shortage_is_a_sentence_for_any_number_of_runners() {
         let names = ["a", "b", "c"].map(RunnerName::new);
-        let cpu = "had no CPU left, so it may be the bottleneck. Raise its CPU limit";
         let memory = "was short of memory: raise its limit";
         for (runners, sentence, expected) in [
             (1, memory, "a was short of memory: raise its limit"),
             (2, memory, "a and b were short of memory: raise their limit"),
-            (
-                3,
-                cpu,
-                "3 runners had no CPU left, so they may be the bottleneck. Raise their CPU limit",
-            ),
         ] {
-            let kind = if sentence == cpu { Shortage::NoCpuLeft } else { Shortage::Memory };
-            let finding = RunnerFinding::Shortage(RunnerShortage::new(kind, sentence.to_owned()));
+            let finding =
+                RunnerFinding::Shortage(RunnerShortage::new(Shortage::Memory, sentence.to_owned()));
             let findings = names[..runners].iter().map(|name| (name, &finding));
             assert_eq!(runner_lines(findings, &[], None), [expected]);
         }

@@ -81,7 +81,7 @@ mod tests {
             let failures = [(format!("GET /: {reason}").into(), failed)].into();
             let live = Some(LiveMetrics { failures, ..LiveMetrics::default() });
             let of_result =
-                MeasuredByRunner::new(&RunnerResult { live, ..RunnerResult::default() }, 1);
+                MeasuredByRunner::new(&RunnerResult { live, ..RunnerResult::default() }, &[], 1);
             measured
                 .push(MeasuredByRunner { attempts: Attempts { requests, failed }, ..of_result });
         }

@@ -56,7 +56,7 @@ pub fn assess_end(
         && let Some(errors) = &end.reason
         && !result.as_ref().is_ok_and(RunnerResult::lists_errors)
     {
-        // Old agents report only the last error that k6 logged, as the reason of a runner that passed.
+        // The reason of a runner that passed is the last error that k6 logged, or why it has no result.
         return Some(RunnerFinding::LoggedError(errors.clone()));
     }
     None
@@ -188,7 +188,7 @@ mod tests {
             let mut runner = fixtures::with_status("a", Status::Ended(end));
             runner.report = Some(Arc::new(Report {
                 written_at: second(9),
-                clock_moved_milliseconds: Some(-1000 * node_ahead),
+                clock_correction_milliseconds: Some(-1000 * node_ahead),
                 ..Report::new(&StageName::main(), &runner.name)
             }));
             assert_eq!(time_of_loss(&runner), lost_at, "{code}");
