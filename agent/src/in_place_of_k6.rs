@@ -90,6 +90,8 @@ pub fn start_with_agent_as_k6(run_options: &RunOptions, directory: &Path) -> io:
     let mut users_command = Command::new(&command[0]);
     users_command
         .args(&command[1..])
+        // The steps after k6 read this to skip a warm-up.
+        .env("TMINUS_STAGE", run_options.stage.to_string())
         .env(AGENT_OPTIONS, serde_json::json!(options).to_string());
     if let Some(script) = &run_options.repeated_script {
         users_command.env(program::variable_of_option("repeated-script"), script);

@@ -161,6 +161,16 @@ fn steps_after_k6_follow_only_the_main_test() {
 }
 
 #[test]
+fn a_script_in_each_runner_knows_its_stage() {
+    let local = Local::default();
+    let file = |name| local.directory.path().join(name);
+    fs::write(file("a.js"), "export default () => {};").unwrap();
+    fs::write(file("load.sh"), "k6 run a.js && echo $TMINUS_STAGE >>steps-$TMINUS_INDEX").unwrap();
+    local.start(&[], "--warm-up 50% -- sh load.sh").ends_with(0);
+    assert_eq!(fs::read_to_string(file("steps-0")).unwrap(), "warm-up\nmain\n");
+}
+
+#[test]
 fn a_search_warms_up_once_and_the_warm_up_ends_on_time() {
     let local = cold_target();
     let options = "DURATION=3s --warm-up 50%,1s --find-limit --trials 2";
