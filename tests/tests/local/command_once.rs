@@ -11,6 +11,7 @@ use tminus_tests::{Local, Mode, Process, program, test_in_both_modes, until, wri
 
 test_in_both_modes!(
     a_test_counts_only_if_it_got_past_its_setup,
+    a_command_cannot_ignore_a_test_that_never_started,
     a_command_can_search_what_k6_prints,
     no_command_reads_the_summary_of_an_earlier_run,
     the_exit_code_and_the_files_are_those_of_the_command,
@@ -200,8 +201,9 @@ fn no_command_reads_the_summary_of_an_earlier_run(mode: Mode) {
         let local = project();
         fs::write(local.directory.path().join("report.txt"), "yesterday").unwrap();
         let line = format!("{k6}; ! grep yesterday report.txt");
+        let code = if k6.contains("no-login") { 78 } else { 0 };
         let output = Process::start(&mut shell(&local, &mode.with("--runners 2 LIMIT=13"), &line))
-            .ends_with(0);
+            .ends_with(code);
         assert_ne!(read(&local, "report.txt"), "", "{k6}: {output}");
         assert_eq!(
             output.matches("only the numbers of runner-1").count(),
@@ -433,6 +435,17 @@ fn a_script_has_the_name_of_its_file_and_matches_an_old_result_with_that_of_its_
     fs::write(local.directory.path().join("old.json"), old.to_string()).unwrap();
     run("--baseline old.json --baseline-fail 100000000%");
     assert!(json(&local, "out/summary.json")["tminus"]["change"].is_string());
+}
+
+fn a_command_cannot_ignore_a_test_that_never_started(mode: Mode) {
+    for (options, line) in [
+        ("--runners 2 --warm-up 50%", "k6 run no-login.js; true"),
+        ("--runners 1", "k6 run missing.js; k6 run orders.js"),
+    ] {
+        let local = project();
+        let output = Process::start(&mut shell(&local, &mode.with(options), line)).ends_with(78);
+        assert!(output.contains("the command exited with 0, but test 1"), "{output}");
+    }
 }
 
 fn a_test_counts_only_if_it_got_past_its_setup(mode: Mode) {

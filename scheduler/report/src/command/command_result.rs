@@ -287,6 +287,11 @@ impl CommandResult {
                 self.tests[*test].heading(),
                 self.tests[*test].cause()
             ),
+            CommandFinding::IgnoredMissingTest { test } => format!(
+                "the command exited with 0, but {} did not run: {}",
+                self.tests[*test].heading(),
+                self.tests[*test].cause()
+            ),
             CommandFinding::FailedBeforeTest(_) => {
                 "the command failed before its first test".to_owned()
             }

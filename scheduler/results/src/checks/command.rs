@@ -92,6 +92,10 @@ pub enum CommandFinding {
         test: usize,
         reason: ExitReason,
     },
+    /// It exited with 0, although a test never sent its load.
+    IgnoredMissingTest {
+        test: usize,
+    },
     /// It exited with 0, although a test failed, as with `k6 run script.js || true`.
     IgnoredFailure {
         test: usize,
@@ -113,7 +117,9 @@ impl CommandFinding {
             }
             Self::IgnoredGate { reason, .. } | Self::FailedTest { reason, .. } => reason,
             Self::OnlyNewTests => ExitReason::ThresholdFailed,
-            Self::CutOff | Self::MissingTests { .. } => ExitReason::Incomplete,
+            Self::CutOff | Self::MissingTests { .. } | Self::IgnoredMissingTest { .. } => {
+                ExitReason::Incomplete
+            }
             Self::Runner(_, ref finding) => return finding.severity(),
             Self::IgnoredFailure { .. } | Self::DoubtfulTest { .. } | Self::SeveralAtLimit => {
                 return Severity::Warning;
@@ -232,10 +238,13 @@ fn hidden_by_success(tests: &[JudgedTest]) -> Vec<CommandFinding> {
             Verdict::Failed(reason) if reason.exit_code() == exit::USAGE => {
                 findings.push(CommandFinding::RefusedTest { test });
             }
-            Verdict::Failed(_) if judged.has_passed_gates => {
-                findings.push(CommandFinding::IgnoredFailure { test });
-            }
-            Verdict::Failed(reason) => findings.push(CommandFinding::IgnoredGate { test, reason }),
+            Verdict::Failed(reason) => findings.push(if !judged.has_passed_gates {
+                CommandFinding::IgnoredGate { test, reason }
+            } else if !judged.has_run {
+                CommandFinding::IgnoredMissingTest { test }
+            } else {
+                CommandFinding::IgnoredFailure { test }
+            }),
         }
     }
     findings
@@ -248,13 +257,18 @@ mod tests {
     #[test]
     fn a_command_can_ignore_a_failed_test_but_neither_a_gate_nor_a_warning() {
         use Verdict::{Doubtful, Failed, Passed};
-        let test = JudgedTest::new;
+        let test = |verdict| JudgedTest { has_run: true, ..JudgedTest::new(verdict) };
         let gated = |reason| JudgedTest { has_passed_gates: false, ..test(Failed(reason)) };
         let (threshold, crash) = (ExitReason::ThresholdFailed, ExitReason::Runner(107));
         for (code, tests, expected) in [
             (0, vec![test(Passed), test(Passed)], Passed),
             (0, vec![test(Passed), test(Doubtful)], Doubtful),
             (0, vec![test(Failed(threshold)), test(Passed)], Doubtful),
+            (
+                0,
+                vec![JudgedTest::new(Failed(crash)), test(Passed)],
+                Failed(ExitReason::Incomplete),
+            ),
             (0, vec![gated(threshold), test(Passed)], Failed(threshold)),
             (0, vec![gated(threshold), gated(crash)], Failed(threshold)),
             (2, vec![gated(threshold)], Failed(ExitReason::Runner(2))),
