@@ -10,7 +10,7 @@ mod missing_lines;
 mod probes;
 mod remainder;
 
-use k8s_openapi::api::batch::v1::{Job, JobCondition};
+use k8s_openapi::api::batch::v1::{Job, JobCondition, SuccessPolicyRule};
 use k8s_openapi::api::core::v1::{ContainerStateTerminated, ContainerStatus, Pod, PodCondition};
 use kube::ResourceExt;
 use model::{Error, check};
@@ -321,6 +321,38 @@ pub fn warn_of_surprises(job: &Job) {
             late"
         );
     }
+    if succeeds_before_last_pod(job) {
+        warn_once(
+            "this Job's `successPolicy` deletes the other runners as soon as some have succeeded, which can cut off \
+            their load or the commands after k6: remove it",
+        );
+    }
+}
+
+fn succeeds_before_last_pod(job: &Job) -> bool {
+    let Some(policy) = job
+        .spec
+        .as_ref()
+        .and_then(|spec| spec.success_policy.as_ref())
+    else {
+        return false;
+    };
+    let pods = pods_at_once(job) as u32;
+    let needs_all = |rule: &SuccessPolicyRule| match (rule.succeeded_count, &rule.succeeded_indexes)
+    {
+        (Some(count), _) => count.unsigned_abs() >= pods,
+        (None, Some(indexes)) => (0..pods).all(|index| lists_index(indexes, index)),
+        (None, None) => true,
+    };
+    !policy.rules.iter().all(needs_all)
+}
+
+/// `list`: such as `1,3-5`.
+fn lists_index(list: &str, index: u32) -> bool {
+    list.split(',').any(|range| {
+        let (first, last) = range.split_once('-').unwrap_or((range, range));
+        matches!((first.parse(), last.parse()), (Ok(first), Ok(last)) if (first..=last).contains(&index))
+    })
 }
 
 #[cfg(test)]
@@ -362,6 +394,18 @@ mod tests {
             (json!({"template": {}, "backoffLimit": 0, "podFailurePolicy": ignores}), true),
         ] {
             assert_eq!(replaces_failed_pods(&job(spec.clone())), replaces, "{spec}");
+        }
+    }
+
+    #[test]
+    fn a_success_policy_deletes_runners_unless_each_rule_needs_all() {
+        for (rules, deletes) in [
+            (json!([{"succeededCount": 3}, {"succeededIndexes": "0,1-2"}]), false),
+            (json!([{"succeededCount": 3}, {"succeededIndexes": "0,2"}]), true),
+            (json!([{"succeededCount": 2, "succeededIndexes": "0-2"}]), true),
+        ] {
+            let spec = json!({"template": {}, "parallelism": 3, "successPolicy": {"rules": rules}});
+            assert_eq!(succeeds_before_last_pod(&job(spec)), deletes, "{rules}");
         }
     }
 

@@ -8,7 +8,7 @@ use protocol::error_message::quotable_log_line;
 use protocol::exit;
 
 use super::remainder::{agent_container_statuses, are_all_stages_init_containers};
-use super::termination;
+use super::{lists_index, termination};
 use crate::runner_status::{failure_by_storage, removal_reason, see_log};
 
 /// The names of a pod's containers whose shell tried to start k6 a second time. An agent before 0.13 refuses that
@@ -21,7 +21,7 @@ pub fn containers_with_second_load(pod: &Pod) -> Vec<String> {
         .collect()
 }
 
-/// If all of a pod's stages are init containers: how a container after them has failed. It may be the real main test.
+/// If all of a pod's stages are init containers: how the last of them, or a container after it, has failed.
 pub fn failure_after_stages(pod: &Pod, job: &Job) -> Option<AfterK6> {
     if !are_all_stages_init_containers(pod) {
         return None;
@@ -29,7 +29,10 @@ pub fn failure_after_stages(pod: &Pod, job: &Job) -> Option<AfterK6> {
     if let Some(reason) = removal_reason(pod, job) {
         return failure_by_storage(pod).or(Some(AfterK6::Removed(reason)));
     }
-    for container in pod.status.as_ref()?.container_statuses.iter().flatten() {
+    // If the main test's `k6` got no verdict, it has failed, and no later container has started.
+    let main_test = agent_container_statuses(pod).pop().flatten();
+    let later_containers = pod.status.as_ref()?.container_statuses.iter().flatten();
+    for container in main_test.into_iter().chain(later_containers) {
         if let Some(end) = termination(container)
             && end.exit_code != 0
             && end.started_at.is_some()
@@ -48,7 +51,7 @@ pub fn failure_after_stages(pod: &Pod, job: &Job) -> Option<AfterK6> {
     None
 }
 
-/// Whether the Job's `failedIndexes`, such as `1,3-5`, have the index in a pod's name, such as `load-4-x7k2p`.
+/// Whether the Job's `failedIndexes` have the index in a pod's name, such as `load-4-x7k2p`.
 pub fn has_index_failed(job: &Job, pod_name: &str) -> bool {
     let failed = job
         .status
@@ -57,10 +60,7 @@ pub fn has_index_failed(job: &Job, pod_name: &str) -> bool {
     let Some(Ok(index)) = pod_name.rsplit('-').nth(1).map(str::parse::<u32>) else {
         return false;
     };
-    failed.unwrap_or_default().split(',').any(|range| {
-        let (first, last) = range.split_once('-').unwrap_or((range, range));
-        matches!((first.parse(), last.parse()), (Ok(first), Ok(last)) if (first..=last).contains(&index))
-    })
+    lists_index(failed.unwrap_or_default(), index)
 }
 
 fn was_second_test_refused(container: &ContainerStatus) -> bool {
