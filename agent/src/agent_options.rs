@@ -35,9 +35,6 @@ script with the verdict over all runners, or with:
   70 k6 hung                    74 too late       124 ran longer than --max-run
   71 clock not accurate enough  75 no start time  126, 127 k6 cannot be run";
 
-/// Options from version 0.1 that no longer have an effect. They are still accepted, because old manifests set them.
-pub const OPTIONS_WITHOUT_EFFECT: [&str; 4] = ["name", "container", "node", "setup-max-age"];
-
 #[derive(Debug, Subcommand)]
 pub enum Command {
     /// Checks whether this machine's clock is accurate enough for a runner: exits with 0 if so, otherwise with 71
@@ -68,7 +65,7 @@ pub struct RunOptions {
     pub stage: StageName,
     /// Without Kubernetes: the directory shared with tminus
     #[arg(value_name = "dir:PATH", long, value_parser = parse_store, overrides_with = "store")]
-    store: Option<StoreOption>,
+    store: Option<PathBuf>,
     /// Without Kubernetes: this runner's name, which must stay the same after a restart
     #[arg(value_name = "NAME", long, value_parser = parse_runner, default_value = "", hide_default_value = true)]
     pub runner: RunnerName,
@@ -101,9 +98,6 @@ pub struct RunOptions {
     /// Stop k6 if it generates load for longer than this
     #[arg(value_name = "TIME", long, value_parser = humantime::parse_duration)]
     pub max_run: Option<Duration>,
-    /// How late a runner can start and still count as on time [default: as set by tminus]
-    #[arg(value_name = "TIME", long, value_parser = humantime::parse_duration, hide = true)]
-    pub late_tolerance: Option<Duration>,
     /// File for the reason why the agent exits, which `kubectl describe pod` shows
     #[arg(
         value_name = "FILE",
@@ -121,12 +115,6 @@ pub struct RunOptions {
     /// How long to busy-wait before the start time, up to 2ms. Use 0s if runners share CPU cores
     #[arg(value_name = "TIME", long, value_parser = humantime::parse_duration, default_value = "1ms")]
     pub spin: Duration,
-    /// No effect since 0.5, because metrics over time no longer slow k6 down
-    #[arg(long, hide = true)]
-    pub no_live: bool,
-    /// No effect since 0.5, because metrics over time no longer depend on k6's outputs
-    #[arg(long, hide = true)]
-    pub otel: bool,
     #[command(flatten)]
     pub clock: ClockSource,
     /// The command that starts k6, after `--`
@@ -134,25 +122,10 @@ pub struct RunOptions {
     pub k6: Vec<OsString>,
 }
 
-/// Where this runner reads messages from `tminus`, such as the start time, and publishes its status reports.
-#[derive(Debug, Clone)]
-enum StoreOption {
-    /// In this pod's cluster, which is the default.
-    Cluster,
-    Directory(PathBuf),
-}
-
-fn parse_store(text: &str) -> Result<StoreOption, &'static str> {
-    // Manifests for version 0.1 name a ConfigMap here, as `kubernetes:NAME`. That name is ignored, because the
-    // ConfigMap is named after the run.
-    if text.starts_with("kubernetes:") {
-        return Ok(StoreOption::Cluster);
-    }
+fn parse_store(text: &str) -> Result<PathBuf, &'static str> {
     let path = directory::parse(text)?;
     // k6, which gets the paths of files in the store, may run in another directory.
-    let absolute = std::path::absolute(path)
-        .map_err(|_| "the current directory is gone: use an absolute path")?;
-    Ok(StoreOption::Directory(absolute))
+    std::path::absolute(path).map_err(|_| "the current directory is gone: use an absolute path")
 }
 
 /// A colon would split an entry of the `PATH`. If it is in the name of the current directory, the relative path has none.
@@ -207,10 +180,7 @@ impl RunOptions {
 
     /// The directory through which `tminus local` and its runners exchange messages. None in a cluster.
     pub fn directory(&self) -> Option<&Path> {
-        match &self.store {
-            Some(StoreOption::Directory(path)) => Some(path),
-            Some(StoreOption::Cluster) | None => None,
-        }
+        self.store.as_deref()
     }
 
     /// The directory for a link named `k6` that points to the agent. With this directory on the `PATH`, a command such
@@ -268,14 +238,10 @@ impl RunOptions {
         index_in_cluster.checked_add(self.settings.first_index.unwrap_or(0))
     }
 
-    /// Returns the start plan from `tminus`, with its rules for late runners overridden by this runner's `--late` and
-    /// `--late-tolerance`.
+    /// Returns the start plan from `tminus`, with its rule for late runners overridden by this runner's `--late`.
     pub fn own_plan(&self, mut plan: StartPlan) -> StartPlan {
         if let Some(late) = self.late {
             plan.late = late;
-        }
-        if let Some(late_tolerance) = self.late_tolerance {
-            plan.late_tolerance = late_tolerance;
         }
         plan
     }
@@ -395,17 +361,12 @@ mod tests {
             "version": "0.5.0", "startAt": "2026-12-22T19:00:00Z", "runners": 1, "judged": true, "wrongClocks": [],
             "late": "refuse", "lateTolerance": {"secs": 1, "nanos": 0},
         });
-        for (options, late, tolerance) in [
-            ("", LatePolicy::Refuse, 1),
-            ("--late join", LatePolicy::Join, 1),
-            ("--late join --late-tolerance 9s", LatePolicy::Join, 9),
-        ] {
+        for (options, late) in [("", LatePolicy::Refuse), ("--late join", LatePolicy::Join)] {
             let command = format!("tminus-agent {options} -- k6 run a.js");
             let options = Cli::parse_from(command.split_whitespace()).options;
             let plan = serde_json::from_value(plan.clone()).unwrap();
             let own_plan = options.own_plan(plan);
             assert_eq!(own_plan.late, late, "{command}");
-            assert_eq!(own_plan.late_tolerance, Duration::from_secs(tolerance), "{command}");
         }
     }
 }

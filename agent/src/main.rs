@@ -27,7 +27,7 @@ use program::{Output, Signals, check_threads};
 use protocol::Store;
 use protocol::store::directory;
 
-use agent_options::{Cli, Command, OPTIONS_WITHOUT_EFFECT, RunOptions};
+use agent_options::{Cli, Command, RunOptions};
 use end::{EndReason, end_without_k6};
 use in_place_of_k6::{is_in_command_of_runner, start_with_agent_as_k6};
 use k6::script::parser_process::print_uses;
@@ -41,7 +41,7 @@ async fn main() {
     unsafe { dropped_variables::restore() };
     // If this program was started through a link named `k6`, this turns k6's arguments into the agent's.
     let arguments = in_place_of_k6::agent_arguments();
-    let cli: Cli = program::options(arguments, &OPTIONS_WITHOUT_EFFECT, |_unknown| None);
+    let cli: Cli = program::options(arguments, |_unknown| None);
     let exit_code = match cli.command {
         Some(Command::Clock(clock_options)) => {
             program::log("info", Output::Text);

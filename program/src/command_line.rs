@@ -6,7 +6,7 @@ use std::io::{self, Write};
 use std::{env, process};
 
 use clap::error::{ContextKind, ErrorKind};
-use clap::{Arg, ArgMatches, Command, CommandFactory, FromArgMatches};
+use clap::{Arg, Command, CommandFactory, FromArgMatches};
 
 /// The exit code for wrong options.
 pub const USAGE_EXIT_CODE: u8 = 64;
@@ -16,49 +16,19 @@ pub const TERMINATION_LOG: &str = "/dev/termination-log";
 /// Reads this program's options, or exits if they are wrong. Each option can also be set by an environment variable,
 /// such as `--max-wait` by `TMINUS_MAX_WAIT`.
 ///
-/// - `old_options` lists options that no longer have any effect. Existing manifests and pipelines may still set them,
-///   so they are accepted with a warning.
-/// - `hint` says what to do about an unknown option or subcommand.
+/// `hint` says what to do about an unknown option or subcommand.
 pub fn options<O: CommandFactory + FromArgMatches>(
     arguments: impl IntoIterator<Item = OsString>,
-    old_options: &[&'static str],
     hint: impl Fn(&str) -> Option<String>,
 ) -> O {
-    let command = with_old_options(O::command(), old_options);
-    let command = with_env_variables(command);
+    let command = with_env_variables(O::command());
     let matches = match command.try_get_matches_from(arguments) {
         Ok(matches) => matches,
         Err(error) => show_and_exit(error, hint),
     };
-    warn_of_old_options(&matches, old_options);
     match O::from_arg_matches(&matches) {
         Ok(options) => options,
         Err(error) => show_and_exit(error, hint),
-    }
-}
-
-/// Adds options of older versions to a command and to its subcommands. The help does not show them.
-fn with_old_options(mut command: Command, names: &[&'static str]) -> Command {
-    for name in names {
-        command = command.arg(Arg::new(*name).long(*name).hide(true));
-    }
-    command.mut_subcommands(|subcommand| with_old_options(subcommand, names))
-}
-
-fn warn_of_old_options(matches: &ArgMatches, names: &[&'static str]) {
-    // If the user specified a subcommand, the options belong to it.
-    let options = match matches.subcommand() {
-        Some((_name, subcommand_matches)) => subcommand_matches,
-        None => matches,
-    };
-    let given: Vec<_> = names
-        .iter()
-        .filter(|name| options.contains_id(name))
-        .map(|name| format!("--{name}"))
-        .collect();
-    if !given.is_empty() {
-        // Write directly to standard error, because the log is set up only after the options are read.
-        let _ = writeln!(io::stderr(), "warning: ignored since 0.2: {}", given.join(", "));
     }
 }
 

@@ -25,8 +25,6 @@ const MAX_RUNNER_WARNINGS: usize = 10;
 /// How a program writes its result or its log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Output {
-    /// In 0.1 the name was `table`.
-    #[value(alias = "table")]
     Text,
     Json,
 }

@@ -78,10 +78,6 @@ Examples:
   tminus start --job load-test -n load-test --wait --start-only
   tminus start --job load-test --wait --min-runners 5 --results results";
 
-/// Options from version 0.1 that no longer have an effect. They are still accepted, with a warning.
-pub const OPTIONS_WITHOUT_EFFECT: [&str; 4] =
-    ["unarmed", "first-requests", "setup-max-age", "max-clock-error"];
-
 #[derive(Debug, Subcommand)]
 pub enum Command {
     /// Runs a load test in a cluster, from a script or from any manifest that runs k6
@@ -175,14 +171,11 @@ pub struct BackendOptions {
     )]
     jobs: Vec<String>,
     /// Without Kubernetes: the directory that tminus shares with the agents
-    #[arg(value_name = "dir:PATH", long, requires = "run", value_parser = parse_directory)]
+    #[arg(value_name = "dir:PATH", long, requires = "run", value_parser = store::directory::parse)]
     store: Option<PathBuf>,
     /// Without Kubernetes: the run's ID, the same as the agents' --run
     #[arg(value_name = "ID", long)]
     run: Option<String>,
-    /// In 0.1, this chose pods that have no Job. Now it is only there to say what to use instead.
-    #[arg(long, hide = true, value_parser = refuse_selector)]
-    selector: Option<String>,
     #[command(flatten)]
     pub clusters: ClustersOptions,
 }
@@ -233,20 +226,6 @@ impl BackendOptions {
     }
 }
 
-/// Reads `dir:PATH`.
-fn parse_directory(text: &str) -> Result<PathBuf, &'static str> {
-    let is_syntax_of_version_0_1 = text.starts_with("kubernetes:");
-    if is_syntax_of_version_0_1 {
-        return Err("on Kubernetes, specify the Job instead: --job NAME");
-    }
-    store::directory::parse(text)
-}
-
-/// Rejects any value of the obsolete `--selector`.
-fn refuse_selector(_text: &str) -> Result<String, &'static str> {
-    Err("specify the pods' Job instead: --job NAME")
-}
-
 #[derive(Debug, Args)]
 pub struct StatusOptions {
     /// Test stages to show [default: the pods' warm-ups and main test]
@@ -263,9 +242,6 @@ pub struct StatusOptions {
 pub struct AbortOptions {
     #[command(flatten)]
     pub backend: BackendOptions,
-    /// The reason, which each runner logs
-    #[arg(value_name = "TEXT", long, default_value = "tminus abort", hide = true)]
-    pub why: String,
 }
 
 #[derive(Debug, Args)]

@@ -22,10 +22,7 @@ use program::terminal;
 use results::compare::summary_paths;
 use results::{ExitReason, OutputDirectory};
 
-use cli::{
-    Cli, Command, OPTIONS_WITHOUT_EFFECT, UnparsedOptions, hint_for_unknown,
-    with_script_before_baseline,
-};
+use cli::{Cli, Command, UnparsedOptions, hint_for_unknown, with_script_before_baseline};
 use commands::K6Call;
 
 const NAME: &str = "tminus";
@@ -54,7 +51,7 @@ pub async fn main() -> ExitCode {
     }
     let subcommand = arguments.get(1).cloned().unwrap_or_default();
     let hint = |unknown: &str| Some(hint_for_unknown(unknown, &subcommand));
-    let cli: Cli = program::options(arguments, &OPTIONS_WITHOUT_EFFECT, hint);
+    let cli: Cli = program::options(arguments, hint);
     screen::set_up();
     if let Err(error) = cli.command.check_start_only() {
         return exit_code(Err(error));
@@ -89,7 +86,7 @@ pub async fn main() -> ExitCode {
             Ok(ExitReason::Passed)
         }
         Command::Setup(options) => commands::setup(&options).await,
-        Command::Abort(options) => commands::abort(&options.backend, &options.why).await,
+        Command::Abort(options) => commands::abort(&options.backend).await,
     };
     exit_code(command_result)
 }

@@ -26,16 +26,12 @@ pub struct Job {
 }
 
 impl Job {
-    /// The Job of the documentation. Each stage makes load for `seconds`.
-    pub fn new(name: &str, seconds: u32) -> Self {
-        Self::from_manifest("docker/kubernetes/job.yaml", name, seconds)
-    }
-
-    /// The Job of a manifest, in a namespace that is set up as the documentation says.
+    /// The Job of the documentation. Each stage makes load for `seconds`. Its namespace is set up as the documentation
+    /// says.
     ///
     /// # Panics
     /// If the cluster refuses it.
-    pub fn from_manifest(manifest: &str, name: &str, seconds: u32) -> Self {
+    pub fn new(name: &str, seconds: u32) -> Self {
         let read = |file: &str| {
             let manifest = fs::read_to_string(project().join(file)).unwrap();
             manifest.replace("load-test", name)
@@ -51,7 +47,7 @@ impl Job {
         );
         let kubeconfig = kubeconfig(&format!("{name}-pipeline"), "tminus-scheduler");
         // Several Jobs share the cores of one machine.
-        let yaml = read(manifest)
+        let yaml = read("docker/kubernetes/job.yaml")
             .replace("cpu: 250m", "cpu: 10m")
             // The cloud's time servers are no business of a test.
             .replace("value: auto", &format!("value: {NODE}"))

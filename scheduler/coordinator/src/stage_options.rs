@@ -22,9 +22,6 @@ pub struct StageOptions {
     /// How long to wait for the rest once --min-runners are ready
     #[arg(value_name = "TIME", long, value_parser = humantime::parse_duration, default_value = "30s")]
     pub wait_for_others: Duration,
-    /// The name that --wait-for-others had in 0.1.
-    #[arg(long, hide = true, value_parser = humantime::parse_duration)]
-    pub grace_period: Option<Duration>,
     /// Number of tests that a container or a command must run, one for each `k6 run`. In a cluster, tminus waits up to
     /// --max-wait for each. If fewer run, the run fails
     #[arg(value_name = "N", long, value_parser = RangedU64ValueParser::<usize>::new().range(1..))]

@@ -19,7 +19,7 @@ use protocol::StageName;
 use rand::distr::{Alphanumeric, SampleString};
 use serde_json::{Value, json};
 
-pub use apply::rbac::{AGENT_ACCOUNT, is_rbac, is_role_of_older_version, namespace_with_rbac};
+pub use apply::rbac::{AGENT_ACCOUNT, is_rbac, namespace_with_rbac};
 pub use changes::pod_changes::PodChanges;
 pub use input::script;
 pub use shipping::package::Package;

@@ -19,16 +19,18 @@ use crate::machine::Machine;
 
 /// How long to look for other load tests in a cluster.
 const HINT_TIMEOUT: Duration = Duration::from_secs(5);
+/// What each runner logs.
+const REASON: &str = "tminus abort";
 
-/// Aborts the run that the options in `backend` identify. Each runner logs `reason`.
-pub async fn abort(backend: &BackendOptions, reason: &str) -> Result<ExitReason, Error> {
+/// Aborts the run that the options in `backend` identify.
+pub async fn abort(backend: &BackendOptions) -> Result<ExitReason, Error> {
     let was_running = if let Some((path, run_id)) = backend.directory() {
         // The runners are on this machine, and get their messages through a directory (`--store`).
         let machine = Machine::open_existing(path, run_id)?;
-        abort_on_machine(machine, reason).await?
+        abort_on_machine(machine).await?
     } else {
         let named = backend.jobs()?;
-        let aborted = abort_whole_run(&named, reason).await;
+        let aborted = abort_whole_run(&named).await;
         if !matches!(aborted, Ok(true)) {
             print_running_jobs(&named).await;
         }
@@ -44,10 +46,10 @@ pub async fn abort(backend: &BackendOptions, reason: &str) -> Result<ExitReason,
 }
 
 /// Returns false if the run was already over.
-async fn abort_whole_run(named: &[JobAddress], reason: &str) -> Result<bool, Error> {
-    let were_named_running = abort_jobs(named, reason).await?;
+async fn abort_whole_run(named: &[JobAddress]) -> Result<bool, Error> {
+    let were_named_running = abort_jobs(named).await?;
     // The `tminus` that would pass the abort on to the run's other Jobs may be gone.
-    let were_others_running = abort_jobs(&other_jobs_of_run(named).await?, reason).await?;
+    let were_others_running = abort_jobs(&other_jobs_of_run(named).await?).await?;
     Ok(were_named_running || were_others_running)
 }
 
@@ -85,8 +87,8 @@ async fn other_jobs_of_run(named: &[JobAddress]) -> Result<Vec<JobAddress>, Erro
 }
 
 /// Returns false if the run was already over. If a cluster is unreachable, the others still get the message.
-async fn abort_jobs(jobs: &[JobAddress], reason: &str) -> Result<bool, Error> {
-    let requests = jobs.iter().map(|job| kubernetes::abort(job, reason));
+async fn abort_jobs(jobs: &[JobAddress]) -> Result<bool, Error> {
+    let requests = jobs.iter().map(|job| kubernetes::abort(job, REASON));
     let results = join_all(requests).await;
     let mut is_any_aborted = false;
     let mut errors = Vec::new();
@@ -111,14 +113,14 @@ async fn abort_jobs(jobs: &[JobAddress], reason: &str) -> Result<bool, Error> {
 }
 
 /// Returns false if the run was already over.
-async fn abort_on_machine(mut machine: Machine, reason: &str) -> Result<bool, Error> {
+async fn abort_on_machine(mut machine: Machine) -> Result<bool, Error> {
     // Check only the main test, because it is the last stage of a run.
     let snapshot = complete_snapshot(&mut machine, &StageName::main()).await?;
     if snapshot.published.is_run_complete() {
         return Ok(false);
     }
     machine
-        .publish_to_run(RunMessage::Abort(reason.to_owned()))
+        .publish_to_run(RunMessage::Abort(REASON.to_owned()))
         .await?;
     Ok(true)
 }

@@ -33,11 +33,6 @@ const POD_SECURITY: &str = "pod-security.kubernetes.io/enforce";
 const QUOTA: &str = "tminus";
 /// The RoleBinding that lets the pipeline create Jobs, as `tminus run` does. An administrator can delete it.
 const RUN_BINDING: &str = "tminus-pipeline-run";
-/// The name of the pipeline's "old account": the service account that versions up to 0.4 created in the load tests'
-/// namespace. Its Role and its RoleBinding have this name too.
-const OLD_PIPELINE: &str = "tminus-scheduler";
-/// The name of the Role that allows creating Jobs, and of the RoleBinding that grants it to the old account.
-const RUN_ROLE: &str = "tminus-scheduler-run";
 /// The maximum number of runners in a load test, unless the user sets another number with `--runners`.
 const DEFAULT_RUNNERS: u32 = 100;
 /// How many load tests the quotas allow at once.
@@ -78,11 +73,6 @@ pub async fn setup(options: &SetupOptions) -> Result<ExitReason, Error> {
     // Begin with all objects in `setup.yaml`.
     let mut objects = namespace_with_rbac(namespace, &options.service_account);
     objects.retain(|object| is_wanted(object, options, &existing));
-    if existing.old_role_creates_jobs {
-        // Keep the old account's permission to create Jobs. In versions 0.2 and 0.3, that was part of its main Role,
-        // which this manifest replaces with one that lacks it.
-        objects.push(role_binding(RUN_ROLE, namespace, OLD_PIPELINE, namespace));
-    }
     set_quota_of_leases(&mut objects, namespace, runners);
     if let Some(level) = &options.pod_security {
         set_pod_security(&mut objects, namespace, level);
@@ -114,8 +104,8 @@ fn is_wanted(object: &Value, options: &SetupOptions, existing: &Existing) -> boo
         return !existing.lacks_run_binding;
     }
     if kind == "Role" && name == AGENT_ACCOUNT {
-        // Do not replace the runners' Role if it may have been changed on purpose.
-        return !existing.keeps_agent_role;
+        // The runners' Role may have been changed on purpose.
+        return !existing.has_agent_role;
     }
     // All other service accounts, Roles and RoleBindings are always included.
     if is_rbac(object) {
@@ -150,17 +140,6 @@ fn is_of_namespace(object: &Value, namespace: &str) -> bool {
         _ => &metadata["namespace"],
     };
     namespace_of_object == namespace
-}
-
-/// A RoleBinding in `namespace` that gives an account the Role with the same name.
-fn role_binding(name: &str, namespace: &str, account: &str, account_namespace: &str) -> Value {
-    json!({
-        "apiVersion": "rbac.authorization.k8s.io/v1",
-        "kind": "RoleBinding",
-        "metadata": {"name": name, "namespace": namespace},
-        "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "Role", "name": name},
-        "subjects": [{"kind": "ServiceAccount", "name": account, "namespace": account_namespace}],
-    })
 }
 
 /// Limits the Leases to the number that the load tests need.
@@ -284,7 +263,7 @@ mod tests {
     fn rights_that_an_administrator_has_taken_away_stay_away() {
         let options = Options::parse_from(["setup", "-n", "a"]).setup;
         let existing =
-            Existing { keeps_agent_role: true, lacks_run_binding: true, ..Existing::default() };
+            Existing { has_agent_role: true, lacks_run_binding: true, ..Existing::default() };
         let mut left_out = Vec::new();
         for object in namespace_with_rbac("a", "tminus-agent") {
             if !is_wanted(&object, &options, &existing) {

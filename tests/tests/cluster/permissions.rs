@@ -67,7 +67,7 @@ fn a_pipeline_cannot_take_over_a_node() {
 
 /// A pod could use any account, and read any token, of its own namespace.
 #[test]
-fn the_account_of_the_pipeline_is_out_of_reach_and_older_ones_go_on_working() {
+fn the_account_of_the_pipeline_is_out_of_reach_and_an_existing_namespace_is_left_alone() {
     let level = |namespace: &str| {
         let label = "jsonpath={.metadata.labels.pod-security\\.kubernetes\\.io/enforce}";
         kubectl(&["get", "namespace", namespace, "-o", label])
@@ -90,16 +90,10 @@ fn the_account_of_the_pipeline_is_out_of_reach_and_older_ones_go_on_working() {
     let refused = try_kubectl(&create).unwrap_err();
     assert!(refused.contains("exceeded quota"), "{refused}");
 
-    let of_0_4 = project().join("tests/released/0.4.0/setup.yaml");
-    let of_0_4 = fs::read_to_string(of_0_4).unwrap();
-    let mut manifest = NamedTempFile::new().unwrap();
-    let of_0_4 = of_0_4
-        .replace("load-test", "old")
-        .replace(": restricted", ": baseline");
-    write!(manifest, "{of_0_4}").unwrap();
-    kubectl(&["apply", "-f", &manifest.path().to_string_lossy()]);
-    let pipeline = kubeconfig("old", "tminus-scheduler");
-    let pipeline = format!("--kubeconfig={}", pipeline.path().display());
+    kubectl(&["create", "namespace", "old"]);
+    kubectl(&["label", "namespace", "old", "pod-security.kubernetes.io/enforce=baseline"]);
+    let leases = "--hard=count/leases.coordination.k8s.io=10k";
+    kubectl(&["-n", "old", "create", "quota", "tminus", leases]);
     set_up("old", &[]);
     assert_eq!(level("old"), "baseline");
     assert_eq!(kubectl(&["-n", "old", "get", "networkpolicies", "-o", "name"]), "");
@@ -107,6 +101,8 @@ fn the_account_of_the_pipeline_is_out_of_reach_and_older_ones_go_on_working() {
     assert!(quota().contains(r#""10k""#));
     set_up("old", &["--runners", "10"]);
     assert!(quota().contains(r#""280""#) && level("old") == "baseline", "{}", quota());
+    let pipeline = kubeconfig("old-pipeline", "tminus-scheduler");
+    let pipeline = format!("--kubeconfig={}", pipeline.path().display());
     for what in [["create", "jobs"], ["update", "configmaps"], ["list", "leases"]] {
         kubectl(&[&[&*pipeline, "-n", "old", "auth", "can-i"], &what[..]].concat());
     }

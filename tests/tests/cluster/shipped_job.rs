@@ -40,6 +40,10 @@ fn all_stages_start_at_once_in_each_pod_and_nothing_outlives_the_job() {
         assert!(!job.target.requests(&format!("/load/{pod}")).is_empty(), "{pod}");
     }
     kubectl(&["-n", name, "wait", "--for=condition=Complete", "--timeout=60s", "job", name]);
+    let status = job.scheduler(&["status"]).ends_with(0);
+    for part in ["main: start time", "6 runners on ", ": finished"] {
+        assert!(status.contains(part), "{status}");
+    }
     // A second call shows the result again.
     let again = job
         .scheduler(&["start", "--wait", "--stage=main", "--output=json"])
@@ -78,26 +82,6 @@ fn share_in_bursts_without_index(attempt: u32) -> f64 {
     job.create();
     job.scheduler(&START).ends_with(0);
     job.target.share_in_bursts("/1", 6.0)
-}
-
-/// With its own manifest, and the commands of its documentation.
-#[test]
-fn the_job_of_0_1_runs_again() {
-    let job = Job::from_manifest("tests/released/0.1/job.yaml", "first", 2);
-    job.create();
-    let run = ["--stage", "warmup", "--stage", "main", "--wait", "--grace-period", "30s"];
-    let output = job.scheduler(&[&["start"], &run[..]].concat()).ends_with(0);
-    for stage in ["warmup", "main"] {
-        assert!(output.contains(&format!("{stage}: 6 of 6 runners")), "{output}");
-    }
-    let status = job.scheduler(&["status"]).ends_with(0);
-    assert!(
-        status.contains("main: start time")
-            && status.contains("6 runners on ")
-            && status.contains(": finished"),
-        "{status}"
-    );
-    job.scheduler(&["abort", "--why", "the end"]).ends_with(0);
 }
 
 #[test]

@@ -24,7 +24,7 @@ const TIME_TO_CONNECT: Duration = Duration::from_millis(300);
 const MIN_SLEEP: Duration = Duration::from_millis(250);
 
 impl Runner<'_> {
-    /// Waits for the start plan, and applies this runner's own `--late` and `--late-tolerance` to it.
+    /// Waits for the start plan, and applies this runner's own `--late` to it.
     pub async fn wait_for_plan(&self) -> Result<StartPlan, EndReason> {
         // The clock has an error, so `now` returns a range. `best_guess` is the likeliest time in it.
         let ready_at = self.clock.now()?.best_guess();

@@ -35,12 +35,7 @@ impl Quorum {
         let mistake =
             format!("--min-runners must be between 1 and {wanted}, the number of runners");
         check((1..=wanted).contains(&minimum), mistake)?;
-        Ok(Self {
-            wanted,
-            minimum,
-            // `--grace-period` is the old name of `--wait-for-others`.
-            wait_for_others: options.grace_period.unwrap_or(options.wait_for_others),
-        })
+        Ok(Self { wanted, minimum, wait_for_others: options.wait_for_others })
     }
 
     /// Decides whether the stage can start with these runners. Those that only have setup() left to run count as ready.

@@ -1,8 +1,7 @@
 //! Finds out what already exists in a cluster, so that `tminus setup` leaves it as it is.
 //!
 //! `tminus setup` creates two namespaces: one for the load tests, and one for the service account of the CI pipeline
-//! that starts them. Up to version 0.4, that account was in the load tests' namespace. It is called the "old account"
-//! here.
+//! that starts them.
 
 use std::fmt::Debug;
 use std::time::Duration;
@@ -10,13 +9,13 @@ use std::time::Duration;
 use k8s_openapi::api::core::v1::{Namespace, ResourceQuota};
 use k8s_openapi::api::rbac::v1::{Role, RoleBinding};
 use kube::{Api, Client};
-use kubernetes::manifest::{AGENT_ACCOUNT, is_role_of_older_version};
+use kubernetes::manifest::AGENT_ACCOUNT;
 use model::Error;
 use serde::de::DeserializeOwned;
 use serde_json::json;
 use tokio::time::timeout;
 
-use super::{OLD_PIPELINE, POD_SECURITY, QUOTA, RUN_BINDING, RUN_ROLE};
+use super::{POD_SECURITY, QUOTA, RUN_BINDING};
 
 /// The RoleBinding that lets the pipeline start load tests.
 const PIPELINE_BINDING: &str = "tminus-pipeline";
@@ -37,13 +36,9 @@ pub struct Existing {
     /// Whether the pipeline's namespace exists, and has no quota that forbids pods. That is a risk, because a pod there
     /// could use the pipeline's account.
     pub pipeline_may_have_pods: bool,
-    /// Whether the runners have a Role that must not be replaced, because it may have been changed on purpose.
-    pub keeps_agent_role: bool,
+    pub has_agent_role: bool,
     /// Whether an administrator deleted the RoleBinding that lets the pipeline create Jobs.
     pub lacks_run_binding: bool,
-    /// Whether the old account's Role allows creating Jobs, as it did in versions 0.2 and 0.3. Later versions have a
-    /// separate Role for that.
-    pub old_role_creates_jobs: bool,
 }
 
 /// Asks the cluster what exists. Fails if the cluster does not respond, because the manifest that `tminus setup` prints
@@ -69,19 +64,10 @@ async fn look_up(client: &Client, namespace: &str) -> kube::Result<Existing> {
 
     let has_pipeline_namespace = exists(&namespaces, &pipeline_namespace).await?;
     let pipeline_forbids_pods = exists_with(&pipeline_quotas, QUOTA, forbids_pods).await?;
-    // `OLD_PIPELINE` names the old account, its Role and its RoleBinding. Treat an unreadable Role as missing, so that
-    // the old account gets no permissions based on a guess.
-    let old_role = roles.get_opt(OLD_PIPELINE).await.unwrap_or_default();
-    let old_role_creates_jobs = old_role.as_ref().is_some_and(creates_jobs);
     // `tminus setup` gives the pipeline two RoleBindings: one to start load tests, and the "run binding" to create
     // Jobs. If only the first one exists, the run binding was deleted.
     let is_run_binding_deleted =
         exists(&bindings, PIPELINE_BINDING).await? && !exists(&bindings, RUN_BINDING).await?;
-    // The same check for the old account, whose run binding is named after its Role, `RUN_ROLE`. If the account's own
-    // Role allows creating Jobs, it never had a run binding.
-    let is_old_run_binding_deleted = !old_role_creates_jobs
-        && exists(&bindings, OLD_PIPELINE).await?
-        && !exists(&bindings, RUN_ROLE).await?;
     Ok(Existing {
         has_namespace: exists(&namespaces, namespace).await?,
         has_pod_security: exists_with(&namespaces, namespace, has_pod_security).await?,
@@ -89,9 +75,8 @@ async fn look_up(client: &Client, namespace: &str) -> kube::Result<Existing> {
         has_pipeline_namespace,
         pipeline_may_have_pods: has_pipeline_namespace && !pipeline_forbids_pods,
         // The runners' Role has the same name as their service account.
-        keeps_agent_role: exists_with(&roles, AGENT_ACCOUNT, is_role_to_keep).await?,
-        lacks_run_binding: is_run_binding_deleted || is_old_run_binding_deleted,
-        old_role_creates_jobs,
+        has_agent_role: exists(&roles, AGENT_ACCOUNT).await?,
+        lacks_run_binding: is_run_binding_deleted,
     })
 }
 
@@ -123,24 +108,6 @@ where
     }
 }
 
-/// Whether to leave the runners' existing Role as it is. A Role from an older version is replaced, because it gives
-/// the runners too few permissions.
-fn is_role_to_keep(role: &Role) -> bool {
-    !is_role_of_older_version(&json!(role.rules))
-}
-
-fn creates_jobs(role: &Role) -> bool {
-    for rule in role.rules.iter().flatten() {
-        let resources = rule.resources.as_deref().unwrap_or_default();
-        let is_about_jobs = resources.iter().any(|resource| resource == "jobs");
-        let allows_create = rule.verbs.iter().any(|verb| verb == "create");
-        if is_about_jobs && allows_create {
-            return true;
-        }
-    }
-    false
-}
-
 fn has_pod_security(namespace: &Namespace) -> bool {
     let labels = namespace.metadata.labels.as_ref();
     labels.is_some_and(|labels| labels.contains_key(POD_SECURITY))
@@ -148,18 +115,4 @@ fn has_pod_security(namespace: &Namespace) -> bool {
 
 fn forbids_pods(quota: &ResourceQuota) -> bool {
     json!(quota)["spec"]["hard"]["pods"] == "0"
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_roles_before_0_4_let_the_old_account_create_jobs() {
-        for (verbs, expected) in [(json!(["get", "list"]), false), (json!(["create"]), true)] {
-            let rule = json!({"apiGroups": ["batch"], "resources": ["jobs"], "verbs": verbs});
-            let role = serde_json::from_value(json!({"rules": [rule]}));
-            assert_eq!(creates_jobs(&role.unwrap()), expected);
-        }
-    }
 }

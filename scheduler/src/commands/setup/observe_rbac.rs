@@ -3,7 +3,6 @@
 
 use serde_json::{Value, json};
 
-use super::role_binding;
 use crate::cli::SetupOptions;
 
 /// A Role and a RoleBinding for each namespace that the options name.
@@ -40,6 +39,12 @@ fn bound_role(options: &SetupOptions, purpose: &str, namespace: &str, rules: Val
         "metadata": {"name": name, "namespace": namespace},
         "rules": rules,
     });
-    let binding = role_binding(&name, namespace, "tminus-scheduler", &pipeline_namespace);
+    let binding = json!({
+        "apiVersion": "rbac.authorization.k8s.io/v1",
+        "kind": "RoleBinding",
+        "metadata": {"name": name, "namespace": namespace},
+        "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "Role", "name": name},
+        "subjects": [{"kind": "ServiceAccount", "name": "tminus-scheduler", "namespace": pipeline_namespace}],
+    });
     [role, binding]
 }

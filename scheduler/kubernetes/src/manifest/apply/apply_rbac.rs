@@ -10,7 +10,7 @@ use protocol::store::retry::retry_while_busy;
 use serde_json::{Value, json};
 
 use super::create_objects::apply;
-use super::rbac::{AGENT_ACCOUNT, binding_name, is_role_of_older_version, rbac};
+use super::rbac::{AGENT_ACCOUNT, binding_name, rbac};
 use crate::manifest::Manifest;
 use crate::manifest::changes::pull_secrets::pull_secrets_of;
 
@@ -48,7 +48,10 @@ impl Manifest {
             Err(error) => return Err(error.into()),
         };
 
-        let has_role = has_current_role(client).await;
+        // An administrator may have tightened an existing Role. One that the user may not read is applied anyway.
+        let roles = Api::<Role>::default_namespaced(client.clone());
+        let role = retry_while_busy(|| roles.get_opt(AGENT_ACCOUNT)).await;
+        let has_role = matches!(role, Ok(Some(_)));
         let mut applied = Vec::new();
         // These are the ServiceAccounts, Roles and RoleBindings that `tminus setup` prints.
         for mut object in rbac(namespace, account) {
@@ -90,16 +93,5 @@ impl Manifest {
             ));
         }
         Ok(())
-    }
-}
-
-/// Whether the runners' Role exists, and does not come from an older version of tminus. A current Role must not be
-/// overwritten, because an administrator may have tightened it.
-async fn has_current_role(client: &Client) -> bool {
-    let roles = Api::<Role>::default_namespaced(client.clone());
-    match retry_while_busy(|| roles.get_opt(AGENT_ACCOUNT)).await {
-        Ok(Some(role)) => !is_role_of_older_version(&json!(role.rules)),
-        // If the user is not allowed to read the Role, try to apply it anyway.
-        Ok(None) | Err(_) => false,
     }
 }

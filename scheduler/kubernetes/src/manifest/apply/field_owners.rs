@@ -1,8 +1,8 @@
 //! Prepares an object in the cluster so that an apply removes fields that are no longer in the manifest.
 //!
 //! In `managedFields`, the API server records the owner of each field: the field manager that set it. A server-side
-//! apply removes only fields that its own manager owns. Fields from a client-side `kubectl apply`, or from an older
-//! version of this program, have other owners. So this module first transfers them to [`OWNER`].
+//! apply removes only fields that its own manager owns. Fields from a client-side `kubectl apply` have another owner.
+//! So this module first transfers them to [`OWNER`].
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{FieldsV1, ManagedFieldsEntry};
 use kube::api::{DynamicObject, Patch, PatchParams};
@@ -14,8 +14,6 @@ use serde_json::{Value, json};
 /// The owner of all fields from the user's manifest. `kubectl apply --server-side` uses the same name, so that people
 /// can use both programs in turn.
 pub const OWNER: &str = "kubectl";
-/// The owner of the fields that this program set until version 0.4.
-const OWNER_UNTIL_0_4: &str = "tminus";
 /// The annotation in which `kubectl apply` keeps the object from the manifest. At the next apply, `kubectl` compares it
 /// with the new manifest, and removes the fields that are missing there.
 const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
@@ -73,7 +71,7 @@ fn with_common_owner(entries: &[ManagedFieldsEntry]) -> Option<Vec<ManagedFields
     let mut is_changed = false;
     for entry in entries {
         let mut entry = entry.clone();
-        if is_apply_by_other_owner(&entry) {
+        if is_client_side_apply(&entry) {
             entry.manager = Some(OWNER.to_owned());
             entry.operation = Some("Apply".to_owned());
             is_changed = true;
@@ -95,15 +93,12 @@ fn is_same_owner(one: &ManagedFieldsEntry, other: &ManagedFieldsEntry) -> bool {
         && one.subresource == other.subresource
 }
 
-/// Whether the fields come from an earlier apply of the manifest by an owner other than [`OWNER`].
-fn is_apply_by_other_owner(entry: &ManagedFieldsEntry) -> bool {
+/// Whether the fields come from a client-side `kubectl apply`.
+fn is_client_side_apply(entry: &ManagedFieldsEntry) -> bool {
     // The fields of a subresource such as `status` come from a controller.
     let subresource = entry.subresource.as_deref().unwrap_or_default();
-    if !subresource.is_empty() {
+    if !subresource.is_empty() || entry.operation.as_deref() == Some("Apply") {
         return false;
-    }
-    if entry.operation.as_deref() == Some("Apply") {
-        return entry.manager.as_deref() == Some(OWNER_UNTIL_0_4);
     }
     // The API server records a client-side `kubectl apply` as an ordinary update. It is the only update that sets the
     // annotation `LAST_APPLIED`.
@@ -154,15 +149,13 @@ mod tests {
     #[test]
     fn what_was_applied_before_gets_one_owner() {
         let of_kubectl = || entry("kubectl-client-side-apply", "Update", &["A", "B"]);
-        let of_0_4 = || entry("tminus", "Apply", &["B", "C"]);
         let of_today = || entry("kubectl", "Apply", &["D"]);
         let of_others = || entry("kubectl-edit", "Update", &["E"]);
         for (entries, expected) in [
             (vec![], None),
             (vec![of_today(), of_others()], None),
             (vec![of_kubectl(), of_others()], Some(vec!["A", "B"])),
-            (vec![of_kubectl(), of_0_4(), of_others()], Some(vec!["A", "B", "C"])),
-            (vec![of_0_4(), of_today(), of_others()], Some(vec!["B", "C", "D"])),
+            (vec![of_kubectl(), of_today(), of_others()], Some(vec!["A", "B", "D"])),
         ] {
             let entries: Vec<ManagedFieldsEntry> = serde_json::from_value(json!(entries)).unwrap();
             let owners = json!(with_common_owner(&entries));

@@ -81,28 +81,6 @@ pub fn binding_name(account: &str) -> String {
     }
 }
 
-/// Whether the runners' Role has exactly the rules that tminus 0.1 or 0.2 created, which are no longer enough. Any
-/// other difference from the rules in `setup.yaml` is assumed to be an administrator's deliberate change.
-pub fn is_role_of_older_version(rules: &Value) -> bool {
-    let mut rules = rules.clone();
-    let rules_of_0_2 = json!([
-        {"apiGroups": [""], "resources": ["configmaps"], "verbs": ["get", "list", "watch"]},
-        {"apiGroups": ["coordination.k8s.io"], "resources": ["leases"], "verbs": ["create", "patch"]},
-    ]);
-    if rules == rules_of_0_2 {
-        return true;
-    }
-    // Version 0.1 also limited the first rule to certain ConfigMaps. Ignore their names in the comparison.
-    if let Some(rule) = rules.pointer_mut("/0").and_then(Value::as_object_mut) {
-        rule.remove("resourceNames");
-    }
-    let rules_of_0_1 = json!([
-        {"apiGroups": [""], "resources": ["configmaps"], "verbs": ["get", "list", "watch"]},
-        {"apiGroups": ["coordination.k8s.io"], "resources": ["leases"], "verbs": ["create", "get", "update"]},
-    ]);
-    rules == rules_of_0_1
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -127,22 +105,5 @@ mod tests {
             let rules = rules(role).to_string();
             assert_eq!(rules.contains("delete"), may_change, "{rules}");
         }
-    }
-
-    #[test]
-    fn only_roles_of_older_versions_are_replaced() {
-        let today = rules(AGENT_ACCOUNT);
-        assert!(!is_role_of_older_version(&today));
-        let mut tightened = today.clone();
-        tightened[0]["resourceNames"] = json!(["tminus-1"]);
-        assert!(!is_role_of_older_version(&tightened));
-        assert!(!is_role_of_older_version(&json!([])));
-
-        let mut of_0_2 = today.clone();
-        of_0_2[1]["verbs"] = json!(["create", "patch"]);
-        assert!(is_role_of_older_version(&of_0_2));
-        let mut of_0_1 = tightened;
-        of_0_1[1]["verbs"] = json!(["create", "get", "update"]);
-        assert!(is_role_of_older_version(&of_0_1));
     }
 }
