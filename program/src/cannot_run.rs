@@ -5,6 +5,7 @@ use std::fs::File;
 use std::io::{self, BufRead, BufReader, ErrorKind, Read};
 use std::path::Path;
 
+use crate::decode;
 use crate::k6::wrapper_script::locate;
 
 /// Linux reads no more of a `#!` line.
@@ -27,11 +28,11 @@ pub fn is_other_script(file: &Path) -> bool {
 
 fn first_line(program: &str) -> Option<String> {
     let file = File::open(locate(program)?).ok()?;
-    let mut line = String::new();
+    let mut line = Vec::new();
     BufReader::new(file.take(MAX_FIRST_LINE))
-        .read_line(&mut line)
+        .read_until(b'\n', &mut line)
         .ok()?;
-    Some(line)
+    Some(decode(&line).text)
 }
 
 fn mistake_in_first_line(line: &str) -> Option<String> {

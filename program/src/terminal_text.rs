@@ -3,6 +3,8 @@
 use std::env;
 use std::io::IsTerminal;
 
+use anstream::adapter::strip_str;
+
 /// How each progress line ends. k6 ends all other lines with `\x1b[0K\n`, so the missing `0` identifies progress.
 const END_OF_PROGRESS: &[u8] = b"\x1b[K\n";
 /// The beginning of the escape sequence that moves the cursor up before k6 redraws its progress. The number of lines
@@ -55,18 +57,7 @@ pub fn plain_text(line: &str) -> String {
 
 /// A text without escape sequences, such as `\x1b[36m` for a colour.
 pub fn without_escape_sequences(line: &str) -> String {
-    let mut text = String::new();
-    let mut rest = line;
-    while let Some((before, command)) = rest.split_once("\x1b[") {
-        text += before;
-        // Skip the command: numbers separated by `;`, and then one letter, as in `1;36m`.
-        let is_parameter = |char: char| char.is_ascii_digit() || char == ';';
-        let mut letter_and_rest = command.trim_start_matches(is_parameter).chars();
-        let _letter = letter_and_rest.next();
-        rest = letter_and_rest.as_str();
-    }
-    text += rest;
-    text
+    strip_str(line).to_string()
 }
 
 #[cfg(test)]
@@ -87,7 +78,7 @@ mod tests {
                 "INFO[0000] é\n",
             ),
             ("\x1b[", false, false, ""),
-            ("\x1b[é", false, false, ""),
+            ("\x1b]8;;http://a\x1b\\link\x1b]8;;\x1b\\\t", false, false, "link\t"),
         ] {
             assert_eq!(is_progress(line.as_bytes()), progress, "{line:?}");
             assert_eq!(begins_progress(line.as_bytes()), begins, "{line:?}");

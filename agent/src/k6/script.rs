@@ -11,4 +11,3 @@ pub mod parser_process;
 pub mod script_facts;
 pub mod script_thresholds;
 mod script_uses;
-mod summary_in_text;

@@ -275,7 +275,7 @@ fn read_code(file: &Path) -> Option<String> {
     if fs::metadata(file).ok()?.len() > MAX_SCRIPT_BYTES {
         return None;
     }
-    Some(String::from_utf8_lossy(&fs::read(file).ok()?).into_owned())
+    crate::read_text(file).ok()
 }
 
 fn is_script(file: &Path) -> bool {

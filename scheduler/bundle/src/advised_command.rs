@@ -113,7 +113,7 @@ mod tests {
         let path = format!("--env=PATH={}", env::var("PATH").unwrap());
         for (flag, expected) in [
             ("--env=SHOP=https://shop:80/a", "-e SHOP=https://shop:80/a"),
-            ("--env=TITLE=it's $5", r"-e TITLE='it'\''s $5'"),
+            ("--env=TITLE=it's $5", r#"-e TITLE="it's "'$5'"#),
             (&path, "-e PATH=\"$PATH\""),
             ("--env=DB_PASSWORD=hunter2", "-e DB_PASSWORD=…"),
             ("--env=DB=postgres://me:hunter2@db", "-e DB=…"),

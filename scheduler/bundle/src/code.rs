@@ -4,12 +4,11 @@
 //! adds those that other runners may open instead, such as `users-1.csv`. Without k6, this module finds all files.
 
 use std::collections::{BTreeSet, HashMap};
-use std::fs;
 use std::path::{Path, PathBuf};
 
 use model::{Error, on_file};
 use oxc_span::SourceType;
-use program::K6Command;
+use program::{K6Command, read_text};
 
 use crate::code_path::{CodePath, matching_files};
 use crate::directory_of;
@@ -237,9 +236,9 @@ impl<'a> ScriptCode<'a> {
         let mut modules = Vec::new();
         for file in files {
             if let Some(language) = self.language_of(file) {
-                modules.push(Module::new(file, language, &read_text(file)?));
+                modules.push(Module::new(file, language, &read_text(file).map_err(on_file(file))?));
             } else if is_proto(file) {
-                modules.push(Module::from_proto(file, &read_text(file)?));
+                modules.push(Module::from_proto(file, &read_text(file).map_err(on_file(file))?));
             }
         }
         Ok(modules)
@@ -256,13 +255,10 @@ impl<'a> ScriptCode<'a> {
     }
 }
 
-fn read_text(file: &Path) -> Result<String, Error> {
-    let content = fs::read(file).map_err(on_file(file))?;
-    Ok(String::from_utf8_lossy(&content).into_owned())
-}
-
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use std::ffi::OsString;
 
     use program::guessed_k6::read_command;

@@ -5,8 +5,10 @@
 //! secrets. Files from elsewhere are checked more strictly.
 
 use std::collections::BTreeSet;
+use std::env;
 use std::path::{Path, PathBuf};
-use std::{env, fs};
+
+use program::read_text;
 
 use crate::directory_of;
 use crate::secret::secret_in_file;
@@ -159,7 +161,7 @@ impl Project {
 /// Whether a file comes from a Kubernetes Secret. This matters if `tminus` itself runs in a pod, as in many pipelines.
 fn is_in_mounted_secret(file: &Path) -> bool {
     // Each line starts with the device, the directory and the type, such as `tmpfs /etc/keys tmpfs`.
-    let mounts = fs::read_to_string("/proc/self/mounts").unwrap_or_default();
+    let mounts = read_text("/proc/self/mounts").unwrap_or_default();
     for directory in file.ancestors() {
         let is_in_memory = mounts.contains(&format!(" {} tmpfs ", directory.display()));
         // The volumes of both ConfigMaps and Secrets contain the link `..data`, but only Secrets are kept in memory.
@@ -229,6 +231,7 @@ fn variables_pointing_to(real_file: &Path) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
     use std::os::unix::fs::symlink;
 
     use super::*;

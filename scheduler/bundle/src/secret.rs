@@ -1,9 +1,9 @@
 //! Recognises passwords, keys and tokens in files. `project.rs` decides which files are searched. Test data may contain
 //! the passwords of virtual users, which should not count as secrets.
 
-use std::fs;
 use std::path::Path;
 
+use program::read_text;
 use program::secret_names::is_name_of_secret;
 use serde_json::Value;
 
@@ -30,8 +30,7 @@ pub fn secret_in_file(file: &Path) -> Option<String> {
         return None;
     }
     // If the file cannot be read, it cannot be copied either, and the user gets an error then.
-    let content = fs::read(file).unwrap_or_default();
-    let text = String::from_utf8_lossy(&content);
+    let text = read_text(file).unwrap_or_default();
     for sign in SIGNS_OF_CREDENTIALS {
         if text.contains(sign) {
             return Some(sign.to_owned());
@@ -101,7 +100,24 @@ fn without_quotes(name: &str) -> &str {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
+
+    #[test]
+    fn a_secret_is_found_in_any_encoding() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let units = || "\u{feff}DB_PASSWORD=a".encode_utf16();
+        for content in [
+            units().flat_map(u16::to_le_bytes).collect(),
+            units().flat_map(u16::to_be_bytes).collect(),
+            b"\xef\xbb\xbf{\"DB_PASSWORD\": \"a\"}".to_vec(),
+            b"# f\xfcr Tests\nDB_PASSWORD=a".to_vec(),
+        ] {
+            fs::write(&file, &content).unwrap();
+            assert_eq!(secret_in_file(file.path()).as_deref(), Some("DB_PASSWORD"), "{content:?}");
+        }
+    }
 
     #[test]
     fn secrets_are_found_in_settings_and_not_in_data_for_a_test() {

@@ -1,8 +1,9 @@
 //! A newcomer's mistakes get the command that works.
 
+use std::fs::{self, File};
 use std::process::Command;
 
-use tminus_tests::{Process, program, script};
+use tminus_tests::{Process, program, project, script};
 
 #[test]
 fn the_last_lines_say_what_to_type() {
@@ -32,6 +33,30 @@ fn the_last_lines_say_what_to_type() {
             "{line}: {output}"
         );
         assert!(!output.contains("'abort'"), "{line}: {output}");
+    }
+}
+
+#[test]
+fn a_manifest_on_standard_input_is_decoded_like_a_file() {
+    let manifest = fs::read_to_string(project().join("examples/job.yaml")).unwrap();
+    let marked = format!("\u{feff}{manifest}");
+    let utf_16 = marked.encode_utf16().flat_map(u16::to_le_bytes).collect();
+    let latin_1 = [b"# f\xfcr Tests\n", manifest.as_bytes()].concat();
+    let file = tempfile::NamedTempFile::new().unwrap();
+    for (content, code, said) in [(utf_16, 0, ""), (latin_1, 64, "save it as UTF-8")] {
+        fs::write(&file, content).unwrap();
+        for source in [file.path(), "-".as_ref()] {
+            let mut command = Command::new(program("tminus"));
+            command
+                .args(["run", "-n", "shop", "--dry-run", "-f"])
+                .arg(source)
+                .env("KUBECONFIG", "missing")
+                .stdin(File::open(&file).unwrap());
+            let output = command.output().unwrap();
+            let errors = String::from_utf8_lossy(&output.stderr);
+            assert_eq!(output.status.code(), Some(code), "{errors}");
+            assert!(errors.contains(said), "{errors}");
+        }
     }
 }
 

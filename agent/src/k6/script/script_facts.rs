@@ -15,7 +15,7 @@ use load::{ScriptLoad, uneven_split};
 use nix::sys::signal::Signal;
 use nix::sys::stat::{Mode, fchmod};
 use program::k6_command::FLAGS_NOT_FOR_ARCHIVE;
-use program::{K6Command, StandardInput, signals, unnamed_file};
+use program::{K6Command, StandardInput, decode, signals, unnamed_file};
 use protocol::measurements::UnevenSplit;
 use protocol::{AddedThreshold, RepeatedNumber};
 use serde_json::Value;
@@ -286,7 +286,7 @@ fn read_archive(archive: impl Read, directory: &Path) -> io::Result<(ScriptFacts
             } else {
                 &mut modules.own
             };
-            list.push(String::from_utf8_lossy(&code).into_owned());
+            list.push(decode(&code).text);
         } else {
             script.bytes_of_files += entry.size();
         }

@@ -6,7 +6,6 @@ use protocol::RepeatedNumber;
 use serde::{Deserialize, Serialize};
 
 use super::module_reader::Code;
-use super::summary_in_text;
 
 const PROPERTIES_OF_INSTANCE: [&str; 5] = [
     "currentTestRunDuration",
@@ -131,8 +130,8 @@ impl<'a> Script<'a> {
     }
 
     fn changes_summary(&self) -> bool {
-        let mut texts = self.unparsed.iter();
-        self.code.changes_summary() || texts.any(|text| summary_in_text::has_change(text))
+        // A module that cannot be parsed may do anything to the summary.
+        self.code.changes_summary() || !self.unparsed.is_empty()
     }
 
     fn picks_by(&self, number: &str) -> bool {
@@ -316,7 +315,7 @@ mod tests {
             "helper(keys, data) --- export function helper(keys, all) { delete all[keys[0]] }",
             "new Helper(data) --- export class Helper { constructor(private all) {} trim() { delete this.all[key] } }",
             "helper(data) --- function a(all) { delete all[key] } define(exports, { helper: () => a })",
-            "helper(data) --- does not parse: delete all.root_group",
+            "helper(data) --- does not parse",
         ];
         missed.retain(|code| !changes_summary_with(code));
         assert_eq!(missed, [""; 0]);
@@ -335,7 +334,6 @@ mod tests {
             "data[name] = __ENV[name] && __ENV[name].trim()",
             "data[name] ??= label(null); data[name] = (void log(name), 'a')",
             "data.label = short ? undefined : 'a'; other[key] = keep ? 1 : null",
-            "--- does not parse: import 'k6/metrics'; handleSummary; delete cache[key]",
             "--- function order(data) { delete data[key] }",
             "--- class A { constructor() { this.metrics = {}; this.metrics[name] = new Trend() } }",
             "--- exports.metrics = a",

@@ -6,6 +6,7 @@ use std::{env, fs};
 use serde_json::Value;
 
 use super::K6Command;
+use crate::decode;
 
 /// Which config file k6 reads if the user names none. Its path changed in 2025.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -37,7 +38,7 @@ fn read_config(k6: &K6Command, directory: &Path, default: DefaultConfig) -> Vec<
 
 /// The outputs in the content of a config file. There are none if it is not valid JSON.
 pub fn outputs_in_config(content: &[u8]) -> Vec<String> {
-    let config: Value = serde_json::from_slice(content).unwrap_or_default();
+    let config: Value = serde_json::from_str(&decode(content).text).unwrap_or_default();
     let outputs = config["out"].as_array().into_iter().flatten();
     outputs
         .filter_map(Value::as_str)

@@ -3,13 +3,13 @@
 //! error.
 
 use std::env;
-use std::fs;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use kube::Config;
 use kube::config::{Kubeconfig, KubeconfigError};
 use model::Error;
+use program::read_text;
 
 use crate::access::context_config::{config_of_context, no_cluster};
 use crate::access::pod_context::{find_pod_context, parse_contexts_only};
@@ -107,7 +107,7 @@ fn merge(files: &[PathBuf]) -> Result<Kubeconfig, Error> {
 
 fn read_file(file: &Path) -> Result<Kubeconfig, Error> {
     Kubeconfig::read_from(file).or_else(|error| {
-        let yaml = fs::read_to_string(file).unwrap_or_default();
+        let yaml = read_text(file).unwrap_or_default();
         parse_contexts_only(&yaml).ok_or_else(|| unusable(file, error))
     })
 }
@@ -144,6 +144,8 @@ pub fn files_with_access() -> Vec<PathBuf> {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
 
     #[test]

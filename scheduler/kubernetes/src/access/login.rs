@@ -7,7 +7,6 @@
 mod plugin;
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
@@ -20,7 +19,7 @@ use kube::client::Body;
 use kube::config::AuthInfo;
 use kube::{Client, Config};
 use model::Error;
-use program::{check_threads, lock, warn_once};
+use program::{check_threads, lock, read_text, warn_once};
 use protocol::store::kubernetes;
 use secrecy::ExposeSecret;
 use tokio::time::{Instant, timeout};
@@ -189,7 +188,7 @@ async fn log_in(mut config: Config) -> Result<Login, Error> {
     let mut expires_at = None;
     if let Some(file) = user.token_file.take() {
         // The error leaves the path out, because that may be the token itself, under the wrong key.
-        let token = fs::read_to_string(&file).map_err(|error| {
+        let token = read_text(&file).map_err(|error| {
             Error::Cluster(format!("the Kubernetes user's tokenFile cannot be read: {error}"))
         })?;
         user.token = Some(token.trim().into());

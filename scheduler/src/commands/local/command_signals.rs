@@ -2,12 +2,12 @@
 //! themselves, but not those that are sent to tminus alone.
 
 use std::convert::Infallible;
-use std::fs;
 use std::future::pending;
 use std::time::Duration;
 
 use nix::sys::signal::{Signal, kill, raise};
 use nix::unistd::Pid;
+use program::read_text;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::{sleep, timeout};
 
@@ -99,7 +99,7 @@ fn is_in_foreground() -> bool {
 
 /// The fields of `/proc/PID/stat` after the program's name.
 fn status_fields(process: Pid) -> Vec<String> {
-    let stat = fs::read_to_string(format!("/proc/{process}/stat")).unwrap_or_default();
+    let stat = read_text(format!("/proc/{process}/stat")).unwrap_or_default();
     let (_name, fields) = stat.rsplit_once(')').unwrap_or_default();
     fields.split_whitespace().map(str::to_owned).collect()
 }

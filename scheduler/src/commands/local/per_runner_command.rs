@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use program::comments::{Comments, has_name, without_comments};
 use program::posing::find_real_program;
+use program::read_text;
 use program::terminal::print_error_line;
 use serde_json::Value;
 
@@ -69,7 +70,7 @@ fn read_script(file: &Path) -> Option<String> {
     if !metadata.is_file() || metadata.len() > MAX_SCRIPT_BYTES {
         return None;
     }
-    let text = fs::read_to_string(file).ok()?;
+    let text = read_text(file).ok()?;
     if file.ends_with("package.json") {
         return scripts_of_package(&text);
     }
@@ -112,6 +113,13 @@ fn variable_in(code: &str) -> Option<&'static str> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_script_need_not_be_utf_8() {
+        let script = tempfile::NamedTempFile::new().unwrap();
+        fs::write(&script, b"#!/bin/sh\n# f\xfcr jeden\necho $TMINUS_INDEX\n").unwrap();
+        assert_eq!(mentioned_runner_variable(&[script.path().into()]), Some("TMINUS_INDEX"));
+    }
 
     #[test]
     fn only_a_command_that_asks_for_its_runner_runs_in_each() {

@@ -1,10 +1,10 @@
 //! Rejects a manifest in `run SCRIPT`, and a script in `run -f MANIFEST`, and says what to type instead. Otherwise, k6
 //! or the YAML parser would complain about the file's first lines.
 
-use std::fs;
 use std::path::Path;
 
 use model::{Error, check};
+use program::read_text;
 
 const EXTENSIONS_OF_MANIFESTS: [&str; 3] = ["yaml", "yml", "json"];
 /// `k6 archive` packs a script into a file with the extension `tar`.
@@ -40,7 +40,7 @@ fn is_manifest(file: &Path) -> bool {
         return false;
     }
     // If the file cannot be read, the code that reads the script reports why.
-    let text = fs::read_to_string(file).unwrap_or_default();
+    let text = read_text(file).unwrap_or_default();
     text.lines().any(|line| line.starts_with("apiVersion:"))
 }
 
@@ -55,6 +55,8 @@ fn has_extension(file: &Path, extensions: &[&str]) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
 
     #[test]

@@ -1,11 +1,11 @@
 //! Reads Kubernetes objects from a file, a directory or standard input, like `kubectl apply -f`.
 
-use std::fs::{self, File};
-use std::io::{self, BufRead, BufReader, Read};
+use std::fs;
+use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
 use model::{Error, check, on_file};
-use program::decode_text;
+use program::decode;
 use serde_json::{Deserializer, Value};
 use serde_saphyr::DuplicateKeyPolicy;
 
@@ -16,7 +16,6 @@ use crate::parse_errors::describe_yaml_error;
 
 /// The names that a kustomization can have.
 const KUSTOMIZATIONS: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
-const MAX_FIRST_LINE: u64 = 64 << 10;
 
 /// Whether an object must name its `kind`. A manifest must, but a patch has only the fields to change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -47,20 +46,10 @@ pub fn read_objects(path: &Path, kind: KindField) -> Result<Vec<Value>, Error> {
         }
         return Ok(objects);
     }
-    let read_result = if path == Path::new("-") {
-        io::read_to_string(io::stdin()).map(String::into_bytes)
-    } else {
-        if let Some(first) = object_in_first_line(path) {
-            kind.check(first, path)?;
-        }
-        fs::read(path)
-    };
-    let content = read_result.map_err(on_file(path))?;
-    let Some(text) = decode_text(content) else {
-        return Err(Error::Usage(format!("{}: save it as UTF-8", path.display())));
-    };
+    let decoded = decode(&read_file_or_input(path).map_err(on_file(path))?);
+    check(!decoded.has_errors, format!("{}: save it as UTF-8", path.display()))?;
 
-    let documents = parse_documents(path, &text, kind)?;
+    let documents = parse_documents(path, &decoded.text, kind)?;
     let mut objects = Vec::new();
     for document in documents {
         if document["kind"] == "List" {
@@ -74,30 +63,27 @@ pub fn read_objects(path: &Path, kind: KindField) -> Result<Vec<Value>, Error> {
     Ok(objects)
 }
 
+fn read_file_or_input(path: &Path) -> io::Result<Vec<u8>> {
+    if path != Path::new("-") {
+        return fs::read(path);
+    }
+    let mut content = Vec::new();
+    io::stdin().read_to_end(&mut content)?;
+    Ok(content)
+}
+
 /// Reads YAML documents, or JSON objects in a row, as `jq` prints them.
 fn parse_documents(path: &Path, text: &str, kind: KindField) -> Result<Vec<Value>, Error> {
-    // Each of several joined files may have begun with a byte order mark.
-    let text = text.replace("\n\u{feff}", "\n").replace("}\u{feff}{", "}{");
-    if !has_json_objects_in_row(&text) {
-        return parse_yaml(&text).map_err(|error| syntax_error(path, &text, &error));
+    if !has_json_objects_in_row(text) {
+        return parse_yaml(text).map_err(|error| syntax_error(path, text, &error));
     }
     let mut objects = Vec::new();
-    for parsed in Deserializer::from_str(&text).into_iter() {
+    for parsed in Deserializer::from_str(text).into_iter() {
         let object =
             parsed.map_err(|error| Error::Usage(format!("{}: {error}", path.display())))?;
         objects.push(kind.check(object, path)?);
     }
     Ok(objects)
-}
-
-/// k6's samples have an object in each line, and can be larger than the memory. A pipe can be read only once.
-fn object_in_first_line(path: &Path) -> Option<Value> {
-    let file = path.is_file().then(|| File::open(path))?.ok()?;
-    let line = BufReader::new(file.take(MAX_FIRST_LINE))
-        .lines()
-        .next()?
-        .ok()?;
-    serde_json::from_str(&line).ok().filter(Value::is_object)
 }
 
 fn has_json_objects_in_row(text: &str) -> bool {
@@ -195,10 +181,9 @@ mod tests {
     #[test]
     fn joined_files_are_read() {
         for content in [
-            "\u{feff}kind: A\r\n---\r\n\u{feff}kind: B\r\n",
-            "kind: A\n\u{feff}---\nkind: B\n",
+            "\u{feff}kind: A\r\n---\r\nkind: B\r\n",
             "{\"kind\": \"A\"}\n{\n  \"kind\": \"B\"\n}\n",
-            "\u{feff}{\"kind\": \"A\"}\u{feff}{\"kind\": \"List\", \"items\": [{\"kind\": \"B\"}]}",
+            "\u{feff}{\"kind\": \"A\"}{\"kind\": \"List\", \"items\": [{\"kind\": \"B\"}]}",
             "{\"kind\": \"A\"}\n---\n{kind: B}\n",
         ] {
             let objects = read(content).unwrap();
@@ -212,6 +197,7 @@ mod tests {
             ("user: hunter1\npassword: @hunter2\nkey: hunter3\n", "line 2"),
             ("{\"kind\": \"A\"}\n{\"password\": hunter2}", "line 2"),
             ("{\"metric\": 1}\n{ is never read", "job.yaml has an object without a `kind`"),
+            ("kind: A\n---\n\u{feff}password: hunter2\n", "line 3"),
             ("{\"kind\": \"A\"}{}{ is never read", "without a `kind`"),
             ("kind: A\n---\npassword: hunter2\n", "without a `kind`"),
             ("name: a\nimage: {{IMAGE}}:1\n", "Fill in the placeholder {{IMAGE}} first"),

@@ -12,7 +12,7 @@ use program::k6_command::{
     ADDED_FLAGS, Piece, WRITING_FLAGS, WRITING_SETTINGS_WITHOUT_FLAG, outputs_in_config, pieces,
     variable_for_flag, with_default_path,
 };
-use program::{K6Command, warn_once};
+use program::{K6Command, read_text, warn_once};
 use serde_json::{Value, json};
 
 use crate::JobOptions;
@@ -37,8 +37,8 @@ impl Manifest {
         let mut contents = self
             .script_files
             .iter()
-            .filter_map(|file| fs::read(&file.path).ok());
-        if contents.any(|content| String::from_utf8_lossy(&content).contains("handleSummary")) {
+            .filter_map(|file| read_text(&file.path).ok());
+        if contents.any(|content| content.contains("handleSummary")) {
             warn_once(
                 "with --start-only, any files of handleSummary() stay in the pods. To keep a summary, return it as \
                  `stdout`, write it to a persistent volume (--pod), or leave out --start-only",
