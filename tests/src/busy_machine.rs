@@ -1,8 +1,11 @@
 //! Tests share their cores, so any runner can be late or short of CPU. That must not change a test's result.
-//! [`Process`](crate::Process) applies both functions to each program.
+//! [`Process`](crate::Process) sees to that for each program. A test that needs idle cores waits for them.
 
 use std::process::Command;
-use std::thread;
+use std::time::Duration;
+use std::{fs, thread};
+
+use crate::until;
 
 /// The variable of `--late-tolerance`.
 pub(crate) const LATE_TOLERANCE: &str = "TMINUS_LATE_TOLERANCE";
@@ -24,6 +27,40 @@ fn is_test_alone() -> bool {
     thread::current()
         .name()
         .is_some_and(|name| name.contains("alone::"))
+}
+
+/// Waits until three quarters of this machine's CPU time are idle.
+///
+/// # Panics
+/// If they are still in use after three minutes.
+#[track_caller]
+pub fn wait_for_idle_machine() {
+    until(
+        "an idle machine, which this test needs: stop other work, such as a build",
+        || {
+            let before = CpuTicks::read();
+            thread::sleep(Duration::from_secs(1));
+            let after = CpuTicks::read();
+            let idle_share = (after.idle - before.idle) / (after.all - before.all);
+            (idle_share >= 0.75).then_some(())
+        },
+    );
+}
+
+/// The time of all CPUs since the machine has started.
+struct CpuTicks {
+    idle: f64,
+    all: f64,
+}
+
+impl CpuTicks {
+    fn read() -> Self {
+        let stat = fs::read_to_string("/proc/stat").unwrap();
+        // After `cpu`: user, nice, system, idle, iowait, irq, softirq and steal.
+        let words = stat.split_whitespace().skip(1).take(8);
+        let ticks: Vec<f64> = words.map(|word| word.parse().unwrap()).collect();
+        Self { idle: ticks[3] + ticks[4], all: ticks.iter().sum() }
+    }
 }
 
 /// A result's text with the verdict that it has on an idle machine. Other warnings, and lines of JSON, stay as they are.

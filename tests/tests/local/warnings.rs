@@ -5,6 +5,7 @@ use std::process::Command;
 use std::thread::available_parallelism;
 use std::time::Duration;
 
+use tminus_tests::busy_machine::wait_for_idle_machine;
 use tminus_tests::{Local, Mode, Process, Run, Target, k6, program, script, test_in_both_modes};
 
 test_in_both_modes!(a_runner_without_cpu_time_left_says_so);
@@ -132,6 +133,7 @@ mod alone {
     test_in_both_modes!(an_idle_run_is_green, a_starved_run_is_amber);
 
     fn an_idle_run_is_green(mode: Mode) {
+        wait_for_idle_machine();
         let output = exact_output("arrivals.js", &mode.with("DURATION=5s"));
         let verdict = mode
             .choose("✓ passed: 1 of 1 threshold holds", "✓ passed: k6 succeeded in 1 of 1 runner");
