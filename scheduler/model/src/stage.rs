@@ -86,5 +86,29 @@ impl Stage {
 
 /// Whether the user has named a stage or a scenario so that it is meant to meet a cold target.
 pub fn is_named_as_warm_up(name: &str) -> bool {
-    name.to_lowercase().contains("warm")
+    let without_swarms = name
+        .replace("swarm", " ")
+        .replace("Swarm", " ")
+        .replace("SWARM", " ");
+    // `rediswarmup` has those letters only by chance.
+    without_swarms.to_lowercase().contains("warm") || name.ends_with("warmup")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_swarm_is_no_warm_up() {
+        for name in
+            "warm_cache WARMUP prewarm jvmwarmup cacheWarmup cachesWarm rediswarmup warm-swarm"
+                .split(' ')
+        {
+            assert!(is_named_as_warm_up(name), "{name}");
+        }
+        for name in "main swarm swarm_login botswarm userSwarm SWARM swarmUp swarmupload".split(' ')
+        {
+            assert!(!is_named_as_warm_up(name), "{name}");
+        }
+    }
 }
