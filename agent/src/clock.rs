@@ -175,7 +175,10 @@ impl<H: Host + Clone> Clock<H> {
         let mut patience = PATIENCE;
         let mut explained = None;
         while let Err(error) = self.make_accurate().await {
-            if matches!(error, ClockError::Busy(_)) {
+            if matches!(
+                error,
+                ClockError::Busy(_) | ClockError::TooFewAnswers { may_be_busy: true, .. }
+            ) {
                 patience = PATIENCE_WITH_BUSY_SERVER;
             }
             if began.elapsed() > patience {

@@ -13,10 +13,10 @@ pub struct Vote {
     pub zero_time: ZeroTime,
 }
 
-/// The range that a majority covers, as of the newest vote.
-pub fn majority_of_votes(votes: &[Vote]) -> Option<ZeroTime> {
+/// The range that a majority covers, as of the newest vote. It must have at least `quorum` votes.
+pub fn majority_of_votes(votes: &[Vote], quorum: usize) -> Option<ZeroTime> {
     let newest = votes.iter().map(|vote| vote.made_at).max()?;
-    majority(&ranges_at(votes, newest))
+    covered_by(&ranges_at(votes, newest), quorum.max(votes.len() / 2 + 1))
 }
 
 /// The range that spans all votes, as of the newest one. It contains the true time if any server is right.
@@ -61,14 +61,16 @@ pub fn overlaps(one: &ZeroTime, other: &ZeroTime) -> bool {
 /// The true time is in the common range as long as fewer than half of the servers are wrong. This is Marzullo's
 /// algorithm. NTP's variant (RFC 5905) is not used, because it may miss a majority even if all servers are right.
 pub fn majority(ranges: &[ZeroTime]) -> Option<ZeroTime> {
+    covered_by(ranges, ranges.len() / 2 + 1)
+}
+
+fn covered_by(ranges: &[ZeroTime], min_votes: usize) -> Option<ZeroTime> {
     // The common range begins and ends where one of the given ranges does, so only these times are checked.
     let edges = ranges
         .iter()
         .flat_map(|range| [*range.start(), *range.end()]);
     let votes_for = |time| ranges.iter().filter(|range| range.contains(&time)).count();
-    let times_with_majority: Vec<_> = edges
-        .filter(|time| votes_for(*time) > ranges.len() / 2)
-        .collect();
+    let times_with_majority: Vec<_> = edges.filter(|time| votes_for(*time) >= min_votes).collect();
     let earliest = times_with_majority.iter().min()?;
     let latest = times_with_majority.iter().max()?;
     Some(*earliest..=*latest)
@@ -99,7 +101,7 @@ mod tests {
         for (second, expected) in [(10, None), (20, Some(range(10, 11))), (60, Some(range(10, 12)))]
         {
             let votes = [vote(0, range(-1, 1)), vote(second, range(10, 12))];
-            assert_eq!(majority_of_votes(&votes), expected, "{second}");
+            assert_eq!(majority_of_votes(&votes, 1), expected, "{second}");
         }
     }
 

@@ -33,6 +33,10 @@ pub enum ClockError {
     #[error("no NTP server responds with the time yet: {0}")]
     Busy(String),
     #[error(
+        "fewer than half of the NTP servers respond: {errors}. Name only servers that the runners can reach"
+    )]
+    TooFewAnswers { errors: String, may_be_busy: bool },
+    #[error(
         "there is no majority among the NTP servers: {servers} are {:.1?} apart, which is too much for \
          --max-clock-error",
         span.error_parts.server_distance.to_std().unwrap_or_default()

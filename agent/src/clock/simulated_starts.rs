@@ -335,7 +335,7 @@ async fn a_runner_starts_only_if_the_last_answers_have_a_majority_or_are_close()
     use Says::{Ahead, Nothing, Right, Wrong};
     for (servers, starts) in [
         (&[RIGHT, RIGHT, WRONG][..], true),
-        (&[RIGHT, DEAD, DEAD], true),
+        (&[RIGHT, RIGHT, DEAD, DEAD], true),
         (&[RIGHT, (Right, Nothing)], true),
         (&[RIGHT, (Right, Nothing), (Right, Nothing)], true),
         (&[RIGHT, (Right, Nothing), WRONG], true),
@@ -351,6 +351,9 @@ async fn a_runner_starts_only_if_the_last_answers_have_a_majority_or_are_close()
         (&[RIGHT, (Right, Ahead(12))], true),
         (&[RIGHT, (Nothing, Ahead(12))], true),
         (&[AHEAD_70, (Nothing, Right)], true),
+        (&[WRONG, DEAD, DEAD], false),
+        (&[WRONG, WRONG, RIGHT, DEAD, DEAD], false),
+        (&[RIGHT, AHEAD_12, DEAD, DEAD, DEAD], false),
         (&[RIGHT, AHEAD_120], false),
         (&[RIGHT, AHEAD_12, WRONG], false),
         (&[RIGHT, WRONG, DEAD], false),
@@ -416,7 +419,7 @@ async fn a_wrong_answer_never_moves_the_time_of_a_running_test() {
     use Says::{Ahead, Nothing, Right, Wrong};
     for servers in [
         &[(Right, Nothing), (Right, Nothing), WRONG][..],
-        &[(Right, Nothing), DEAD, (Nothing, Wrong)],
+        &[(Right, Nothing), (Nothing, Wrong)],
         &[RIGHT, (Right, Ahead(12))],
     ] {
         let world = World { servers, change_at: 10.0, ..World::new(Network::Works, 0.001, 0) };

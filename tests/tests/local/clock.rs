@@ -18,6 +18,7 @@ fn a_majority_of_the_servers_is_believed() {
         (vec![&good.address, &liar, &also_good.address], true),
         (vec![&good.address, &nobody], true),
         (vec![&good.address, &liar], false),
+        (vec![&liar, &nobody, &nobody], false),
         (vec![&unsure.address], false),
         (vec![&nobody], false),
     ] {
