@@ -107,7 +107,8 @@ pub struct Series {
 #[derive(Debug, Clone, Copy)]
 pub struct SampleTime {
     pub at: SteadyTime,
-    /// False for old k6 versions, which write times in whole seconds.
+    /// Whether the sample can show when its request began. It cannot after a step of the clock, which may be part of its
+    /// duration, or if an old k6 writes times in whole seconds.
     pub is_precise: bool,
 }
 
@@ -306,7 +307,6 @@ impl Metrics {
     }
 
     fn add_to_first_load(&mut self, sample: Option<LoadSample>, time: SampleTime, value: f64) {
-        // Whole seconds are too coarse to show when the load began.
         if let Some(sample) = sample
             && time.is_precise
         {

@@ -58,7 +58,7 @@ fn requests_after(target: &Target, seconds: f64) -> f64 {
 
 #[test]
 #[cfg_attr(not(target_arch = "x86_64"), ignore = "tests/skew.c needs x86-64")]
-fn clocks_that_are_wrong_or_step_during_the_test_do_not_change_the_result() {
+fn clocks_that_are_wrong_or_step_during_the_test_move_no_sample() {
     let chronyd = Chronyd::start("local stratum 1");
     // A runner, how far its clock is ahead at first and after a step, and what the result says about it.
     let runners = [
@@ -93,8 +93,6 @@ fn clocks_that_are_wrong_or_step_during_the_test_do_not_change_the_result() {
         let around_cut = requests_after(&run.target, 3.5)..=requests_after(&run.target, 2.0);
         assert!(around_cut.contains(&judged), "{around_cut:?}: {output}");
         assert_eq!(metrics["http_req_failed"]["passes"], 40, "{output}");
-        assert!(number(&metrics["http_req_duration"]["max"]) < 60e3, "{output}");
-        assert!(number(&metrics["http_req_duration"]["min"]) >= 0.0, "{output}");
         assert!(number(&ours["spread"]["measured"]) < 1500.0, "{output}");
         assert_chart_shows_outage(ours, &run.target);
         for (name, _before, _after, says) in runners {
@@ -102,6 +100,24 @@ fn clocks_that_are_wrong_or_step_during_the_test_do_not_change_the_result() {
             assert_eq!(output.contains(&about_clock), says.is_some(), "{name}: {output}");
         }
     }
+}
+
+#[test]
+#[cfg_attr(not(target_arch = "x86_64"), ignore = "tests/skew.c needs x86-64")]
+fn a_step_of_the_clock_shortens_no_request() {
+    let target = Target::start("127.0.0.1:0", |_| Duration::from_millis(600));
+    let run = Run { target: target.unwrap(), ..Run::default() };
+    let mut scheduler = run.start(&words("--runners 1 --wait --output json"));
+    let clock = SkewedClock::ahead_by(0.0);
+    let _agent = run.agent_with_clock(&clock, &script("outage.js"), "a", &[]);
+    for (requests, ahead) in [(15, 0.5), (30, 1.0), (45, 1.5)] {
+        wait_for_load(&run, "a", requests);
+        clock.set_ahead_by(ahead);
+    }
+    let output = scheduler.ends_with(0);
+    let durations = &summary(&output)["metrics"]["http_req_duration{expected_response:true}"];
+    assert!(number(&durations["min"]) >= 590.0, "{output}");
+    assert!(output.contains("a: its clock was set forward"), "{output}");
 }
 
 /// The chart has all requests of `outage.js`, and no failure before the sixth second.

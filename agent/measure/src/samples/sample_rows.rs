@@ -60,8 +60,9 @@ impl RowReader {
             return;
         };
         let at = times.place(row.stamp.since_1970);
-        let time = SampleTime { at, is_precise: row.stamp.is_precise };
-        let value = times.without_steps(row.metric, at, row.value);
+        let is_precise = row.stamp.is_precise && !times.has_step_since_start();
+        let time = SampleTime { at, is_precise };
+        let value = row.value;
         metrics.series_count.add(row.metric, row.tags);
 
         match self.untagged_series.get(row.metric) {
@@ -371,7 +372,7 @@ iterations,1000000003000000000,1.000000,,,,,,,,,
                 "/shop.Orders/Add: status 14",
                 "GET /orders: read tcp reset",
                 "GET /orders: status 503",
-                "WS /chat: no response",
+                "WS /chat: did not connect",
                 "WS /chat: status 503",
             ]
         );

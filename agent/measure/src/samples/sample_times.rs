@@ -141,30 +141,9 @@ impl SampleTimes {
         likeliest.min(self.now)
     }
 
-    /// The value of a sample at this steady `time`, without the steps of the clock.
-    ///
-    /// k6 measures the phases of an HTTP request with the machine's clock too, so a request that is under way when the
-    /// clock goes forward an hour seems to take an hour. If it goes back, k6 writes a negative time, or 0. Only the
-    /// latter cannot be corrected.
-    pub fn without_steps(&self, metric: &[u8], time: SteadyTime, milliseconds: f64) -> f64 {
-        if self.periods.len() == 1 || !is_phase_of_http_request(metric) {
-            return milliseconds;
-        }
-        let mut duration = milliseconds;
-        for pair in self.periods.windows(2).rev() {
-            let step = (pair[1].ahead - pair[0].ahead) as f64 / 1e6;
-            let has_ended_after_step = time >= pair[1].from;
-            let began_at = time.minus_milliseconds(duration);
-            let contains_step = if step > 0.0 {
-                duration >= step && began_at <= pair[0].until
-            } else {
-                duration < 0.0
-            };
-            if has_ended_after_step && contains_step {
-                duration -= step;
-            }
-        }
-        duration
+    /// Whether the clock has been set during the test. k6 measures the phases of an HTTP request with that clock too.
+    pub fn has_step_since_start(&self) -> bool {
+        self.largest_step.noticed_at > self.start
     }
 
     /// Call this after the samples that arrived together have been placed.
@@ -214,10 +193,6 @@ impl SampleTimes {
         };
         (self.steps > 0).then_some(steps)
     }
-}
-
-fn is_phase_of_http_request(metric: &[u8]) -> bool {
-    metric.starts_with(b"http_req_") && metric != b"http_req_failed"
 }
 
 #[cfg(test)]
@@ -307,30 +282,6 @@ mod tests {
             assert_eq!(seen.unplaced_samples, unplaced, "{size}");
             assert_eq!((seen.largest_milliseconds, seen.largest_at_second), (size, 10));
             assert_eq!(times.longest_lag(), Duration::from_millis(50));
-        }
-    }
-
-    #[test]
-    fn a_step_is_no_part_of_a_latency() {
-        // In ms: the step at 0:10, when the sample was measured, its value, and its true value.
-        for (metric, step, at, value, expected) in [
-            ("http_req_duration", 3_600_000, 10_100, 3_600_300.0, 300.0),
-            ("http_req_sending", 3_600_000, 10_100, 2.0, 2.0),
-            ("http_req_receiving", -30_000, 10_100, -29_700.0, 300.0),
-            ("http_req_duration", 200, 10_100, 500.0, 300.0),
-            // These requests ended before the step, and began after it.
-            ("http_req_duration", 200, 9_000, 500.0, 500.0),
-            ("http_req_duration", 200, 12_000, 500.0, 500.0),
-            // k6 measures this one with the monotonic clock.
-            ("iteration_duration", 200, 10_100, 500.0, 500.0),
-        ] {
-            let mut times = at_start();
-            for measured in [9_900, 10_000] {
-                deliver(&mut times, measured, measured + 50, &[(10_000, step)]);
-            }
-            let time = START.plus(at * MILLISECOND);
-            let corrected = times.without_steps(metric.as_bytes(), time, value);
-            assert_eq!(corrected, expected, "{metric} at {at}, step {step}");
         }
     }
 }
