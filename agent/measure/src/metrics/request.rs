@@ -81,7 +81,7 @@ impl RequestTags {
             protocol,
             scenario: scenario.map(str::to_owned),
             group: scenario.and_then(|scenario| group_key(scenario, tags)),
-            failure: failure(tags),
+            failure: failure(protocol, tags),
             shows_failure: shows_failure(protocol, tags),
         })
     }
@@ -122,7 +122,7 @@ fn shows_failure(protocol: Protocol, tags: &impl Tags) -> bool {
     }
 }
 
-fn failure(tags: &impl Tags) -> RequestFailure {
+fn failure(protocol: Protocol, tags: &impl Tags) -> RequestFailure {
     let error = tags.get("error");
     let status = tags.get("status");
     let reason = if !error.is_empty() {
@@ -132,8 +132,13 @@ fn failure(tags: &impl Tags) -> RequestFailure {
         words.retain(|word| !word.contains("->"));
         shortened(&without_url_secrets(&words.join(" ")), MAX_TEXT_LEN)
     } else if !status.is_empty() || tags.is_enabled("status") {
-        // k6 has no tag for the error of a WebSocket.
-        FailureCause::from_status(status).to_string()
+        match FailureCause::from_status(status) {
+            // k6 has no tag for the error of a WebSocket, which may have been refused at once.
+            FailureCause::NoResponse if protocol == Protocol::WebSocket => {
+                "did not connect".to_owned()
+            }
+            cause => cause.to_string(),
+        }
     } else {
         FailureCause::Unknown.to_string()
     };

@@ -48,14 +48,13 @@ pub fn key_metrics(summary: &Summary) -> Vec<KeyMetric> {
         ("Failed gRPC calls", Protocol::Grpc),
         ("Failed browser requests", Protocol::Browser),
     ] {
-        if let Some(share) = measured
-            .merged
-            .live_metrics
-            .protocols
-            .get(protocol)
-            .failed_share()
-        {
-            let text = percent_text(share);
+        let attempts = measured.merged.live_metrics.protocols.get(protocol);
+        if let Some(share) = attempts.failed_share() {
+            let mut text = percent_text(share);
+            if protocol == Protocol::Grpc {
+                // k6 records nothing for a call that passes its deadline.
+                text += &format!(" of {} answered", attempts.requests);
+            }
             key_metrics.push(KeyMetric { name, text, has_failed: false, is_in_k6: false });
         }
     }
