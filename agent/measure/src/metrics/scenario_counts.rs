@@ -45,6 +45,8 @@ pub enum SampleSource {
     Scenario(usize),
     UnnamedScenario,
     Teardown,
+    /// Only the tag `group` tells these two apart.
+    SetupOrTeardown,
 }
 
 /// When a runner's test ran.
@@ -93,6 +95,7 @@ impl ScenarioCounts {
             (Some("setup"), _) => SampleSource::Setup,
             (Some("teardown"), _) => SampleSource::Teardown,
             (_, Some(position)) => SampleSource::Scenario(position),
+            _ if name.is_empty() && tags.is_enabled("scenario") => SampleSource::SetupOrTeardown,
             // The script's own tag has replaced the name of its only scenario.
             _ if self.named.len() == 1 && !name.is_empty() => SampleSource::Scenario(0),
             _ => SampleSource::UnnamedScenario,
@@ -107,7 +110,7 @@ impl ScenarioCounts {
             SampleSource::UnnamedScenario => {
                 Some(shortened(&tags.get("scenario").replace(':', " "), MAX_NAME_LEN))
             }
-            SampleSource::Setup | SampleSource::Teardown => None,
+            SampleSource::Setup | SampleSource::Teardown | SampleSource::SetupOrTeardown => None,
         }
     }
 
@@ -117,7 +120,24 @@ impl ScenarioCounts {
             SampleSource::Scenario(position) => self.named[position].1.add(event, time),
             SampleSource::UnnamedScenario => self.unnamed.add(event, time),
             SampleSource::Teardown => self.teardown_ended_at = self.teardown_ended_at.max(time),
+            SampleSource::SetupOrTeardown => {
+                let part = if self.has_load_begun() {
+                    SampleSource::Teardown
+                } else {
+                    SampleSource::Setup
+                };
+                self.add(part, event, time);
+            }
         }
+    }
+
+    fn has_load_begun(&self) -> bool {
+        let mut all = self
+            .named
+            .iter()
+            .map(|(_, counts)| counts)
+            .chain([&self.unnamed]);
+        all.any(|counts| counts.last_sample_at > SteadyTime::EPOCH)
     }
 
     /// Records a pair of `data_sent` and `data_received`. k6 has no metric for interrupted iterations, but it writes
@@ -146,7 +166,7 @@ impl ScenarioCounts {
         match part {
             SampleSource::Scenario(position) => Some(&mut self.named[position].1),
             SampleSource::UnnamedScenario => Some(&mut self.unnamed),
-            SampleSource::Setup | SampleSource::Teardown => None,
+            SampleSource::Setup | SampleSource::Teardown | SampleSource::SetupOrTeardown => None,
         }
     }
 
@@ -181,13 +201,14 @@ impl ScenarioCounts {
             [(plan, _)] => Some(plan),
             _ => None,
         };
-        // Without the tag `group`, setup() and teardown() would count as arrivals.
+        // Without either tag, setup() and teardown() would count as arrivals.
+        let knows_load = has_tag("group") || has_tag("scenario");
         self.unnamed
-            .add_to(&mut all, time, only_plan.filter(|_| has_tag("group")));
+            .add_to(&mut all, time, only_plan.filter(|_| knows_load));
         if let Some(plan) = only_plan {
             plan.count_new_vus(&mut all, self.initialized_vus);
         }
-        if !has_tag("group") {
+        if !knows_load {
             // setup() and teardown() then look like interrupted iterations.
             all.interrupted = all.interrupted.saturating_sub(2);
             all.stuck = Some(all.stuck_iterations());

@@ -196,6 +196,24 @@ fn setup_is_no_iteration_even_if_the_tag_of_the_test_names_a_scenario() {
 }
 
 #[test]
+fn a_sample_without_a_scenario_is_no_load_even_without_a_group() {
+    let mut metrics = metrics_of(json!({"a": users()}));
+    for (at_ms, tags) in [(2000, ""), (3000, "scenario=a"), (12_000, "")] {
+        add(
+            &mut metrics,
+            at_ms,
+            tags,
+            &[("http_req_duration", 1.0), ("http_req_failed", 0.0)],
+        );
+    }
+    let breakdown = metrics.requests.breakdown(TIME);
+    assert_eq!(breakdown.scenarios.keys().collect::<Vec<_>>(), ["a"]);
+    let scenario = scenarios(&metrics)["a"];
+    assert_eq!((scenario.start, scenario.requests), (2.0, 1));
+    assert_eq!(metrics.scenarios.end_of_teardown(TIME), 12.0);
+}
+
+#[test]
 fn checks_with_their_own_tag_group_are_all_counted() {
     let mut metrics = metrics_of(json!({"a": users()}));
     for group in ["", "cart", "::cart", "home", "shop::pay", "::pay"] {

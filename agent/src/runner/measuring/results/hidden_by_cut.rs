@@ -18,7 +18,7 @@ pub fn add_what_cut_hides(result: &mut RunnerResult, whole: &RunnerResult, metri
     }
     for (part, totals) in &judged.totals_by_part {
         let name = match part {
-            SampleSource::Setup => SETUP,
+            SampleSource::Setup | SampleSource::SetupOrTeardown => SETUP,
             SampleSource::Scenario(position) => metrics.scenarios.name_at(*position),
             SampleSource::UnnamedScenario | SampleSource::Teardown => continue,
         };
