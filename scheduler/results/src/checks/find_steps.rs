@@ -25,8 +25,8 @@ use step_times::StepTimes;
 /// A little more than a mark needs, because the target may give way below the average pace.
 const SAMPLES_OF_SHORTEST_STEP: f64 = 30.0;
 
-/// Returns the steps, and the [coarser steps](Measured::coarser_steps). Both are empty for a warm-up, and if the load is
-/// constant or unknown.
+/// Returns the steps, and the [coarser steps](Measured::coarser_steps). Both are empty for a warm-up, for a pack of tests,
+/// and if the load is constant or unknown.
 pub(crate) fn find_steps(
     measured: &Measured,
     findings: &[Finding],
@@ -41,6 +41,9 @@ pub(crate) fn find_steps(
     let phases = load_phases(&load.shape);
     let skipped = measured.merged.skipped().as_secs_f64();
     let times = StepTimes::new(&phases, skipped..load.end, shortest_seconds(measured, load.end));
+    if times.is_pack_of_tests(&measured.scenarios) {
+        return (Vec::new(), Vec::new());
+    }
     let mut judge = StepJudge::new(measured, findings, load);
 
     let mut parts: Vec<_> = parts_at(&load.shape, times.usual())

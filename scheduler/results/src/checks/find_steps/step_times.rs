@@ -6,6 +6,7 @@
 use std::ops::Range;
 
 use crate::merge::load_phase::LoadPhase;
+use crate::merge::scenario_rows::ScenarioRow;
 
 /// A rising ramp that lasts for the whole test is cut into this many steps.
 const STEPS_OF_LONGEST_RAMP: f64 = 10.0;
@@ -13,6 +14,8 @@ const STEPS_OF_LONGEST_RAMP: f64 = 10.0;
 const HALVED_FROM: f64 = 1.5;
 /// For a ramp that has steps only because the target gave way at its top.
 const STEPS_UP_TO_PLATEAU: f64 = 3.0;
+/// The runners' times for a scenario can differ from the planned ones by this many seconds.
+const SAME_TIME: f64 = 1.0;
 
 /// All times are whole seconds after the start.
 pub struct StepTimes<'a> {
@@ -34,6 +37,32 @@ impl<'a> StepTimes<'a> {
             judged: judged.start.ceil()..judged.end.floor(),
             shortest_seconds,
         }
+    }
+
+    /// Whether the scenarios start together, and the load then only falls because they end. Such loads differ in which
+    /// tests run, and so say nothing about the target's capacity.
+    pub fn is_pack_of_tests(&self, scenarios: &[ScenarioRow]) -> bool {
+        let times: Vec<_> = scenarios
+            .iter()
+            .filter_map(|row| Some(row.load.start..row.load.planned_end()?))
+            .collect();
+        let start_together = times
+            .iter()
+            .all(|time| (time.start - times[0].start).abs() <= SAME_TIME);
+        let falls_by_end = |[before, after]: &[&LoadPhase; 2]| {
+            let in_between = before.time.end - SAME_TIME..=after.time.start + SAME_TIME;
+            !after.first.exceeds(before.first)
+                && times.iter().any(|time| in_between.contains(&time.end))
+        };
+        let plateaus: Vec<_> = self
+            .phases
+            .iter()
+            .filter(|phase| phase.is_plateau())
+            .collect();
+        start_together
+            && plateaus.len() > 1
+            && plateaus.array_windows().all(falls_by_end)
+            && !self.phases_with_steps().any(LoadPhase::is_rising)
     }
 
     pub fn usual(&self) -> Vec<Range<f64>> {
@@ -155,6 +184,7 @@ impl<'a> StepTimes<'a> {
 #[cfg(test)]
 mod tests {
     use protocol::measurements::{Corners, LoadShape};
+    use serde_json::json;
 
     use super::*;
     use crate::merge::load_phase::load_phases;
@@ -179,6 +209,34 @@ mod tests {
                     }
                 }
             }
+        }
+    }
+
+    #[test]
+    fn a_load_that_only_falls_because_scenarios_end_is_a_pack_of_tests() {
+        let constant = |from, to, rate| vec![(from, rate), (to, rate)];
+        let with_ramps = |to| vec![(0.0, 0.0), (3.0, 5.0), (to - 3.0, 5.0), (to, 0.0)];
+        let stairs_down = vec![(0.0, 9.0), (10.0, 9.0), (10.0, 5.0), (20.0, 5.0)];
+        for (scenarios, is_pack) in [
+            (vec![constant(0.0, 16.0, 10.0), constant(0.0, 8.0, 5.0)], true),
+            (vec![with_ramps(60.0), with_ramps(40.0), with_ramps(20.0)], true),
+            (vec![constant(0.0, 16.0, 10.0), constant(8.0, 16.0, 5.0)], false),
+            (vec![constant(0.0, 8.0, 5.0), constant(8.0, 16.0, 10.0)], false),
+            (vec![constant(0.0, 8.0, 10.0), constant(8.0, 16.0, 5.0)], false),
+            (vec![vec![(0.0, 0.0), (16.0, 50.0)], constant(0.0, 8.0, 5.0)], false),
+            (vec![stairs_down], false),
+        ] {
+            let mut shapes = Vec::new();
+            let mut rows = Vec::new();
+            for corners in &scenarios {
+                let (start, end) = (corners[0].0, corners[corners.len() - 1].0);
+                let row = json!({"name": "", "start": start, "plannedSeconds": end - start});
+                rows.push(serde_json::from_value(row).unwrap());
+                shapes.push(LoadShape { rate: Corners(corners.clone()), ..LoadShape::default() });
+            }
+            let phases = load_phases(&LoadShape::sum(&shapes).unwrap());
+            let times = StepTimes::new(&phases, 0.0..60.0, 0.0);
+            assert_eq!(times.is_pack_of_tests(&rows), is_pack, "{scenarios:?}");
         }
     }
 }
