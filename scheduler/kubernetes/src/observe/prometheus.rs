@@ -2,6 +2,7 @@
 //! needs nothing but a kubeconfig.
 
 use std::ops::Range;
+use std::time::Duration;
 
 use chrono::Utc;
 use http::{Request, StatusCode};
@@ -13,7 +14,9 @@ use results::{ObservedPods, Query, Reading};
 use tokio::time::{Instant, timeout_at};
 
 use super::ObservedCluster;
-use super::prometheus_response::{Response, TimeSeries, distinct_names};
+use super::prometheus_response::{
+    QueryAnswer, Response, TimeSeries, distinct_names, too_slow_text,
+};
 use super::throttling::{THROTTLED_PERIODS, add_throttling, throttling_query};
 use crate::ServicePort;
 use crate::observe::SharedRecording;
@@ -22,9 +25,8 @@ use crate::observe::SharedRecording;
 const MAX_VALUES: i64 = 240;
 /// Raw samples are read for this long before and after a test, to include the scrapes around its start and its end.
 const MARGIN_SECONDS: i64 = 60;
-
-/// The end of a sentence about Prometheus, such as `cannot be reached`.
-type Problem = String;
+/// A request that fails later than this has waited for its answer, because connecting is given up sooner.
+const SLOW_QUERY: Duration = Duration::from_secs(10);
 
 /// In all of its methods, `test` is the start and the end of the test, in Unix time.
 #[derive(Clone)]
@@ -60,7 +62,7 @@ impl Prometheus {
             .into_iter()
             .chain(self.queries.iter().map(String::as_str))
         {
-            if let Err(problem) = self.query_range(query, &(now - 60..now)).await {
+            for problem in self.query_range(query, &(now - 60..now)).await.problems {
                 warn_once(self.sentence(&problem));
             }
         }
@@ -68,27 +70,43 @@ impl Prometheus {
 
     /// Records the throttling of the observed pods in this cluster, and the answers to the user's queries.
     pub async fn record(&self, test: &Range<i64>, deadline: Instant) {
-        if timeout_at(deadline, self.record_all(test)).await.is_err() {
-            self.record_problem("did not answer all queries in time");
-        }
-    }
-
-    async fn record_all(&self, test: &Range<i64>) {
         let count = self.recording.lock().observed.len();
         for position in 0..count {
-            self.record_throttling(position, test).await;
+            self.record_throttling(position, test, deadline).await;
         }
         for query in &self.queries {
-            let answer = self.query_range(query, test).await;
-            let answer = answer.inspect_err(|problem| self.record_problem(problem));
+            let series = self
+                .record_answer(self.query_range(query, test), query, deadline)
+                .await;
             let text = self.cluster.qualify(&clean_text(query));
-            let result = Query::new(text, answer.unwrap_or_default(), test);
+            let result = Query::new(text, named_readings(&series, step_for(test)), test);
             self.recording.lock().queries.push(result);
         }
     }
 
+    /// Records the answer's problems, and returns its data. `subject`: what to call the query.
+    async fn record_answer(
+        &self,
+        asking: impl Future<Output = QueryAnswer>,
+        subject: &str,
+        deadline: Instant,
+    ) -> Vec<TimeSeries> {
+        if Instant::now() >= deadline {
+            self.record_problem(&format!("had no time left for the query {subject}"));
+            return Vec::new();
+        }
+        let Ok(answer) = timeout_at(deadline, asking).await else {
+            self.record_problem(&too_slow_text(subject));
+            return Vec::new();
+        };
+        for problem in &answer.problems {
+            self.record_problem(problem);
+        }
+        answer.series
+    }
+
     /// `position`: of the pods in `Recording::observed`.
-    async fn record_throttling(&self, position: usize, test: &Range<i64>) {
+    async fn record_throttling(&self, position: usize, test: &Range<i64>, deadline: Instant) {
         let Some(namespace) = self.namespace_to_query(&self.recording.lock().observed[position])
         else {
             return;
@@ -99,10 +117,11 @@ impl Prometheus {
             ("time", (test.end + MARGIN_SECONDS).to_string()),
         ];
         let subject = format!("{THROTTLED_PERIODS} in {namespace}");
-        match self.ask(&self.url("query", &parameters), &subject).await {
-            Ok(answer) => add_throttling(&mut self.recording.lock().observed[position], &answer),
-            Err(problem) => self.record_problem(&problem),
-        }
+        let url = self.url("query", &parameters);
+        let series = self
+            .record_answer(self.ask(&url, &subject), &subject, deadline)
+            .await;
+        add_throttling(&mut self.recording.lock().observed[position], &series);
     }
 
     /// `None` if the pods are in another cluster, or have no CPU limit that could throttle them.
@@ -114,12 +133,8 @@ impl Prometheus {
         (is_in_this_cluster && has_cpu_limit).then(|| observed.namespace.clone())
     }
 
-    async fn query_range(
-        &self,
-        query: &str,
-        test: &Range<i64>,
-    ) -> Result<Vec<(String, Vec<Reading>)>, Problem> {
-        let step = 1 + (test.end - test.start) / MAX_VALUES;
+    async fn query_range(&self, query: &str, test: &Range<i64>) -> QueryAnswer {
+        let step = step_for(test);
         // The value at a time is shown for the step before it.
         let first_time = test.start + step;
         let parameters = [
@@ -128,33 +143,21 @@ impl Prometheus {
             ("end", test.end.max(first_time).to_string()),
             ("step", step.to_string()),
         ];
-        let answer = self
-            .ask(&self.url("query_range", &parameters), query)
-            .await?;
-        let readings = answer.iter().map(|series| {
-            series
-                .samples()
-                .into_iter()
-                .map(|(to, value)| Reading { from: to - step, to, value, ..Reading::default() })
-                .collect()
-        });
-        Ok(distinct_names(&answer).into_iter().zip(readings).collect())
+        self.ask(&self.url("query_range", &parameters), query).await
     }
 
     /// `subject`: what to call the query if there is a problem.
-    async fn ask(&self, url: &str, subject: &str) -> Result<Vec<TimeSeries>, Problem> {
-        let answer = match self.get(url).await {
-            Ok((_status, Response { data: Some(data), .. })) => data.result,
-            Ok((status, failure)) => return Err(self.refusal_text(status, failure, subject)),
-            Err(error) => return Err(format!("cannot be reached: {}", in_short(&error))),
+    async fn ask(&self, url: &str, subject: &str) -> QueryAnswer {
+        let began = Instant::now();
+        let problem = match self.get(url).await {
+            Ok((_status, response)) if response.is_from_prometheus() => {
+                return response.into_answer(subject);
+            }
+            Ok((status, failure)) => self.refusal_text(status, failure, subject),
+            Err(_) if began.elapsed() > SLOW_QUERY => too_slow_text(subject),
+            Err(error) => format!("cannot be reached: {}", in_short(&error)),
         };
-        if answer.is_empty() {
-            Err(format!("has no data for {subject}"))
-        } else if answer.iter().all(|series| series.samples().is_empty()) {
-            Err(format!("has no numbers for {subject}, only values such as NaN or histograms"))
-        } else {
-            Ok(answer)
-        }
+        QueryAnswer { series: Vec::new(), problems: vec![problem] }
     }
 
     fn record_problem(&self, problem: &str) {
@@ -167,7 +170,7 @@ impl Prometheus {
         clean_text(&format!("Prometheus {name} {problem}"))
     }
 
-    fn refusal_text(&self, status: StatusCode, failure: Response, subject: &str) -> Problem {
+    fn refusal_text(&self, status: StatusCode, failure: Response, subject: &str) -> String {
         let error = failure
             .error
             .unwrap_or(format!("unexpected response ({status})"));
@@ -179,6 +182,7 @@ impl Prometheus {
             StatusCode::BAD_REQUEST | StatusCode::UNPROCESSABLE_ENTITY => {
                 format!("rejected the query {subject}: {error}")
             }
+            StatusCode::GATEWAY_TIMEOUT => too_slow_text(subject),
             _ => format!(
                 "cannot be reached: {error}. To list the Services: kubectl get services -n {}{}",
                 self.service.namespace,
@@ -206,4 +210,20 @@ impl Prometheus {
             "/api/v1/namespaces/{namespace}/services/{service_and_port}/proxy{path}/api/v1/{endpoint}?{parameters}"
         )
     }
+}
+
+/// The seconds between two values of a query.
+fn step_for(test: &Range<i64>) -> i64 {
+    1 + (test.end - test.start) / MAX_VALUES
+}
+
+fn named_readings(all: &[TimeSeries], step: i64) -> Vec<(String, Vec<Reading>)> {
+    let readings = all.iter().map(|series| {
+        series
+            .samples()
+            .into_iter()
+            .map(|(to, value)| Reading { from: to - step, to, value, ..Reading::default() })
+            .collect()
+    });
+    distinct_names(all).into_iter().zip(readings).collect()
 }

@@ -22,10 +22,55 @@ pub struct Response {
     /// Prometheus calls this field `error`, and the API server `message`.
     #[serde(alias = "message")]
     pub error: Option<String>,
+    /// Only Prometheus sets it.
+    #[serde(rename = "errorType")]
+    error_type: Option<String>,
+    warnings: Vec<String>,
+}
+
+impl Response {
+    /// False if the request has not reached Prometheus.
+    pub fn is_from_prometheus(&self) -> bool {
+        self.data.is_some() || self.error_type.is_some()
+    }
+
+    /// Prometheus can send data together with an error or warnings. `query`: what to call the query.
+    pub fn into_answer(self, query: &str) -> QueryAnswer {
+        let series = self.data.map(|data| data.result).unwrap_or_default();
+        let mut problems = Vec::new();
+        if let Some(error) = self.error {
+            problems.push(match self.error_type.as_deref() {
+                Some("timeout" | "canceled") => format!("{}: {error}", too_slow_text(query)),
+                Some("bad_data") => format!("rejected the query {query}: {error}"),
+                _ => format!("had an error in the query {query}: {error}"),
+            });
+        } else if series.is_empty() {
+            problems.push(format!("has no data for {query}"));
+        } else if series.iter().all(|series| series.samples().is_empty()) {
+            problems
+                .push(format!("has no numbers for {query}, only values such as NaN or histograms"));
+        }
+        if !self.warnings.is_empty() {
+            let warnings = self.warnings.join("; ");
+            problems.push(format!("may have only a partial result for {query}: {warnings}"));
+        }
+        QueryAnswer { series, problems }
+    }
+}
+
+pub struct QueryAnswer {
+    pub series: Vec<TimeSeries>,
+    /// Each is the end of a sentence about Prometheus, such as `cannot be reached`.
+    pub problems: Vec<String>,
+}
+
+pub fn too_slow_text(query: &str) -> String {
+    format!("took too long for the query {query}")
 }
 
 #[derive(Deserialize)]
 pub struct Matrix {
+    #[serde(default)]
     pub result: Vec<TimeSeries>,
 }
 
@@ -97,6 +142,31 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn errors_and_warnings_are_shown_with_their_query_and_keep_the_data() {
+        let data = json!({"result": [{"metric": {}, "values": [[1, "2"]]}]});
+        for (response, series, problems) in [
+            (json!({"data": data}), 1, &[][..]),
+            (json!({"data": {"result": []}}), 0, &["has no data for up"]),
+            (
+                json!({"data": data, "errorType": "execution", "error": "a", "warnings": ["b", "c"]}),
+                1,
+                &["had an error in the query up: a", "may have only a partial result for up: b; c"],
+            ),
+            (
+                json!({"errorType": "timeout", "error": "a"}),
+                0,
+                &["took too long for the query up: a"],
+            ),
+        ] {
+            let response: Response = serde_json::from_value(response).unwrap();
+            assert!(response.is_from_prometheus());
+            let answer = response.into_answer("up");
+            assert_eq!(answer.series.len(), series);
+            assert_eq!(answer.problems, problems);
+        }
+    }
 
     #[test]
     fn only_clean_names_and_finite_numbers_are_read() {
