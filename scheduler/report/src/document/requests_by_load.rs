@@ -138,9 +138,7 @@ impl<'a> RequestsByLoad<'a> {
     /// A request that is very rare, or hangs, shows no change, and must not pass for a healthy one.
     fn with_too_few_samples(&self) -> impl Iterator<Item = &RequestCourse<'a>> {
         let others = self.courses[self.first_changes.len()..].iter();
-        others.filter(|course| {
-            !course.points[self.peak].is_some_and(|point| point.has_enough_samples)
-        })
+        others.filter(|course| !course.can_show_change(self.peak))
     }
 
     fn too_few_text(&self, origin: Option<&str>) -> Option<String> {
@@ -149,7 +147,7 @@ impl<'a> RequestsByLoad<'a> {
             .map(|course| without_origin(course.name, origin))
             .collect();
         let named = first_and_count(&names, "more name")?;
-        Some(format!("Too few responses at the highest load to tell: {named}."))
+        Some(format!("Too few responses to tell: {named}."))
     }
 }
 
@@ -236,6 +234,17 @@ mod tests {
             .short_table(80);
         let text = plain_text(&table_lines(&table, 80));
         insta::assert_snapshot!("ten_steps", text + &table.conclusion.unwrap_or_default());
+    }
+
+    #[test]
+    fn a_request_with_too_few_samples_at_each_lighter_load_is_not_called_unchanged() {
+        let rows = ["page 100 100 300", "save 100/3 100/4 2000/8"];
+        let summary = summary("✓6 ✓8 ✗16", &rows);
+        let table = RequestsByLoad::new(fixtures::measured(&summary))
+            .unwrap()
+            .short_table(80);
+        assert_eq!(table.left_out, None);
+        assert_eq!(table.conclusion.unwrap(), "Too few responses to tell: save.");
     }
 
     #[test]

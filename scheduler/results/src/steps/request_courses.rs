@@ -72,6 +72,13 @@ impl<'a> RequestCourse<'a> {
             .position(|point| point.is_some_and(has_changed))
     }
 
+    /// Whether it has enough samples to show a change: at the `peak`, and in an earlier step if there is one.
+    pub fn can_show_change(&self, peak: usize) -> bool {
+        let has_enough =
+            |point: &Option<CoursePoint>| point.is_some_and(|point| point.has_enough_samples);
+        has_enough(&self.points[peak]) && (peak == 0 || self.points[..peak].iter().any(has_enough))
+    }
+
     fn first_added_time(&self) -> f64 {
         let point = self
             .first_change()
