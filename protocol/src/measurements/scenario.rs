@@ -102,7 +102,10 @@ impl Scenario {
         let planned = (self.planned? - self.skipped as f64).max(0.0);
         let due = self.completed as f64 + self.dropped as f64 + self.interrupted as f64;
         let never_due = (planned - due).clamp(0.0, self.due_at_end.round());
-        Some(planned - never_due)
+        // k6 may start one more just as the time ends, which must not make up for a dropped one.
+        let made = self.completed as f64 + self.cut_by_planned_end() as f64;
+        let least = if self.dropped > 0 { made + self.dropped as f64 } else { 0.0 };
+        Some((planned - never_due).max(least))
     }
 
     /// Whether any of its iterations became due. With a small part of the load, k6 may give it no VU.
@@ -266,6 +269,25 @@ mod tests {
         ] {
             let rate = peak_rate(&scenarios, |scenario| scenario.requests as f64);
             assert_eq!(rate, expected, "{scenarios:?}");
+        }
+    }
+
+    #[test]
+    fn an_extra_iteration_makes_up_for_no_dropped_one() {
+        for (completed, dropped, interrupted, expected) in
+            [(6, 2, 0, 8.0), (5, 1, 1, 7.0), (3, 1, 0, 6.0), (7, 0, 0, 6.0)]
+        {
+            let scenario = Scenario {
+                planned: Some(6.0),
+                planned_seconds: Some(2.0),
+                end: 2.0,
+                completed,
+                dropped,
+                interrupted,
+                stuck: Some(0),
+                ..Scenario::default()
+            };
+            assert_eq!(scenario.judged_plan(), Some(expected), "{scenario:?}");
         }
     }
 }
