@@ -50,7 +50,7 @@ pub fn outcome_of_scripts(mut runners: Vec<RunnerState>) -> Outcome {
 }
 
 pub fn file(json: serde_json::Value) -> SummaryFile {
-    serde_json::from_value(json).expect("it is a summary.json")
+    SummaryFile::migrate(json).expect("it is a summary.json")
 }
 
 /// A run in a history.

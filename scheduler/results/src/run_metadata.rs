@@ -24,7 +24,7 @@ pub struct RunMetadata {
     pub scripts: BTreeSet<String>,
     /// A checksum of the script's code. None if it is unknown, or if the runners have different ones.
     pub content: Option<String>,
-    /// None before 0.14.
+    /// None if the file does not say it.
     pub order: Option<Order>,
     /// `--history-name`, which a history uses instead of the name of the Job or command.
     #[serde(skip_serializing_if = "Option::is_none")]

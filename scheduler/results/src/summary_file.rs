@@ -1,12 +1,12 @@
-//! The content of `summary.json`. The same types write today's file, and read that of any release, or k6's own
-//! summaries. So no key may change, and each may be missing.
+//! The content of `summary.json`. The same types write today's file, and read that of any release after `migrate`,
+//! or k6's own summaries. So no key may change, and each may be missing.
 //!
 //! A field of the type `Value` is written by the type that its schema names. Most are read only to be written again.
 
 mod counted_files;
 mod k6_files;
 mod metric_fields;
-mod old_steps;
+mod migrate;
 pub(crate) mod outage;
 pub(crate) mod own_failures;
 mod read_file;
@@ -20,7 +20,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
-use protocol::{Shortage, Stop};
+use protocol::Stop;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer, Serialize};
@@ -58,9 +58,9 @@ pub struct SummaryFile {
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 pub struct TminusFields {
-    /// The version of tminus that wrote this file. Missing before 0.15.
+    /// The version of tminus that wrote this file.
     pub version: Option<String>,
-    /// What the file is about, which decides the keys that it has. Missing before 0.15.
+    /// What the file is about, which decides the keys that it has.
     #[serde(deserialize_with = "or_default")]
     pub kind: Option<FileKind>,
     /// What was tested, such as `Job checkout in load-test`.
@@ -83,7 +83,7 @@ pub struct TminusFields {
     pub verdict: String,
     /// Whether it passed with warnings.
     pub amber: bool,
-    /// Whether it has no failure but those that `--pass-at-limit` excuses. None before 0.13.
+    /// Whether it has no failure but those that `--pass-at-limit` excuses.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub failed_at_limit: Option<bool>,
     /// None unless `--stop-if-missed` has ended the run.
@@ -102,7 +102,7 @@ pub struct TminusFields {
     /// The compared values, in the order in which they decide. A search has a single one, or null.
     #[schemars(schema_with = "one_or_many::<crate::differences::difference::Difference>")]
     pub baseline: Value,
-    /// The earlier runs that `baseline` is about. Missing if a run was compared with none, in a search, and before 0.20.
+    /// The earlier runs that `baseline` is about. Missing if a run was compared with none, and in a search.
     #[schemars(with = "Vec<crate::differences::earlier_run::EarlierRun>")]
     #[serde(skip_serializing_if = "Value::is_null")]
     pub baseline_runs: Value,
@@ -229,29 +229,15 @@ impl SummaryFile {
     }
 
     pub(crate) fn was_short_of_cpu(&self) -> bool {
-        // Up to 0.10, only a note says so, in words that can no longer change.
-        let words = [Shortage::NoCpuLeft, Shortage::WaitedForCpu].map(|it| it.to_string());
-        let in_notes = || words.iter().any(|words| self.has_note(words));
-        self.tminus.run.short_of_cpu.unwrap_or_else(in_notes)
+        self.tminus.run.short_of_cpu == Some(true)
     }
 
     pub(crate) fn was_out_of_ports(&self) -> bool {
-        self.tminus
-            .run
-            .out_of_ports
-            .unwrap_or_else(|| self.has_note("ran out of ports"))
+        self.tminus.run.out_of_ports == Some(true)
     }
 
     pub(crate) fn was_out_of_open_files(&self) -> bool {
-        self.tminus
-            .run
-            .out_of_open_files
-            .unwrap_or_else(|| self.has_note("limit of open files"))
-    }
-
-    /// Only for what the files of older releases say in no other way.
-    fn has_note(&self, words: &str) -> bool {
-        self.tminus.notes.iter().any(|note| note.contains(words))
+        self.tminus.run.out_of_open_files == Some(true)
     }
 
     /// The share of requests that failed, in the protocol with the highest one.
@@ -260,13 +246,13 @@ impl SummaryFile {
         self.tminus.run.protocols().highest_failed_share(http_share)
     }
 
-    /// Empty before 0.7, and in k6's own files.
+    /// Empty if the file has only totals, as k6's own do.
     pub fn scenarios(&self) -> Vec<ScenarioRow> {
         let scenarios = self.tminus.run.scenarios.iter();
         scenarios.map(|scenario| scenario.row.clone()).collect()
     }
 
-    /// The names of the scripts' files. Empty if they are unknown, as before 0.9.
+    /// The names of the scripts' files. Empty if they are unknown.
     pub fn scripts(&self) -> BTreeSet<String> {
         let tested = self.tminus.tested.as_ref();
         tested
@@ -307,8 +293,8 @@ impl SummaryFile {
             .map(|scenario| scenario.row.load.end);
         let end = ends.reduce(f64::max)?;
         let has_missed_threshold = self.tminus.exit_code == Some(protocol::exit::THRESHOLDS);
-        // k6 also ends early if its last stage plans no load. An older file cannot tell that from an abort.
-        let was_aborted = has_missed_threshold && self.tminus.run.aborted != Some(false);
+        // k6 also ends early if its last stage plans no load.
+        let was_aborted = has_missed_threshold && self.tminus.run.aborted == Some(true);
         let is_early = end + 1.0 < self.planned_end()?;
         (was_aborted && is_early).then_some(end as u32)
     }
@@ -331,12 +317,12 @@ impl SummaryFile {
         Duration::try_from_secs_f64(self.tminus.skipped_seconds.unwrap_or(0.0)).unwrap_or_default()
     }
 
-    /// Whether offsets spread the runners' arrivals, which lowers latencies. They never did up to 0.6.0.
+    /// Whether offsets spread the runners' arrivals, which lowers latencies.
     pub fn is_interleaved(&self) -> bool {
         self.tminus.interleaved == Some(true)
     }
 
-    /// None for a script's own metric before 0.10, and in k6's `--summary-export`.
+    /// None if the file does not say it, as for a script's own metric in k6's `--summary-export`.
     pub fn unit(&self, metric: &str) -> Option<Unit> {
         built_in_unit(metric).or(self.tminus.run.units.get(metric).copied())
     }

@@ -13,7 +13,7 @@ pub struct TestId {
     owner: Owner,
     /// In its suite. A single test has 1.
     pub number: usize,
-    /// Empty if they are unknown, as before 0.9.
+    /// Empty if they are unknown.
     scripts: BTreeSet<String>,
     content: Option<String>,
     order: Option<Order>,

@@ -103,7 +103,7 @@ fn optional_parts() -> Value {
     let step = json!({"byRequest": {"a": {}}});
     let script = json!({"metrics": run()["metrics"], "overTime": [{}]});
     to_json(&fixtures::file(json!({"tminus": {
-        "wanted": 1, "oldResult": true, "units": {"a": "time"}, "steps": [step], "coarserSteps": [step],
+        "version": protocol::VERSION, "wanted": 1, "oldResult": true, "units": {"a": "time"}, "steps": [step], "coarserSteps": [step],
         "load": {"planned": 1, "made": 1}, "scenarios": [scenario], "scenarioTags": [requests], "groups": [group],
         "byRequest": {"a": requests}, "clusters": [{}], "scripts": [script],
         "stop": {"threshold": "a", "missedFrom": 1, "at": 2},

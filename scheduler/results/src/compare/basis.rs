@@ -3,7 +3,6 @@
 use super::same_plan::may_have_same_load;
 use crate::differences::compared_value::MIN_FACTOR;
 use crate::steps::load_limit::{LimitRange, LoadLimit};
-use crate::steps::step::Step;
 use crate::summary_file::SummaryFile;
 
 pub enum Basis<'a> {
@@ -86,27 +85,15 @@ impl SummaryFile {
 
     /// Whether it failed as a stress test is meant to: it has a limit, and only its thresholds failed.
     pub(crate) fn has_failed_at_limit(&self) -> bool {
-        // A file of 0.12 or older shows its other failures only in its numbers.
-        let load = self.tminus.run.load;
-        let has_missed_min_load = load.is_some_and(|load| {
-            load.required_share
-                .is_some_and(|required| load.made_share() < required)
-        });
-        let has_other_failure = self.tminus.failed_at_limit == Some(false)
-            || self.has_regression()
-            || self.lacks_runners()
-            || has_missed_min_load;
         self.tminus.exit_code == Some(protocol::exit::THRESHOLDS)
+            && self.tminus.failed_at_limit == Some(true)
             && self.has_limit()
-            && !has_other_failure
+            && !self.lacks_runners()
     }
 }
 
 pub fn load_limit(run: &SummaryFile) -> Option<LoadLimit<'_>> {
-    // Up to 0.11, an aborted ramp could end with steps that never ran.
-    let has_run = |step: &Step| step.requests > 0 || step.holds.is_some() || step.has_given_way();
-    let all = &run.tminus.run.steps;
-    let steps = &all[..=all.iter().rposition(has_run)?];
+    let steps = &run.tminus.run.steps;
     if is_judged(run) {
         LoadLimit::from_steps(steps)
     } else {

@@ -89,7 +89,6 @@ fn is_same_step(one: &Step, other: &Step) -> bool {
         .saturating_sub(one.from.max(other.from));
     let is_same_time = shared > seconds(one).max(seconds(other)) / 2;
     let is_same_load = one.vus == other.vus && one.rate == other.rate;
-    // Version 0.10 gives a ramp its planned VUs, instead of the VUs that ran.
     has_same_time(one, other) || (is_same_time && is_same_load)
 }
 

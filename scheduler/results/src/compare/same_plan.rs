@@ -110,7 +110,7 @@ fn sorted(rows: &[ScenarioRow]) -> Vec<Scenario> {
 
 fn has_same_load(before: &Scenario, now: &Scenario) -> bool {
     // Looping VUs cause the same load however long they run. But if the earlier run did not record the shape of its
-    // ramp, as before 0.9, only the duration shows that the ramp changed.
+    // ramp, only the duration shows that the ramp changed.
     let is_unknown_ramp =
         before.average_of_peak.is_none() && now.average_of_peak.is_some_and(|share| share < 1.0);
     let does_duration_matter = before.planned.is_some() || is_unknown_ramp;

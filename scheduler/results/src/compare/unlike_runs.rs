@@ -15,7 +15,7 @@ pub enum UnlikeRuns {
         before: Vec<ScenarioRow>,
         now: Vec<ScenarioRow>,
     },
-    /// A result or its agents are older than 0.19.
+    /// A result does not say what it planned.
     UnknownPlan,
 }
 

@@ -223,7 +223,7 @@ impl PastRun {
         (is_replaced && !is_of_script).then_some(own_name)
     }
 
-    /// The runs that it was compared with. Empty if there were none, and before 0.20.
+    /// The runs that it was compared with. Empty if there were none.
     pub fn compared_with(&self) -> Vec<EarlierRun> {
         Vec::deserialize(&self.file.tminus.baseline_runs).unwrap_or_default()
     }
@@ -233,19 +233,10 @@ impl PastRun {
         self.file.pipeline()
     }
 
-    /// The share of the planned iterations that were completed. `None` if the script does not plan a number of
-    /// iterations, or if the result is from tminus 0.3.0, which did not record them.
+    /// The share of the planned iterations that were completed. `None` if the script plans no number of them.
     pub fn made_share(&self) -> Option<f64> {
-        let stored = self
-            .file
-            .tminus
-            .run
-            .load
-            .filter(|load| load.planned > 0.0)?;
-        // Up to 0.10, the stored sum lacks the iterations that the planned end cut off.
-        let of_scenarios = CompletedIterations::from_scenarios(&self.file.scenarios(), None);
-        let share = of_scenarios.map_or(0.0, CompletedIterations::made_share);
-        Some(share.max(stored.made_share()))
+        let load = self.file.tminus.run.load?;
+        (load.planned > 0.0).then(|| load.made_share())
     }
 
     /// The share of requests that failed, in the protocol with the highest one.
@@ -313,7 +304,7 @@ impl PastRun {
         if let Some(is_same) = is_same_plan(&before, &load.scenarios, load.skipped) {
             return is_same;
         }
-        // k6's own files, and results up to 0.6.0, only have totals.
+        // Some files, such as k6's own, only have totals.
         let planned =
             CompletedIterations::from_scenarios(&load.scenarios, None).map(|load| load.planned);
         let planned_before = self.file.tminus.run.load.map(|load| load.planned);

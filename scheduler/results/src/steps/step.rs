@@ -30,10 +30,10 @@ pub struct Step {
     pub rate: Option<[f64; 2]>,
     pub requests: u64,
     pub failed: u64,
-    /// None before 0.12, and if the runners counted their checks only for the whole test.
+    /// None if the runners counted their checks only for the whole test.
     pub checks: Option<u64>,
     pub failed_checks: Option<u64>,
-    /// The test's most frequent names, such as `GET /orders`, if they have requests in this step. Empty before 0.12.
+    /// The test's most frequent names, such as `GET /orders`, if they have requests in this step.
     pub by_request: BTreeMap<String, StepRequests>,
     /// How many iterations were dropped.
     pub dropped: u64,

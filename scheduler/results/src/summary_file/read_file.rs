@@ -5,13 +5,10 @@ use std::io::{self, Read};
 use std::path::Path;
 
 use program::decode_text;
-use program::url_text::file_name_of_segment;
 use protocol::clean::clean_text;
-use serde::Deserialize;
 use serde_json::Value;
 
 use super::{SummaryFile, k6_files};
-use crate::summary_file::old_steps::add_doubts_to_old_steps;
 
 const FILE_THAT_IS_MEANT: &str =
     "use the summary.json in the --results of an earlier run, or k6's --summary-export";
@@ -31,7 +28,8 @@ impl SummaryFile {
     /// Also reads a list of tests, or a comparison. Empty if the file cannot be read.
     pub(crate) fn read_any(path: &Path) -> Self {
         let text = read_if_small(path).ok().and_then(decode_text);
-        serde_json::from_str(&text.unwrap_or_default()).unwrap_or_default()
+        let json = serde_json::from_str(&text.unwrap_or_default());
+        json.and_then(Self::migrate).unwrap_or_default()
     }
 
     /// Whether `tminus compare` has written this file.
@@ -57,7 +55,7 @@ impl SummaryFile {
         if json.get("tminus").is_none() {
             k6_files::convert(&mut json);
         }
-        let mut file = Self::deserialize(json).map_err(|error| {
+        let mut file = Self::migrate(json).map_err(|error| {
             let error = clean_text(&error.to_string());
             format!("it is not the result of a run ({error}): {FILE_THAT_IS_MEANT}")
         })?;
@@ -78,17 +76,6 @@ impl SummaryFile {
             // It is the upper end of a range that begins at 0.
             scenario.row.load.due_at_end = scenario.row.load.due_at_end.max(0.0);
         }
-        if file.tminus.version.is_none()
-            && let Some(tested) = &mut file.tminus.tested
-        {
-            // Up to 0.14, these names were stored as in a URL.
-            tested.scripts = tested
-                .scripts
-                .iter()
-                .map(|name| file_name_of_segment(name))
-                .collect();
-        }
-        add_doubts_to_old_steps(&mut file);
         Ok(file)
     }
 }

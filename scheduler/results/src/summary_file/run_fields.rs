@@ -36,7 +36,7 @@ pub struct RunFields {
     /// Whether nothing was measured (`--start-only`). Keys that need measurements are then null or empty.
     #[serde(skip_serializing_if = "Not::not")]
     pub start_only: bool,
-    /// Only with `--start-only`, in place of `scenarios`. Missing before 0.19, and with older agents.
+    /// Only with `--start-only`, in place of `scenarios`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<Vec<PlanFields>>")]
     pub plan: Option<Value>,
@@ -59,13 +59,12 @@ pub struct RunFields {
     /// Only with `--start-only`: the second after which nothing succeeded, because of a hang or of `abortOnFail`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cut_short_at: Option<u32>,
-    /// Whether a threshold ended the load early, by `abortOnFail` or `--stop-if-missed`. Missing with `--start-only`, and
-    /// before 0.21.
+    /// Whether a threshold ended the load early, by `abortOnFail` or `--stop-if-missed`. Missing with `--start-only`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub aborted: Option<bool>,
-    /// Whether any runner was short of CPU. None before 0.11, and with `--start-only` if an agent is older than 0.18.
+    /// Whether any runner was short of CPU. None if that is unknown.
     pub short_of_cpu: Option<bool>,
-    /// Whether any runner has reported that it ran out of ports. None before 0.19, or if that is unknown.
+    /// Whether any runner has reported that it ran out of ports. None if that is unknown.
     pub out_of_ports: Option<bool>,
     /// The same for its limit of open files.
     pub out_of_open_files: Option<bool>,
@@ -90,7 +89,7 @@ pub struct RunFields {
     pub by_request: BTreeMap<String, RequestFields>,
     pub protocols: Option<ProtocolCounts>,
     pub requests: Option<RequestCounts>,
-    /// The intervals of the test. Empty before 0.3.
+    /// The intervals of the test.
     pub over_time: Vec<IntervalFields>,
     /// How often requests failed for each reason.
     pub failures: BTreeMap<String, u64>,
@@ -221,7 +220,7 @@ pub struct GroupFields {
     pub duration: Option<LatencyFields>,
 }
 
-/// These counts are also in `overTime`, but programs written for version 0.2 look for them here.
+/// The requests of each interval, which are also in `overTime`.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 pub struct RequestCounts {

@@ -31,7 +31,7 @@ pub fn limit_values(tests: &[StressTest]) -> Vec<ComparedValue> {
     values
 }
 
-/// Whether the steps of all tests count checks. Results from before 0.12 have no checks in their steps.
+/// Whether the steps of all tests count checks.
 pub fn has_checks_in_steps(tests: &[StressTest]) -> bool {
     tests.iter().all(|test| test.limit.peak.checks.is_some())
 }

@@ -1,0 +1,178 @@
+//! Gives the result of any release today's form. No other code knows an old form.
+//!
+//! A file has had its `version` only since 0.15, so each step goes by a key that the file lacks. What a release never
+//! stored stays unknown.
+
+use program::url_text::file_name_of_segment;
+use protocol::{Attempts, exit};
+use serde::Deserialize;
+use serde_json::Value;
+
+use super::SummaryFile;
+use crate::merge::scenario_rows::CompletedIterations;
+use crate::steps::step::{MAX_DROPPED_SHARE, Step, StepDoubt, are_too_many_failed};
+use crate::thresholds::allowed_failures::FailureAllowance;
+
+impl SummaryFile {
+    /// `json`: the content of a `summary.json` of any release.
+    pub(crate) fn migrate(mut json: Value) -> serde_json::Result<Self> {
+        add_stuck_iterations(&mut json);
+        let mut file = Self::deserialize(json)?;
+        if file.tminus.version.is_none() {
+            decode_script_names(&mut file);
+        }
+        if file.tminus.failed_at_limit.is_none() {
+            add_failed_at_limit(&mut file);
+        }
+        let is_measured = !file.is_start_only();
+        if is_measured && file.tminus.run.short_of_cpu.is_none() {
+            add_doubts_to_steps(&mut file);
+            add_cut_off_iterations(&mut file);
+        }
+        if is_measured && file.tminus.run.aborted.is_none() {
+            // Before 0.21, any missed threshold may have aborted the load.
+            file.tminus.run.aborted = Some(file.tminus.exit_code == Some(exit::THRESHOLDS));
+        }
+        remove_steps_that_never_ran(&mut file);
+        add_shortages(&mut file);
+        Ok(file)
+    }
+}
+
+/// 0.7 and 0.8 say only whether all of a scenario's interruptions were normal.
+fn add_stuck_iterations(json: &mut Value) {
+    let Some(Value::Array(scenarios)) = json.pointer_mut("/tminus/scenarios") else {
+        return;
+    };
+    for scenario in scenarios {
+        if scenario["stuck"].is_null() && scenario["interrupted"].is_u64() {
+            let are_normal = scenario["hasLongIterations"] == true;
+            scenario["stuck"] = if are_normal { 0.into() } else { scenario["interrupted"].clone() };
+        }
+    }
+}
+
+/// Up to 0.14, these names were stored as in a URL.
+fn decode_script_names(file: &mut SummaryFile) {
+    if let Some(tested) = &mut file.tminus.tested {
+        let names = tested.scripts.iter();
+        tested.scripts = names.map(|name| file_name_of_segment(name)).collect();
+    }
+}
+
+/// Up to 0.12, only the numbers show whether more than thresholds failed.
+fn add_failed_at_limit(file: &mut SummaryFile) {
+    let load = file.tminus.run.load;
+    let has_other_failure =
+        file.has_regression() || load.is_some_and(CompletedIterations::is_too_small);
+    let has_missed_threshold = file.tminus.exit_code == Some(exit::THRESHOLDS);
+    file.tminus.failed_at_limit = Some(has_missed_threshold && !has_other_failure);
+}
+
+/// Up to 0.10, steps had no doubts, and could hold although their requests failed.
+fn add_doubts_to_steps(file: &mut SummaryFile) {
+    let limits_failures = |(metric, expression): (&String, &String)| {
+        metric == "http_req_failed"
+            && FailureAllowance::from_threshold(metric, expression) == FailureAllowance::Limit
+    };
+    let has_limit = file.metrics.thresholds().into_iter().any(limits_failures);
+    let run = &mut file.tminus.run;
+    for step in &mut run.steps {
+        let is_failing =
+            are_too_many_failed(Attempts { requests: step.requests, failed: step.failed });
+        let mut stalls = run.events.iter().filter(|event| event.is_stall_of_all());
+        let has_stalled = stalls.any(|stall| stall.from < step.to && step.from < stall.to);
+        let has_dropped = step.dropped as f64 > MAX_DROPPED_SHARE * step.requests as f64;
+        if step.holds != Some(false) && is_failing && !has_limit {
+            step.holds = None;
+            step.doubt = Some(StepDoubt::Failures);
+        } else if step.holds.is_none() && has_stalled {
+            step.doubt = Some(StepDoubt::Stall);
+        } else if step.holds.is_none() && has_dropped {
+            step.doubt = Some(StepDoubt::Dropped);
+        }
+    }
+}
+
+/// Up to 0.10, the sum of the iterations lacks those that the planned end cut off.
+fn add_cut_off_iterations(file: &mut SummaryFile) {
+    let of_scenarios = CompletedIterations::from_scenarios(&file.scenarios(), None);
+    if let (Some(load), Some(of_scenarios)) = (&mut file.tminus.run.load, of_scenarios)
+        && of_scenarios.made_share() > load.made_share()
+    {
+        load.made = of_scenarios.made_share() * load.planned;
+    }
+}
+
+/// Up to 0.11, an aborted ramp could end with such steps.
+fn remove_steps_that_never_ran(file: &mut SummaryFile) {
+    if file.tminus.version.is_some() {
+        return;
+    }
+    let has_run = |step: &Step| step.requests > 0 || step.holds.is_some() || step.has_given_way();
+    let steps = &mut file.tminus.run.steps;
+    let last = steps.iter().rposition(has_run);
+    steps.truncate(last.map_or(0, |position| position + 1));
+}
+
+/// Only a note names a shortage of CPU up to 0.10, and one of ports or open files up to 0.18.
+fn add_shortages(file: &mut SummaryFile) {
+    let notes = &file.tminus.notes;
+    let run = &mut file.tminus.run;
+    for (shortage, words) in [
+        (&mut run.short_of_cpu, &["had no CPU left", "had to wait for a CPU"][..]),
+        (&mut run.out_of_ports, &["ran out of ports"]),
+        (&mut run.out_of_open_files, &["limit of open files"]),
+    ] {
+        let names_shortage = |note: &String| words.iter().any(|words| note.contains(words));
+        if shortage.is_none() && notes.iter().any(names_shortage) {
+            *shortage = Some(true);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::summary_file::to_json;
+
+    #[test]
+    fn an_old_file_gets_the_keys_of_today() {
+        let interrupted = |are_normal| json!({"scenarios": [{"name": "a", "interrupted": 4, "hasLongIterations": are_normal}]});
+        let failed = json!({"exitCode": 99});
+        let too_few = json!({"exitCode": 99, "load": {"planned": 9, "made": 4, "minShare": 0.9}});
+        let cut_off = json!({
+            "load": {"planned": 100, "made": 96},
+            "scenarios": [{"name": "a", "planned": 100, "completed": 100}],
+        });
+        let steps = json!({"steps": [{"requests": 40, "failed": 30, "holds": true}, {"from": 5}]});
+        let starved = json!({"notes": ["a had no CPU left", "b ran out of ports"]});
+        let of_baseline = json!({"notes": ["the baseline ran out of ports"], "outOfPorts": false});
+        for (old, key, expected) in [
+            (&interrupted(false), "/scenarios/0/stuck", json!(4)),
+            (&interrupted(true), "/scenarios/0/stuck", json!(0)),
+            (
+                &json!({"tested": {"scripts": ["a%20b.js"]}}),
+                "/tested/scripts/0",
+                json!("a b.js"),
+            ),
+            (&failed, "/failedAtLimit", json!(true)),
+            (&failed, "/aborted", json!(true)),
+            (&too_few, "/failedAtLimit", json!(false)),
+            (&cut_off, "/load/made", json!(100.0)),
+            (&steps, "/steps/0/doubt", json!("failures")),
+            (&steps, "/steps/1", Value::Null),
+            (&starved, "/shortOfCpu", json!(true)),
+            (&starved, "/outOfPorts", json!(true)),
+            (&starved, "/outOfOpenFiles", Value::Null),
+            (&of_baseline, "/outOfPorts", json!(false)),
+        ] {
+            let mut file = SummaryFile::migrate(json!({"tminus": old})).unwrap();
+            file.tminus.run.wanted = Some(1);
+            let today = to_json(&file.tminus);
+            assert_eq!(today.pointer(key).unwrap_or(&Value::Null), &expected, "{key} of {old}");
+        }
+    }
+}
