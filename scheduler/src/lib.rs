@@ -19,8 +19,8 @@ use std::{env, fs, io};
 use clap::CommandFactory;
 use model::Error;
 use program::terminal;
+use results::ExitReason;
 use results::compare::summary_paths;
-use results::{ExitReason, OutputDirectory};
 
 use cli::{Cli, Command, UnparsedOptions, hint_for_unknown, with_script_before_baseline};
 use commands::K6Call;
@@ -95,11 +95,11 @@ pub async fn main() -> ExitCode {
 fn remove_earlier_results(arguments: &[OsString]) {
     let words = arguments.get(1..).unwrap_or_default();
     let options = UnparsedOptions { words, variable: env::var_os };
-    if let Some(path) = options.results_of_new_run() {
+    for directory in options.results_of_new_run() {
         let baselines = options.baselines();
         let files = baselines.iter().flat_map(|path| summary_paths(path));
         let needed: Vec<_> = files.flat_map(fs::canonicalize).collect();
-        report::remove_earlier_results(&OutputDirectory::named_by_user(path), &needed);
+        report::remove_earlier_results(&directory, &needed);
     }
     if let Some(path) = options.results_of_comparison() {
         report::comparison::remove_earlier(&path);

@@ -6,7 +6,6 @@ mod law_tests;
 mod start_only_tests;
 pub mod suites;
 
-use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::Result;
@@ -28,10 +27,11 @@ use crate::document::compared_steps_table::compared_steps_table;
 use crate::document::table_builder::TableBuilder;
 use crate::document::tables::differences_table;
 use crate::document::{Document, MarkedLine, Part, Row, Table, VerdictKind};
-use crate::files::file_names::{HTML_REPORT_FILE, JSON, JUNIT, MARKDOWN};
-use crate::files::part_marker::is_marked;
-use crate::files::result_files::{old_files, remove_old, write_files};
-use crate::html::STYLES_FILE;
+use crate::files::earlier_results::remove_result;
+pub use crate::files::file_names::RESULT_FILES as FILES;
+use crate::files::file_names::{HTML_REPORT_FILE, JSON, shows_tminus};
+use crate::files::part_marker::marked_parts;
+use crate::files::result_files::write_files;
 use crate::html::overlay_charts::overlay_charts;
 use crate::junit::junit_file::{self, Case, CaseStatus, Suite};
 use crate::junit::{by_name, difference_case, name_earlier_runs};
@@ -42,27 +42,21 @@ use crate::wording::comparing::comparison_lines::{
     comparison_line, comparison_warning, conclusion_text, failed_gate_text,
 };
 
-/// The files that [`write()`] replaces.
-pub const FILES: [&str; 5] = [JSON, JUNIT, MARKDOWN, HTML_REPORT_FILE, STYLES_FILE];
 const EARLIER_RUNS_IN_LOG: usize = 5;
 
 /// Removes an earlier comparison, which would pass for the new one if that is refused. A run's result stays.
 pub fn remove_earlier(directory: &Path) {
     if has_comparison(directory) {
         // Whatever keeps a file from being removed is reported when the new one is written.
-        let _ = remove_old(&OutputDirectory::named_by_user(directory.to_owned()));
+        let _ = remove_result(&OutputDirectory::named_by_user(directory.to_owned()), &[]);
     }
 }
 
 /// Whether a run has written to this directory, even if it has not ended, or only to that of one of its stages.
 pub fn has_files_of_run(directory: &Path) -> bool {
-    let has_result = result_in(directory).is_some() || !old_files(directory).is_empty();
-    let mut entries = fs::read_dir(directory).into_iter().flatten().flatten();
-    let has_part = entries.any(|entry| {
-        let name = entry.file_name();
-        is_marked(&OutputDirectory::named_by_user(directory.to_owned()).join(name))
-    });
-    has_part || (has_result && !has_comparison(directory))
+    let has_result = result_in(directory).is_some() || shows_tminus(directory, HTML_REPORT_FILE);
+    let parts = marked_parts(&OutputDirectory::named_by_user(directory.to_owned()));
+    !parts.is_empty() || (has_result && !has_comparison(directory))
 }
 
 fn has_comparison(directory: &Path) -> bool {

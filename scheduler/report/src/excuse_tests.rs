@@ -127,7 +127,10 @@ fn covers_finding(finding: &Finding) -> Vec<Excuse> {
         | Finding::NeverAppeared { .. }
         | Finding::AbortedFor(_) => vec![Excuse::CommandDropsCode],
         // The user has asked tminus for these, and not k6.
-        Finding::LoadTooSmall(_) | Finding::NotEvaluated(..) | Finding::Comparison(_) => vec![],
+        Finding::LoadTooSmall(_)
+        | Finding::NotEvaluated(..)
+        | Finding::Comparison(_)
+        | Finding::NotSaved(_) => vec![],
         Finding::ThresholdFailed(_) | Finding::Stopped(_) | Finding::EarlierStage(_) => {
             unreachable!("it has rows of its own")
         }

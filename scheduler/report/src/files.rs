@@ -4,7 +4,7 @@
 
 pub mod earlier_results;
 pub mod file_names;
-mod foreign_files;
+pub mod own_files;
 pub mod part_marker;
 pub mod result_files;
 pub mod script_files;

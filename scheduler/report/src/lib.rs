@@ -30,12 +30,11 @@ mod shop_fixture;
 
 use std::path::{Path, PathBuf};
 
-use program::Output;
 use program::terminal::{print_error_line, print_json};
+use program::{Output, warn_once};
 use results::summary_file::SummaryFile;
 use results::{OutputDirectory, ResultOptions, Summary};
 use screen::Stream;
-use tracing::warn;
 
 use files::result_files;
 use text::MetricForm;
@@ -44,8 +43,8 @@ pub use command::{command_result, test_of_command};
 pub use document::run_document;
 pub use files::earlier_results::remove_earlier_results;
 pub use files::file_names::{HTML_REPORT_FILE, subdirectory};
-pub use files::result_files::{remove_old, write_live, write_trial};
-pub use files::script_files::show_script_summary;
+pub use files::result_files::{remove_page, write_live, write_result, write_trial};
+pub use files::script_files::{has_script_files, show_script_summary};
 pub use html::PAGE_RELOAD_INTERVAL;
 pub use wording::common::request_names;
 pub use wording::comparing::comparison_lines::left_out_text;
@@ -54,27 +53,27 @@ pub use wording::judging::obstacle_text::{target_note_text, unused_history_text}
 pub use wording::judging::verdict::verdict;
 pub use wording::load::totals_text::{ADVICE_ON_DROPS, ADVICE_ON_GATE};
 
-/// Writes the files of a result, and returns the path of the HTML report. Does nothing without a `directory`.
-pub fn write_result(summary: &Summary, directory: Option<&OutputDirectory>) -> Option<PathBuf> {
-    result_files::write_result(summary, directory?)
-        .inspect_err(|error| warn!("some files of the result could not be written: {error:#}"))
-        .ok()
+/// Adds a result to the directory of `--history`, and returns the path of the updated `history.html`. The error is a
+/// sentence for the verdict.
+pub fn keep_in_history(
+    summary: SummaryFile,
+    directory: &OutputDirectory,
+    options: &ResultOptions,
+) -> Result<PathBuf, String> {
+    result_files::write_history(summary, directory, options).map_err(|error| {
+        format!("the result could not be saved in {}: {error}", directory.path().display())
+    })
 }
 
-/// Adds a result to the directory of `--history`, and returns the path of the updated `history.html`. Does nothing
-/// without that option.
-///
-/// `summary`: builds the content of `summary.json`. It is called only if needed, because it is slow for many runners.
-pub fn keep_in_history(
-    options: &ResultOptions,
-    summary: impl FnOnce() -> SummaryFile,
-) -> Option<PathBuf> {
-    let directory = options.history_directory()?;
-    result_files::write_history(summary(), &directory, options)
-        .inspect_err(|error| {
-            warn!("the result cannot be saved in {}: {error}", directory.path().display());
-        })
-        .ok()
+/// The sentence for the verdict if a result's files could not be written. If the user has asked for none, that fails
+/// nothing, and this only warns.
+pub fn why_not_saved(error: &anyhow::Error, options: &ResultOptions) -> Option<String> {
+    let text = format!("the result could not be written: {error:#}");
+    if options.results.is_some() && !options.has_default_results {
+        return Some(text);
+    }
+    warn_once(text);
+    None
 }
 
 /// The pages that were written for a result.

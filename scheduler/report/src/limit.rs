@@ -11,7 +11,6 @@ pub mod search_table;
 pub use answer_text::answer_text;
 
 use anyhow::Result;
-use program::warn_once;
 use results::OutputDirectory;
 use results::search::Search;
 
@@ -20,14 +19,7 @@ use crate::document::search_document::document;
 
 /// Writes the result files, which have the same names as those of a normal test. During the search, they contain what
 /// is known so far.
-pub fn write_files(search: &Search, directory: &OutputDirectory) {
-    if let Err(error) = try_to_write(search, directory) {
-        // The files are written repeatedly during a search, so the same error may recur.
-        warn_once(format!("the result cannot be written: {error:#}"));
-    }
-}
-
-fn try_to_write(search: &Search, directory: &OutputDirectory) -> Result<()> {
+pub fn write_files(search: &Search, directory: &OutputDirectory) -> Result<()> {
     let document = document(search, &directory.path());
     let junit = search_junit::render(search)?;
     result_files::write_files(directory, &document, junit, &search_json::render(search))

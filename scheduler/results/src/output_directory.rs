@@ -6,13 +6,12 @@
 //! Checking for links before a write is not enough, because a link can appear right after the check. Instead, each
 //! directory on the way to a file is opened with `O_NOFOLLOW`, which fails on a link.
 
-use std::ffi::{CStr, CString, OsStr};
+use std::ffi::OsStr;
 use std::fs::{self, File};
 use std::io::{self, Write};
-use std::os::fd::{AsFd, OwnedFd};
+use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf, absolute};
 
-use nix::dir::Dir;
 use nix::errno::Errno;
 use nix::fcntl::{OFlag, openat, renameat};
 use nix::sys::stat::{Mode, mkdirat};
@@ -132,21 +131,20 @@ impl OutputDirectory {
         written
     }
 
-    /// Removes a file in this directory, or a subdirectory with its contents. Does nothing if neither exists.
-    pub fn remove(&self, name: &str) -> io::Result<()> {
-        let directory = match self.open(IfMissing::Fail) {
-            Ok(directory) => directory,
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
-            Err(error) => return Err(error),
-        };
-        remove_from(&directory, &CString::new(name)?)?;
-        Ok(())
+    /// Removes a file or a link in this directory. Does nothing if there is none.
+    pub fn remove(&self, name: impl AsRef<OsStr>) -> io::Result<()> {
+        let removed = self.open(IfMissing::Fail).and_then(|directory| {
+            Ok(unlinkat(directory, name.as_ref(), UnlinkatFlags::NoRemoveDir)?)
+        });
+        match removed {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+            other => other,
+        }
     }
 
-    /// Moves a file or a subdirectory to another directory, where it replaces anything of that name.
-    pub fn move_to(&self, name: &str, other: &Self) -> io::Result<()> {
-        other.remove(name)?;
-        renameat(self.open(IfMissing::Fail)?, name, other.open(IfMissing::Create)?, name)?;
+    /// Moves a file or a subdirectory to a directory, where it replaces anything with the new name.
+    pub fn rename(&self, name: &OsStr, other: &Self, new_name: &OsStr) -> io::Result<()> {
+        renameat(self.open(IfMissing::Fail)?, name, other.open(IfMissing::Create)?, new_name)?;
         Ok(())
     }
 
@@ -202,29 +200,6 @@ fn create_file(directory: &OwnedFd, name: &str) -> io::Result<File> {
     Ok(file.into())
 }
 
-/// Removes a file, a link, or a directory with its contents.
-fn remove_from(parent: impl AsFd, name: &CStr) -> nix::Result<()> {
-    match unlinkat(&parent, name, UnlinkatFlags::NoRemoveDir) {
-        Ok(()) | Err(Errno::ENOENT) => return Ok(()),
-        // `name` is probably a directory, so go on to remove it as one. Accept any error here, because systems differ
-        // in which one they return for a directory.
-        Err(_) => {}
-    }
-    let mut directory = Dir::openat(&parent, name, DIRECTORY_BUT_NO_LINK, Mode::empty())?;
-    // Collect all names first, because removing entries while reading a directory can make the reading skip some.
-    let mut children = Vec::new();
-    for entry in directory.iter() {
-        children.push(entry?.file_name().to_owned());
-    }
-    for child in children {
-        let is_self_or_parent = child.as_c_str() == c"." || child.as_c_str() == c"..";
-        if !is_self_or_parent {
-            remove_from(&directory, &child)?;
-        }
-    }
-    unlinkat(parent, name, UnlinkatFlags::RemoveDir)
-}
-
 #[cfg(test)]
 mod tests {
     use std::os::unix::fs::symlink;
@@ -269,10 +244,7 @@ mod tests {
         assert_eq!(content("real/runner-1.log"), "a log");
 
         // Links are removed, but not their targets.
-        let directory = results.join("handleSummary").join("a");
-        directory.write("b.txt", b"").unwrap();
-        symlink(path("outside"), path("real/handleSummary/a/c")).unwrap();
-        for name in ["handleSummary", "main", "missing"] {
+        for name in ["main", "missing"] {
             results.remove(name).unwrap();
             assert!(!path("real").join(name).exists());
         }

@@ -1,11 +1,12 @@
 //! The options for evaluating and saving a result.
 
+use std::io::ErrorKind;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::builder::{NonEmptyStringValueParser, PathBufValueParser, TypedValueParser};
 use clap::{ArgGroup, Args};
-use program::Output;
+use program::{Output, warn_once};
 use protocol::{AddedThreshold, Condition, built_in_kind};
 
 use crate::compare::baseline::Baseline;
@@ -60,6 +61,9 @@ pub struct ResultOptions {
     /// Whether the user's command takes standard output for that of k6, and may pass it on to a program.
     #[arg(skip)]
     pub is_output_of_k6: bool,
+    /// Whether `results` is a directory that the user has not asked for.
+    #[arg(skip)]
+    pub has_default_results: bool,
     #[arg(skip)]
     pub other_names: OtherNames,
     /// The tests that the same container or command has run before this one.
@@ -102,6 +106,19 @@ impl ResultOptions {
 
     pub fn history_directory(&self) -> Option<OutputDirectory> {
         Some(self.output_directory(self.history.clone()?))
+    }
+
+    /// Where to save a new run. Call this before its load: only a history that is read-only by then is meant to be.
+    pub fn history_for_saving(&self) -> Option<OutputDirectory> {
+        let directory = self.history_directory()?;
+        if let Err(error) = directory.check_writable()
+            && matches!(error.kind(), ErrorKind::PermissionDenied | ErrorKind::ReadOnlyFilesystem)
+        {
+            let path = directory.path();
+            warn_once(format!("the result cannot be saved in {}: {error}", path.display()));
+            return None;
+        }
+        Some(directory)
     }
 
     /// Creates the `OutputDirectory` for another output directory, such as `--history`. Symbolic links inside `--results`

@@ -64,6 +64,8 @@ pub struct Search {
     pub has_short_history: bool,
     /// Why `--baseline-fail` could use none of the earlier searches in the history. Empty if it could.
     pub history_ruled_out: Vec<Mismatch>,
+    /// The error that has kept a part of the result from being written.
+    pub not_saved: Option<String>,
 }
 
 /// The unit of a load.

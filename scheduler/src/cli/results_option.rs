@@ -5,6 +5,9 @@ use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::OsStrExt;
 use std::path::PathBuf;
 
+use protocol::StageName;
+use results::OutputDirectory;
+
 /// A command line, and the variables that can stand for its options.
 pub struct UnparsedOptions<'a, Variables> {
     /// Without the program's name.
@@ -13,21 +16,36 @@ pub struct UnparsedOptions<'a, Variables> {
 }
 
 impl<Variables: Fn(String) -> Option<OsString>> UnparsedOptions<'_, Variables> {
-    /// Where a new run is going to write its results. None if it has no such directory yet, or if there is no new run.
-    pub fn results_of_new_run(&self) -> Option<PathBuf> {
-        if self.asks_for_help() {
-            return None;
-        }
+    /// Where a new run is going to write its results. Empty if it has no such directory yet, or if there is no new run.
+    pub fn results_of_new_run(&self) -> Vec<OutputDirectory> {
         let is_dry_run =
             self.has("--dry-run") || self.variable_of("dry-run") == Some("true".into());
-        let directory = match self.words.first()?.to_str()? {
-            "local" => self.value("results").or(self.value("dir")),
-            "run" if !is_dry_run => self.value("results"),
-            // With `--stage`, earlier commands may have started other stages of the same run.
-            "start" if self.value("stage").is_none() => self.value("results"),
+        let subcommand = self.words.first().and_then(|word| word.to_str());
+        let path = match subcommand {
+            Some("local") => self.value("results").or(self.value("dir")),
+            Some("run") if !is_dry_run => self.value("results"),
+            Some("start") => self.value("results"),
             _ => None,
         };
-        directory.map(PathBuf::from)
+        let Some(path) = path.filter(|_| !self.asks_for_help()) else {
+            return Vec::new();
+        };
+        let results = OutputDirectory::named_by_user(path.into());
+        if subcommand != Some("start") || self.value("stage").is_none() {
+            return vec![results];
+        }
+        // Earlier commands may have started other stages of the same run.
+        let mut lists = self.values("stage");
+        if lists.is_empty() {
+            lists.extend(self.variable_of("stage"));
+        }
+        let names = lists.join(",".as_ref()).to_string_lossy().into_owned();
+        names
+            .split(',')
+            .map(StageName::new)
+            .filter(StageName::is_valid)
+            .map(|stage| results.join(stage.to_string()))
+            .collect()
     }
 
     /// The same for a new comparison.
@@ -115,13 +133,15 @@ mod tests {
             ("local --results out --help", "", None),
             ("run a.js --results out --dry-run", "", None),
             ("run a.js --results out", "TMINUS_DRY_RUN", None),
-            ("start --job a --stage main --results out", "", None),
+            ("start --job a --stage main --results out", "", Some("out/main")),
+            ("start --job a --stage .. --results out", "", None),
             ("status --job a", "TMINUS_RESULTS", None),
         ] {
             let words: Vec<_> = line.split(' ').map(OsString::from).collect();
             let variable = |name: String| (name == variable).then(|| "true".into());
             let found = UnparsedOptions { words: &words, variable }.results_of_new_run();
-            assert_eq!(found, expected.map(PathBuf::from), "{line}");
+            let path = found.first().map(OutputDirectory::path);
+            assert_eq!(path, expected.map(PathBuf::from), "{line}");
         }
     }
 }

@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use coordinator::{Backend, Requirements, Run};
 use kubernetes::observe::Observation;
-use model::{Error, Stage, StageKind, check};
+use model::{Error, Stage, StageKind, check, on_file};
 use program::units::counted;
-use protocol::MAX_TESTS;
+use protocol::{MAX_TESTS, StageName};
 use results::history::History;
 use results::{Baseline, LeftOut, OutputDirectory, ResultOptions};
 use tracing::warn;
@@ -27,6 +27,22 @@ pub fn check_directories(options: &ResultOptions) -> Result<(), Error> {
     check_baselines(options, None, None)?;
     for runs in LeftOut::among(&options.baselines, |run| run.flaw.clone()) {
         warn!("{}", report::left_out_text(&runs));
+    }
+    Ok(())
+}
+
+/// Fails if a stage's directory in `--results` is a link. `stages`: empty if they are not known yet.
+pub fn check_directories_of_stages(
+    options: &ResultOptions,
+    stages: &[StageName],
+) -> Result<(), Error> {
+    let Some(results) = &options.results else {
+        return Ok(());
+    };
+    let main = [StageName::main()];
+    for stage in if stages.is_empty() { &main } else { stages } {
+        let directory = results.join(stage.to_string());
+        directory.check().map_err(on_file(directory.path()))?;
     }
     Ok(())
 }

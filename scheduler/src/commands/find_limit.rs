@@ -75,11 +75,6 @@ pub async fn find_limit(
     if options.test.result.min_load.is_some() {
         warn_once("--find-limit ignores --min-load: it has its own rules for when a load holds");
     }
-    if let Some(directory) = &options.test.result.results {
-        // Remove the result of an earlier search. If this fails, writing the new result after the first trial fails
-        // too, and reports why.
-        let _error = report::remove_old(directory);
-    }
     // The name, the number of runners and the unit are placeholders until the first trial has run.
     let search = Search {
         test_name: String::new(),
@@ -94,6 +89,7 @@ pub async fn find_limit(
         lacks_baseline: false,
         has_short_history: false,
         history_ruled_out: Vec::new(),
+        not_saved: None,
     };
     let mut trials = Trials {
         options,
@@ -104,9 +100,10 @@ pub async fn find_limit(
         longest_trial: Duration::ZERO,
         search,
     };
+    let history_for_saving = trials.options.test.result.history_for_saving();
     let ending = trials.run_all().await?;
     trials.search.ending = Some(ending);
-    trials.finish();
+    trials.finish(history_for_saving);
     Ok(trials.search)
 }
 
@@ -195,7 +192,9 @@ where
         judge_all(&mut self.search.trials);
         let stream = self.stream_for_people();
         stream.print(&limit::search_table::trial_lines(&self.search, stream.window()));
-        self.write_files();
+        if let Some(why) = self.write_files() {
+            warn_once(why);
+        }
         Ok(None)
     }
 
@@ -267,7 +266,7 @@ where
                 continue;
             };
             if let Err(error) = report::write_trial(summary, &directory) {
-                warn_once(format!("the result could not be written: {error:#}"));
+                self.search.not_saved = report::why_not_saved(&error, &self.options.test.result);
             }
         }
         Ok(end)
@@ -313,19 +312,28 @@ where
     }
 
     /// Compares the result with earlier searches, and shows it.
-    fn finish(&mut self) {
+    fn finish(&mut self, history_for_saving: Option<OutputDirectory>) {
         let history = History::from_options(&self.options.test.result);
         // Compare before writing the files and the history, because both contain the difference.
         if let Some(max_load) = self.search.limit() {
             self.compare(max_load, &history);
         }
-        self.write_files();
-        // The name is unknown if the search was stopped before its first trial had runners.
-        let has_name = !self.search.test_name.is_empty();
+        let options = &self.options.test.result;
+        if let Some(why) = self.write_files() {
+            self.search.not_saved = Some(why);
+        }
         let mut pages = Pages::default();
-        if has_name {
-            let summary = || limit::search_json::summary_file(&self.search);
-            pages.history = report::keep_in_history(&self.options.test.result, summary);
+        // The name is unknown if the search was stopped before its first trial had runners.
+        if let Some(directory) = history_for_saving.filter(|_| !self.search.test_name.is_empty()) {
+            let summary = limit::search_json::summary_file(&self.search);
+            match report::keep_in_history(summary, &directory, options) {
+                Ok(page) => pages.history = Some(page),
+                Err(why) => self.search.not_saved = Some(why),
+            }
+        }
+        if self.search.not_saved.is_some() {
+            // The files that can be written must not say that it has passed.
+            self.write_files();
         }
         let results = self.options.test.result.results.as_ref();
         pages.report = results.map(|directory| directory.path().join(report::HTML_REPORT_FILE));
@@ -375,11 +383,11 @@ where
         }
     }
 
-    /// Writes the HTML report and the other files with the results so far.
-    fn write_files(&self) {
-        if let Some(directory) = &self.options.test.result.results {
-            limit::write_files(&self.search, directory);
-        }
+    /// Writes the HTML report and the other files with the results so far. Returns why that failed, if it did.
+    fn write_files(&self) -> Option<String> {
+        let options = &self.options.test.result;
+        let error = limit::write_files(&self.search, options.results.as_ref()?).err()?;
+        report::why_not_saved(&error, options)
     }
 
     /// With `--output json`, a program reads standard output.

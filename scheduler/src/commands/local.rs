@@ -39,7 +39,7 @@ use per_runner_command::how_often;
 pub async fn local(mut options: LocalOptions) -> Result<ExitReason, Error> {
     // Reject an invalid `--min-runners` before creating anything.
     Quorum::new(&options.test.stage, runner_count(&options)?)?;
-    let directory = prepare_directories(&mut options);
+    let directory = prepare_directories(&mut options, new_directory);
     check_before_start(&options, &directory)?;
     check_directories(&options.test.result)?;
     let is_observed = false;
@@ -57,8 +57,13 @@ pub async fn local(mut options: LocalOptions) -> Result<ExitReason, Error> {
 }
 
 /// Decides where the logs and the results go, and stores that in the options. Returns the directory for the logs.
-fn prepare_directories(options: &mut LocalOptions) -> OutputDirectory {
-    let path = options.dir.get_or_insert_with(new_directory).clone();
+fn prepare_directories(
+    options: &mut LocalOptions,
+    default: impl FnOnce() -> PathBuf,
+) -> OutputDirectory {
+    options.test.result.has_default_results =
+        options.dir.is_none() && options.test.result.results.is_none();
+    let path = options.dir.get_or_insert_with(default).clone();
     let directory = options.test.result.output_directory(path);
     // Without `--results`, the result is written next to the logs.
     options.test.result.results.get_or_insert(directory.clone());
@@ -154,7 +159,7 @@ async fn search(
 }
 
 /// Creates a directory for a run, named after the time, and returns its path.
-fn new_directory() -> PathBuf {
+pub fn new_directory() -> PathBuf {
     let prefix = match fs::create_dir_all("tminus-local") {
         Ok(()) => "tminus-local/".to_owned(),
         // The working directory may be read-only.

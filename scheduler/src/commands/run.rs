@@ -15,10 +15,10 @@ use program::terminal::{print, print_error_line};
 use program::units::{bytes_text, counted};
 use results::ExitReason;
 
-use super::before_load::{check_directories, check_target_thresholds};
+use super::before_load::{check_directories, check_directories_of_stages, check_target_thresholds};
 use super::find_limit::{SearchOptions, find_limit};
 use super::job::{JobStart, accept_missing_cluster, end_unstarted_jobs, start_jobs};
-use super::stages::{RunEnd, prepare_results};
+use super::stages::RunEnd;
 use crate::cli::{RunOptions, SharingOptions, TestOptions};
 use crate::machine::agent_program;
 
@@ -195,8 +195,7 @@ impl LoadTest {
                 // Fails if this Job cannot run in one test together with other Jobs.
                 manifest.check_beside_others()?;
             }
-            // Create the `--results` directory now, so that a failure shows before there are any pods.
-            prepare_results(&options.test.result, &manifest.stages()?)?;
+            check_directories_of_stages(&options.test.result, &manifest.stages()?)?;
             runners += manifest.runners()?;
             let ships_agent = package.is_some();
             let shared_package = package.map(Rc::new);

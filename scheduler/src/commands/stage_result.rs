@@ -6,7 +6,10 @@ use protocol::{ScriptSummary, StageName};
 use report::command_result::directory_of_test;
 use report::subdirectory;
 use report::{Destination, Pages};
-use results::{OutputDirectory, ResultOptions, Summary};
+use results::{Finding, OutputDirectory, ResultOptions, Summary};
+use tracing::warn;
+
+use super::local::new_directory;
 
 pub struct StageResult {
     pub summary: Summary,
@@ -28,8 +31,8 @@ pub enum StageEnding {
 
 /// What goes with the result of a stage that was followed.
 pub struct Extras {
-    /// False if the result has no place in the history, or is already there.
-    pub is_for_history: bool,
+    /// None if the result has no place in the history, or is already there.
+    pub history: Option<OutputDirectory>,
     /// What each script's handleSummary() returned. The only script of a test has no name.
     pub script_summaries: Vec<(Option<String>, ScriptSummary)>,
     /// Names the logs that contain more than the terminal has shown.
@@ -60,7 +63,7 @@ impl StageResult {
         options: &ResultOptions,
         is_last: bool,
     ) -> Summary {
-        let Self { summary, ending, .. } = self;
+        let Self { mut summary, ending, .. } = self;
         match ending {
             StageEnding::Trial | StageEnding::Shown => {}
             StageEnding::NotStarted => {
@@ -68,7 +71,7 @@ impl StageResult {
                 report::print_verdict(&summary);
             }
             StageEnding::Followed(extras) => {
-                show_followed(&summary, *extras, directory, options, is_last)
+                show_followed(&mut summary, *extras, directory, options, is_last)
             }
         }
         summary
@@ -76,30 +79,16 @@ impl StageResult {
 }
 
 fn show_followed(
-    summary: &Summary,
+    summary: &mut Summary,
     extras: Extras,
     directory: Option<OutputDirectory>,
     options: &ResultOptions,
     is_last: bool,
 ) {
-    let mut pages = Pages {
-        report: report::write_result(summary, directory.as_ref()),
-        history: None,
-    };
-    if extras.is_for_history {
-        pages.history = report::keep_in_history(options, || report::json::summary_file(summary));
-    }
-    let mut has_script_printed = false;
-    for (script, returned) in &extras.script_summaries {
-        report::show_script_summary(
-            returned,
-            script.as_deref(),
-            options.output,
-            directory.as_ref(),
-        );
-        has_script_printed |=
-            matches!(returned, ScriptSummary::Files(files) if files.contains_key("stdout"));
-    }
+    let pages = save(summary, &extras, directory.as_ref(), options);
+    let has_script_printed = extras.script_summaries.iter().any(|(_script, returned)| {
+        matches!(returned, ScriptSummary::Files(files) if files.contains_key("stdout"))
+    });
     if let Some(logs) = extras.logs {
         print_error_line(format_args!("full output of k6 and the script: {logs}"));
     }
@@ -122,12 +111,64 @@ fn show_followed(
     report::print_result(summary, &pages, destination, is_last);
 }
 
+/// Writes the result and the script's files, and prints the script's text. What cannot be written fails the stage.
+fn save(
+    summary: &mut Summary,
+    extras: &Extras,
+    directory: Option<&OutputDirectory>,
+    options: &ResultOptions,
+) -> Pages {
+    let mut pages = Pages::default();
+    let mut not_saved = None;
+    if let Some(directory) = directory {
+        match report::write_result(summary, directory) {
+            Ok(page) => pages.report = Some(page),
+            Err(error) => not_saved = report::why_not_saved(&error, options),
+        }
+    }
+
+    // Plain k6 would have written the script's files, so they need no `--results`.
+    let mut of_script = directory.cloned();
+    for (script, returned) in &extras.script_summaries {
+        if report::has_script_files(returned) {
+            of_script.get_or_insert_with(|| OutputDirectory::named_by_user(new_directory()));
+        }
+        let shown = report::show_script_summary(
+            returned,
+            script.as_deref(),
+            options.output,
+            of_script.as_ref(),
+        );
+        if let Err(error) = shown {
+            not_saved = not_saved.or(report::why_not_saved(&error, options));
+        }
+    }
+
+    if let Some(history) = &extras.history {
+        match report::keep_in_history(report::json::summary_file(summary), history, options) {
+            Ok(page) => pages.history = Some(page),
+            Err(why) => not_saved = not_saved.or(Some(why)),
+        }
+    }
+
+    if let Some(why) = not_saved {
+        summary.findings.push(Finding::NotSaved(why));
+        // The files that can be written must not say that it has passed.
+        pages.report =
+            directory.and_then(|directory| report::write_result(summary, directory).ok());
+    }
+    pages
+}
+
+/// Writes the result of a stage that has failed anyway.
 pub fn write_files(summary: &Summary, options: &ResultOptions) -> Pages {
     let directory = results_directory(options, &summary.stage, summary.shows_stage);
-    Pages {
-        report: report::write_result(summary, directory.as_ref()),
-        history: None,
-    }
+    let report = directory.and_then(|directory| {
+        report::write_result(summary, &directory)
+            .inspect_err(|error| warn!("the result could not be written: {error:#}"))
+            .ok()
+    });
+    Pages { report, history: None }
 }
 
 /// The directory for a stage's result. `None` without `--results`.

@@ -4,9 +4,9 @@ use std::rc::Rc;
 
 use coordinator::{Backend, EndedStage, Others, Run, StageRun, StageStart, WaitFor};
 use kubernetes::observe::Observation;
-use model::{AfterK6, Error, Outcome, Stage, StageKind, on_file};
+use model::{AfterK6, Error, Outcome, Stage, StageKind};
 use program::terminal::print_error_line;
-use protocol::{RunnerName, ScriptSummary, StageName};
+use protocol::{RunnerName, ScriptSummary};
 use results::history::History;
 use results::{
     ExitReason, ResultOptions, Summary, Verdict, metrics_for_script, summarize_not_started,
@@ -20,26 +20,6 @@ use crate::live_view;
 
 const ADVICE_ON_THRESHOLDS: &str = "To let a warm-up miss its thresholds, give its k6 --no-thresholds, or see \
     docs/baked-image.md#a-warm-up-that-may-miss-its-thresholds";
-
-/// Creates the directory for `--results`, so that the user learns before the test if this fails. Also removes an
-/// earlier run's results, which would look like this run's results if it fails early.
-///
-/// `stages`: this run's stages. If they are not known yet, this is empty, and the stage `main` is assumed.
-pub fn prepare_results(options: &ResultOptions, stages: &[StageName]) -> Result<(), Error> {
-    let Some(results) = &options.results else {
-        return Ok(());
-    };
-    results.create().map_err(on_file(results.path()))?;
-    let mut expected_stages = stages.to_vec();
-    if expected_stages.is_empty() {
-        expected_stages.push(StageName::main());
-    }
-    for stage in &expected_stages {
-        let directory = results.join(stage.to_string());
-        report::remove_old(&directory).map_err(on_file(directory.path()))?;
-    }
-    Ok(())
-}
 
 /// How a run ended.
 pub struct RunEnd {
@@ -106,6 +86,8 @@ impl UnshownRun {
         let is_last = true;
         let last = self.last.show(options, is_last);
         let verdict_of_suite = self.suite.map(|suite| suite.show(&last, options));
+        // The next command cannot know of a result that this one has lost.
+        let goes_on = goes_on && last.verdict().reason() != ExitReason::NotSaved;
         RunEnd { earlier: self.earlier, last, verdict_of_suite, goes_on }
     }
 }
@@ -127,15 +109,6 @@ pub async fn start_stages(
     let wanted_tests = options.wanted_tests.or(run.settings().options.tests);
     let options = &ResultOptions { wanted_tests, ..options.clone() };
     check_gates(run, options, stages, target)?;
-    // Remove an earlier run's results. `prepare_results` does that only for stages that are known in advance.
-    for stage in stages {
-        if let Some(directory) = results_directory(options, &stage.name, run.backend().names(stage))
-        {
-            // If this fails, writing the new result fails too, and reports why.
-            let _ = report::remove_old(&directory);
-        }
-    }
-
     let start_of = |stage: &Stage| StageStart {
         requirements: requirements(options, wait),
         ..StageStart::new(stage.clone())
@@ -302,6 +275,7 @@ async fn run_stage(
     earlier: &[Rc<Summary>],
     target: &Observation,
 ) -> Result<(StageResult, EndedStage), Error> {
+    let history_for_saving = options.history_for_saving();
     run.backend_mut().start_agents(&start.stage)?;
     let directory =
         results_directory(options, &start.stage.name, run.backend().names(&start.stage));
@@ -332,7 +306,7 @@ async fn run_stage(
         return Ok((StageResult { summary, ending: StageEnding::Trial, has_further_test }, ended));
     }
     let extras = Extras {
-        is_for_history: summary.has_numbers() && !is_in_history,
+        history: history_for_saving.filter(|_| summary.has_numbers() && !is_in_history),
         script_summaries,
         logs: run.backend_mut().finish_output(),
     };

@@ -9,9 +9,9 @@ use program::terminal::print_error_line;
 use protocol::StageName;
 use results::ExitReason;
 
-use super::before_load::check_directories;
+use super::before_load::{check_directories, check_directories_of_stages};
 use super::job::{JobStart, end_unstarted_jobs, start_jobs};
-use super::stages::{prepare_results, start_stages};
+use super::stages::start_stages;
 use super::stored_run::StoredRun;
 use super::without_wait::check_without_wait;
 use crate::cli::StartOptions;
@@ -19,7 +19,7 @@ use crate::machine::Machine;
 
 pub async fn start(options: StartOptions) -> Result<ExitReason, Error> {
     check_directories(&options.test.result)?;
-    prepare_results(&options.test.result, &options.stages)?;
+    check_directories_of_stages(&options.test.result, &options.stages)?;
     // With `--stage`, only the Job shows whether this command starts the main test.
     if !options.wait && (options.stages.is_empty() || options.backend.directory().is_some()) {
         check_without_wait(&options.test, &options.target)?;

@@ -43,7 +43,7 @@ impl Suite {
         }
         if let Some(directory) = results_directory(options, &test.summary.stage, true) {
             // The first test's live page is there.
-            let _ = report::remove_old(&directory);
+            report::remove_page(&directory);
         }
         let summary = test.show_in_suite(options, number);
         let has_gates = !options.gates().is_empty();
@@ -60,9 +60,9 @@ impl Suite {
 
     /// `last`: the result of its last test.
     pub fn show(self, last: &Summary, options: &ResultOptions) -> Verdict {
-        let result = CommandResult::for_suite(self.name, &self.end, self.tests);
+        let mut result = CommandResult::for_suite(self.name, &self.end, self.tests);
         let directory = results_directory(options, &last.stage, last.shows_stage);
-        show_suite(&result, directory.as_ref(), options.output);
+        show_suite(&mut result, directory.as_ref(), options);
         result.verdict()
     }
 }

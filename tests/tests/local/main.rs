@@ -51,6 +51,7 @@ mod plain_k6_answers;
 mod published_time;
 mod random_scripts;
 mod requests_by_load;
+mod result_files;
 mod script_environment;
 mod script_output;
 mod setup_once;

@@ -5,8 +5,6 @@
 //!
 //! A suite in a cluster has the same result. There, the first test is known to have a successor when it is written.
 
-use std::fs;
-
 use anyhow::Result;
 use program::Output;
 use program::posing::K6_IS_OUT_OF_REACH;
@@ -16,23 +14,19 @@ use results::command::{
     CommandEnd, CommandFinding, SuiteEnd, judge_command, judge_list_of_tests, judge_suite,
 };
 use results::summary_file::{FileKind, SummaryFile, TestFields, TminusFields, to_json};
-use results::{OutputDirectory, Severity, Verdict};
+use results::{OutputDirectory, ResultOptions, Severity, Verdict};
 use screen::Stream;
-use serde_json::{Map, Value};
-use tracing::warn;
+use serde_json::Map;
 
 use super::test_list::{Verdicts, date_and_build, link_back, list_of_tests};
 use crate::command::test_of_command::TestOfCommand;
 use crate::document::{Document, Part};
-use crate::files::earlier_results::remove_part;
-use crate::files::file_names::{HTML_REPORT_FILE, JSON, JUNIT, MARKDOWN, subdirectory};
-use crate::files::part_marker::{is_marked, mark};
-use crate::files::result_files::{remove_old, write_rendered};
-use crate::html::STYLES_FILE;
+use crate::files::file_names::{HTML_REPORT_FILE, subdirectory};
+use crate::files::result_files::{move_result, write_rendered};
 use crate::junit::junit_file;
 use crate::junit::junit_file::{Case, CaseStatus, Suite};
 use crate::wording::runners::runner_text::runner_lines;
-use crate::{html, markdown, text};
+use crate::{html, markdown, text, why_not_saved};
 
 pub struct CommandResult {
     name: String,
@@ -52,29 +46,23 @@ pub fn directory_of_test(directory: &OutputDirectory, number: usize) -> OutputDi
 }
 
 /// Writes the files of a command that has ended, and prints the list of its tests.
-pub fn show(command: &CommandResult, directory: &OutputDirectory, output: Output) {
+pub fn show(command: &mut CommandResult, directory: &OutputDirectory, options: &ResultOptions) {
     let mut json_lines: Vec<_> = command
         .tests
         .iter()
         .flat_map(|test| &test.json)
         .map(to_json)
         .collect();
-    if command.is_told_by_only_test() {
-        remove_tests_from(1, directory);
-    } else {
-        remove_tests_from(command.tests.len() + 1, directory);
-        let json = to_json(&command.summary_file());
-        print_page(
-            make_room(command, directory).and_then(|()| write(command, &json, directory)),
-            directory,
-        );
+    if !command.is_told_by_only_test() {
+        let written = move_first_test(command, directory).and_then(|()| write(command, directory));
+        after_writing(written, command, directory, options);
         if command.tests.len() == 1 {
             // The command's JSON contains that of its only test.
             json_lines.clear();
         }
-        json_lines.push(json);
+        json_lines.push(to_json(&command.summary_file()));
     }
-    if output == Output::Json {
+    if options.output == Output::Json {
         for json in &json_lines {
             print_json(json);
         }
@@ -84,24 +72,35 @@ pub fn show(command: &CommandResult, directory: &OutputDirectory, output: Output
 }
 
 /// The same for a suite, whose tests are already in their directories, and have printed their own JSON.
-pub fn show_suite(suite: &CommandResult, directory: Option<&OutputDirectory>, output: Output) {
-    let json = to_json(&suite.summary_file());
+pub fn show_suite(
+    suite: &mut CommandResult,
+    directory: Option<&OutputDirectory>,
+    options: &ResultOptions,
+) {
     if let Some(directory) = directory {
-        print_page(write(suite, &json, directory), directory);
+        after_writing(write(suite, directory), suite, directory, options);
     }
-    match output {
-        Output::Json => print_json(&json),
+    match options.output {
+        Output::Json => print_json(&to_json(&suite.summary_file())),
         Output::Text => print_verdicts(suite, Stream::Output),
     }
 }
 
-fn print_page(written: Result<()>, directory: &OutputDirectory) {
-    match written {
-        Ok(()) => print_error_line(format_args!(
-            "report: {}",
-            directory.path().join(HTML_REPORT_FILE).display()
-        )),
-        Err(error) => warn!("some files of the result could not be written: {error:#}"),
+/// Prints the page's path, or else fails the command.
+fn after_writing(
+    written: Result<()>,
+    command: &mut CommandResult,
+    directory: &OutputDirectory,
+    options: &ResultOptions,
+) {
+    let Err(error) = written else {
+        let page = directory.path().join(HTML_REPORT_FILE);
+        return print_error_line(format_args!("report: {}", page.display()));
+    };
+    if let Some(why) = why_not_saved(&error, options) {
+        command.findings.push(CommandFinding::NotSaved(why));
+        // The files that can be written must not say that it has passed.
+        let _ = write(command, directory);
     }
 }
 
@@ -123,51 +122,31 @@ fn print_verdicts(command: &CommandResult, stream: Stream) {
     }
 }
 
-/// Removes an earlier run's results in `test-N`, from this number on.
-fn remove_tests_from(first: usize, directory: &OutputDirectory) {
-    for number in first.. {
-        let old = directory.join(subdirectory(number));
-        if !is_marked(&old) {
-            return;
-        }
-        remove_part(&old, &[]);
-    }
-}
-
-fn make_room(command: &CommandResult, directory: &OutputDirectory) -> Result<()> {
-    if command.tests.is_empty() {
-        Ok(remove_old(directory)?)
-    } else {
-        move_first_test(directory)
-    }
-}
-
-fn write(command: &CommandResult, json: &Value, directory: &OutputDirectory) -> Result<()> {
+fn write(command: &CommandResult, directory: &OutputDirectory) -> Result<()> {
     let document = command.document();
     let mut markdown = markdown::render(&document);
     for test in &command.tests {
         markdown += &format!("\n{}", test.markdown);
     }
     let junit = junit_file::render(&command.name, &command.suites())?;
-    write_rendered(directory, &html::render(&document), markdown, junit, json)?;
-    Ok(link_back(&command.tests, directory)?)
+    let json = to_json(&command.summary_file());
+    write_rendered(directory, &html::render(&document), markdown, junit, &json)?;
+    link_back(&command.tests, directory)
 }
 
 /// Moves the first test's result to `test-1`.
-fn move_first_test(directory: &OutputDirectory) -> Result<()> {
-    let own_directory = directory.join(subdirectory(1));
-    remove_old(&own_directory)?;
-    mark(&own_directory)?;
-    for entry in fs::read_dir(directory.path())? {
-        let name = entry?.file_name().to_string_lossy().into_owned();
-        let is_result = [HTML_REPORT_FILE, STYLES_FILE, JSON, JUNIT, MARKDOWN].contains(&&*name);
-        // The report of `--find-limit` has links to its trials.
-        let is_of_first_test = name.starts_with("trial-") || name == protocol::WARM_UP;
-        if is_result || (is_of_first_test && is_marked(&directory.join(&name))) {
-            directory.move_to(&name, &own_directory)?;
-        }
+fn move_first_test(command: &CommandResult, directory: &OutputDirectory) -> Result<()> {
+    // Otherwise, a `summary.json` there is an earlier run's, which `--baseline` has needed.
+    let has_result = command
+        .tests
+        .first()
+        .is_some_and(|test| test.json.is_some());
+    if !has_result {
+        return Ok(());
     }
-    Ok(())
+    // The report of `--find-limit` has links to its trials.
+    let is_its_part = |name: &str| name.starts_with("trial-") || name == protocol::WARM_UP;
+    move_result(directory, &directory.join(subdirectory(1)), is_its_part)
 }
 
 impl CommandResult {
@@ -276,7 +255,9 @@ impl CommandResult {
             .iter()
             .find(|finding| finding.severity() == failure)?;
         Some(match deciding {
-            CommandFinding::CannotRun { error, .. } => error.clone(),
+            CommandFinding::CannotRun { error, .. } | CommandFinding::NotSaved(error) => {
+                error.clone()
+            }
             CommandFinding::Stopped(signal) => format!("stopped by {signal}"),
             CommandFinding::NoTest => format!(
                 "the command ended without starting `k6`. If it did start one: {K6_IS_OUT_OF_REACH}"

@@ -1,86 +1,80 @@
 //! Removes all that earlier runs have left in `--results`, so that none of it passes for the new run's result.
 
-use std::fs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+use std::{fs, io};
 
+use program::terminal::print_error_line;
 use results::OutputDirectory;
-use results::summary_file::SummaryFile;
 
-use crate::files::file_names::JSON;
-use crate::files::part_marker::{is_marked, unmark};
-use crate::files::result_files::old_files;
+use super::file_names::{HTML_REPORT_FILE, JSON, RESULT_FILES, shows_tminus};
+use super::part_marker::{marked_parts, unmark};
+use super::{own_files, script_files};
+use crate::html::STYLES_FILE;
 
-/// Removes the result in this directory, and those of its stages, tests and trials. All other files stay, and so does a
-/// result that the user has put there, whatever its name.
+/// Removes the result in this directory, and those of its stages, tests and trials. All other files stay.
 ///
-/// `needed`: the canonical paths of files that the new run reads, and that must stay too.
+/// `needed`: the canonical paths of files that the new run reads. They stay until it replaces them.
 pub fn remove_earlier_results(directory: &OutputDirectory, needed: &[PathBuf]) {
     // Nothing here can stop the run. Whatever keeps a file from being removed is reported when the new one is written.
-    let path = directory.path();
-    let listed = listed_parts(directory);
-    for name in old_files(&path) {
-        let is_needed = fs::canonicalize(path.join(name)).is_ok_and(|file| needed.contains(&file));
-        if !is_needed {
-            let _ = directory.remove(name);
-        }
+    let _ = remove_result(directory, needed);
+    for name in marked_parts(directory) {
+        remove_earlier_results(&directory.join(name), needed);
     }
-    for entry in fs::read_dir(&path).into_iter().flatten().flatten() {
-        let name = entry.file_name().to_string_lossy().into_owned();
-        let is_directory = entry.file_type().is_ok_and(|kind| kind.is_dir());
-        let part = directory.join(&name);
-        if is_directory
-            && (is_marked(&part) || listed.contains(&name) || is_stage_of_cluster(&part, &name))
-        {
-            remove_part(&part, needed);
-        }
-    }
-}
-
-/// Removes the result of a stage, a test or a trial, and its directory if nothing else is in it.
-pub fn remove_part(part: &OutputDirectory, needed: &[PathBuf]) {
-    remove_earlier_results(part, needed);
     // A later run must still recognise what this one needs.
-    let path = fs::canonicalize(part.path()).unwrap_or_default();
-    if !needed.iter().any(|file| file.starts_with(&path)) {
-        let _ = unmark(part);
-        let _ = fs::remove_dir(part.path());
+    let path = fs::canonicalize(directory.path()).unwrap_or_default();
+    let is_part = directory.parent_and_name().is_some();
+    if is_part && !needed.iter().any(|file| file.starts_with(&path)) {
+        let _ = unmark(directory);
+        let _ = fs::remove_dir(directory.path());
     }
 }
 
-/// The tests and trials that the result in this directory lists. Versions up to 0.9 did not mark their directories.
-fn listed_parts(directory: &OutputDirectory) -> Vec<String> {
-    let summary = summary_in(directory);
-    let last_test = summary.tminus.tests.map_or(0, |tests| tests.len());
-    let last_trial = summary.tminus.trials.map_or(0, |trials| trials.len());
-    let tests = (1..=last_test).map(|number| format!("test-{number}"));
-    let trials = (1..=last_trial).map(|number| format!("trial-{number:02}"));
-    tests.chain(trials).collect()
+/// The same without the subdirectories of stages, tests and trials.
+pub fn remove_result(directory: &OutputDirectory, needed: &[PathBuf]) -> io::Result<()> {
+    let is_needed = |path: &Path| {
+        fs::canonicalize(directory.path().join(path)).is_ok_and(|file| needed.contains(&file))
+    };
+    own_files::remove(directory, |path| !is_needed(path))?;
+    // Nothing shows who has written the files of a result without a list, so they are kept under other names.
+    for name in names_of_unlisted_result(directory) {
+        if is_needed(name.as_ref()) {
+            own_files::adopt(directory, name)?;
+        } else if let Some(backup) = own_files::back_up(directory, name.as_ref())?
+            && name == JSON
+        {
+            let backup = backup.display();
+            print_error_line(format_args!("the earlier result is kept as {backup}, and so on"));
+        }
+    }
+    Ok(())
 }
 
-/// Recognises the unmarked stages of version 0.9. In a cluster, the user names only the directory above a result.
-fn is_stage_of_cluster(directory: &OutputDirectory, name: &str) -> bool {
-    let fields = summary_in(directory).tminus;
-    fields.stage.as_deref() == Some(name) && fields.run.runners[0]["node"].is_string()
-}
-
-/// Empty if there is none.
-fn summary_in(directory: &OutputDirectory) -> SummaryFile {
-    let json = fs::read(directory.path().join(JSON)).unwrap_or_default();
-    serde_json::from_slice(&json).unwrap_or_default()
+/// What may belong to a result that is on no list, because an earlier release has written it, or somebody has copied it.
+fn names_of_unlisted_result(directory: &OutputDirectory) -> Vec<&'static str> {
+    let listed = own_files::paths(directory);
+    let is_unlisted =
+        |name| shows_tminus(&directory.path(), name) && !listed.contains(&PathBuf::from(name));
+    if is_unlisted(JSON) {
+        [&RESULT_FILES[..], &[script_files::DIRECTORY]].concat()
+    } else if is_unlisted(HTML_REPORT_FILE) {
+        // That run was killed before it could write the other files.
+        vec![HTML_REPORT_FILE, STYLES_FILE]
+    } else {
+        Vec::new()
+    }
 }
 
 #[cfg(test)]
 mod tests {
-    use serde_json::{Value, json};
-
     use super::*;
-    use crate::files::file_names::MARKDOWN;
+    use crate::files::file_names::{JUNIT, MARKDOWN};
     use crate::files::part_marker::mark;
 
-    fn write_result(directory: &OutputDirectory, fields: &Value) {
+    const SUMMARY: &[u8] = br#"{"tminus": {}}"#;
+
+    fn write_result(directory: &OutputDirectory) {
         for name in [JSON, MARKDOWN] {
-            let summary = json!({"tminus": fields}).to_string();
-            directory.write(name, summary.as_bytes()).unwrap();
+            own_files::write(directory, name.as_ref(), SUMMARY).unwrap();
         }
         mark(directory).unwrap();
     }
@@ -104,7 +98,7 @@ mod tests {
             ("warm-up", ""),
         ];
         for (named, part) in cases.iter().chain(&[("", "test-1"), ("", "test-4")]) {
-            write_result(&OutputDirectory::named_by_user(path(named)).join(part), &json!({}));
+            write_result(&OutputDirectory::named_by_user(path(named)).join(part));
         }
         fs::rename(path("test-4"), path("test-2026")).unwrap();
         let baseline = fs::canonicalize(path("test-1").join(JSON)).unwrap();
@@ -123,17 +117,25 @@ mod tests {
     }
 
     #[test]
-    fn the_unmarked_parts_of_an_older_version_are_removed_if_its_results_show_them() {
-        let temporary = tempfile::tempdir().unwrap();
-        let directory = |name: &str| OutputDirectory::named_by_user(temporary.path().join(name));
-        let parts = ["test-1", "trial-01", "test-2", "main", "warm-up"].map(directory);
-        let in_cluster = json!({"stage": "main", "runners": [{"node": "a"}]});
-        parts
-            .iter()
-            .for_each(|part| write_result(part, &in_cluster));
-        write_result(&directory("warm-up"), &json!({"stage": "warm-up", "runners": [{}]}));
-        write_result(&directory(""), &json!({"tests": [{}], "trials": [{}]}));
-        remove_earlier_results(&directory(""), &[]);
-        assert_eq!(parts.map(|part| part.path().exists()), [false, false, true, false, true]);
+    fn a_result_without_a_list_is_kept_under_other_names() {
+        for is_baseline in [false, true] {
+            let temporary = tempfile::tempdir().unwrap();
+            let results = OutputDirectory::named_by_user(temporary.path().to_owned());
+            let main = results.join("main");
+            mark(&main).unwrap();
+            main.write(JSON, SUMMARY).unwrap();
+            main.write(JUNIT, b"of unit tests").unwrap();
+            let path = |name: &str| main.path().join(name);
+            let needed = if is_baseline {
+                vec![path(JSON).canonicalize().unwrap()]
+            } else {
+                Vec::new()
+            };
+            remove_earlier_results(&results, &needed);
+            assert_eq!(path(JSON).exists(), is_baseline);
+            remove_earlier_results(&results, &[]);
+            assert!(!path(JSON).exists() && !path(JUNIT).exists());
+            assert_eq!(fs::read(path("junit.xml.~1~")).unwrap(), b"of unit tests");
+        }
     }
 }

@@ -9,17 +9,17 @@ pub const HTML_REPORT_FILE: &str = "report.html";
 pub const JUNIT: &str = "junit.xml";
 pub const JSON: &str = "summary.json";
 pub const MARKDOWN: &str = "summary.md";
+pub const RESULT_FILES: [&str; 5] = [JSON, JUNIT, MARKDOWN, HTML_REPORT_FILE, STYLES_FILE];
 
 pub fn subdirectory(number: usize) -> String {
     format!("test-{number}")
 }
 
 /// Whether the content of this file shows that tminus has written it. That of the other files does not.
-pub(super) fn shows_tminus(directory: &Path, name: &str) -> bool {
+pub fn shows_tminus(directory: &Path, name: &str) -> bool {
     let sign = match name {
         JSON => "\"tminus\"",
         HTML_REPORT_FILE => STYLES_FILE,
-        STYLES_FILE => "--unsure:",
         _ => return false,
     };
     fs::read_to_string(directory.join(name)).is_ok_and(|content| content.contains(sign))

@@ -20,6 +20,19 @@ pub fn mark(directory: &OutputDirectory) -> io::Result<()> {
     mark(&parent)
 }
 
+/// The names of the marked directories in this one.
+pub fn marked_parts(directory: &OutputDirectory) -> Vec<String> {
+    let entries = fs::read_dir(directory.path())
+        .into_iter()
+        .flatten()
+        .flatten();
+    entries
+        .filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()))
+        .filter_map(|entry| entry.file_name().into_string().ok())
+        .filter(|name| is_marked(&directory.join(name)))
+        .collect()
+}
+
 pub fn is_marked(directory: &OutputDirectory) -> bool {
     let Some((_parent, name)) = directory.parent_and_name() else {
         return false;

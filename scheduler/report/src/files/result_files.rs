@@ -11,11 +11,10 @@ use results::summary_file::SummaryFile;
 use results::{OutputDirectory, ResultOptions, Summary};
 use serde_json::Value;
 
-use super::file_names::{HTML_REPORT_FILE, JSON, JUNIT, MARKDOWN, shows_tminus};
-use super::foreign_files::move_aside;
+use super::file_names::{HTML_REPORT_FILE, JSON, JUNIT, MARKDOWN};
 use crate::document::Document;
 use crate::document::run_document::document;
-use crate::files::{part_marker, script_files};
+use crate::files::{own_files, part_marker, script_files};
 use crate::html;
 use crate::html::{STYLES, STYLES_FILE};
 use crate::{json, junit, markdown};
@@ -90,11 +89,11 @@ fn write_each(directory: &OutputDirectory, files: &[(&str, String)]) -> Result<(
     written
 }
 
-fn remove_page(directory: &OutputDirectory) {
-    for name in [HTML_REPORT_FILE, STYLES_FILE] {
-        // Ignore a failure, because the caller is already handling a failed write.
-        let _ = directory.remove(name);
-    }
+/// Removes the HTML report that was written during a test.
+pub fn remove_page(directory: &OutputDirectory) {
+    let is_page = |path: &Path| path == HTML_REPORT_FILE || path == STYLES_FILE;
+    // Whatever keeps it from being removed is reported when the next file is written.
+    let _ = own_files::remove(directory, is_page);
 }
 
 /// Writes the HTML report during the test.
@@ -133,43 +132,35 @@ fn count_saved_runs(directory: &OutputDirectory) -> io::Result<usize> {
 
 fn write_page(page: &str, directory: &OutputDirectory) -> Result<()> {
     write(directory, STYLES_FILE, STYLES)?;
-    part_marker::mark(directory)?;
     write(directory, HTML_REPORT_FILE, page)
 }
 
-fn write(directory: &OutputDirectory, name: &str, content: &str) -> Result<()> {
-    let written = move_aside(directory, name, content)
-        .and_then(|()| directory.write(name, content.as_bytes()));
+pub fn write(directory: &OutputDirectory, name: &str, content: &str) -> Result<()> {
+    let written = part_marker::mark(directory)
+        .and_then(|()| own_files::write(directory, name.as_ref(), content.as_bytes()));
     // An I/O error does not name its file, so add the path.
     written.with_context(|| directory.path().join(name).display().to_string())
 }
 
-/// Removes an earlier run's result. Otherwise, it would look like the new run's result if the new run failed early.
-/// Files of other programs stay, even if they have the same names.
-///
-/// Fails if the directory is behind a symbolic link that [`OutputDirectory`] refuses to follow.
-pub fn remove_old(directory: &OutputDirectory) -> io::Result<()> {
-    directory.check()?;
-    for name in old_files(&directory.path()) {
-        // If this fails, the next result still replaces the file.
-        let _ = directory.remove(name);
+/// Moves a result to another directory, together with those of its parts that `is_its_part` accepts by their names.
+pub fn move_result(
+    from: &OutputDirectory,
+    to: &OutputDirectory,
+    is_its_part: fn(&str) -> bool,
+) -> Result<()> {
+    // The files of handleSummary() stay where the user was told that they are.
+    let is_moved = |path: &Path| !path.starts_with(script_files::DIRECTORY);
+    for path in own_files::paths(from).iter().filter(|path| is_moved(path)) {
+        let content = fs::read_to_string(from.path().join(path))?;
+        write(to, &path.to_string_lossy(), &content)?;
+    }
+    own_files::remove(from, is_moved)?;
+    for name in part_marker::marked_parts(from) {
+        if is_its_part(&name) {
+            move_result(&from.join(&name), &to.join(&name), |_name| true)?;
+        }
     }
     Ok(())
-}
-
-/// The names of the files that an earlier run may have written to this directory.
-pub(crate) fn old_files(path: &Path) -> Vec<&'static str> {
-    let is_result_of_tminus = shows_tminus(path, JSON);
-    let is_page_of_tminus = shows_tminus(path, HTML_REPORT_FILE);
-    if is_result_of_tminus {
-        // `script_files::DIRECTORY` contains the files that the script's handleSummary() returned.
-        vec![HTML_REPORT_FILE, STYLES_FILE, JUNIT, JSON, MARKDOWN, script_files::DIRECTORY]
-    } else if is_page_of_tminus {
-        // The earlier run was killed before it could write the other files.
-        vec![HTML_REPORT_FILE, STYLES_FILE]
-    } else {
-        Vec::new()
-    }
 }
 
 #[cfg(test)]
@@ -194,38 +185,5 @@ mod tests {
         for name in [JUNIT, JSON, MARKDOWN] {
             assert!(path.join(name).exists(), "{name}");
         }
-    }
-
-    #[test]
-    fn what_an_earlier_run_has_left_is_removed_and_nothing_else() {
-        let outcome = fixtures::outcome(Vec::new());
-        let directory = tempfile::tempdir().unwrap();
-        let path = directory.path();
-        let results = OutputDirectory::named_by_user(path.to_owned());
-        let files = || {
-            let mut names = Vec::new();
-            for file in fs::read_dir(path).unwrap() {
-                names.push(file.unwrap().file_name());
-            }
-            names.sort();
-            names
-        };
-
-        write_result(&fixtures::summary(&outcome), &results).unwrap();
-        assert_eq!(files(), [JUNIT, STYLES_FILE, HTML_REPORT_FILE, JSON, MARKDOWN]);
-        remove_old(&results).unwrap();
-        assert!(files().is_empty());
-
-        // A killed run left only its page. The other files are from unit tests and k6.
-        write_live(&summarize_so_far(&outcome, &[]), &results);
-        for name in [JUNIT, JSON] {
-            fs::write(path.join(name), "{}").unwrap();
-        }
-        remove_old(&results).unwrap();
-        assert_eq!(files(), [JUNIT, JSON]);
-
-        fs::write(path.join(HTML_REPORT_FILE), "<html>").unwrap();
-        remove_old(&results).unwrap();
-        assert_eq!(files(), [JUNIT, HTML_REPORT_FILE, JSON]);
     }
 }

@@ -4,26 +4,27 @@ use std::path::{Component, Path, PathBuf};
 
 use anyhow::{Context, Result};
 use program::terminal::{print, print_error_line, printable, write_error_text};
-use program::units::counted;
 use program::{Output, without_commands};
 use protocol::{Content, ScriptSummary};
 use results::OutputDirectory;
 use tracing::warn;
 
+use super::own_files;
+
 /// The subdirectory of `--results` for the script's files. It keeps them from overwriting tminus's own files.
 pub const DIRECTORY: &str = "handleSummary";
 
-/// Prints the text that handleSummary() returned, and writes its files.
+/// Prints the text that handleSummary() returned, and writes as many of its files as possible.
 ///
 /// - `script`: the script's name, if there are several. Its files then get a directory of their own.
 /// - `output`: whether standard output is text for people, or data for a program.
-/// - `directory`: the `--results` directory. None if the user did not name one.
+/// - `directory`: the result's directory. It is needed if [`has_script_files`].
 pub fn show_script_summary(
     summary: &ScriptSummary,
     script: Option<&str>,
     output: Output,
     directory: Option<&OutputDirectory>,
-) {
+) -> Result<()> {
     let files = match summary {
         ScriptSummary::Files(files) => files,
         ScriptSummary::Failed(reason) => {
@@ -32,34 +33,37 @@ pub fn show_script_summary(
             warn!(
                 "the script's own report is missing because handleSummary() failed: {first_line}"
             );
-            return;
+            return Ok(());
         }
     };
     let mut written = Vec::new();
-    let mut files_without_directory = 0;
+    let mut outcome = Ok(());
     for (path, content) in files {
-        if path == "stdout" || path == "stderr" {
+        if is_stream(path) {
             print_to_stream(path, content, output);
         } else if let Some(directory) = directory {
-            let mut directory = directory.join(DIRECTORY);
-            if let Some(script) = script {
-                directory = directory.join(script);
-            }
-            match write(&directory, path, content) {
+            match write(directory, script, path, content) {
                 Ok(full_path) => written.push(full_path.display().to_string()),
-                Err(error) => warn!("{path} from handleSummary() cannot be written: {error:#}"),
+                Err(error) => {
+                    outcome =
+                        Err(error.context(format!("{} from handleSummary()", printable(path))));
+                }
             }
-        } else {
-            files_without_directory += 1;
         }
     }
     if !written.is_empty() {
         print_error_line(format_args!("written by handleSummary(): {}", written.join(", ")));
     }
-    if files_without_directory > 0 {
-        let files = counted(files_without_directory, "file");
-        warn!("handleSummary() returned {files}: specify an output directory with --results");
-    }
+    outcome
+}
+
+/// Whether handleSummary() has returned anything that needs a directory.
+pub fn has_script_files(summary: &ScriptSummary) -> bool {
+    matches!(summary, ScriptSummary::Files(files) if !files.keys().all(|path| is_stream(path)))
+}
+
+fn is_stream(path: &str) -> bool {
+    path == "stdout" || path == "stderr"
 }
 
 /// Prints what handleSummary() returned for a `stream`, which is `stdout` or `stderr`.
@@ -81,13 +85,18 @@ fn print_to_stream(stream: &str, content: &Content, output: Output) {
     }
 }
 
-/// Writes a file into a directory. Returns its path.
-fn write(directory: &OutputDirectory, path: &str, content: &Content) -> Result<PathBuf> {
-    let safe_path = path_inside(path).context("this is not a file path")?;
-    let name = safe_path.file_name().context("this is not a file path")?;
-    let subdirectory = directory.join(safe_path.parent().unwrap_or(Path::new("")));
-    subdirectory.write(name, &content.bytes()?)?;
-    Ok(subdirectory.path().join(name))
+/// Writes a file into the directory of a result. Returns its path.
+fn write(
+    directory: &OutputDirectory,
+    script: Option<&str>,
+    path: &str,
+    content: &Content,
+) -> Result<PathBuf> {
+    let safe_path = Path::new(DIRECTORY)
+        .join(script.unwrap_or_default())
+        .join(path_inside(path).context("this is not a file path")?);
+    own_files::write(directory, &safe_path, &content.bytes()?)?;
+    Ok(directory.path().join(safe_path))
 }
 
 /// Removes `..` and a leading `/` from a path, so that a runner cannot make tminus write outside the directory.

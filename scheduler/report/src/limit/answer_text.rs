@@ -36,6 +36,13 @@ impl Mark {
 
 /// Returns a sentence such as `holds 2,390 requests/s, fails at 2,460: http_req_duration p(95)<500`.
 pub fn answer_text(search: &Search) -> String {
+    match &search.not_saved {
+        Some(error) => format!("{}; {error}", finding_text(search)),
+        None => finding_text(search),
+    }
+}
+
+fn finding_text(search: &Search) -> String {
     if search.trials.is_empty()
         && let Some(SearchEnding::TrialFailed(_, why)) = &search.ending
     {
@@ -366,6 +373,7 @@ mod tests {
             lacks_baseline: false,
             has_short_history: false,
             history_ruled_out: Vec::new(),
+            not_saved: None,
             trials: Vec::new(),
             ending,
             difference: None,

@@ -73,6 +73,8 @@ pub enum CommandFinding {
         error: String,
     },
     Stopped(String),
+    /// This error has kept the files of the whole command from being written.
+    NotSaved(String),
     /// It exited with 0, but a run without a test must not pass.
     NoTest,
     /// tminus kept a k6 from running, for this reason. `code` is the command's, unless that is 0.
@@ -111,6 +113,7 @@ impl CommandFinding {
             Self::CannotRun { was_found: true, .. } => ExitReason::Runner(exit::CANNOT_RUN),
             Self::CannotRun { was_found: false, .. } => ExitReason::Runner(exit::NOT_FOUND),
             Self::Stopped(_) => ExitReason::Aborted,
+            Self::NotSaved(_) => ExitReason::NotSaved,
             Self::NoTest | Self::RefusedTest { .. } => ExitReason::WrongUsage,
             Self::RefusedK6 { code, .. } | Self::FailedBeforeTest(code) | Self::Failed(code) => {
                 ExitReason::Runner(code)
@@ -235,6 +238,9 @@ fn hidden_by_success(tests: &[JudgedTest]) -> Vec<CommandFinding> {
             Verdict::Passed => {}
             Verdict::Doubtful => findings.push(CommandFinding::DoubtfulTest { test }),
             Verdict::Failed(reason) if follows_failure(reason, &findings) => {}
+            Verdict::Failed(reason @ ExitReason::NotSaved) => {
+                findings.push(CommandFinding::FailedTest { test, reason });
+            }
             Verdict::Failed(reason) if reason.exit_code() == exit::USAGE => {
                 findings.push(CommandFinding::RefusedTest { test });
             }

@@ -44,7 +44,8 @@ fn findings_that_count(findings: &[Finding]) -> impl Iterator<Item = &Finding> {
         .iter()
         .filter(move |finding| !(is_at_limit && finding.is_symptom()));
     unexpected.filter(move |finding| {
-        end.is_none_or(|end| ptr::eq(end, *finding)) || matches!(finding, Finding::EarlierStage(_))
+        end.is_none_or(|end| ptr::eq(end, *finding))
+            || matches!(finding, Finding::EarlierStage(_) | Finding::NotSaved(_))
     })
 }
 

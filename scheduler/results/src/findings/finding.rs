@@ -35,6 +35,8 @@ pub enum Finding {
     OldResult(DateTime<Utc>),
     /// The progress line of a stage that is still running.
     Progress(String),
+    /// This error has kept a part of the result from being written.
+    NotSaved(String),
 
     // The runners.
     Runner(RunnerName, RunnerFinding),
@@ -217,6 +219,7 @@ impl Finding {
             Self::Runner(_, finding) => finding.severity(),
             Self::Comparison(finding) => finding.severity(),
             Self::StageFailed(problem) => Severity::Failure(problem.reason),
+            Self::NotSaved(_) => Severity::Failure(ExitReason::NotSaved),
 
             Self::NotStarted { .. } | Self::NeverAppeared { .. } | Self::AbortedFor(_) => {
                 Severity::Failure(ExitReason::Incomplete)

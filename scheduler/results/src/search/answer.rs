@@ -128,7 +128,7 @@ impl Search {
 
     /// The reason for the exit code.
     pub fn exit_reason(&self) -> ExitReason {
-        match &self.ending {
+        let reason = match &self.ending {
             Some(SearchEnding::Complete) => self.reason_of_complete_search(),
             Some(SearchEnding::Interrupted) => ExitReason::Aborted,
             Some(SearchEnding::TrialFailed(reason, _)) => *reason,
@@ -139,6 +139,11 @@ impl Search {
             ) => ExitReason::Incomplete,
             // The search is still running.
             None => ExitReason::Incomplete,
+        };
+        if self.not_saved.is_some() {
+            reason.or_worse(ExitReason::NotSaved)
+        } else {
+            reason
         }
     }
 

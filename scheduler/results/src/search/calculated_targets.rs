@@ -33,6 +33,7 @@ pub fn search_on(target: Target) -> Search {
         lacks_baseline: false,
         has_short_history: false,
         history_ruled_out: Vec::new(),
+        not_saved: None,
     };
     while search.trials.len() < MAX_TRIALS {
         let (SearchStep::Try(part) | SearchStep::TryAgain(part)) = next_step(&search, PRECISION)

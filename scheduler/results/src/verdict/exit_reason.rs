@@ -24,6 +24,8 @@ pub enum ExitReason {
     ThresholdFailed,
     /// A status report names a runner that the test does not have. It may be forged, so the result cannot be trusted.
     Invented,
+    /// A result that the user has asked for could not be written.
+    NotSaved,
     Aborted,
     /// A runner ended with this code, and so does the run.
     Runner(u8),
@@ -39,7 +41,7 @@ impl ExitReason {
             Self::NoAccess => exit::NO_ACCESS,
             // Without enough runners, no start time is published. `NO_PLAN` is the exit code for a missing start time.
             Self::NoQuorum => exit::NO_PLAN,
-            Self::Incomplete | Self::Invented => exit::INCOMPLETE,
+            Self::Incomplete | Self::Invented | Self::NotSaved => exit::INCOMPLETE,
             Self::ThresholdFailed => exit::THRESHOLDS,
             Self::Aborted => exit::ABORTED,
             Self::Runner(code) => code,
@@ -63,6 +65,7 @@ impl ExitReason {
             | Self::AgentCannotRun
             | Self::NoAccess
             | Self::Invented
+            | Self::NotSaved
             | Self::NoQuorum => 3,
             Self::Aborted => 4,
             Self::Runner(code) => {

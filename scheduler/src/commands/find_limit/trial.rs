@@ -182,7 +182,7 @@ fn is_result_usable(reason: ExitReason) -> bool {
             meaning.was_stopped() || meaning == ExitMeaning::FailedByScript
         }
         // Results were reported under a name that no runner has, so they may be forged.
-        ExitReason::Invented => false,
+        ExitReason::Invented | ExitReason::NotSaved => false,
         // All other results are usable, including a failed threshold, which is what the search looks for.
         _ => true,
     }

@@ -63,7 +63,7 @@ pub async fn run_command_once(
 
     let has_gates = !options.test.result.gates().is_empty();
     let tests = results_of_tests(shared.tests(), has_gates);
-    let result = CommandResult::new(
+    let mut result = CommandResult::new(
         name_of_test(&options.command),
         end,
         shared.refusal(),
@@ -76,7 +76,7 @@ pub async fn run_command_once(
         .results
         .as_ref()
         .expect("`local` has set it");
-    command_result::show(&result, results, output);
+    command_result::show(&mut result, results, &options.test.result);
     Ok(result.verdict().reason())
 }
 

@@ -111,10 +111,6 @@ impl K6Call {
         test.write(&record).map_err(on_file(&self.shared.path))?;
 
         let directory = self.adapt_options(&mut options, test.number);
-        if let Some(results) = &options.test.result.results {
-            // If the test cannot start, an earlier run's result must not pass for its own.
-            report::remove_old(results).map_err(on_file(results.path()))?;
-        }
         let has_gates = !options.test.result.gates().is_empty();
         let result = tokio::select! {
             result = run_test(options, &directory) => result,
@@ -163,8 +159,8 @@ impl K6Call {
         options.test.result.output = Output::Text;
         options.test.result.is_output_of_k6 = true;
 
-        options.dir = Some(self.invocation.log_directory.clone().into());
-        let directory = prepare_directories(options);
+        let directory =
+            prepare_directories(options, || self.invocation.log_directory.clone().into());
         if let Some(results) = &mut options.test.result.results {
             *results = directory_of_test(results, number);
         }

@@ -46,7 +46,7 @@ pub(super) fn line(summary: &Summary, finding: &Finding, names_stage: bool) -> O
             with_name(names_stage.then_some(stage), problem.error.clone())
         }
         Finding::StageFailed(problem) => format!("{stage} did not start: {}", problem.error),
-        Finding::Progress(text) => text.clone(),
+        Finding::Progress(text) | Finding::NotSaved(text) => text.clone(),
         Finding::TargetNotObserved(note) => target_note_text(note),
         Finding::NeverAppeared { runners } => {
             format!("{} never appeared", counted(*runners, "runner"))

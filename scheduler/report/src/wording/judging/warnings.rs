@@ -191,6 +191,7 @@ pub fn warning_text(summary: &Summary, finding: &Finding) -> Option<String> {
         | Finding::ScriptWithoutPlan(_)
         | Finding::NotEvaluated(..)
         | Finding::NeedsWait(_)
+        | Finding::NotSaved(_)
         | Finding::UnlistedStatus(_)
         | Finding::PartialRows(_)
         | Finding::UnreachableLocalhost(_)

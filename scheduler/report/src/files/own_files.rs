@@ -1,0 +1,211 @@
+//! Each directory of a result has a list of the files that tminus has written there. Only those are ever removed or
+//! replaced, and only while their content is unchanged. Any other file that is in the way gets another name.
+
+use std::ffi::OsStr;
+use std::path::{Component, Path, PathBuf};
+use std::{fs, io};
+
+use flate2::Crc;
+use program::warn_once;
+use results::OutputDirectory;
+use serde::{Deserialize, Serialize};
+
+use super::script_files;
+
+const LIST: &str = ".tminus-files";
+
+#[derive(PartialEq, Serialize, Deserialize)]
+struct Listed {
+    /// Below the list's directory.
+    path: PathBuf,
+    crc32: u32,
+}
+
+impl Listed {
+    fn new(path: &Path, content: &[u8]) -> Self {
+        let mut crc = Crc::new();
+        crc.update(content);
+        Self { path: path.to_owned(), crc32: crc.sum() }
+    }
+
+    fn is_unchanged(&self, directory: &OutputDirectory) -> bool {
+        let file = directory.path().join(&self.path);
+        fs::symlink_metadata(&file).is_ok_and(|metadata| metadata.is_file())
+            && fs::read(file).is_ok_and(|content| Self::new(&self.path, &content) == *self)
+    }
+}
+
+/// `path`: only names, never `..`.
+pub fn write(directory: &OutputDirectory, path: &Path, content: &[u8]) -> io::Result<()> {
+    let (parent, name) = parent_and_name(directory, path)?;
+    let mut list = read_list(directory);
+    list.retain(|file| file.path != path || file.is_unchanged(directory));
+    if !list.iter().any(|file| file.path == path) {
+        move_aside(directory, path)?;
+    }
+    // The list comes first, and keeps the old content too, so that it is right whenever tminus is killed.
+    let new = Listed::new(path, content);
+    if !list.contains(&new) {
+        list.push(new);
+        write_list(directory, &list)?;
+    }
+    parent.write(name, content)
+}
+
+/// Lists a file that an earlier release has written.
+pub fn adopt(directory: &OutputDirectory, name: &str) -> io::Result<()> {
+    let mut list = read_list(directory);
+    list.push(Listed::new(name.as_ref(), &fs::read(directory.path().join(name))?));
+    write_list(directory, &list)
+}
+
+/// The paths of the listed files that are unchanged.
+pub fn paths(directory: &OutputDirectory) -> Vec<PathBuf> {
+    let list = read_list(directory).into_iter();
+    list.filter(|file| file.is_unchanged(directory))
+        .map(|file| file.path)
+        .collect()
+}
+
+/// Removes the unchanged files whose paths are chosen, and the subdirectories that this leaves empty.
+pub fn remove(directory: &OutputDirectory, is_chosen: impl Fn(&Path) -> bool) -> io::Result<()> {
+    let mut kept = Vec::new();
+    for file in read_list(directory) {
+        if !file.is_unchanged(directory) {
+            continue;
+        }
+        if !is_chosen(&file.path) || remove_file(directory, &file.path).is_err() {
+            kept.push(file);
+        }
+    }
+    write_list(directory, &kept)
+}
+
+fn remove_file(directory: &OutputDirectory, path: &Path) -> io::Result<()> {
+    let (parent, name) = parent_and_name(directory, path)?;
+    parent.remove(name)?;
+    for above in path.ancestors().skip(1) {
+        if above.file_name().is_none() || fs::remove_dir(directory.path().join(above)).is_err() {
+            break;
+        }
+    }
+    Ok(())
+}
+
+/// Renames a file or directory as `mv --backup=numbered` does, such as to `junit.xml.~1~`. Returns the new path.
+pub fn back_up(directory: &OutputDirectory, name: &OsStr) -> io::Result<Option<PathBuf>> {
+    let exists = |name: &OsStr| fs::symlink_metadata(directory.path().join(name)).is_ok();
+    if !exists(name) {
+        return Ok(None);
+    }
+    let mut number = 1;
+    loop {
+        let mut backup = name.to_owned();
+        backup.push(format!(".~{number}~"));
+        if !exists(&backup) {
+            directory.rename(name, directory, &backup)?;
+            return Ok(Some(directory.path().join(backup)));
+        }
+        number += 1;
+    }
+}
+
+/// Keeps another program's file, if there is one at this path.
+fn move_aside(directory: &OutputDirectory, path: &Path) -> io::Result<()> {
+    let old_path = directory.path().join(path);
+    if !fs::symlink_metadata(&old_path).is_ok_and(|metadata| !metadata.is_dir()) {
+        return Ok(());
+    }
+    let (parent, name) = parent_and_name(directory, path)?;
+    let new_path = if path.starts_with(script_files::DIRECTORY) {
+        back_up(&parent, name)?.unwrap_or_default()
+    } else {
+        let of_script = directory.join(script_files::DIRECTORY);
+        back_up(&of_script, name)?;
+        parent.rename(name, &of_script, name)?;
+        of_script.path().join(name)
+    };
+    warn_once(format!(
+        "tminus writes its own {}, so yours is now {}: choose another directory with --results",
+        old_path.display(),
+        new_path.display()
+    ));
+    Ok(())
+}
+
+fn parent_and_name<'a>(
+    directory: &OutputDirectory,
+    path: &'a Path,
+) -> io::Result<(OutputDirectory, &'a OsStr)> {
+    match (path.parent(), path.file_name()) {
+        (Some(parent), Some(name)) => Ok((directory.join(parent), name)),
+        _ => Err(io::Error::other("this is not a file path")),
+    }
+}
+
+/// The list may come from a repository, so no path may lead out of its directory.
+fn read_list(directory: &OutputDirectory) -> Vec<Listed> {
+    let json = fs::read(directory.path().join(LIST)).unwrap_or_default();
+    let mut list: Vec<Listed> = serde_json::from_slice(&json).unwrap_or_default();
+    list.retain(|file| {
+        let mut components = file.path.components();
+        components.all(|component| matches!(component, Component::Normal(_)))
+    });
+    list
+}
+
+fn write_list(directory: &OutputDirectory, list: &[Listed]) -> io::Result<()> {
+    if list.is_empty() {
+        return directory.remove(LIST);
+    }
+    directory.write(LIST, &serde_json::to_vec(list)?)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::symlink;
+
+    use super::*;
+
+    #[test]
+    fn a_file_in_the_way_is_kept_for_good() {
+        let temporary = tempfile::tempdir().unwrap();
+        let results = OutputDirectory::named_by_user(temporary.path().to_owned());
+        let path = |name: &str| temporary.path().join(name);
+        for theirs in ["first", "second"] {
+            fs::write(path("junit.xml"), theirs).unwrap();
+            for content in ["running", "passed"] {
+                write(&results, "junit.xml".as_ref(), content.as_bytes()).unwrap();
+            }
+        }
+        for of_script in ["handleSummary/junit.xml", "handleSummary/a/b.html"] {
+            write(&results, of_script.as_ref(), b"of the script").unwrap();
+        }
+        write(&results, "summary.md".as_ref(), b"passed").unwrap();
+        fs::write(path("summary.md"), "edited").unwrap();
+
+        remove(&results, |_path| true).unwrap();
+        for (name, content) in [
+            ("handleSummary/junit.xml.~1~", "first"),
+            ("handleSummary/junit.xml.~2~", "second"),
+            ("summary.md", "edited"),
+        ] {
+            assert_eq!(fs::read_to_string(path(name)).unwrap(), content);
+        }
+        assert_eq!(fs::read_dir(path("")).unwrap().count(), 2);
+        assert_eq!(fs::read_dir(path("handleSummary")).unwrap().count(), 2);
+    }
+
+    #[test]
+    fn a_list_removes_nothing_outside_its_directory() {
+        let temporary = tempfile::tempdir().unwrap();
+        let outside = temporary.path().join("keep.txt");
+        fs::write(&outside, "mine").unwrap();
+        let results = OutputDirectory::named_by_user(temporary.path().join("results"));
+        let paths = [Path::new("../keep.txt"), Path::new("link/keep.txt"), &outside];
+        write_list(&results, &paths.map(|path| Listed::new(path, b"mine"))).unwrap();
+        symlink(temporary.path(), results.path().join("link")).unwrap();
+        remove(&results, |_path| true).unwrap();
+        assert!(outside.exists());
+    }
+}

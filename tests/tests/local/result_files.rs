@@ -1,0 +1,85 @@
+//! tminus removes only the files that it has written, and loses none of its own.
+
+use std::fs;
+use std::path::Path;
+
+use serde_json::Value;
+use tminus_tests::Local;
+
+fn project(code: &str) -> Local {
+    let local = Local::default();
+    fs::write(local.directory.path().join("a.js"), code).unwrap();
+    local
+}
+
+/// The paths of the files below a directory that contain a text.
+fn files_with(text: &str, directory: &Path) -> Vec<String> {
+    let mut found = Vec::new();
+    for entry in fs::read_dir(directory).unwrap() {
+        let path = entry.unwrap().path();
+        if path.is_dir() {
+            found.extend(files_with(text, &path));
+        } else if String::from_utf8_lossy(&fs::read(&path).unwrap()).contains(text) {
+            found.push(path.display().to_string());
+        }
+    }
+    found
+}
+
+#[test]
+fn another_programs_files_outlast_any_number_of_runs() {
+    let local = project(
+        "export default () => {}; export const handleSummary = () => ({'a.txt': 'script'});",
+    );
+    fs::write(local.directory.path().join("two.sh"), "k6 run a.js; k6 run a.js").unwrap();
+    let results = local.directory.path().join("results");
+    let run = |options: &str| local.start(&[], &format!("--results results --runners 2 {options}"));
+    run("a.js").ends_with(0);
+    let mut count = 0;
+    for options in ["-- sh two.sh", "a.js", "a.js --start-only"] {
+        fs::create_dir_all(results.join("handleSummary")).unwrap();
+        for name in ["junit.xml", "handleSummary/a.txt"] {
+            fs::write(results.join(name), "of unit tests").unwrap();
+            count += 1;
+        }
+        let output = run(options).ends_with(0);
+        assert_eq!(files_with("of unit tests", &results).len(), count, "{output}");
+        let junit = fs::read_to_string(results.join("junit.xml")).unwrap();
+        assert!(junit.contains("<testsuite"), "{output}");
+        assert_eq!(results.join("test-1").exists(), options.contains("two.sh"), "{output}");
+    }
+    // A run that is refused leaves nothing else.
+    run("a.js --typo").ends_with(64);
+    assert_eq!(files_with("", &results).len(), count);
+}
+
+#[test]
+fn a_result_that_cannot_be_written_fails_the_run_after_it_is_printed() {
+    let code = "import http from 'k6/http'; export default () => { http.get(__ENV.TARGET); };";
+    let cases = [
+        ("a.js", "results/junit.xml"),
+        ("a.js --start-only", "results/junit.xml"),
+        ("a.js", "history/history.html"),
+        ("-- sh ignores.sh", "results/junit.xml"),
+        ("-- sh two.sh", "results/test-1/junit.xml"),
+    ];
+    let started = cases.map(|(options, blocked)| {
+        let local = project(code);
+        let directory = local.directory.path();
+        fs::write(directory.join("ignores.sh"), "k6 run a.js || true").unwrap();
+        fs::write(directory.join("two.sh"), "k6 run a.js; k6 run a.js").unwrap();
+        // No file can replace a directory.
+        fs::create_dir_all(directory.join(blocked)).unwrap();
+        let options = format!("--runners 2 --results results --history history {options}");
+        (local.start(&[], &options), local)
+    });
+    for (mut tminus, local) in started {
+        let output = tminus.ends_with(78);
+        let last_line = output.lines().last().unwrap();
+        assert!(last_line.contains("78") && last_line.contains("could not be"), "{output}");
+        assert!(output.contains("p(95)"), "{output}");
+        let json = fs::read(local.directory.path().join("results/summary.json")).unwrap();
+        let summary: Value = serde_json::from_slice(&json).unwrap();
+        assert_eq!(summary["tminus"]["exitCode"], 78, "{output}");
+    }
+}
