@@ -358,7 +358,7 @@ mod tests {
     #[test]
     fn options_of_a_runner_replace_those_of_the_plan() {
         let plan = json!({
-            "version": "0.5.0", "startAt": "2026-12-22T19:00:00Z", "runners": 1, "judged": true, "wrongClocks": [],
+            "version": "1.0.0", "format": 2, "startAt": "2026-12-22T19:00:00Z", "runners": 1, "schedulerJudgesThresholds": true, "wrongClocks": [],
             "late": "refuse", "lateTolerance": {"secs": 1, "nanos": 0},
         });
         for (options, late) in [("", LatePolicy::Refuse), ("--late join", LatePolicy::Join)] {

@@ -46,9 +46,6 @@ pub enum Refusal {
         "tminus was stopped, or the pause before this test was too long: see --max-wait in docs/entrypoint-scripts.md"
     )]
     TooLate,
-    #[error("a suite needs tminus and tminus-agent 0.13 or later: update both")]
-    #[serde(other)]
-    OtherVersion,
 }
 
 impl Published {
@@ -58,7 +55,8 @@ impl Published {
             return None;
         }
         match self.further_tests {
-            None => Some(Refusal::OtherVersion),
+            // The scheduler's messages were deleted.
+            None => Some(Refusal::TooLate),
             Some(FurtherTests::Refused(refusal)) => Some(refusal),
             Some(FurtherTests::Accepted) if number > MAX_TESTS => Some(Refusal::TooMany),
             Some(FurtherTests::Accepted) => self.is_closed.then_some(Refusal::TooLate),
@@ -125,7 +123,7 @@ mod tests {
         let accepted = Some(FurtherTests::Accepted);
         for (further_tests, is_closed, number, expected) in [
             (None, true, 1, None),
-            (None, false, 2, Some(Refusal::OtherVersion)),
+            (None, false, 2, Some(Refusal::TooLate)),
             (accepted, false, MAX_TESTS, None),
             (accepted, false, MAX_TESTS + 1, Some(Refusal::TooMany)),
             (accepted, true, 2, Some(Refusal::TooLate)),

@@ -115,8 +115,8 @@ mod tests {
     use crate::StageName;
     use crate::store::Entries;
 
-    const PLAN: &str = r#"{"version": "0.13.0", "startAt": "2030-01-01T00:00:00Z", "runners": 2, "late": "refuse",
-        "lateTolerance": {"secs": 1, "nanos": 0}, "judged": true, "announcesVerdict": true, "wrongClocks": []}"#;
+    const PLAN: &str = r#"{"version": "1.0.0", "format": 2, "startAt": "2030-01-01T00:00:00Z", "runners": 2, "late": "refuse",
+        "lateTolerance": {"secs": 1, "nanos": 0}, "schedulerJudgesThresholds": true, "announcesVerdict": true, "wrongClocks": []}"#;
 
     /// `entries`: such as `main.verdict=99 abort`.
     fn messages(entries: &str) -> Published {

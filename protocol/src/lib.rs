@@ -8,9 +8,10 @@
 //! - A [`Report`] is a runner's status report to the scheduler.
 //! - The [`Store`] carries messages and reports.
 //!
-//! Users' images may contain an agent of another release. Both programs must have the same format.
+//! Users' images may contain an agent of another release. Both programs must have the same [`Format`].
 
 pub mod exit;
+mod format;
 mod further_tests;
 mod k6_return;
 mod live;
@@ -27,6 +28,7 @@ mod thresholds;
 use chrono::{DateTime, Datelike, Utc};
 
 pub use exit::ExitMeaning;
+pub use format::Format;
 pub use further_tests::{FurtherTests, MAX_TESTS, Refusal};
 pub use k6_return::{EndedK6, K6Return};
 pub use live::failure_cause::{Failure, FailureCause};

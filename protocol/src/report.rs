@@ -19,11 +19,12 @@ use std::time::Duration;
 use chrono::{DateTime, TimeDelta, Utc};
 use serde::{Deserialize, Serialize};
 
+use crate::format::{decode, unnumbered};
 use crate::measurements::{deflate, inflate};
 use crate::report::clean::{clean_count, clean_texts, first_clean_line};
-use crate::store::{MAX_PARTS, decode};
+use crate::store::MAX_PARTS;
 use crate::{
-    ClockSteps, FailureThreshold, Health, Highlights, Interval, LoadDetails,
+    ClockSteps, FailureThreshold, Format, Health, Highlights, Interval, LoadDetails,
     MAX_FAILURE_THRESHOLDS, MAX_OFFSET, MissingTotals, ReportedEnd, RunnerName, RunnerTotals,
     ScriptPlan, StageName, StartPlan, StoreError, VERSION, WorkOverTime, exit, is_plausible,
 };
@@ -67,6 +68,7 @@ pub fn report_interval_during_load(plan: &StartPlan) -> Duration {
 pub struct Report {
     /// The agent's version.
     pub version: String,
+    pub format: Format,
     pub stage: StageName,
     pub runner: RunnerName,
     pub phase: Phase,
@@ -176,6 +178,31 @@ pub struct Report {
     /// In place of `recent`, with `--start-only`. None if k6 counts nothing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub counters: Option<WorkOverTime>,
+}
+
+/// What the reports of all formats have.
+#[derive(Deserialize)]
+struct Header {
+    version: String,
+    #[serde(default = "unnumbered")]
+    format: Format,
+    stage: StageName,
+    runner: RunnerName,
+}
+
+impl Header {
+    /// An agent of another format cannot read this scheduler's messages, so it is as good as ended.
+    fn refused_report(self, cure: &str) -> Report {
+        let Self { version, format, stage, runner } = self;
+        Report {
+            reason: Some(format!("has tminus-agent {version}. {cure} {VERSION}.")),
+            phase: Phase::Finished,
+            end: ReportedEnd { exit_code: Some(exit::USAGE), ..ReportedEnd::default() },
+            version,
+            format,
+            ..Report::new(&stage, &runner)
+        }
+    }
 }
 
 /// For `skip_serializing_if`, which needs a function.
@@ -293,8 +320,15 @@ impl Report {
     /// [`RunnerResult::unpack`](crate::RunnerResult::unpack) cleans.
     ///
     /// Returns None if a name is not valid, or if a time is so far off that calculating with it could overflow.
-    pub fn read(json: &str) -> Result<Option<Self>, StoreError> {
-        let mut report: Self = decode(json)?;
+    ///
+    /// `cure`: what to do about an agent of another [`Format`]. This program's version follows these words.
+    pub fn read(json: &str, cure: &str) -> Result<Option<Self>, StoreError> {
+        let header: Header = decode(json)?;
+        let mut report: Self = if header.format == Format::CURRENT {
+            decode(json)?
+        } else {
+            header.refused_report(cure)
+        };
         if let Some(packed) = report.packed_recent.take() {
             // Damaged metrics are dropped. Little is lost, because the next report repeats most of these seconds.
             let recent_json = inflate(&packed, MAX_RECENT_BYTES).unwrap_or_default();
@@ -371,7 +405,20 @@ mod tests {
         report.pack_recent();
         assert!(report.recent.is_empty());
         let json = serde_json::to_string(&report).unwrap();
-        let read = Report::read(&json).unwrap();
+        let read = Report::read(&json, "").unwrap();
         assert_eq!(read.unwrap().recent, metrics);
+    }
+
+    #[test]
+    fn a_report_of_another_format_has_nothing_but_the_cure() {
+        for (version, format) in [("0.21.0", ""), ("9.0.0", r#""format": 3,"#)] {
+            let json = format!(
+                r#"{{"version": "{version}", {format} "stage": "main", "runner": "a", "phase": "ready", "requests": 7}}"#
+            );
+            let report = Report::read(&json, "Use").unwrap().unwrap();
+            assert_ne!(report.format, Format::CURRENT);
+            assert_eq!((report.phase, report.requests), (Phase::Finished, 0));
+            assert_eq!(report.reason, Some(format!("has tminus-agent {version}. Use {VERSION}.")));
+        }
     }
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use chrono::{DateTime, TimeDelta, Utc};
 use serde::{Deserialize, Serialize};
 
-use crate::RunnerName;
+use crate::{Format, RunnerName};
 
 /// No runner starts later than this after the start time, however low its arrival rate is.
 pub const MAX_OFFSET: Duration = Duration::from_secs(1);
@@ -18,6 +18,7 @@ pub const MAX_OFFSET: Duration = Duration::from_secs(1);
 pub struct StartPlan {
     /// The scheduler's version.
     pub version: String,
+    pub format: Format,
     pub start_at: DateTime<Utc>,
     /// How many runners were ready when the start plan was published.
     pub runners: usize,
@@ -27,7 +28,7 @@ pub struct StartPlan {
     pub late_tolerance: Duration,
     /// Whether the scheduler waits for the results and evaluates the thresholds over all runners. If so, an agent exits
     /// with 0 when k6 exits with 99 for a failed threshold, because that threshold may pass for all runners together.
-    #[serde(rename = "judged")]
+    // Without the key `judged`, an agent of format 1, which looks for no number, refuses the plan.
     pub scheduler_judges_thresholds: bool,
     /// Runners that must not start, because their clocks disagree with those of the other runners.
     pub wrong_clocks: Vec<RunnerName>,

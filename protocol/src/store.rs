@@ -16,16 +16,13 @@ use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use serde::Deserialize;
-use serde::de::{DeserializeOwned, Error as _};
 use tokio::sync::watch;
 
 use kubernetes::connection::certificate_out_of_date;
 pub use messages::{Entries, Message, Published, RunMessage};
 
 use crate::measurements::{deflate, inflate};
-use crate::report::clean::clean_text;
-use crate::{Report, RunnerName, StageName, VERSION};
+use crate::{Report, RunnerName, StageName};
 
 /// How long a runner that knows its start time waits at most after an error before it reads messages again.
 const READ_AGAIN_AFTER: Duration = Duration::from_secs(2);
@@ -81,9 +78,11 @@ pub enum StoreError {
     MayNotWrite(String),
     #[error("{}: {error}", path.display())]
     Directory { path: PathBuf, error: io::Error },
-    /// Contains the version of the tminus that wrote the data.
-    #[error("tminus {0} wrote data that {VERSION} cannot read: use the same version everywhere")]
-    OtherVersion(String),
+    /// The messages are in another [`Format`](crate::Format). Contains the version of the tminus that wrote them.
+    #[error(
+        "tminus {0} has started this run. Follow it with that version, or end it with `tminus abort`."
+    )]
+    OtherFormat(String),
     /// Data from setup() or handleSummary() is too large or damaged. Contains the reason.
     #[error("a runner's data cannot be shared: {0}")]
     Data(String),
@@ -110,7 +109,7 @@ impl StoreError {
             // A retry would change nothing. A directory has retried its reads already.
             Self::MayNotWrite(_)
             | Self::Directory { .. }
-            | Self::OtherVersion(_)
+            | Self::OtherFormat(_)
             | Self::Data(_)
             | Self::Json(_) => Duration::ZERO,
         }
@@ -296,45 +295,5 @@ impl MessageReader<'_> {
     /// Whether the start plan has been read.
     fn has_plan(&self) -> bool {
         self.published.borrow().plan.is_some()
-    }
-}
-
-/// Parses a JSON document, such as a report. If that fails and another version of tminus wrote it, the error says so.
-///
-/// An error may quote the document, which is untrusted. So its text is made safe to print.
-pub(crate) fn decode<T: DeserializeOwned>(json: &str) -> Result<T, StoreError> {
-    /// What documents of every version contain.
-    #[derive(Deserialize)]
-    struct Header {
-        version: String,
-    }
-
-    let error = match serde_json::from_str(json) {
-        Ok(document) => return Ok(document),
-        Err(error) => error,
-    };
-    match serde_json::from_str::<Header>(json) {
-        Ok(header) if header.version != VERSION => {
-            Err(StoreError::OtherVersion(clean_text(&header.version)))
-        }
-        // It is from this version, or so badly damaged that its version cannot be read.
-        Ok(_) | Err(_) => {
-            let clean_error = serde_json::Error::custom(clean_text(&error.to_string()));
-            Err(StoreError::Json(clean_error))
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::StartPlan;
-
-    #[test]
-    fn a_document_of_another_version_is_called_that() {
-        let error = decode::<StartPlan>(r#"{"version": "9.0.0", "startAt": 12}"#);
-        assert!(matches!(error, Err(StoreError::OtherVersion(version)) if version == "9.0.0"));
-        let error = decode::<StartPlan>(&format!(r#"{{"version": "{VERSION}"}}"#));
-        assert!(matches!(error, Err(StoreError::Json(_))));
     }
 }

@@ -92,7 +92,7 @@ mod tests {
             "memory": {"bytes": u64::MAX, "limit": 0},
             "shortages": vec![shortage; 100],
         });
-        let read = Report::read(&report.to_string()).unwrap().unwrap();
+        let read = Report::read(&report.to_string(), "").unwrap().unwrap();
         let expected = json!({
             "cpu": {"share": 1.0, "cpus": 0.001, "isLimit": true},
             "memory": {"bytes": 1_u64 << 50, "limit": null},

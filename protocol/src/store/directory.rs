@@ -148,7 +148,7 @@ impl Store {
     pub fn try_reports(&self, stage: &StageName) -> Result<Vec<Report>, StoreError> {
         let mut reports = Vec::new();
         for json in self.read_directory(REPORTS)?.into_values() {
-            let Some(report) = Report::read(&json)? else {
+            let Some(report) = Report::read(&json, "Replace it with")? else {
                 continue;
             };
             if report.stage == *stage {
@@ -183,7 +183,7 @@ where
     let mut first_failure = None;
     let is_final = |error: &StoreError| {
         let failing_for = first_failure.get_or_insert_with(Instant::now).elapsed();
-        failing_for >= READ_TIMEOUT || matches!(error, StoreError::OtherVersion(_))
+        failing_for >= READ_TIMEOUT || matches!(error, StoreError::OtherFormat(_))
     };
     retry(read, is_final).await
 }

@@ -395,7 +395,7 @@ pub fn report(lease: &Lease) -> Result<Option<Report>, StoreError> {
     let Some(json) = lease.annotations().get(REPORT_ANNOTATION) else {
         return Ok(None);
     };
-    let Some(report) = Report::read(json)? else {
+    let Some(report) = Report::read(json, "Rebuild its image with")? else {
         return Ok(None);
     };
     // Ignore a report in any Lease but its runner's own, so that a copied Lease cannot override the real report.

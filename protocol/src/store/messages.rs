@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use serde::de::Error;
 
-use super::{StoreError, decode};
+use super::StoreError;
 use crate::clean::first_clean_line;
+use crate::format::{decode, decode_message, seal, unseal};
 use crate::{
     FurtherTests, RENEW_INTERVAL, RunnerName, SharedSetup, StageName, StageSettings, StartPlan,
     Stop, WrongClock, is_plausible,
@@ -18,6 +19,7 @@ const ABORT: &str = "abort";
 const KILL: &str = "kill";
 /// What comes before the runner's name in the key of a [`Message::MetricsOfScript`].
 const METRICS_FOR: &str = "figures-for-";
+const STORED_RUN: &str = "rules";
 const METRICS_OF_ALL: &str = "figures";
 /// In a cancelled run, runners wait only seconds for a scheduler that may have been killed.
 const HEARTBEAT_IF_CANCELLED: Duration = Duration::from_secs(3);
@@ -33,7 +35,7 @@ pub enum Message {
     /// Only for later schedulers: the Jobs and options of the command that started this stage, as JSON.
     StoredRun(String),
     /// What the runners must know before they read the script. It comes before `MaxWait`, so a runner that finds only
-    /// that knows that its scheduler is older than 0.10, and sends no settings.
+    /// that knows that there are none.
     Settings(StageSettings),
     /// It comes before `Settings`, and applies to all tests of the stage's container.
     FurtherTests(FurtherTests),
@@ -43,9 +45,6 @@ pub enum Message {
     Abort(String),
     /// The start time.
     StartPlan(StartPlan),
-    /// Runners must wait for `SetUpNow` before they run setup(). Schedulers before 0.6 send neither message, and runners
-    /// then run setup() as soon as they can.
-    SetupFollows,
     /// Runners must run setup() now, right before the start time, because enough of them are otherwise ready.
     SetUpNow,
     /// With `--setup once`: this runner runs setup() for all. `attempt` counts from 0. If the runner is lost, the
@@ -87,20 +86,17 @@ impl Message {
         let key = |name: &str| format!("{stage}.{name}");
         let key_of_container = |name: &str| format!("{}.{name}", stage.for_container());
         Ok(match self {
-            Self::FurtherTests(rule) => {
-                (key_of_container("further-tests"), serde_json::to_string(rule)?)
-            }
+            Self::FurtherTests(rule) => (key_of_container("further-tests"), seal(rule)?),
             Self::Closed => (key_of_container("closed"), String::new()),
             Self::Abort(reason) => (key(ABORT), reason.clone()),
-            Self::MaxWait(wait) => (key("max-wait"), serde_json::to_string(wait)?),
-            Self::StoredRun(json) => (key("rules"), json.clone()),
+            Self::MaxWait(wait) => (key("max-wait"), seal(wait)?),
+            Self::StoredRun(json) => (key(STORED_RUN), json.clone()),
             Self::Settings(settings) => {
                 let variables: BTreeMap<_, _> = settings.variables().into_iter().collect();
-                (key("settings"), serde_json::to_string(&variables)?)
+                (key("settings"), seal(&variables)?)
             }
             // Only the start plan's key has no suffix.
             Self::StartPlan(plan) => (stage.to_string(), serde_json::to_string(plan)?),
-            Self::SetupFollows => (key("setup-follows"), String::new()),
             Self::SetUpNow => (key("setup-now"), String::new()),
             Self::SetUp { attempt, runner } => {
                 (key(&format!("setup-{attempt}")), runner.to_string())
@@ -150,7 +146,6 @@ pub struct Published {
     pub max_wait: Option<Duration>,
     pub stored_run: Option<String>,
     pub settings: Option<StageSettings>,
-    pub setup_follows: bool,
     pub set_up_now: bool,
     /// The runners chosen to run setup() for all. Only the last one still counts, because the others were lost.
     pub chosen_for_setup: Vec<RunnerName>,
@@ -164,7 +159,6 @@ pub struct Published {
     pub metrics_of_all: Option<String>,
     /// If runners have different scripts: the metrics for each runner that calls a handleSummary().
     pub metrics_by_runner: BTreeMap<RunnerName, String>,
-    /// None with a scheduler before 0.13, which sends no `Closed` either.
     pub further_tests: Option<FurtherTests>,
     pub is_closed: bool,
     /// Why this test, or the whole run, was aborted.
@@ -180,8 +174,7 @@ impl Published {
         let container_entry =
             |name: &str| entries.get(&format!("{}.{name}", stage.for_container()));
         let mut published = Self {
-            stored_run: stage_entry("rules").cloned(),
-            setup_follows: stage_entry("setup-follows").is_some(),
+            stored_run: Self::stored_run_in(entries, stage),
             set_up_now: stage_entry("setup-now").is_some(),
             tear_down: stage_entry("teardown").is_some(),
             is_over: stage_entry("over").is_some(),
@@ -196,7 +189,7 @@ impl Published {
         // The start plan's key is the stage's name, without a suffix.
         let key_of_plan: &str = stage;
         if let Some(json) = entries.get(key_of_plan) {
-            let plan: StartPlan = decode(json)?;
+            let plan: StartPlan = decode_message(json)?;
             // Ignore a start plan with a damaged start time. The runners then wait until they give up, as they do if no
             // start plan arrives.
             if is_plausible(plan.start_at) {
@@ -204,13 +197,13 @@ impl Published {
             }
         }
         if let Some(json) = container_entry("further-tests") {
-            published.further_tests = Some(decode(json)?);
+            published.further_tests = Some(unseal(json)?);
         }
         if let Some(json) = stage_entry("max-wait") {
-            published.max_wait = Some(decode(json)?);
+            published.max_wait = Some(unseal(json)?);
         }
         if let Some(json) = stage_entry("settings") {
-            let variables: Entries = decode(json)?;
+            let variables: Entries = unseal(json)?;
             let settings =
                 StageSettings::from_variables(|name| variables.get(name).map(String::as_str));
             published.settings = Some(settings.map_err(serde_json::Error::custom)?);
@@ -244,6 +237,11 @@ impl Published {
             published.heartbeats += 1;
         }
         Ok(published)
+    }
+
+    /// Reads only the [`Message::StoredRun`], so that a run of any format can be aborted in all of its Jobs.
+    pub fn stored_run_in(entries: &Entries, stage: &StageName) -> Option<String> {
+        entries.get(&format!("{stage}.{STORED_RUN}")).cloned()
     }
 
     /// The time from the last heartbeat to the next. It grows, because each one stays in the store: a day has 130.

@@ -13,8 +13,9 @@ mod split_warnings;
 
 use std::sync::Once;
 
-use model::{Error, StageKind};
+use model::{Error, RunnerState, StageKind};
 use program::warn_once;
+use protocol::Format;
 
 use crate::start::interleave;
 use crate::start::start_decision::Decision;
@@ -29,6 +30,7 @@ impl<P: Backend> StageRun<'_, P> {
         decision: Decision,
         has_read_messages: bool,
     ) -> Result<(), Error> {
+        check_formats(&self.outcome.runners)?;
         if has_read_messages {
             same_test::check(&self.outcome)?;
         }
@@ -139,4 +141,17 @@ impl<P: Backend> StageRun<'_, P> {
             self.say(&note);
         }
     }
+}
+
+/// Fails if an agent has another format, even if `--min-runners` could spare it.
+fn check_formats(runners: &[RunnerState]) -> Result<(), Error> {
+    for runner in runners {
+        if let Some(report) = &runner.report
+            && report.format != Format::CURRENT
+        {
+            let cure = report.reason.as_deref().unwrap_or_default();
+            return Err(Error::Usage(format!("{} {cure}", runner.name)));
+        }
+    }
+    Ok(())
 }

@@ -18,6 +18,7 @@ use kube::runtime::{WatchStreamExt, reflector, watcher};
 use kube::{Api, Client, Resource, ResourceExt};
 use model::{Error, LOST_AFTER, Status, Waiting};
 use program::{lock, warn_if_it_lasts};
+use protocol::store::Entries;
 use protocol::store::kubernetes;
 use protocol::store::kubernetes::{pause_after_watch_error, watch_config};
 use protocol::store::retry::{retry_unless_refused, retry_while_busy};
@@ -289,7 +290,8 @@ pub async fn stored_run(address: &JobAddress) -> Result<Option<String>, Error> {
     let client = client(&address.cluster).await?;
     let job = existing_job(&client, &address.name).await?;
     let stages = job_objects::stages(&job)?;
-    Ok(store(&client, &job).read(&stages[0]).await?.stored_run)
+    let entries = entries(&client, &job).await?;
+    Ok(Published::stored_run_in(&entries, &stages[0]))
 }
 
 /// Ends a Job whose runners will never get a start time. This needs only the Job's address, so it works even if
@@ -317,15 +319,18 @@ async fn end_job(client: &Client, job: &Job) -> kube::Result<()> {
     Ok(())
 }
 
-/// The messages for a Job's main test. Empty if they cannot be parsed, which can happen if another version of `tminus`
-/// wrote them.
+/// The messages for a Job's main test. Empty if they cannot be parsed, as if they have another format.
 pub async fn messages_for_main_test(client: &Client, job: &Job) -> kube::Result<Published> {
     let stages = job_objects::stages(job).unwrap_or_default();
     // The main test is the last stage. Any others are warm-ups.
     let main_stage = stages.last().cloned().unwrap_or(StageName::main());
-    let store = kubernetes::Store::new(client.clone(), &uid_of(job), Some(job));
-    let entries = retry_while_busy(|| store.entries()).await?;
+    let entries = entries(client, job).await?;
     Ok(Published::from_entries(&entries, &main_stage).unwrap_or_default())
+}
+
+async fn entries(client: &Client, job: &Job) -> kube::Result<Entries> {
+    let store = kubernetes::Store::new(client.clone(), &uid_of(job), Some(job));
+    retry_while_busy(|| store.entries()).await
 }
 
 /// Where the messages for a Job's runners are published. They belong to the Job, and are deleted with it.

@@ -20,6 +20,7 @@ pub fn start_at() -> DateTime<Utc> {
 /// The start plan of a stage.
 pub fn plan() -> StartPlan {
     StartPlan {
+        format: protocol::Format::CURRENT,
         version: VERSION.to_owned(),
         start_at: start_at(),
         runners: 1,

@@ -16,7 +16,7 @@ use kubernetes::job_objects::{
 use kubernetes::jobs::{Jobs, Member};
 use model::{AfterK6, Error, Outcome, Status};
 use program::terminal::print_error_line;
-use protocol::{ExitMeaning, Refusal, RunnerName, exit};
+use protocol::{ExitMeaning, RunnerName, exit};
 use tokio::time::{Instant, sleep, timeout};
 
 /// If the pods take longer than this to finish, the user gets a message that `tminus` is waiting for them.
@@ -148,11 +148,7 @@ pub fn ends_shown_by_pods(jobs: &Jobs, stage: &EndedStage) -> Vec<(RunnerName, A
     for member in jobs.members() {
         let Ok((job, pods)) = member.watched.job_and_pods() else { continue };
         for pod in pods {
-            let end = if containers_with_second_load(&pod).is_empty() {
-                failure_after_stages(&pod, &job)
-            } else {
-                Some(AfterK6::Refused(Refusal::OtherVersion))
-            };
+            let end = failure_after_stages(&pod, &job);
             let name = Some(RunnerName::new(pod.name_any()));
             if let Some(end) = end
                 && let Some(runner) = runners

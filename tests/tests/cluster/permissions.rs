@@ -205,7 +205,8 @@ fn a_pod_cannot_invent_other_runners() {
     job.create();
     let uid = job.get(&["job", "invented", "-o", "jsonpath={.metadata.uid}"]);
     let report = json!({
-        "version": "0.3.0", "stage": "main", "runner": "invented-6-ghost", "phase": "finished", "exitCode": 0,
+        "version": protocol::VERSION, "format": protocol::Format::CURRENT,
+        "stage": "main", "runner": "invented-6-ghost", "phase": "finished", "exitCode": 0,
         "start": {"at": "2026-01-01T12:00:00Z", "clockError": null}, "requests": 0, "failedRequests": 0,
     });
     let lease_of_ghost = json!({

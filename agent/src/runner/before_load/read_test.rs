@@ -112,6 +112,8 @@ async fn wait_for_settings(
     store: &Store,
 ) -> Result<StageSettings, EndReason> {
     if options.is_started_by_tminus_local() {
+        // Its settings are in its environment, but only a message shows the scheduler's format.
+        wait_for_scheduler(options.stage.clone(), options, store).await?;
         return Ok(StageSettings::default());
     }
     let began = Instant::now();
@@ -170,9 +172,7 @@ fn check_split(options: &RunOptions) -> Result<(), EndReason> {
     }
     let mistake = match (options.index(), options.settings.runners) {
         (Some(index), Some(runners)) if index < runners => return Ok(()),
-        (_, None) => {
-            "--split needs the number of runners: set TMINUS_RUNNERS, or use tminus 0.10 or later"
-        }
+        (_, None) => "--split needs the number of runners: set TMINUS_RUNNERS",
         (_, Some(_)) => {
             "--split needs an index lower than --runners: use an Indexed Job, or --index"
         }

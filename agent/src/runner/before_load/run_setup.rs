@@ -27,14 +27,8 @@ enum SetupTask {
 
 /// Whether a runner may run setup() now. It runs as late as possible, because its data, such as a token, may expire.
 fn may_set_up(messages: &Published) -> bool {
-    // Every scheduler publishes `max_wait` when it begins to wait for runners.
-    let is_scheduler_waiting = messages.max_wait.is_some();
-    // Since version 0.6, it also publishes `setup_follows`, a promise to send `set_up_now` later. An older scheduler
-    // expects runners to run setup() right away.
-    let is_older_scheduler = is_scheduler_waiting && !messages.setup_follows;
     // Once the start time is set, there is no point in waiting any longer.
-    let has_start_time = messages.plan.is_some();
-    messages.set_up_now || has_start_time || is_older_scheduler
+    messages.set_up_now || messages.plan.is_some()
 }
 
 impl Runner<'_> {

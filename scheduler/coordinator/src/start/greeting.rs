@@ -8,8 +8,8 @@ use tokio::time::sleep;
 use crate::{Backend, Publishing, StageRun, machine_now};
 
 impl<P: Backend> StageRun<'_, P> {
-    /// Returns a future that first waits for `delay`. Then it tells the runners how long this scheduler waits for them,
-    /// and that it will announce when to run setup(). Before that, it stores the run's options and the runners' settings.
+    /// Returns a future that first waits for `delay`. Then it tells the runners how long this scheduler waits for them.
+    /// Before that, it stores the run's options and the runners' settings.
     pub(super) fn greet_runners_after(&self, delay: Duration) -> Publishing<Published> {
         let stage = &self.outcome.stage;
         let send_further_tests = self
@@ -27,7 +27,6 @@ impl<P: Backend> StageRun<'_, P> {
             .map(|settings| self.outcome.kind.settings(settings));
         let send_settings =
             settings.map(|settings| self.run.backend.publish(stage, Message::Settings(settings)));
-        let send_setup_follows = self.run.backend.publish(stage, Message::SetupFollows);
         // The runners may also have to wait until it is time for setup().
         let until_fixed_start = self
             .start
@@ -46,12 +45,10 @@ impl<P: Backend> StageRun<'_, P> {
                 send_stored_run.await?;
             }
             send_further_tests.await?;
-            // The order matters: a runner that sees only `MaxWait` assumes that it gets no settings, and that setup()
-            // will not be announced.
+            // The order matters: a runner that sees only `MaxWait` assumes that it gets no settings.
             if let Some(send_settings) = send_settings {
                 send_settings.await?;
             }
-            send_setup_follows.await?;
             send_max_wait.await
         })
     }

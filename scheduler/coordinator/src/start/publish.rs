@@ -7,7 +7,8 @@ use chrono::{DateTime, Utc};
 use model::{Error, RunnerState, Status};
 use program::warn_once;
 use protocol::{
-    LatePolicy, MAX_RUNNERS_FOR_EACH_SECOND, Message, Offsets, RunnerName, StartPlan, VERSION,
+    Format, LatePolicy, MAX_RUNNERS_FOR_EACH_SECOND, Message, Offsets, RunnerName, StartPlan,
+    VERSION,
 };
 use tokio::time::timeout;
 use tracing::info;
@@ -80,6 +81,7 @@ impl<P: Backend> StageRun<'_, P> {
         }
         StartPlan {
             version: VERSION.to_owned(),
+            format: Format::CURRENT,
             start_at,
             runners: count_ready(runners),
             late: self.late_policy(),

@@ -7,8 +7,7 @@ use k8s_openapi::api::core::v1::{ContainerStateTerminated, Pod};
 use kube::ResourceExt;
 use program::posing::{K6_IS_OUT_OF_REACH, NEEDS_PLAIN_NAME};
 use protocol::error_message::quotable_log_line;
-use protocol::store::kubernetes::lease_quota;
-use protocol::{ExitMeaning, RUNNERS_VARIABLE, SPLIT_VARIABLE, exit};
+use protocol::{ExitMeaning, exit};
 
 use crate::job_objects::PodContainer;
 
@@ -22,10 +21,6 @@ pub fn exit_message(
 ) -> Option<String> {
     let code = u8::try_from(end.exit_code).unwrap_or(u8::MAX);
     let message = end.message.as_deref().unwrap_or_default().trim();
-    // An agent before 0.21 only quotes the API server.
-    if code == exit::NO_ACCESS && lease_quota::is_used_up(message) {
-        return Some(lease_quota::used_up_text(&pod.namespace().unwrap_or_default()));
-    }
     if let Some(mistake) = mistake_in_job(pod, container, code, message) {
         return Some(mistake);
     }
@@ -72,14 +67,6 @@ fn mistake_in_job(pod: &Pod, container: &PodContainer, code: u8, message: &str) 
             "set `serviceAccountName: tminus-agent` in the pod's spec: the account `default` is forbidden to take part".to_owned(),
         );
     }
-    let splits_without_count =
-        container.has_variable(SPLIT_VARIABLE) && !container.has_variable(RUNNERS_VARIABLE);
-    let lacks_count = message.is_empty() || message.contains("--runners <");
-    if code == exit::USAGE && splits_without_count && lacks_count {
-        return Some(
-            "set TMINUS_RUNNERS too: tminus-agent needs it for TMINUS_SPLIT before 0.10".to_owned(),
-        );
-    }
     // An agent before a script makes any k6 that bypasses it exit with this message and this code.
     if message.contains(NEEDS_PLAIN_NAME) {
         return Some(K6_IS_OUT_OF_REACH.to_owned());
@@ -107,12 +94,8 @@ mod tests {
     #[test]
     fn a_failed_step_is_quoted_and_no_advice_names_what_is_there() {
         let guard = format!("level=error msg={K6_IS_OUT_OF_REACH}\nthe test failed\n");
-        let no_lease = "no access to the run's ConfigMap or Leases: leases.coordination.k8s.io \"a\" is forbidden: \
-            exceeded quota: tminus, requested: count/leases.coordination.k8s.io=1, used: \
-            count/leases.coordination.k8s.io=2, limited: count/leases.coordination.k8s.io=2\n";
         let no_right =
             "no access to the run's ConfigMap or Leases: leases.coordination.k8s.io is forbidden";
-        let about_jobs = lease_quota::used_up_text("shop");
         let (file, log) = ("File", "FallbackToLogsOnError");
         for (program, policy, code, message, expected) in [
             ("./run.sh", log, 3, "logging in\r\nlogin refused\r\n\n", "login refused"),
@@ -147,8 +130,6 @@ mod tests {
             ("./run.sh", log, 99, "level=error msg=thresholds", WITHOUT_AGENT),
             ("tminus-agent", file, 255, "", "the container main failed: see `kubectl"),
             ("tminus-agent", log, 0, "", "no k6 reached tminus-agent"),
-            ("tminus-agent", file, 69, no_lease, &about_jobs),
-            ("./run.sh", log, 69, no_lease, &about_jobs),
             ("tminus-agent", file, 69, no_right, no_right),
         ] {
             let container = json!({"name": "main", "command": [program], "env": [{"name": "TMINUS_RUN"}], "terminationMessagePolicy": policy});

@@ -4,12 +4,12 @@ use std::fs;
 use std::process::Command;
 
 use protocol::measurements::{deflate, percentiles};
+use protocol::{Format, VERSION};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use tminus_tests::{Process, program};
 
 const START_AT: &str = "2026-01-01T12:00:00Z";
-const VERSION: &str = "0.3.0";
 
 pub struct ReportedRun {
     /// The directory that runners and scheduler share.
@@ -27,8 +27,8 @@ impl ReportedRun {
         let run = Self { directory, runners };
         let no_time = json!({"secs": 1, "nanos": 0});
         let plan = json!({
-            "version": VERSION, "startAt": START_AT, "runners": runners, "late": "refuse",
-            "lateTolerance": no_time, "judged": true, "wrongClocks": [], "summarizes": "a",
+            "version": VERSION, "format": Format::CURRENT, "startAt": START_AT, "runners": runners, "late": "refuse",
+            "lateTolerance": no_time, "schedulerJudgesThresholds": true, "wrongClocks": [], "summarizes": "a",
         });
         run.write_file("published/main", &plan);
         run
@@ -76,7 +76,7 @@ impl ReportedRun {
 /// The last report of a runner that has ended with this code. `result`: what it has measured.
 pub fn runner(exit_code: u8, result: &Value) -> Value {
     json!({
-        "version": VERSION, "stage": "main", "phase": "finished", "writtenAt": "2026-01-01T12:00:10Z",
+        "version": VERSION, "format": Format::CURRENT, "stage": "main", "phase": "finished", "writtenAt": "2026-01-01T12:00:10Z",
         "start": {"at": START_AT, "clockError": {"secs": 0, "nanos": 0}},
         "exitCode": exit_code, "requests": 0, "failedRequests": 0,
         "result": deflate(result.to_string().as_bytes()).unwrap(),
@@ -96,5 +96,8 @@ pub fn measured(requests: u32, milliseconds: f64) -> Value {
             },
         },
         "root_group": {"checks": {}},
+        "scenarios": {"default": {"end": 10, "requests": requests}},
+        "units": {"http_req_duration": "time"},
+        "threw": 0,
     })
 }
