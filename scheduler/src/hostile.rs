@@ -113,7 +113,7 @@ fn result() -> Value {
     let mut distribution = vec![1.0];
     distribution.extend(percentiles().map(|_| 2.0));
     distribution.push(4.0);
-    let trend = json!({"count": 9, "avg": 2.5, "min": 1.0, "max": 4.0, "distribution": [1.0, 2.0, 2.0, 3.0, 4.0]});
+    let trend = json!({"count": 9, "avg": 2.5, "min": 1.0, "max": 4.0, "distribution": [1.0, 1.0, 1.0, 2.0, 2.0, 2.0, 3.0, 4.0, 4.0, 4.0]});
     let sums = json!({"failed": 1, "durations": trend});
     json!({
         "breakdown": {

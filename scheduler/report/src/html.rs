@@ -224,7 +224,7 @@ mod tests {
         let mut runners = Vec::new();
         for latency in 10..40 {
             let metrics = json!({"http_req_duration": {
-                "count": 9, "avg": latency, "min": latency, "max": latency, "distribution": vec![latency; 5],
+                "count": 9, "avg": latency, "min": latency, "max": latency, "distribution": vec![latency; 10],
             }});
             runners.push(fixtures::finished(&format!("fine-{latency}"), 0, metrics));
         }

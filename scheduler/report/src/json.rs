@@ -63,7 +63,7 @@ mod tests {
     #[test]
     fn the_metrics_that_gitlab_reads_are_there() {
         let waiting = json!({
-            "count": 2, "avg": 5, "min": 4, "max": 6, "med": 5, "distribution": [4, 4, 5, 6, 6],
+            "count": 2, "avg": 5, "min": 4, "max": 6, "med": 5, "distribution": [4, 4, 4, 4, 5, 5, 6, 6, 6, 6],
         });
         let metrics = json!({
             "http_reqs": {"count": 2, "rate": 1},

@@ -42,7 +42,9 @@ impl Shop {
             let mut report = running_report(name);
             report.phase = Phase::Finished;
             report.end.exit_code = Some(0);
-            report.result = Some(self.result().pack().unwrap());
+            let mut result = self.result();
+            model::fixtures::complete(&mut result);
+            report.result = Some(result.pack().unwrap());
             fixtures::from_report(report)
         }))
     }

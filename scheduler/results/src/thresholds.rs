@@ -378,7 +378,7 @@ mod tests {
     fn a_runner_that_does_not_know_the_kind_of_a_metric_hides_no_failed_threshold() {
         let thresholds = json!({"rate<0.1": true});
         let without_samples = json!({"errors": {
-            "count": 0, "avg": 0, "min": 0, "max": 0, "distribution": [0, 0, 0, 0, 0], "thresholds": thresholds,
+            "count": 0, "avg": 0, "min": 0, "max": 0, "distribution": vec![0; 10], "thresholds": thresholds,
         }});
         let with_samples =
             json!({"errors": {"passes": 3, "fails": 0, "value": 1, "thresholds": thresholds}});
@@ -397,7 +397,7 @@ mod tests {
         let runner = |free_workers: u64| -> RunnerResult {
             // Half of the items are 0, and half are 1.
             let items = json!({
-                "count": 2, "avg": 0.5, "min": 0, "max": 1, "distribution": [0, 0, 1, 1, 1],
+                "count": 2, "avg": 0.5, "min": 0, "max": 1, "distribution": [0, 0, 0, 0, 1, 1, 1, 1, 1, 1],
                 "thresholds": {"p(50)>5": true},
             });
             let result = json!({"metrics": {
@@ -469,8 +469,7 @@ mod tests {
     fn only_a_scripts_own_threshold_on_errors_needs_no_samples() {
         use ThresholdVerdict::{Failed, NoSamples, NotEvaluated, Passed};
         let rate = json!({"passes": 0, "fails": 0, "value": 0});
-        let time =
-            json!({"count": 0, "avg": 0, "min": 0, "max": 0, "distribution": [0, 0, 0, 0, 0]});
+        let time = json!({"count": 0, "avg": 0, "min": 0, "max": 0, "distribution": vec![0; 10]});
         let failures = json!({"passes": 3, "fails": 0, "value": 1});
         for (metric, expression, values, as_own, as_added) in [
             ("http_req_failed{status:500}", "rate==0", &rate, Passed, NotEvaluated),

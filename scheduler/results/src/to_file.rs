@@ -370,7 +370,7 @@ mod tests {
 
     #[test]
     fn the_statistics_that_the_user_has_chosen_are_there_as_well() {
-        let trend = json!({"count": 2, "avg": 5, "min": 4, "max": 6, "med": 5, "distribution": [4, 4, 5, 6, 6]});
+        let trend = json!({"count": 2, "avg": 5, "min": 4, "max": 6, "med": 5, "distribution": [4, 4, 4, 4, 5, 5, 6, 6, 6, 6]});
         let result = json!({"metrics": {"took": trend}, "trend_stats": ["med", "p(75)"]});
         let result: RunnerResult = serde_json::from_value(result).unwrap();
         let metrics = metrics(&MergedResult::new(&[&result]), &[]);

@@ -291,7 +291,7 @@ mod tests {
 
     #[test]
     fn a_runner_with_only_grpc_requests_shows_them() {
-        let trend = |count: u64| json!({"count": count, "avg": 5, "min": 5, "max": 5, "distribution": [5, 5, 5, 5, 5]});
+        let trend = |count: u64| json!({"count": count, "avg": 5, "min": 5, "max": 5, "distribution": vec![5; 10]});
         // A threshold names the HTTP request metric, so it exists without samples.
         let metrics = json!({"http_req_duration": trend(0), "grpc_req_duration": trend(9)});
         let summary =

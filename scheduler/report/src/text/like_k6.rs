@@ -96,7 +96,7 @@ mod tests {
 
     #[test]
     fn each_type_of_metric_has_the_line_that_k6_gives_it() {
-        let trend = json!({"count": 1, "avg": 1234.5, "min": 1234.5, "med": 1234.5, "max": 1234.5, "p(90)": 1234.5, "p(95)": 1234.5, "distribution": vec![1234.5; 5]});
+        let trend = json!({"count": 1, "avg": 1234.5, "min": 1234.5, "med": 1234.5, "max": 1234.5, "p(90)": 1234.5, "p(95)": 1234.5, "distribution": vec![1234.5; 10]});
         let metrics = json!({
             "checks": {"passes": 99_999, "fails": 1, "value": 0.99999},
             "orders": {"count": 1000, "rate": 250},

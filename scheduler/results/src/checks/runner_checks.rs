@@ -502,7 +502,7 @@ mod tests {
 
     #[test]
     fn a_comparison_that_lacks_a_side_does_not_pass() {
-        let trend = |count: u64| json!({"count": count, "avg": 1, "min": 1, "max": 1, "p(95)": 1, "distribution": [1, 1, 1, 1, 1]});
+        let trend = |count: u64| json!({"count": count, "avg": 1, "min": 1, "max": 1, "p(95)": 1, "distribution": vec![1; 10]});
         let earlier = json!({"metrics": {"pay": trend(5)}, "tminus": {"stage": "main"}});
         let context = Context {
             baselines: vec![fixtures::baseline(earlier); 3].into(),

@@ -426,8 +426,7 @@ mod tests {
     #[test]
     fn a_trial_without_samples_has_checked_only_a_limit_on_errors() {
         let rate = json!({"passes": 0, "fails": 0, "value": 0});
-        let time =
-            json!({"count": 0, "avg": 0, "min": 0, "max": 0, "distribution": [0, 0, 0, 0, 0]});
+        let time = json!({"count": 0, "avg": 0, "min": 0, "max": 0, "distribution": vec![0; 10]});
         for (metric, expression, values, has_checked_nothing) in [
             ("http_req_duration{status:500}", "max>=0", &time, true),
             ("http_req_duration{status:500}", "max<50", &time, true),

@@ -2,7 +2,7 @@
 
 use model::{Outcome, RunnerState, StageKind, Status};
 use protocol::{
-    ExitMeaning, MissingTotals, RunnerName, RunnerTotals, TotalCounts, Work, WorkOverTime,
+    ExitMeaning, MissingTotals, Phase, RunnerName, RunnerTotals, TotalCounts, Work, WorkOverTime,
 };
 
 use crate::merge::counted_plan::{counted_plan, scripts_with_plan};
@@ -173,8 +173,11 @@ fn own_totals(runner: &RunnerState, all: &[RunnerState]) -> Result<RunnerTotals,
 
 fn reported_totals(runner: &RunnerState) -> Result<&RunnerTotals, MissingTotals> {
     let report = runner.report.as_ref().ok_or(MissingTotals::NoLastReport)?;
-    // Only a last report says why it has no totals.
-    let cause = report.missing_totals.unwrap_or(MissingTotals::NoLastReport);
+    let cause = if report.phase == Phase::Finished {
+        report.missing_totals.unwrap_or(MissingTotals::NotWritten)
+    } else {
+        MissingTotals::NoLastReport
+    };
     report.totals.as_ref().ok_or(cause)
 }
 

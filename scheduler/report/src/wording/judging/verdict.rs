@@ -323,7 +323,7 @@ mod tests {
     /// The metrics of a runner: a Trend whose only sample is 1000, with these thresholds.
     fn metrics(thresholds: Value) -> Value {
         json!({"steps": {
-            "count": 1, "avg": 1000, "min": 1000, "max": 1000, "distribution": [1000, 1000, 1000, 1000, 1000],
+            "count": 1, "avg": 1000, "min": 1000, "max": 1000, "distribution": vec![1000; 10],
             "thresholds": thresholds,
         }})
     }

@@ -118,14 +118,14 @@ mod tests {
     #[test]
     fn nobody_knows_when_a_request_was_slow_if_there_are_many_names() {
         let trend = json!({
-            "count": 3, "avg": 900, "min": 900, "max": 900, "distribution": [900, 900, 900, 900, 900],
+            "count": 3, "avg": 900, "min": 900, "max": 900, "distribution": vec![900; 10],
             "thresholds": {"med<500": true},
         });
-        // A runner reports latencies by name until it has seen too many names.
+        // A runner reports latencies only for its most frequent names.
         let mut timeline = timeline();
-        timeline.intervals[1].by_name.clear();
-        timeline.intervals[2].by_name.clear();
-        timeline.intervals[3].by_name.clear();
+        for interval in &mut timeline.intervals {
+            interval.by_name.clear();
+        }
         let mut requests = BTreeMap::new();
         for number in 0..30 {
             requests.insert(format!("GET /{number}"), Interval::default());
@@ -173,7 +173,7 @@ mod tests {
     fn a_failed_threshold_tells_when_it_was_missed() {
         let trend = |thresholds| {
             json!({
-                "count": 3, "avg": 600, "min": 10, "max": 900, "distribution": [10, 900, 900, 900, 900],
+                "count": 3, "avg": 600, "min": 10, "max": 900, "distribution": [10, 10, 10, 900, 900, 900, 900, 900, 900, 900],
                 "thresholds": thresholds,
             })
         };

@@ -335,7 +335,7 @@ mod tests {
                 let failed: Vec<_> = cases
                     .filter(|case| case.status == CaseStatus::Failed)
                     .collect();
-                assert!(matches!(&failed[..], [only] if only.text.ends_with(SHORTAGE)), "{code}");
+                assert!(matches!(&failed[..], [only] if only.text.contains(SHORTAGE)), "{code}");
             }
         }
     }

@@ -74,7 +74,7 @@ impl Fixture {
 
     fn runner(&self, name: &str) -> RunnerState {
         let trend = json!({
-            "count": 3, "avg": 9, "min": 9, "max": 9, "distribution": [9, 9, 9, 9, 9],
+            "count": 3, "avg": 9, "min": 9, "max": 9, "distribution": vec![9; 10],
             "thresholds": {"p(95)<500": false},
         });
         self.runner_with(name, json!({self.metric: trend}))
@@ -203,7 +203,7 @@ fn runner_with_tallies(stairs: &Fixture, thresholds: &[(&str, bool, Range<usize>
             "rat" => json!({"passes": value, "fails": 9, "value": value.min(1)}),
             "cou" => json!({"count": value, "rate": 1}),
             _ => {
-                json!({"count": 3, "avg": value, "min": value, "max": value, "distribution": vec![value; 5]})
+                json!({"count": 3, "avg": value, "min": value, "max": value, "distribution": vec![value; 10]})
             }
         };
         metrics[name]["thresholds"] = json!({expression: has_failed});

@@ -64,7 +64,7 @@ fn recording(pods: Vec<PodRecord>) -> Recording {
 /// A test whose latency was 900ms from second 25 to second 59.
 fn summary(recording: &Recording, threshold: &str) -> Summary {
     let trend = json!({
-        "count": 3, "avg": 900, "min": 900, "max": 900, "distribution": vec![900; 5], "thresholds": {threshold: false},
+        "count": 3, "avg": 900, "min": 900, "max": 900, "distribution": vec![900; 10], "thresholds": {threshold: false},
     });
     let runner = fixtures::finished("a", 0, json!({"http_req_duration": trend}));
     let outcome = fixtures::outcome(vec![runner]);
