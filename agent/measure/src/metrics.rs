@@ -108,7 +108,7 @@ pub struct Series {
 pub struct SampleTime {
     pub at: SteadyTime,
     /// Whether the sample can show when its request began. It cannot after a step of the clock, which may be part of its
-    /// duration, or if an old k6 writes times in whole seconds.
+    /// duration.
     pub is_precise: bool,
 }
 

@@ -102,9 +102,7 @@ impl Samples {
     }
 
     /// The value of k6's `--out` flag that makes k6 write its samples to the pipe.
-    ///
-    /// `has_only_seconds`: whether k6 is older than v0.44, and so rejects the setting `timeFormat=unix_nano`.
-    pub fn value_of_out_flag(&self, has_only_seconds: bool) -> String {
+    pub fn value_of_out_flag(&self) -> String {
         let mut pipe = self.pipe.display().to_string();
         // k6 would read a comma as the start of the next setting.
         let fits_into_flag = self.pipe.to_str().is_some_and(|path| !path.contains(','));
@@ -114,9 +112,6 @@ impl Samples {
         {
             // This is another path to the same pipe.
             pipe = format!("/proc/{}/fd/{}", process::id(), write_end.as_raw_fd());
-        }
-        if has_only_seconds {
-            return format!("csv={pipe}");
         }
         // `saveInterval` is how long k6 buffers samples. Its default of 1 s needs much more memory, and more CPU time,
         // because the samples have left the CPU's caches by then.

@@ -8,7 +8,7 @@ use rustc_hash::FxHashMap;
 
 use super::sample_times::SampleTimes;
 use crate::metrics::{Metrics, SampleTime, Series, Tags};
-use crate::steady_time::{Nanoseconds, SECOND};
+use crate::steady_time::Nanoseconds;
 
 /// Each row begins with the metric's name, the time and the value.
 const COLUMNS_BEFORE_TAGS: usize = 3;
@@ -20,9 +20,6 @@ const METADATA_COLUMN: &str = "metadata";
 /// A [`Series`] lists the totals that samples with one metric and one set of tags count towards. It is cached, so that
 /// the same tags are not parsed again. The cache needs a maximum, because every request may have a different URL.
 const MAX_CACHED_SERIES: usize = 10_000;
-/// k6 before 0.44 writes times in seconds since 1970, and later versions in nanoseconds. Today's times are below this
-/// number in seconds, and above it in nanoseconds.
-const MIN_TIMESTAMP_IN_NANOSECONDS: i64 = 100_000_000_000;
 
 #[derive(Default)]
 pub struct RowReader {
@@ -59,8 +56,8 @@ impl RowReader {
         let Some(row) = columns.split(line) else {
             return;
         };
-        let at = times.place(row.stamp.since_1970);
-        let is_precise = row.stamp.is_precise && !times.has_step_since_start();
+        let at = times.place(row.stamp);
+        let is_precise = !times.has_step_since_start();
         let time = SampleTime { at, is_precise };
         let value = row.value;
         metrics.series_count.add(row.metric, row.tags);
@@ -138,17 +135,11 @@ fn values(columns: &[u8]) -> Vec<Vec<u8>> {
 /// A sample as k6 wrote it.
 struct Row<'a> {
     metric: &'a [u8],
-    stamp: Stamp,
+    /// What the machine's clock showed when k6 measured it. [`SampleTimes::place`] converts it to the steady time.
+    stamp: Nanoseconds,
     value: f64,
     /// The columns with tags, as they are in the file.
     tags: &'a [u8],
-}
-
-/// What the machine's clock showed when k6 measured a sample. [`SampleTimes::place`] converts it to the steady time.
-struct Stamp {
-    since_1970: Nanoseconds,
-    /// False if k6 wrote it in whole seconds.
-    is_precise: bool,
 }
 
 /// The layout of the CSV file, which depends on the script's option `systemTags`.
@@ -173,8 +164,7 @@ impl Columns {
     fn split<'a>(&self, line: &'a [u8]) -> Option<Row<'a>> {
         let mut columns = line.splitn(COLUMNS_BEFORE_TAGS + 1, |byte| *byte == b',');
         let metric = columns.next()?;
-        let timestamp: i64 = text(columns.next()?).parse().ok()?;
-        let stamp = stamp_of(timestamp);
+        let stamp = text(columns.next()?).parse().ok()?;
         let value = text(columns.next()?).parse().ok()?;
         let mut tags = columns.next()?;
         if self.has_metadata {
@@ -190,13 +180,6 @@ impl Columns {
     fn tags(&self, tags: &[u8]) -> RowTags<'_> {
         RowTags { columns: &self.tags, values: values(tags) }
     }
-}
-
-/// Converts k6's timestamp, which is in either seconds or nanoseconds since 1970.
-fn stamp_of(timestamp: i64) -> Stamp {
-    let is_precise = timestamp >= MIN_TIMESTAMP_IN_NANOSECONDS;
-    let since_1970 = if is_precise { timestamp } else { timestamp.saturating_mul(SECOND) };
-    Stamp { since_1970, is_precise }
 }
 
 /// The bytes as text. Empty if they are not UTF-8, which a script can put into its tags.
@@ -244,6 +227,7 @@ mod tests {
 
     use super::*;
     use crate::metrics::Selection;
+    use crate::steady_time::SECOND;
     use crate::steady_time::SteadyTime;
 
     /// The numbers after these rows.
@@ -274,7 +258,7 @@ mod tests {
 metric_name,timestamp,metric_value,check,group,name,extra_tags,metadata
 orders,1000000000100000000,2.000000,,::shop,,kind=a&page=/?b=1&c=2,iter=1
 orders,1000000000200000000,3.000000,,::shop,,page=/?b=1&c=2&kind=b,iter=2
-orders,1000000000,4.000000,,\"::a \"\"b\"\"\",,,
+orders,1000000000000000000,4.000000,,\"::a \"\"b\"\"\",,,
 orders,10000000";
         let names = [
             "orders{kind:a}",

@@ -5,7 +5,6 @@ use std::env;
 use super::Measuring;
 use super::go_runtime::{self, HeapUse};
 use crate::k6::arguments::OwnSegment;
-use crate::k6::script::script_facts::is_older_than;
 use crate::runner::load_test::K6Changes;
 
 /// Makes k6 end its series in Prometheus, which would otherwise show their last values for five more minutes.
@@ -20,9 +19,8 @@ impl Measuring<'_> {
         if self.options.settings.precedes_main_test() && env::var_os(STALE_MARKERS).is_none() {
             variables.push((STALE_MARKERS, "true".to_owned()));
         }
-        let has_only_seconds = is_older_than(&self.test.script.k6_version, 0, 44);
         K6Changes {
-            output: Some(self.samples.value_of_out_flag(has_only_seconds)),
+            output: Some(self.samples.value_of_out_flag()),
             variables,
             has_no_thresholds: self.plan.agent_evaluates_thresholds,
             has_no_summary: self.plan.has_no_summary,

@@ -91,8 +91,8 @@ impl Manifest {
             if ships_agent {
                 replace_k6_by_agent(&stage.container, container)?;
             } else if stage.container.has_variable(ADDED_FLAGS) {
-                // The user's flags for k6 were put into this variable, for the agent to add them. But this agent comes
-                // from the image, and may be so old that it would silently ignore them.
+                // The user's flags for k6 were put into this variable, for the agent to add them. But an agent does
+                // that only where it poses as `k6`, which one in the image need not.
                 return Err(Error::Usage(format!(
                     "the image or the shell of the container {} starts k6, so -e and flags for k6 cannot be added: \
                     set them in the manifest",
