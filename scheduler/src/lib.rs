@@ -8,8 +8,6 @@ mod hostile;
 mod live_page;
 mod live_view;
 mod machine;
-#[cfg(test)]
-mod released;
 
 use std::ffi::{OsStr, OsString};
 use std::path::Path;
