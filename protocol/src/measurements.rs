@@ -95,8 +95,8 @@ pub struct RunnerResult {
     /// samples, but its `rate` was calculated without this time.
     #[serde(skip_serializing_if = "is_zero")]
     pub setup_seconds: f64,
-    /// How long the test took, until its last scenario ended. Old agents report it only if the test was stopped
-    /// early, so read it with [`load_seconds`](Self::load_seconds).
+    /// How long the test took, until its last scenario ended. Read it with
+    /// [`load_seconds`](Self::load_seconds).
     #[serde(skip_serializing_if = "Option::is_none")]
     pub load_seconds: Option<f64>,
     /// The thresholds that stop the test as soon as they fail (`abortOnFail`): their expressions, by metric.

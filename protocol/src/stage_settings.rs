@@ -1,7 +1,7 @@
 //! What the agents of a stage must know before they read the script.
 //!
 //! Settings always travel as `TMINUS_…` variables: in an agent's environment, and in the message with which `tminus`
-//! hands them to agents that it did not start. They are not flags, because an older agent would reject unknown ones.
+//! hands them to agents that it did not start.
 
 use std::fmt::{self, Display};
 use std::time::Duration;

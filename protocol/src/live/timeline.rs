@@ -35,7 +35,6 @@ pub struct Interval {
     /// How many requests finished.
     pub requests: u64,
     /// How long these requests took.
-    // The JSON name stays `took`, for compatibility with version 0.3.0.
     #[serde(rename = "took")]
     pub latency: LatencyHistogram,
     /// The shortest and the longest of these times, in µs. None without requests.
@@ -46,13 +45,12 @@ pub struct Interval {
     pub by_name: BTreeMap<String, LatencyHistogram>,
     /// How many of the requests failed.
     pub failed: u64,
-    /// How many of those got no response, as after a timeout. Zero up to version 0.11.
+    /// How many of those got no response, as after a timeout.
     #[serde(skip_serializing_if = "is_zero")]
     pub unanswered: u64,
-    /// How many of the requests in `by_name` failed. Empty in results up to version 0.8.
+    /// How many of the requests in `by_name` failed.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub failed_by_name: BTreeMap<String, u64>,
-    /// Empty in results up to version 0.10.
     #[serde(skip_serializing_if = "MessageCounts::is_empty")]
     pub messages: MessageCounts,
     /// How many VUs were active.
@@ -60,7 +58,7 @@ pub struct Interval {
     /// How many iterations finished.
     #[serde(skip_serializing_if = "is_zero")]
     pub iterations: u64,
-    /// How many of them threw an exception. Only a result has this and the checks, since version 0.11.
+    /// How many of them threw an exception. Only a result has this and the checks.
     #[serde(skip_serializing_if = "is_zero")]
     pub exceptions: u64,
     #[serde(skip_serializing_if = "is_zero")]
@@ -193,17 +191,16 @@ pub struct Timeline {
     /// The length of each interval in seconds. It is always a power of two, so that short intervals can be merged to
     /// match the longer ones in another runner's timeline.
     pub step: usize,
-    // The JSON name stays `moments`, for compatibility with version 0.3.0.
     #[serde(rename = "moments")]
     pub intervals: Vec<Interval>,
     /// How much of its beginning is in no total (`--skip-first`).
     #[serde(default, skip_serializing_if = "Duration::is_zero")]
     pub skipped: Duration,
     /// The [`Interval::successes`] of each second, because longer intervals hide a short stall. Empty if the intervals
-    /// are seconds, or longer than `MAX_STEP_WITH_SECONDS`, and in results up to version 0.8.
+    /// are seconds, or longer than `MAX_STEP_WITH_SECONDS`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub successes_by_second: Vec<u32>,
-    /// The same for [`Interval::failed`]. Also empty in results of version 0.9.
+    /// The same for [`Interval::failed`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub failures_by_second: Vec<u32>,
 }

@@ -117,7 +117,7 @@ impl RunnerResult {
         (durations.kind() == Kind::Trend).then_some(durations)
     }
 
-    /// For a result without a [`Breakdown`]: that of an old agent, or of a runner that was killed.
+    /// For a result without a [`Breakdown`]: that of a runner that was killed.
     fn attempts_in_metrics(&self, protocol: Protocol) -> Attempts {
         let field = |metric: Option<&Metric>, name| {
             metric.and_then(|metric| metric.get(name)).unwrap_or(0.0) as u64

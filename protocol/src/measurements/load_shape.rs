@@ -19,7 +19,7 @@ pub struct LoadShape {
     pub vus: Corners,
     /// The iterations per second of arrival rates.
     pub rate: Corners,
-    /// The parts of `vus` that k6 rounds. Empty in results of version 0.10.
+    /// The parts of `vus` that k6 rounds.
     #[serde(skip_serializing_if = "VuRamps::is_empty")]
     pub vu_ramps: VuRamps,
 }

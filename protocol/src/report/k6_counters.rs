@@ -41,7 +41,7 @@ pub struct WorkOverTime {
     /// A request had succeeded within this many seconds of the start time. A failed one may have had no response.
     pub responded_within: Option<u32>,
     /// The seconds without readings, such as those before the runner joined. What finished in them is spread evenly, or
-    /// is unknown if no reading has followed. Empty before 0.18.
+    /// is unknown if no reading has followed.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     unread: Vec<Range<u32>>,
     /// When a reading in which nothing had finished last found new messages, of WebSockets or gRPC streams.

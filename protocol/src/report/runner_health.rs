@@ -23,7 +23,7 @@ pub struct Health {
     /// None in the load's first second, or if the kernel does not tell.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cpu: Option<CpuUse>,
-    /// Its time counts from this runner's resume. None before 0.19.
+    /// Its time counts from this runner's resume.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub spike: Option<CpuSpike>,
     #[serde(skip_serializing_if = "Option::is_none")]

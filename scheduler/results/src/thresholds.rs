@@ -67,7 +67,7 @@ pub enum ThresholdVerdict {
     /// Its metric has no samples, and it is from `--threshold`, or `--skip-first` left them out. It fails the run.
     NotEvaluated,
     /// A script's own threshold whose metric has no samples. k6 lets it pass.
-    // The name in JSON does not fit, but tminus 0.2 used it, and other programs may still look for it.
+    // The name in JSON does not fit, but it is published, and other programs may look for it.
     #[serde(rename = "too-close-to-tell")]
     NoSamples,
 }

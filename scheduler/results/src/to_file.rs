@@ -280,7 +280,7 @@ fn planned_scenario(
     let row = measured.scenarios.iter().find(is_own)?;
     let requests = scenario.requests.map(request_fields).unwrap_or_default();
     Some(ScenarioFields {
-        // The load's own count of requests includes those of old agents.
+        // The load's own count of requests includes those of killed runners.
         row: row.as_planned(),
         failed: scenario.requests.map(|row| row.failed),
         latency: requests.latency,

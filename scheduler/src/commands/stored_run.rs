@@ -68,7 +68,7 @@ impl StoredRun {
         }
     }
 
-    /// None if no command has begun to start this stage, or if that was a tminus before 0.7.
+    /// None if no command has begun to start this stage.
     pub async fn read(messages: &Messages, stage: &StageName) -> Result<Option<Self>, Error> {
         let Some(json) = messages.read(stage).await?.stored_run else {
             return Ok(None);

@@ -10,7 +10,7 @@ use program::terminal::print_error_line;
 
 use crate::cli::TestOptions;
 
-/// Some of them get only a warning, because older versions accepted them.
+/// Some of them get only a warning, because pipelines that have them must keep working.
 pub fn check_without_wait(test: &TestOptions, target: &ObserveOptions) -> Result<(), Error> {
     let aborts_others =
         test.stage.on_lost == Others::Abort || test.stage.on_failure == Some(Others::Abort);

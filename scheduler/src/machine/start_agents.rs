@@ -285,8 +285,7 @@ impl Launcher<'_> {
 
     /// The command that starts an agent. The caller adds the runner's files, and the user's command and variables.
     ///
-    /// Newer settings are passed as environment variables, because `--agent` can select an older agent, which would
-    /// reject an unknown option.
+    /// An agent of another format must accept these options, so that it gets far enough to report its version.
     fn agent_command(&self, runner: &RunnerName, index: usize) -> Command {
         // `--store dir:PATH` makes the agent communicate through this directory instead of an API server.
         let mut store = OsString::from("dir:");

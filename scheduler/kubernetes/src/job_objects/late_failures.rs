@@ -11,8 +11,7 @@ use super::remainder::{agent_container_statuses, are_all_stages_init_containers}
 use super::{lists_index, termination};
 use crate::runner_status::{failure_by_storage, removal_reason, see_log};
 
-/// The names of a pod's containers whose shell tried to start k6 a second time. An agent before 0.13 refuses that
-/// without a report.
+/// The names of a pod's containers whose shell tried to start k6 a second time, and was refused.
 pub fn containers_with_second_load(pod: &Pod) -> Vec<String> {
     let statuses = agent_container_statuses(pod).into_iter().flatten();
     statuses

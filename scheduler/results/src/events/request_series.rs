@@ -30,7 +30,7 @@ pub struct Requests<'a> {
     pub by_name: Vec<RequestSeries<'a>>,
     /// Whether `by_name` has all requests.
     pub are_all_named: bool,
-    /// Whether `by_name` has the failures too. Agents up to version 0.8 do not report them.
+    /// Whether `by_name` has the failures too. It may not if a test has many names.
     pub has_named_failures: bool,
     /// How many requests of the whole test timed out according to their tag `error`.
     named_timeouts: u64,

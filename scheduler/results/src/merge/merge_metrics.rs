@@ -84,7 +84,7 @@ fn vus_value(runners: &[&RunnerResult], statistic: &str) -> f64 {
     let timelines: Vec<_> = live_metrics.map(|live| &live.timeline).collect();
     let timeline = Timeline::from_runners(&timelines);
     let vus_over_time = timeline.intervals.iter().map(|interval| interval.vus);
-    // Agents of version 0.2 report no VUs over time.
+    // A result without a timeline has no VUs over time.
     let peak = vus_over_time.filter(|vus| *vus > 0).max();
     let up_to_peak = peak.map_or(of_all, |peak| of_all.min(peak as f64));
     if statistic == "max" {
@@ -164,7 +164,7 @@ fn sum(by_runner: &[&Metric], field: &str) -> f64 {
 
 /// A metric's type. None if no runner has the metric, or if its type differs between the runners.
 pub fn metric_kind(runners: &[&RunnerResult], metric: &str) -> Option<Kind> {
-    // Runners with samples decide. An old agent without samples may not know the type, and then reports a Trend.
+    // Runners with samples decide.
     let mut by_runner = metrics_with_samples(runners, metric);
     if by_runner.is_empty() {
         by_runner.extend(

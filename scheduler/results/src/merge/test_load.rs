@@ -89,7 +89,7 @@ fn participants<'a>(
         .collect()
 }
 
-/// Lost runners and old agents report no shape, but plan the same as the others.
+/// Lost runners report no shape, but plan the same as the others.
 fn shape_of_script(participants: &[Participant], wanted: usize) -> Option<LoadShape> {
     let known: Vec<_> = participants.iter().filter_map(Participant::shape).collect();
     if known.is_empty() {

@@ -34,11 +34,11 @@ pub struct RunnerThreshold {
     /// Set if its metric seems to have no samples in any runner. A threshold on errors needs none, and has no `doubt`.
     #[serde(skip)]
     pub emptiness: Option<Emptiness>,
-    /// Missing if k6's summary lacks the statistic, if no runner has samples, and with agents before 0.21.
+    /// Missing if k6's summary lacks the statistic, or if no runner has samples.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub values: Option<RunnerValues>,
     /// Only if it limits the failures in a Rate or a Counter: how many of all runners' samples or iterations (`requests`)
-    /// failed. Missing with agents before 0.21.
+    /// failed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub failures: Option<Attempts>,
 }

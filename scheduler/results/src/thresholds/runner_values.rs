@@ -60,7 +60,7 @@ fn unit(of_runners: &[&ExportedThreshold]) -> Option<ValueUnit> {
     Some(unit)
 }
 
-/// The failures that a threshold limits, in all runners together. None if it limits none, or an agent is older than 0.21.
+/// The failures that a threshold limits, in all runners together. None if it limits none, or a runner's count is unknown.
 ///
 /// A Counter's failures are among the `iterations`. So are those of a Rate to which the script adds nothing but its errors.
 pub(super) fn limited_failures(

@@ -12,7 +12,7 @@ impl Manifest {
     /// Returns a manifest for each cluster, in the order of the clusters' names. Call `turn_pods_into_runners` first.
     ///
     /// `brings_agent`: whether `tminus run` ships the agent. One in the user's images gets its number with the
-    /// stage's settings instead, which shows whether it is too old for that.
+    /// stage's settings instead.
     pub fn for_clusters(&self, brings_agent: bool) -> Result<Vec<Self>, Error> {
         let is_for_one_cluster = self.runners_in_clusters.len() == 1;
         if is_for_one_cluster {

@@ -263,7 +263,7 @@ impl WatchedThreshold<'_> {
     }
 }
 
-/// Agents up to version 0.10 do not count them over time.
+/// A killed runner's result does not have them over time.
 fn are_checks_known(measured: &Measured) -> bool {
     let has_checks = measured.merged.value("checks", "passes").is_some();
     let intervals = &measured.merged.live_metrics.timeline.intervals;

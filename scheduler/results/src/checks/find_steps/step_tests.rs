@@ -19,7 +19,7 @@ const STAIRS: &[(u32, u32)] = &[(0, 0), (5, 10), (20, 10), (25, 20), (40, 20), (
 /// A runner with an arrival rate and the threshold `p(95)<500`, which sends 10 requests/s whatever it plans.
 #[derive(Clone)]
 struct Fixture {
-    /// Empty for an old agent.
+    /// Empty if the load's shape is unknown.
     corners: &'static [(u32, u32)],
     seconds: usize,
     /// In these seconds, `/cart` takes 2 s. `/home` never does.

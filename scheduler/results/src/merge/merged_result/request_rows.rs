@@ -155,7 +155,7 @@ fn named_row(name: &str, totals: &Interval, runners: &[&RunnerResult]) -> Reques
         .iter()
         .filter_map(|runner| runner.request_durations.get(name))
         .collect();
-    // Old agents and very large results only have the coarser histogram.
+    // Killed runners and very large results only have the coarser histogram.
     let latency = if count_samples(&durations) == totals.requests {
         Latency::from_trends(&durations)
     } else {
