@@ -1,7 +1,6 @@
 //! Adds up what each k6 has counted by itself, with `--start-only`.
 
 use std::collections::BTreeMap;
-use std::ops::Add;
 
 use protocol::{RunnerTotals, TotalCounts};
 use schemars::JsonSchema;
@@ -38,34 +37,44 @@ impl RangeOfRunners {
 impl StageTotals {
     /// Adds up the runners' totals. None if there are no runners.
     pub fn new(runners: &[&RunnerTotals]) -> Option<Self> {
-        let counts = runners
-            .iter()
-            .map(|runner| runner.counts)
-            .reduce(add_counts)?;
-        Some(Self {
-            counts,
+        (!runners.is_empty()).then(|| Self {
+            counts: add_counts(runners),
             request_duration: duration_ranges(runners),
             runners: runners.len(),
         })
     }
 }
 
-fn add_counts(a: TotalCounts, b: TotalCounts) -> TotalCounts {
+/// A count is None only if no runner has it.
+fn add_counts(runners: &[&RunnerTotals]) -> TotalCounts {
+    let all = || runners.iter().map(|runner| runner.counts);
+    let sum =
+        |count: fn(TotalCounts) -> Option<u64>| all().filter_map(count).reduce(u64::saturating_add);
+    // As in one big k6, the test lasts until the last runner ends.
+    let longest = all().filter_map(seconds).reduce(f64::max);
+    let rate =
+        |count: Option<u64>| if count? == 0 { Some(0.0) } else { Some(count? as f64 / longest?) };
+    let requests = sum(|own| own.requests);
+    let iterations = sum(|own| own.iterations);
     TotalCounts {
-        requests: add(a.requests, b.requests),
-        requests_per_second: add(a.requests_per_second, b.requests_per_second),
-        failed_requests: add(a.failed_requests, b.failed_requests),
-        iterations: add(a.iterations, b.iterations),
-        iterations_per_second: add(a.iterations_per_second, b.iterations_per_second),
-        dropped_iterations: add(a.dropped_iterations, b.dropped_iterations),
-        checks: add(a.checks, b.checks),
-        failed_checks: add(a.failed_checks, b.failed_checks),
+        requests,
+        requests_per_second: rate(requests),
+        failed_requests: sum(|own| own.failed_requests),
+        iterations,
+        iterations_per_second: rate(iterations),
+        dropped_iterations: sum(|own| own.dropped_iterations),
+        checks: sum(|own| own.checks),
+        failed_checks: sum(|own| own.failed_checks),
     }
 }
 
-/// Adds the counts that are known. None only if both counts are None.
-fn add<T: Add<Output = T>>(a: Option<T>, b: Option<T>) -> Option<T> {
-    a.into_iter().chain(b).reduce(T::add)
+/// How long a runner's test took. None if it has counted nothing.
+fn seconds(counts: TotalCounts) -> Option<f64> {
+    let divide = |count: Option<u64>, rate: Option<f64>| {
+        Some(count? as f64 / rate?).filter(|seconds| seconds.is_normal())
+    };
+    divide(counts.requests, counts.requests_per_second)
+        .or(divide(counts.iterations, counts.iterations_per_second))
 }
 
 fn duration_ranges(runners: &[&RunnerTotals]) -> BTreeMap<String, RangeOfRunners> {
@@ -90,4 +99,30 @@ fn range(runners: &[&BTreeMap<String, f64>], statistic: &str) -> Option<RangeOfR
         .map(|statistics| statistics.get(statistic).copied())
         .collect();
     RangeOfRunners::from_values(&values?)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_rate_is_the_sum_of_the_counts_over_the_longest_duration() {
+        let [near, far, without_requests]: [RunnerTotals; 3] = [
+            json!({"requests": 20, "requestsPerSecond": 40}),
+            json!({"requests": 20, "requestsPerSecond": 4}),
+            json!({"iterations": 10, "iterationsPerSecond": 1}),
+        ]
+        .map(|totals| serde_json::from_value(totals).unwrap());
+        let rate = |runners: &[&RunnerTotals]| {
+            StageTotals::new(runners)
+                .unwrap()
+                .counts
+                .requests_per_second
+        };
+        assert_eq!(rate(&[&near, &far]), Some(8.0));
+        assert_eq!(rate(&[&near, &far, &without_requests]), Some(4.0));
+        assert_eq!(rate(&[&without_requests]), None);
+    }
 }
