@@ -14,8 +14,8 @@ pub struct EndFacts {
     /// Whether a lingering k6 had ended its load with an error.
     pub has_k6_failed: bool,
     pub teardown: TeardownEnd,
-    /// Whether this is the stage of `--warm-up`, which only a threshold with abortOnFail can fail.
-    pub is_warm_up: bool,
+    /// Whether only a threshold that aborted k6 counts: in the stage of `--warm-up`, or if k6 has judged wrong rates.
+    pub ignores_missed_thresholds: bool,
     /// Whether the agent has read k6's log.
     pub reads_log: bool,
     /// The thresholds with abortOnFail that fail for this runner's samples, such as `checks rate>0.9`.
@@ -90,9 +90,10 @@ fn exit_of_plain_k6(facts: &EndFacts) -> K6Exit {
     let mut k6_exit = facts.k6_exit.clone();
     let is_planned_stop =
         matches!(facts.cause, EndReason::TimeOver) && k6_exit.code == exit::STOPPED_BY_API;
-    let has_missed_in_warm_up =
-        facts.is_warm_up && k6_exit.code == exit::THRESHOLDS && !k6_exit.ended_by_threshold;
-    if is_planned_stop || has_missed_in_warm_up {
+    let is_ignored_miss = facts.ignores_missed_thresholds
+        && k6_exit.code == exit::THRESHOLDS
+        && !k6_exit.ended_by_threshold;
+    if is_planned_stop || is_ignored_miss {
         k6_exit.code = if k6_exit.is_marked_as_failed { exit::SCRIPT_FAILED } else { 0 };
         k6_exit.errors.clear();
     }
@@ -140,7 +141,7 @@ mod tests {
             ..K6Exit::default()
         };
         EndFacts {
-            is_warm_up: false,
+            ignores_missed_thresholds: false,
             cause,
             k6_exit,
             has_k6_died: has("died"),

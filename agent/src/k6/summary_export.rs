@@ -5,7 +5,7 @@ use std::fs::{self, File, Permissions};
 use std::io::{self, BufReader, Read};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 
 use program::K6Command;
 use protocol::{
@@ -101,6 +101,41 @@ fn parse(export: impl Read) -> Option<ExportedMetrics> {
 }
 
 impl ExportedMetrics {
+    /// The time by which k6 has divided its Counters. None if all are 0.
+    pub fn seconds(&self) -> Option<f64> {
+        self.0.values().find_map(seconds_of_counter)
+    }
+
+    /// Divides each Counter by this much more time, and judges the thresholds on its `rate` again.
+    pub fn add_time(&mut self, time: Duration) {
+        for counter in self.0.values_mut().filter(|_| !time.is_zero()) {
+            let Some((count, seconds)) = sum_of_counter(counter).zip(seconds_of_counter(counter))
+            else {
+                continue;
+            };
+            let rate = count / (seconds + time.as_secs_f64());
+            counter["rate"] = rate.into();
+            let thresholds = counter.get_mut("thresholds").and_then(Value::as_object_mut);
+            for (expression, is_missed) in thresholds.into_iter().flatten() {
+                if let Some(condition) = Condition::parse(expression)
+                    && condition.statistic == "rate"
+                {
+                    *is_missed = Value::Bool(!condition.holds(rate));
+                }
+            }
+        }
+    }
+
+    pub fn has_missed_threshold(&self) -> bool {
+        let by_metric = self
+            .0
+            .values()
+            .filter_map(|metric| metric["thresholds"].as_object());
+        by_metric
+            .flatten()
+            .any(|(_expression, is_missed)| *is_missed == true)
+    }
+
     /// How many requests have failed in a submetric such as `http_req_failed{name:login}`.
     pub fn failed_requests_of(&self, submetric: &str) -> Option<u64> {
         self.0.get(submetric)?["passes"].as_u64()
@@ -181,6 +216,11 @@ fn judged_value(metric: &Value, expression: &str) -> Option<f64> {
 fn sum_of_counter(metric: &Value) -> Option<f64> {
     metric.get("rate")?;
     metric["count"].as_f64()
+}
+
+fn seconds_of_counter(metric: &Value) -> Option<f64> {
+    let seconds = sum_of_counter(metric)? / metric["rate"].as_f64()?;
+    seconds.is_normal().then_some(seconds)
 }
 
 /// The export does not name a metric's type, but only a Rate has `passes`, and only a Counter `rate`.

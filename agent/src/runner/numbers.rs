@@ -130,12 +130,14 @@ impl<'a> Numbers<'a> {
             Self::Measured(measuring) => measuring.finish(load, plan),
             Self::Counted(counters) => {
                 let k6_exit = load.map(|load| load.k6_exit);
-                let counted = test.read_totals(k6_exit, &counters.known_metrics.borrow(), options);
+                let counted = test.read_totals(load, &counters.known_metrics.borrow(), options);
                 let failed = counted.failed_requests().or(counters.failed_requests());
                 let shortage_of_connections = k6_exit
                     .zip(failed)
                     .and_then(|(exit, failed)| exit.missing_connections.shortage(failed));
                 FinalNumbers {
+                    agent_finds_failed_threshold: counted.has_k6_overlooked_miss,
+                    has_k6_missed_wrongly: counted.has_k6_missed_wrongly,
                     counted: Some(counted),
                     shortage_of_connections,
                     ..FinalNumbers::default()

@@ -20,6 +20,8 @@ const MAX_SCENARIOS: usize = 100;
 pub struct LoadDetails {
     /// How many iterations threw an exception. None if the agent cannot see them in k6's log.
     pub exceptions: Option<u64>,
+    /// For how long k6 has timed its test, to the nanosecond. None without k6's export.
+    pub k6_seconds: Option<f64>,
     /// None unless k6's export has it.
     pub median_iteration_seconds: Option<f64>,
     /// Empty without k6's export.

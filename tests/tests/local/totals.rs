@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 use tminus_tests::{Local, Mode, Process, k6, k6_has, script, test_in_both_modes, write_program};
 
 test_in_both_modes!(the_counts_are_what_the_target_saw);
+test_in_both_modes!(a_rate_includes_the_time_of_setup_and_teardown);
 test_in_both_modes!(failures_are_amber_unless_a_threshold_judges_them);
 test_in_both_modes!(an_exception_is_amber_and_a_logged_error_is_not);
 
@@ -227,5 +228,27 @@ fn no_file_of_the_user_is_lost_for_the_totals() {
         let output = local.start(&[], "a.js --start-only").ends_with(0);
         assert!(directory.join("own.json").exists(), "{wrapper} {summary}: {output}");
         assert_eq!(totals(&local, "out").is_object(), has_totals, "{wrapper} {summary}: {output}");
+    }
+}
+
+/// Each runner counts 20 in the function PART, which takes 4 s, and one more in a load of 0.5 s.
+const SLOW_FUNCTION: &str = "import { sleep } from 'k6'; import { Counter } from 'k6/metrics';
+    const orders = new Counter('orders');
+    export const options = { thresholds: { orders: [__ENV.THRESHOLD] } };
+    const prepare = (part) => { if (part === __ENV.PART) { orders.add(20); sleep(4); } };
+    export const setup = () => prepare('setup');
+    export const teardown = () => prepare('teardown');
+    export default () => { orders.add(1); sleep(0.5); };";
+
+fn a_rate_includes_the_time_of_setup_and_teardown(mode: Mode) {
+    for part in ["setup", "teardown"] {
+        for (threshold, code) in [("rate>11", 99), ("rate<11", 0)] {
+            let local = Local::default();
+            fs::write(local.directory.path().join("a.js"), SLOW_FUNCTION).unwrap();
+            let options = format!("a.js --runners 2 PART={part} THRESHOLD={threshold}");
+            let output = local.start(&[], &mode.with(&options)).ends_with(code);
+            let mark = if code == 0 { '✓' } else { '✗' };
+            assert!(output.contains(&format!("{mark} orders {threshold}")), "{output}");
+        }
     }
 }

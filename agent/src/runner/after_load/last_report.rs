@@ -49,7 +49,8 @@ impl Runner<'_> {
                 has_k6_died,
                 has_k6_failed: self.k6.has_failed(),
                 teardown: self.teardown.end(),
-                is_warm_up: self.options.settings.is_warm_up,
+                ignores_missed_thresholds: self.options.settings.is_warm_up
+                    || numbers.has_k6_missed_wrongly,
                 reads_log: self.test.reads_log(),
                 failed_aborting_thresholds: numbers.failed_aborting_thresholds,
                 agent_finds_failed_threshold: numbers.agent_finds_failed_threshold,

@@ -1,25 +1,28 @@
 //! With `--start-only`, reads what the runner's last report needs from k6's export and log.
 
+use std::time::Duration;
+
 use protocol::{
     FailureThreshold, LoadDetails, MAX_FAILURE_THRESHOLDS, MissingTotals, Report, RunnerTotals,
+    exit,
 };
 
 use super::LoadTest;
 use crate::agent_options::RunOptions;
-use crate::k6::K6Exit;
 use crate::k6::known_metrics::KnownMetrics;
 use crate::k6::script::script_thresholds::ScriptThreshold;
 use crate::k6::summary_export::ExportedMetrics;
+use crate::runner::final_numbers::EndedLoad;
 
 impl LoadTest {
-    /// Call this after k6 exits. `k6_exit`: None if k6 was never resumed.
+    /// Call this after k6 exits. `load`: None if k6 was never resumed.
     pub fn read_totals(
         &self,
-        k6_exit: Option<&K6Exit>,
+        load: Option<&EndedLoad>,
         known: &KnownMetrics,
         options: &RunOptions,
     ) -> CountedEnd {
-        let exported = match &self.export {
+        let mut exported = match &self.export {
             Ok(_) if self.is_summary_off() => Err(MissingTotals::SummaryOff),
             Ok(export) => export.read(),
             Err(cause) => Err(*cause),
@@ -30,32 +33,34 @@ impl LoadTest {
             .filter_map(|threshold| failure_threshold(threshold, exported.as_ref().ok()))
             .take(MAX_FAILURE_THRESHOLDS)
             .collect();
-        let details = self.load_details(exported.as_ref().ok(), k6_exit, known, options);
-        let totals = exported.and_then(|metrics| metrics.totals().ok_or(MissingTotals::Unreadable));
-        CountedEnd { totals, failure_thresholds, details }
-    }
-
-    fn load_details(
-        &self,
-        exported: Option<&ExportedMetrics>,
-        k6_exit: Option<&K6Exit>,
-        known: &KnownMetrics,
-        options: &RunOptions,
-    ) -> LoadDetails {
-        let thresholds = exported
-            .map(|metrics| metrics.thresholds(known))
-            .unwrap_or_default();
+        let k6_exit = load.map(|load| load.k6_exit);
+        let k6_seconds = exported.as_ref().ok().and_then(ExportedMetrics::seconds);
+        let has_k6_missed = exported
+            .as_ref()
+            .is_ok_and(ExportedMetrics::has_missed_threshold);
+        if let (Ok(metrics), Some(load)) = (&mut exported, load) {
+            metrics.add_time(self.time_unknown_to_k6(load));
+        }
         // k6 exports thresholds that it did not evaluate as if they had held.
         let are_evaluated = self.command.switch("no-thresholds") != Some(true);
         // handleSummary() can change the exported thresholds, but not k6's exit code.
-        let has_passed = k6_exit.is_some_and(|exit| exit.code == 0);
-        let are_changed = has_passed && thresholds.iter().any(|threshold| threshold.is_missed);
+        let are_changed = has_k6_missed && k6_exit.is_some_and(|exit| exit.code == 0);
+        let judged = exported
+            .as_ref()
+            .ok()
+            .filter(|_| are_evaluated && !are_changed);
         let mut details = LoadDetails {
             exceptions: k6_exit
                 .filter(|_| self.can_count_exceptions())
                 .and_then(|exit| exit.exceptions),
-            median_iteration_seconds: exported.and_then(ExportedMetrics::median_iteration_seconds),
-            thresholds: if are_evaluated && !are_changed { thresholds } else { Vec::new() },
+            k6_seconds,
+            median_iteration_seconds: exported
+                .as_ref()
+                .ok()
+                .and_then(ExportedMetrics::median_iteration_seconds),
+            thresholds: judged
+                .map(|metrics| metrics.thresholds(known))
+                .unwrap_or_default(),
             plan: self
                 .planned_scenarios(options)
                 .into_iter()
@@ -63,7 +68,28 @@ impl LoadTest {
                 .collect(),
         };
         details.clean();
-        details
+        let has_missed = judged.map_or(has_k6_missed, ExportedMetrics::has_missed_threshold);
+        CountedEnd {
+            totals: exported.and_then(|metrics| metrics.totals().ok_or(MissingTotals::Unreadable)),
+            failure_thresholds,
+            details,
+            has_k6_overlooked_miss: has_missed && !has_k6_missed && !options.settings.is_warm_up,
+            has_k6_missed_wrongly: has_k6_missed && !has_missed,
+        }
+    }
+
+    /// If the agent runs setup() and teardown(), k6 counts their samples, but not their time.
+    fn time_unknown_to_k6(&self, load: &EndedLoad) -> Duration {
+        let can_abort = self
+            .thresholds
+            .iter()
+            .any(|threshold| threshold.aborts_after.is_some());
+        let may_have_aborted = load.k6_exit.ended_by_threshold || (can_abort && !self.reads_log());
+        if load.k6_exit.code == exit::THRESHOLDS && may_have_aborted {
+            // Only k6's own values explain why it stopped.
+            return Duration::ZERO;
+        }
+        load.setup_took + load.teardown_took
     }
 }
 
@@ -72,6 +98,10 @@ pub struct CountedEnd {
     totals: Result<RunnerTotals, MissingTotals>,
     failure_thresholds: Vec<FailureThreshold>,
     details: LoadDetails,
+    /// Whether the time of setup() and teardown() fails a test that k6 has passed.
+    pub has_k6_overlooked_miss: bool,
+    /// Whether that time passes a test that k6 has failed.
+    pub has_k6_missed_wrongly: bool,
 }
 
 impl CountedEnd {

@@ -55,6 +55,7 @@ impl Measuring<'_> {
             is_chosen_for_summary: self.is_chosen_for_summary(plan),
             result: Some(result),
             counted: None,
+            has_k6_missed_wrongly: false,
             shortage_of_connections,
         }
     }
