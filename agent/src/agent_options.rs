@@ -106,9 +106,6 @@ pub struct RunOptions {
         hide = true
     )]
     pub termination_log: PathBuf,
-    /// A script around k6 that runs more than once. The agent before that script tells the one behind it
-    #[arg(value_name = "NAME", long, hide = true)]
-    pub repeated_script: Option<String>,
     /// Format of the agent's log: `text` or `json`
     #[arg(value_name = "FORMAT", long, default_value = "text")]
     pub log_format: Output,

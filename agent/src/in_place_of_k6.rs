@@ -12,12 +12,10 @@ use std::{env, io};
 use nix::sys::prctl;
 use nix::sys::signal::Signal;
 use program::k6_command::{ADDED_FLAGS, add_flags_of_variable};
-use program::posing::{self, MOVED_K6_DIRECTORY, find_real_program_or_in, program_posed_as};
+use program::posing::{self, MOVED_K6_DIRECTORY, installed_program, program_posed_as};
 
 use crate::agent_options::{LINKS_PREFIX, RunOptions};
 
-/// Where to look for the real k6 if it is not on the `PATH`. k6's official image has it in the second.
-const FALLBACK_DIRECTORIES: [&str; 2] = [MOVED_K6_DIRECTORY, "/usr/bin"];
 /// The environment variable in which an agent passes its options, as a JSON list, to the agent that poses as `k6`.
 const AGENT_OPTIONS: &str = "TMINUS_AGENT_OPTIONS";
 
@@ -38,7 +36,6 @@ pub fn agent_arguments() -> Vec<OsString> {
     let Some(name) = program_posed_as(&words) else {
         return words;
     };
-    posing::exit_if_probed();
     let is_k6 = name == "k6";
     if is_k6 {
         // `tminus run` passes the user's k6 flags in this variable if the manifest has no k6 command to add them to.
@@ -47,7 +44,7 @@ pub fn agent_arguments() -> Vec<OsString> {
     }
     // If there is none, starting this path fails. The bare name would start this program again.
     let missing = Path::new(MOVED_K6_DIRECTORY).join(&name);
-    let program = find_real_program_or_in(&name, &FALLBACK_DIRECTORIES).unwrap_or(missing);
+    let program = installed_program(&name).unwrap_or(missing);
     // If another agent started this one, there are two cases. Either it passed on its options, so that this one takes
     // over. Or it passed on none, because it meant to start the real k6, but the image has an agent under that name.
     let is_mistaken_for_k6 = is_started_by_an_agent() && inherited_options.is_none();
@@ -93,9 +90,6 @@ pub fn start_with_agent_as_k6(run_options: &RunOptions, directory: &Path) -> io:
         // The steps after k6 read this to skip a warm-up.
         .env("TMINUS_STAGE", run_options.stage.to_string())
         .env(AGENT_OPTIONS, serde_json::json!(options).to_string());
-    if let Some(script) = &run_options.repeated_script {
-        users_command.env(program::variable_of_option("repeated-script"), script);
-    }
     // Without the links, the real k6 refuses to start, and other commands still work.
     let _ = posing::pose_as_k6_in(&mut users_command, directory);
     users_command.exec()

@@ -86,12 +86,7 @@ async fn run(mut options: RunOptions) -> u8 {
             .exec();
         return end_without_k6(&cannot_run(error), &options);
     }
-    // The next two calls may put a link named `k6` into this directory, which points to the agent.
-    let link_directory = options.directory_for_links();
-    // If the program is not named k6, this may run it with `run --help` to find out whether it is k6.
-    let found = find_k6(&command_line, &link_directory).await;
-    options.repeated_script = found.repeated_script.or(options.repeated_script);
-    let Some(command) = found.command else {
+    let Some(command) = find_k6(&command_line) else {
         // The link would be in the store's directory. If that cannot be written, say so instead of blaming the command.
         if options.is_local()
             && let Err(reason) = open_store(&options)
@@ -100,7 +95,7 @@ async fn run(mut options: RunOptions) -> u8 {
         }
         // The command is not k6, but may start it, as `npm run load` does. Run it with the agent on the `PATH` under
         // the name `k6`. The command replaces this process, so this call returns only if that fails.
-        let error = start_with_agent_as_k6(&options, &link_directory);
+        let error = start_with_agent_as_k6(&options, &options.directory_for_links());
         return end_without_k6(&cannot_run(error), &options);
     };
 
@@ -148,6 +143,9 @@ fn mistake_in_command(command_line: &[OsString]) -> Option<String> {
 /// Returns what is wrong with the options, and how to correct it.
 fn mistake_in_options(options: &RunOptions) -> Option<&'static str> {
     let run_id = &options.run;
+    if run_id.is_empty() && is_in_command_of_runner() {
+        return Some("the command has removed tminus' variables: start `k6` with its environment");
+    }
     if run_id.is_empty() {
         return Some(
             "TMINUS_RUN is not set: in a pod, set it to the Job's UID with a fieldRef to \

@@ -77,7 +77,6 @@ impl<'a> Reporter<'a> {
         let report = Report {
             is_main_process: pod::is_main_process(),
             is_script_limited_to_one_test: options.is_store_shared() && is_posing(),
-            repeated_script: options.repeated_script.clone(),
             ..Report::new(&options.stage, &options.runner)
         };
         let report = watch::Sender::new(report);

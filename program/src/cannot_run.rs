@@ -6,7 +6,7 @@ use std::io::{self, BufRead, BufReader, ErrorKind, Read};
 use std::path::Path;
 
 use crate::decode;
-use crate::k6::wrapper_script::locate;
+use crate::k6::find_k6::locate;
 
 /// Linux reads no more of a `#!` line.
 const MAX_FIRST_LINE: u64 = 256;
@@ -27,7 +27,7 @@ pub fn is_other_script(file: &Path) -> bool {
 }
 
 fn first_line(program: &str) -> Option<String> {
-    let file = File::open(locate(program)?).ok()?;
+    let file = File::open(locate(program.as_ref())?).ok()?;
     let mut line = Vec::new();
     BufReader::new(file.take(MAX_FIRST_LINE))
         .read_until(b'\n', &mut line)
@@ -40,7 +40,7 @@ fn mistake_in_first_line(line: &str) -> Option<String> {
     if line.ends_with("\r\n") {
         return Some("its #! line has a Windows line end (CRLF): save the file with LF".to_owned());
     }
-    let is_missing = locate(interpreter).is_none();
+    let is_missing = locate(interpreter.as_ref()).is_none();
     is_missing.then(|| format!("its #! line names {interpreter}, which is not installed"))
 }
 

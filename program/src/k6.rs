@@ -8,4 +8,3 @@ pub mod k6_command;
 pub mod k6_log;
 pub mod posing;
 pub mod standard_input;
-pub(crate) mod wrapper_script;

@@ -23,7 +23,6 @@ pub use cannot_run::{is_other_script, why_it_cannot_run};
 pub use command_line::{TERMINATION_LOG, USAGE_EXIT_CODE, options, variable_of_option};
 pub use k6::k6_command::{Action, K6Command};
 pub use k6::standard_input::{StandardInput, unnamed_file};
-pub use k6::wrapper_script::wrapper_mentions;
 pub use k6::{find_k6, guessed_k6, k6_command, k6_log, posing};
 pub use locking::lock;
 pub use log_commands::without_commands;

@@ -93,9 +93,6 @@ pub struct Report {
     /// Whether a script has started this k6, and would get no verdict on a second one: `--store` has no suites.
     #[serde(default, skip_serializing_if = "is_false")]
     pub is_script_limited_to_one_test: bool,
-    /// The name of a script around k6 that runs more than once.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub repeated_script: Option<String>,
     /// Why `k6 archive` failed, if k6 has thresholds, which the agent then does not know.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub thresholds_unknown: Option<String>,
@@ -358,7 +355,6 @@ impl Report {
             *reason = first_clean_line(reason);
         }
         self.end.note_on_teardown = self.end.note_on_teardown.as_deref().map(first_clean_line);
-        self.repeated_script = self.repeated_script.as_deref().map(first_clean_line);
         self.thresholds_unknown = self.thresholds_unknown.as_deref().map(first_clean_line);
         self.script.clean();
         self.offset = self.offset.min(MAX_OFFSET);

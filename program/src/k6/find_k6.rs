@@ -1,142 +1,88 @@
-//! Finds out how a command starts k6: directly, like `nice -n 5 ./my-k6 run script.js`, or through another program that
-//! then starts `k6`, like `npm run load`.
+//! Tells a command that is k6 itself, like `nice -n 5 ./my-k6 run script.js`, from a user's command that starts `k6`,
+//! like `./entrypoint.sh run script.js`.
+//!
+//! The agent starts k6 several times, as for `k6 archive`, whereas a user's command must run once. So nothing is run to
+//! find out, and in doubt a command is the user's: its k6 then reaches the agent through the `PATH`, or refuses to start.
 
-use std::ffi::OsString;
-use std::os::unix::process::ExitStatusExt;
-use std::path::Path;
-use std::process::{Output, Stdio};
-use std::time::Duration;
+use std::ffi::{OsStr, OsString};
+use std::fs::{self, File};
+use std::io::{BufRead, BufReader, Read};
+use std::path::{Path, PathBuf};
 
-use nix::sys::signal::Signal;
-use tokio::process::Command;
-use tokio::time::timeout;
+use crate::k6::posing::{find_real_program, installed_program};
+use crate::{Action, K6Command, read_text};
 
-use crate::k6::guessed_k6::is_named_like_k6;
-use crate::k6::k6_command::to_strings;
-use crate::k6::posing::{ENDS_PROBE, IS_PROBE, pose_as_k6_in};
-use crate::k6::wrapper_script::{WrapperScript, is_binary, locate};
-use crate::signals::end_with_parent;
-use crate::{Action, K6Command};
+/// Programs that have no steps of their own, and only start another one: with other rights or limits, or in the version
+/// that a project has pinned.
+const LAUNCHERS: &str = "chrt env ionice nice nohup numactl prlimit setsid stdbuf taskset time timeout \
+    chpst doas gosu runuser setpriv su-exec sudo ip nsenter unshare catatonit dumb-init tini \
+    aqua asdf conda devbox mamba micromamba mise nix npx pipenv pipx pixi pkgx poetry proto uv uvx";
+/// Every build of k6 has this text after a colon, in the tag of one of its options.
+const MARK_OF_K6: &[u8] = b"\"K6_SETUP_TIMEOUT\"";
+/// A larger file is a binary or data.
+const MAX_SCRIPT_BYTES: u64 = 1 << 20;
 
-/// A flag that `k6 run --help` lists, and that no other program has.
-const FLAG_OF_K6: &str = "--execution-segment";
-/// Go writes one of these when a program crashes.
-const CRASH_MARKS: [&str; 2] = ["panic: ", "fatal error: "];
-/// How long a program may take to print its help. npm takes half a second, but k6 can take over 10 s with `nice` on a
-/// busy machine.
-const HELP_TIMEOUT: Duration = Duration::from_secs(30);
-
-/// What to change in a script that runs several times.
-pub const HOW_TO_RUN_ONCE: &str = "let it call `k6` by that name, without a path or sudo, and add directories only at \
-    the end of the PATH. If it already does, start it with `sh -c '…'`. See docs/entrypoint-scripts.md";
-/// Programs in these languages are tried out, because their words do not show how they start k6.
-const UNREAD_EXTENSIONS: [&str; 6] = [".js", ".cjs", ".mjs", ".ts", ".php", ".pl"];
-
-/// How a command starts k6.
-#[derive(Default)]
-pub struct FoundK6 {
-    /// None if the command starts k6 only through another program, or not at all.
-    pub command: Option<K6Command>,
-    /// A script that runs more than once: it was asked for k6's help, or runs whenever k6 does, as for `k6 archive`.
-    pub repeated_script: Option<String>,
-}
-
-pub fn warning_of_repeated_script(script: &str) -> String {
-    format!("{script} runs several times, with its commands. To run it once, {HOW_TO_RUN_ONCE}")
-}
-
-/// `directory`: where to put a link named `k6` that points to this program. `ask_for_help` needs it.
-pub async fn find_k6(words: &[OsString], directory: &Path) -> FoundK6 {
-    let Some(position) = position_of_plain_k6(words).or_else(|| position_before_run(words)) else {
-        return FoundK6::default();
-    };
-    let program = &words[..=position];
-    let is_plain_k6 = words[position] == "k6";
-    let mut scripts = WrapperScript::all_in(&to_strings(program));
-    let script_calls_k6 = if is_plain_k6 {
-        scripts.retain(WrapperScript::is_entrypoint);
-        !scripts.is_empty()
-    } else {
-        scripts.iter().any(WrapperScript::calls_k6)
-    };
-    let may_bypass_path = scripts.iter().any(WrapperScript::may_bypass_path)
-        || WrapperScript::from_words(to_strings(program)).may_bypass_path();
-    if script_calls_k6 && !may_bypass_path {
-        return FoundK6::default();
+/// None if the command starts k6 only through a program of the user's, or not at all.
+pub fn find_k6(words: &[OsString]) -> Option<K6Command> {
+    // The agent must know where k6 writes its files.
+    let changes_directory = words.windows(2).any(|pair| pair == ["env", "-C"]);
+    if changes_directory {
+        return None;
     }
-    let repeated_script = scripts
-        .pop()
-        .map(|script| script.name)
-        .or_else(|| unread_program(program));
-    let is_k6 = if !is_plain_k6 {
-        answers_like_k6(program, directory).await
-    } else if repeated_script.is_some() {
-        bypasses_this_program(program, directory).await
-    } else {
-        true
-    };
-    let command = is_k6.then(|| K6Command::with_program(words.to_vec(), position));
-    FoundK6 { command, repeated_script }
-}
-
-fn unread_program(words: &[OsString]) -> Option<String> {
-    let is_unread = |word: &String| {
-        UNREAD_EXTENSIONS
-            .iter()
-            .any(|extension| word.ends_with(extension))
-    };
-    to_strings(words).into_iter().find(is_unread)
-}
-
-/// Tries out a script whose arguments end in `k6`. If it starts this program, that ends it. Otherwise it shows k6's
-/// help, or at least succeeds.
-async fn bypasses_this_program(words: &[OsString], directory: &Path) -> bool {
-    let help = ask_for_help(words, directory).await;
-    help.is_some_and(|help| help.status.success() || contains(&help.stdout, FLAG_OF_K6))
-}
-
-/// Looks for a `k6` whose subcommand is `run`. It need not be the first word, as in `sudo -u load k6 run script.js`,
-/// or even the first `k6`: in `gosu k6 k6 run script.js`, that is a user name.
-fn position_of_plain_k6(words: &[OsString]) -> Option<usize> {
-    let action_at = |position| K6Command::with_program(words.to_vec(), position).action;
-    (0..words.len()).find(|&position| words[position] == "k6" && action_at(position) == Action::Run)
-}
-
-/// The word before `run` may be a k6 binary of any name, or a script that passes its arguments on to one.
-fn position_before_run(words: &[OsString]) -> Option<usize> {
-    let run_position = words.iter().position(|word| word == "run")?;
-    let position = run_position.checked_sub(1)?;
-    // Asking for help runs the command, so spare one that cannot be k6, such as `./tasks.sh run load`.
-    let may_be_k6 = is_named_like_k6(&words[position].to_string_lossy())
-        || words[run_position + 1..].iter().any(may_be_script);
-    may_be_k6.then_some(position)
-}
-
-/// `words`: those before `run`.
-async fn answers_like_k6(words: &[OsString], directory: &Path) -> bool {
-    let program = words[words.len() - 1].to_string_lossy();
-    match ask_for_help(words, directory).await {
-        Some(help) if contains(&help.stdout, FLAG_OF_K6) => true,
-        Some(help) if help.status.success() => false,
-        Some(help) if help.status.signal() == Some(ENDS_PROBE as i32) => false,
-        // A broken k6 has no help. It must still count as k6, so that the agent reports why it fails.
-        Some(help) if CRASH_MARKS.iter().any(|mark| contains(&help.stderr, mark)) => true,
-        // A script with a name such as `run-k6` may be a wrapper that rejects `--help`.
-        _failed_or_too_late => {
-            Path::new(&*program).ends_with("k6")
-                || (is_named_like_k6(&program)
-                    && locate(&program).is_some_and(|file| is_binary(&file)))
+    for (position, word) in words.iter().enumerate() {
+        let command = K6Command::with_program(words.to_vec(), position);
+        if command.action == Action::Run && is_k6(Path::new(word)) {
+            return Some(command);
+        }
+        if may_have_steps(word) {
+            return None;
         }
     }
+    None
 }
 
-/// Whether a word may be a file, a URL, or standard input.
-fn may_be_script(word: &OsString) -> bool {
-    word == "-" || word.as_encoded_bytes().contains(&b'.') || Path::new(word).is_file()
+fn is_k6(program: &Path) -> bool {
+    let file = locate(program);
+    if !program.ends_with("k6") {
+        return file.is_some_and(|file| is_build_of_k6(&file));
+    }
+    // If the file is missing, the agent reports that.
+    file.is_none_or(|file| !begins_with(&file, b"#!") || is_shim(&file))
 }
 
-fn contains(output: &[u8], text: &str) -> bool {
-    String::from_utf8_lossy(output).contains(text)
+fn is_build_of_k6(file: &Path) -> bool {
+    begins_with(file, b"\x7fELF")
+        && File::open(file).is_ok_and(|binary| {
+            let mut pieces = BufReader::new(binary).split(b':').map_while(Result::ok);
+            pieces.any(|piece| piece.starts_with(MARK_OF_K6))
+        })
+}
+
+/// Whether a script named `k6` only stands for k6, as those of version managers do.
+fn is_shim(script: &Path) -> bool {
+    let is_installed_k6 = installed_program("k6")
+        .is_some_and(|k6| k6.canonicalize().ok() == script.canonicalize().ok());
+    let code = read_script(script).unwrap_or_default();
+    let mut commands = code.lines().map(str::trim);
+    let begins_with_exec = commands
+        .find(|line| !line.is_empty() && !line.starts_with('#'))
+        .is_some_and(|first| first.starts_with("exec "));
+    is_installed_k6 || script.ends_with("shims/k6") || begins_with_exec
+}
+
+/// Whether a word before k6 names a program or a script, and is neither a launcher nor just an argument of one.
+fn may_have_steps(word: &OsStr) -> bool {
+    let name = Path::new(word).file_name().unwrap_or_default();
+    // In `gosu k6 k6 run script.js`, the first `k6` is a user.
+    if word == "k6" || LAUNCHERS.split(' ').any(|launcher| name == launcher) {
+        return false;
+    }
+    let text = word.to_string_lossy();
+    if text.contains(['/', '.']) {
+        locate(Path::new(word)).is_some()
+    } else {
+        find_real_program(&text).is_some()
+    }
 }
 
 /// Whether a command uses k6 for something other than running a test here, such as `k6 archive script.js`.
@@ -150,23 +96,80 @@ pub fn is_other_command_of_k6(words: &[OsString]) -> bool {
     is_k6 && (command.action != Action::Run || only_shows_help)
 }
 
-/// Runs `program`, followed by `run --help`. None if it cannot be run, or takes too long.
-///
-/// A wrapper script that starts the `k6` on the `PATH` deliberately gets no help. It is handled by posing as that `k6`,
-/// which also shows the flags that the script adds.
-async fn ask_for_help(program: &[OsString], directory: &Path) -> Option<Output> {
-    let mut help_command = Command::new(&program[0]);
-    help_command
-        .args(&program[1..])
-        .args(["run", "--help"])
-        .env(IS_PROBE, "true")
-        .stdin(Stdio::null())
-        .kill_on_drop(true);
-    end_with_parent(help_command.as_std_mut(), Signal::SIGKILL);
-    // If there is no place for the links, nothing can pose as k6 later either. A wrapper then counts as k6 itself.
-    let _ = pose_as_k6_in(help_command.as_std_mut(), directory);
-    timeout(HELP_TIMEOUT, help_command.output())
-        .await
-        .ok()?
-        .ok()
+/// Whether this text is in the words up to k6's program, or in that program if it is a shim.
+pub fn wrapper_mentions(k6: &K6Command, text: &str) -> bool {
+    k6.words[..=k6.program].iter().any(|word| {
+        let code = locate(Path::new(word)).and_then(|file| read_script(&file));
+        word.to_string_lossy().contains(text) || code.is_some_and(|code| code.contains(text))
+    })
+}
+
+/// The file that a word names, by its path or on the `PATH`.
+pub(crate) fn locate(word: &Path) -> Option<PathBuf> {
+    let name = word.to_str().filter(|name| !name.contains('/'));
+    let file = name.and_then(find_real_program).unwrap_or(word.into());
+    file.is_file().then_some(file)
+}
+
+fn read_script(file: &Path) -> Option<String> {
+    if fs::metadata(file).ok()?.len() > MAX_SCRIPT_BYTES {
+        return None;
+    }
+    read_text(file).ok()
+}
+
+fn begins_with(file: &Path, magic: &[u8]) -> bool {
+    let mut first_bytes = vec![0; magic.len()];
+    let read = File::open(file).and_then(|mut file| file.read_exact(&mut first_bytes));
+    read.is_ok() && first_bytes == magic
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_k6_and_its_launchers_may_run_several_times() {
+        let directory = tempfile::tempdir().unwrap();
+        let with_steps = "#!/bin/sh\nseed\n/usr/bin/k6 \"$@\" && promote";
+        for (name, content) in [
+            ("generator", "\x7fELF envconfig:\"K6_SETUP_TIMEOUT\""),
+            ("run-k6", "\x7fELF"),
+            ("bin/k6", "\x7fELF"),
+            ("shims/k6", "#!/bin/sh\nset -e\nexec pyenv exec k6 \"$@\""),
+            ("pinned/k6", "#!/bin/sh\n# asdf-plugin: k6\nexec asdf exec k6 \"$@\""),
+            ("scripts/k6", with_steps),
+            ("entry.sh", with_steps),
+            ("main.py", "settings = {'timeout':\"K6_SETUP_TIMEOUT\"}"),
+        ] {
+            let file = directory.path().join(name);
+            fs::create_dir_all(file.parent().unwrap()).unwrap();
+            fs::write(file, content).unwrap();
+        }
+        for (start, position) in [
+            ("~/bin/k6", Some(0)),
+            ("~/missing/k6", Some(0)),
+            ("~/generator --quiet", Some(0)),
+            ("~/shims/k6", Some(0)),
+            ("~/pinned/k6", Some(0)),
+            ("nice -n 5 ~/generator", Some(3)),
+            ("env A=b/c timeout 1.5m k6", Some(4)),
+            ("gosu k6 k6", Some(2)),
+            ("uv run k6", Some(2)),
+            ("~/run-k6", None),
+            ("~/run-k6 k6", None),
+            ("~/scripts/k6", None),
+            ("~/entry.sh", None),
+            ("~/main.py", None),
+            ("timeout 60 ~/entry.sh k6", None),
+            ("uv run ~/main.py k6", None),
+            ("sh entry k6", None),
+            ("env -C tests k6", None),
+            ("k6 cloud", None),
+        ] {
+            let line = format!("{start} run a.js").replace('~', directory.path().to_str().unwrap());
+            let words: Vec<_> = line.split(' ').map(OsString::from).collect();
+            assert_eq!(find_k6(&words).map(|k6| k6.program), position, "{start}");
+        }
+    }
 }

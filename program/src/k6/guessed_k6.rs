@@ -4,8 +4,8 @@
 mod added_run;
 mod final_sleep;
 mod ignored_failure;
-pub(super) mod shell_line;
-pub(super) mod shell_words;
+mod shell_line;
+mod shell_words;
 
 use std::ffi::OsString;
 use std::path::Path;
@@ -116,7 +116,7 @@ pub fn k6_in_shell(text: &str) -> Vec<String> {
 
 /// Whether a program's name looks like k6: `/usr/bin/k6`, `my-k6` or `k6-v2`. A script such as `/run-k6.sh` is not k6,
 /// but may start it.
-pub(crate) fn is_named_like_k6(program: &str) -> bool {
+fn is_named_like_k6(program: &str) -> bool {
     let name = file_name(program);
     name.contains("k6") && !name.ends_with(".sh")
 }

@@ -4,11 +4,8 @@
 use std::ffi::OsString;
 use std::os::unix::fs::{MetadataExt, symlink};
 use std::path::{Path, PathBuf};
-use std::process::{self, Command};
+use std::process::Command;
 use std::{env, fs, io};
-
-use nix::sys::signal::{SigSet, Signal, killpg};
-use nix::unistd::getpgrp;
 
 /// These programs can start k6 in a container, out of reach. This program poses as them too, so that it can refuse
 /// such a command.
@@ -21,12 +18,11 @@ pub const MOVED_K6_DIRECTORY: &str = "/opt/k6";
 const GUARD: &str = "K6_PAUSED";
 pub const K6_IS_OUT_OF_REACH: &str = "tminus needs k6 to be started as `k6`, without a path, and with no other k6 \
     before its own on the PATH: add k6's directory at the end of the PATH, or before tminus starts";
-/// The part of [`K6_IS_OUT_OF_REACH`] that agents of all versions have.
+/// The beginning of [`K6_IS_OUT_OF_REACH`], which a log may have wrapped or cut.
 pub const NEEDS_PLAIN_NAME: &str = "tminus needs k6 to be started as `k6`";
-/// This environment variable is set while a command is probed to see whether it is k6 (see `find_k6.rs`).
-pub(crate) const IS_PROBE: &str = "TMINUS_IS_QUESTION";
-/// A probe that leads to this program gets this signal. It has a process group of its own.
-pub(crate) const ENDS_PROBE: Signal = Signal::SIGUSR2;
+/// No guard holds against a command that drops the environment. Its run has no test, and fails.
+pub const UNSEEN_LOAD: &str =
+    "If it starts k6 behind `sudo` or `env -i`, that k6 has sent its load without tminus";
 
 /// Makes a command find this program as `k6`, and keeps any other k6 from running a test.
 ///
@@ -94,21 +90,6 @@ pub fn path_of_link() -> Option<PathBuf> {
     None
 }
 
-/// Exits without any output if a probe led here. The probe then finds no help text, and so knows that the command is
-/// not k6 itself.
-pub fn exit_if_probed() {
-    if env::var_os(IS_PROBE).is_none() {
-        return;
-    }
-    // The steps after a script's `k6 run`, such as an upload, must not run before the test. This process blocks the
-    // signal, so that a wrapper which survives it sees a success.
-    let is_test = env::args_os().any(|word| word == "run");
-    if is_test && SigSet::from(ENDS_PROBE).thread_block().is_ok() {
-        let _ = killpg(getpgrp(), ENDS_PROBE);
-    }
-    process::exit(0);
-}
-
 /// Lets the real k6 start.
 ///
 /// # Safety
@@ -144,13 +125,13 @@ pub fn find_real_program(name: &str) -> Option<PathBuf> {
     find_among(name, env::split_paths(&env::var_os("PATH")?))
 }
 
-/// The same, with these directories at the end of the `PATH`, which a script may have replaced.
-pub fn find_real_program_or_in(name: &str, fallbacks: &[&str]) -> Option<PathBuf> {
+/// The same, but also where images have k6, because a script may have replaced the `PATH`.
+pub fn installed_program(name: &str) -> Option<PathBuf> {
     let mut directories: Vec<_> = env::var_os("PATH")
         .iter()
         .flat_map(env::split_paths)
         .collect();
-    directories.extend(fallbacks.iter().map(PathBuf::from));
+    directories.extend([MOVED_K6_DIRECTORY, "/usr/bin"].map(PathBuf::from));
     find_among(name, directories.into_iter())
 }
 
@@ -163,7 +144,7 @@ fn find_among(name: &str, directories: impl Iterator<Item = PathBuf>) -> Option<
         .find(|path| path.is_file() && !is_this_program(path))
 }
 
-pub(crate) fn is_this_program(path: &Path) -> bool {
+fn is_this_program(path: &Path) -> bool {
     // These two are usually the same file. They differ under an emulator such as QEMU, where /proc/self/exe opens the
     // emulator, and only `current_exe` leads to this program.
     let running_file = FileId::from_path(Path::new("/proc/self/exe"));

@@ -5,7 +5,6 @@
 mod earlier_settings;
 pub mod memory_notes;
 mod repeated_numbers;
-mod repeated_scripts;
 mod same_test;
 mod service_links;
 mod settings_check;
@@ -55,7 +54,6 @@ impl<P: Backend> StageRun<'_, P> {
             .into_iter()
             .chain(split_warnings::warnings(outcome))
             .chain(same_test::warning(outcome))
-            .chain(repeated_scripts::check(outcome, self.merges_results())?)
             .for_each(warn_once);
         Ok(())
     }

@@ -20,9 +20,9 @@ use chrono::Local;
 use coordinator::{Quorum, Run, RunSettings, TrialHooks};
 use kubernetes::observe::Observation;
 use model::{Error, check};
-use program::find_k6::{find_k6, warning_of_repeated_script};
+use program::Signals;
+use program::find_k6::find_k6;
 use program::posing::mistake_with_container;
-use program::{Signals, warn_once};
 use results::search::Search;
 use results::{ExitReason, OutputDirectory, Summary, Verdict};
 
@@ -45,11 +45,9 @@ pub async fn local(mut options: LocalOptions) -> Result<ExitReason, Error> {
     let is_observed = false;
     check_target_thresholds(&options.test.result, is_observed)?;
     if let Some(command) = options.users_command() {
-        let shared = CommandDirectory::create(&directory.path())?;
         // If the command is k6 itself, each runner starts it.
-        if !is_k6_itself(command, &shared).await
-            && how_often(command, options.command_runs) == CommandRuns::Once
-        {
+        if !is_k6_itself(command) && how_often(command, options.command_runs) == CommandRuns::Once {
+            let shared = CommandDirectory::create(&directory.path())?;
             return run_command_once(&options, shared).await;
         }
     }
@@ -75,16 +73,9 @@ fn runner_count(options: &LocalOptions) -> Result<usize, Error> {
 }
 
 /// Whether a command is a `k6 run`, and not a program that starts one.
-async fn is_k6_itself(command: &[OsString], shared: &CommandDirectory) -> bool {
-    if mistake_with_container(command).is_some() {
-        // The agents reject this one, with the reason.
-        return true;
-    }
-    let found = find_k6(command, &shared.links()).await;
-    if let Some(script) = &found.repeated_script {
-        warn_once(warning_of_repeated_script(script));
-    }
-    found.command.is_some()
+fn is_k6_itself(command: &[OsString]) -> bool {
+    // The agents reject a container, with the reason.
+    mistake_with_container(command).is_some() || find_k6(command).is_some()
 }
 
 /// The result of a `k6 run`.

@@ -10,7 +10,7 @@ use chrono::Utc;
 use model::{RunnerEnd, RunnerState, Status, Waiting};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use program::posing::{K6_IS_OUT_OF_REACH, NEEDS_PLAIN_NAME};
+use program::posing::{K6_IS_OUT_OF_REACH, NEEDS_PLAIN_NAME, UNSEEN_LOAD};
 use protocol::error_message::quotable_log_line;
 use protocol::{RunnerName, exit};
 use tokio::process::Child;
@@ -102,7 +102,7 @@ impl LocalAgent {
                 end.code = exit::USAGE;
                 let log = self.log.display();
                 end.reason = Some(format!(
-                    "the command ended without starting `k6`, which must be on the PATH: see {log}"
+                    "the command ended without starting `k6`, which must be on the PATH: see {log}. {UNSEEN_LOAD}"
                 ));
             } else {
                 end.reason = Some(self.logged_reason());

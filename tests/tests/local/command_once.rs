@@ -512,11 +512,12 @@ fn a_signal_stops_the_test_once_and_ends_the_command(mode: Mode) {
 
 fn a_k6_that_crashes_at_once_is_still_k6(mode: Mode) {
     let local = project();
-    let path = local.directory.path().join("my-k6");
+    let path = local.directory.path().join("shims/k6");
+    fs::create_dir(path.parent().unwrap()).unwrap();
     let crash = "#!/bin/sh\nprintf 'panic: no license\\n\\nmain.main()\\n' >&2\nexit 2\n";
     write_program(&path, crash);
     let mut command = local.command(&[], &mode.with(""));
-    Process::start(command.args(["--", "./my-k6", "run", "orders.js"])).ends_with(2);
+    Process::start(command.args(["--", "shims/k6", "run", "orders.js"])).ends_with(2);
     let markdown = read(&local, "out/summary.md");
     assert!(markdown.contains("panic: no license"), "{markdown}");
 }

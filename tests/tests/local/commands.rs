@@ -103,8 +103,8 @@ impl Shop {
             ("users.csv", "ann"),
             ("other.csv", "ben"),
             ("smoke.json", r#"{"iterations": 2}"#),
-            ("run-k6.sh", "#!/bin/sh\nexec ./k6 \"$@\"\n"),
-            ("bin/k6-here.sh", "#!/bin/sh\ncd \"$(dirname \"$0\")/..\" && exec ./k6 \"$@\"\n"),
+            ("run-k6.sh", "#!/bin/sh\nexec k6 \"$@\"\n"),
+            ("bin/k6-here.sh", "#!/bin/sh\ncd \"$(dirname \"$0\")/..\" && exec k6 \"$@\"\n"),
             ("target/load/k6/old.json", "{}"),
         ] {
             shop.write(file, content);

@@ -15,8 +15,9 @@ test_in_both_modes!(
     #[ignore = "slow: make test-slow"]
     all_scripts_behave_as_with_plain_k6,
     tminus_local_runs_a_script_once,
-    a_script_with_the_path_of_k6_passes_with_a_warning_or_gets_no_load,
-    trying_out_a_script_runs_nothing_that_follows_its_k6,
+    a_script_that_goes_around_the_path_runs_once_and_fails,
+    any_program_before_k6_runs_once,
+    a_shim_is_k6,
     the_replacement_of_a_runner_that_failed_with_its_test_repeats_no_load,
 );
 
@@ -100,46 +101,74 @@ fn tminus_local_runs_a_script_once(mode: Mode) {
     }
 }
 
-fn a_script_with_the_path_of_k6_passes_with_a_warning_or_gets_no_load(mode: Mode) {
-    for (code, verdict, orders, says) in [
+fn a_script_that_goes_around_the_path_runs_once_and_fails(mode: Mode) {
+    for (k6, code, orders, steps, says) in [
+        ("bin/k6", 104, 0, "seed\n", "without a path"),
+        ("PATH=$PWD/bin:$PATH k6", 104, 0, "seed\n", "at the end of the PATH"),
         (
-            "/bin/sh\nprintf hello; bin/k6 \"$@\" && echo bye",
-            0,
-            orders_of_two(mode),
-            "./run.sh runs several times",
-        ),
-        (
-            "/bin/sh\nexec bin/k6 \"$@\" --out json=samples.json",
-            mode.choose(64, 0),
-            mode.choose(0, 8),
-            "without a path",
+            "env -i TARGET=$TARGET TEST=passing K6_NO_USAGE_REPORT=true bin/k6",
+            64,
+            4,
+            "seed\npromote\n",
+            "its load without tminus",
         ),
     ] {
-        let run = Run::default();
-        let shape = ("./run.sh run test.js", code);
-        let _runners = ["0", "1"].map(|index| start_runner(&run, index, shape, "long passing"));
-        let output = start_test(&run, mode).ends_with(verdict);
-        assert!(output.contains(says), "{output}");
-        assert!(!output.contains("k6 exited with"), "{output}");
-        assert_eq!(run.target.requests("/order").len(), orders, "{output}");
+        let target = Run::default().target;
+        let script = format!("/bin/sh\necho seed >>done\n{k6} \"$@\" && echo promote >>done");
+        let container = Container::new(&script, &program("tminus-agent"));
+        let mut local = Command::new(program("tminus"));
+        local.args(format!("local {} -- ./run.sh run test.js", options_for_two(mode)).split(' '));
+        let output = container
+            .start(&mut local, "passing", &target)
+            .ends_with(code);
+        let words: Vec<_> = output.split_whitespace().collect();
+        assert!(words.join(" ").contains(says), "{k6}: {output}");
+        assert_eq!(target.requests("/order").len(), orders, "{k6}: {output}");
+        assert_eq!(fs::read_to_string(container.0.path().join("done")).unwrap(), steps, "{k6}");
     }
+
+    let run = Run::default();
+    let shape = (
+        "./run.sh run test.js",
+        "/bin/sh\necho seed >>done\nbin/k6 \"$@\" && echo promote >>done",
+    );
+    let (container, mut agent) = start_runner(&run, "0", shape, "passing");
+    assert!(agent.ends_with(104).contains("without a path"));
+    assert_eq!(fs::read_to_string(container.0.path().join("done")).unwrap(), "seed\n");
+    assert!(run.target.is_idle());
 }
 
-fn trying_out_a_script_runs_nothing_that_follows_its_k6(mode: Mode) {
-    for (first_line, logins) in [("OUT=$PWD/results/k6", 1), ("PATH=$VENV/tools:$PATH", 2)] {
+fn any_program_before_k6_runs_once(mode: Mode) {
+    let shell = "/bin/sh\nPATH=$VENV/tools:$PATH\necho login >>done\n\"$@\" && echo promote >>done";
+    let python = "\nimport subprocess, sys\nprint('login', file=open('done', 'a'))\n\
+        sys.exit(subprocess.call(['k6', *sys.argv[-2:]]))";
+    for shape in [
+        ("timeout 170 ./run.sh k6 run test.js", shell),
+        ("python3 run.sh run test.js", python),
+    ] {
         let run = Run::default();
-        let code =
-            format!("/bin/sh\n{first_line}\necho login >>done\n\"$@\" && echo promote >>done");
-        let runners = ["0", "1"]
-            .map(|index| start_runner(&run, index, ("./run.sh k6 run test.js", &code), "failing"));
-        let output = start_test(&run, mode).ends_with(99);
-        assert_eq!(output.contains("runs several times"), logins > 1, "{output}");
+        let runners = ["0", "1"].map(|index| start_runner(&run, index, shape, "failing"));
+        start_test(&run, mode).ends_with(99);
         for (container, mut process) in runners {
             process.ends_with(99);
             let done = fs::read_to_string(container.0.path().join("done")).unwrap();
-            assert_eq!(done, "login\n".repeat(logins), "{first_line}");
+            assert_eq!(done, "login\n", "{shape:?}");
         }
     }
+}
+
+fn a_shim_is_k6(mode: Mode) {
+    let target = Run::default().target;
+    let container = Container::new("/bin/sh\nset -e\nexec bin/k6 \"$@\"", &k6());
+    let path = |name| container.0.path().join(name);
+    fs::create_dir(path("shims")).unwrap();
+    fs::rename(path("run.sh"), path("shims/k6")).unwrap();
+    let mut local = Command::new(program("tminus"));
+    local.args(format!("local {} -- shims/k6 run test.js", options_for_two(mode)).split(' '));
+    let output = container
+        .start(&mut local, "failing", &target)
+        .ends_with(99);
+    assert_eq!(target.requests("/order").len(), orders_of_two(mode), "{output}");
 }
 
 #[test]

@@ -126,8 +126,7 @@ fn a_test_runs_where_people_have_it_and_however_they_start_it() {
         ("-- sh -c 'echo begins; k6 run shop.js'", 99, "count of orders is 10, not <8"),
         // The agent gets the flag that this one adds.
         ("-- ./company-k6 run shop.js", 99, "count of orders is 10, not <8"),
-        // And not that of this one, with which `k6 archive` fails. So nobody knows the thresholds.
-        ("-- ./pinned-k6 run shop.js", 64, "unknown flag: --no-usage-report"),
+        ("-- ./pinned-k6 run shop.js", 104, "without a path"),
     ] {
         let line = format!("rm -rf out *.txt; tminus local --runners 2 --dir out {command}");
         let output = home.run(&line).ends_with(code);

@@ -3,7 +3,7 @@
 
 use std::env;
 
-use program::wrapper_mentions;
+use program::find_k6::wrapper_mentions;
 use protocol::MissingTotals;
 
 use super::LoadTest;
@@ -55,6 +55,7 @@ impl LoadTest {
                 .iter()
                 .any(|flag| flag.starts_with(EXPORT_VARIABLE));
         (self.script.sees_export_variable && !is_variable_known)
-            || wrapper_mentions(&self.command, &["summary-export", EXPORT_VARIABLE])
+            || wrapper_mentions(&self.command, "summary-export")
+            || wrapper_mentions(&self.command, EXPORT_VARIABLE)
     }
 }

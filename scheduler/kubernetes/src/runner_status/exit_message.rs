@@ -5,7 +5,7 @@
 
 use k8s_openapi::api::core::v1::{ContainerStateTerminated, Pod};
 use kube::ResourceExt;
-use program::posing::{K6_IS_OUT_OF_REACH, NEEDS_PLAIN_NAME};
+use program::posing::{K6_IS_OUT_OF_REACH, NEEDS_PLAIN_NAME, UNSEEN_LOAD};
 use protocol::error_message::quotable_log_line;
 use protocol::{ExitMeaning, exit};
 
@@ -74,7 +74,7 @@ fn mistake_in_job(pod: &Pod, container: &PodContainer, code: u8, message: &str) 
     let is_hidden_code = code == 0 && container.shows_agent();
     if message.is_empty() && (code == exit::WRONG_CONFIGURATION || is_hidden_code) {
         return Some(format!(
-            "no k6 reached tminus-agent: {}. In a script, {K6_IS_OUT_OF_REACH}",
+            "no k6 reached tminus-agent: {}. In a script, {K6_IS_OUT_OF_REACH}. {UNSEEN_LOAD}",
             see_log(pod, &container.spec.name)
         ));
     }

@@ -7,7 +7,7 @@
 
 use anyhow::Result;
 use program::Output;
-use program::posing::K6_IS_OUT_OF_REACH;
+use program::posing::{K6_IS_OUT_OF_REACH, UNSEEN_LOAD};
 use program::terminal::{print_error_line, print_json};
 use program::units::counted;
 use results::command::{
@@ -260,7 +260,7 @@ impl CommandResult {
             }
             CommandFinding::Stopped(signal) => format!("stopped by {signal}"),
             CommandFinding::NoTest => format!(
-                "the command ended without starting `k6`. If it did start one: {K6_IS_OUT_OF_REACH}"
+                "the command ended without starting `k6`. If it did start one: {K6_IS_OUT_OF_REACH}. {UNSEEN_LOAD}"
             ),
             CommandFinding::RefusedK6 { reason, .. } => reason.clone(),
             CommandFinding::RefusedTest { test } => format!(

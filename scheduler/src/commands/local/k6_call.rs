@@ -58,7 +58,6 @@ impl K6Call {
         else {
             return Ok(None);
         };
-        posing::exit_if_probed();
         let invocation = shared.invocation().map_err(on_file(&shared.path))?;
         // SAFETY: the caller guarantees it.
         unsafe { uncover_real_program(&name, &shared, &invocation) };
