@@ -14,6 +14,8 @@ mod run_fields;
 #[cfg(test)]
 mod schema_tests;
 mod search_fields;
+#[cfg(test)]
+mod stored_tests;
 mod target_fields;
 
 use std::collections::BTreeSet;

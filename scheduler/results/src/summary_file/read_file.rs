@@ -136,24 +136,6 @@ mod tests {
     use std::fs;
 
     use super::*;
-    use crate::summary_file::to_json;
-
-    fn assert_contains(whole: &Value, part: &Value, place: &str) {
-        match part {
-            Value::Object(fields) => {
-                for (key, field) in fields {
-                    assert_contains(&whole[key], field, &format!("{place}/{key}"));
-                }
-            }
-            Value::Array(items) => {
-                for (index, item) in items.iter().enumerate() {
-                    assert_contains(&whole[index], item, &format!("{place}/{index}"));
-                }
-            }
-            Value::Number(number) => assert_eq!(whole.as_f64(), number.as_f64(), "{place}"),
-            _ => assert_eq!(whole, part, "{place}"),
-        }
-    }
 
     #[test]
     fn another_kind_of_file_is_named_whatever_its_size() {
@@ -178,21 +160,5 @@ mod tests {
             let why = SummaryFile::read(&path).unwrap_err();
             assert!(why.contains(expected), "{why}");
         }
-    }
-
-    #[test]
-    fn each_key_of_each_release_is_read_and_written_again() {
-        let released = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/released");
-        let mut releases = 0;
-        for directory in fs::read_dir(released).unwrap() {
-            let path = directory.unwrap().path().join("summary.json");
-            if let Ok(content) = fs::read(&path) {
-                let original = serde_json::from_slice(&content).unwrap();
-                let file = SummaryFile::parse(content, &path).unwrap();
-                assert_contains(&to_json(&file), &original, &path.to_string_lossy());
-                releases += 1;
-            }
-        }
-        assert!(releases >= 7);
     }
 }

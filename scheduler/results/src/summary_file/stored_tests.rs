@@ -1,0 +1,99 @@
+//! What released versions have stored opens whole. `tests/record-results.sh` makes the recordings.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use serde_json::Value;
+
+use super::{SummaryFile, to_json};
+
+/// Those with a result of each kind. The others have one measured run.
+const RELEASES: [&str; 3] = ["0.13.0", "0.18.0", "0.21.0"];
+
+/// `or_default` drops a part that it cannot read, which would show here as a missing value.
+#[test]
+fn each_value_of_each_recorded_file_is_read() {
+    let paths = json_files(&recordings());
+    assert!(paths.len() >= 67, "{paths:?}");
+    for path in paths {
+        let stored: Value = serde_json::from_slice(&fs::read(&path).unwrap()).unwrap();
+        let file = SummaryFile::migrate(stored.clone()).unwrap();
+        assert_contains(&to_json(&file), &stored, &path.to_string_lossy());
+    }
+}
+
+#[test]
+fn each_kind_of_result_keeps_its_meaning() {
+    for release in RELEASES {
+        let steps = read(release, "steps").tminus.run.steps;
+        let held: Vec<_> = steps.iter().map(|step| step.holds).collect();
+        assert_eq!(held, [Some(true), Some(true), Some(false)], "{release}");
+
+        let limit = read(release, "search").highest_load();
+        assert!(limit.is_some_and(|limit| limit > 0.0), "{release}");
+
+        let failed = read(release, "failed");
+        assert_eq!(failed.tminus.exit_code, Some(99), "{release}");
+        assert!(failed.has_finished(), "{release}");
+
+        let stage = |kind| read(release, kind).tminus.stage.unwrap();
+        assert_eq!([stage("warm-up/warm-up"), stage("warm-up")], ["warm-up", "main"], "{release}");
+
+        assert_eq!(SummaryFile::count_listed_tests(&path(release, "suite")), 2, "{release}");
+        assert!(
+            read(release, "suite/test-2")
+                .scripts()
+                .contains("second.js"),
+            "{release}"
+        );
+    }
+    // 0.13.0 had no --start-only.
+    for release in &RELEASES[1..] {
+        let counted = read(release, "start-only");
+        assert!(counted.is_start_only(), "{release}");
+        let requests = counted.metrics.value("http_reqs", "count");
+        assert!(requests.is_some_and(|count| count >= 60.0), "{release}: {requests:?}");
+    }
+}
+
+fn recordings() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/released")
+}
+
+fn path(release: &str, kind: &str) -> PathBuf {
+    recordings().join(format!("{release}/results/{kind}/summary.json"))
+}
+
+fn read(release: &str, kind: &str) -> SummaryFile {
+    SummaryFile::read(&path(release, kind)).unwrap()
+}
+
+fn json_files(directory: &Path) -> Vec<PathBuf> {
+    let mut files = Vec::new();
+    for entry in fs::read_dir(directory).unwrap() {
+        let path = entry.unwrap().path();
+        if path.is_dir() {
+            files.extend(json_files(&path));
+        } else {
+            files.push(path);
+        }
+    }
+    files
+}
+
+fn assert_contains(whole: &Value, part: &Value, place: &str) {
+    match part {
+        Value::Object(fields) => {
+            for (key, field) in fields {
+                assert_contains(&whole[key], field, &format!("{place}/{key}"));
+            }
+        }
+        Value::Array(items) => {
+            for (index, item) in items.iter().enumerate() {
+                assert_contains(&whole[index], item, &format!("{place}/{index}"));
+            }
+        }
+        Value::Number(number) => assert_eq!(whole.as_f64(), number.as_f64(), "{place}"),
+        _ => assert_eq!(whole, part, "{place}"),
+    }
+}
