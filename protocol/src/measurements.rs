@@ -194,6 +194,9 @@ pub struct Metric {
     /// The thresholds by their expressions, such as `p(95)<500`. As in k6's summary, `true` means that it failed.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub thresholds: BTreeMap<String, bool>,
+    /// For each threshold on a percentile: exactly how many samples would miss it by themselves.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub misses: BTreeMap<String, u64>,
     /// A Trend's minimum, its percentiles, and its maximum. [`quantiles`] returns which percentiles these are. Empty
     /// for any other metric type.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

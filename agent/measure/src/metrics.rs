@@ -99,6 +99,8 @@ pub struct Series {
     metric_positions: Vec<usize>,
     /// Positions in [`Metrics::tallies`].
     tally_positions: Vec<usize>,
+    /// teardown() can begin within the last second of an aborted ramp, but belongs to no load.
+    may_be_teardown: bool,
     meaning: Meaning,
     judged: Option<JudgedSeries>,
 }
@@ -169,6 +171,7 @@ impl Metrics {
         Series {
             metric_positions,
             tally_positions: self.tallies.positions(metric, tags),
+            may_be_teardown: matches!(self.scenarios.part_of(tags), SampleSource::Teardown | SampleSource::SetupOrTeardown),
             meaning: Meaning::new(metric, tags, &self.scenarios, &mut self.groups),
             judged: self
                 .judged
@@ -191,9 +194,8 @@ impl Metrics {
                 self.metrics[*position].add(value, time);
             }
         }
-        if !series.tally_positions.is_empty()
-            && let Some(second) = self.over_time.number_of_second(time.at)
-        {
+        if !series.tally_positions.is_empty() {
+            let second = self.over_time.number_of_second(time.at).filter(|_| !series.may_be_teardown);
             self.tallies.add(&series.tally_positions, second, value);
         }
         if matches!(series.meaning, Meaning::OnlyValue) {

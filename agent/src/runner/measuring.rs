@@ -129,10 +129,15 @@ fn receive_samples(
         }
     }
     let new_metrics = || {
-        Metrics::new(metrics_with_thresholds.clone(), scenarios.clone(), test.waits_after_load())
+        let mut metrics = Metrics::new(
+            metrics_with_thresholds.clone(),
+            scenarios.clone(),
+            test.waits_after_load(),
+        );
+        metrics.tallies = plan.threshold_tallies(test);
+        metrics
     };
     let mut metrics = new_metrics();
-    metrics.tallies = plan.threshold_tallies(test);
     if options.settings.skipped().is_some() {
         metrics.judged =
             Some(Box::new(JudgedPart::new(new_metrics(), metrics_with_thresholds.clone())));

@@ -109,6 +109,7 @@ impl RunnerResult {
 impl Metric {
     pub(super) fn clean(&mut self) {
         clean_names(&mut self.thresholds, clean_text);
+        clean_names(&mut self.misses, clean_text);
         clean_map(&mut self.fields, |value| *value = clean_number(*value));
         for value in self.distribution.iter_mut().chain(&mut self.samples) {
             *value = clean_number(*value);
@@ -292,6 +293,7 @@ impl RunnerResult {
 impl Metric {
     fn memory(&self) -> usize {
         map_memory(&self.thresholds, no_heap_memory)
+            + map_memory(&self.misses, no_heap_memory)
             + map_memory(&self.fields, no_heap_memory)
             + (self.distribution.len() + self.samples.len()) * size_of::<f64>()
     }

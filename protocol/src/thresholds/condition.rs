@@ -56,9 +56,13 @@ impl<'a> Condition<'a> {
         (self.compare)(&value, &self.limit)
     }
 
-    /// `95` for `p(95)<500`. None if the condition is not about a percentile.
+    /// `95` for `p(95)<500`, and `50` for `med<500`. None if the condition is not about a percentile.
     pub fn percent(&self) -> Option<f64> {
-        percent_of(self.statistic)
+        if self.statistic == "med" {
+            Some(50.0)
+        } else {
+            percent_of(self.statistic)
+        }
     }
 
     /// Why it can never be evaluated. None if it can.

@@ -64,7 +64,6 @@ impl TallyRule {
             "rate" | "value" => Statistic::Rate,
             "avg" => Statistic::Average,
             "min" => percentile(condition, 0.0)?,
-            "med" => percentile(condition, 50.0)?,
             "max" => percentile(condition, 100.0)?,
             _ => percentile(condition, condition.percent()?)?,
         };

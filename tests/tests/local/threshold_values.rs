@@ -73,3 +73,30 @@ fn with_start_only_the_values_are_those_of_each_k6() {
         assert!(of_runners.iter().zip(shown).all(is_equal), "{metric}: {of_runners:?}: {log}");
     }
 }
+
+#[test]
+fn a_percentile_close_to_its_limit_is_judged_by_exact_counts() {
+    // The skipped second has other values, and setup() adds one. Of the rest, the p(95) is 500.02 with or without it.
+    let script = "import { sleep } from 'k6'; import { Trend } from 'k6/metrics';
+        const page = new Trend('page');
+        export const options = { thresholds: { page: ['p(95)<500.01', 'p(95)<500.03'] } };
+        export const setup = () => { page.add(1); };
+        export default () => {
+            if (__ENV.SKIPS) { for (let i = 0; i < 5000; i++) page.add(1); sleep(4); }
+            for (let i = 0; i < 10000; i++) page.add(Math.abs(i - 9500) < 3 ? 500.02 : i / 19);
+        };";
+    for options in ["", "SKIPS=1 --skip-first 3s"] {
+        let local = Local::default();
+        fs::write(local.directory.path().join("a.js"), script).unwrap();
+        let log = local
+            .start(&[], &format!("a.js --runners 2 {options}"))
+            .ends_with(99);
+        assert!(
+            log.contains("✗ page p(95)<500.01") && log.contains("✓ page p(95)<500.03"),
+            "{log}"
+        );
+        let result: Value = serde_json::from_str(&read(&local, "out/summary.json")).unwrap();
+        let shown = result["metrics"]["page"]["p(95)"].as_f64().unwrap();
+        assert!((500.01..500.03).contains(&shown), "{shown}");
+    }
+}

@@ -1,11 +1,12 @@
-//! Tallies each threshold's samples over time, so that `tminus` can judge it for a part of the test.
+//! Tallies each threshold's samples over time, so that `tminus` can judge it for a part of the test, and counts
+//! its misses, which decide a percentile that is close to its limit.
 
-use protocol::{Tallies, TalliesByThreshold, TallyRule};
+use protocol::{Condition, RunnerResult, Tallies, TallyRule};
 
 use super::{Selection, Tags};
 
-/// Each costs CPU time for each of its samples, and room in the result.
-const MAX_THRESHOLDS: usize = 50;
+/// Only this many are tallied over time, which takes room in the result.
+const MAX_OVER_TIME: usize = 50;
 
 #[derive(Default)]
 pub struct ThresholdTallies {
@@ -17,11 +18,13 @@ pub struct TalliedThreshold {
     expression: String,
     rule: TallyRule,
     tallies: Tallies,
+    /// Unlike the tallies, this includes setup() and teardown().
+    misses: u64,
 }
 
 impl TalliedThreshold {
     pub fn new(selection: Selection, expression: String, rule: TallyRule) -> Self {
-        Self { selection, expression, rule, tallies: Tallies::default() }
+        Self { selection, expression, rule, tallies: Tallies::default(), misses: 0 }
     }
 }
 
@@ -29,7 +32,6 @@ impl ThresholdTallies {
     pub fn new(mut thresholds: Vec<TalliedThreshold>) -> Self {
         // If there are too many, those without tags say the most about the test.
         thresholds.sort_by_key(|threshold| !threshold.selection.is_whole_metric());
-        thresholds.truncate(MAX_THRESHOLDS);
         Self { thresholds }
     }
 
@@ -41,10 +43,6 @@ impl ThresholdTallies {
 
     /// The positions of the thresholds that judge a sample with this metric and these tags.
     pub fn positions(&self, metric: &str, tags: &impl Tags) -> Vec<usize> {
-        // teardown() can begin within the last second of an aborted ramp, but belongs to no load.
-        if tags.get("scenario").is_empty() && tags.get("group").starts_with("::teardown") {
-            return Vec::new();
-        }
         self.thresholds
             .iter()
             .enumerate()
@@ -53,23 +51,36 @@ impl ThresholdTallies {
             .collect()
     }
 
-    pub fn add(&mut self, positions: &[usize], second: u32, value: f64) {
+    /// `second`: None if the sample belongs to no second of the load.
+    pub fn add(&mut self, positions: &[usize], second: Option<u32>, value: f64) {
         for position in positions {
-            let TalliedThreshold { rule, tallies, .. } = &mut self.thresholds[*position];
-            tallies.add(second as usize, rule.tally(1, value));
+            let TalliedThreshold { rule, tallies, misses, .. } = &mut self.thresholds[*position];
+            let tally = rule.tally(1, value);
+            *misses += tally.misses;
+            if let Some(second) = second.filter(|_| *position < MAX_OVER_TIME) {
+                tallies.add(second as usize, tally);
+            }
         }
     }
 
-    pub fn for_result(&self) -> TalliesByThreshold {
-        let mut all = TalliesByThreshold::new();
-        for TalliedThreshold { selection, expression, tallies, .. } in &self.thresholds {
+    /// Call this when the result has its metrics.
+    pub fn add_to_result(&self, result: &mut RunnerResult) {
+        for TalliedThreshold { selection, expression, tallies, .. } in
+            self.thresholds.iter().take(MAX_OVER_TIME)
+        {
             let mut finite = tallies.clone();
             // JSON has no infinite numbers.
             finite.clean();
-            let of_metric = all.entry(selection.name.clone()).or_default();
+            let of_metric = result.tallies.entry(selection.name.clone()).or_default();
             of_metric.insert(expression.clone(), finite);
         }
-        all
+        for TalliedThreshold { selection, expression, misses, .. } in &self.thresholds {
+            let is_percentile =
+                Condition::parse(expression).is_some_and(|condition| condition.percent().is_some());
+            if is_percentile && let Some(metric) = result.metrics.get_mut(&selection.name) {
+                metric.misses.insert(expression.clone(), *misses);
+            }
+        }
     }
 }
 
@@ -77,13 +88,13 @@ impl ThresholdTallies {
 mod tests {
     use std::collections::BTreeMap;
 
-    use protocol::{Condition, Tally};
+    use protocol::{Metric, Tally};
 
     use super::*;
 
     #[test]
     fn of_too_many_thresholds_those_without_tags_are_tallied_first() {
-        let expression = "avg<500";
+        let expression = "med<150";
         let condition = Condition::parse(expression).unwrap();
         let rule = TallyRule::for_condition(&condition).unwrap();
         let mut names: Vec<_> = (0..2000)
@@ -95,12 +106,15 @@ mod tests {
         let mut tallies = ThresholdTallies::new(names.iter().map(threshold).collect());
         for (page, value) in [("7", 600.0), ("8", 100.0), ("1999", 200.0)] {
             let tags = BTreeMap::from([("page".to_owned(), page.to_owned())]);
-            tallies.add(&tallies.positions("took", &tags), 3, value);
+            tallies.add(&tallies.positions("took", &tags), Some(3), value);
         }
-        let result = tallies.for_result();
-        assert_eq!(result.len(), MAX_THRESHOLDS);
-        let in_fourth_second = |name: &str| result[name][expression].sum(&(3..4));
-        assert_eq!(in_fourth_second("took"), Tally { samples: 3, sum: 900.0, misses: 1 });
-        assert_eq!(in_fourth_second("took{page:7}"), Tally { samples: 1, sum: 600.0, misses: 1 });
+        let metrics = [("took{page:1999}".to_owned(), Metric::default())].into();
+        let mut result = RunnerResult { metrics, ..RunnerResult::default() };
+        tallies.add_to_result(&mut result);
+        assert_eq!(result.metrics["took{page:1999}"].misses[expression], 1);
+        assert_eq!(result.tallies.len(), MAX_OVER_TIME);
+        let in_fourth_second = |name: &str| result.tallies[name][expression].sum(&(3..4));
+        assert_eq!(in_fourth_second("took"), Tally { samples: 3, sum: 0.0, misses: 2 });
+        assert_eq!(in_fourth_second("took{page:7}"), Tally { samples: 1, sum: 0.0, misses: 1 });
     }
 }

@@ -107,7 +107,7 @@ fn result_of(
             Some(UnknownTypes { metrics: metrics_without_type, reason: reason.to_owned() });
     }
     add_thresholds(&mut result, thresholds);
-    result.tallies = metrics.tallies.for_result();
+    metrics.tallies.add_to_result(&mut result);
     for (name, info) in &known_metrics.by_name {
         if let Some(unit) = info.unit() {
             result.units.insert(name.clone(), unit.to_owned());
@@ -196,7 +196,7 @@ pub fn failed_thresholds<'a>(
 
 /// 95 for the threshold `p(95)<500`. None if the threshold is not about a percentile.
 fn percentile_in(expression: &str) -> Option<f64> {
-    Condition::parse(expression)?.percent()
+    percent_of(Condition::parse(expression)?.statistic)
 }
 
 /// The percentiles that the result must contain without rounding.

@@ -9,7 +9,7 @@ use protocol::{
 };
 use serde_json::{Value, json};
 
-use crate::merge::percentile::{Estimate, max, min, percentile};
+use crate::merge::percentile::{Estimate, decided_by_counts, max, min, percentile};
 
 /// How many checks are listed by name at most. The rest are added up into one. A test can have thousands of checks, for
 /// instance if their names contain an order number.
@@ -133,12 +133,14 @@ pub fn trend_value(by_runner: &[&Metric], statistic: &str) -> Option<Estimate> {
 
 fn trend_percentile(by_runner: &[&Metric], percent: f64) -> Estimate {
     // If only one runner has samples, its k6 may have calculated the exact percentile.
-    if let [only] = by_runner
+    let estimate = if let [only] = by_runner
         && let Some(exact) = only.exact_percentile(percent)
     {
-        return Estimate::exact(exact);
-    }
-    percentile(by_runner, percent)
+        Estimate::exact(exact)
+    } else {
+        percentile(by_runner, percent)
+    };
+    decided_by_counts(estimate, by_runner, percent)
 }
 
 /// The average of all samples of a Trend. As in k6, it is 0 if there are none.

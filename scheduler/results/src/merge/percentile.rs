@@ -16,8 +16,8 @@
 //! Real runners report about 250 percentiles, so the bounds are tight. A runner with few samples reports the samples
 //! too.
 
-use protocol::Metric;
 use protocol::measurements::quantiles;
+use protocol::{Condition, Metric};
 use schemars::JsonSchema;
 use serde::Serialize;
 
@@ -114,6 +114,62 @@ pub fn percentile(by_runner: &[&Metric], percent: f64) -> Estimate {
     let samples = Samples { runners, min: min(by_runner, "min"), max: max(by_runner, "max") };
     let quantile = percent / 100.0;
     samples.value_at(position(quantile, total))
+}
+
+/// Keeps an estimate on that side of each threshold's limit on which the runners' exact counts put the percentile.
+pub fn decided_by_counts(estimate: Estimate, by_runner: &[&Metric], percent: f64) -> Estimate {
+    let mut floor = f64::NEG_INFINITY;
+    let mut ceiling = f64::INFINITY;
+    let mut is_on_wrong_side = false;
+    for expression in by_runner
+        .iter()
+        .take(1)
+        .flat_map(|metric| metric.misses.keys())
+    {
+        if let Some(condition) = Condition::parse(expression)
+            && condition.percent() == Some(percent)
+            && let Some(holds) = holds_by_counts(by_runner, expression, &condition)
+        {
+            if holds == condition.holds(f64::NEG_INFINITY) {
+                ceiling = ceiling.min(condition.limit);
+            } else {
+                floor = floor.max(condition.limit);
+            }
+            is_on_wrong_side |= holds != condition.holds(estimate.value);
+        }
+    }
+    if !is_on_wrong_side {
+        return Estimate {
+            low: estimate.low.max(floor),
+            high: estimate.high.min(ceiling),
+            ..estimate
+        };
+    }
+    // Even a single runner's own percentile is not quite exact.
+    let error = MAX_REPORTING_ERROR * estimate.value.abs();
+    let low = estimate.low.min(estimate.value - error).max(floor);
+    let high = estimate
+        .high
+        .max(estimate.value + error)
+        .min(ceiling)
+        .max(low);
+    Estimate { low, value: low.midpoint(high), high }
+}
+
+/// None if a runner has not counted its misses, or if the limit lies between the two samples around the percentile.
+fn holds_by_counts(by_runner: &[&Metric], expression: &str, condition: &Condition) -> Option<bool> {
+    let mut count = 0.0;
+    let mut misses = 0.0;
+    for metric in by_runner {
+        count += metric.get("count")?;
+        misses += *metric.misses.get(expression)? as f64;
+    }
+    let is_upper_limit = condition.holds(f64::NEG_INFINITY);
+    let below_limit = if is_upper_limit { count - misses } else { misses };
+    let position = position(condition.percent()? / 100.0, count);
+    let is_below = position.ceil() <= below_limit;
+    let is_above = position.floor() > below_limit;
+    (is_below || is_above).then_some(is_below == is_upper_limit)
 }
 
 /// A percentile as k6 calculates it: between the two nearest samples. 0 if there are none.
@@ -466,6 +522,39 @@ mod tests {
                 assert!(is_within, "seed {seed}, p({percent}): {exact}, not {low} to {high}");
             }
         }
+    }
+
+    #[test]
+    fn exact_counts_decide_on_which_side_of_a_limit_a_percentile_lies() {
+        let mut corrected = 0;
+        for seed in 0..200 {
+            let mut random = StdRng::seed_from_u64(seed);
+            let mut all: Vec<_> = (0..6000)
+                .map(|_| -100.0 * random.random_range(0.001..1.0_f64).ln())
+                .collect();
+            let parts: Vec<_> = all.chunks(2000).map(<[f64]>::to_vec).collect();
+            all.sort_by(f64::total_cmp);
+            // The p(95) lies between the samples 5699 and 5700.
+            let limit = all[[5697, 5698, 5701, 5702][random.random_range(0..4)]];
+            let operator = ["<", "<=", ">", ">="][random.random_range(0..4)];
+            let expression = format!("p(95){operator}{limit}");
+            let condition = Condition::parse(&expression).unwrap();
+            let mut runners: Vec<_> = parts.iter().cloned().map(runner_with).collect();
+            let without_counts = estimate(&runners, 95.0);
+            for (runner, samples) in runners.iter_mut().zip(&parts) {
+                let misses = samples.iter().filter(|sample| !condition.holds(**sample));
+                let metric = runner.metrics.get_mut("latency").unwrap();
+                metric
+                    .misses
+                    .insert(expression.clone(), misses.count() as u64);
+            }
+            let Estimate { low, value, high } = estimate(&runners, 95.0);
+            let exact = exact_percentile(&all, 95.0);
+            assert_eq!(condition.holds(value), condition.holds(exact), "seed {seed}");
+            assert!((low..=high).contains(&exact) && (low..=high).contains(&value), "seed {seed}");
+            corrected += usize::from(value != without_counts.value);
+        }
+        assert!(corrected > 20, "{corrected}");
     }
 
     /// With just too many samples to report them all, neighbouring samples are furthest apart.

@@ -35,10 +35,7 @@ pub fn limit(threshold: &Threshold) -> Option<Limit<'_>> {
 /// Recognizes a percentile of `http_req_duration` or `http_req_duration{name:/orders}`. None for any other metric, and
 /// for a statistic that is not recorded per interval, such as `avg`.
 fn latency_metric<'a>(metric: &'a str, condition: &Condition) -> Option<LimitedMetric<'a>> {
-    let percent = match condition.statistic {
-        "med" => 50.0,
-        _ => condition.percent()?,
-    };
+    let percent = condition.percent()?;
     let tags = metric.strip_prefix("http_req_duration")?;
     if tags.is_empty() {
         return Some(LimitedMetric::Latency { percent, request: None });
