@@ -171,7 +171,10 @@ impl Metrics {
         Series {
             metric_positions,
             tally_positions: self.tallies.positions(metric, tags),
-            may_be_teardown: matches!(self.scenarios.part_of(tags), SampleSource::Teardown | SampleSource::SetupOrTeardown),
+            may_be_teardown: matches!(
+                self.scenarios.part_of(tags),
+                SampleSource::Teardown | SampleSource::SetupOrTeardown
+            ),
             meaning: Meaning::new(metric, tags, &self.scenarios, &mut self.groups),
             judged: self
                 .judged
@@ -195,7 +198,10 @@ impl Metrics {
             }
         }
         if !series.tally_positions.is_empty() {
-            let second = self.over_time.number_of_second(time.at).filter(|_| !series.may_be_teardown);
+            let second = self
+                .over_time
+                .number_of_second(time.at)
+                .filter(|_| !series.may_be_teardown);
             self.tallies.add(&series.tally_positions, second, value);
         }
         if matches!(series.meaning, Meaning::OnlyValue) {

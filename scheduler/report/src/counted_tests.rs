@@ -17,8 +17,7 @@ use crate::{json, junit};
 /// A finished runner whose report has these further fields.
 fn runner(name: &str, load: &[(usize, u64)], fields: Value) -> RunnerState {
     let mut report = json!(counting(name, Phase::Finished, load).report.as_deref());
-    // Equal totals would be from a shared file.
-    report["totals"] = json!({"iterationsPerSecond": name.len(), "iterations": 4000});
+    report["totals"] = json!({"iterations": 4000});
     report
         .as_object_mut()
         .unwrap()

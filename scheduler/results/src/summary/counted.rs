@@ -31,6 +31,8 @@ pub struct Counted {
     pub completed_iterations: Option<CompletedIterations>,
     /// How many iterations k6 dropped in the scripts that `completed_iterations` is about.
     pub dropped_of_plan: u64,
+    /// Whether all runners started on time and ran to their end, so that each planned iteration became due.
+    pub has_run_whole_plan: bool,
     /// None if k6 has counted nothing over time.
     pub load: Option<LoadOverTime>,
     /// Empty for the warm-up that tminus adds, in which a cold target is expected to miss them.
@@ -69,6 +71,10 @@ impl Counted {
         Self {
             completed_iterations: CompletedIterations::from_scenarios(&scripts, None),
             dropped_of_plan: dropped.fold(0, u64::saturating_add),
+            has_run_whole_plan: senders.len() >= outcome.wanted
+                && senders
+                    .iter()
+                    .all(|sender| has_run_to_end(&sender.runner, outcome)),
             plan: scenarios,
             thresholds: RunnerThreshold::for_all_runners(judging),
             with_only_missed_thresholds,
@@ -137,32 +143,41 @@ impl Counted {
     }
 }
 
-fn has_only_missed_thresholds(sender: &Sender, outcome: &Outcome) -> bool {
-    let runner = &sender.runner;
-    let has_their_code = matches!(&runner.status, Status::Ended(end) if end.meaning() == ExitMeaning::ThresholdFailed);
+fn has_run_to_end(runner: &RunnerState, outcome: &Outcome) -> bool {
+    let has_usual_code =
+        matches!(meaning_of_end(runner), Some(ExitMeaning::Passed | ExitMeaning::ThresholdFailed));
     let is_late = outcome
         .plan
         .as_ref()
         .is_some_and(|plan| too_late_by(runner, plan, outcome).is_some());
+    has_usual_code && !is_late && !runner.ended_by_threshold()
+}
+
+fn meaning_of_end(runner: &RunnerState) -> Option<ExitMeaning> {
+    match &runner.status {
+        Status::Ended(end) => Some(end.meaning()),
+        _ => None,
+    }
+}
+
+fn has_only_missed_thresholds(sender: &Sender, outcome: &Outcome) -> bool {
+    let has_their_code = meaning_of_end(&sender.runner) == Some(ExitMeaning::ThresholdFailed);
     let has_missed_any = sender
         .thresholds()
         .iter()
         .any(|threshold| threshold.is_missed);
-    has_their_code && has_missed_any && !is_late && !runner.ended_by_threshold()
+    has_their_code && has_missed_any && has_run_to_end(&sender.runner, outcome)
 }
 
 fn own_totals(runner: &RunnerState, all: &[RunnerState]) -> Result<RunnerTotals, MissingTotals> {
     let totals = reported_totals(runner)?;
-    // Pods that export to one path on a shared volume can read each other's file. That shows in equal rates, because k6
-    // times its test to the nanosecond.
-    let rate = totals
-        .counts
-        .requests_per_second
-        .or(totals.counts.iterations_per_second);
+    // Pods that export to one path on a shared volume can read each other's file. No two k6 take the same time.
+    let k6_seconds =
+        |runner: &RunnerState| runner.report.as_ref()?.load_details.as_ref()?.k6_seconds;
     let equal = all
         .iter()
-        .filter(|other| reported_totals(other) == Ok(totals));
-    if rate.is_some_and(|rate| rate > 0.0) && equal.count() > 1 {
+        .filter(|other| k6_seconds(other) == k6_seconds(runner));
+    if k6_seconds(runner).is_some() && equal.count() > 1 {
         return Err(MissingTotals::SharedExport);
     }
     Ok(RunnerTotals {

@@ -32,20 +32,26 @@ pub fn plan_sentence(counted: &Counted) -> Option<String> {
     if missing > 0 {
         // Round down, because 99.6% must not look like 100%.
         let percent = (100.0 * iterations.made / iterations.planned).floor();
-        text += &format!(" ({percent}%): {}", missing_text(missing, counted.dropped_of_plan));
+        text += &format!(" ({percent}%): {}", missing_text(missing, counted));
     }
     Some(text)
 }
 
 /// k6's totals do not count the iterations that it cut off, so those are whatever remains.
-fn missing_text(missing: u64, dropped: u64) -> String {
+fn missing_text(missing: u64, counted: &Counted) -> String {
+    let dropped = counted.dropped_of_plan;
     let unfinished = missing.saturating_sub(dropped);
     let mut parts = Vec::new();
     if dropped > 0 {
         parts.push(format!("k6 dropped {}", count_text(dropped)));
     }
     if unfinished > 0 {
-        parts.push(format!("{} did not finish", count_text(unfinished)));
+        let fate = if counted.has_run_whole_plan {
+            "did not finish"
+        } else {
+            "never began or were cut off"
+        };
+        parts.push(format!("{} {fate}", count_text(unfinished)));
     }
     parts.join(", and ")
 }
