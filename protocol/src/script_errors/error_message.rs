@@ -18,6 +18,26 @@ const WORDS_BEFORE_HTTP_STATUS: &str =
     "answered error failed got http received responded response returned with";
 /// These may stand between such a word and the status.
 const LINKING_WORDS: [&str; 4] = ["a", "is", "of", "was"];
+/// The errors of JavaScript, and the one of k6. Any other name is the script's own word.
+const EXCEPTIONS: [&str; 9] = [
+    "AggregateError",
+    "Error",
+    "EvalError",
+    "GoError",
+    "RangeError",
+    "ReferenceError",
+    "SyntaxError",
+    "TypeError",
+    "URIError",
+];
+
+/// `TypeError` for `TypeError: Cannot read property 'id' of undefined`.
+pub fn exception_name(message: &str) -> Option<&'static str> {
+    let (name, _text) = message
+        .trim_start_matches("Uncaught (in promise) ")
+        .split_once(':')?;
+    EXCEPTIONS.into_iter().find(|known| *known == name)
+}
 
 /// What is the same in all messages of one error: `order …: status 500` for `order 12: status 500`.
 pub fn pattern(message: &str) -> String {
@@ -86,7 +106,7 @@ pub fn without_body(text: &str) -> String {
 }
 
 /// The message without the IDs that are long enough to be tokens.
-pub fn without_tokens(message: &str) -> String {
+fn without_tokens(message: &str) -> String {
     let may_be_token = |word: &str| is_id(word) && word.len() >= MIN_TOKEN_LEN;
     words(message)
         .map(|word| if may_be_token(word) { GAP } else { word })
@@ -111,7 +131,7 @@ pub fn quotable_log_line(line: &str) -> String {
     kept.join(" ")
 }
 
-/// A name without the words that look random. Unlike [`without_tokens`], this keeps `TC_001_login_works`.
+/// A name without the words that look random. Unlike `without_tokens`, this keeps `TC_001_login_works`.
 pub fn without_random_words(name: &str) -> String {
     let is_random = |word: &str| {
         let numbers = word.split(|char: char| !char.is_ascii_digit());

@@ -8,7 +8,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::report::clean::{clean_count, clean_number, clean_text};
-use crate::script_errors::error_message::{common_text, pattern, shortened};
+use crate::script_errors::error_message::{common_text, exception_name, pattern, shortened};
 
 /// How many different errors a runner reports. Those of 1,000 runners then take up about 10 MB.
 pub const MAX_ERRORS_OF_RUNNER: usize = 20;
@@ -72,6 +72,16 @@ impl LoggedErrors {
         counter.most_frequent(MAX_ERRORS)
     }
 
+    /// The same errors for a file. Each has its kind in place of its message, which may contain a secret.
+    #[must_use]
+    pub fn without_messages(&self) -> Self {
+        let mut errors = self.clone();
+        for error in &mut errors.most_frequent {
+            error.message = error.kind().to_owned();
+        }
+        Self::from_runners([&errors])
+    }
+
     pub fn is_empty(&self) -> bool {
         self.most_frequent.is_empty()
     }
@@ -88,6 +98,13 @@ impl LoggedErrors {
 }
 
 impl LoggedError {
+    fn kind(&self) -> &'static str {
+        match self.source {
+            ErrorSource::Exception => exception_name(&self.message).unwrap_or("an exception"),
+            ErrorSource::Console | ErrorSource::K6 => "a logged error",
+        }
+    }
+
     fn clean(&mut self) {
         self.message = shortened(&clean_text(&self.message), MAX_MESSAGE_LEN);
         if let Some(place) = &mut self.place {

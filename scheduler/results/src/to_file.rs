@@ -195,7 +195,7 @@ fn measured_fields(measured: &Measured) -> RunFields {
     RunFields {
         unfinished: to_json(&measured.unfinished),
         thresholds: to_json(&measured.thresholds),
-        errors: to_json(&live.errors),
+        errors: to_json(&live.errors.without_messages()),
         units: units_of_own_trends(&measured.merged),
         steps: measured.steps.clone(),
         coarser_steps: measured.coarser_steps.clone(),

@@ -1,8 +1,7 @@
 //! What went wrong in the script: its exceptions, and the other errors in k6's log.
 
 use program::units::{clock_text, counted};
-use protocol::error_message::{shortened, without_body, without_tokens};
-use protocol::{ErrorSource, LoggedError, OTHERS};
+use protocol::{ErrorSource, LoggedError, LoggedErrors, OTHERS};
 use results::Measured;
 use screen::LongNames;
 
@@ -11,12 +10,9 @@ use crate::wording::common::marks::{FAILED, NOTE};
 
 /// How many errors the log and the Markdown summary show.
 const ERRORS_IN_LOG: usize = 5;
-/// How many characters of a message the Markdown summary shows.
-const MAX_PUBLIC_MESSAGE_LEN: usize = 80;
 
 /// The most frequent errors come first.
-pub fn table(measured: &Measured) -> Table {
-    let errors = &measured.merged.live_metrics.errors;
+pub fn table(errors: &LoggedErrors) -> Table {
     let mut rows: Vec<_> = errors.most_frequent.iter().map(error_row).collect();
     if errors.others > 0 {
         let cells =
@@ -35,15 +31,20 @@ fn error_row(error: &LoggedError) -> Row {
         first_time_text(error.first_at),
         place_text(error).to_owned(),
     ];
-    let without_secrets = without_tokens(&without_body(&error.message));
-    let public_name = Some(shortened(&without_secrets, MAX_PUBLIC_MESSAGE_LEN));
-    Row { public_name, ..Row::new(mark, cells) }
+    Row::new(mark, cells)
 }
 
-/// A line for each error, such as `Error: no cart (6 times, first at 0:21, orders.js:12)`.
+/// A line for each kind of error, such as `TypeError (6 times, first at 0:21, orders.js:12)`.
 pub fn lines(measured: &Measured) -> Vec<String> {
-    let errors = &measured.merged.live_metrics.errors.most_frequent;
-    errors.iter().map(error_line).collect()
+    measured
+        .merged
+        .live_metrics
+        .errors
+        .without_messages()
+        .most_frequent
+        .iter()
+        .map(error_line)
+        .collect()
 }
 
 fn error_line(error: &LoggedError) -> String {

@@ -1,5 +1,6 @@
 //! The one list of a run's sections, for both modes and all formats. A section is empty if its numbers are missing.
 
+use protocol::LoggedErrors;
 use results::{Measured, Summary};
 
 use crate::document::compared_steps_table::compared_steps_table;
@@ -14,6 +15,8 @@ use crate::wording::load::step_text::steps_sentence;
 
 pub struct Section {
     pub part: Part,
+    /// What the log has instead of `part`.
+    only_for_log: Option<Table>,
     /// None if the log lacks it.
     pub place_in_log: Option<LogPlace>,
     /// The short logs that have it too.
@@ -69,7 +72,7 @@ pub fn sections(summary: &Summary, width: usize) -> Vec<Section> {
         table(tables::thresholds(summary)).in_log(Thresholds, if_failed),
         Section::new(Part::Metrics(key_metrics(summary))),
         table(tables::failures(measured)).in_log(Failures, &[BesideK6, WarmUp]),
-        table(errors::table(measured)).in_log(Failures, &[BesideK6, WarmUp]),
+        logged_errors(&measured.merged.live_metrics.errors).in_log(Failures, &[BesideK6, WarmUp]),
         Section::new(Part::Charts(charts.others)),
         table(tables::runner_groups("Scripts", &measured.scripts)).in_log(RunnerGroups, &[]),
         table(load_parts::scenarios(measured)).in_log(Requests, &[BesideK6]),
@@ -89,6 +92,14 @@ fn table(table: Table) -> Section {
     Section::new(Part::Table(table))
 }
 
+/// A build server masks secrets in its log, but not in files. So only the log has the messages.
+fn logged_errors(logged: &LoggedErrors) -> Section {
+    Section {
+        only_for_log: Some(errors::table(logged)),
+        ..table(errors::table(&logged.without_messages()))
+    }
+}
+
 fn requests_by_load(measured: &Measured, width: usize) -> Section {
     let Some(requests) = RequestsByLoad::new(measured) else {
         return table(Table::new("", &[], Vec::new()));
@@ -100,7 +111,7 @@ fn requests_by_load(measured: &Measured, width: usize) -> Section {
 
 impl Section {
     fn new(part: Part) -> Self {
-        Self { part, place_in_log: None, short_logs: &[] }
+        Self { part, only_for_log: None, place_in_log: None, short_logs: &[] }
     }
 
     fn in_log(self, place: LogPlace, short_logs: &'static [LogForm]) -> Self {
@@ -111,7 +122,7 @@ impl Section {
     pub fn table_in_log(&self, form: LogForm) -> Option<&Table> {
         let is_in_form = form == LogForm::Whole || self.short_logs.contains(&form);
         let table = match &self.part {
-            Part::Table(table) => table,
+            Part::Table(table) => self.only_for_log.as_ref().unwrap_or(table),
             Part::WideTable { short, .. } => &**short,
             Part::Metrics(_) | Part::Lead(_) | Part::Charts(_) => return None,
         };

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use model::{GroupedRunners, Outcome, Status};
 use program::units::clock_text;
-use protocol::error_message::pattern;
+use protocol::error_message::{exception_name, pattern};
 use protocol::{ExitMeaning, Problem, ProblemSource, RunnerName};
 use screen::fit::shorten_end;
 use screen::{Line, Tone, Window, sentence};
@@ -30,9 +30,15 @@ pub struct News {
     second: i64,
     mark: &'static str,
     text: String,
+    /// Replaces a text from k6's log in files, because it may contain a secret.
+    kind: Option<&'static str>,
 }
 
 impl News {
+    fn new(second: i64, mark: &'static str, text: String) -> Self {
+        Self { second, mark, text, kind: None }
+    }
+
     pub fn lines(&self, window: Window) -> Vec<Line> {
         let time = Line::new(Tone::Faint, format!("{} ", clock_text(self.second)));
         let prefix = time.and_line(&mark_prefix(self.mark));
@@ -45,8 +51,9 @@ impl News {
         sentence(&prefix, Tone::Plain, &text, window.columns)
     }
 
+    /// For the HTML report.
     pub fn text(&self) -> String {
-        format!("{} {}", clock_text(self.second), self.text)
+        format!("{} {}", clock_text(self.second), self.kind.unwrap_or(&self.text))
     }
 }
 
@@ -97,7 +104,7 @@ impl ToldNews {
             let second = problem.first_at as i64;
             if self.kinds.len() > MAX_KINDS {
                 let text = "there are more kinds of errors, which the result will count".to_owned();
-                news.push(News { second, mark: NOTE, text });
+                news.push(News::new(second, NOTE, text));
             } else if let Some((name, reason)) = request {
                 self.reasons.insert(reason.to_owned(), problem.first_at);
                 let later = problems
@@ -108,7 +115,7 @@ impl ToldNews {
                     failed.any(|(other, its_reason)| other != name && its_reason == reason);
                 let others = if is_shared { " and others" } else { "" };
                 let text = format!("{}{others}: {reason}", without_origin(name, origin.as_deref()));
-                news.push(News { second, mark: FAILED, text });
+                news.push(News::new(second, FAILED, text));
             } else {
                 news.push(problem_news(second, problem));
             }
@@ -125,7 +132,7 @@ impl ToldNews {
         let mut news = Vec::new();
         for warning in cpu_warnings_so_far(&view.outcome.runners, view.outcome.share_a_clock) {
             if self.cpu_causes.len() < MAX_KINDS && self.cpu_causes.insert(warning.cause) {
-                news.push(News { second, mark: NOTE, text: warning.so_far });
+                news.push(News::new(second, NOTE, warning.so_far));
             }
         }
         news
@@ -146,9 +153,7 @@ impl ToldNews {
         }
         let second = view.elapsed.as_secs() as i64;
         let lines = runners.lines().into_iter();
-        lines
-            .map(|text| News { second, mark: NOTE, text })
-            .collect()
+        lines.map(|text| News::new(second, NOTE, text)).collect()
     }
 
     /// The runners that were lost or have failed since the last call.
@@ -174,9 +179,7 @@ impl ToldNews {
         }
         let second = view.elapsed.as_secs() as i64;
         let lines = runners.lines().into_iter();
-        lines
-            .map(|text| News { second, mark: FAILED, text })
-            .collect()
+        lines.map(|text| News::new(second, FAILED, text)).collect()
     }
 }
 
@@ -208,12 +211,16 @@ fn failed_request(problem: &Problem) -> Option<(&str, &str)> {
 }
 
 fn problem_news(second: i64, problem: &Problem) -> News {
-    let (mark, text) = match problem.source {
-        ProblemSource::Check => (FAILED, format!("check \"{}\" failed", problem.text)),
-        ProblemSource::Request | ProblemSource::Exception => (FAILED, problem.text.clone()),
-        ProblemSource::Log => (NOTE, problem.text.clone()),
-    };
-    News { second, mark, text }
+    let text = problem.text.clone();
+    match problem.source {
+        ProblemSource::Check => News::new(second, FAILED, format!("check \"{text}\" failed")),
+        ProblemSource::Request => News::new(second, FAILED, text),
+        ProblemSource::Exception => {
+            let kind = exception_name(&text).or(Some("an exception"));
+            News { second, mark: FAILED, text, kind }
+        }
+        ProblemSource::Log => News { second, mark: NOTE, text, kind: Some("a logged error") },
+    }
 }
 
 #[cfg(test)]
