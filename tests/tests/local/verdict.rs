@@ -356,14 +356,15 @@ fn a_failed_test_says_in_each_format_what_went_wrong_and_when() {
     let [page, markdown, junit, json] =
         ["report.html", "summary.md", "junit.xml", "summary.json"].map(|file| read(file).unwrap());
 
-    for text in [&run.output(), &page, &markdown, &junit, &json] {
-        for error in ["order … refused with status 500", "user … has no cart", "goes-wrong.js:15"]
-        {
-            assert!(text.contains(error), "{error}: {text}");
-        }
-        assert!(!text.contains("secret-of-url"), "{text}");
+    let output = run.output();
+    for error in ["order … refused with status 500", "user … has no cart", "goes-wrong.js:15"] {
+        assert!(output.contains(error), "{error}: {output}");
     }
-    assert!(!markdown.contains("secret-of-body"), "{markdown}");
+    assert!(!output.contains("secret-of-url"), "{output}");
+    for text in [&page, &markdown, &junit, &json] {
+        assert!(text.contains("goes-wrong.js:15") && text.contains("a logged error"), "{text}");
+        assert!(!text.contains("secret-of-") && !text.contains("has no cart"), "{text}");
+    }
     for text in [
         "4 of 4 WebSocket connections failed",
         "/chat: status 200",
