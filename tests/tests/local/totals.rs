@@ -252,3 +252,16 @@ fn a_rate_includes_the_time_of_setup_and_teardown(mode: Mode) {
         }
     }
 }
+
+#[test]
+fn after_an_abort_the_rest_of_the_plan_is_not_called_unfinished() {
+    let script = "import exec from 'k6/execution';
+        export const options = { scenarios: { a: { executor: 'constant-arrival-rate', rate: 5, duration: '10m', preAllocatedVUs: 5 } } };
+        export default () => { if (exec.scenario.iterationInInstance >= 10) exec.test.abort(); };";
+    let local = Local::default();
+    fs::write(local.directory.path().join("a.js"), script).unwrap();
+    let log = local
+        .start(&[], "a.js --runners 2 --start-only")
+        .ends_with(108);
+    assert!(log.contains("never began") && !log.contains("did not finish"), "{log}");
+}
