@@ -28,8 +28,8 @@ pub struct Cli {
 const AFTER_HELP: &str = "\
 Each option can also be set by a variable: --max-run by TMINUS_MAX_RUN.
 
-Exits with k6's code (0 instead of 99 if tminus evaluates thresholds), behind a
-script with the verdict over all runners, or with:
+Exits with the verdict over all runners if tminus gives one, and with 78 if that
+never arrives. Otherwise, exits with k6's code, or with:
   64 invalid usage              72 overloaded      76 aborted
   69 no access to the cluster   73 k6 not ready    77 already started
   70 k6 hung                    74 too late       124 ran longer than --max-run
@@ -106,6 +106,9 @@ pub struct RunOptions {
         hide = true
     )]
     pub termination_log: PathBuf,
+    /// With --store: the command around k6. The agent before that command tells the one behind it
+    #[arg(value_name = "ID", long, hide = true)]
+    pub command_id: Option<u32>,
     /// Format of the agent's log: `text` or `json`
     #[arg(value_name = "FORMAT", long, default_value = "text")]
     pub log_format: Output,

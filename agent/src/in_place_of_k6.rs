@@ -1,13 +1,13 @@
 //! Lets the agent pose as `k6` on the `PATH`. Whatever starts `k6` then starts the agent instead, with the arguments
 //! meant for k6. That may be npm, make, a shell script, or a company's own wrapper around k6.
 //!
-//! In a container, `tminus run` puts the agent on the `PATH`. Elsewhere, [`start_with_agent_as_k6`] does so.
+//! In a container, `tminus run` puts the agent on the `PATH`. Elsewhere, [`with_agent_as_k6`] does so.
 
+use std::env;
 use std::ffi::OsString;
 use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::Command;
-use std::{env, io};
 
 use nix::sys::prctl;
 use nix::sys::signal::Signal;
@@ -68,11 +68,10 @@ pub fn agent_arguments() -> Vec<OsString> {
     agent_words
 }
 
-/// Runs the user's command with a `PATH` on which the agent poses as `k6`. The command replaces this process, so this
-/// returns only if that fails.
+/// The user's command, with a `PATH` on which the agent poses as `k6`.
 ///
 /// `directory`: where to put the agent under these names.
-pub fn start_with_agent_as_k6(run_options: &RunOptions, directory: &Path) -> io::Error {
+pub fn with_agent_as_k6(run_options: &RunOptions, directory: &Path) -> Command {
     let command = &run_options.k6;
     // The agent's own options are the arguments before `--`.
     let mut options: Vec<_> = env::args_os()
@@ -92,7 +91,7 @@ pub fn start_with_agent_as_k6(run_options: &RunOptions, directory: &Path) -> io:
         .env(AGENT_OPTIONS, serde_json::json!(options).to_string());
     // Without the links, the real k6 refuses to start, and other commands still work.
     let _ = posing::pose_as_k6_in(&mut users_command, directory);
-    users_command.exec()
+    users_command
 }
 
 /// Whether this program was started under the name `k6`.
@@ -101,7 +100,7 @@ pub fn is_posing() -> bool {
     program_posed_as(&words).is_some()
 }
 
-/// Whether [`start_with_agent_as_k6`] started the command around this agent, which may have cleared all other variables.
+/// Whether [`with_agent_as_k6`] made the command around this agent, which may have cleared all other variables.
 pub fn is_in_command_of_runner() -> bool {
     env::var_os("PATH").is_some_and(|path| path.to_string_lossy().contains(LINKS_PREFIX))
 }

@@ -15,6 +15,7 @@ mod reporter;
 mod runner;
 mod show_clock;
 mod trigger;
+mod watched_command;
 
 use std::ffi::OsString;
 use std::os::unix::process::CommandExt;
@@ -29,7 +30,7 @@ use protocol::store::directory;
 
 use agent_options::{Cli, Command, RunOptions};
 use end::{EndReason, end_without_k6};
-use in_place_of_k6::{is_in_command_of_runner, start_with_agent_as_k6};
+use in_place_of_k6::{is_in_command_of_runner, with_agent_as_k6};
 use k6::script::parser_process::print_uses;
 use show_clock::show_clock;
 
@@ -87,16 +88,11 @@ async fn run(mut options: RunOptions) -> u8 {
         return end_without_k6(&cannot_run(error), &options);
     }
     let Some(command) = find_k6(&command_line) else {
-        // The link would be in the store's directory. If that cannot be written, say so instead of blaming the command.
-        if options.is_local()
-            && let Err(reason) = open_store(&options)
-        {
-            return end_without_k6(&reason, &options);
-        }
-        // The command is not k6, but may start it, as `npm run load` does. Run it with the agent on the `PATH` under
-        // the name `k6`. The command replaces this process, so this call returns only if that fails.
-        let error = start_with_agent_as_k6(&options, &options.directory_for_links());
-        return end_without_k6(&cannot_run(error), &options);
+        // The command is not k6, but may start it, as `npm run load` does.
+        return match run_around_k6(&options).await {
+            Ok(exit_code) => exit_code,
+            Err(reason) => end_without_k6(&reason, &options),
+        };
     };
 
     // From here on, a signal no longer ends this process at once, so that `runner::run` can stop k6 first.
@@ -124,6 +120,27 @@ async fn run(mut options: RunOptions) -> u8 {
         .as_ref()
         .map(|directory| directory.path().to_owned());
     runner::run(&options, command, store, signals).await
+}
+
+/// Runs the user's command with the agent on the `PATH` under the name `k6`. The command replaces this process, unless
+/// only the agent can tell `tminus` how it ends.
+async fn run_around_k6(options: &RunOptions) -> Result<u8, EndReason> {
+    let cannot_run = |error| EndReason::CannotRun(options.k6[0].clone(), error);
+    // The link would be in the store's directory. If that cannot be written, say so instead of blaming the command.
+    let store = options
+        .directory()
+        .map(|path| directory::Store::open(path, &options.run))
+        .transpose()?;
+    let mut command = with_agent_as_k6(options, &options.directory_for_links());
+    if let Some(store) = store
+        && options.is_store_shared()
+        && options.command_id.is_none()
+    {
+        return watched_command::run_and_report(command, &store)
+            .await
+            .map_err(cannot_run);
+    }
+    Err(cannot_run(command.exec()))
 }
 
 /// Whether nobody expects this agent to wait for a start time, as in `docker run` on a laptop.

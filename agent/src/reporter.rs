@@ -22,7 +22,6 @@ use tracing::{debug, info, warn};
 
 use crate::agent_options::RunOptions;
 use crate::clock::{Bounds, Clock, ResumedAt};
-use crate::in_place_of_k6::is_posing;
 use crate::k6::K6News;
 use crate::pod;
 use crate::trigger::{ConfirmedAt, RequestedAt};
@@ -76,7 +75,7 @@ impl<'a> Reporter<'a> {
     ) -> Self {
         let report = Report {
             is_main_process: pod::is_main_process(),
-            is_script_limited_to_one_test: options.is_store_shared() && is_posing(),
+            command_id: options.command_id,
             ..Report::new(&options.stage, &options.runner)
         };
         let report = watch::Sender::new(report);

@@ -57,10 +57,11 @@ pub async fn run(
     store: Store,
     mut signals: Signals,
 ) -> u8 {
-    let claim = if options.is_local() {
-        Some(Claim::ONLY)
-    } else {
-        Claim::next_in_container(&marker_of(options, &store))
+    let first_marker = marker_of(options, &store);
+    let claim = match options.command_id {
+        Some(command_id) => Claim::next_in_command(&first_marker, command_id),
+        None if options.is_local() => Some(Claim::ONLY),
+        None => Claim::next_in_container(&first_marker),
     };
     // A container that was restarted must not repeat a test, nor replace the report about it.
     let Some(claim) = claim else {

@@ -1,7 +1,9 @@
 //! The signals that a person, a pipeline or a kubelet uses to stop a program.
 
+use std::fs::File;
 use std::future::pending;
 use std::mem::MaybeUninit;
+use std::os::fd::AsRawFd;
 use std::os::unix::process::CommandExt;
 use std::process::Command;
 use std::ptr;
@@ -66,6 +68,15 @@ fn ignores_hangup() -> bool {
         buffer.assume_init()
     };
     action.sa_sigaction == libc::SIG_IGN
+}
+
+/// Whether a terminal may have sent this signal, and then also to this process's children.
+pub fn may_be_from_keyboard(signal: Signal) -> bool {
+    // SAFETY: these calls only read, and the descriptor is open.
+    let is_in_foreground =
+        |terminal: File| unsafe { libc::tcgetpgrp(terminal.as_raw_fd()) == libc::getpgrp() };
+    matches!(signal, Signal::SIGINT | Signal::SIGQUIT)
+        && File::open("/dev/tty").is_ok_and(is_in_foreground)
 }
 
 /// Prepares a command so that its process ends with this one: if this process dies, the kernel sends `signal` to the

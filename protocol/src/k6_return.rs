@@ -1,5 +1,5 @@
-//! What `k6` returns in a runner. A script such as `k6 run a.js && promote` acts on that. One runner cannot know whether
-//! the test has passed, so its `k6` waits for the verdict over all runners.
+//! What `k6` returns in a runner. Its Job acts on that, and so does a script such as `k6 run a.js && promote`. One
+//! runner cannot know whether the test has passed, so its `k6` waits for the verdict over all runners.
 
 use std::time::Duration;
 
@@ -20,8 +20,6 @@ pub struct EndedK6 {
     pub is_behind_script: bool,
     /// Whether this is the stage of `--warm-up`.
     pub is_warm_up: bool,
-    /// Whether it is one of several scripts, and has no thresholds. The others may go on for hours.
-    pub is_independent: bool,
     pub has_sent_result: bool,
     pub has_got_signal: bool,
 }
@@ -37,15 +35,14 @@ pub enum K6Return {
 }
 
 impl EndedK6 {
-    /// Whether something follows k6 that depends on the other runners' results too.
     pub fn needs_verdict(&self, messages: &Published) -> bool {
         let Some(plan) = &messages.plan else {
             return false;
         };
+        // A search expects trials to fail, so their Jobs do not.
         let is_followed = self.is_behind_script || plan.precedes_container;
-        let is_done_alone = self.is_independent && self.own_code == 0;
         let has_failed = ExitMeaning::from_code(self.own_code).is_failure();
-        plan.announces_verdict && is_followed && !has_failed && !is_done_alone
+        plan.announces_verdict && !has_failed && (is_followed || !plan.is_trial)
     }
 
     pub fn k6_return(&self, messages: &Published) -> K6Return {
@@ -86,14 +83,12 @@ impl EndedK6 {
     fn code_after_silence(&self, messages: &Published) -> u8 {
         if messages.stop.is_some() {
             exit::THRESHOLDS
-        } else if self.own_code != 0 {
-            self.own_code
-        } else if messages.abort.is_some() {
-            exit::ABORTED
-        } else if !self.has_sent_result {
+        } else if messages.abort.is_none() {
             exit::INCOMPLETE
+        } else if self.own_code == 0 {
+            exit::ABORTED
         } else {
-            0
+            self.own_code
         }
     }
 }
@@ -129,9 +124,8 @@ mod tests {
     }
 
     #[test]
-    fn a_script_gets_the_verdict_or_what_is_known_without_it() {
-        let passed =
-            EndedK6 { is_behind_script: true, has_sent_result: true, ..EndedK6::default() };
+    fn k6_returns_the_verdict_and_never_0_without_it() {
+        let passed = EndedK6 { has_sent_result: true, ..EndedK6::default() };
         let with_code = |own_code| EndedK6 { own_code, ..passed };
         let after =
             |seconds, code| K6Return::AfterSilence { code, patience: Duration::from_secs(seconds) };
@@ -139,25 +133,26 @@ mod tests {
             (passed, "main.verdict=99", Now(99)),
             (with_code(99), "main.verdict=0", Now(0)),
             (with_code(107), "", Now(107)),
-            (passed, "", after(60, 0)),
-            (passed, "main.heartbeat-0 main.heartbeat-1", after(80, 0)),
-            (with_code(99), "main.over", after(300, 99)),
+            (passed, "", after(60, 78)),
+            (passed, "main.heartbeat-0 main.heartbeat-1", after(80, 78)),
+            (with_code(99), "main.over", after(300, 78)),
+            (with_code(99), "main.abort", after(60, 99)),
             (passed, "main.abort", after(60, 76)),
             (passed, "abort main.heartbeat-0 main.over", after(8, 76)),
             (passed, "abort main.verdict=0", Now(76)),
-            (EndedK6 { has_sent_result: false, ..passed }, "", after(60, 78)),
             (EndedK6 { has_got_signal: true, ..passed }, "main.verdict=0", Now(105)),
-            (EndedK6 { is_independent: true, ..passed }, "", Now(0)),
         ] {
             assert_eq!(k6.k6_return(&messages(entries)), expected, "{k6:?} {entries}");
         }
     }
 
     #[test]
-    fn a_main_process_gets_the_verdict_only_if_a_container_follows() {
+    fn a_trial_returns_its_verdict_only_if_something_follows() {
         let k6 = EndedK6 { own_code: 99, has_sent_result: true, ..EndedK6::default() };
         let mut messages = messages("main.verdict=99");
+        messages.plan.as_mut().unwrap().is_trial = true;
         assert_eq!(k6.k6_return(&messages), Now(0));
+        assert_eq!(EndedK6 { is_behind_script: true, ..k6 }.k6_return(&messages), Now(99));
         messages.plan.as_mut().unwrap().precedes_container = true;
         assert_eq!(k6.k6_return(&messages), Now(99));
     }

@@ -90,9 +90,9 @@ pub struct Report {
     /// Whether the agent is its container's main process, so that no step can follow k6 there.
     #[serde(default, skip_serializing_if = "is_false")]
     pub is_main_process: bool,
-    /// Whether a script has started this k6, and would get no verdict on a second one: `--store` has no suites.
-    #[serde(default, skip_serializing_if = "is_false")]
-    pub is_script_limited_to_one_test: bool,
+    /// With `--store`: the command around this k6. The agent that runs that command stores its exit code under this ID.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub command_id: Option<u32>,
     /// Why `k6 archive` failed, if k6 has thresholds, which the agent then does not know.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub thresholds_unknown: Option<String>,

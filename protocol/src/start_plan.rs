@@ -26,8 +26,7 @@ pub struct StartPlan {
     pub late: LatePolicy,
     /// How long after `start_at` a runner may start without being late.
     pub late_tolerance: Duration,
-    /// Whether the scheduler waits for the results and evaluates the thresholds over all runners. If so, an agent exits
-    /// with 0 when k6 exits with 99 for a failed threshold, because that threshold may pass for all runners together.
+    /// Whether the scheduler waits for the results and evaluates the thresholds over all runners.
     // Without the key `judged`, an agent of format 1, which looks for no number, refuses the plan.
     pub scheduler_judges_thresholds: bool,
     /// Runners that must not start, because their clocks disagree with those of the other runners.
@@ -39,9 +38,12 @@ pub struct StartPlan {
     /// that.
     #[serde(default)]
     pub announces_teardown: bool,
-    /// Whether the scheduler publishes a [`Message::Verdict`](crate::Message::Verdict) for the runners that await one.
+    /// Whether the scheduler publishes a [`Message::Verdict`](crate::Message::Verdict) for each `k6` to return.
     #[serde(default)]
     pub announces_verdict: bool,
+    /// Whether this is a trial of `--find-limit`.
+    #[serde(default)]
+    pub is_trial: bool,
     /// Whether the scheduler expects no measurements (`--start-only`).
     #[serde(default)]
     pub is_start_only: bool,

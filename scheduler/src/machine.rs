@@ -14,11 +14,15 @@ use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::sync::Arc;
+use std::time::Duration;
 
 use chrono::Utc;
 use coordinator::{Backend, Messages, Publishing, STOP_TIMEOUT, Snapshot};
 use futures_util::future::join_all;
-use model::{AfterK6, Error, Outcome, RunnerState, ScriptRunners, Stage, Status, Waiting, check};
+use model::{
+    AfterK6, Error, NextK6, Outcome, RunnerEnd, RunnerState, ScriptRunners, Stage, Status, Waiting,
+    check,
+};
 use nix::unistd::Pid;
 use program::k6_log::{is_from_console, without_errors_of_k6};
 use program::signs_of_life::with_signs_of_life;
@@ -143,6 +147,25 @@ impl Machine {
             }
         }
         failures
+    }
+
+    /// With `--store`: the runners of the main test whose commands have not ended as their k6 did.
+    fn reported_ends_of_commands(&self, outcome: &Outcome) -> Vec<(RunnerName, AfterK6)> {
+        let after_k6 = |runner: &RunnerState| {
+            runner
+                .code_after_test()
+                .filter(|_| outcome.is_main_test())?;
+            let command_id = runner.report.as_ref()?.command_id?;
+            let Some(code) = self.store.exit_code_of_command(command_id) else {
+                return Some(AfterK6::StillRunning("the command".to_owned()));
+            };
+            let reason = Some("the command failed after k6 had finished".to_owned());
+            runner.after_container_end(RunnerEnd { code, reason, at: None })
+        };
+        let runners = outcome.runners.iter();
+        runners
+            .filter_map(|runner| Some((runner.name.clone(), after_k6(runner)?)))
+            .collect()
     }
 
     /// Forwards terminal events such as Ctrl-Z to the agents, until `ends_of_commands`.
@@ -276,11 +299,23 @@ impl Backend for Machine {
         Ok(())
     }
 
+    fn awaited_containers(
+        &self,
+        outcome: &Outcome,
+        _waited: Duration,
+    ) -> Vec<(RunnerName, String)> {
+        let ends = self.reported_ends_of_commands(outcome);
+        ends.into_iter().filter_map(AfterK6::running).collect()
+    }
+
     async fn ends_of_commands(
         &mut self,
         outcome: &Outcome,
         is_cancelled: bool,
     ) -> Vec<(RunnerName, AfterK6)> {
+        if !self.starts_agents() {
+            return self.reported_ends_of_commands(outcome);
+        }
         let failures_so_far = self.failures_after_k6(&outcome.runners);
         self.wait_for_agents(outcome, is_cancelled).await;
         self.terminal_task.abort_all();
@@ -364,6 +399,11 @@ impl Backend for Machine {
         }
         let reports = self.store.reports(stage).await?;
         let published = self.messages.for_stage(stage);
+        // An agent refuses a second `k6 run` in its command, and reports that for the next test.
+        let mut of_next_test = Vec::new();
+        if reports.iter().any(|report| report.command_id.is_some()) {
+            of_next_test = self.store.reports(&stage.for_next_test()).await?;
+        }
         self.show_output(&published);
         if reports.iter().any(|report| report.end.exit_code.is_some()) {
             // Keep k6's output in one piece: lines about the result come next.
@@ -394,6 +434,10 @@ impl Backend for Machine {
             runners.push(RunnerState::new(&name, Some(Arc::new(report)), process_status));
         }
         for runner in &mut runners {
+            let next_report = of_next_test
+                .iter()
+                .find(|report| report.runner == runner.name);
+            runner.next_k6 = next_report.map(NextK6::from_report);
             if let Some(agent) = self
                 .agents
                 .iter_mut()

@@ -139,6 +139,22 @@ impl Store {
         self.path.join(file_name)
     }
 
+    /// `command_id`: see [`Report::command_id`].
+    pub fn write_end_of_command(&self, command_id: u32, exit_code: u8) -> Result<(), StoreError> {
+        let path = self.path_of_end(command_id);
+        fs::write(&path, format!("{exit_code}\n")).map_err(|error| store_error(&path, error))
+    }
+
+    /// None while the command runs, or while its file is not whole.
+    pub fn exit_code_of_command(&self, command_id: u32) -> Option<u8> {
+        let text = fs::read_to_string(self.path_of_end(command_id)).ok()?;
+        text.strip_suffix('\n')?.parse().ok()
+    }
+
+    fn path_of_end(&self, command_id: u32) -> PathBuf {
+        self.path.join(format!("command-{command_id}.end"))
+    }
+
     /// The reports of all runners for one test stage, such as a warm-up. Skips those with invalid names or times.
     pub async fn reports(&self, stage: &StageName) -> Result<Vec<Report>, StoreError> {
         retry_read(|| async { self.try_reports(stage) }).await

@@ -41,6 +41,8 @@ pub enum Message {
     FurtherTests(FurtherTests),
     /// The scheduler has nothing more to say to the main test's containers: no verdict, and no further test.
     Closed,
+    /// Only for later schedulers: a command has shown the main test's result, and has written its files.
+    Delivered,
     /// Like [`RunMessage::Abort`], but for one test. The script around k6 decides whether another one follows.
     Abort(String),
     /// The start time.
@@ -62,7 +64,7 @@ pub enum Message {
     Over,
     /// The scheduler is still there, and waits for other runners before its `Verdict`. `number` counts from 0.
     Heartbeat { number: u32 },
-    /// The exit code that `k6` returns to a script around it.
+    /// The exit code that `k6` returns.
     Verdict(u8),
     /// The metrics of all runners together, for the script's handleSummary(): JSON, packed into a text.
     MetricsOfAll(String),
@@ -88,6 +90,7 @@ impl Message {
         Ok(match self {
             Self::FurtherTests(rule) => (key_of_container("further-tests"), seal(rule)?),
             Self::Closed => (key_of_container("closed"), String::new()),
+            Self::Delivered => (key_of_container("delivered"), String::new()),
             Self::Abort(reason) => (key(ABORT), reason.clone()),
             Self::MaxWait(wait) => (key("max-wait"), seal(wait)?),
             Self::StoredRun(json) => (key(STORED_RUN), json.clone()),
@@ -161,6 +164,7 @@ pub struct Published {
     pub metrics_by_runner: BTreeMap<RunnerName, String>,
     pub further_tests: Option<FurtherTests>,
     pub is_closed: bool,
+    pub is_delivered: bool,
     /// Why this test, or the whole run, was aborted.
     pub abort: Option<String>,
     pub is_run_aborted: bool,
@@ -183,6 +187,7 @@ impl Published {
             abort: stage_entry(ABORT).or(entries.get(ABORT)).cloned(),
             is_run_aborted: entries.contains_key(ABORT),
             is_closed: container_entry("closed").is_some(),
+            is_delivered: container_entry("delivered").is_some(),
             kill: entries.contains_key(KILL),
             ..Self::default()
         };
@@ -260,7 +265,7 @@ impl Published {
 
     /// Whether a runner that comes now has no load to join.
     pub fn is_load_over(&self) -> bool {
-        self.is_over || self.tear_down
+        self.is_over || self.tear_down || self.verdict.is_some()
     }
 
     /// For the main test's messages: whether nothing is left that an abort could stop.

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use model::{AfterK6, Error, GroupedRunners, NextK6, Outcome, RunnerState, Status};
 use program::terminal::erase_block;
+use program::warn_once;
 use protocol::{FurtherTests, MAX_TESTS, Message, Phase, Refusal, RunnerName};
 use tokio::time::{Instant, sleep};
 
@@ -16,6 +17,8 @@ use crate::{Backend, ConditionTimer, POLL_INTERVAL, StageRun, WaitFor, progress}
 pub const CONTAINER_EXIT_TIMEOUT: Duration = Duration::from_secs(120);
 const SAY_WAIT_AFTER: Duration = Duration::from_secs(5);
 const SAY_WAIT_INTERVAL: Duration = Duration::from_secs(60);
+const ADVICE_ON_LONG_WAIT: &str = "another test may still follow, so the run fails if the commands after k6 outlast \
+    --max-wait. If they never end, give the number of tests with --tests N";
 
 impl<P: Backend> StageRun<'_, P> {
     /// Ends a test whose runners were followed to their end. Returns whether their containers have come to a further
@@ -45,6 +48,9 @@ impl<P: Backend> StageRun<'_, P> {
             self.wait_for_reasons_of_nodes().await;
         }
         self.read_ends_of_commands(self.run.is_cancelled).await;
+        for (runner, container) in self.containers_that_may_run_test() {
+            self.replace_end_of_command(runner, AfterK6::MayRunTest(container));
+        }
         self.close().await;
         false
     }
@@ -58,9 +64,35 @@ impl<P: Backend> StageRun<'_, P> {
             .await;
         for (runner, refusal) in self.outcome.refusals() {
             // The refusal explains whatever became of the script.
-            self.after_k6.retain(|(other, _after)| *other != runner);
-            self.after_k6.push((runner, AfterK6::Refused(refusal)));
+            self.replace_end_of_command(runner, AfterK6::Refused(refusal));
         }
+    }
+
+    fn replace_end_of_command(&mut self, runner: RunnerName, end: AfterK6) {
+        self.after_k6.retain(|(other, _after)| *other != runner);
+        self.after_k6.push((runner, end));
+    }
+
+    /// Those that are still running, although neither `--tests` nor a final `sleep` shows that their tests are over.
+    fn containers_that_may_run_test(&self) -> Vec<(RunnerName, String)> {
+        let is_counted = self.run.settings.options.tests.is_some();
+        if is_counted || !self.outcome.is_main_test() || self.run.is_trial() {
+            return Vec::new();
+        }
+        let mut running = self
+            .run
+            .backend
+            .awaited_containers(&self.outcome, Duration::MAX);
+        // The container of a lost node seems to run for ever.
+        for removed in self
+            .outcome
+            .runners
+            .iter()
+            .filter(|runner| runner.was_removed)
+        {
+            running.retain(|(runner, _container)| *runner != removed.name);
+        }
+        running
     }
 
     /// What this program tells the containers of this stage.
@@ -100,16 +132,9 @@ impl<P: Backend> StageRun<'_, P> {
 
     /// False once the containers have ended, or have had their time.
     pub(super) async fn wait_for_further_test(&mut self, longest_pause: Duration) -> bool {
-        if P::IS_ONE_MACHINE {
+        if self.run.backend.starts_agents() {
             return false;
         }
-        let limit = if self.outcome.expects_further_test {
-            self.run.settings.options.max_wait
-        } else if self.accepts_further_tests() {
-            longest_pause
-        } else {
-            CONTAINER_EXIT_TIMEOUT
-        };
         let began = Instant::now();
         let mut timer = ConditionTimer::default();
         let mut say_after = SAY_WAIT_AFTER;
@@ -123,6 +148,15 @@ impl<P: Backend> StageRun<'_, P> {
                 .update(self.are_reports_current)
                 .max(began.elapsed().saturating_sub(MAX_SILENCE));
             let awaited = self.run.backend.awaited_containers(&self.outcome, waited);
+            let is_open = !self.published.is_closed && !self.published.is_cancelled();
+            let may_run_test = is_open && !self.containers_that_may_run_test().is_empty();
+            let limit = if self.outcome.expects_further_test || may_run_test {
+                self.run.settings.options.max_wait
+            } else if self.accepts_further_tests() {
+                longest_pause
+            } else {
+                CONTAINER_EXIT_TIMEOUT
+            };
             // After a single test, an abort changes nothing unless another one comes.
             let is_suite_aborted = self.published.is_cancelled() && self.outcome.is_in_suite();
             if awaited.is_empty() || waited > limit || is_suite_aborted {
@@ -133,6 +167,9 @@ impl<P: Backend> StageRun<'_, P> {
                     self.say(&progress::status_of_all(&self.outcome.runners));
                 }
                 self.say(&line_of_wait(&awaited, limit, &self.outcome));
+                if may_run_test && waited > CONTAINER_EXIT_TIMEOUT {
+                    warn_once(ADVICE_ON_LONG_WAIT);
+                }
                 say_after += SAY_WAIT_INTERVAL;
             }
             self.run
@@ -218,9 +255,9 @@ impl<P: Backend> StageRun<'_, P> {
     }
 
     fn leaves_running_container(&self) -> bool {
-        self.after_k6
-            .iter()
-            .any(|(_runner, after)| matches!(after, AfterK6::StillRunning(_)))
+        self.after_k6.iter().any(|(_runner, after)| {
+            matches!(after, AfterK6::StillRunning(_) | AfterK6::MayRunTest(_))
+        })
     }
 
     /// Tells runners that are waiting for a start time that they will not get one, if the stage has an error.
@@ -246,9 +283,8 @@ fn line_of_wait(awaited: &[(RunnerName, String)], limit: Duration, outcome: &Out
     let minutes = limit.as_secs().div_ceil(60);
     let mut running = GroupedRunners::default();
     for (runner, container) in awaited {
-        let text = format!(
-            "k6 has finished, waiting up to {minutes} min for {next_test}the container {container}"
-        );
+        let text =
+            format!("k6 has finished, waiting up to {minutes} min for {next_test}{container}");
         running.add_by_name(runner, None, text);
     }
     running.lines().join("; ")

@@ -1,14 +1,11 @@
-//! Tells the runners the verdict, if a script around their k6 waits for it.
+//! Tells the runners the verdict, which their `k6` returns.
 
-use model::RunnerState;
+use model::{RunnerState, Status};
 use program::warn_once;
 use protocol::Message;
-use tokio::time::{Instant, timeout};
+use tokio::time::Instant;
 
-use crate::{ANSWER_TIMEOUT, Backend, StageRun};
-
-/// How often to try to publish the verdict. The result must not wait long for an API server that is unreachable.
-const ATTEMPTS: usize = 5;
+use crate::{Backend, StageRun};
 
 impl<P: Backend> StageRun<'_, P> {
     /// Call this after each poll. Without heartbeats, runners that finish early take this program for gone.
@@ -30,47 +27,36 @@ impl<P: Backend> StageRun<'_, P> {
     }
 
     /// Call this when nothing more is needed from any runner: if a pod fails now, its Job may delete the others.
-    pub(super) async fn announce_verdict(&self, exit_code: u8) {
+    pub(super) async fn announce_verdict(&mut self, exit_code: u8) {
         // A runner that was lost, or that comes late, may ask for it afterwards.
-        let is_promised = self
-            .outcome
-            .plan
-            .as_ref()
-            .is_some_and(|plan| plan.announces_verdict);
-        let is_needed = self.is_verdict_awaited() || (is_promised && self.outcome.error.is_none());
-        if is_needed
-            && !self.publish_patiently(Message::Verdict(exit_code)).await
-            && self.is_verdict_awaited()
-        {
-            warn_once(
-                "the verdict did not reach the runners, so each `k6` returns its own exit code to its script",
-            );
+        let is_needed =
+            self.is_verdict_awaited() || (self.is_verdict_owed() && self.outcome.error.is_none());
+        if !is_needed {
+            return;
+        }
+        if self.publish_patiently(Message::Verdict(exit_code)).await {
+            self.published.verdict = Some(exit_code);
+        } else if self.is_verdict_awaited() {
+            warn_once("the verdict did not reach the runners, so each `k6` returns 78");
         }
     }
 
     /// Returns whether the message has arrived.
     pub(super) async fn publish_patiently(&self, message: Message) -> bool {
-        let is_user_waiting = self.run.is_cancelled || self.run.stopped_at.is_some();
-        let attempts = if is_user_waiting { 1 } else { ATTEMPTS };
-        for _ in 0..attempts {
-            let publishing = self
-                .run
-                .backend
-                .publish(&self.outcome.stage, message.clone());
-            if let Ok(Ok(_published)) = timeout(ANSWER_TIMEOUT, publishing).await {
-                return true;
-            }
-        }
-        false
+        self.run
+            .publish_patiently(&self.outcome.stage, message)
+            .await
+    }
+
+    fn is_verdict_owed(&self) -> bool {
+        let plan = self.outcome.plan.as_ref();
+        plan.is_some_and(|plan| plan.announces_verdict) && self.published.verdict.is_none()
     }
 
     pub(super) fn is_verdict_awaited(&self) -> bool {
-        let awaits_verdict = |runner: &RunnerState| {
-            runner
-                .report
-                .as_ref()
-                .is_some_and(|report| report.end.awaits_verdict)
+        let waits = |runner: &RunnerState| {
+            matches!(runner.status, Status::Ended(_)) && !runner.has_failed()
         };
-        self.published.verdict.is_none() && self.outcome.runners.iter().any(awaits_verdict)
+        self.is_verdict_owed() && self.outcome.runners.iter().any(waits)
     }
 }

@@ -68,7 +68,8 @@ pub trait Backend {
         Ok(())
     }
 
-    /// The runners whose containers are worth waiting for, `waited` after their test, each with its container's name.
+    /// The runners whose containers are worth waiting for, `waited` after their test, each with the words for it in
+    /// [`AfterK6::StillRunning`].
     fn awaited_containers(
         &self,
         _outcome: &Outcome,

@@ -101,16 +101,6 @@ impl<P: Backend> StageRun<'_, P> {
         {
             warn_once(run.warning_of_later_steps());
         }
-        let mut reports = self
-            .outcome
-            .runners
-            .iter()
-            .flat_map(|runner| &runner.report);
-        if reports.any(|report| report.is_script_limited_to_one_test) {
-            warn_once(
-                "a script starts k6, and with --store only its first test is judged: check each agent's exit code too",
-            );
-        }
         if self.outcome.kind == StageKind::AddedWarmUp {
             for note in settings_check::warnings_of_warm_up(&self.outcome.runners) {
                 warn_once(note);

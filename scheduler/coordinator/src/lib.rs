@@ -4,7 +4,7 @@
 //! 1. `start` polls the runners until enough are ready, chooses the start time by their `clocks`, and publishes it in
 //!    the start plan, once. Before that, `early_warnings` says what the user must know.
 //! 2. `follow` follows the runners until they end, or until the `brake` of `--stop-if-missed` stops them.
-//! 3. `after_test` tells the scripts around k6 the verdict, and waits for their end, or for their next test.
+//! 3. `after_test` tells the runners the verdict, and waits for the end of their scripts, or for their next test.
 //!
 //! A [`Backend`] hides where the runners are.
 
@@ -215,6 +215,7 @@ impl<'a, P: Backend> StageRun<'a, P> {
     pub fn end(self) -> EndedStage {
         EndedStage {
             was_stopped_after_test: self.was_stopped_after_test(),
+            verdict: self.published.verdict,
             is_closed: self.published.is_closed,
             outcome: self.outcome,
             after_k6: self.after_k6,

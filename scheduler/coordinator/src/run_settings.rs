@@ -22,7 +22,7 @@ pub struct RunSettings {
     pub for_runners: Option<StageSettings>,
     /// The reason that the runners and any other scheduler get when a signal stops this program.
     pub reason_after_signal: String,
-    /// How long the main test's containers may take to end, or to come to a further test.
+    /// How long the main test's containers may take to end after the last test that `--tests` demands.
     pub longest_pause: Duration,
 }
 

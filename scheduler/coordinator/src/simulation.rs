@@ -75,6 +75,7 @@ struct SchedulerEnd {
     at: Duration,
     exit_code: u8,
     has_warning: bool,
+    has_given_up_on_container: bool,
     /// Whether the scripts had been told by then that all of `tests` passed.
     were_told_passed: bool,
 }
@@ -134,18 +135,18 @@ async fn run_scheduler(
     tokio::select! {
         biased;
         () = killing => None,
-        (tests, verdict) = run_tests(&mut run, history.stage()) => {
+        (tests, verdict, has_given_up_on_container) = run_tests(&mut run, history.stage()) => {
             let cluster = run.backend.cluster();
             let has_passed = |test: &Test| test.published.verdict == Some(0);
             let were_told_passed = cluster.tests[..tests.len()].iter().all(has_passed);
             let exit_code = verdict.exit_code();
-            Some(SchedulerEnd { tests, at: began.elapsed(), exit_code, has_warning: verdict == Verdict::Doubtful, were_told_passed })
+            Some(SchedulerEnd { tests, at: began.elapsed(), exit_code, has_warning: verdict == Verdict::Doubtful, has_given_up_on_container, were_told_passed })
         }
     }
 }
 
-/// What `tminus start --wait` does, without its output.
-async fn run_tests(run: &mut Run<Connection>, mut stage: Stage) -> (Vec<SeenTest>, Verdict) {
+/// What `tminus start --wait` does, without its output. Also returns whether a container may have had another test.
+async fn run_tests(run: &mut Run<Connection>, mut stage: Stage) -> (Vec<SeenTest>, Verdict, bool) {
     let mut tests = Vec::new();
     let mut fixed_start = run.settings.options.at;
     let (mut last, ended) = loop {
@@ -170,14 +171,19 @@ async fn run_tests(run: &mut Run<Connection>, mut stage: Stage) -> (Vec<SeenTest
         }
         stage = stage.next_test();
     };
+    let may_run_test = ended
+        .after_k6
+        .iter()
+        .any(|(_runner, after)| matches!(after, model::AfterK6::MayRunTest(_)));
     if !ended.outcome.is_in_suite() {
         last.add_ends_of_commands(&ended.after_k6);
-        return (tests, last.verdict());
+        return (tests, last.verdict(), may_run_test);
     }
     let end = SuiteEnd {
         started: last.started,
         after_k6: ended.after_k6,
         was_stopped: ended.was_stopped_after_test,
+        was_delivered: false,
         wanted_tests: run.settings.options.tests,
     };
     let judged: Vec<_> = tests
@@ -190,5 +196,5 @@ async fn run_tests(run: &mut Run<Connection>, mut stage: Stage) -> (Vec<SeenTest
             lacks_baseline: false,
         })
         .collect();
-    (tests, Verdict::for_command(&judge_suite(&end, &judged)))
+    (tests, Verdict::for_command(&judge_suite(&end, &judged)), may_run_test)
 }

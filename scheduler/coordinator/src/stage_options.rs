@@ -22,11 +22,12 @@ pub struct StageOptions {
     /// How long to wait for the rest once --min-runners are ready
     #[arg(value_name = "TIME", long, value_parser = humantime::parse_duration, default_value = "30s")]
     pub wait_for_others: Duration,
-    /// Number of tests that a container or a command must run, one for each `k6 run`. In a cluster, tminus waits up to
-    /// --max-wait for each. If fewer run, the run fails
+    /// Number of tests that a container or a command must run, one for each `k6 run`. If fewer run, the run fails.
+    /// After the last one, a container no longer has to end
     #[arg(value_name = "N", long, value_parser = RangedU64ValueParser::<usize>::new().range(1..))]
     pub tests: Option<usize>,
-    /// How long to wait for the runners. If enough of them are in setup() by then, they get the time to finish it
+    /// How long to wait for the runners before each test, and for their commands after k6. If enough runners are in
+    /// setup() by then, they get the time to finish it
     #[arg(value_name = "TIME", long, value_parser = humantime::parse_duration, default_value = "15m")]
     pub max_wait: Duration,
     /// Time between the last runner becoming ready and the start, at least 1s

@@ -4,13 +4,15 @@ use std::time::Duration;
 
 use model::{AfterK6, Outcome, ReportedMetrics, RunnerState, Stage, Status};
 use program::{Signals, warn_once};
-use protocol::{RunMessage, RunnerName};
+use protocol::{Message, RunMessage, RunnerName, StageName};
 use tokio::time::{Instant, timeout};
 
-use crate::{Backend, Progress, Publishing, RunSettings};
+use crate::{ANSWER_TIMEOUT, Backend, Progress, Publishing, RunSettings};
 
 /// How long to try to tell waiting runners that they will not start. The API server may be unreachable.
 const ABORT_TIMEOUT: Duration = Duration::from_secs(10);
+/// How often to try to publish a message after the test. The result must not wait long for an unreachable API server.
+const ATTEMPTS: usize = 5;
 
 /// A run whose stages are started one after another, each as a [`StageRun`](crate::StageRun).
 pub struct Run<P> {
@@ -33,6 +35,8 @@ pub struct EndedStage {
     pub outcome: Outcome,
     /// The runners whose commands did not end as their k6 did.
     pub after_k6: Vec<(RunnerName, AfterK6)>,
+    /// What the runners' `k6` was told to return. None if it has returned a code of its own.
+    pub verdict: Option<u8>,
     /// Whether a scheduler has followed the main test's containers to the end.
     pub is_closed: bool,
     /// Whether a signal or `tminus abort` has ended the run while a further test could still have come.
@@ -150,6 +154,35 @@ impl<P: Backend> Run<P> {
     pub async fn abort(&self, why: String) {
         // If this fails, the runners exit by themselves later.
         let _ = timeout(ABORT_TIMEOUT, self.backend.publish_to_run(RunMessage::Abort(why))).await;
+    }
+
+    /// Keeps a later command from passing with the same result. Call this last, when the result's files are written.
+    pub async fn mark_as_delivered(&self, outcome: &Outcome) {
+        // After an error, a later command either fails as well, or gets a result that this one has not had.
+        if outcome.is_main_test()
+            && outcome.error.is_none()
+            && !self.is_trial()
+            && !self
+                .publish_patiently(&outcome.stage, Message::Delivered)
+                .await
+        {
+            warn_once(
+                "the run could not be marked as delivered, so another `tminus start` can pass with this result",
+            );
+        }
+    }
+
+    /// Returns whether the message has arrived.
+    pub(crate) async fn publish_patiently(&self, stage: &StageName, message: Message) -> bool {
+        let is_user_waiting = self.is_cancelled || self.stopped_at.is_some();
+        let attempts = if is_user_waiting { 1 } else { ATTEMPTS };
+        for _ in 0..attempts {
+            let publishing = self.backend.publish(stage, message.clone());
+            if let Ok(Ok(_published)) = timeout(ANSWER_TIMEOUT, publishing).await {
+                return true;
+            }
+        }
+        false
     }
 
     /// Publishes a message for the runners of all stages, without waiting, because the API server may be unreachable.

@@ -31,6 +31,7 @@ pub fn plan() -> StartPlan {
         runner_for_teardown: None,
         announces_teardown: true,
         announces_verdict: true,
+        is_trial: false,
         precedes_container: false,
         is_start_only: false,
         left_out: Vec::new(),

@@ -83,12 +83,24 @@ impl RunnerEnd {
 pub enum AfterK6 {
     /// A later step failed, such as an upload.
     Failed(RunnerEnd),
-    /// The container with this name has not ended.
+    /// This has not ended: `the container main`, or `the command`.
     StillRunning(String),
+    /// The same, and nothing shows that it has run its last test.
+    MayRunTest(String),
     /// Its pod was taken away, for this reason.
     Removed(String),
     /// The agent refused a further `k6 run`.
     Refused(Refusal),
+}
+
+impl AfterK6 {
+    /// For `filter_map`: the runner, and what is still running in it.
+    pub fn running((runner, after): (RunnerName, Self)) -> Option<(RunnerName, String)> {
+        match after {
+            Self::StillRunning(container) => Some((runner, container)),
+            _ => None,
+        }
+    }
 }
 
 /// What became of the `k6 run` that follows a runner's test in its container.

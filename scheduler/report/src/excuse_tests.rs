@@ -125,6 +125,7 @@ fn covers_finding(finding: &Finding) -> Vec<Excuse> {
         Finding::NotStarted { .. }
         | Finding::StageFailed(_)
         | Finding::NeverAppeared { .. }
+        | Finding::AlreadyDelivered
         | Finding::AbortedFor(_) => vec![Excuse::CommandDropsCode],
         // The user has asked tminus for these, and not k6.
         Finding::LoadTooSmall(_)
@@ -197,6 +198,7 @@ fn covers_runner_finding(finding: &RunnerFinding) -> Vec<Excuse> {
         | RunnerFinding::Failed(_)
         | RunnerFinding::CommandFailed(_)
         | RunnerFinding::RefusedTest(_)
+        | RunnerFinding::MayRunTest(_)
         | RunnerFinding::NoResult(_)
         | RunnerFinding::WrongClock { .. }
         | RunnerFinding::ThresholdsUnknown(_)

@@ -76,6 +76,7 @@ pub async fn start_jobs(mut start: JobStart, mut signals: Signals) -> Result<Run
         .options
         .settings_to_hand_over(start.sharing, wanted_runners);
     let mut started_by_others = Vec::new();
+    let mut was_delivered = false;
     if start.is_created_by_others {
         let so_far = tokio::select! {
             so_far = RunSoFar::read(&jobs) => so_far?,
@@ -87,6 +88,7 @@ pub async fn start_jobs(mut start: JobStart, mut signals: Signals) -> Result<Run
             so_far.warn_of_unstarted_stage(&stages[0], &jobs);
         }
         started_by_others = so_far.started_before(&stages[0]);
+        was_delivered = so_far.was_delivered();
     }
     let clusters = observed_clusters(&jobs).await?;
     let target = Observation::start(&start.target, &clusters).await;
@@ -125,20 +127,28 @@ pub async fn start_jobs(mut start: JobStart, mut signals: Signals) -> Result<Run
     }
     // The user may have started only the stages before the main test.
     let has_followed_main_test = start.wait && ended.last.summary.kind == StageKind::Main;
-    if !has_followed_main_test && !ended.was_cut_short {
-        return Ok(ended.show(options));
-    }
-    if outcome.error.is_some() {
+    let is_run_over = has_followed_main_test || ended.was_cut_short;
+    if is_run_over && outcome.error.is_some() {
         // The error alone decides the verdict, and a pipeline that was cancelled has no time to wait for the pods.
         let end = ended.show(options);
         run.backend_mut().let_jobs_expire().await;
-        end_jobs(&mut run, outcome).await;
+        end_jobs(&mut run, &last_followed).await;
         return Ok(end);
     }
-    end_jobs(&mut run, outcome).await;
-    ended.add_ends_of_commands(ends_shown_by_pods(run.backend(), &last_followed));
+    if is_run_over {
+        end_jobs(&mut run, &last_followed).await;
+        ended.add_ends_of_commands(ends_shown_by_pods(run.backend(), &last_followed));
+    }
+    if was_delivered {
+        ended.fail_as_delivered();
+    }
     let end = ended.show(options);
-    run.backend_mut().let_jobs_expire().await;
+    if is_run_over {
+        if end.is_saved() {
+            run.mark_as_delivered(outcome).await;
+        }
+        run.backend_mut().let_jobs_expire().await;
+    }
     Ok(end)
 }
 

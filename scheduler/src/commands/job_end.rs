@@ -26,7 +26,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 pub const END_JOB_TIMEOUT: Duration = Duration::from_secs(25);
 
 /// Waits for the pods of all Jobs together, and ends each Job that does not end by itself. A signal ends the wait.
-pub async fn end_jobs(run: &mut Run<Jobs>, outcome: &Outcome) {
+pub async fn end_jobs(run: &mut Run<Jobs>, stage: &EndedStage) {
+    let outcome = &stage.outcome;
     if run
         .backend()
         .members()
@@ -40,7 +41,7 @@ pub async fn end_jobs(run: &mut Run<Jobs>, outcome: &Outcome) {
         join_all(
             jobs.members()
                 .iter()
-                .map(|member| end_job(member, outcome, &has_announced_wait)),
+                .map(|member| end_job(member, stage, &has_announced_wait)),
         )
         .await;
     };
@@ -48,7 +49,7 @@ pub async fn end_jobs(run: &mut Run<Jobs>, outcome: &Outcome) {
         return;
     }
     for member in run.backend().members() {
-        if !ends_by_itself(outcome, member) {
+        if !ends_by_itself(stage, member) {
             print_error_line(format_args!(
                 "not waiting for the pods. To stop them: {}",
                 command_to_delete(member)
@@ -57,10 +58,11 @@ pub async fn end_jobs(run: &mut Run<Jobs>, outcome: &Outcome) {
     }
 }
 
-async fn end_job(member: &Member, outcome: &Outcome, has_announced_wait: &Cell<bool>) {
-    if ends_by_itself(outcome, member) {
+async fn end_job(member: &Member, stage: &EndedStage, has_announced_wait: &Cell<bool>) {
+    if ends_by_itself(stage, member) {
         return;
     }
+    let outcome = &stage.outcome;
     let error = outcome.error.as_ref().map(Error::in_any_cluster);
     let cannot_reach_runners = matches!(error, Some(Error::Store(_)));
     if cannot_reach_runners && outcome.plan.is_none() {
@@ -194,7 +196,8 @@ fn was_ended_by_deadline(outcome: &Outcome, watched: &WatchedJob) -> bool {
 }
 
 /// Whether all runners have finished the test, and neither their pods nor their Job have anything else to do.
-fn ends_by_itself(outcome: &Outcome, member: &Member) -> bool {
+fn ends_by_itself(stage: &EndedStage, member: &Member) -> bool {
+    let outcome = &stage.outcome;
     let Ok((job, pods)) = member.watched.job_and_pods() else {
         // The Job was deleted.
         return true;
@@ -209,11 +212,17 @@ fn ends_by_itself(outcome: &Outcome, member: &Member) -> bool {
         return false;
     }
     let replaces_failed_pods = job_objects::replaces_failed_pods(&job);
+    let is_verdict_promised = outcome
+        .plan
+        .as_ref()
+        .is_some_and(|plan| plan.announces_verdict);
+    // Each `k6` fails with a failed verdict, and also without one.
+    let fail_all_runners = is_verdict_promised && stage.verdict != Some(0);
     for runner in &outcome.runners {
         let Status::Ended(end) = &runner.status else {
             return false;
         };
-        let has_failed = end.meaning() != ExitMeaning::Passed;
+        let has_failed = fail_all_runners || end.meaning() != ExitMeaning::Passed;
         // Kubernetes can remove a pod, for example by evicting it.
         let was_removed = runner.removal_reason.is_some();
         if has_failed && (replaces_failed_pods || was_removed) {

@@ -36,6 +36,12 @@ impl RunSoFar {
             .is_some_and(|(_, published)| published.plan.is_some())
     }
 
+    pub fn was_delivered(&self) -> bool {
+        self.stages
+            .iter()
+            .any(|(_, published)| published.is_delivered)
+    }
+
     /// The stages before `first` that have a start time.
     pub fn started_before(&self, first: &Stage) -> Vec<StartedStage> {
         let mut started = Vec::new();

@@ -93,7 +93,7 @@ fn show_followed(
         print_error_line(format_args!("full output of k6 and the script: {logs}"));
     }
     let is_main_test = summary.kind == StageKind::Main;
-    if summary.is_old && is_main_test {
+    if summary.is_old && is_main_test && !summary.verdict().has_failed() {
         print_error_line(
             "this test had already finished. A new one needs a new Job, or with --store a new --run",
         );

@@ -9,7 +9,7 @@ use program::terminal::print_error_line;
 use protocol::{RunnerName, ScriptSummary};
 use results::history::History;
 use results::{
-    ExitReason, ResultOptions, Summary, Verdict, metrics_for_script, summarize_not_started,
+    ExitReason, Finding, ResultOptions, Summary, Verdict, metrics_for_script, summarize_not_started,
 };
 
 use super::before_load::{check_gates, requirements};
@@ -36,6 +36,11 @@ pub struct RunEnd {
 impl RunEnd {
     pub fn verdict(&self) -> Verdict {
         self.verdict_of_suite.unwrap_or(self.last.verdict())
+    }
+
+    /// False if a later command may still have to write the result.
+    pub fn is_saved(&self) -> bool {
+        self.verdict().reason() != ExitReason::NotSaved
     }
 
     /// The command that starts the main test gives the run's verdict. A shell with `-e` must get there.
@@ -73,6 +78,17 @@ impl UnshownRun {
         match &mut self.suite {
             Some(suite) => suite.end.after_k6.extend(ends),
             None => self.last.summary.add_ends_of_commands(&ends),
+        }
+    }
+
+    /// Call this last, because a result that fails for another reason keeps its exit code.
+    pub fn fail_as_delivered(&mut self) {
+        match &mut self.suite {
+            Some(suite) => suite.end.was_delivered = true,
+            None if self.last.summary.kind == StageKind::Main => {
+                self.last.summary.findings.push(Finding::AlreadyDelivered)
+            }
+            None => {}
         }
     }
 

@@ -80,6 +80,11 @@ async fn start_in_store(
     if stages.is_empty() {
         stages.push(StageName::main());
     }
+    let was_delivered = machine
+        .messages
+        .read(&stages[stages.len() - 1])
+        .await?
+        .is_delivered;
     let mut test = options.test;
     let mut sharing = options.sharing;
     if let Some(stored_run) = StoredRun::read(&machine.messages, &stages[0]).await? {
@@ -101,9 +106,16 @@ async fn start_in_store(
     let no_target = Observation::default();
     // There is no Job that lists the runners' stages, so assume that they have none besides these.
     let stages = Stage::named(&stages);
-    let (end, _last_followed) =
+    let (mut ended, last_followed) =
         start_stages(&mut run, &test.result, &[], &stages, options.wait, &no_target).await?;
-    Ok(end.show(&test.result).exit_reason())
+    if was_delivered {
+        ended.fail_as_delivered();
+    }
+    let end = ended.show(&test.result);
+    if options.wait && end.is_saved() {
+        run.mark_as_delivered(&last_followed.outcome).await;
+    }
+    Ok(end.exit_reason())
 }
 
 /// Names this command, because the `tminus` of a pipeline shows this reason too.

@@ -53,6 +53,7 @@ impl Suite {
             started: summary.started,
             after_k6: ended.after_k6.clone(),
             was_stopped: ended.was_stopped_after_test,
+            was_delivered: false,
             wanted_tests,
         };
         summary

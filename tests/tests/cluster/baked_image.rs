@@ -448,3 +448,27 @@ fn a_job_that_would_give_a_wrong_result_gets_no_load() {
     assert!(retry.contains("kubectl delete job mistakes"), "{retry}");
     assert_eq!(reader.target.all_requests(), []);
 }
+
+#[test]
+fn a_job_ends_as_its_test_does_and_passes_only_once() {
+    let reader = Reader::new("job-verdict");
+    // With the default backoffLimit, the Job would replace the pods that fail.
+    let job = reader
+        .job_with_step(None)
+        .replace("backoffLimitPerIndex: 0", "");
+    for (limit, codes, end) in [(24, [99, 99], "Failed"), (25, [0, 78], "Complete")] {
+        reader.target.forget();
+        reader.deploy(&job);
+        let options = format!("--wait --late join --threshold http_reqs{{name:row}}:count<{limit}");
+        reader.start(&options).ends_with(codes[0]);
+        let condition = format!("--for=condition={end}");
+        kubectl(&["-n", &reader.name, "wait", "job", &reader.name, &condition, "--timeout=1m"]);
+        let result = reader.result();
+        let pod = result["tminus"]["runners"][0]["runner"].as_str().unwrap();
+        assert_eq!(behaviour_of_pod(&reader.name, pod).exit_code, codes[0]);
+
+        let output = reader.start("--wait").ends_with(codes[1]);
+        assert!(output.contains("delete the Job"), "{output}");
+        assert_eq!(reader.target.rows("main"), (0..24).collect::<Vec<_>>());
+    }
+}

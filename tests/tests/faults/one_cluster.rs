@@ -163,6 +163,11 @@ impl Round {
         if is_api_server_disturbed && self.scheduler.output().contains("context canceled") {
             allowed.push(START_ERROR);
         }
+        // A scheduler can be killed between its last message and its exit.
+        if self.output.contains(" passed") && self.scheduler.output().contains("already delivered")
+        {
+            allowed.push(INCOMPLETE);
+        }
         let is_allowed = allowed.iter().any(|allowed| i32::from(*allowed) == code);
         assert!(is_allowed, "the exit code is {code}, and not one of {allowed:?}");
         self.check(code);

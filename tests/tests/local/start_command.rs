@@ -27,8 +27,8 @@ fn there_is_one_start_time_whatever_the_schedulers_do() {
     let starts: Vec<_> = starts.collect();
     assert!(starts.iter().all(|start| start == &starts[0]), "{starts:?}");
     agents.iter_mut().for_each(|agent| drop(agent.ends_with(0)));
-    // The result of a run that is over can be asked for again.
-    let again = summary(&run.start(&options).ends_with(0));
+    // The result of a run that is over can be asked for again, but does not pass again.
+    let again = summary(&run.start(&options).ends_with(78));
     assert_eq!(again["tminus"]["startAt"], starts[0]);
     assert!(again["metrics"]["http_reqs"]["count"].as_u64() > Some(0));
 }

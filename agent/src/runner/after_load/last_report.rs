@@ -67,12 +67,9 @@ impl Runner<'_> {
             own_code: exit_code,
             is_behind_script: is_behind_script(self.options),
             is_warm_up: self.options.settings.is_warm_up,
-            is_independent: self.options.settings.script.is_some()
-                && self.test.thresholds.is_empty(),
             has_sent_result: false,
             has_got_signal: signal.is_some(),
         };
-        let awaits_verdict = signal.is_none() && ended.needs_verdict(&self.messages.borrow());
 
         // Compress the result, so that it fits into the report.
         let mut packed_result = None;
@@ -97,7 +94,6 @@ impl Runner<'_> {
                 is_aborted_by_k6 || matches!(end, EndReason::Threshold(_));
             report.end.has_setup_failed = self.has_setup_failed(&end, numbers.has_iterations);
             report.end.awaits_metrics = awaits_merged_metrics;
-            report.end.awaits_verdict = awaits_verdict;
             report.end.has_written_users_names = has_written_users_names;
             report.result = packed_result;
             if let Some(counted) = numbers.counted {

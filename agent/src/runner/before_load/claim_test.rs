@@ -31,6 +31,11 @@ impl Claim {
             .unwrap_or(Some(Self::ONLY))
     }
 
+    /// The same for a command that an agent with `--store` runs.
+    pub fn next_in_command(marker: &Path, command_id: u32) -> Option<Self> {
+        Self::next(marker, &command_id.to_string()).unwrap_or(Some(Self::ONLY))
+    }
+
     fn next(marker: &Path, container: &str) -> io::Result<Option<Self>> {
         let path = marker.with_added_extension("count");
         let counting = File::options().append(true).create(true).open(&path)?;

@@ -101,7 +101,7 @@ fn a_script_learns_what_became_of_its_tests() {
         (one([HEALTHY, long]), "0 0", Some(0)),
         (one([evicted, long]), "0", Some(0)),
         (one([with_fault(Fault::Killed, 12), long]), "0", Some(exit::SIGKILLED)),
-        (History { schedulers: killed(), ..one([HEALTHY, long]) }, "0 0", None),
+        (History { schedulers: killed(), ..one([HEALTHY, long]) }, "78 78", None),
         (
             History {
                 schedulers: killed(),
@@ -175,8 +175,8 @@ fn only_a_test_with_a_runner_to_spare_passes_without_a_report() {
         (with_fault(LosesResult, 12), evicted, "99 99 99 99", exit::THRESHOLDS, false),
         (with_fault(Fails, 12), evicted, "107 0 0 0", 0, false),
         (with_fault(Fails, 12), HEALTHY, "107 78 78", exit::INCOMPLETE, false),
-        (with_fault(CutOff, 12), evicted, "99 0 0", 0, true),
-        (with_fault(CutOff, 12), HEALTHY, "99 78 78", exit::INCOMPLETE, false),
+        (with_fault(CutOff, 12), evicted, "78 0 0", 0, true),
+        (with_fault(CutOff, 12), HEALTHY, "78 78 78", exit::INCOMPLETE, false),
     ] {
         let history = History {
             script: Some(EntrypointScript { failing_test: Some(1), ..EntrypointScript::ONE_TEST }),
@@ -420,4 +420,40 @@ fn a_runner_that_is_cut_off_with_the_start_time_counts_towards_extra_load() {
     });
     assert_eq!(count_loads(&simulation), 4);
     assert!(simulation.endings[0].tests[0].warns_of_extra_load);
+}
+
+#[test]
+fn a_container_that_may_run_another_test_is_awaited_until_max_wait() {
+    // The exit code, how many tests tminus sees, and in which minute it ends.
+    for (options, tests, pause, expected) in [
+        ("", 2, 200, (0, 2, 7)),
+        ("--max-wait 5m", 1, 3000, (exit::INCOMPLETE, 1, 5)),
+        ("--max-wait 5m", 2, 400, (exit::INCOMPLETE, 1, 5)),
+        ("--tests 1", 1, 3000, (0, 1, 2)),
+    ] {
+        let script =
+            EntrypointScript { tests, pause: seconds(pause), ..EntrypointScript::ONE_TEST };
+        let history =
+            History { script: Some(script), ..History::with_options(options, &[HEALTHY; 2]) };
+        let ending = &simulate(&history).endings[0];
+        let minute = ending.at.as_secs() / 60;
+        assert_eq!((ending.exit_code, ending.tests.len(), minute), expected, "{options} {pause}");
+    }
+}
+
+#[test]
+fn a_script_that_got_no_verdict_fails_the_run_that_takes_over() {
+    for (begins_at, code) in [(30, 0), (100, exit::INCOMPLETE)] {
+        let schedulers = vec![
+            Scheduler { begins_at: Duration::ZERO, killed_at: Some(seconds(8)) },
+            Scheduler { begins_at: seconds(begins_at), killed_at: None },
+        ];
+        let script = EntrypointScript { ends_at_failure: true, ..EntrypointScript::ONE_TEST };
+        let history = History {
+            schedulers,
+            script: Some(script),
+            ..History::with_options("", &[HEALTHY; 2])
+        };
+        assert_eq!(simulate(&history).endings[0].exit_code, code, "{begins_at}");
+    }
 }

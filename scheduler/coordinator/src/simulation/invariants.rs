@@ -152,16 +152,11 @@ fn is_harmless(history: &History) -> bool {
             && life.setup_takes <= SETUP_TIMEOUT
     });
     let options = history.stage_options();
-    let longest_pause = if options.tests.is_some() {
-        options.max_wait
-    } else {
-        crate::CONTAINER_EXIT_TIMEOUT
-    };
     let is_script_healthy = history.script.is_none_or(|script| {
         script.failing_test.is_none()
             && options.tests.is_none_or(|wanted| wanted <= script.tests)
             && !script.fails_at_end
-            && script.pause < longest_pause
+            && script.pause < options.max_wait
     });
     is_script_healthy
         && are_agents_healthy

@@ -40,7 +40,6 @@ pub struct Returned {
     pub at: Duration,
     pub knew_of_abort: bool,
     /// How long it had waited without a message.
-    pub silence: Duration,
     /// The same if the whole run was aborted, and otherwise zero.
     pub silence_after_abort: Duration,
 }
@@ -200,7 +199,6 @@ impl ModelledAgent {
             code,
             at: now,
             knew_of_abort: self.seen.abort.is_some(),
-            silence,
             silence_after_abort,
         })
     }
@@ -318,7 +316,6 @@ impl ModelledAgent {
         }
         self.report.end.awaits_teardown = false;
         self.report.end.exit_code = Some(code);
-        self.report.end.awaits_verdict = self.ended_k6().needs_verdict(&self.seen);
         self.finished_at = now;
         self.set_phase(Phase::Finished);
     }

@@ -212,13 +212,9 @@ impl Backend for Connection {
         outcome: &Outcome,
         _waited: Duration,
     ) -> Vec<(RunnerName, String)> {
-        let running = |(runner, after)| match after {
-            AfterK6::StillRunning(container) => Some((runner, container)),
-            _ => None,
-        };
         self.after_k6(outcome)
             .into_iter()
-            .filter_map(running)
+            .filter_map(AfterK6::running)
             .collect()
     }
 

@@ -1,4 +1,4 @@
-//! What must be true of every history in which scripts act on what `k6` returns.
+//! What must be true of every history in which a script or a Job acts on what `k6` returns.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -7,20 +7,18 @@ use protocol::LatePolicy;
 
 use super::history::History;
 use super::invariants::{is_complete, require};
-use super::modelled_agent::{ModelledAgent, Returned};
+use super::modelled_agent::ModelledAgent;
 use super::modelled_cluster::Test;
 use super::modelled_pod::Pod;
 use super::{SchedulerEnd, Simulation};
 
-/// No `k6` may take `tminus` for gone after a shorter absence.
-const MIN_ABSENCE: Duration = Duration::from_secs(45);
 const MAX_WAIT_AFTER_ABORT: Duration = Duration::from_secs(10);
 
 /// Returns the first rule that is broken.
 pub fn check(history: &History, simulation: &Simulation) -> Result<(), &'static str> {
-    let Some(script) = history.script else {
+    if history.is_warm_up {
         return Ok(());
-    };
+    }
     let cluster = &simulation.cluster;
     require(cluster.have_scripts_ended(), "a script waits forever")?;
     for test in &cluster.tests {
@@ -29,11 +27,7 @@ pub fn check(history: &History, simulation: &Simulation) -> Result<(), &'static 
             let Some(returned) = agent.returned else { continue };
             if returned.code == 0 {
                 require(!returned.knew_of_abort, "k6 returned 0 in an aborted test")?;
-                let is_excepted = was_without_scheduler(history, agent, returned);
-                require(
-                    is_excepted || has_passed(history, test),
-                    "k6 returned 0 in a failed test",
-                )?;
+                require(has_passed(history, test), "k6 returned 0 in a failed test")?;
             }
             require(
                 returned.silence_after_abort <= MAX_WAIT_AFTER_ABORT,
@@ -46,11 +40,13 @@ pub fn check(history: &History, simulation: &Simulation) -> Result<(), &'static 
             keeps_its_word(history, simulation, ending),
             "the run failed after the scripts were told that it passed",
         )?;
-        // Without `--tests`, nothing tells a long pause from the script's end.
-        let is_warning_enough = ending.has_warning && history.stage_options().tests.is_none();
-        let has_seen_all = ending.tests.len() == script.tests;
+        let has_seen_all = ending.tests.len() == history.script.map_or(1, |script| script.tests);
+        // Nothing shows whether a script that was cut off had further tests.
+        let are_all_removed = pods_with_load(simulation, ending)
+            .iter()
+            .all(|pod| pod.is_removed);
         require(
-            ending.exit_code != 0 || has_seen_all || is_warning_enough,
+            ending.exit_code != 0 || has_seen_all || are_all_removed,
             "the run passed without one of its tests",
         )?;
         let has_missed_load = cluster.tests[ending.tests.len()..]
@@ -73,17 +69,6 @@ fn has_passed(history: &History, test: &Test) -> bool {
         && is_complete(history, test, Duration::MAX)
 }
 
-/// The exception that the manual lists: `tminus` was gone, or out of reach.
-fn was_without_scheduler(history: &History, agent: &ModelledAgent, returned: Returned) -> bool {
-    let is_gone = history
-        .schedulers
-        .iter()
-        .all(|scheduler| scheduler.killed_at.is_some());
-    let away = &history.store_is_away;
-    let was_out_of_reach = agent.is_cut_off() || away.end - away.start > Duration::from_secs(10);
-    returned.silence >= MIN_ABSENCE && (is_gone || was_out_of_reach)
-}
-
 /// A replacement may start together with its predecessor, which is extra load. It must not start after it.
 fn is_load_sent_once(history: &History, test: &Test) -> bool {
     let options = history.stage_options();
@@ -97,22 +82,28 @@ fn is_load_sent_once(history: &History, test: &Test) -> bool {
     options.late == Some(LatePolicy::Join) || test.agents.iter().all(is_with_first)
 }
 
-fn keeps_its_word(history: &History, simulation: &Simulation, ending: &SchedulerEnd) -> bool {
+/// Those of the last test that a scheduler has seen.
+fn pods_with_load<'a>(simulation: &'a Simulation, ending: &SchedulerEnd) -> Vec<&'a Pod> {
     let cluster = &simulation.cluster;
-    let tests = &cluster.tests[..ending.tests.len()];
-    let last_agents = &tests[tests.len() - 1].agents;
+    let agents = &cluster.tests[ending.tests.len() - 1].agents;
     let has_made_load = |pod: &&Pod| {
-        last_agents
+        agents
             .iter()
             .any(|agent| agent.name == pod.name && agent.load_began_at.is_some())
     };
-    let pods: Vec<_> = cluster.pods.iter().filter(has_made_load).collect();
+    cluster.pods.iter().filter(has_made_load).collect()
+}
+
+fn keeps_its_word(history: &History, simulation: &Simulation, ending: &SchedulerEnd) -> bool {
+    let tests = &ending.tests;
+    let pods = pods_with_load(simulation, ending);
     // Nothing shows whether such a suite had further tests.
     let is_suite_cut_off =
         tests.len() > 1 && (history.aborted_at.is_some() || pods.iter().all(|pod| pod.is_removed));
     ending.exit_code == 0
         || !ending.were_told_passed
         || is_suite_cut_off
+        || ending.has_given_up_on_container
         || history
             .stage_options()
             .tests

@@ -91,6 +91,7 @@ impl<P: Backend> StageRun<'_, P> {
             runner_for_teardown: setup_turns::choose_runner_for_teardown(runners),
             announces_teardown: self.start.wait_for == WaitFor::AllEnded,
             announces_verdict: scheduler_judges_thresholds && self.outcome.is_main_test(),
+            is_trial: self.run.is_trial(),
             is_start_only: self.run.settings.options.start_only,
             // Only the backend knows this.
             precedes_container: false,

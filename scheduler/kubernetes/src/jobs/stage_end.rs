@@ -25,10 +25,7 @@ impl Member {
         }
         self.after_k6(outcome)
             .into_iter()
-            .filter_map(|(runner, after)| match after {
-                AfterK6::StillRunning(container) => Some((runner, container)),
-                _ => None,
-            })
+            .filter_map(AfterK6::running)
             .collect()
     }
 

@@ -40,7 +40,7 @@ pub fn after_k6(
         }
         let only_sleeps =
             container.final_sleep() == Some(FinalSleep::RightAfterK6) && !expects_further_test;
-        return (!only_sleeps).then(|| AfterK6::StillRunning(name.clone()));
+        return (!only_sleeps).then(|| AfterK6::StillRunning(format!("the container {name}")));
     };
     let end = runner_end(terminated);
     // A second `k6 run` has a finding of its own.

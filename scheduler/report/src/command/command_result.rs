@@ -25,6 +25,7 @@ use crate::files::file_names::{HTML_REPORT_FILE, subdirectory};
 use crate::files::result_files::{move_result, write_rendered};
 use crate::junit::junit_file;
 use crate::junit::junit_file::{Case, CaseStatus, Suite};
+use crate::wording::judging::findings::ALREADY_DELIVERED;
 use crate::wording::runners::runner_text::runner_lines;
 use crate::{html, markdown, text, why_not_saved};
 
@@ -296,6 +297,7 @@ impl CommandResult {
             CommandFinding::FailedTest { test, .. } => {
                 self.failure_of_test_text(&self.tests[*test])?
             }
+            CommandFinding::AlreadyDelivered => ALREADY_DELIVERED.to_owned(),
             CommandFinding::CutOff => format!(
                 "all pods were removed after test {}, so later tests may be missing",
                 self.tests.len()

@@ -59,6 +59,8 @@ pub enum CommandFinding {
     Runner(RunnerName, RunnerFinding),
     /// All pods of a suite were removed, so none can show that its last test has run.
     CutOff,
+    /// Another command had already shown this suite's result when this one began.
+    AlreadyDelivered,
     /// Fewer tests ran than `--tests` demands.
     MissingTests {
         ran: usize,
@@ -120,9 +122,10 @@ impl CommandFinding {
             }
             Self::IgnoredGate { reason, .. } | Self::FailedTest { reason, .. } => reason,
             Self::OnlyNewTests => ExitReason::ThresholdFailed,
-            Self::CutOff | Self::MissingTests { .. } | Self::IgnoredMissingTest { .. } => {
-                ExitReason::Incomplete
-            }
+            Self::CutOff
+            | Self::AlreadyDelivered
+            | Self::MissingTests { .. }
+            | Self::IgnoredMissingTest { .. } => ExitReason::Incomplete,
             Self::Runner(_, ref finding) => return finding.severity(),
             Self::IgnoredFailure { .. } | Self::DoubtfulTest { .. } | Self::SeveralAtLimit => {
                 return Severity::Warning;
@@ -174,6 +177,7 @@ pub struct SuiteEnd {
     pub after_k6: Vec<(RunnerName, AfterK6)>,
     /// Whether the run was aborted while a further test could still have come.
     pub was_stopped: bool,
+    pub was_delivered: bool,
     /// `--tests`
     pub wanted_tests: Option<usize>,
 }
@@ -204,6 +208,9 @@ pub fn judge_suite(end: &SuiteEnd, tests: &[JudgedTest]) -> Vec<CommandFinding> 
         findings.push(CommandFinding::CutOff);
     }
     findings.extend(judge_list_of_tests(tests, end.wanted_tests));
+    if end.was_delivered {
+        findings.push(CommandFinding::AlreadyDelivered);
+    }
     findings
 }
 

@@ -33,6 +33,8 @@ pub enum Finding {
     StageFailed(StageProblem),
     /// The test, which began at this time, had ended before this command.
     OldResult(DateTime<Utc>),
+    /// Another command had already shown this result when this one began.
+    AlreadyDelivered,
     /// The progress line of a stage that is still running.
     Progress(String),
     /// This error has kept a part of the result from being written.
@@ -221,9 +223,10 @@ impl Finding {
             Self::StageFailed(problem) => Severity::Failure(problem.reason),
             Self::NotSaved(_) => Severity::Failure(ExitReason::NotSaved),
 
-            Self::NotStarted { .. } | Self::NeverAppeared { .. } | Self::AbortedFor(_) => {
-                Severity::Failure(ExitReason::Incomplete)
-            }
+            Self::NotStarted { .. }
+            | Self::AlreadyDelivered
+            | Self::NeverAppeared { .. }
+            | Self::AbortedFor(_) => Severity::Failure(ExitReason::Incomplete),
 
             Self::ThresholdFailed(_)
             | Self::Stopped(_)

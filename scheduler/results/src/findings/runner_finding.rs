@@ -37,8 +37,10 @@ pub enum RunnerFinding {
     CutShort,
     /// k6 passed, but the user's command around it did not.
     CommandFailed(RunnerEnd),
-    /// k6 has finished, but the container with this name had not when tminus stopped waiting.
+    /// k6 has finished, but this container or command had not when tminus stopped waiting.
     StillRunning(String),
+    /// The same, and it may have had another test to run.
+    MayRunTest(String),
     /// Its whole result has arrived, but its pod was then taken away, for this reason.
     RemovedAfterTest(String),
     /// Its container started k6 again, and the agent refused to run that test.
@@ -140,6 +142,7 @@ impl RunnerFinding {
             _ if verdict.has_failed() => return None,
             AfterK6::Failed(end) => Self::CommandFailed(end),
             AfterK6::StillRunning(container) => Self::StillRunning(container),
+            AfterK6::MayRunTest(container) => Self::MayRunTest(container),
             AfterK6::Removed(reason) => Self::RemovedAfterTest(reason),
         })
     }
@@ -156,6 +159,7 @@ impl RunnerFinding {
             | Self::Late { .. }
             | Self::WrongClock { .. }
             | Self::RefusedTest(_)
+            | Self::MayRunTest(_)
             | Self::NoResult(_) => Severity::Failure(ExitReason::Incomplete),
             Self::EndedByThreshold { .. }
             | Self::ThresholdsUnknown(_)

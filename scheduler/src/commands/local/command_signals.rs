@@ -8,6 +8,7 @@ use std::time::Duration;
 use nix::sys::signal::{Signal, kill, raise};
 use nix::unistd::Pid;
 use program::read_text;
+use program::signals::may_be_from_keyboard;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::{sleep, timeout};
 
@@ -22,8 +23,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 ///
 /// `command`: the ID of the command's process. None if it has exited.
 pub fn pass_on(signal: Signal, is_first: bool, command: Option<u32>, shared: &CommandDirectory) {
-    let may_be_from_keyboard = matches!(signal, Signal::SIGINT | Signal::SIGQUIT);
-    if may_be_from_keyboard && is_in_foreground() {
+    if may_be_from_keyboard(signal) {
         return;
     }
     let tests = running_tests(shared);
@@ -85,16 +85,6 @@ fn is_paused(process: Pid) -> bool {
     status_fields(process)
         .first()
         .is_some_and(|state| state == "T")
-}
-
-/// Whether this process is in the foreground of a terminal.
-fn is_in_foreground() -> bool {
-    match &status_fields(Pid::this())[..] {
-        [_state, _parent, group, _session, _terminal, foreground_group, ..] => {
-            group == foreground_group
-        }
-        _ => false,
-    }
 }
 
 /// The fields of `/proc/PID/stat` after the program's name.

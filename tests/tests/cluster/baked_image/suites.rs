@@ -4,6 +4,7 @@ mod mishaps;
 
 use std::time::Duration;
 
+use nix::sys::signal::Signal;
 use serde_json::json;
 use tminus_tests::job::{evict, kubectl};
 use tminus_tests::{Process, until};
@@ -122,4 +123,17 @@ fn the_number_of_tests_outweighs_a_final_sleep_and_an_early_exit() {
     assert!(output.contains("2 of 3 tests ran"), "{output}");
     assert!(output.contains("2 VUs"), "the list has each test's load: {output}");
     reader.assert_whole_load("two", 2);
+}
+
+#[test]
+fn a_container_that_may_run_another_test_must_end() {
+    let reader = Reader::new("never-ends");
+    let killed = reader.start_line("t endless; sleep 600; t second", "");
+    reader.wait_for(2, "/wait");
+    killed.signal(Signal::SIGKILL);
+    // This short limit must not apply to the pods' start.
+    let mut second = reader.start("--wait --max-wait 15s");
+    reader.target.end_load();
+    let output = second.ends_with(78);
+    assert!(output.contains("a test may be missing"), "{output}");
 }

@@ -12,6 +12,9 @@ use crate::wording::judging::warnings::exceptions_text;
 use crate::wording::load::totals_text::{ADVICE_ON_DROPS, no_totals_text};
 use crate::wording::runners::runner_text::line_of_finding;
 
+pub(crate) const ALREADY_DELIVERED: &str = "no test ran now, and an earlier command has already delivered this old result. \
+    To run the test again, delete the Job and create it again, or with --store use a new --run";
+
 /// The line of one finding, with all runners of which the same can be said. None if it has no line.
 ///
 /// `known_code`: an exit code that the line need not repeat.
@@ -47,6 +50,7 @@ pub(super) fn line(summary: &Summary, finding: &Finding, names_stage: bool) -> O
         }
         Finding::StageFailed(problem) => format!("{stage} did not start: {}", problem.error),
         Finding::Progress(text) | Finding::NotSaved(text) => text.clone(),
+        Finding::AlreadyDelivered => ALREADY_DELIVERED.to_owned(),
         Finding::TargetNotObserved(note) => target_note_text(note),
         Finding::NeverAppeared { runners } => {
             format!("{} never appeared", counted(*runners, "runner"))

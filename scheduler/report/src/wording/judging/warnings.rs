@@ -199,6 +199,7 @@ pub fn warning_text(summary: &Summary, finding: &Finding) -> Option<String> {
         | Finding::MixedTypes(_)
         | Finding::FewExceptions { .. }
         | Finding::NoTotals(..)
+        | Finding::AlreadyDelivered
         | Finding::TargetNotObserved(_) => return None,
     })
 }
@@ -233,6 +234,7 @@ fn runner_warning(summary: &Summary, finding: &RunnerFinding) -> Option<String> 
         }
         RunnerFinding::Unexpected
         | RunnerFinding::RefusedTest(_)
+        | RunnerFinding::MayRunTest(_)
         | RunnerFinding::DidNotStart { .. }
         | RunnerFinding::Lost(_)
         | RunnerFinding::EndedByThreshold { .. }

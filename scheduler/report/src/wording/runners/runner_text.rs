@@ -90,7 +90,10 @@ fn text(finding: &RunnerFinding, known_code: Option<u8>) -> Option<String> {
         }
         RunnerFinding::Failed(end) | RunnerFinding::CommandFailed(end) | RunnerFinding::IgnoredThresholds(end) => end_text(end, known_code)?,
         RunnerFinding::StillRunning(container) => {
-            format!("the container {container} is still running after k6: its later commands may yet fail, and no further test will start in it. If it has more tests, give their number with --tests")
+            format!("{container} is still running after k6: its later commands may yet fail, and no further test will start in it. If it has more tests, give their number with --tests")
+        }
+        RunnerFinding::MayRunTest(container) => {
+            format!("{container} is still running after k6, so a test may be missing: raise --max-wait. If it never ends, give the number of tests with --tests N")
         }
         RunnerFinding::RemovedAfterTest(reason) => {
             format!("the result is complete, but any later commands or tests were cut off: {reason}")

@@ -46,6 +46,7 @@ fn a_second_tminus_takes_over_in_the_second_test() {
     for (number, test) in [(1, "first"), (2, "endless"), (3, "last")] {
         reader.assert_whole_load(test, number);
     }
+    reader.start("--wait").ends_with(78);
     let files = fs::read_dir(reader.directory.path().join("history")).unwrap();
     assert_eq!(
         files
