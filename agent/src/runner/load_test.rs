@@ -73,7 +73,7 @@ impl LoadTest {
         let program = command.words[0].clone();
         let cannot_run = |error| EndReason::CannotRun(program.clone(), error);
         // Find the script among the arguments. In `k6 run --new-flag a.js`, `a.js` could also be the flag's value.
-        let command = with_users_variables(flags::with_script_found(command));
+        let command = with_users_variables(flags::with_script_found(command), !options.is_local());
         let variables = options.variables();
         let directory = options
             .private_directory

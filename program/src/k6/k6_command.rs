@@ -22,7 +22,7 @@ pub use words::{first_argument, is_flag_of_k6};
 pub const FLAGS_NOT_FOR_ARCHIVE: &str =
     "address console-output features linger log-output no-usage-report out paused";
 
-/// The variable in which `tminus local` lists the names of its `-e` options for the agents, separated by commas.
+/// The variable in which `tminus` lists the names of the variables of `-e` that are not flags, for the agents, separated by commas.
 pub const NAMES_OF_ENV_FLAGS: &str = "TMINUS_ENV_NAMES";
 
 /// What the command does.

@@ -2,25 +2,42 @@
 //! machine.
 
 use std::ffi::{OsStr, OsString};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
+use model::Error;
 use program::guessed_k6::read_command;
 use program::k6_command::{Piece, pieces, rewrite_path_in_value, variable_for_flag};
 use program::{K6Command, warn_once};
+
+use crate::absolute_without_dots;
 
 /// Flags that name an input file.
 const READING_FLAGS: [&str; 2] = ["config", "secret-source"];
 
 /// The paths of the files that k6 reads because of flags such as `--config`.
 pub fn paths_of_flags(k6: &K6Command) -> Vec<&Path> {
+    READING_FLAGS
+        .into_iter()
+        .flat_map(|flag| paths_of_flag(k6, flag))
+        .collect()
+}
+
+/// The absolute paths of this machine's files that `--secret-source` names, in the order of the flags.
+pub fn secret_source_files(k6: &K6Command) -> Result<Vec<PathBuf>, Error> {
+    paths_of_flag(k6, "secret-source")
+        .into_iter()
+        .filter(|path| path.is_file())
+        .map(absolute_without_dots)
+        .collect()
+}
+
+fn paths_of_flag<'a>(k6: &'a K6Command, flag: &str) -> Vec<&'a Path> {
     let mut paths = Vec::new();
-    for flag in READING_FLAGS {
-        for value in k6.values(flag) {
-            // A value can contain more than a path, as in `--secret-source file=keys.txt`.
-            for piece in pieces(flag, value) {
-                if let Piece::Path(path) = piece {
-                    paths.push(Path::new(path));
-                }
+    for value in k6.values(flag) {
+        // A value can contain more than a path, as in `--secret-source file=keys.txt`.
+        for piece in pieces(flag, value) {
+            if let Piece::Path(path) = piece {
+                paths.push(Path::new(path));
             }
         }
     }

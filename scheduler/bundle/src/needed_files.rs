@@ -13,7 +13,7 @@ use tracing::info;
 
 use crate::advised_command::{archive_command, inspect_command};
 use crate::code::ScriptCode;
-use crate::flag_files::paths_of_flags;
+use crate::flag_files::{paths_of_flags, secret_source_files};
 use crate::packed_by_k6::{NotListed, variables_of_first_runner};
 use crate::project::{Project, real_path};
 use crate::{absolute_without_dots, packed_by_k6};
@@ -37,8 +37,10 @@ pub struct BundleOptions {
 
 /// What a script needs from this machine.
 pub struct Bundle {
-    /// The absolute paths of the script, of all files that it needs, and of those in k6 flags such as `--config`.
+    /// The absolute paths of the script, of all files that it needs, and of that of `--config`.
     pub files: BTreeSet<PathBuf>,
+    /// Those of the files of `--secret-source`.
+    pub secret_files: Vec<PathBuf>,
     /// The environment variables that the script may read.
     pub variables: BTreeSet<String>,
     /// Why the runners will probably not be able to load the script, and the command that shows more.
@@ -63,21 +65,28 @@ pub async fn find_files(
         .filter(|path| path.is_file())
         .map(absolute_without_dots)
         .collect::<Result<_, _>>()?;
+    let mut allowed_files = BTreeSet::new();
     for path in &options.allow_file {
         let mistake = format!("--allow-file {}: there is no such file", path.display());
         check(path.is_file(), mistake)?;
-        files_named_by_user.insert(absolute_without_dots(path)?);
+        allowed_files.insert(absolute_without_dots(path)?);
     }
+    files_named_by_user.extend(allowed_files.clone());
     // The project is the script's repository, or else its directory. It decides which files may be sent.
     let mut project = Project::for_script(&script, kubeconfig_files);
     project.named_by_user = files_named_by_user.clone();
+    let secret_files = secret_source_files(k6)?;
+    for file in &secret_files {
+        check_file(file, &project)?;
+        files_named_by_user.remove(file);
+    }
 
     if is_archive(&script) {
         // It contains all that its script needs.
         let mut files = files_named_by_user;
         files.insert(script);
         check_files(&files, &project)?;
-        return Ok(Bundle { files, variables: BTreeSet::new(), load_problem: None });
+        return Ok(Bundle { files, secret_files, variables: BTreeSet::new(), load_problem: None });
     }
 
     let code = ScriptCode::new(&script, &project, k6);
@@ -128,9 +137,19 @@ pub async fn find_files(
     set_by_runner.retain(|(name, _value)| facts.variables.contains(*name));
     let load_problem = load_problem
         .map(|problem| format!("{problem}: try `{}`", inspect_command(k6, &set_by_runner)));
+    for file in &secret_files {
+        let path = file.display();
+        check(
+            !files.contains(file) || allowed_files.contains(file),
+            format!(
+                "the script opens {path}, so that file of --secret-source would also be in a ConfigMap: read it only \
+                 with k6/secrets, or add --allow-file {path}"
+            ),
+        )?;
+    }
     files.extend(files_named_by_user);
     check_files(&files, &project)?;
-    Ok(Bundle { files, variables: facts.variables, load_problem })
+    Ok(Bundle { files, secret_files, variables: facts.variables, load_problem })
 }
 
 /// Whether a file is from `k6 archive`. Like k6, this goes by its content.

@@ -10,6 +10,7 @@ mod k6_outputs;
 mod lists;
 mod shipping;
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::PathBuf;
 
@@ -45,6 +46,8 @@ pub struct Manifest {
     script_files: Vec<ScriptFile>,
     /// The environment variables of this process that the script or k6 would read, and that `-e` does not set.
     variables_set_here: Vec<String>,
+    /// The data of the Job's Secret: the values of `-e NAME`, and the files of `--secret-source`.
+    passed_values: BTreeMap<String, Vec<u8>>,
 }
 
 /// A file on this machine that the pods get.
@@ -74,6 +77,9 @@ impl Manifest {
                 manifest.change_pods(changes);
             }
             manifest.warn_of_variables_left_here();
+            if !options.dry_run {
+                manifest.check_passed_values()?;
+            }
         }
         set_runners(&mut manifests, options)?;
         for manifest in &mut manifests {

@@ -20,6 +20,7 @@ mod manifests;
 mod observed;
 mod permissions;
 mod recipes;
+mod secrets;
 mod shipped_job;
 #[path = "../both/stage_failures.rs"]
 mod stage_failures;

@@ -1,6 +1,5 @@
 //! What those who take part in a load test cannot do in a real cluster: its pods, and the pipeline that starts them.
 
-use std::fs;
 use std::io::Write;
 use std::process::Command;
 
@@ -8,7 +7,7 @@ use serde_json::{Value, json};
 use tempfile::NamedTempFile;
 use tminus_tests::job::{kubeconfig, kubectl, try_kubectl};
 use tminus_tests::run::summary;
-use tminus_tests::{Job, Process, Target, program, project, script, until};
+use tminus_tests::{Job, Process, Target, program, script, until};
 
 const NODE: &str = "10.89.0.1";
 

@@ -3,6 +3,7 @@
 
 mod api_server;
 mod created_job;
+mod passed_values;
 mod unpacking;
 
 use std::fs;
@@ -52,7 +53,7 @@ fn a_dry_run_says_what_the_runners_will_lack() {
     for (code, options, says, does_not_say) in [
         (reads_orders, "-v", "\n  prices.js\n", "not be able to load"),
         (reads_orders, "", "-e K6_VUS -e ORDERS", "UNUSED"),
-        (reads_orders, "-e ORDERS -e K6_VUS", "--env=ORDERS=10", "do not get"),
+        (reads_orders, "-e ORDERS -e K6_VUS", "key: ORDERS", "do not get"),
         (reads_orders, "-e K6_VUS", "name: K6_VUS", "-e K6_VUS"),
         ("import './missing.js'", "", "\"./missing.js\", which does not exist", "rejects"),
         ("const = 1", "", "syntax error", "rejects"),
@@ -192,7 +193,7 @@ fn a_file_with_secrets_comes_along_if_the_user_names_it() {
     let mut command = scheduler("main.js", directory.path(), Some(&with_k6), &server);
     command.args(["--allow-file", ".env", "--", "--secret-source=file=secrets.env"]);
     let output = Process::start(&mut command).ends_with(69);
-    assert_eq!(packed_files(&server), [".env", "main.js", "secrets.env"], "{output}");
+    assert_eq!(packed_files(&server), [".env", "main.js"], "{output}");
 }
 
 #[test]

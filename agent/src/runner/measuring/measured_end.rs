@@ -1,10 +1,13 @@
 //! What k6 has measured when it exits, and what that says about how the runner ended.
 
+use std::collections::BTreeSet;
+use std::env;
 use std::time::Duration;
 
 use measure::health::{Cgroup, cpu_use_of_k6};
 use measure::metrics::TestTime;
 use measure::{SteadyTime, TENTH_OF_SECOND};
+use program::k6_command::NAMES_OF_ENV_FLAGS;
 use program::steady_clock::steady_now;
 use protocol::measurements::MadeWith;
 use protocol::{RunnerResult, StartPlan, Timeline};
@@ -168,15 +171,17 @@ impl Measuring<'_> {
     fn made_with(&self) -> MadeWith {
         let env_flags = self.test.command.values("env");
         // Keep only the name of each `--env NAME=VALUE`, because the value may be a secret.
-        let variables: Vec<_> = env_flags
+        let mut variables: BTreeSet<_> = env_flags
             .iter()
             .map(|variable| variable.split('=').next().unwrap_or_default().to_owned())
             .collect();
+        let passed = env::var(NAMES_OF_ENV_FLAGS).unwrap_or_default();
+        variables.extend(passed.split_terminator(',').map(str::to_owned));
         let container = Cgroup::for_this_container();
         MadeWith {
             k6_version: self.test.script.k6_version.clone(),
             script: self.test.script.file_name.clone(),
-            variables,
+            variables: variables.into_iter().collect(),
             cpu_limit: container.cpu_limit(),
             memory_limit: container.memory_limit(),
         }

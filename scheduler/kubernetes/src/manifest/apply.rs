@@ -6,5 +6,6 @@ pub mod apply_rbac;
 pub mod create_objects;
 pub mod field_owners;
 pub mod old_job;
+mod passed_secret;
 pub mod printed;
 pub mod rbac;

@@ -6,6 +6,7 @@ pub mod added_runs;
 pub mod agent_in_pods;
 pub mod for_clusters;
 pub mod overrides;
+pub(super) mod passed_values;
 pub mod pod_changes;
 pub mod prepare;
 pub mod pull_secrets;

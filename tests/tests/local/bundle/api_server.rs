@@ -37,6 +37,8 @@ struct Objects {
     nodes: Nodes,
     job: Option<Value>,
     config_maps: Vec<Value>,
+    secrets: Vec<Value>,
+    forbids_secrets: bool,
     /// The methods and paths of all requests so far.
     requests: HashSet<(String, String)>,
 }
@@ -83,6 +85,14 @@ impl ApiServer {
     /// The ConfigMaps in the order in which they were created.
     pub fn config_maps(&self) -> Vec<Value> {
         lock(&self.objects).config_maps.clone()
+    }
+
+    pub fn secrets(&self) -> Vec<Value> {
+        lock(&self.objects).secrets.clone()
+    }
+
+    pub fn forbid_secrets(&self) {
+        lock(&self.objects).forbids_secrets = true;
     }
 
     /// The Job, if one was created.
@@ -231,6 +241,15 @@ fn answer(request: &Request, objects: &mut Objects) -> Answer {
             };
             objects.job = Some(job.clone());
             Answer { code: 200, body: job }
+        }
+        "POST" if request.path.ends_with("/selfsubjectaccessreviews") => {
+            let mut review = request.body.clone();
+            review["status"] = json!({"allowed": !objects.forbids_secrets});
+            Answer { code: 201, body: review }
+        }
+        "POST" if request.path.ends_with("/secrets") && !objects.forbids_secrets => {
+            objects.secrets.push(request.body.clone());
+            Answer { code: 201, body: request.body.clone() }
         }
         "POST" if request.path.ends_with("/configmaps") => {
             let name = &request.body["metadata"]["name"];

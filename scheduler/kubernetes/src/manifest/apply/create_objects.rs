@@ -73,33 +73,35 @@ impl Manifest {
         }
         // Create the permissions of the runners' service account, if they are missing.
         self.apply_rbac(client).await?;
-        let mut job = self.job.clone();
+        let secret = self.new_secret_name();
+        let mut job = self.job_with_secret(&secret);
         // The runners use their own service account, so they would lack the pull secrets of the account `default`.
         add_pull_secrets(client, &mut job).await;
-        let Some(package) = package else {
+        if package.is_none() && self.passed_values.is_empty() {
             return self.create_job(client, cluster, &job).await;
-        };
+        }
 
-        if is_started_by_others(&self.typed_job()?) {
-            let created = self
-                .create_after_package(client, cluster, &job, package)
-                .await;
-            if created.is_err() {
-                // No Job owns the package, so Kubernetes would never delete it.
-                package.delete(client).await;
+        let completed = if is_started_by_others(&self.typed_job()?) {
+            match package {
+                Some(package) => {
+                    self.create_after_package(client, cluster, &job, package)
+                        .await?
+                }
+                None => self.create_job(client, cluster, &job).await?,
             }
-            return created;
-        }
-
-        // Create the Job first, because the package's ConfigMaps need its UID to name it as their owner. Keep it
-        // suspended until they exist, so that no pod starts without them.
-        job["spec"]["suspend"] = json!(true);
-        self.create_job(client, cluster, &job).await?;
-        if let Err(error) = self.resume_with_package(client, package).await {
+            // If a queue starts the Job at once, its pods wait for the Secret.
+            self.complete_suspended_job(client, &secret).await
+        } else {
+            // Create the Job first, because the Secret and the package's ConfigMaps need its UID to name it as their
+            // owner. Keep it suspended until they exist, so that no pod starts without them.
+            job["spec"]["suspend"] = json!(true);
+            self.create_job(client, cluster, &job).await?;
+            self.complete_and_resume(client, &secret, package).await
+        };
+        if completed.is_err() {
             self.delete_job(client).await;
-            return Err(error.into());
         }
-        Ok(())
+        Ok(completed?)
     }
 
     /// `job`: `self.job` with the changes for this cluster, such as its pull secrets.
@@ -132,8 +134,15 @@ impl Manifest {
         job: &Value,
         package: &Package,
     ) -> Result<(), Error> {
-        package.store(client, &self.typed_job()?).await?;
-        self.create_job(client, cluster, job).await?;
+        let creation = async {
+            package.store(client, &self.typed_job()?).await?;
+            self.create_job(client, cluster, job).await
+        };
+        if let Err(error) = creation.await {
+            // No Job owns the package, so Kubernetes would never delete it.
+            package.delete(client).await;
+            return Err(error);
+        }
 
         // Make the Job the owner of the package, so that Kubernetes cleans up if this program is killed. Errors are
         // ignored, because this program normally deletes the package itself at the end of the run.
@@ -151,11 +160,26 @@ impl Manifest {
         Ok(())
     }
 
-    /// Stores the package for the suspended Job, and then lets the Job create its pods.
-    async fn resume_with_package(&self, client: &Client, package: &Package) -> kube::Result<()> {
+    /// Creates the Secret for a Job that this program does not resume.
+    async fn complete_suspended_job(&self, client: &Client, secret: &str) -> kube::Result<()> {
         let jobs = Api::<Job>::default_namespaced(client.clone());
         let job = retry_while_busy(|| jobs.get(self.name())).await?;
-        package.store(client, &job).await?;
+        self.create_secret(client, secret, &job).await
+    }
+
+    /// Creates the Secret and stores the package for the suspended Job, and then lets the Job create its pods.
+    async fn complete_and_resume(
+        &self,
+        client: &Client,
+        secret: &str,
+        package: Option<&Package>,
+    ) -> kube::Result<()> {
+        let jobs = Api::<Job>::default_namespaced(client.clone());
+        let job = retry_while_busy(|| jobs.get(self.name())).await?;
+        self.create_secret(client, secret, &job).await?;
+        if let Some(package) = package {
+            package.store(client, &job).await?;
+        }
         if job_objects::queue(&job).is_some() {
             // The manifest named no queue, but Kueue put the Job into a default one. Only Kueue may resume it now.
             return Ok(());

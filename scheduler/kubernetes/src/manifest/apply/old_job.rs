@@ -7,7 +7,7 @@ use k8s_openapi::api::core::v1::Pod;
 use kube::api::{DeleteParams, ListParams, Preconditions};
 use kube::core::response::reason;
 use kube::{Api, Client, ResourceExt};
-use model::{Error, name_with_node};
+use model::{Error, check, name_with_node};
 use program::signs_of_life::with_signs_of_life;
 use program::terminal::print_error_line;
 use protocol::RunnerName;
@@ -15,6 +15,7 @@ use protocol::store::retry::retry_while_busy;
 use tokio::time::{Instant, sleep};
 
 use crate::manifest::Manifest;
+use crate::manifest::script::RUNNER_LABEL;
 use crate::running_jobs::is_run_over;
 use crate::{ClusterOptions, job_objects};
 
@@ -31,7 +32,8 @@ const KILL_TIMEOUT: Duration = Duration::from_secs(10);
 const MAX_LISTED_PODS: usize = 3;
 
 impl Manifest {
-    /// Deletes the old Job, if there is one, and waits until it is gone. Fails if it is still running.
+    /// Deletes the old Job, if there is one, and waits until it is gone. Fails if it is still running, if
+    /// it is somebody else's, or if the new one could not get its Secret.
     ///
     /// - `cluster`: the options that select the cluster, for the error message.
     /// - `replace`: delete the old Job even if it is still running.
@@ -43,7 +45,10 @@ impl Manifest {
     ) -> Result<(), Error> {
         let name = self.name();
         let jobs = Api::<Job>::default_namespaced(client.clone());
-        let search = retry_while_busy(|| jobs.get_opt(name));
+        let search = async {
+            self.check_right_to_create_secret(client).await?;
+            Ok::<_, Error>(retry_while_busy(|| jobs.get_opt(name)).await?)
+        };
         let waiting_for_cluster = || "still waiting for the cluster to respond".to_owned();
         let Some(job) = with_signs_of_life(search, waiting_for_cluster).await? else {
             return Ok(());
@@ -68,6 +73,7 @@ impl Manifest {
         let mut deletion_seen_at = None;
         let mut pods_checked_at = found_at;
         while let Some(job) = old_job {
+            self.check_is_replaceable(&job)?;
             let is_being_deleted = job.metadata.deletion_timestamp.is_some();
             if is_being_deleted {
                 let waited = deletion_seen_at.get_or_insert_with(Instant::now).elapsed();
@@ -90,6 +96,27 @@ impl Manifest {
         }
         Ok(())
     }
+
+    /// A manifest says which Job it replaces. A script's name can be that of any Job by chance.
+    fn check_is_replaceable(&self, old_job: &Job) -> Result<(), Error> {
+        let is_for_script = !self.script_files.is_empty();
+        check(
+            !is_for_script || is_job_of_script(old_job),
+            format!(
+                "the Job {} exists, and tminus did not create it for a script: give the new one another name with --name",
+                old_job.name_any()
+            ),
+        )
+    }
+}
+
+fn is_job_of_script(job: &Job) -> bool {
+    let metadata = job
+        .spec
+        .as_ref()
+        .and_then(|spec| spec.template.metadata.as_ref());
+    let labels = metadata.and_then(|metadata| metadata.labels.as_ref());
+    labels.is_some_and(|labels| labels.contains_key(RUNNER_LABEL))
 }
 
 /// Lets a deleted Job go without its pods if they will not stop, and fails if the wait for them takes too long.

@@ -6,6 +6,7 @@ use k8s_openapi::ByteString;
 use model::{Error, check, on_file};
 use serde_json::{Value, json};
 
+use crate::manifest::changes::passed_values::PRINTED_NAME;
 use crate::manifest::lists::append;
 use crate::manifest::shipping::package::MAX_MEGABYTES;
 use crate::manifest::{Manifest, pod_spec_mut};
@@ -19,7 +20,7 @@ impl Manifest {
     /// The manifest in YAML, with the files of the script.
     pub fn to_yaml(&self) -> Result<String, Error> {
         let mut objects = self.other_objects.clone();
-        let mut job = self.job.clone();
+        let mut job = self.job_with_secret(PRINTED_NAME);
         if !self.script_files.is_empty() {
             let config_map = self.mount_script_files(&mut job)?;
             objects.push(config_map);

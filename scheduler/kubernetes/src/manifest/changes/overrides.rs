@@ -1,15 +1,16 @@
 //! Applies the user's command-line options to the containers that run k6. They override the manifest.
 
+use bundle::secret_source_files;
 use model::Error;
 use program::guessed_k6::runs_k6_itself;
-use program::k6_command::ADDED_FLAGS;
+use program::k6_command::{ADDED_FLAGS, NAMES_OF_ENV_FLAGS};
 use protocol::StageName;
 use protocol::StageSettings;
 use serde_json::{Value, json};
 
 use super::prepare::override_variable;
 use super::resources::change_resources;
-use super::variables::{env_flags, escape, passed_options_of_k6};
+use super::variables::{env_flags, escape, passed_variables, with_users_flags};
 use crate::job_objects::PodContainer;
 use crate::manifest::input::stage_containers::find_stages;
 use crate::manifest::lists::{append, insert};
@@ -20,6 +21,18 @@ impl Manifest {
     /// Applies options such as `--image`, `-e` and k6's flags to each test stage: the warm-ups and the main test.
     pub fn add_user_options(&mut self, options: &JobOptions) -> Result<(), Error> {
         let variables = variables_from_options(options);
+        for (name, value) in passed_variables(options) {
+            self.passed_values
+                .insert(name.to_owned(), value.into_bytes());
+        }
+        let is_job_for_script = !options.scripts.is_empty();
+        let mut flags_of_main_test = options.k6.clone();
+        if !is_job_for_script && !self.mounted_secret_files().is_empty() {
+            // `--dry-run` has printed this Job with its `--secret-source`. Only the files are missing.
+            let k6 = with_users_flags(vec!["k6".into(), "run".into()], options);
+            self.add_secret_files(&secret_source_files(&k6)?)?;
+            flags_of_main_test = without_secret_sources(&options.k6);
+        }
         // Find the containers that run k6 in a typed copy of the Job, and change them in the Job's JSON.
         let job = self.typed_job()?;
         let stages = find_stages(job_objects::containers_of_job(&job), &options.stages)?;
@@ -31,7 +44,6 @@ impl Manifest {
             for variable in &variables {
                 override_variable(container, variable);
             }
-            let is_job_for_script = !options.scripts.is_empty();
             if is_job_for_script {
                 // This program created the Job, and has already built the options below into it.
                 continue;
@@ -42,11 +54,11 @@ impl Manifest {
             if !options.requests.is_empty() || !options.limits.is_empty() {
                 change_resources(&mut container["resources"], options);
             }
-            // The values of `-e` become flags for k6, not environment variables of the container.
+            // The values of `-e NAME=VALUE` become flags for k6, not environment variables of the container.
             let mut flags = env_flags(options);
             // Flags such as `--duration` are for the main test. Warm-ups, which run in init containers, have their own.
             if !stage.container.is_init || stage.name == StageName::main() {
-                flags.extend_from_slice(&options.k6);
+                flags.extend_from_slice(&flags_of_main_test);
             }
             add_flags_for_k6(&stage.container, container, flags);
         }
@@ -56,7 +68,15 @@ impl Manifest {
 
 /// The options that the agent or k6 reads from its environment.
 fn variables_from_options(options: &JobOptions) -> Vec<Value> {
-    let mut variables = passed_options_of_k6(options);
+    let passed = passed_variables(options);
+    let mut variables: Vec<_> = passed
+        .iter()
+        .map(|(name, value)| json!({"name": name, "value": escape(value)}))
+        .collect();
+    if !passed.is_empty() {
+        let names: Vec<_> = passed.iter().map(|(name, _value)| *name).collect();
+        variables.push(json!({"name": NAMES_OF_ENV_FLAGS, "value": names.join(",")}));
+    }
     let settings =
         StageSettings { split: options.split, setup: options.setup, ..StageSettings::default() };
     for (name, value) in settings.variables() {
@@ -70,6 +90,19 @@ fn variables_from_options(options: &JobOptions) -> Vec<Value> {
         variables.push(json!({"name": "K6_AUTO_EXTENSION_RESOLUTION", "value": "false"}));
     }
     variables
+}
+
+fn without_secret_sources(flags: &[String]) -> Vec<String> {
+    let mut kept = Vec::new();
+    let mut words = flags.iter();
+    while let Some(word) = words.next() {
+        if word == "--secret-source" {
+            let _value = words.next();
+        } else if !word.starts_with("--secret-source=") {
+            kept.push(word.clone());
+        }
+    }
+    kept
 }
 
 /// Passes more flags to a container's k6. `json`: the same container in the manifest, which is changed.

@@ -1,11 +1,13 @@
 //! The runners do not get this machine's environment, which may contain secrets. `-e NAME` passes one variable on, and
 //! a warning names those that would have made a difference to plain k6.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::env;
+use std::ffi::OsString;
 
+use bundle::with_file_of_variable;
+use program::guessed_k6::read_command;
 use program::{K6Command, warn_once};
-use serde_json::{Value, json};
 
 use crate::JobOptions;
 use crate::manifest::{Manifest, pod_spec};
@@ -15,38 +17,43 @@ const PREFIX_OF_OPTIONS: &str = "K6_";
 /// These are often set for a whole machine or pipeline, and do not change the test.
 const HARMLESS_OPTIONS: [&str; 3] = ["K6_NO_COLOR", "K6_NO_USAGE_REPORT", "K6_VERSION"];
 
-/// k6's flags for `-e NAME=VALUE` and `-e NAME`.
+/// k6's flags for `-e NAME=VALUE`.
 pub fn env_flags(options: &JobOptions) -> Vec<String> {
-    let mut flags = Vec::new();
+    let with_value = options.env.iter().filter(|variable| variable.contains('='));
+    with_value
+        .map(|variable| format!("--env={variable}"))
+        .collect()
+}
+
+/// The variables of `-e NAME`, with their values on this machine.
+pub fn passed_variables(options: &JobOptions) -> Vec<(&str, String)> {
+    let mut passed = BTreeMap::new();
     for variable in &options.env {
-        if variable.contains('=') {
-            flags.push(format!("--env={variable}"));
+        if let Some((name, _value)) = variable.split_once('=') {
+            // The last option for a name counts.
+            passed.remove(name);
         } else if let Ok(value) = env::var(variable) {
-            flags.push(format!("--env={variable}={value}"));
+            passed.insert(variable.as_str(), value);
         } else {
             warn_once(format!(
                 "-e {variable} has no effect, because that variable is not set here"
             ));
         }
     }
-    flags
+    passed.into_iter().collect()
 }
 
-/// The container's variables for `-e K6_VUS` and the like. k6 takes no options from its flag `--env`.
-pub fn passed_options_of_k6(options: &JobOptions) -> Vec<Value> {
-    let variables = passed_variables_of_k6(options).into_iter();
-    variables
-        .map(|(name, value)| json!({"name": name, "value": escape(&value)}))
-        .collect()
-}
-
-pub fn passed_variables_of_k6(options: &JobOptions) -> Vec<(&str, String)> {
-    options
-        .env
-        .iter()
-        .filter(|name| name.starts_with(PREFIX_OF_OPTIONS) && !name.contains('='))
-        .filter_map(|name| Some((name.as_str(), env::var(name).ok()?)))
-        .collect()
+/// Adds the user's flags for k6 to a command, and those that stand for passed variables such as `K6_CONFIG`.
+pub fn with_users_flags(mut words: Vec<OsString>, options: &JobOptions) -> K6Command {
+    words.extend(env_flags(options).into_iter().map(OsString::from));
+    words.extend(options.k6.iter().map(OsString::from));
+    let mut k6 = read_command(words);
+    for (name, value) in passed_variables(options) {
+        if name.starts_with(PREFIX_OF_OPTIONS) {
+            k6 = with_file_of_variable(k6, name, &value);
+        }
+    }
+    k6
 }
 
 /// The variables of this process that the script or k6 would read, and that the command does not set.
@@ -85,7 +92,7 @@ impl Manifest {
         if !names.is_empty() {
             warn_once(format!(
                 "the runners do not get these variables, which are set here, and which the test reads: {}. To pass them \
-                 on: -e {}. For a secret, use a Secret with --pod",
+                 on: -e {}",
                 names.join(", "),
                 names.join(" -e ")
             ));

@@ -1,5 +1,6 @@
 //! Reads a load test from the files that the user specifies with `-f`. These files may contain other objects too.
 
+use std::collections::BTreeMap;
 use std::mem;
 
 use model::Error;
@@ -64,6 +65,7 @@ pub fn read_manifests(options: &JobOptions) -> Result<Vec<Manifest>, Error> {
             runners_in_clusters: Vec::new(),
             script_files: Vec::new(),
             variables_set_here: Vec::new(),
+            passed_values: BTreeMap::new(),
         });
     }
     Ok(manifests)

@@ -1,14 +1,10 @@
 //! `tminus run script.js`: creates a Job for a user who has only a script.
 
-use std::collections::BTreeSet;
-use std::ffi::OsString;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use bundle::{
-    Bundle, absolute_without_dots, directory_of, find_files, rewrite_paths, with_file_of_variable,
-};
+use bundle::{Bundle, absolute_without_dots, directory_of, find_files, rewrite_paths};
 use model::{Error, script_names};
-use program::guessed_k6::read_command;
 use program::warn_once;
 use serde_json::{Value, json};
 
@@ -17,9 +13,10 @@ use crate::JobOptions;
 use crate::access::kubeconfig::files_with_access;
 use crate::manifest::apply::printed::DIRECTORY_OF_CONFIG_MAP;
 use crate::manifest::changes::agent_in_pods::FILES_DIRECTORY;
+use crate::manifest::changes::passed_values::path_of_secret_file;
 use crate::manifest::changes::resources;
 use crate::manifest::changes::variables::{
-    env_flags, escape, passed_variables_of_k6, variables_set_here,
+    escape, passed_variables, variables_set_here, with_users_flags,
 };
 use crate::manifest::{Manifest, ScriptFile};
 
@@ -32,8 +29,8 @@ pub(crate) const K6_IMAGE: &str =
 const DELETED_AFTER_SECONDS: u32 = 24 * 60 * 60;
 /// The only directory that the containers can write to, because many clusters forbid changes to the image's files.
 const WRITABLE_DIRECTORY: &str = "/tmp";
-/// The label of the pods of all scripts, by which they keep apart.
-const RUNNER_LABEL: &str = "tminus/runner";
+/// The label of the pods of all scripts, by which they keep apart, and by which `run` knows its own Jobs.
+pub(crate) const RUNNER_LABEL: &str = "tminus/runner";
 
 /// Creates a manifest for each of the user's scripts.
 pub(crate) async fn make_manifests(options: &JobOptions) -> Result<Vec<Manifest>, Error> {
@@ -62,16 +59,11 @@ async fn make_manifest(
 ) -> Result<Manifest, Error> {
     refuse_manifest(script)?;
     // Build k6's command with this machine's paths first. They are replaced with the pod's paths below.
-    let mut words: Vec<OsString> = vec!["k6".into(), "run".into(), script.into()];
-    words.extend(env_flags(options).into_iter().map(OsString::from));
-    words.extend(options.k6.iter().map(OsString::from));
-    let mut k6 = read_command(words);
-    for (name, value) in passed_variables_of_k6(options) {
-        k6 = with_file_of_variable(k6, name, &value);
-    }
+    let k6 = with_users_flags(vec!["k6".into(), "run".into(), script.into()], options);
+    let k6_here = k6.clone().with_env_flags(&passed_variables(options));
 
-    let Bundle { files, variables, load_problem } =
-        find_files(script, &k6, runners, &options.bundle, &files_with_access()).await?;
+    let Bundle { files, secret_files, variables, load_problem } =
+        find_files(script, &k6_here, runners, &options.bundle, &files_with_access()).await?;
     // In a real run, the runners soon report k6's own error.
     if options.dry_run
         && let Some(problem) = load_problem
@@ -88,7 +80,9 @@ async fn make_manifest(
     } else {
         FILES_DIRECTORY
     };
-    let k6_in_pod = rewrite_paths(&k6, |path| path_in_pod(path, &script_files, directory_in_pod));
+    let k6_in_pod = rewrite_paths(&k6, |path| {
+        path_in_pod(path, &secret_files, &script_files, directory_in_pod)
+    });
     // Skip the first word, `k6`, because the image starts k6 by itself.
     let arguments: Vec<_> = k6_in_pod.words[1..]
         .iter()
@@ -96,14 +90,18 @@ async fn make_manifest(
         .map(|word| escape(&word.to_string_lossy()))
         .collect();
 
-    Ok(Manifest {
+    let mut manifest = Manifest {
         job: make_job(name, &arguments, options),
         other_objects: Vec::new(),
         // `set_runners` fills this in later.
         runners_in_clusters: Vec::new(),
         script_files,
-        variables_set_here: variables_set_here(&variables, &k6),
-    })
+        variables_set_here: variables_set_here(&variables, &k6_here),
+        passed_values: BTreeMap::new(),
+    };
+    manifest.add_secret_files(&secret_files)?;
+    manifest.mount_secret_files(secret_files.len());
+    Ok(manifest)
 }
 
 /// Creates a Job that the policies of as many clusters as possible allow. `arguments`: k6's arguments.
@@ -184,9 +182,17 @@ fn place_in_one_directory(script: &Path, mut files: BTreeSet<PathBuf>) -> Vec<Sc
 
 /// The path in a pod for a file on this machine. `None` if the pods do not get it.
 ///
-/// `directory`: the pod's directory for all these files.
-fn path_in_pod(path: &Path, script_files: &[ScriptFile], directory: &str) -> Option<String> {
+/// `directory`: the pod's directory for the `script_files`.
+fn path_in_pod(
+    path: &Path,
+    secret_files: &[PathBuf],
+    script_files: &[ScriptFile],
+    directory: &str,
+) -> Option<String> {
     let path = absolute_without_dots(path).ok()?;
+    if let Some(position) = secret_files.iter().position(|file| *file == path) {
+        return Some(path_of_secret_file(position));
+    }
     let file = script_files.iter().find(|file| file.path == path)?;
     Some(format!("{directory}/{}", file.relative_path))
 }

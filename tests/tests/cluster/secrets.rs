@@ -1,0 +1,102 @@
+//! `tminus run` leaves secrets only in the Job's Secret, and other people's Jobs alone.
+
+use std::fs;
+use std::process::Command;
+
+use tminus_tests::job::{kubectl, try_kubectl};
+use tminus_tests::{Job, Mode, Process, program, script, test_in_both_modes, until};
+
+test_in_both_modes!(a_password_and_a_token_are_only_in_the_secret);
+
+/// Plain words, which no mask takes for a token.
+const MARK: &str = "canarybird";
+
+/// `tminus run` in a pipeline. The `job` only provides the namespace, the rights and the target.
+fn run(job: &Job, file: &str) -> Command {
+    let mut command = Command::new(program("tminus"));
+    command
+        .arg("run")
+        .arg(script(file))
+        .args(["-n", &job.name, "--ntp", "10.89.0.1", "--lead", "2s", "--requests", "cpu=50m"])
+        .args(["-e", &format!("TARGET={}", job.target.url)])
+        .env("KUBECONFIG", &job.kubeconfig_path);
+    command
+}
+
+/// `line` must succeed. It gets the namespace as `$1`.
+fn shell(line: &str, job: &Job) -> String {
+    let mut bash = Command::new("bash");
+    Process::start(bash.args(["-o", "pipefail", "-c", line, "bash", &job.name])).ends_with(0)
+}
+
+fn assert_no_object_is_marked(job: &Job) {
+    let objects = job.get(&["jobs,pods,configmaps,events", "-o", "json"]);
+    let marked: Vec<_> = objects.lines().filter(|line| line.contains(MARK)).collect();
+    assert!(marked.is_empty(), "{marked:?}");
+}
+
+fn a_password_and_a_token_are_only_in_the_secret(mode: Mode) {
+    let job = Job::new(mode.choose("secrets", "secrets-start-only"), 1);
+    let directory = tempfile::tempdir().unwrap();
+    fs::write(directory.path().join("keys.txt"), format!("token={MARK}-token")).unwrap();
+    let mut command = run(&job, "logs-its-login.js");
+    command
+        .args(mode.option())
+        .args(["--runners", "2", "--results", "out/results", "--history", "out/history"])
+        .args(["-e", "PASSWORD", "--", "--secret-source", "file=keys.txt"])
+        .env("PASSWORD", format!("{MARK}-$(password)"))
+        .current_dir(&directory);
+    let mut scheduler = Process::start(&mut command);
+    let logins = until("a login", || {
+        assert!(!scheduler.has_ended(), "{}", scheduler.output());
+        Some(job.target.bodies("/load/a")).filter(|bodies| !bodies.is_empty())
+    });
+    assert_eq!(logins, [format!("{MARK}-$(password) {MARK}-token")].into());
+
+    // The ConfigMaps with the script's files exist only during the run.
+    assert_no_object_is_marked(&job);
+    let unpack = "kubectl -n $1 get configmaps -o jsonpath='{.items[*].binaryData.*}' | tr -d ' ' | base64 -d \
+        | tar -xzO --wildcards 'files/*'";
+    let files = shell(unpack, &job);
+    assert!(files.contains("the shop has rejected") && !files.contains(MARK), "{files}");
+
+    job.target.end_load();
+    scheduler.ends_with(0);
+    until("the pods' ends", || {
+        let phases = job.get(&["pods", "-o", "jsonpath={.items[*].status.phase}"]);
+        (!phases.contains("Running")).then_some(())
+    });
+    assert_no_object_is_marked(&job);
+    let out = directory.path().join("out");
+    assert!(out.join("results/main/summary.json").exists());
+    assert!(out.join("history/history.html").exists());
+    // grep exits with 1 if it finds nothing.
+    Process::start(Command::new("grep").args(["-r", MARK]).arg(out)).ends_with(1);
+
+    let pipeline = format!("--kubeconfig={}", job.kubeconfig_path.display());
+    for verb in ["get", "list", "watch", "patch", "update"] {
+        let question = [&pipeline, "-n", &job.name, "auth", "can-i", verb, "secrets"];
+        assert!(try_kubectl(&question).is_err(), "{verb}");
+    }
+    assert_eq!(job.get(&["secrets", "-o", "name"]).lines().count(), 1);
+    kubectl(&["-n", &job.name, "delete", "job", "logs-its-login"]);
+    until("the Secret's end", || {
+        job.get(&["secrets", "-o", "name"]).is_empty().then_some(())
+    });
+}
+
+#[test]
+fn a_script_replaces_only_the_job_of_a_script() {
+    let job = Job::new("foreign-job", 1);
+    let create = ["create", "job", "load", "--image", "busybox:1", "--", "true"];
+    kubectl(&[&["-n", &job.name], &create[..]].concat());
+    let uid = || job.get(&["job", "load", "-o", "jsonpath={.metadata.uid}"]);
+    let foreign = uid();
+    let output = Process::start(run(&job, "load.js").arg("--replace")).ends_with(64);
+    assert!(output.contains("another name with --name"), "{output}");
+    assert_eq!(uid(), foreign);
+
+    for _build in 0..2 {
+        Process::start(run(&job, "load.js").args(["--name", "own"])).ends_with(0);
+    }
+}

@@ -1,0 +1,135 @@
+//! The values of `-e NAME` and the files of `--secret-source` are in a Secret, and nowhere else.
+
+use std::fs;
+use std::process::Command;
+
+use serde_json::{Value, json};
+use tempfile::TempDir;
+use tminus_tests::{Process, program};
+
+use super::api_server::{ApiServer, Trouble};
+use super::packed_files;
+
+const PASSING: &str = "-e PASSWORD -e K6_CLOUD_TOKEN -- --secret-source file=keys.txt";
+
+struct Shop {
+    directory: TempDir,
+    server: ApiServer,
+}
+
+impl Shop {
+    fn new() -> Self {
+        let shop = Self {
+            directory: tempfile::tempdir().unwrap(),
+            server: ApiServer::start(Trouble::None, None),
+        };
+        shop.write("main.js", "export default () => {}");
+        shop.write("keys.txt", "key=marked");
+        shop
+    }
+
+    fn write(&self, file: &str, content: &str) {
+        fs::write(self.directory.path().join(file), content).unwrap();
+    }
+
+    /// When the Job is created, the API server refuses all further requests, and this exits with 69.
+    fn run(&self, options: &str) -> Process {
+        let mut command = Command::new(program("tminus"));
+        command
+            .args(["run", "-n", "test", "--agent", "main.js"])
+            .args(options.split_whitespace())
+            .envs([("PASSWORD", "marked$(A)"), ("K6_CLOUD_TOKEN", "marked")])
+            .env("KUBECONFIG", self.server.kubeconfig.path())
+            .current_dir(&self.directory);
+        Process::start(&mut command)
+    }
+
+    /// Checks that each container with k6 finds all values in the Secret that the Job owns.
+    fn assert_all_is_passed(&self, output: &str) {
+        let job = self.server.job().unwrap_or_else(|| panic!("{output}"));
+        assert!(!job.to_string().contains("marked") && !output.contains("marked"), "{job}");
+        let [secret] = &self.server.secrets()[..] else { panic!("{output}") };
+        let name = &secret["metadata"]["name"];
+        assert_eq!(secret["metadata"]["ownerReferences"][0]["uid"], job["metadata"]["uid"]);
+        let in_base64 = json!({
+            "PASSWORD": "bWFya2VkJChBKQ==", "K6_CLOUD_TOKEN": "bWFya2Vk", "secret-source-0": "a2V5PW1hcmtlZA==",
+        });
+        assert_eq!(secret["data"], in_base64);
+
+        let pod = &job["spec"]["template"]["spec"];
+        assert!(
+            list(&pod["volumes"])
+                .iter()
+                .any(|volume| volume["secret"]["secretName"] == *name)
+        );
+        for container in [&pod["initContainers"][1], &pod["containers"][0]] {
+            let source = json!({"secretKeyRef": {"name": name, "key": "PASSWORD"}});
+            let variable = json!({"name": "PASSWORD", "valueFrom": source});
+            assert!(list(&container["env"]).contains(&variable), "{container}");
+            let flags = ["--secret-source", "file=/tminus-secrets/secret-source-0"];
+            assert_eq!(list(&container["args"])[2..], flags, "{container}");
+        }
+    }
+}
+
+fn list(value: &Value) -> &[Value] {
+    value.as_array().unwrap()
+}
+
+#[test]
+fn only_the_secret_has_the_values() {
+    let shop = Shop::new();
+    let output = shop
+        .run(&format!("main.js --warm-up 25% {PASSING}"))
+        .ends_with(69);
+    shop.assert_all_is_passed(&output);
+    assert_eq!(packed_files(&shop.server), ["main.js"]);
+}
+
+#[test]
+fn a_printed_manifest_has_no_value_and_runs_only_with_all_of_them() {
+    let shop = Shop::new();
+    let manifest = shop
+        .run(&format!("main.js --dry-run --warm-up 25% {PASSING}"))
+        .ends_with(0);
+    assert!(!manifest.contains("marked"), "{manifest}");
+    // This API server takes no ConfigMaps of a manifest.
+    let (_config_map, job) = manifest.split_once("\n---\n").unwrap();
+    shop.write("job.yaml", job);
+    for (options, cure) in [
+        ("", "`-e K6_CLOUD_TOKEN -e PASSWORD -- --secret-source file=FILE`"),
+        ("-e K6_CLOUD_TOKEN -- --secret-source=file=keys.txt", "`-e PASSWORD`"),
+    ] {
+        let output = shop.run(&format!("-f job.yaml {options}")).ends_with(64);
+        assert!(output.contains(cure), "{output}");
+        assert_eq!(shop.server.job(), None);
+    }
+    let output = shop.run(&format!("-f job.yaml {PASSING}")).ends_with(69);
+    shop.assert_all_is_passed(&output);
+}
+
+#[test]
+fn only_a_run_with_such_values_needs_the_right_to_create_a_secret() {
+    let shop = Shop::new();
+    shop.server.forbid_secrets();
+    let output = shop.run("main.js -e PASSWORD").ends_with(69);
+    assert!(
+        output.contains("tminus setup -n test --rights-only | kubectl apply -f -"),
+        "{output}"
+    );
+    assert!(shop.server.job().is_none() && shop.server.config_maps().is_empty());
+
+    let output = shop.run("main.js -e USER=guest").ends_with(69);
+    assert!(output.contains("created the Job main"), "{output}");
+}
+
+#[test]
+fn a_secret_source_that_the_script_opens_too_must_be_allowed() {
+    let shop = Shop::new();
+    shop.write("main.js", "open('keys.txt'); export default () => {}");
+    let output = shop.run(&format!("main.js {PASSING}")).ends_with(64);
+    assert!(output.contains("--allow-file"), "{output}");
+    shop.run(&format!("main.js --allow-file keys.txt {PASSING}"))
+        .ends_with(69);
+    assert_eq!(packed_files(&shop.server), ["keys.txt", "main.js"]);
+}
