@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use model::{Error, LOST_AFTER, RENEWALS_UNTIL_LOST, RunnerState, Status, Waiting};
+use model::{
+    Error, LOST_AFTER, RENEWALS_UNTIL_LOST, ReportedMetrics, RunnerState, Status, Waiting,
+};
 use program::units::counted;
 use protocol::RunMessage;
 use tokio::time::{Instant, sleep};
@@ -86,8 +88,13 @@ impl<P: Backend> StageRun<'_, P> {
         {
             screen::forbid_block();
         }
-        // Add the metrics that are new in the runners' reports.
-        self.outcome.reported.collect(&runners);
+        if self.outcome.is_start_only() {
+            // A poll before the plan was known may have listed the runners, which would now seem to report no numbers.
+            self.outcome.reported = ReportedMetrics::default();
+        } else {
+            // Add the metrics that are new in the runners' reports.
+            self.outcome.reported.collect(&runners);
+        }
         self.outcome.runners = runners;
         self.outcome.is_login_rejected = self.run.backend.is_login_rejected();
         self.published = snapshot.published;
