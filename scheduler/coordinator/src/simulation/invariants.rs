@@ -158,7 +158,14 @@ fn is_harmless(history: &History) -> bool {
             && !script.fails_at_end
             && script.pause < options.max_wait
     });
+    // `k6` gives up on the verdict after a minute without a scheduler.
+    let is_taken_over_in_time = history.schedulers.windows(2).all(|pair| {
+        pair[0]
+            .killed_at
+            .is_none_or(|killed_at| pair[1].begins_at < killed_at + Duration::from_secs(45))
+    });
     is_script_healthy
+        && is_taken_over_in_time
         && are_agents_healthy
         && history.store_is_away.is_empty()
         && history.aborted_at.is_none()
