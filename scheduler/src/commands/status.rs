@@ -4,13 +4,13 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use coordinator::{Backend, Onlooker, Snapshot, WatchEnd, progress};
+use coordinator::{Backend, Messages, Onlooker, Snapshot, WatchEnd, progress};
 use futures_util::future::try_join_all;
 use kubernetes::jobs::{Jobs, Member};
 use kubernetes::{JobAddress, WatchedJob, job_objects};
 use model::{Error, Stage};
 use program::{Signals, terminal};
-use protocol::StageName;
+use protocol::{StageName, StoreError};
 use report::live::{counted_status, cpu_warnings_so_far};
 use results::ExitReason;
 use tokio::time::sleep;
@@ -31,6 +31,7 @@ pub async fn status(options: &StatusOptions) -> Result<ExitReason, Error> {
         // Unlike a Job, a directory has no list of stages. Assume the usual case: a main test without warm-ups.
         let all_stages = [StageName::main()];
         let names = if stages.is_empty() { &all_stages[..] } else { stages };
+        check_format(&machine.messages, names).await?;
         if options.watch {
             let wanted_runners = None;
             watch(machine, wanted_runners, &Stage::named(names)).await?;
@@ -113,7 +114,20 @@ async fn open_jobs(addresses: Vec<JobAddress>) -> Result<Jobs, Error> {
             .map_err(|error| error.in_cluster(cluster_name))?;
         members.push(Member { address, watched });
     }
-    Jobs::new(members)
+    let jobs = Jobs::new(members)?;
+    let stages: Vec<_> = jobs.stages()?.into_iter().map(|stage| stage.name).collect();
+    check_format(&jobs.members()[0].watched.messages, &stages).await?;
+    Ok(jobs)
+}
+
+/// A run of another format would look as if it had not started.
+async fn check_format(messages: &Messages, stages: &[StageName]) -> Result<(), Error> {
+    for stage in stages {
+        if let Err(error @ Error::Store(StoreError::OtherFormat(_))) = messages.read(stage).await {
+            return Err(error);
+        }
+    }
+    Ok(())
 }
 
 /// One line for each stage, and any warnings about its CPU. `suffix` follows the stage's name.

@@ -227,7 +227,7 @@ fn a_pod_cannot_invent_other_runners() {
     let mut scheduler = job.scheduler(&["start", "--wait", "--output", "json"]);
     // A report that cannot be read is worth a warning, and each of these would be a new one.
     for number in 0..30 {
-        let report = json!({"version": format!("9.0.{number}"), "phase": 1}).to_string();
+        let report = json!({"version": number}).to_string();
         let change = json!({"metadata": {"annotations": {"tminus/report": report}}}).to_string();
         let lease = "tminus-invented-7-flood-main";
         if number == 0 {
@@ -239,7 +239,7 @@ fn a_pod_cannot_invent_other_runners() {
     }
     let output = scheduler.ends_with(78);
     assert!(output.contains("invented-6-ghost: results ignored"), "{output}");
-    let warnings = output.matches("wrote data that").count();
+    let warnings = output.matches("a runner's report:").count();
     assert!((1..=10).contains(&warnings), "{warnings}: {output}");
     assert_eq!(summary(&output)["tminus"]["started"], 6, "{output}");
 }

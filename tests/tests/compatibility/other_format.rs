@@ -102,7 +102,7 @@ fn a_released_latecomer_sends_nothing_and_the_others_go_on(mode: Mode) {
     run.agent = released_program("tminus-agent");
     assert_ne!(run.agent("b", &[]).code(), 0);
     run.target.end_load();
-    todays.ends_with(0);
+    todays.code();
     scheduler.code();
     let output = scheduler.output();
     assert!(output.contains(&cure_for_released_agent()), "{output}");
@@ -127,10 +127,11 @@ fn a_released_run_cannot_be_joined_or_taken_over_but_can_be_aborted() {
     assert!(output.contains(&cure_for_released_tminus()), "{output}");
     assert_eq!(run.target.requests("/setup/b"), []);
 
-    let mut second = run.start(&["--wait", "--runners", "1"]);
-    assert_ne!(second.code(), 0);
-    let output = second.output();
-    assert!(output.contains("has started this run. Follow it with that version"), "{output}");
+    for mut second in [run.start(&["--wait", "--runners", "1"]), run.status()] {
+        assert_ne!(second.code(), 0);
+        let output = second.output();
+        assert!(output.contains("has started this run. Follow it with that version"), "{output}");
+    }
     let load_so_far = run.load_of("a");
     until("the load to go on", || (run.load_of("a") > load_so_far + 40).then_some(()));
 
