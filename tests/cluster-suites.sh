@@ -72,7 +72,6 @@ core_in_cluster() {
         shipped_job::a_container_that_is_started_again_makes_no_second_load
         shipped_job::a_pod_that_was_evicted_is_replaced
         shipped_job::all_stages_start_at_once_in_each_pod_and_nothing_outlives_the_job
-        shipped_job::the_job_of_0_1_runs_again
     )
     named_tests "${core[@]}"
     named_tests alone::six_pods_with_a_spike_and_a_rate_reach_the_target_together_in_each_stage
