@@ -147,6 +147,11 @@ impl RunnerResult {
         longest
     }
 
+    /// The time by which a Counter's count is divided to get its rate. As in k6, it includes setup() and teardown().
+    pub fn seconds_of_counters(&self) -> f64 {
+        (self.load_seconds() - self.skipped().as_secs_f64()).max(0.0) + self.setup_seconds
+    }
+
     /// How much of the test's beginning is in no total (`--skip-first`).
     pub fn skipped(&self) -> Duration {
         self.live

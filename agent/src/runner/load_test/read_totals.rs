@@ -1,7 +1,5 @@
 //! With `--start-only`, reads what the runner's last report needs from k6's export and log.
 
-use std::time::Duration;
-
 use protocol::{
     FailureThreshold, LoadDetails, MAX_FAILURE_THRESHOLDS, MissingTotals, Report, RunnerTotals,
     exit,
@@ -9,6 +7,7 @@ use protocol::{
 
 use super::LoadTest;
 use crate::agent_options::RunOptions;
+use crate::k6::K6Exit;
 use crate::k6::known_metrics::KnownMetrics;
 use crate::k6::script::script_thresholds::ScriptThreshold;
 use crate::k6::summary_export::ExportedMetrics;
@@ -38,8 +37,11 @@ impl LoadTest {
         let has_k6_missed = exported
             .as_ref()
             .is_ok_and(ExportedMetrics::has_missed_threshold);
-        if let (Ok(metrics), Some(load)) = (&mut exported, load) {
-            metrics.add_time(self.time_unknown_to_k6(load));
+        // If the agent runs setup() and teardown(), k6 counts their samples, but not their time.
+        if let (Ok(metrics), Some(load)) = (&mut exported, load)
+            && !self.may_have_aborted(load.k6_exit)
+        {
+            metrics.add_time(load.setup_took + load.teardown_took);
         }
         // k6 exports thresholds that it did not evaluate as if they had held.
         let are_evaluated = self.command.switch("no-thresholds") != Some(true);
@@ -78,18 +80,14 @@ impl LoadTest {
         }
     }
 
-    /// If the agent runs setup() and teardown(), k6 counts their samples, but not their time.
-    fn time_unknown_to_k6(&self, load: &EndedLoad) -> Duration {
+    /// Whether a threshold may have stopped k6. Only k6's own values can then explain why.
+    pub fn may_have_aborted(&self, k6_exit: &K6Exit) -> bool {
         let can_abort = self
             .thresholds
             .iter()
             .any(|threshold| threshold.aborts_after.is_some());
-        let may_have_aborted = load.k6_exit.ended_by_threshold || (can_abort && !self.reads_log());
-        if load.k6_exit.code == exit::THRESHOLDS && may_have_aborted {
-            // Only k6's own values explain why it stopped.
-            return Duration::ZERO;
-        }
-        load.setup_took + load.teardown_took
+        k6_exit.code == exit::THRESHOLDS
+            && (k6_exit.ended_by_threshold || (can_abort && !self.reads_log()))
     }
 }
 

@@ -10,7 +10,7 @@ use measure::{SteadyTime, TENTH_OF_SECOND};
 use program::k6_command::NAMES_OF_ENV_FLAGS;
 use program::steady_clock::steady_now;
 use protocol::measurements::MadeWith;
-use protocol::{RunnerResult, StartPlan, Timeline};
+use protocol::{Kind, Metric, RunnerResult, StartPlan, Timeline, has_failed};
 use tokio::time::Instant;
 
 use super::Measuring;
@@ -42,7 +42,11 @@ impl Measuring<'_> {
         let Some(load) = load else {
             return FinalNumbers::default();
         };
-        let result = self.result(load, last_sample_at);
+        let mut result = self.result(load, last_sample_at);
+        let has_k6_missed = has_failed_threshold(&result);
+        if !self.test.may_have_aborted(load.k6_exit) {
+            judge_rates_with_setup_time(&mut result);
+        }
         self.keep_metrics_for_own_summary(&result);
         let iterations = self.samples.metrics().iterations;
         let was_any_interrupted = self
@@ -56,9 +60,9 @@ impl Measuring<'_> {
             agent_finds_failed_threshold: self.agent_finds_failed_threshold(&result),
             has_iterations: Some(iterations > 0 || was_any_interrupted),
             is_chosen_for_summary: self.is_chosen_for_summary(plan),
+            has_k6_missed_wrongly: has_k6_missed && !has_failed_threshold(&result),
             result: Some(result),
             counted: None,
-            has_k6_missed_wrongly: false,
             shortage_of_connections,
         }
     }
@@ -200,6 +204,19 @@ fn failed_aborting_thresholds(result: &RunnerResult) -> Vec<String> {
         }
     }
     failed
+}
+
+/// Judges the Counters again, because k6 divides them only by the time of what it runs itself.
+fn judge_rates_with_setup_time(result: &mut RunnerResult) {
+    let seconds = result.seconds_of_counters();
+    for metric in result.metrics.values_mut() {
+        if let (Kind::Counter, Some(count)) = (metric.kind(), metric.get("count")) {
+            let counter = Metric::counter(count, seconds);
+            for (expression, is_failed) in &mut metric.thresholds {
+                *is_failed = has_failed(expression, &counter);
+            }
+        }
+    }
 }
 
 /// Whether a threshold failed according to this runner's samples.

@@ -210,12 +210,9 @@ pub fn load_seconds(runners: &[&RunnerResult]) -> f64 {
     by_runner.fold(MIN_TIME, f64::max)
 }
 
-/// The time by which a Counter's count is divided to get its rate. As in k6, it includes setup() and teardown().
+/// The time by which the sum of a Counter is divided to get its rate.
 pub fn seconds_of_counters(runners: &[&RunnerResult]) -> f64 {
-    let by_runner = runners.iter().map(|runner| {
-        let judged_seconds = (runner.load_seconds() - runner.skipped().as_secs_f64()).max(0.0);
-        judged_seconds + runner.setup_seconds
-    });
+    let by_runner = runners.iter().map(|runner| runner.seconds_of_counters());
     by_runner.fold(MIN_TIME, f64::max)
 }
 
