@@ -166,6 +166,7 @@ async fn start_paused_k6<'a>(
     let reporter = Reporter::new(options, store.clone(), clock.clone(), numbers, resources);
     reporter.change(|report| {
         report.script = test.script_plan(options);
+        report.threshold_count = test.thresholds.len();
         report.is_quiet = test.command.switch("quiet") == Some(true);
     });
     clock.measure_for_first_time().await;

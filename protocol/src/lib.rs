@@ -49,9 +49,7 @@ pub use names::{RunnerName, StageName};
 pub use report::clean;
 pub use report::clock_steps::ClockSteps;
 pub use report::k6_counters::{Work, WorkOverTime};
-pub use report::k6_totals::{
-    FailureThreshold, MAX_FAILURE_THRESHOLDS, MissingTotals, RunnerTotals, TotalCounts,
-};
+pub use report::k6_totals::{FailureThreshold, MissingTotals, RunnerTotals, TotalCounts};
 pub use report::load_details::{Emptiness, ExportedRate, ExportedThreshold, LoadDetails};
 pub use report::repeated_number::RepeatedNumber;
 pub use report::reported_end::ReportedEnd;
@@ -73,6 +71,7 @@ pub use stage_settings::{
 };
 pub use start_plan::{LatePolicy, MAX_OFFSET, Offsets, SharedSetup, StartPlan, WrongClock};
 pub use store::{Message, Published, RunMessage, Store, StoreError};
+pub use thresholds::MAX_THRESHOLDS;
 pub use thresholds::added_threshold::{
     AddedThreshold, SCRIPT_EXCEPTIONS, tag_list, tags_of_metric, without_tags,
 };

@@ -6,6 +6,7 @@ pub mod clock_steps;
 pub mod k6_counters;
 pub mod k6_totals;
 pub mod load_details;
+mod packed_list;
 pub mod repeated_number;
 pub mod reported_end;
 pub mod runner_health;
@@ -24,9 +25,9 @@ use crate::measurements::{deflate, inflate};
 use crate::report::clean::{clean_count, clean_texts, first_clean_line};
 use crate::store::MAX_PARTS;
 use crate::{
-    ClockSteps, FailureThreshold, Format, Health, Highlights, Interval, LoadDetails,
-    MAX_FAILURE_THRESHOLDS, MAX_OFFSET, MissingTotals, ReportedEnd, RunnerName, RunnerTotals,
-    ScriptPlan, StageName, StartPlan, StoreError, VERSION, WorkOverTime, exit, is_plausible,
+    ClockSteps, FailureThreshold, Format, Health, Highlights, Interval, LoadDetails, MAX_OFFSET,
+    MAX_THRESHOLDS, MissingTotals, ReportedEnd, RunnerName, RunnerTotals, ScriptPlan, StageName,
+    StartPlan, StoreError, VERSION, WorkOverTime, exit, is_plausible,
 };
 
 /// How many seconds of live metrics are kept when a report is read. A real agent sends at most the last 12.
@@ -93,6 +94,9 @@ pub struct Report {
     /// With `--store`: the command around this k6. The agent that runs that command stores its exit code under this ID.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub command_id: Option<u32>,
+    /// How many thresholds its test has, with those from `--threshold`.
+    #[serde(default)]
+    pub threshold_count: usize,
     /// Why `k6 archive` failed, if k6 has thresholds, which the agent then does not know.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub thresholds_unknown: Option<String>,
@@ -167,7 +171,7 @@ pub struct Report {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub missing_totals: Option<MissingTotals>,
     /// Only in the last report, with `--start-only`.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty", with = "packed_list")]
     pub failure_thresholds: Vec<FailureThreshold>,
     /// Only in the last report, with `--start-only`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -373,7 +377,7 @@ impl Report {
         if let Some(details) = &mut self.load_details {
             details.clean();
         }
-        self.failure_thresholds.truncate(MAX_FAILURE_THRESHOLDS);
+        self.failure_thresholds.truncate(MAX_THRESHOLDS);
         self.counters = self.counters.take().filter(WorkOverTime::is_sound);
         self.recent.retain(|second, _| *second < IMPOSSIBLE_SECOND);
         // Drop the oldest seconds.

@@ -8,3 +8,6 @@ pub mod condition;
 pub mod stop;
 pub mod tallies;
 pub mod tally;
+
+/// For all scripts of a test together. A runner's last report has room for this many, each on a metric of its own.
+pub const MAX_THRESHOLDS: usize = 1000;

@@ -11,6 +11,7 @@ use flate2::read::{DeflateDecoder, DeflateEncoder};
 
 use super::trend_stats::{COARSE_PERCENTILES, FEW_SAMPLES, percentiles, quantiles};
 use super::{Breakdown, Kind, Metric, RunnerResult, keep_worst_checks};
+use crate::built_in_kind;
 use crate::store::LEASE_CAPACITY;
 
 /// The maximum size of a result in JSON, before it is compressed. Most are about 20 kB. Without a maximum, a small text
@@ -18,13 +19,15 @@ use crate::store::LEASE_CAPACITY;
 const MAX_JSON_BYTES: u64 = 1 << 20;
 /// If a result is too large, only this many checks keep their names. The others are merged into one.
 const MAX_CHECKS: usize = 200;
+/// A result with more metrics keeps only k6's own, and those with thresholds.
+const MAX_METRICS: usize = 2000;
 /// A timeline with at most this many intervals is not made any coarser, even if the result is too large.
 const FEW_INTERVALS: usize = 60;
 
 impl RunnerResult {
     /// Turns the result into a text for an annotation. Omits details if the result is too large for that.
     pub fn pack(mut self) -> anyhow::Result<String> {
-        loop {
+        while self.metrics.len() <= MAX_METRICS {
             let json = serde_json::to_vec(&self)?;
             let packed = deflate(&json)?;
             let is_small_enough =
@@ -114,6 +117,14 @@ impl RunnerResult {
             let is_submetric = name.contains('{');
             !is_submetric || !metric.thresholds.is_empty()
         });
+        if self.metrics.len() > MAX_METRICS {
+            left_out.push(format!(
+                "its own metrics without thresholds (the limit is {MAX_METRICS} metrics)"
+            ));
+            self.metrics.retain(|name, metric| {
+                built_in_kind(name).is_some() || !metric.thresholds.is_empty()
+            });
+        }
 
         if let Some(live) = &mut self.live {
             left_out.push("the requests by name".to_owned());
@@ -276,5 +287,22 @@ mod tests {
         assert_eq!(result.metrics["took"].distribution.len(), COARSE_PERCENTILES.len() + 2);
         let left_out = result.left_out.unwrap();
         assert!(left_out.ends_with("most percentiles and the names of 19800 checks were omitted"));
+    }
+
+    #[test]
+    fn a_result_with_too_many_metrics_keeps_those_of_k6_and_those_with_thresholds() {
+        let counter = Metric::counter(1.0, 1.0);
+        let mut metrics: BTreeMap<_, _> = (0..MAX_METRICS)
+            .map(|number| (format!("own_{number}"), counter.clone()))
+            .collect();
+        let thresholds = [("count>0".to_owned(), false)].into();
+        metrics.insert("http_reqs".to_owned(), counter.clone());
+        metrics.insert("orders".to_owned(), Metric { thresholds, ..counter });
+        let packed = RunnerResult { metrics, ..RunnerResult::default() }
+            .pack()
+            .unwrap();
+        let result = RunnerResult::unpack(&packed).unwrap();
+        assert_eq!(result.metrics.keys().collect::<Vec<_>>(), ["http_reqs", "orders"]);
+        assert!(result.left_out.unwrap().contains("2000 metrics"));
     }
 }

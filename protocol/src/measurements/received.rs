@@ -229,6 +229,9 @@ impl Report {
         let mut sum = self.result.as_ref().map_or(0, String::len);
         sum += self.counters.as_ref().map_or(0, WorkOverTime::memory);
         sum += self.load_details.as_ref().map_or(0, LoadDetails::memory);
+        for threshold in &self.failure_thresholds {
+            sum += size_of_val(threshold) + threshold.metric.len() + threshold.expression.len();
+        }
         for shortage in self.health.iter().flat_map(|health| &health.shortages) {
             sum += shortage.sentence.len();
         }

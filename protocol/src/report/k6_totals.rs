@@ -10,8 +10,6 @@ use super::k6_counters::Work;
 
 /// k6 has six by default.
 const MAX_STATISTICS: usize = 20;
-/// How many [`FailureThreshold`]s a report can have.
-pub const MAX_FAILURE_THRESHOLDS: usize = 100;
 
 /// What one k6 has counted by itself, including setup() and teardown().
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]

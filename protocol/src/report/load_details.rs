@@ -8,8 +8,8 @@ use super::clean::{clean_count, clean_map, clean_metric_name, clean_number, clea
 use crate::Condition;
 use crate::measurements::{Scenario, Scenarios};
 
-/// A report has room for thresholds with this much text.
-const MAX_THRESHOLD_BYTES: usize = 96 << 10;
+/// Enough for [`MAX_THRESHOLDS`](crate::MAX_THRESHOLDS) of 400 characters each.
+const MAX_THRESHOLD_BYTES: usize = 512 << 10;
 /// About what a threshold takes up besides its texts.
 const THRESHOLD_OVERHEAD: usize = 96;
 /// The plan of a script with more scenarios is unknown.
@@ -25,6 +25,7 @@ pub struct LoadDetails {
     /// None unless k6's export has it.
     pub median_iteration_seconds: Option<f64>,
     /// Empty without k6's export.
+    #[serde(with = "super::packed_list")]
     pub thresholds: Vec<ExportedThreshold>,
     /// This runner's part of each scenario, in which nothing is counted. Empty if it is unknown.
     pub plan: Scenarios,
@@ -137,6 +138,8 @@ mod tests {
         };
         details.clean();
         assert_eq!(details.thresholds[0].metric, "_ passed {name:4000}");
-        assert!(serde_json::to_string(&details).unwrap().len() <= MAX_THRESHOLD_BYTES);
+        let sent = serde_json::to_string(&details).unwrap();
+        assert!(sent.len() < crate::store::LEASE_CAPACITY / 4);
+        assert_eq!(serde_json::from_str::<LoadDetails>(&sent).unwrap(), details);
     }
 }

@@ -49,6 +49,7 @@ impl<P: Backend> StageRun<'_, P> {
     fn check_test(&self) -> Result<(), Error> {
         let outcome = &self.outcome;
         self.check_settings()?;
+        settings_check::check_thresholds(&outcome.runners)?;
         settings_check::check_requirements(outcome, &self.start.requirements)?;
         repeated_numbers::warnings(outcome)
             .into_iter()

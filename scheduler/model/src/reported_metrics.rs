@@ -15,7 +15,7 @@ use crate::{CountedRunners, RunnerState};
 const MEMORY_FOR_RESULTS: usize = 1 << 30;
 /// The maximum number of distinct metrics, and of distinct thresholds, in the results of all runners. With thousands
 /// more, the merged result would be unreadable and take minutes to calculate.
-const MAX_NAMES: usize = 2000;
+const MAX_NAMES: usize = 4000;
 /// How many of a runner's last seconds are kept one by one. Other runners can report the same second this much later.
 const SEPARATE_SECONDS: usize = 30;
 

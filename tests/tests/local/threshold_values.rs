@@ -7,6 +7,7 @@ use serde_json::Value;
 use tminus_tests::{Local, Mode, test_in_both_modes};
 
 test_in_both_modes!(each_threshold_shows_its_value_or_that_it_has_no_samples);
+test_in_both_modes!(a_test_has_all_its_thresholds_in_the_result_or_is_refused_before_the_load);
 
 /// Each runner adds its own number of milliseconds to `wait`: 103 in the first, and 105 in the second.
 const SCRIPT: &str = "import http from 'k6/http'; import { Trend } from 'k6/metrics';
@@ -98,5 +99,28 @@ fn a_percentile_close_to_its_limit_is_judged_by_exact_counts() {
         let result: Value = serde_json::from_str(&read(&local, "out/summary.json")).unwrap();
         let shown = result["metrics"]["page"]["p(95)"].as_f64().unwrap();
         assert!((500.01..500.03).contains(&shown), "{shown}");
+    }
+}
+
+fn a_test_has_all_its_thresholds_in_the_result_or_is_refused_before_the_load(mode: Mode) {
+    let script = "import http from 'k6/http'; import { Trend } from 'k6/metrics';
+        const took = new Trend('took'), thresholds = {};
+        const page = (number) => `GET /api/v2/customers/orders/by-region/${number % 50}`;
+        for (let i = 0; i < __ENV.COUNT; i++) thresholds[`took{page:${page(i)}}`] = [...thresholds[`took{page:${page(i)}}`] || [], `max<${500 + i}`];
+        export const options = { thresholds };
+        export default () => { http.get(__ENV.TARGET); for (let i = 0; i < 50; i++) took.add(7, { page: page(i) }); };";
+    for (count, code, says) in [(1000, 0, "✓ took{page:"), (1001, 64, "at most 1000 thresholds")]
+    {
+        let local = Local::default();
+        fs::write(local.directory.path().join("a.js"), script).unwrap();
+        let options = mode.with(&format!("a.js --runners 2 COUNT={count}"));
+        let log = local.start(&[], &options).ends_with(code);
+        assert!(log.contains(says), "{log}");
+        assert_eq!(local.target.all_requests().is_empty(), code == 64);
+        if code == 0 {
+            let result: Value = serde_json::from_str(&read(&local, "out/summary.json")).unwrap();
+            let thresholds = &result["tminus"][mode.choose("thresholds", "runnerThresholds")];
+            assert_eq!(thresholds.as_array().unwrap().len(), count);
+        }
     }
 }

@@ -1,9 +1,6 @@
 //! With `--start-only`, reads what the runner's last report needs from k6's export and log.
 
-use protocol::{
-    FailureThreshold, LoadDetails, MAX_FAILURE_THRESHOLDS, MissingTotals, Report, RunnerTotals,
-    exit,
-};
+use protocol::{FailureThreshold, LoadDetails, MissingTotals, Report, RunnerTotals, exit};
 
 use super::LoadTest;
 use crate::agent_options::RunOptions;
@@ -30,7 +27,6 @@ impl LoadTest {
             .thresholds
             .iter()
             .filter_map(|threshold| failure_threshold(threshold, exported.as_ref().ok()))
-            .take(MAX_FAILURE_THRESHOLDS)
             .collect();
         let k6_exit = load.map(|load| load.k6_exit);
         let k6_seconds = exported.as_ref().ok().and_then(ExportedMetrics::seconds);

@@ -1,13 +1,13 @@
 //! What users must know before the start about how the runners apply `--warm-up`, `--skip-first`,
-//! `--min-load` and `--baseline-fail`.
+//! `--min-load` and `--baseline-fail`, and whether their thresholds fit into a result.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use model::{Error, GroupedRunners, Outcome, RunnerState, StageKind, Status, Waiting, check};
 use protocol::RampFoot;
 use protocol::clean::clean_text;
-use protocol::{Report, SKIP_VARIABLE};
+use protocol::{MAX_THRESHOLDS, Report, SKIP_VARIABLE};
 
 use crate::Requirements;
 
@@ -48,6 +48,20 @@ pub fn check_cut(runners: &[RunnerState], kind: StageKind, skipped: Duration) ->
         return Err(Error::Usage(format!("{} cannot apply --skip-first: {why}", runner.name)));
     }
     Ok(())
+}
+
+/// Fails if the scripts have more thresholds than a result has room for.
+pub fn check_thresholds(runners: &[RunnerState]) -> Result<(), Error> {
+    let by_script: BTreeMap<_, _> = prepared(runners)
+        .map(|(runner, report)| (&runner.script, report.threshold_count))
+        .collect();
+    let count = by_script.into_values().fold(0, usize::saturating_add);
+    check(
+        count <= MAX_THRESHOLDS,
+        format!(
+            "a test can have at most {MAX_THRESHOLDS} thresholds, and this one has {count}: remove some, or divide the test"
+        ),
+    )
 }
 
 /// Fails if `--min-load` or `--baseline-fail` could not judge the script of this stage's runners.
@@ -160,6 +174,17 @@ mod tests {
                 ready(|report| report.script.script_duration = seconds.map(Duration::from_secs));
             let checked = check_cut(&[runner], StageKind::AddedWarmUp, Duration::from_secs(30));
             assert_eq!(checked.is_err(), is_refused, "{seconds:?}");
+        }
+    }
+
+    #[test]
+    fn the_thresholds_of_all_scripts_count_together() {
+        for (scripts, is_refused) in [(["a", "a"], false), (["a", "b"], true)] {
+            let runners = scripts.map(|script| RunnerState {
+                script: Some(script.to_owned()),
+                ..ready(|report| report.threshold_count = 600)
+            });
+            assert_eq!(check_thresholds(&runners).is_err(), is_refused, "{scripts:?}");
         }
     }
 
