@@ -41,6 +41,7 @@ pub use control::{K6, K6News, POLL_INTERVAL_DURING_TEST};
 pub use execution_status::ExecutionStatus;
 use log::StdoutReader;
 use log::errors_in_log::ErrorsInLog;
+pub use log::k6_error::K6Error;
 use log::k6_terminal;
 use named_files::value_with_name;
 pub use process_group::ProcessGroup;
@@ -71,8 +72,8 @@ pub struct Process {
 pub struct K6Exit {
     /// The exit code, or 128 + n if signal n killed k6, as in a shell.
     pub code: u8,
-    /// The last errors in k6's log, one per line, newest first.
-    pub errors: String,
+    /// Why k6 has failed, as far as its log shows it.
+    pub error: Box<K6Error>,
     /// Whether k6's log says that a threshold with abortOnFail stopped it.
     pub ended_by_threshold: bool,
     /// Whether k6's log says that the script called `exec.test.fail()`.

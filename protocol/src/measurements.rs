@@ -181,13 +181,6 @@ impl RunnerResult {
             .as_ref()
             .is_some_and(|unknown| unknown.metrics.iter().any(|name| name == metric))
     }
-
-    /// Whether the result contains any of the errors that k6 logged.
-    pub fn lists_errors(&self) -> bool {
-        self.live
-            .as_ref()
-            .is_some_and(|live| !live.errors.is_empty())
-    }
 }
 
 fn is_zero(value: &f64) -> bool {

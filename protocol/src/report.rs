@@ -358,7 +358,7 @@ impl Report {
         if let Some(reason) = &mut self.reason {
             *reason = first_clean_line(reason);
         }
-        self.end.note_on_teardown = self.end.note_on_teardown.as_deref().map(first_clean_line);
+        self.end.clean();
         self.thresholds_unknown = self.thresholds_unknown.as_deref().map(first_clean_line);
         self.script.clean();
         self.offset = self.offset.min(MAX_OFFSET);

@@ -3,7 +3,7 @@
 use protocol::exit;
 
 use super::EndReason;
-use crate::k6::K6Exit;
+use crate::k6::{K6Error, K6Exit};
 
 pub struct EndFacts {
     /// What happened first. Unless that is k6's exit, the agent then stopped k6.
@@ -30,7 +30,7 @@ pub enum TeardownEnd {
     Passed,
     Failed {
         exit_code: u8,
-        error: String,
+        error: K6Error,
     },
 }
 
@@ -39,8 +39,8 @@ pub struct End {
     pub exit_code: u8,
     /// None for a signal that came too late to stop anything: if a runner passed, its reason counts as an error of k6.
     pub reason_in_report: Option<String>,
-    /// The last errors of k6, one per line.
-    pub k6_errors: String,
+    /// The error of k6, or of a function that the agent has run in it.
+    pub k6_error: K6Error,
 }
 
 pub fn decide_end(facts: EndFacts) -> End {
@@ -52,7 +52,6 @@ pub fn decide_end(facts: EndFacts) -> End {
     } else if !is_told_by_k6(&facts) {
         facts.cause
     } else if k6_exit.code == 0 && facts.agent_finds_failed_threshold {
-        // The errors in k6's log are then those of iterations, which end no test.
         EndReason::FailedThresholds
     } else {
         EndReason::K6Exited(k6_exit.clone())
@@ -63,7 +62,11 @@ pub fn decide_end(facts: EndFacts) -> End {
     };
     let is_harmless_signal = matches!(reason, EndReason::Signal(_)) && exit_code == 0;
     let reason_in_report = reason.explanation().filter(|_| !is_harmless_signal);
-    End { reason, exit_code, reason_in_report, k6_errors: k6_exit.errors }
+    let k6_error = match &reason {
+        EndReason::Setup(failure) => failure.error.after("setup() failed"),
+        _ => *k6_exit.error,
+    };
+    End { reason, exit_code, reason_in_report, k6_error }
 }
 
 /// Whether k6's exit says more than what happened first.
@@ -95,7 +98,7 @@ fn exit_of_plain_k6(facts: &EndFacts) -> K6Exit {
         && !k6_exit.ended_by_threshold;
     if is_planned_stop || is_ignored_miss {
         k6_exit.code = if k6_exit.is_marked_as_failed { exit::SCRIPT_FAILED } else { 0 };
-        k6_exit.errors.clear();
+        *k6_exit.error = K6Error::default();
     }
     let has_completed_load = !k6_exit.ended_by_threshold
         && matches!(k6_exit.code, 0 | exit::THRESHOLDS | exit::SCRIPT_FAILED);
@@ -107,7 +110,7 @@ fn exit_of_plain_k6(facts: &EndFacts) -> K6Exit {
     match &facts.teardown {
         TeardownEnd::Failed { exit_code, error } => {
             k6_exit.code = *exit_code;
-            k6_exit.errors = format!("teardown() failed: {error}");
+            *k6_exit.error = error.after("teardown() failed");
         }
         TeardownEnd::Passed if k6_exit.is_marked_as_failed => k6_exit.code = exit::SCRIPT_FAILED,
         TeardownEnd::Passed | TeardownEnd::NotByAgent => {}
@@ -127,7 +130,7 @@ mod tests {
     fn facts(cause: EndReason, k6_code: u8, also: &str) -> EndFacts {
         let has = |fact: &str| also.split(' ').any(|word| word == fact);
         let teardown = if has("teardown-threw") {
-            TeardownEnd::Failed { exit_code: exit::SCRIPT_THREW, error: "no cart".to_owned() }
+            TeardownEnd::Failed { exit_code: exit::SCRIPT_THREW, error: K6Error::of_k6("no cart") }
         } else if has("teardown") {
             TeardownEnd::Passed
         } else {
@@ -135,7 +138,7 @@ mod tests {
         };
         let k6_exit = K6Exit {
             code: k6_code,
-            errors: if k6_code == 0 && !has("exception") { "" } else { "k6's error" }.to_owned(),
+            error: Box::new(K6Error::of_k6(if k6_code == 0 { "" } else { "k6's error" })),
             ended_by_threshold: has("logged-abort"),
             is_marked_as_failed: has("marked"),
             ..K6Exit::default()
@@ -168,7 +171,6 @@ mod tests {
             (exited(), 0, "", 0, ""),
             (exited(), 107, "", 107, "k6's error"),
             (exited(), 0, "threshold", 99, "thresholds failed"),
-            (exited(), 0, "threshold exception", 99, "thresholds failed"),
             (exited(), 108, "threshold", 108, "k6's error"),
             (exited(), 99, "aborting", 99, "k6's error"),
             (exited(), 99, "aborting logged-abort", 99, by_threshold),

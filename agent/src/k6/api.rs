@@ -5,7 +5,6 @@ use std::io::ErrorKind;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use program::url_text::without_url_secrets;
 use protocol::exit;
 use reqwest::{Method, StatusCode};
 use serde_json::value::RawValue;
@@ -14,6 +13,7 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use super::ExecutionStatus;
+use super::log::k6_error::K6Error;
 
 /// How long to wait for a response, except while setup() or teardown() runs.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -34,10 +34,9 @@ pub struct NoAnswer;
 
 /// Why setup() or teardown() failed.
 #[derive(Debug, Clone, thiserror::Error)]
-#[error("{reason}")]
+#[error("{}", .error.reason)]
 pub struct FunctionError {
-    /// In k6's words.
-    reason: String,
+    pub error: K6Error,
     /// The exit code that a plain `k6 run` would return for this failure.
     pub exit_code: u8,
     /// Whether setup() failed only because k6 is paused. Some APIs, such as `exec.instance`, need a running test.
@@ -51,14 +50,15 @@ impl FunctionError {
         let exit_code = exit_code_for(reason, timeout_code);
         // setup() is not init code, but k6 uses the same message for APIs that are unavailable while it is paused.
         let needs_running_test = reason.contains("in the init context is not supported");
-        let is_from_script = exit_code != timeout_code;
-        let reason = if has_secrets && is_from_script {
-            HIDDEN_MESSAGE.to_owned()
+        let mut error = if exit_code == timeout_code {
+            K6Error::of_k6(reason)
         } else {
-            let lines: Vec<_> = reason.lines().map(without_url_secrets).collect();
-            lines.join("\n")
+            K6Error::of_script(reason, exit_code)
         };
-        Self { reason, exit_code, needs_running_test }
+        if has_secrets && let Some(message) = &mut error.of_script {
+            HIDDEN_MESSAGE.clone_into(message);
+        }
+        Self { error, exit_code, needs_running_test }
     }
 }
 
@@ -68,8 +68,9 @@ fn exit_code_for(reason: &str, timeout_code: u8) -> u8 {
     let is_async_exception = begins_with("Uncaught (in promise)");
     // The script can throw the same words, but only an exception ends with a stack trace and a line break.
     let is_aborted = begins_with("test aborted") && !reason.ends_with('\n');
-    let has_timed_out =
-        begins_with("setup() execution timed out") || begins_with("teardown() execution timed out");
+    let has_timed_out = (begins_with("setup() execution timed out")
+        || begins_with("teardown() execution timed out"))
+        && !reason.ends_with('\n');
     if is_async_exception {
         exit::K6_FAILED
     } else if has_timed_out {

@@ -13,10 +13,11 @@ use std::process::Command;
 
 use nix::sys::signal::Signal;
 use program::{K6Command, signals};
-use protocol::{BUILT_IN_METRICS, Kind, without_tags};
+use protocol::{BUILT_IN_METRICS, Kind, exit, without_tags};
 use serde::Deserialize;
 use serde_json::{Deserializer, Value, json};
 
+use super::log::k6_error::K6Error;
 use super::script::archive::{Archive, command_for_module};
 
 /// A JavaScript module that imports the script, and finds a metric's type by declaring it again with each type: k6
@@ -142,7 +143,11 @@ pub fn kinds_in_log(log: &[u8]) -> io::Result<Value> {
     let Some((_, answer)) = log.split_once(ANSWER_PREFIX) else {
         // k6 failed before the module could answer, and its log says why.
         let last_line = log.lines().rfind(|line| is_message(line));
-        return Err(io::Error::other(last_line.unwrap_or("k6 gave no reason")));
+        let error = match last_line {
+            Some(line) => K6Error::of_script(line, exit::K6_FAILED),
+            None => K6Error::of_k6("k6 gave no reason"),
+        };
+        return Err(io::Error::other(error.log_words_of_script()));
     };
     // Parse only the first value, because a stack trace follows it.
     let mut values = Deserializer::from_str(answer).into_iter();
@@ -174,11 +179,8 @@ mod tests {
     #[test]
     fn a_log_without_an_answer_gives_the_reason() {
         for (log, reason) in [
-            ("no such file\n", "no such file"),
-            (
-                "a line of the script\nError: no users\n\tat file:///a.js:2:7(9)\n\n",
-                "Error: no users",
-            ),
+            ("no such file\n", "an error in k6's log"),
+            ("a line of the script\nError: no users\n\tat file:///a.js:2:7(9)\n\n", "Error"),
             ("", "k6 gave no reason"),
         ] {
             let error = kinds_in_log(log.as_bytes()).unwrap_err();

@@ -4,6 +4,7 @@
 //! would not be paused, and the user would not see that progress.
 
 pub mod errors_in_log;
+pub mod k6_error;
 pub mod k6_terminal;
 pub mod log_entry;
 

@@ -13,7 +13,7 @@ use protocol::{ExitMeaning, Setup};
 use super::Runner;
 use super::after_load::run_teardown::OTHERS_STOP_TIMEOUT;
 use crate::end::EndReason;
-use crate::k6::{ExecutionStatus, K6Exit, Process};
+use crate::k6::{ExecutionStatus, K6Error, K6Exit, Process};
 
 impl Runner<'_> {
     /// Stops k6 gracefully. Kills it if that takes longer than `--grace`, or if the scheduler tells the runners to
@@ -52,9 +52,7 @@ impl Runner<'_> {
         };
         self.k6.signal(Signal::SIGKILL);
         let mut k6_exit = process.wait_for_end().await;
-        k6_exit.errors = format!("{why_killed}\n{}", k6_exit.errors)
-            .trim_end()
-            .to_owned();
+        *k6_exit.error = K6Error::of_k6(why_killed);
         k6_exit
     }
 

@@ -2,8 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::clean::first_clean_line;
 use super::is_false;
-use crate::Refusal;
+use crate::{LoggedErrors, Refusal};
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -29,6 +30,12 @@ pub struct ReportedEnd {
     /// The runner's exit code: k6's, or one of the agent's in [`exit`](crate::exit). None until it ends, unless it is
     /// known when its load ends.
     pub exit_code: Option<u8>,
+    /// The error that has ended k6, if it has the script's words. Those may be secret, so they are only for terminals.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub error_of_script: Option<String>,
+    /// Only with `--start-only`. Otherwise, the result has them.
+    #[serde(default, skip_serializing_if = "LoggedErrors::is_empty")]
+    pub logged_errors: LoggedErrors,
     /// Set if this is a further `k6 run` in its container, and the agent has refused it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refusal: Option<Refusal>,
@@ -48,4 +55,12 @@ pub struct ReportedEnd {
     /// Whether any summary files with the names that the user chose hold only this runner's numbers. False in a cluster.
     #[serde(default, skip_serializing_if = "is_false")]
     pub has_written_users_names: bool,
+}
+
+impl ReportedEnd {
+    pub(super) fn clean(&mut self) {
+        self.note_on_teardown = self.note_on_teardown.as_deref().map(first_clean_line);
+        self.error_of_script = self.error_of_script.as_deref().map(first_clean_line);
+        self.logged_errors.clean();
+    }
 }

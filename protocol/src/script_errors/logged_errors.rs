@@ -23,7 +23,7 @@ const MAX_MESSAGE_LEN: usize = 300;
 const MAX_PLACE_LEN: usize = 60;
 
 /// The most frequent errors of one runner, or of several.
-#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 pub struct LoggedErrors {
     /// The most frequent one comes first.

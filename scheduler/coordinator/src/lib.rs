@@ -213,6 +213,7 @@ impl<'a, P: Backend> StageRun<'a, P> {
     }
 
     pub fn end(self) -> EndedStage {
+        progress::print_errors_of_script(&self.outcome);
         EndedStage {
             was_stopped_after_test: self.was_stopped_after_test(),
             verdict: self.published.verdict,

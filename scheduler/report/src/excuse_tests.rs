@@ -214,7 +214,6 @@ fn covers_runner_finding(finding: &RunnerFinding) -> Vec<Excuse> {
         | RunnerFinding::ResumedLate { .. }
         | RunnerFinding::Unfinished { .. }
         | RunnerFinding::TypesUnknown { .. }
-        | RunnerFinding::LoggedError(_)
         | RunnerFinding::Shortage(_)
         | RunnerFinding::Overloaded { .. }
         | RunnerFinding::HasMostFailures { .. }

@@ -1,10 +1,11 @@
-//! tminus removes only the files that it has written, and loses none of its own.
+//! tminus removes only the files that it has written, and loses none of its own. What a script logs or throws is
+//! in none of them.
 
 use std::fs;
 use std::path::Path;
 
 use serde_json::Value;
-use tminus_tests::Local;
+use tminus_tests::{Local, Mode, Run, test_in_both_modes};
 
 fn project(code: &str) -> Local {
     let local = Local::default();
@@ -81,5 +82,71 @@ fn a_result_that_cannot_be_written_fails_the_run_after_it_is_printed() {
         let json = fs::read(local.directory.path().join("results/summary.json")).unwrap();
         let summary: Value = serde_json::from_slice(&json).unwrap();
         assert_eq!(summary["tminus"]["exitCode"], 78, "{output}");
+    }
+}
+
+test_in_both_modes!(only_the_terminal_has_the_words_of_a_script);
+
+const SECRET: &str = "hunter-two";
+const SCRIPT: &str = "import exec from 'k6/execution'; import { fail } from 'k6';
+const secret = __ENV.PASSWORD, at = (place) => __ENV.AT === place;
+if (at('init')) throw new TypeError(secret);
+export function setup() { if (at('setup')) throw new RangeError(secret); if (at('promise')) Promise.reject(secret); }
+export default function () {
+  if (at('log')) console.error(secret);
+  if (at('fail')) fail(secret);
+  if (at('abort')) exec.test.abort(secret);
+  if (at('mark')) exec.test.fail(secret);
+}
+export function teardown() { if (at('teardown')) throw secret; }";
+
+fn only_the_terminal_has_the_words_of_a_script(mode: Mode) {
+    let cases = [
+        ("AT=init a.js", 107, "TypeError at a.js:3"),
+        ("AT=setup a.js", 107, "setup() failed: RangeError at a.js:4"),
+        ("AT=setup a.js --setup k6", 107, "RangeError at a.js:4"),
+        ("AT=setup K6_LOG_FORMAT=raw a.js --setup k6", 107, "RangeError at a.js:4"),
+        ("AT=promise a.js", 255, "setup() failed"),
+        ("AT=log a.js", 0, "a logged error"),
+        ("AT=fail a.js", 0, "a.js:7"),
+        ("AT=abort a.js", 108, "the script aborted the test"),
+        ("AT=abort -- sh two.sh", 108, "the script aborted the test"),
+        ("AT=mark a.js", 110, "marked as failed"),
+        ("AT=teardown a.js", 107, "teardown() failed: an exception at a.js:11"),
+    ];
+    for (options, code, in_page) in cases {
+        let local = Local::default();
+        let directory = local.directory.path();
+        fs::write(directory.join("a.js"), SCRIPT).unwrap();
+        fs::write(directory.join("two.sh"), "k6 run a.js; k6 run a.js").unwrap();
+        let files = "--results files/results --history files/history";
+        let options = mode.with(&format!("PASSWORD={SECRET} --runners 2 {files} {options}"));
+        let output = local.start(&[], &options).ends_with(code);
+        assert!(output.contains(SECRET), "{options}: {output}");
+        assert!(!output.lines().last().unwrap().contains(SECRET), "{options}: {output}");
+        assert_eq!(files_with(SECRET, &directory.join("files")), [""; 0], "{options}");
+        let page = fs::read_to_string(directory.join("files/results/report.html")).unwrap();
+        assert!(page.contains(in_page), "{options}: {page}");
+    }
+}
+
+#[test]
+fn a_pods_status_has_only_the_kind_and_the_place() {
+    for (place, expected) in [("init", "TypeError at a.js:3"), ("setup", "RangeError at a.js:4")] {
+        let local = Local::default();
+        let [script, status] = ["a.js", "status"].map(|name| local.directory.path().join(name));
+        fs::write(&script, SCRIPT).unwrap();
+        let variables = [
+            &format!("AT={place}")[..],
+            &format!("PASSWORD={SECRET}"),
+            &format!("TMINUS_TERMINATION_LOG={}", status.display()),
+        ];
+        let run = Run::default();
+        let mut agent = run.agent_with(&script, "a", &variables);
+        run.start(&["--runners", "1", "--wait"]).ends_with(107);
+        let log = agent.ends_with(107);
+        assert!(log.contains(SECRET), "{log}");
+        let message = fs::read_to_string(status).unwrap();
+        assert!(message.contains(expected) && !message.contains(SECRET), "{message}");
     }
 }

@@ -52,5 +52,5 @@ fn the_summary_of_a_runner_without_load_is_no_error_of_the_test() {
     command.arg(k6()).args(["run", "one.js"]);
     let output = Process::start(command.current_dir(&directory)).ends_with(0);
     assert!(output.contains("1 in all"), "{output}");
-    assert!(!output.contains("ERRORS") && !output.contains("k6 logged errors"), "{output}");
+    assert!(!output.contains("ERRORS"), "{output}");
 }

@@ -10,7 +10,8 @@ use protocol::{
     ErrorCounter, ErrorSource, LoggedError, MAX_ERRORS_OF_RUNNER, NEWEST_PROBLEMS, exit,
 };
 
-use super::log_entry::{Entry, logged_message, start_of_fields};
+use super::k6_error::{K6Error, THRESHOLDS};
+use super::log_entry::{Entry, start_of_fields};
 use crate::k6::K6Exit;
 
 /// An error's entry contains one of these, as text or as JSON. Looking for them saves parsing all other entries.
@@ -22,9 +23,8 @@ const LEVELS_ON_TERMINAL: [&str; 4] = ["DEBU[", "INFO[", "WARN[", ERROR_ON_TERMI
 const ERROR_ON_TERMINAL: &str = "ERRO[";
 /// When k6 crashes, Go writes a line that begins with one of these.
 const CRASH_MARKS: [&str; 2] = ["panic: ", "fatal error: "];
-/// How k6's message about failed thresholds begins.
-const THRESHOLDS: &str = "thresholds on metrics";
-/// What that message contains if a threshold with abortOnFail stops k6 early.
+const EXIT_CODE_OF_CRASH: u8 = 2;
+/// What k6's message about failed thresholds contains if a threshold with abortOnFail stops k6 early.
 const ABORT_ON_FAIL: &str = "abortOnFail enabled";
 /// How k6's message begins when the script calls `exec.test.fail()`.
 const MARKED_AS_FAILED: &str = "test marked as failed";
@@ -32,8 +32,6 @@ const MARKED_AS_FAILED: &str = "test marked as failed";
 const REQUEST_FAILED: &str = "Request Failed";
 /// What k6 logs if the script's summary throws an exception, and if its own does.
 const SUMMARY_ERROR_MARKS: [&str; 2] = ["at handleSummary (", "error while generating the summary"];
-/// How many of the last lines are kept. Five messages fit into the 4 kB of a Kubernetes termination message.
-const KEPT_LINES: usize = 5;
 /// How many bytes of an entry on a terminal are kept, apart from its last line.
 const MAX_ENTRY_LEN: usize = 64 << 10;
 
@@ -51,10 +49,11 @@ pub struct ErrorsInLog {
     newest_of_k6: Option<LoggedError>,
     /// On a terminal, an error can take several lines, and only the last one shows its source.
     unfinished: Option<UnfinishedEntry>,
-    /// The last errors, the newest first.
-    last_errors: Vec<String>,
-    /// The last lines that do not look like k6's log, the newest first. If k6 cannot start, they may say why.
-    other_lines: Vec<String>,
+    last_error: Option<Entry>,
+    /// The last line that does not look like k6's log, with its stack trace. If k6 cannot start, it may say why.
+    other_line: Option<String>,
+    /// The first line of Go's report of a crash.
+    crash: Option<String>,
     /// Whether a line says that a threshold with abortOnFail stopped k6.
     mentions_abort_on_fail: bool,
     /// Whether a line says that the script called `exec.test.fail()`.
@@ -98,9 +97,9 @@ impl ErrorsInLog {
         self.mentions_abort_on_fail |= is_abort_on_fail;
         self.mentions_test_fail |= k6_begins_with(line, MARKED_AS_FAILED);
         let is_in_log = begins_entry_on_terminal(line) || contains_any(line, &LOG_MARKS);
-        if is_error || is_crash || is_abort_on_fail {
-            keep_newest(&mut self.last_errors, line);
-        } else if !is_in_log && !line.trim().is_empty() {
+        if is_crash {
+            self.crash = Some(line.to_owned());
+        } else if !is_error && !is_in_log && !line.trim().is_empty() {
             self.keep_other_line(line);
         }
     }
@@ -111,7 +110,7 @@ impl ErrorsInLog {
             && let Some(entry) = Entry::read_line(line)
             && entry.is_error()
         {
-            self.count(&entry, SteadyTime::now());
+            self.count(entry, SteadyTime::now());
             return true;
         }
         false
@@ -146,13 +145,13 @@ impl ErrorsInLog {
 
     fn count_on_terminal(&mut self, text: &str, logged_at: SteadyTime) {
         if let Some(entry) = Entry::read_error_on_terminal(text) {
-            self.count(&entry, logged_at);
+            self.count(entry, logged_at);
         }
     }
 
     /// `logged_at`: when the agent read it. The times in k6's log are whole seconds, which do not show the order of
     /// errors.
-    fn count(&mut self, entry: &Entry, logged_at: SteadyTime) {
+    fn count(&mut self, entry: Entry, logged_at: SteadyTime) {
         let error = LoggedError {
             source: entry.source(),
             message: entry.message(),
@@ -160,6 +159,7 @@ impl ErrorsInLog {
             count: 1,
             first_at: logged_at.to_seconds_since_1970(),
         };
+        self.last_error = Some(entry);
         match error.source {
             ErrorSource::Exception => {
                 *self
@@ -190,11 +190,12 @@ impl ErrorsInLog {
     fn keep_other_line(&mut self, line: &str) {
         // The lines of a stack trace begin with a tab, and belong to the message before them.
         let is_stack_trace_line = line.starts_with('\t');
-        if is_stack_trace_line && let Some(newest) = self.other_lines.first_mut() {
-            // `logged_message` collapses the whitespace, and limits the length.
-            *newest = logged_message(&format!("{newest} {line}"));
-        } else {
-            keep_newest(&mut self.other_lines, line);
+        match &mut self.other_line {
+            Some(message) if is_stack_trace_line && message.len() < MAX_ENTRY_LEN => {
+                *message += line
+            }
+            Some(_) if is_stack_trace_line => {}
+            _ => self.other_line = Some(line.to_owned()),
         }
     }
 
@@ -208,15 +209,21 @@ impl ErrorsInLog {
         {
             self.counter.add(error);
         }
-        // If k6 failed without logging an error, its other output may say why.
-        let last_lines = if self.last_errors.is_empty() && has_failed_by_itself {
-            self.other_lines
+        let error = if !has_failed_by_itself {
+            K6Error::default()
+        } else if let Some(crash) = self.crash.filter(|_| code == EXIT_CODE_OF_CRASH) {
+            K6Error::of_k6(&crash)
+        } else if let Some(entry) = &self.last_error {
+            K6Error::from_entry(entry, code)
         } else {
-            self.last_errors
+            // If k6 failed without logging an error, its other output may say why.
+            self.other_line
+                .map(|line| K6Error::from_line(&line, code))
+                .unwrap_or_default()
         };
         K6Exit {
             code,
-            errors: last_lines.join("\n"),
+            error: Box::new(error),
             // Check the exit code too, because in a raw log, the script itself could have written k6's message.
             ended_by_threshold: self.mentions_abort_on_fail && code == exit::THRESHOLDS,
             is_marked_as_failed: self.mentions_test_fail,
@@ -249,12 +256,6 @@ fn begins_entry_on_terminal(line: &str) -> bool {
 
 fn contains_any(line: &str, marks: &[&str]) -> bool {
     marks.iter().any(|mark| line.contains(mark))
-}
-
-/// Puts a line's message before the `kept` ones, and drops the oldest if there are too many.
-fn keep_newest(kept: &mut Vec<String>, line: &str) {
-    kept.insert(0, logged_message(line));
-    kept.truncate(KEPT_LINES);
 }
 
 #[cfg(test)]
@@ -305,7 +306,7 @@ ERRO[0002] thresholds have been crossed\r
             ];
             assert_eq!(found, expected, "{log}");
             assert_eq!(k6_exit.exceptions, Some(1), "{log}");
-            assert!(k6_exit.errors.starts_with("thresholds have been crossed\n"), "{log}");
+            assert!(k6_exit.error.reason == "thresholds have been crossed", "{log}");
         }
     }
 
@@ -356,7 +357,8 @@ ERRO[0002] thresholds have been crossed\r
     #[test]
     fn a_stack_trace_belongs_to_its_message() {
         let log = "a.js\nError: \x1b[31mno file\x1b[0m\n\tat a.js:1\n\tat a.js:3\n\n";
-        assert_eq!(exit_after(log, 107).errors, "Error: no file at a.js:1 at a.js:3\na.js");
+        let error = exit_after(log, 107).error.of_script;
+        assert_eq!(error.as_deref(), Some("Error: no file at a.js:1 at a.js:3"));
     }
 
     #[test]

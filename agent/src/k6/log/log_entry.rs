@@ -13,10 +13,19 @@ const FIELDS_AFTER_MESSAGE: [&str; 5] =
     [" error=", " executor=", " hint=", " scenario=", " source="];
 /// Each frame of a stack trace begins with this.
 const BEFORE_FRAME: &str = "\n\tat ";
-/// How many characters of a message [`logged_message`] keeps.
+/// k6 puts one of these beside the script's words.
+const SIGNS_OF_SCRIPT: [&str; 5] = [
+    BEFORE_FRAME,
+    "Uncaught (in promise)",
+    "test aborted",
+    "test marked as failed",
+    "Error executing ",
+];
+/// How many characters of a message [`short_line`] keeps.
 const MAX_MESSAGE_LEN: usize = 700;
 
 /// An entry in k6's log.
+#[derive(Debug)]
 pub struct Entry {
     /// Such as `level` and `msg`.
     fields: BTreeMap<String, String>,
@@ -69,37 +78,68 @@ impl Entry {
     /// The message as one line, without its stack trace.
     pub fn message(&self) -> String {
         let before_stack_trace = self.field("msg").split(BEFORE_FRAME).next();
-        self.with_cause(before_stack_trace.unwrap_or_default())
+        plain_line(&self.with_cause(before_stack_trace.unwrap_or_default()))
     }
 
-    /// Adds the error that caused a message, such as `no such file` to `could not write`, and returns one plain line.
+    /// The message with its stack trace.
+    pub fn whole_message(&self) -> String {
+        self.with_cause(self.field("msg"))
+    }
+
+    /// Adds the error that caused a message, such as `no such file` to `could not write`.
     fn with_cause(&self, message: &str) -> String {
         match self.field("error") {
-            "" => plain_line(message),
-            cause => plain_line(&format!("{}: {cause}", message.trim_end())),
+            "" => message.to_owned(),
+            cause => format!("{}: {cause}", message.trim_end()),
         }
     }
 
-    /// Where the stack trace leaves the user's files, such as `orders.js:12`. None without a stack trace.
-    pub fn place(&self) -> Option<String> {
-        let mut frames = self.field("msg").split(BEFORE_FRAME).skip(1);
-        // Skip the frames of k6 itself, and of modules from the internet.
-        let frame = frames.find(|frame| frame.contains("file://"))?;
-        // Such as `pay (file:///tests/orders.js:12:24(3))`.
-        let (_directory, file_and_position) = frame.lines().next()?.rsplit_once('/')?;
-        let (file_and_line, _column) = file_and_position.rsplit_once(':')?;
-        Some(file_and_line.to_owned())
+    /// Whether the script has logged or thrown any of this.
+    pub fn is_from_script(&self) -> bool {
+        let message = self.whole_message();
+        self.source() != ErrorSource::K6
+            || self.field("source") == "stacktrace"
+            || self.field("hint").contains("script exception")
+            || SIGNS_OF_SCRIPT.iter().any(|sign| message.contains(sign))
     }
+
+    pub fn place(&self) -> Option<String> {
+        place_in(self.field("msg"))
+    }
+}
+
+/// Where an error's stack trace leaves the user's files, such as `orders.js:12`. None without a stack trace.
+pub fn place_in(error: &str) -> Option<String> {
+    // The only frame of `exec.test.abort()` is in the line of its message.
+    let frames = error
+        .split_once(BEFORE_FRAME)
+        .map_or(error, |(_message, frames)| frames);
+    // Skip the frames of k6 itself, and of modules from the internet.
+    let mut in_files = frames
+        .split_whitespace()
+        .filter(|word| word.contains("file://"));
+    // Such as `(file:///tests/orders.js:12:24(3))`.
+    in_files.find_map(|frame| {
+        let (_directory, file_and_position) = frame.rsplit_once('/')?;
+        let (file_and_line, _column) = file_and_position.rsplit_once(':')?;
+        let (_file, line) = file_and_line.rsplit_once(':')?;
+        line.parse::<u32>()
+            .is_ok()
+            .then(|| file_and_line.to_owned())
+    })
 }
 
 /// The message in a line of k6's log, such as `Error: no such product at file:///script.js:1:34(3)`, and the error that
 /// caused it. The whole line if it is not from k6's log.
 pub fn logged_message(line: &str) -> String {
-    let message = match Entry::read_line(line).or_else(|| Entry::read_error_on_terminal(line)) {
-        Some(entry) => entry.with_cause(entry.field("msg")),
-        None => plain_line(line),
-    };
-    message.chars().take(MAX_MESSAGE_LEN).collect()
+    match Entry::read_line(line).or_else(|| Entry::read_error_on_terminal(line)) {
+        Some(entry) => short_line(&entry.whole_message()),
+        None => short_line(line),
+    }
+}
+
+pub fn short_line(text: &str) -> String {
+    plain_line(text).chars().take(MAX_MESSAGE_LEN).collect()
 }
 
 /// Removes line breaks, the colours that a script can log, and the secrets in URLs.

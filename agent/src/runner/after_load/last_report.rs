@@ -3,9 +3,10 @@
 
 use std::time::Duration;
 
+use measure::SteadyTime;
 use nix::sys::signal::Signal;
 use program::Signals;
-use protocol::{EndedK6, ExitMeaning, Report, RunnerResult, exit};
+use protocol::{EndedK6, ExitMeaning, LoggedErrors, Report, RunnerResult, exit};
 use tokio::time::sleep;
 use tracing::{info, warn};
 
@@ -41,22 +42,22 @@ impl Runner<'_> {
         let numbers = self.finish_numbers(&k6_exit, signals).await;
         self.resources
             .set_shortage_of_connections(numbers.shortage_of_connections);
+        let logged_errors = self.with_times_after_start(k6_exit.logged_errors.clone());
         let is_aborted_by_k6 = k6_exit.code == exit::THRESHOLDS && k6_exit.ended_by_threshold;
-        let End { reason: end, exit_code, mut reason_in_report, k6_errors } =
-            decide_end(EndFacts {
-                cause,
-                k6_exit,
-                has_k6_died,
-                has_k6_failed: self.k6.has_failed(),
-                teardown: self.teardown.end(),
-                ignores_missed_thresholds: self.options.settings.is_warm_up
-                    || numbers.has_k6_missed_wrongly,
-                reads_log: self.test.reads_log(),
-                failed_aborting_thresholds: numbers.failed_aborting_thresholds,
-                agent_finds_failed_threshold: numbers.agent_finds_failed_threshold,
-            });
+        let End { reason: end, exit_code, mut reason_in_report, k6_error } = decide_end(EndFacts {
+            cause,
+            k6_exit,
+            has_k6_died,
+            has_k6_failed: self.k6.has_failed(),
+            teardown: self.teardown.end(),
+            ignores_missed_thresholds: self.options.settings.is_warm_up
+                || numbers.has_k6_missed_wrongly,
+            reads_log: self.test.reads_log(),
+            failed_aborting_thresholds: numbers.failed_aborting_thresholds,
+            agent_finds_failed_threshold: numbers.agent_finds_failed_threshold,
+        });
         let meaning = ExitMeaning::from_code(exit_code);
-        end.log_reason(&k6_errors, &self.options.termination_log);
+        end.log_reason(&k6_error, &self.options.termination_log);
         info!("exit code {exit_code}");
         let signal = match &end {
             // The pod is about to be killed, so the result comes first.
@@ -90,6 +91,7 @@ impl Runner<'_> {
         let add_end = |report: &mut Report| {
             report.end.exit_code = Some(exit_code);
             report.reason = reason_in_report;
+            report.end.error_of_script = k6_error.of_script;
             report.end.ended_by_threshold =
                 is_aborted_by_k6 || matches!(end, EndReason::Threshold(_));
             report.end.has_setup_failed = self.has_setup_failed(&end, numbers.has_iterations);
@@ -98,6 +100,7 @@ impl Runner<'_> {
             report.result = packed_result;
             if let Some(counted) = numbers.counted {
                 counted.add_to_report(report);
+                report.end.logged_errors = logged_errors;
             }
         };
         // If nothing stopped the runner from outside, there is time to wait for the API server.
@@ -161,6 +164,17 @@ impl Runner<'_> {
             () = self.wait_until(|messages| messages.kill) => None,
             signal = signals.next() => Some(signal),
         }
+    }
+
+    /// If k6 was never resumed, all errors come before the start.
+    fn with_times_after_start(&self, mut errors: LoggedErrors) -> LoggedErrors {
+        let resumed_at = self.reporter.resumed_at.get();
+        let start = resumed_at
+            .map_or_else(SteadyTime::now, |at| SteadyTime::from_date_time(at.steady_time));
+        for error in &mut errors.most_frequent {
+            error.first_at -= start.to_seconds_since_1970();
+        }
+        errors
     }
 
     /// `has_iterations`: None if that is unknown.

@@ -56,7 +56,7 @@ impl Teardown {
             None => TeardownEnd::NotByAgent,
             Some(Ok(_took)) => TeardownEnd::Passed,
             Some(Err(error)) => {
-                TeardownEnd::Failed { exit_code: error.exit_code, error: error.to_string() }
+                TeardownEnd::Failed { exit_code: error.exit_code, error: error.error.clone() }
             }
         }
     }

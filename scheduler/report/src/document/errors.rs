@@ -2,7 +2,7 @@
 
 use program::units::{clock_text, counted};
 use protocol::{ErrorSource, LoggedError, LoggedErrors, OTHERS};
-use results::Measured;
+use results::{Measured, Numbers, Summary};
 use screen::LongNames;
 
 use crate::document::{Row, Table};
@@ -10,6 +10,13 @@ use crate::wording::common::marks::{FAILED, NOTE};
 
 /// How many errors the log and the Markdown summary show.
 const ERRORS_IN_LOG: usize = 5;
+
+pub fn logged(summary: &Summary) -> &LoggedErrors {
+    match &summary.numbers {
+        Numbers::Measured(measured) => &measured.merged.live_metrics.errors,
+        Numbers::Counted(counted) => &counted.errors,
+    }
+}
 
 /// The most frequent errors come first.
 pub fn table(errors: &LoggedErrors) -> Table {

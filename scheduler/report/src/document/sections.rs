@@ -72,7 +72,7 @@ pub fn sections(summary: &Summary, width: usize) -> Vec<Section> {
         table(tables::thresholds(summary)).in_log(Thresholds, if_failed),
         Section::new(Part::Metrics(key_metrics(summary))),
         table(tables::failures(measured)).in_log(Failures, &[BesideK6, WarmUp]),
-        logged_errors(&measured.merged.live_metrics.errors).in_log(Failures, &[BesideK6, WarmUp]),
+        logged_errors(errors::logged(summary)).in_log(Failures, &[BesideK6, WarmUp]),
         Section::new(Part::Charts(charts.others)),
         table(tables::runner_groups("Scripts", &measured.scripts)).in_log(RunnerGroups, &[]),
         table(load_parts::scenarios(measured)).in_log(Requests, &[BesideK6]),

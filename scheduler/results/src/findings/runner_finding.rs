@@ -75,8 +75,6 @@ pub enum RunnerFinding {
         metrics: Vec<String>,
         reason: String,
     },
-    /// The last error in k6's log, from an agent that lists no errors.
-    LoggedError(String),
     /// It was short of a resource, which may have inflated its latencies.
     Shortage(RunnerShortage),
     /// k6 fell this far behind with writing its samples, but the runner went on.
@@ -178,7 +176,6 @@ impl RunnerFinding {
             | Self::ClockSet(_) => Severity::Warning,
             Self::Unfinished { .. }
             | Self::TypesUnknown { .. }
-            | Self::LoggedError(_)
             | Self::HasMostFailures { .. }
             | Self::ManySeries
             | Self::CutShort

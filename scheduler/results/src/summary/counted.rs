@@ -2,7 +2,8 @@
 
 use model::{Outcome, RunnerState, StageKind, Status};
 use protocol::{
-    ExitMeaning, MissingTotals, Phase, RunnerName, RunnerTotals, TotalCounts, Work, WorkOverTime,
+    ExitMeaning, LoggedErrors, MissingTotals, Phase, RunnerName, RunnerTotals, TotalCounts, Work,
+    WorkOverTime,
 };
 
 use crate::merge::counted_plan::{counted_plan, scripts_with_plan};
@@ -35,6 +36,8 @@ pub struct Counted {
     pub has_run_whole_plan: bool,
     /// None if k6 has counted nothing over time.
     pub load: Option<LoadOverTime>,
+    /// Empty also if the runners cannot read their logs.
+    pub errors: LoggedErrors,
     /// Empty for the warm-up that tminus adds, in which a cold target is expected to miss them.
     pub thresholds: Vec<RunnerThreshold>,
     /// The runners that ran on time and to their end, and failed only because they missed some of these `thresholds`.
@@ -68,6 +71,7 @@ impl Counted {
         // The warm-up that tminus adds may be stopped before its plan is done.
         let scripts = scripts_with_plan(&scenarios, judging);
         let dropped = scripts.iter().map(|script| script.load.dropped);
+        let reports = followed.iter().filter_map(|runner| runner.report.as_ref());
         Self {
             completed_iterations: CompletedIterations::from_scenarios(&scripts, None),
             dropped_of_plan: dropped.fold(0, u64::saturating_add),
@@ -81,6 +85,7 @@ impl Counted {
             finished: followed.iter().filter(has_finished).count(),
             command_for_log: None,
             is_log_in_cluster: outcome.is_in_cluster,
+            errors: LoggedErrors::from_runners(reports.map(|report| &report.end.logged_errors)),
             totals: add_up(&senders),
             senders,
             load: LoadOverTime::new(&outcome.runners, plan),

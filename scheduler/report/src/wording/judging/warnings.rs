@@ -247,7 +247,6 @@ fn runner_warning(summary: &Summary, finding: &RunnerFinding) -> Option<String> 
         | RunnerFinding::InfiniteValues(_)
         | RunnerFinding::TypeOfThresholdUnknown { .. }
         | RunnerFinding::TypesUnknown { .. }
-        | RunnerFinding::LoggedError(_)
         | RunnerFinding::WrongClock { .. }
         | RunnerFinding::CutShort
         | RunnerFinding::HasMostFailures { .. }

@@ -132,7 +132,6 @@ fn text(finding: &RunnerFinding, known_code: Option<u8>) -> Option<String> {
         RunnerFinding::TypesUnknown { metrics, reason } => {
             format!("its result lacks {}, because the type is unknown: {reason}", metrics.join(", "))
         }
-        RunnerFinding::LoggedError(error) => format!("k6 logged errors: {error}"),
         RunnerFinding::Shortage(shortage) => shortage.sentence.clone(),
         RunnerFinding::Overloaded { lag_seconds } => format!(
             "was overloaded, and its samples came up to {lag_seconds} s late: use more runners, with less load on each, or --start-only"

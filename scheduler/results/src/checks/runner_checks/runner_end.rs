@@ -50,15 +50,6 @@ pub fn assess_end(
     {
         return Some(RunnerFinding::NoResult(why.clone()));
     }
-
-    if let Status::Ended(end) = &runner.status
-        && end.meaning() == ExitMeaning::Passed
-        && let Some(errors) = &end.reason
-        && !result.as_ref().is_ok_and(RunnerResult::lists_errors)
-    {
-        // The reason of a runner that passed is the last error that k6 logged, or why it has no result.
-        return Some(RunnerFinding::LoggedError(errors.clone()));
-    }
     None
 }
 
