@@ -468,7 +468,7 @@ fn a_job_ends_as_its_test_does_and_passes_only_once() {
         assert_eq!(behaviour_of_pod(&reader.name, pod).exit_code, codes[0]);
 
         let output = reader.start("--wait").ends_with(codes[1]);
-        assert!(output.contains("delete the Job"), "{output}");
+        assert!(output.contains("a new --run"), "{output}");
         assert_eq!(reader.target.rows("main"), (0..24).collect::<Vec<_>>());
     }
 }

@@ -55,9 +55,9 @@ fn two_clusters_make_one_load_with_one_result() {
 
     let status = clusters.command(&["status", "--job", "load"]).ends_with(0);
     assert!(status.contains("3 runners on ") && status.contains(": finished"), "{status}");
-    // A second call shows the result again.
+    // A second call shows the result again, but does not pass with it.
     let again = ["start", "--wait", "--output", "json", "--job", "load"];
-    let again = summary(&clusters.command(&again).ends_with(0));
+    let again = summary(&clusters.command(&again).ends_with(78));
     assert_eq!(again["tminus"]["startAt"], json["tminus"]["startAt"]);
 }
 

@@ -47,6 +47,8 @@ fn run_round(seed: u64) {
     output += &scheduler.output();
     println!("round {seed}: fault {fault} ({outcome}); exit code {code}");
     let allowed: &[u8] = match fault {
+        // The first scheduler had delivered the result before the signal came.
+        0 if output.contains("already delivered") && output.contains(" passed") => &[INCOMPLETE],
         // A mere restart of the scheduler must not fail the test.
         0 => &[0],
         // The first scheduler called the start off, and the second one finds an aborted run.

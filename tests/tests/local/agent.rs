@@ -74,10 +74,10 @@ fn a_late_runner_does_as_it_is_told() {
     sleep(Duration::from_secs(2));
     let mut late =
         ["refuse", "join", "skip"].map(|late| run.agent(late, &["--late", late, "DURATION=12s"]));
-    for (agent, code) in late.iter_mut().zip([74, 0, 0]) {
+    for (agent, code) in late.iter_mut().zip([74, 78, 78]) {
         agent.ends_with(code);
     }
-    first.ends_with(0);
+    first.ends_with(78);
     let [refused, joined, skipped, whole] =
         ["refuse", "join", "skip", "first"].map(|runner| run.load_of(runner));
     assert_eq!([refused, skipped], [0, 0]);

@@ -107,7 +107,7 @@ fn run_three_of_twelve(run: &Run) -> String {
         .start(&options.split(' ').collect::<Vec<_>>())
         .ends_with(78);
     for mut agent in agents {
-        agent.ends_with(0);
+        agent.ends_with(78);
     }
     output
 }

@@ -67,7 +67,9 @@ fn the_minimum_is_enough_after_a_while() {
     run.agent_with(&script("fails-in-init.js"), "c", &[])
         .ends_with(107);
     let mut agents = ["a", "b"].map(|runner| run.agent(runner, &[]));
-    agents.iter_mut().for_each(|agent| drop(agent.ends_with(0)));
+    agents
+        .iter_mut()
+        .for_each(|agent| drop(agent.ends_with(78)));
     let summary = summary(&scheduler.ends_with(78));
     assert_eq!(summary["tminus"]["started"], 2);
 }
@@ -235,11 +237,16 @@ fn another_scheduler_goes_on_after_any_write_of_one_that_is_killed() {
         let run = Run::default();
         let mut agents = ["a", "b"].map(|runner| run.agent(runner, &["--setup", "once"]));
         let options = ["--runners", "2", "--lead", "2s", "--wait"];
-        let killed = run.start(&options);
+        let mut killed = run.start(&options);
         let written = run.directory.path().join("r/published").join(key);
         until(key, || written.exists().then_some(()));
         killed.signal(Signal::SIGKILL);
-        let output = run.start(&options).ends_with(0);
+        until("its end", || killed.has_ended().then_some(()));
+        // After its last writes, the signal can come too late.
+        let has_delivered = written.with_file_name("main.delivered").exists();
+        let output = run
+            .start(&options)
+            .ends_with(if has_delivered { 78 } else { 0 });
         assert!(output.contains("2 of 2 runners"), "{key}: {output}");
         agents.iter_mut().for_each(|agent| drop(agent.ends_with(0)));
         let times = |what: &str| {

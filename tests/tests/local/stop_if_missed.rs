@@ -39,7 +39,12 @@ fn a_later_command_gives_the_same_verdict() {
     assert!(problems[0].to_string().contains(STOPPED) && problems[1].is_null(), "{problems}");
     let refused = run.target.requests("/refused/order").len();
     assert!(refused > 0);
-    assert_eq!(summary(&run.start(&options).ends_with(99))["tminus"]["problems"], *problems);
+    let again = &summary(&run.start(&options).ends_with(99))["tminus"]["problems"];
+    assert_eq!(again[0], problems[0]);
+    assert!(
+        again[1].to_string().contains("already delivered") && again[2].is_null(),
+        "{again}"
+    );
 }
 
 #[test]

@@ -189,7 +189,9 @@ fn a_runner_whose_clock_contradicts_the_others_does_not_start() {
     let mut wrong = run.agent_with_clock(&clock, &script("load.js"), "wrong", &[]);
     run.wait_for("wrong", "starting");
     let mut agents = ["a", "b"].map(|runner| run.agent(runner, &[]));
-    agents.iter_mut().for_each(|agent| drop(agent.ends_with(0)));
+    agents
+        .iter_mut()
+        .for_each(|agent| drop(agent.ends_with(78)));
     wrong.ends_with(71);
     let output = scheduler.ends_with(78);
     assert!(output.contains("wrong: did not start"), "{output}");
@@ -215,9 +217,12 @@ fn the_wrong_clock_of_a_late_runner_is_named() {
         let clock = SkewedClock::ahead_by(ahead);
         let mut late_agent =
             run.agent_with_clock(&clock, &script("three-requests.js"), "late", &[]);
-        // It may find that it is late before it learns that its clock is wrong.
-        let allowed_codes: &[i32] = if may_start { &[0] } else { &[71, 74] };
-        assert!(allowed_codes.contains(&late_agent.code()), "{}", late_agent.output());
+        if may_start {
+            run.wait_for("late", "finished");
+        } else {
+            // It may find that it is late before it learns that its clock is wrong.
+            assert!([71, 74].contains(&late_agent.code()), "{}", late_agent.output());
+        }
         run.target.end_load();
 
         // A later `tminus start` cannot compare the clocks, but gives the same result.

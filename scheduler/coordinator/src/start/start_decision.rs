@@ -104,7 +104,8 @@ fn wait_or_give_up(situation: &Situation, shortfall: Shortfall) -> Decision {
         Shortfall::Ended => patience_with_ended(runners, situation.may_get_replacement),
         Shortfall::Stuck => patience_with_stuck(runners),
     };
-    if situation.hopeless_for > patience {
+    // The runners may have ended after a test, whose start time is in the messages.
+    if situation.hopeless_for > patience && situation.has_read_messages {
         Decision::GiveUp(shortfall)
     } else {
         wait_or_time_out(situation)

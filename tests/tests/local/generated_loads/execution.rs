@@ -66,6 +66,8 @@ impl Execution {
         first.extend(plan.skip_first());
         let mut first = run.start(&[&common, &words(&first)[..]].concat());
         let code_of_first = first.code();
+        // As if it had been killed at the last moment. It leaves no such mark after an error.
+        let _ = fs::remove_file(run.directory.path().join("r/published/main.delivered"));
 
         let results: PathBuf = run.directory.path().join("out");
         let second = run.start(&[&common[..], &["--results", &results.to_string_lossy()]].concat());
