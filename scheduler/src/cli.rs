@@ -118,6 +118,16 @@ impl Command {
         }
     }
 
+    /// See [`TestOptions::read_baselines`].
+    pub fn read_baselines(&mut self) -> Result<(), Error> {
+        match self {
+            Self::Run(options) => options.test.read_baselines(),
+            Self::Local(options) => options.test.read_baselines(),
+            Self::Start(options) => options.test.read_baselines(),
+            _ => Ok(()),
+        }
+    }
+
     /// Whether the flags for k6 include `--quiet`. If it is in a manifest instead, the runners report it.
     pub fn is_quiet(&self) -> bool {
         match self {

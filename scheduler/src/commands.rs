@@ -19,9 +19,9 @@ mod stored_run;
 mod suite;
 mod without_wait;
 
+pub use self::compare::compare;
 pub use abort::abort;
 pub use before_load::check_writable;
-pub use compare::compare;
 pub use local::{K6Call, local};
 pub use run::run;
 pub use setup::setup;

@@ -15,10 +15,10 @@ use std::process::ExitCode;
 use std::{env, fs, io};
 
 use clap::CommandFactory;
+use compare::summary_paths;
 use model::Error;
 use program::terminal;
 use results::ExitReason;
-use results::compare::summary_paths;
 
 use cli::{Cli, Command, UnparsedOptions, hint_for_unknown, with_script_before_baseline};
 use commands::K6Call;
@@ -49,9 +49,13 @@ pub async fn main() -> ExitCode {
     }
     let subcommand = arguments.get(1).cloned().unwrap_or_default();
     let hint = |unknown: &str| Some(hint_for_unknown(unknown, &subcommand));
-    let cli: Cli = program::options(arguments, hint);
+    let mut cli: Cli = program::options(arguments, hint);
     screen::set_up();
-    if let Err(error) = cli.command.check_start_only() {
+    if let Err(error) = cli
+        .command
+        .check_start_only()
+        .and_then(|()| cli.command.read_baselines())
+    {
         return exit_code(Err(error));
     }
     if k6_call.is_some() || cli.command.is_quiet() {

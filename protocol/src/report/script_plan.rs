@@ -1,5 +1,7 @@
 //! The part of a report that says what load the runner's script plans. It is known before the start.
 
+use std::collections::BTreeMap;
+use std::mem;
 use std::num::NonZeroU64;
 use std::time::Duration;
 
@@ -7,7 +9,7 @@ use program::url_text::file_name_of_segment;
 use serde::{Deserialize, Serialize};
 
 use super::IMPOSSIBLE_SECOND;
-use super::clean::{clean_count, clean_texts};
+use super::clean::{clean_count, clean_text, clean_texts};
 use crate::load_part::MAX_DENOMINATOR;
 use crate::measurements::{Arrivals, UnevenSplit};
 use crate::{LoadPart, RepeatedNumber};
@@ -21,6 +23,9 @@ pub struct ScriptPlan {
     /// A checksum of the script's code, with the modules that it imports. None if it is unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub script_content: Option<String>,
+    /// What tells tests of one name apart: a short digest for each directory of the script, and each variable of `-e`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub digests: BTreeMap<String, String>,
     /// The longest time that the test can take, as k6 writes it: `10m30s`.
     pub max_duration: Option<String>,
     /// For how long k6 starts iterations. None if the test ends after a number of them.
@@ -101,6 +106,10 @@ pub struct ScaledLoad {
 }
 
 impl ScriptPlan {
+    pub const MAX_DIGESTS: usize = 50;
+    /// In hexadecimal digits. Too few to guess a password from.
+    pub const DIGEST_LENGTH: usize = 3;
+
     pub(super) fn clean(&mut self) {
         self.arrivals.clean();
         if let Some(split) = &mut self.uneven_split {
@@ -111,6 +120,12 @@ impl ScriptPlan {
                 .most_vus
                 .filter(|vus| (1..MAX_DENOMINATOR).contains(vus));
         }
+        self.digests = mem::take(&mut self.digests)
+            .into_iter()
+            .filter(|(key, digest)| *key == clean_text(key) && digest.len() == Self::DIGEST_LENGTH)
+            .filter(|(_key, digest)| digest.chars().all(|digit| digit.is_ascii_hexdigit()))
+            .take(Self::MAX_DIGESTS)
+            .collect();
         clean_texts(self.max_duration.as_mut());
         self.script_file = self.script_file.as_deref().map(file_name_of_segment);
         clean_texts(self.script_file.as_mut());

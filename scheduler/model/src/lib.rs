@@ -27,4 +27,4 @@ pub use runner_state::{
 pub use script_names::script_names;
 pub use stage::{Stage, StageKind, is_named_as_warm_up};
 pub use summed_seconds::{SummedSeconds, reporting_runners, seconds_reported_by_all};
-pub use test_name::{name_in_suite, test_label};
+pub use test_name::{UNNAMED_SCRIPT, name_in_suite, test_label};

@@ -1,11 +1,14 @@
 //! What a test is called: in the log, the live block, the files and the history.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::{Outcome, RunnerState};
 
 /// If the pods run different scripts as one test, its name lists this many.
 const MAX_SCRIPTS_IN_NAME: usize = 3;
+
+/// For a script that has no file, such as one on standard input.
+pub const UNNAMED_SCRIPT: &str = "k6 run";
 
 /// `test 2, search.js`
 pub fn test_label(number: usize, script: &str) -> String {
@@ -41,7 +44,7 @@ impl Outcome {
     pub fn name_of_script(&self) -> String {
         let mut files: Vec<_> = self.script_files().into_iter().collect();
         if !self.has_different_scripts() {
-            return files.first().copied().unwrap_or("k6 run").to_owned();
+            return files.first().copied().unwrap_or(UNNAMED_SCRIPT).to_owned();
         }
         if files.len() > MAX_SCRIPTS_IN_NAME {
             files.splice(MAX_SCRIPTS_IN_NAME.., ["others"]);
@@ -65,6 +68,22 @@ impl Outcome {
         let mut contents = known.map(|script| script.script_content.as_deref());
         let first = contents.next()?;
         first.filter(|_| contents.all(|other| other == first))
+    }
+
+    /// The digests that all runners agree on.
+    pub fn script_digests(&self) -> BTreeMap<String, String> {
+        let reports = self
+            .runners
+            .iter()
+            .filter_map(|runner| runner.report.as_ref());
+        let mut known = reports
+            .map(|report| &report.script.digests)
+            .filter(|all| !all.is_empty());
+        let mut shared = known.next().cloned().unwrap_or_default();
+        for others in known {
+            shared.retain(|key, digest| others.get(key) == Some(digest));
+        }
+        shared
     }
 
     pub fn script_files(&self) -> BTreeSet<&str> {

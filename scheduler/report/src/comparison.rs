@@ -9,15 +9,14 @@ pub mod suites;
 use std::path::{Path, PathBuf};
 
 use anyhow::Result;
+use compare::{Baseline, FinishedRuns, result_in};
 use program::Output;
 use program::terminal::print_json;
 use program::units::number_text;
 use protocol::clean::clean_text;
-use results::compare::{Change, Comparison, result_in};
-use results::summary_file::{ComparedPaths, FileKind, SummaryFile, TminusFields, to_json};
+use results::summary_file::{Change, ComparedPaths, FileKind, SummaryFile, TminusFields, to_json};
 use results::{
-    Baseline, ComparisonFinding, Difference, FinishedRuns, Meaning, OutputDirectory, Severity,
-    Topic, Verdict,
+    Comparison, ComparisonFinding, Conclusion, OutputDirectory, Severity, Topic, Verdict,
 };
 use screen::Need::{Spare, Usual};
 use screen::{LongNames, Stream, Window};
@@ -39,7 +38,7 @@ use crate::text::{marked_sentence, table_section, verdict_lines};
 use crate::wording::common::marks::{FAILED, NOTE, PASSED};
 use crate::wording::common::values::{date_text, quantity_text};
 use crate::wording::comparing::comparison_lines::{
-    comparison_line, comparison_warning, conclusion_text, failed_gate_text,
+    comparison_line, comparison_warning, conclusion_text, failed_gate_text, reservations_text,
 };
 
 const EARLIER_RUNS_IN_LOG: usize = 5;
@@ -97,11 +96,11 @@ fn table_lines(runs: &FinishedRuns, window: Window) -> Vec<screen::Line> {
 fn tables(runs: &FinishedRuns) -> [Table; 3] {
     let differences = differences_table(
         &runs.comparison.differences,
-        &runs.comparison.earlier_runs(),
+        &runs.comparison.earlier_runs,
         quantity_text,
     );
     let mut rows = runs.comparison.differences.iter();
-    let has_limits = rows.any(|row| row.value.topic == Topic::HighestLoad);
+    let has_limits = rows.any(|row| row.topic == Topic::HighestLoad);
     let conclusion =
         has_limits.then(|| "An overload distorts the totals, so they are only shown.".to_owned());
     [
@@ -133,7 +132,7 @@ fn document(runs: &FinishedRuns) -> Document {
 
 fn title(runs: &FinishedRuns) -> String {
     let after = runs.after.name();
-    match &runs.comparison.runs[..] {
+    match &runs.before[..] {
         [] => after.to_owned(),
         [only] => format!("{after} compared with {}", only.name()),
         several => format!("{after} compared with {} runs", several.len()),
@@ -141,7 +140,7 @@ fn title(runs: &FinishedRuns) -> String {
 }
 
 fn runs_table(runs: &FinishedRuns) -> Table {
-    let earlier = &runs.comparison.runs;
+    let earlier = &runs.before;
     let mut all: Vec<_> = earlier.iter().map(|run| ("before", run)).collect();
     all.push(("now", &runs.after));
     let mut columns = TableBuilder::new("Runs", &all, |(side, run)| run_row(side, run));
@@ -189,47 +188,38 @@ fn lines(runs: &FinishedRuns, is_wanted: fn(Severity) -> bool) -> Vec<String> {
     wanted.filter_map(comparison_line).collect()
 }
 
-/// A broken run is never green, nor is a gain beside a loss. Without a gate nothing fails, but a loss or a doubt is amber.
+/// A broken run is never green. Without a gate nothing fails, but a loss or a doubt is amber.
 fn verdict_kind(runs: &FinishedRuns) -> VerdictKind {
-    let conclusion = runs.comparison.conclusion();
-    let is_mixed = conclusion.as_ref().is_some_and(|it| it.opposite.is_some());
-    if runs.verdict() == Verdict::Passed && (runs.after.file.is_outage() || is_mixed) {
-        return VerdictKind::Doubtful;
-    }
-    if runs.allowed_change.is_some() {
+    if runs.verdict() != Verdict::Passed {
         return runs.verdict().into();
     }
-    let is_good = conclusion.is_some_and(|it| it.is_reassuring());
+    let conclusion = runs.comparison.conclusion.as_ref();
     let has_doubt = runs.comparison.findings.iter().any(|finding| {
-        matches!(
-            finding,
-            ComparisonFinding::Incomplete(_)
-                | ComparisonFinding::OtherLoad { .. }
-                | ComparisonFinding::Unlike(_)
-                | ComparisonFinding::CutShort { is_new_run: true, .. }
-                | ComparisonFinding::EndedDown { .. }
-                | ComparisonFinding::NoSteps { .. }
-        )
+        use ComparisonFinding::{EndedDown, Incomplete, NoSteps};
+        matches!(finding, Incomplete(_) | EndedDown { .. } | NoSteps { .. })
     });
-    if !is_good || has_doubt {
-        VerdictKind::Doubtful
-    } else {
+    let is_good = conclusion.is_some_and(Conclusion::is_reassuring);
+    if is_good && !has_doubt && !runs.after.file.is_outage() {
         VerdictKind::Passed
+    } else {
+        VerdictKind::Doubtful
     }
 }
 
 fn change(runs: &FinishedRuns) -> Option<Change> {
-    Some(runs.comparison.conclusion()?.change)
+    Some(runs.comparison.conclusion.as_ref()?.change)
 }
 
 /// The conclusion, after what `--baseline-fail` says.
 fn verdict(runs: &FinishedRuns) -> String {
-    let conclusion = runs.comparison.conclusion();
+    let conclusion = runs.comparison.conclusion.as_ref();
     let Some(allowed_change) = runs.allowed_change else {
         return conclusion.map_or_else(|| "nothing was compared".to_owned(), conclusion_text);
     };
     let mut parts = vec![gate_text(runs, allowed_change)];
-    if !runs.verdict().has_failed() {
+    if runs.verdict().has_failed() {
+        parts.extend(conclusion.and_then(reservations_text));
+    } else {
         parts.extend(conclusion.map(conclusion_text));
     }
     parts.join("; ")
@@ -237,17 +227,12 @@ fn verdict(runs: &FinishedRuns) -> String {
 
 fn gate_text(runs: &FinishedRuns, allowed_change: f64) -> String {
     let Comparison { differences, findings, .. } = &runs.comparison;
+    let warnings: Vec<_> = findings.iter().filter_map(warning_text).collect();
     match runs.verdict() {
-        Verdict::Passed => {
+        Verdict::Passed | Verdict::Doubtful if warnings.is_empty() => {
             format!("passed --baseline-fail {}%", number_text(100.0 * allowed_change))
         }
-        Verdict::Doubtful => {
-            let warnings: Vec<_> = findings
-                .iter()
-                .filter_map(|finding| warning_text(finding, differences))
-                .collect();
-            format!("passed, but {}", warnings.join(", and "))
-        }
+        Verdict::Passed | Verdict::Doubtful => format!("passed, but {}", warnings.join(", and ")),
         Verdict::Failed(reason) => {
             let failed: Vec<_> = differences.iter().filter(|value| value.fails).collect();
             let mut reasons: Vec<_> = failed_gate_text(&failed).into_iter().collect();
@@ -257,12 +242,11 @@ fn gate_text(runs: &FinishedRuns, allowed_change: f64) -> String {
     }
 }
 
-/// A loss that the conclusion names anyway needs only the reason why it passes.
-fn warning_text(finding: &ComparisonFinding, rows: &[Difference]) -> Option<String> {
-    let first_loss = rows.iter().find(|row| row.meaning == Meaning::Worse);
-    match (finding, first_loss) {
-        (ComparisonFinding::UnjudgedLoss(loss), Some(named)) if loss.metric == named.metric => {
-            Some("with a loss that --baseline-fail does not judge".to_owned())
+/// The conclusion names a loss anyway, so this says only why it passes.
+fn warning_text(finding: &ComparisonFinding) -> Option<String> {
+    match finding {
+        ComparisonFinding::Loss { is_over_limit, .. } => {
+            is_over_limit.then(|| "with a loss that --baseline-fail does not judge".to_owned())
         }
         _ => comparison_warning(finding),
     }
@@ -280,12 +264,12 @@ fn suite(runs: &FinishedRuns) -> Suite {
         cases.push(difference_case(difference, |value| quantity_text(difference, value)));
     }
     let mut suite = Suite::new("compared with earlier runs", cases);
-    name_earlier_runs(&mut suite, &runs.comparison.earlier_runs());
+    name_earlier_runs(&mut suite, &runs.comparison.earlier_runs);
     suite
 }
 
 pub(crate) fn summary_file(runs: &FinishedRuns) -> SummaryFile {
-    let before = runs.comparison.runs.iter().map(|run| run.name().to_owned());
+    let before = runs.before.iter().map(|run| run.name().to_owned());
     let tminus = TminusFields {
         subject: Some(title(runs)),
         exit_code: Some(runs.verdict().exit_code()),
@@ -295,7 +279,7 @@ pub(crate) fn summary_file(runs: &FinishedRuns) -> SummaryFile {
         notes: notes(runs),
         change: change(runs),
         baseline: to_json(&runs.comparison.differences),
-        baseline_runs: to_json(&runs.comparison.earlier_runs()),
+        baseline_runs: to_json(&runs.comparison.earlier_runs),
         baseline_steps: to_json(&runs.comparison.steps),
         compared: Some(ComparedPaths {
             before: before.collect(),

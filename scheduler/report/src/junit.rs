@@ -22,6 +22,7 @@ use crate::junit::junit_file::CaseStatus::{Failed, Passed, Warning};
 use crate::junit::junit_file::{Case, Suite};
 use crate::wording::common::values::{
     MeasuredText, compared_value_text, comparison_text, measured_text, missing_runners_text,
+    quantity_text,
 };
 use crate::wording::comparing::comparison_lines::earlier_runs_text;
 use crate::wording::judging::finding_lists::{complete_problems, shortages};
@@ -39,6 +40,7 @@ pub fn render(summary: &Summary) -> Result<String, SerializeError> {
 
 /// The test that fails if any runner, or the stage as a whole, had a problem that has no test of its own.
 const ALL_RUNNERS_RAN: &str = "all runners ran";
+const COMPARISON: &str = "compared with earlier runs";
 const PLANNED_LOAD: &str = "the planned load was made";
 
 pub(crate) fn suites(summary: &Summary) -> Vec<Suite> {
@@ -74,7 +76,14 @@ fn suites_without_shortages(summary: &Summary) -> Vec<Suite> {
             let thresholds =
                 build_suite(summary, "thresholds", counted_threshold_cases(summary, counted));
             let mut suites = vec![Suite { time: None, ..runners }];
-            suites.extend((!thresholds.cases.is_empty()).then_some(thresholds));
+            let compared = by_name(&summary.differences).into_iter();
+            let cases = compared.map(|row| difference_case(row, |value| quantity_text(row, value)));
+            let comparison = build_suite(summary, COMPARISON, cases.collect());
+            suites.extend(
+                [thresholds, comparison]
+                    .into_iter()
+                    .filter(|it| !it.cases.is_empty()),
+            );
             return suites;
         }
     };
@@ -85,7 +94,7 @@ fn suites_without_shortages(summary: &Summary) -> Vec<Suite> {
         runners,
         build_suite(summary, "thresholds", threshold_cases(summary, measured)),
         build_suite(summary, "checks", check_cases(summary, measured)),
-        build_suite(summary, "compared with earlier runs", comparison_cases(summary, measured)),
+        build_suite(summary, COMPARISON, comparison_cases(summary, measured)),
     ]
 }
 

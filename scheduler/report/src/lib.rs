@@ -51,7 +51,7 @@ pub use wording::comparing::comparison_lines::left_out_text;
 pub use wording::judging::finding_lists;
 pub use wording::judging::obstacle_text::{target_note_text, unused_history_text};
 pub use wording::judging::verdict::verdict;
-pub use wording::load::totals_text::{ADVICE_ON_DROPS, ADVICE_ON_GATE};
+pub use wording::load::totals_text::ADVICE_ON_DROPS;
 
 /// Adds a result to the directory of `--history`, and returns the path of the updated `history.html`. The error is a
 /// sentence for the verdict.

@@ -1,7 +1,30 @@
-//! What a comparison with earlier runs finds. The module `compare` fills these types, and `summary.json` stores them.
+//! What a comparison with earlier runs finds, as plain data. The crate `compare` fills these types, and `summary.json`
+//! stores them.
 
 pub mod compared_steps;
-pub mod compared_value;
+pub mod comparison_finding;
+pub mod conclusion;
 pub mod difference;
 pub mod earlier_run;
-pub mod noise;
+pub mod earlier_values;
+pub mod value_kinds;
+
+use compared_steps::ComparedSteps;
+use comparison_finding::ComparisonFinding;
+use conclusion::Conclusion;
+use difference::Difference;
+use earlier_run::EarlierRun;
+
+#[derive(Debug, Default)]
+pub struct Comparison {
+    /// The runs whose numbers are called "before", oldest first.
+    pub earlier_runs: Vec<EarlierRun>,
+    /// The largest change first.
+    pub differences: Vec<Difference>,
+    /// None unless both sides have steps and the same plan.
+    pub steps: Option<ComparedSteps>,
+    /// None if nothing was compared.
+    pub conclusion: Option<Conclusion>,
+    /// What got too much worse, and why the comparison is incomplete or unreliable.
+    pub findings: Vec<ComparisonFinding>,
+}

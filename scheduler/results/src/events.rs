@@ -29,7 +29,7 @@ use failure_bursts::find_failure_bursts;
 use lasting_rises::find_lasting_rises;
 use message_stalls::find_message_stalls;
 pub use message_stalls::{Unanswered, unanswered_times};
-pub(crate) use named_latencies::{NOTICEABLE_MS, SLOW_FACTOR, far_above};
+pub(crate) use named_latencies::far_above;
 use named_latencies::{leave_out_events, names};
 use request_series::Requests;
 use slow_times::find_slow_times;

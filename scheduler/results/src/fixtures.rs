@@ -11,7 +11,6 @@ pub use step_fixtures::{steps, steps_with_requests};
 
 use crate::checks::context::Context;
 use crate::checks::runner_checks::assess_runners;
-use crate::compare::baseline::Baseline;
 use crate::judging::judge;
 use crate::summary::measured::Measured;
 use crate::summary::{Numbers, Summary};
@@ -51,11 +50,6 @@ pub fn outcome_of_scripts(mut runners: Vec<RunnerState>) -> Outcome {
 
 pub fn file(json: serde_json::Value) -> SummaryFile {
     SummaryFile::migrate(json).expect("it is a summary.json")
-}
-
-/// A run in a history.
-pub fn baseline(json: serde_json::Value) -> Baseline {
-    Baseline::from_history(file(json))
 }
 
 /// Gives a finished runner the tallies of its thresholds. `values`: a metric's samples in one of the `seconds`.

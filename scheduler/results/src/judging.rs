@@ -12,7 +12,7 @@ use crate::checks::doubts::doubts;
 use crate::checks::find_steps::find_steps;
 use crate::checks::option_checks::check_demands;
 use crate::checks::runner_checks::Assessment;
-use crate::compare::compare_run::compare;
+use crate::differences::comparison_finding::ComparisonFinding;
 use crate::findings::finding::{Finding, StageProblem};
 use crate::merge::group::{groups_by_cluster, groups_by_script};
 use crate::merge::merged_result::MergedResult;
@@ -106,22 +106,26 @@ pub fn judge(outcome: &Outcome, assessment: Assessment, context: &Context) -> Su
 
 /// Evaluates `--baseline-fail`. Call this late, because it compares everything that `summary.json` has.
 fn compare_with_baselines(summary: &mut Summary, context: &Context) {
-    // Only the test itsummary says why its history has nothing to compare with.
-    let has_reason_to_tell = !context.baselines.ruled_out.is_empty() && !summary.kind.is_warm_up();
-    let is_wanted = !context.baselines.runs.is_empty() || has_reason_to_tell;
-    let can_compare =
-        summary.complete_results() > 0 || summary.counted().is_some_and(Counted::has_numbers);
-    if !is_wanted || !can_compare {
+    let Some(compare) = &context.compare else {
+        return;
+    };
+    if summary.finished_runners() == 0 && !summary.counted().is_some_and(Counted::has_numbers) {
         return;
     }
-    // Fewer runners send fewer requests, however fast the target is.
-    let allowed_change = context
-        .allowed_change
-        .filter(|_| summary.complete_results() >= summary.wanted);
-    let file = summary.file_without_words().for_comparison();
-    let comparison = compare(&file, &context.baselines, allowed_change);
-    summary.earlier_runs = comparison.earlier_runs();
+    // Fewer runners send fewer requests, however fast the target is. Missing measurements fail the run anyway.
+    let lacks_results = summary.measured().is_some() && summary.complete_results() < summary.wanted;
+    let allowed_change = context.allowed_change.filter(|_| !lacks_results);
+    let mut comparison = compare(&summary.file_without_words().for_comparison(), allowed_change);
+    if summary.kind.is_warm_up() {
+        // A cold target is no news, and only the test itself says why its history has nothing to compare with.
+        comparison.findings.retain(|finding| {
+            use ComparisonFinding::{Loss, NothingCompared, OnlyPoorRuns};
+            !matches!(finding, Loss { .. } | NothingCompared { .. } | OnlyPoorRuns { .. })
+        });
+    }
+    summary.earlier_runs = comparison.earlier_runs;
     summary.differences = comparison.differences;
+    summary.conclusion = comparison.conclusion;
     if let Numbers::Measured(measured) = &mut summary.numbers {
         measured.compared_steps = comparison.steps;
     }
@@ -254,6 +258,7 @@ fn summary_without_findings(
         findings: Vec::new(),
         differences: Vec::new(),
         earlier_runs: Vec::new(),
+        conclusion: None,
         run_metadata: RunMetadata::default(),
         target: None,
     }

@@ -13,27 +13,22 @@
 //! - `observed`: what the target's pods did
 //! - `events`: stalls, bursts of failures, and slow times
 //! - `steps`: the result at each load
-//! - `differences`: the rows of a comparison
+//! - `differences`: what the crate `compare` finds
 //! - `summary_file`: the content of `summary.json`
-//! - `test_id`: which results belong to the same test
-//! - `compare`: finds the differences from earlier runs
 //! - `findings`: what the user should know, and how severe that is
 //! - `summary`: the whole result of a stage
 //! - `checks`: the rules that make findings and steps
 //! - `to_file`: puts a summary into the form of `summary.json`
 //! - `judging`: applies all rules to a stage
 //! - `result_options`: the options that ask for all this
-//! - `history`: the runs in a `--history` directory
 //! - `search`: the next load of `--find-limit`
 
 mod checks;
-pub mod compare;
 mod differences;
 mod events;
 mod findings;
 #[cfg(any(test, feature = "fixtures"))]
 pub mod fixtures;
-pub mod history;
 mod judging;
 mod merge;
 mod observed;
@@ -44,7 +39,6 @@ pub mod search;
 mod steps;
 mod summary;
 pub mod summary_file;
-mod test_id;
 mod thresholds;
 mod to_file;
 mod verdict;
@@ -52,17 +46,14 @@ mod verdict;
 pub use checks::command;
 pub use checks::context::{Context, Excuses};
 pub use checks::runner_checks::{Assessment, assess_runners};
-pub use compare::baseline::{Baseline, Baselines, LeftOut, Mismatch, runs_needed};
-pub use compare::compare_limit::compare_limit;
-pub use compare::comparison_finding::{ComparisonFinding, RunnerResource};
-pub use compare::gate_obstacle::GateObstacle;
-pub use compare::runs::finished_runs::FinishedRuns;
-pub use compare::unlike_runs::UnlikeRuns;
+pub use differences::Comparison;
 pub use differences::compared_steps::{ComparedSteps, StepPair};
-pub use differences::compared_value::{Distortion, Meaning, Quantity, Topic};
+pub use differences::comparison_finding::{ComparisonFinding, GateObstacle, LeftOut, Mismatch};
+pub use differences::conclusion::{Conclusion, Reservation, RunnerResource, Side};
 pub use differences::difference::{Difference, main_latency};
 pub use differences::earlier_run::EarlierRun;
-pub use differences::noise::ENOUGH_RUNS;
+pub use differences::earlier_values::EarlierValues;
+pub use differences::value_kinds::{MIN_DIVISOR, Meaning, Quantity, Topic};
 pub use events::{Medians, TestEvent, Trouble, Unanswered, unanswered_times};
 pub use findings::failure_counts::{Attempted, Failures};
 pub use findings::finding::{Demand, EmptyThreshold, Finding, StageProblem, Unexcused};
@@ -74,7 +65,7 @@ pub use merge::load_over_time::{CountedRunner, LoadOverTime, Peak};
 pub use merge::merged_result::{MergedResult, RequestRow, TREND_STATISTICS};
 pub use merge::percentile::median;
 pub use merge::runner_row::{MeasuredByRunner, RunnerRow};
-pub use merge::scenario_rows::{CompletedIterations, PartOfLoad, ScenarioRow};
+pub use merge::scenario_rows::{COMPLETE_SHARE, CompletedIterations, PartOfLoad, ScenarioRow};
 pub use merge::silence::{Afterwards, Silence};
 pub use merge::stage_totals::{RangeOfRunners, StageTotals};
 pub use merge::test_load::TestLoad;
@@ -89,21 +80,22 @@ pub use observed::target_pods::{PodCount, PodHistory, SAME_MOMENT_SECONDS};
 pub use observed::target_threshold::is_about_target;
 pub use observed::target_workload::{Workload, WorkloadEvent};
 pub use output_directory::OutputDirectory;
-pub use result_options::{ResultOptions, parse_percent};
+pub use result_options::{OtherNames, ResultOptions, parse_percent};
 pub use run_metadata::pipeline::Pipeline;
-pub use run_metadata::{EarlierTest, RunMetadata};
+pub use run_metadata::{EarlierTest, Order, RunMetadata};
 pub use steps::load_limit::{LimitRange, LoadLimit};
 pub use steps::load_measure::LoadMeasure;
 pub use steps::request_courses::{CoursePoint, RequestCourse, request_courses};
-pub use steps::step::{Step, StepDoubt, StepRequests};
+pub use steps::step::{
+    MIN_MISSES, MIN_SAMPLES as MIN_SAMPLES_OF_STEP, Step, StepDoubt, StepRequests,
+};
 pub use steps::turning_points::TurningPoints;
 pub use summary::by_script::ScenarioWithRequests;
 pub use summary::counted::Counted;
 pub use summary::measured::Measured;
 pub use summary::script_data::metrics_for_script;
 pub use summary::{Numbers, State, Summary};
-pub use test_id::{OtherNames, TestId};
-pub use thresholds::allowed_failures::MANY_FAILED_REQUESTS;
+pub use thresholds::allowed_failures::{CHECKS, MANY_FAILED_REQUESTS, are_most};
 pub use thresholds::obstacle::Obstacle;
 pub use thresholds::request_limits::{Limit, LimitedMetric, is_named, limit};
 pub use thresholds::runner_thresholds::RunnerThreshold;

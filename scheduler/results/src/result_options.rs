@@ -9,13 +9,14 @@ use clap::{ArgGroup, Args};
 use program::{Output, warn_once};
 use protocol::{AddedThreshold, Condition, built_in_kind};
 
-use crate::compare::baseline::Baseline;
-use crate::compare::runs::chosen_runs::{ChosenRuns, EARLIER_RUNS};
 use crate::observed::target_threshold::check_target_threshold;
 use crate::observed::target_threshold::is_about_target;
 use crate::output_directory::OutputDirectory;
 use crate::run_metadata::EarlierTest;
-use crate::test_id::OtherNames;
+use crate::summary_file::FoundRun;
+
+/// The ID of the clap group with `--baseline` and `--history`. `--baseline-fail` requires one of them.
+const EARLIER_RUNS: &str = "earlier runs";
 
 /// The statistics for thresholds in k6, except percentiles.
 const STATISTICS: [&str; 7] = ["count", "rate", "value", "avg", "min", "med", "max"];
@@ -30,8 +31,13 @@ pub struct ResultOptions {
     /// Write report.html, summary.md, junit.xml and summary.json to this directory, or to DIR/STAGE in a cluster
     #[arg(long, value_name = "DIR", value_parser = PathBufValueParser::new().map(OutputDirectory::named_by_user))]
     pub results: Option<OutputDirectory>,
-    #[command(flatten)]
-    pub baselines: ChosenRuns,
+    /// Compare the result with earlier runs: each is a --results directory, a summary.json, k6's JSON summary, or a
+    /// directory of these
+    #[arg(long = "baseline", value_name = "FILE", num_args = 1.., group = EARLIER_RUNS)]
+    pub baselines: Vec<PathBuf>,
+    /// What those paths held when the command began.
+    #[arg(skip)]
+    pub baseline_files: Vec<FoundRun>,
     /// Save the result in this directory, and chart all saved results in DIR/history.html. The result is compared
     /// with suitable earlier runs from there, unless --baseline is given
     #[arg(long, value_name = "DIR", group = EARLIER_RUNS)]
@@ -74,17 +80,18 @@ pub struct ResultOptions {
     pub wanted_tests: Option<usize>,
 }
 
-impl ResultOptions {
-    /// Whether the test counts as one of several, so that `--baseline` may lack it.
-    pub fn is_in_suite(&self) -> bool {
-        // If such a command now has only new tests, it fails at its end.
-        let was_command_a_suite =
-            self.is_output_of_k6 && self.baselines.iter().any(Baseline::is_further_test);
-        !self.earlier_tests.is_empty()
-            || self.wanted_tests.is_some_and(|tests| tests > 1)
-            || was_command_a_suite
-    }
+/// The names under which a history may have the tests of a command. They may be secrets.
+#[derive(Debug, Clone, Default)]
+pub struct OtherNames {
+    /// The command's name today.
+    pub current: String,
+    /// Each of these may have named it, for example while it was the first script in the command.
+    pub words: Vec<String>,
+    /// Set if the command may have had no name. Its first test then has the name of its script, and the others this one.
+    pub program: Option<String>,
+}
 
+impl ResultOptions {
     pub fn has_threshold_on_target(&self) -> bool {
         self.thresholds
             .iter()

@@ -2,8 +2,9 @@
 
 pub mod pipeline;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
+use chrono::{DateTime, Utc};
 use model::Outcome;
 use protocol::measurements::MadeWith;
 use protocol::{LiveMetrics, RunnerResult};
@@ -26,6 +27,13 @@ pub struct RunMetadata {
     pub content: Option<String>,
     /// None if the file does not say it.
     pub order: Option<Order>,
+    /// What tells tests of one name apart: three hexadecimal digits for each of the script's last three directories, and
+    /// for each variable of `-e`. That is too short to guess a password from.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub digests: Option<BTreeMap<String, String>>,
+    /// When the first test of its suite started. Missing in that test.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub suite_start_at: Option<DateTime<Utc>>,
     /// `--history-name`, which a history uses instead of the name of the Job or command.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub history_name: Option<String>,
@@ -45,18 +53,19 @@ pub struct RunMetadata {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Order {
-    pub(crate) by_name: usize,
-    pub(crate) by_content: usize,
+    pub by_name: usize,
+    pub by_content: usize,
 }
 
 #[derive(Debug, Clone)]
 pub struct EarlierTest {
     pub script: String,
     pub content: Option<String>,
+    pub start_at: Option<DateTime<Utc>>,
 }
 
 impl Order {
-    pub(crate) fn after(earlier: &[EarlierTest], script: &str, content: Option<&str>) -> Self {
+    pub fn after(earlier: &[EarlierTest], script: &str, content: Option<&str>) -> Self {
         Self {
             by_name: earlier.iter().filter(|test| test.script == script).count(),
             by_content: earlier
@@ -89,6 +98,8 @@ impl RunMetadata {
         Self {
             content,
             order: Some(order),
+            digests: Some(outcome.script_digests()),
+            suite_start_at: earlier_tests.iter().find_map(|test| test.start_at),
             history_name: history_name.map(str::to_owned),
             ..self
         }
@@ -120,7 +131,7 @@ impl RunMetadata {
 }
 
 /// The names of the scripts' files. Empty if a runner does not know its own.
-pub(crate) fn script_files(runners: &[RunnerResult]) -> BTreeSet<String> {
+fn script_files(runners: &[RunnerResult]) -> BTreeSet<String> {
     // A partial result says nothing about the runner's environment.
     let environments = runners
         .iter()

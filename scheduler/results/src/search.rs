@@ -35,9 +35,8 @@ pub use next::{SearchStep, next_step};
 pub use recovery::RecoveryGoal;
 pub use trial_verdict::{TrialVerdict, Weakness};
 
-use crate::compare::baseline::Mismatch;
+use crate::differences::comparison_finding::Mismatch;
 use crate::differences::difference::Difference;
-use crate::history::LoadToCompare;
 use crate::run_metadata::RunMetadata;
 use crate::summary_file::SummaryFile;
 
@@ -131,16 +130,6 @@ impl Search {
     /// What was tested, and by which build. None before the first trial has ended.
     pub fn metadata(&self) -> Option<&RunMetadata> {
         self.trials.first()?.summary.tminus.tested.as_ref()
-    }
-
-    /// A search has no single load, so earlier searches are not filtered by its size.
-    pub fn load_to_compare(&self) -> LoadToCompare {
-        LoadToCompare {
-            tested: self.metadata().cloned().unwrap_or_default(),
-            is_interleaved: self.is_interleaved(),
-            skipped: self.skipped,
-            ..LoadToCompare::default()
-        }
     }
 
     /// The load that a trial sent, in the search's unit.

@@ -11,7 +11,7 @@ use chrono::{DateTime, SubsecRound, Utc};
 use model::{AfterK6, Outcome, StageKind};
 use protocol::{RunnerName, StageName, Stop};
 
-use crate::compare::{Conclusion, conclude};
+use crate::differences::conclusion::Conclusion;
 use crate::differences::difference::Difference;
 use crate::differences::earlier_run::EarlierRun;
 use crate::events::TestEvent;
@@ -62,6 +62,8 @@ pub struct Summary {
     pub differences: Vec<Difference>,
     /// The runs of that comparison, oldest first.
     pub earlier_runs: Vec<EarlierRun>,
+    /// None if nothing was compared.
+    pub conclusion: Option<Conclusion>,
     /// What was tested, and with what: the hosts, the versions of k6, and the pipeline.
     pub run_metadata: RunMetadata,
     /// What the target did during the test. `None` without `--observe` and `--prometheus`.
@@ -161,11 +163,6 @@ impl Summary {
         })
     }
 
-    /// None if nothing was compared.
-    pub fn conclusion(&self) -> Option<Conclusion> {
-        conclude(&self.differences)
-    }
-
     /// The finding that is the reason for the exit code. None if that is 0.
     pub fn deciding_finding(&self) -> Option<&Finding> {
         deciding_finding(&self.findings)
@@ -173,7 +170,7 @@ impl Summary {
 
     /// Whether `--threshold`, `--min-load` and `--baseline-fail` have seen all runners' results, and none failed.
     pub fn has_passed_gates(&self) -> bool {
-        self.complete_results() >= self.wanted && !self.findings.iter().any(Finding::fails_gate)
+        self.finished_runners() >= self.wanted && !self.findings.iter().any(Finding::fails_gate)
     }
 
     /// The time that a running test has covered so far, in Unix seconds. `None` if no runner started.

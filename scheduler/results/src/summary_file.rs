@@ -7,8 +7,8 @@ mod counted_files;
 mod k6_files;
 mod metric_fields;
 mod migrate;
-pub(crate) mod outage;
-pub(crate) mod own_failures;
+pub mod outage;
+pub mod own_failures;
 mod read_file;
 mod run_fields;
 #[cfg(test)]
@@ -29,6 +29,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
 
 pub use metric_fields::{MetricFields, Metrics};
+pub use read_file::FoundRun;
 pub use run_fields::{
     ClusterFields, EventFields, GroupFields, IntervalFields, LatencyFields, NamedRequests,
     PlanFields, RequestCounts, RequestFields, RunFields, RunnersFields, ScenarioFields,
@@ -101,7 +102,7 @@ pub struct TminusFields {
     /// The conclusion of the comparison with earlier runs. None if nothing was compared.
     #[serde(deserialize_with = "or_default")]
     pub change: Option<Change>,
-    /// The compared values, in the order in which they decide. A search has a single one, or null.
+    /// The compared values, with the largest change first. A search has a single one, or null.
     #[schemars(schema_with = "one_or_many::<crate::differences::difference::Difference>")]
     pub baseline: Value,
     /// The earlier runs that `baseline` is about. Missing if a run was compared with none, and in a search.
@@ -157,7 +158,9 @@ pub enum FileKind {
 pub enum Change {
     Better,
     Worse,
-    /// No clear change.
+    /// There are both losses and gains.
+    Mixed,
+    /// No clear change, or no conclusion.
     Same,
 }
 
@@ -185,12 +188,12 @@ impl SummaryFile {
     }
 
     /// When it started, and what it tested. None for k6's own files.
-    pub(crate) fn identity(&self) -> Option<(DateTime<Utc>, String)> {
+    pub fn identity(&self) -> Option<(DateTime<Utc>, String)> {
         Some((self.tminus.start_at?, self.tminus.subject.clone()?))
     }
 
     /// Whether both files are about one run, whatever their paths.
-    pub(crate) fn is_same_run(&self, other: &Self) -> bool {
+    pub fn is_same_run(&self, other: &Self) -> bool {
         if let (Some(own), Some(others)) = (self.identity(), other.identity()) {
             // `--at` can start one script against two targets.
             let hosts = |run: &Self| {
@@ -207,7 +210,7 @@ impl SummaryFile {
     }
 
     /// Whether one of its values was worse than `--baseline-fail` allowed.
-    pub(crate) fn has_regression(&self) -> bool {
+    pub fn has_regression(&self) -> bool {
         let fails = |difference: &Value| difference["fails"] == true;
         match &self.tminus.baseline {
             Value::Array(differences) => differences.iter().any(fails),
@@ -216,7 +219,7 @@ impl SummaryFile {
     }
 
     /// Whether a runner did not start, or ended without its result or its totals.
-    pub(crate) fn lacks_runners(&self) -> bool {
+    pub fn lacks_runners(&self) -> bool {
         let run = &self.tminus.run;
         let lacks_totals = run.start_only && run.totals.is_none();
         run.wanted.is_some_and(|wanted| run.started < wanted)
@@ -230,20 +233,20 @@ impl SummaryFile {
             && !self.lacks_runners()
     }
 
-    pub(crate) fn was_short_of_cpu(&self) -> bool {
+    pub fn was_short_of_cpu(&self) -> bool {
         self.tminus.run.short_of_cpu == Some(true)
     }
 
-    pub(crate) fn was_out_of_ports(&self) -> bool {
+    pub fn was_out_of_ports(&self) -> bool {
         self.tminus.run.out_of_ports == Some(true)
     }
 
-    pub(crate) fn was_out_of_open_files(&self) -> bool {
+    pub fn was_out_of_open_files(&self) -> bool {
         self.tminus.run.out_of_open_files == Some(true)
     }
 
     /// The share of requests that failed, in the protocol with the highest one.
-    pub(crate) fn failed_request_share(&self) -> Option<f64> {
+    pub fn failed_request_share(&self) -> Option<f64> {
         let http_share = self.metrics.value("http_req_failed", "rate");
         self.tminus.run.protocols().highest_failed_share(http_share)
     }
@@ -263,12 +266,12 @@ impl SummaryFile {
     }
 
     /// A checksum of the script's code. None if that is unknown.
-    pub(crate) fn script_content(&self) -> Option<&str> {
+    pub fn script_content(&self) -> Option<&str> {
         self.tminus.tested.as_ref()?.content.as_deref()
     }
 
     /// When the last scenario was to stop starting iterations, in seconds. None unless each has a duration.
-    pub(crate) fn planned_end(&self) -> Option<f64> {
+    fn planned_end(&self) -> Option<f64> {
         let mut latest: f64 = 0.0;
         for scenario in &self.tminus.run.scenarios {
             latest = latest.max(scenario.row.load.planned_end()?);
@@ -277,13 +280,13 @@ impl SummaryFile {
     }
 
     /// Whether its load was cut short, and the other's later or not at all.
-    pub(crate) fn ended_sooner_than(&self, other: &Self) -> bool {
+    pub fn ended_sooner_than(&self, other: &Self) -> bool {
         let other_end = other.cut_short_at().unwrap_or(u32::MAX);
         self.cut_short_at().is_some_and(|end| end < other_end)
     }
 
     /// The second in which a threshold aborted the load, or with `--start-only` also that in which a hang began.
-    fn cut_short_at(&self) -> Option<u32> {
+    pub fn cut_short_at(&self) -> Option<u32> {
         if self.is_start_only() {
             return self.tminus.run.cut_short_at;
         }
@@ -302,7 +305,7 @@ impl SummaryFile {
     }
 
     /// The build that the run was part of. Empty outside a known build server.
-    pub(crate) fn pipeline(&self) -> Pipeline {
+    pub fn pipeline(&self) -> Pipeline {
         let tested = self.tminus.tested.as_ref();
         tested
             .map(|tested| tested.pipeline.clone())
@@ -310,7 +313,7 @@ impl SummaryFile {
     }
 
     /// `--history-name`
-    pub(crate) fn history_name(&self) -> Option<&str> {
+    pub fn history_name(&self) -> Option<&str> {
         self.tminus.tested.as_ref()?.history_name.as_deref()
     }
 
@@ -348,7 +351,7 @@ impl SummaryFile {
     }
 
     /// The highest load that held in a search, or 0 if none did.
-    pub(crate) fn load_to_compare(&self) -> Option<f64> {
+    pub fn load_to_compare(&self) -> Option<f64> {
         self.highest_load()
             .or(self.has_held_no_load().then_some(0.0))
     }

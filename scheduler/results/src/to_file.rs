@@ -53,7 +53,7 @@ impl Summary {
             amber: self.verdict() == Verdict::Doubtful,
             failed_at_limit: Some(self.has_failed_only_at_limit()),
             stop: self.stop().cloned(),
-            change: self.conclusion().map(|conclusion| conclusion.change),
+            change: self.conclusion.as_ref().map(|conclusion| conclusion.change),
             baseline: to_json(&self.differences),
             baseline_runs: to_json(&(!self.earlier_runs.is_empty()).then_some(&self.earlier_runs)),
             ..file.tminus

@@ -99,7 +99,9 @@ impl GivenOptions {
         let given_words = given
             .iter()
             .flat_map(|(name, values)| words_of(name, values));
-        AllOptions::try_parse_from(given_words.chain(added)).map_err(cannot_apply)
+        let mut all = AllOptions::try_parse_from(given_words.chain(added)).map_err(cannot_apply)?;
+        all.test.read_baselines()?;
+        Ok(all)
     }
 
     /// The stored values of an option that apply besides, or instead of, those that are given now.

@@ -4,20 +4,19 @@ use clap::Args;
 use coordinator::StageOptions;
 use model::{Error, check};
 use protocol::{LoadPart, StageSettings};
-use report::{ADVICE_ON_DROPS, ADVICE_ON_GATE};
+use report::ADVICE_ON_DROPS;
 use results::{ResultOptions, is_about_target};
 
 use super::SharingOptions;
 use super::given_options::GivenOptions;
 
 /// The options that `--start-only` rules out, besides `--find-limit`.
-const NEED_MEASUREMENTS: [&str; 8] = [
+const NEED_MEASUREMENTS: [&str; 7] = [
     "pass-at-limit",
     "threshold",
     "min-load",
     "skip-first",
     "stop-if-missed",
-    "baseline-fail",
     "observe",
     "prometheus",
 ];
@@ -36,6 +35,11 @@ pub struct TestOptions {
 }
 
 impl TestOptions {
+    /// Call this once the options are parsed, because the test's result may replace these files.
+    pub fn read_baselines(&mut self) -> Result<(), Error> {
+        compare::read_baselines(&mut self.result).map_err(|error| Error::Usage(error.to_string()))
+    }
+
     /// Fails if an option needs measurements, and there will be none. `is_search`: whether `--find-limit` is set.
     pub fn check_start_only(&self, is_search: bool) -> Result<(), Error> {
         let given = NEED_MEASUREMENTS
@@ -49,8 +53,6 @@ impl TestOptions {
         );
         if name == "min-load" {
             refusal += &format!(". Or, {ADVICE_ON_DROPS}");
-        } else if name == "baseline-fail" {
-            refusal += &format!(". Or, {ADVICE_ON_GATE}");
         }
         check(!self.stage.start_only, refusal)
     }

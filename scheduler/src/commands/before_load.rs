@@ -4,13 +4,14 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use compare::history::History;
+use compare::{Baseline, chosen_runs, is_in_suite, left_out};
 use coordinator::{Backend, Requirements, Run};
 use kubernetes::observe::Observation;
 use model::{Error, Stage, StageKind, check, on_file};
 use program::units::counted;
 use protocol::{MAX_TESTS, StageName};
-use results::history::History;
-use results::{Baseline, LeftOut, OutputDirectory, ResultOptions};
+use results::{OutputDirectory, ResultOptions};
 use tracing::warn;
 
 /// Fails if `--results`, `--history` or `--baseline` cannot be used. Creates the directories if they do not exist.
@@ -24,8 +25,8 @@ pub fn check_directories(options: &ResultOptions) -> Result<(), Error> {
             "{path}: {error}: choose another directory with --history"
         )));
     }
-    check_baselines(options, None, None)?;
-    for runs in LeftOut::among(&options.baselines, |run| run.flaw.clone()) {
+    check_baselines(options, None, None, None)?;
+    for runs in left_out(&chosen_runs(options), |run| run.flaw.clone()) {
         warn!("{}", report::left_out_text(&runs));
     }
     Ok(())
@@ -79,9 +80,12 @@ pub fn check_gates(
     // Agents that others have started may have a cut of their own.
     let cut_of_agents = run.backend().starts_agents().then_some(Duration::ZERO);
     match stages.iter().find(|stage| stage.kind == StageKind::Main) {
-        Some(main) => {
-            check_baselines(options, Some(&main.name), options.skip_first.or(cut_of_agents))
-        }
+        Some(main) => check_baselines(
+            options,
+            Some(&main.name),
+            options.skip_first.or(cut_of_agents),
+            Some(run.settings().options.start_only),
+        ),
         None => {
             if wanted_tests.is_some() {
                 warn!(
@@ -102,23 +106,19 @@ pub fn check_target_thresholds(options: &ResultOptions, is_observed: bool) -> Re
 
 /// Fails if `--baseline-fail` could use no run of `--baseline`.
 ///
-/// `stage` and `skipped`: the test's stage and its `--skip-first`. None if they are not known yet.
+/// The test's stage, its `--skip-first` and its mode are None if they are not known yet.
 fn check_baselines(
     options: &ResultOptions,
     stage: Option<&str>,
     skipped: Option<Duration>,
+    is_start_only: Option<bool>,
 ) -> Result<(), Error> {
-    // Only a measured run can have a gate.
-    let is_start_only = false;
+    let runs = chosen_runs(options);
     let why_unusable = |run: &Baseline| run.why_unusable(stage, skipped, is_start_only);
-    if options
-        .baselines
-        .iter()
-        .any(|run| why_unusable(run).is_none())
-    {
+    if runs.iter().any(|run| why_unusable(run).is_none()) {
         return Ok(());
     }
-    let left_out = LeftOut::among(&options.baselines, why_unusable);
+    let left_out = left_out(&runs, why_unusable);
     let reasons: Vec<_> = left_out.iter().map(report::left_out_text).collect();
     check(
         !has_gate_with_baselines(options),
@@ -128,15 +128,14 @@ fn check_baselines(
 
 /// The same for `--find-limit`, whose results have this `stage`.
 pub fn check_baselines_of_search(options: &ResultOptions, stage: &str) -> Result<(), Error> {
-    let has_limit = options
-        .baselines
+    let has_limit = chosen_runs(options)
         .iter()
         .any(|run| run.file.highest_load().is_some());
     check(
         !has_gate_with_baselines(options) || has_limit,
         "--baseline has no maximum load: --baseline-fail needs the summary.json of an earlier --find-limit",
     )?;
-    check_baselines(options, Some(stage), Some(options.skip_first.unwrap_or_default()))
+    check_baselines(options, Some(stage), Some(options.skip_first.unwrap_or_default()), Some(false))
 }
 
 /// What the coordinator checks once the runners have read their script.
@@ -147,8 +146,7 @@ pub fn requirements(options: &ResultOptions, wait: bool) -> Requirements {
         skip_first: options.skip_first,
         needs_planned_iterations: options.min_load.is_some() && wait,
         scripts_of_baselines: scripts_of_baselines(options),
-        contents_of_baselines: options
-            .baselines
+        contents_of_baselines: chosen_runs(options)
             .iter()
             .filter_map(|run| run.file.tminus.tested.as_ref()?.content.clone())
             .collect(),
@@ -157,13 +155,12 @@ pub fn requirements(options: &ResultOptions, wait: bool) -> Requirements {
 
 /// The scripts of each run of `--baseline`, if `--baseline-fail` needs one of them. Empty if any script will do.
 fn scripts_of_baselines(options: &ResultOptions) -> Vec<BTreeSet<String>> {
-    let usable = options
-        .baselines
-        .iter()
-        .filter(|run| run.flaw.is_none() && !run.file.is_start_only());
+    let usable = chosen_runs(options)
+        .into_iter()
+        .filter(|run| run.flaw.is_none());
     let mut scripts: Vec<_> = usable.map(|run| run.file.scripts()).collect();
     if options.baseline_fail.is_none()
-        || options.is_in_suite()
+        || is_in_suite(options)
         || scripts.iter().any(BTreeSet::is_empty)
     {
         scripts.clear();

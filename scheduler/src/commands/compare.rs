@@ -4,12 +4,11 @@ use std::fmt::Display;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use compare::{Baseline, FinishedRuns, FinishedSuites, TestId, is_failed_run, tests_of_suite};
 use model::{Error, check};
 use protocol::clean::clean_text;
-use report::{ADVICE_ON_GATE, Pages, comparison};
-use results::TestId;
-use results::compare::{FinishedSuites, is_failed_run, tests_of_suite};
-use results::{Baseline, ComparisonFinding, ExitReason, FinishedRuns, OutputDirectory};
+use report::{Pages, comparison};
+use results::{ComparisonFinding, ExitReason, OutputDirectory};
 
 use super::check_writable;
 use crate::cli::CompareOptions;
@@ -26,7 +25,6 @@ pub fn compare(options: &CompareOptions) -> Result<ExitReason, Error> {
     if is_failed_run(&options.after) && had_further_tests(&after, &before) {
         return compare_suites(before, &options.after, options);
     }
-    check_gate(&after, options)?;
     let runs = FinishedRuns::compare(before, after, options.baseline_fail);
     check_that_runs_were_compared(&runs)?;
     let pages = write_results(options, |directory| comparison::write(&runs, directory))?;
@@ -74,7 +72,6 @@ fn compare_suites(
     }
     let name = clean_text(&path.to_string_lossy());
     let after = read_runs(path)?;
-    after.iter().try_for_each(|run| check_gate(run, options))?;
     let suites =
         FinishedSuites::compare(name, &before, &after, is_failed_run(path), options.baseline_fail);
     let checks = suites.tests.iter().map(check_that_runs_were_compared);
@@ -83,16 +80,6 @@ fn compare_suites(
     let pages = write_results(options, |directory| comparison::suites::write(&suites, directory))?;
     comparison::suites::print(&suites, &pages, options.output);
     Ok(suites.verdict().reason())
-}
-
-fn check_gate(after: &Baseline, options: &CompareOptions) -> Result<(), Error> {
-    check(
-        options.baseline_fail.is_none() || !after.file.is_start_only(),
-        format!(
-            "--baseline-fail needs measurements, and {} ran with --start-only: leave it out, and {ADVICE_ON_GATE}",
-            after.name()
-        ),
-    )
 }
 
 fn write_results<E: Display>(
@@ -152,7 +139,7 @@ fn read_new_run(path: &Path) -> Result<Baseline, Error> {
 fn check_that_runs_were_compared(runs: &FinishedRuns) -> Result<(), Error> {
     let mut findings = runs.comparison.findings.iter();
     let is_first_run = findings.any(|it| matches!(it, ComparisonFinding::OnlyItself { .. }));
-    let why = if runs.comparison.runs.is_empty() {
+    let why = if runs.before.is_empty() {
         let notes = comparison::notes(runs);
         if notes.is_empty() {
             "none ran the same script".to_owned()
@@ -163,7 +150,7 @@ fn check_that_runs_were_compared(runs: &FinishedRuns) -> Result<(), Error> {
         "they have no metric in common".to_owned()
     };
     check(
-        is_first_run || runs.comparison.conclusion().is_some(),
+        is_first_run || runs.comparison.conclusion.is_some(),
         format!("{} cannot be compared with any earlier run: {why}", runs.after.name()),
     )
 }

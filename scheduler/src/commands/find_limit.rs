@@ -9,6 +9,8 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use chrono::Utc;
+use compare::history::History;
+use compare::{Baselines, compare_limit, runs_needed};
 use coordinator::TrialHooks;
 use futures_util::FutureExt;
 use model::Error;
@@ -16,14 +18,12 @@ use program::terminal::{print_error_line, print_json};
 use program::{Output, Signals, warn_once};
 use protocol::LoadPart;
 use report::{Pages, limit};
-use results::history::History;
 use results::search::{
     LoadUnit, Measurements, RecoveryGoal, Search, SearchEnding, SearchStep, Trial, TrialVerdict,
     judge_all, lightest_that_holds, next_step,
 };
-use results::{
-    Baselines, ExitReason, Mismatch, OutputDirectory, Summary, compare_limit, runs_needed,
-};
+use results::summary_file::SummaryFile;
+use results::{ExitReason, Mismatch, OutputDirectory, Summary};
 use screen::{Line, Stream};
 use tokio::time::Instant;
 
@@ -244,6 +244,7 @@ where
         let mut options = self.options.test.clone();
         // Turn off the options that apply to the result of the whole search, not to a single trial.
         options.result.baselines.clear();
+        options.result.baseline_files.clear();
         options.result.baseline_fail = None;
         options.result.min_load = None;
         options.result.history = None;
@@ -359,12 +360,12 @@ where
         let search = &mut self.search;
         // Searches have a stage name of their own, so that they are compared only with other searches.
         let stage = limit::search_json::STAGE;
-        let Baselines { mut runs, ruled_out, .. } =
-            history.baselines(options, &search.test_name, stage, &search.load_to_compare());
-        let is_start_only = false;
+        let identity = limit::search_json::identity(search);
+        let now = SummaryFile { tminus: identity, ..SummaryFile::default() };
+        let Baselines { mut runs, ruled_out, .. } = history.baselines(options, &now);
         runs.retain(|run| {
-            run.why_unusable(Some(stage), Some(search.skipped), is_start_only)
-                .is_none()
+            let why = run.why_unusable(Some(stage), Some(search.skipped), Some(false));
+            why.is_none() && ruled_out.is_empty()
         });
         search.difference =
             compare_limit(max_load, search.unit.name(), &runs, options.baseline_fail);

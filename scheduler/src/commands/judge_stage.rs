@@ -2,12 +2,12 @@
 
 use std::rc::Rc;
 
+use compare::history::History;
 use coordinator::{Backend, EndedStage, Run, StageRun, StageStart, WaitFor};
 use kubernetes::observe::Observation;
 use model::{Outcome, StageKind, Status};
 use program::warn_once;
 use protocol::exit;
-use results::history::{History, LoadToCompare};
 use results::{
     Assessment, Context, Excuses, Pipeline, ResultOptions, Summary, TargetActivity, assess_runners,
     judge,
@@ -46,7 +46,7 @@ pub async fn judge_stage(
     if target.is_wanted() && start.wait_for == WaitFor::AllEnded {
         assessment.target = target_activity(stage, &assessment, target).await;
     }
-    let mut context = context(stage.outcome(), &assessment, options, history, earlier);
+    let mut context = context(stage.outcome(), options, history, earlier);
     context.is_split = stage.is_split();
     context.command_for_log = command_for_log(stage);
     context.excuses = Some(Excuses {
@@ -103,26 +103,25 @@ async fn target_activity(
 /// What the options demand of a stage, and the earlier runs to compare it with.
 fn context<'a>(
     outcome: &Outcome,
-    assessment: &Assessment,
     options: &'a ResultOptions,
-    history: &History,
+    history: &'a History,
     earlier_stages: &'a [Rc<Summary>],
 ) -> Context<'a> {
     let earlier_tests = &options.earlier_tests;
     let history_name = options.history_name.as_deref();
-    let load = LoadToCompare::for_stage(outcome, assessment, earlier_tests, history_name);
-    // Find the earlier runs to compare this one with.
-    let baselines =
-        history.baselines(options, &outcome.name_of_test(), &outcome.stage.for_container(), &load);
     let pipeline = Pipeline::from_environment();
     let mut context = Context {
-        baselines,
         earlier_stages,
         earlier_tests,
         history_name,
         pipeline,
         ..Context::default()
     };
+    if options.history.is_some() || !options.baselines.is_empty() {
+        context.compare = Some(Box::new(|now, allowed_change| {
+            compare::compare(now, &history.baselines(options, now), allowed_change)
+        }));
+    }
     // The user's requirements apply only to the main test.
     if outcome.is_main_test() {
         context.allowed_change = options.baseline_fail;

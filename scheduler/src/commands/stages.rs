@@ -2,12 +2,12 @@
 
 use std::rc::Rc;
 
+use compare::history::History;
 use coordinator::{Backend, EndedStage, Others, Run, StageRun, StageStart, WaitFor};
 use kubernetes::observe::Observation;
 use model::{AfterK6, Error, Outcome, Stage, StageKind};
 use program::terminal::print_error_line;
 use protocol::{RunnerName, ScriptSummary};
-use results::history::History;
 use results::{
     ExitReason, Finding, ResultOptions, Summary, Verdict, metrics_for_script, summarize_not_started,
 };

@@ -57,7 +57,7 @@ fn a_gain_is_shown_in_each_format_and_its_loss_fails_the_gate() {
     write(directory, "new/summary.json", &stress_test(215, 4));
     let log = compare(directory, "old new --results both", 0);
     let page = read(directory, "both/report.html");
-    let conclusion = "better: throughput at the highest load rose from 40/s to 50/s, and the highest load that held rose from 30 to 45 iter./s";
+    let conclusion = "better: throughput at the highest load rose from 40/s to 50/s";
     assert!(log.trim_end().ends_with(conclusion), "{log}");
     for text in [&log, &page, &read(directory, "both/summary.md")] {
         for expected in ["before: old", "11.80%", "2.18s → 215ms", conclusion] {
@@ -228,17 +228,16 @@ fn it_finds_what_baseline_found_beside_a_file_that_is_left_out() {
 }
 
 #[test]
-fn the_deciding_fact_and_each_reason_to_leave_runs_out_are_said_once() {
+fn the_largest_regression_and_each_reason_to_leave_runs_out_are_said_once() {
     let folder = TempDir::new().unwrap();
     let directory = folder.path();
     write(directory, "old/good.json", &stress_test(215, 4));
     for name in ["a", "b", "c"] {
         write(directory, &format!("old/{name}.json"), "[]");
     }
-    // The p(95) at the highest load changes by the largest percentage.
     write(directory, "new.json", &stress_test(2180, 118).replace("3000", "9000"));
     let log = compare(directory, "old new.json --baseline-fail 10%", 99);
-    let fact = "99: throughput at the highest load is worse than before: -20% (and 1 more value)";
+    let fact = "99: p(95) at the highest load is worse than before: +200% (and 1 more value)";
     assert!(log.contains(fact) && log.contains("(the same for 2 more)"), "{log}");
     assert_eq!(log.matches("left out").count(), 1, "{log}");
 }

@@ -14,6 +14,7 @@ mod endings;
 #[path = "../both/entrypoint_shapes.rs"]
 mod entrypoint_shapes;
 mod entrypoints;
+mod every_value;
 mod executors;
 mod find_limit;
 mod first_commands;

@@ -133,7 +133,6 @@ fn each_k6_judges_its_own_thresholds() {
 fn an_option_that_needs_measurements_is_refused_before_the_load() {
     for option in [
         "--threshold checks:rate>0",
-        "--history runs --baseline-fail 10%",
         "--find-limit",
         "--min-load 90%",
         "--skip-first 1s",

@@ -56,11 +56,10 @@ fn each_output_says_how_much_of_the_plan_ran() {
 }
 
 #[test]
-fn a_run_is_compared_with_the_last_one_and_no_exit_code_depends_on_it() {
+fn a_run_is_compared_with_earlier_ones_of_its_mode_and_can_fail_a_gate() {
     let local = shop();
     for (results, options, expected) in [
         ("slow", "--history history SPEED=slow", "there is no earlier run yet"),
-        // In this order, a history chooses the last run even if this machine was short of CPU in it.
         ("fast", "--history history", "better: "),
         ("slow-again", "--history history SPEED=slow", "worse: "),
         (
@@ -74,10 +73,10 @@ fn a_run_is_compared_with_the_last_one_and_no_exit_code_depends_on_it() {
     }
     assert!(compare(&local, "fast slow", 0).contains("! worse: "));
     assert!(compare(&local, "slow longer", 0).contains("! no conclusion"));
-    assert!(
-        compare(&local, "fast slow --baseline-fail 10%", 64)
-            .contains("give the script a threshold")
-    );
+    let gate = "shop.js --runners 2 --start-only --baseline fast --baseline-fail 10% SPEED=slow";
+    let failure = local.start(&[], gate).ends_with(99);
+    assert!(failure.contains("is worse than before"), "{failure}");
+    assert!(read(&local, "out/junit.xml").contains("<failure"));
 
     let log = run(&local, "measured", "--history history --baseline-fail 10%");
     assert!(

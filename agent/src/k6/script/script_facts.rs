@@ -304,7 +304,7 @@ fn read_archive(archive: impl Read, directory: &Path) -> io::Result<(ScriptFacts
 }
 
 /// Histories store this hash, so it must never change, as those of the standard library may.
-fn fnv_1a(bytes: &[u8]) -> u64 {
+pub fn fnv_1a(bytes: &[u8]) -> u64 {
     const OFFSET_BASIS: u64 = 0xcbf2_9ce4_8422_2325;
     const PRIME: u64 = 0x100_0000_01b3;
     bytes

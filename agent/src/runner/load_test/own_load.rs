@@ -1,8 +1,11 @@
 //! This runner's part of the script's load, and when its iterations are due.
 
-use std::env;
+use std::collections::BTreeMap;
 use std::num::NonZeroU64;
+use std::os::unix::ffi::OsStrExt;
+use std::path::PathBuf;
 use std::time::Duration;
+use std::{env, fs};
 
 use humantime::format_duration;
 use load::PlannedScenario;
@@ -13,6 +16,7 @@ use protocol::{LoadPart, ScaledLoad, ScriptPlan};
 use super::LoadTest;
 use crate::agent_options::RunOptions;
 use crate::k6::arguments::OwnSegment;
+use crate::k6::script::script_facts::fnv_1a;
 use crate::pod::count_service_variables;
 
 impl LoadTest {
@@ -23,6 +27,7 @@ impl LoadTest {
         ScriptPlan {
             script_file: script.file_name.clone(),
             script_content: script.checksum.map(|sum| format!("{sum:016x}")),
+            digests: self.digests(),
             max_duration: script.load.longest_duration().map(format_like_k6),
             planned_duration: self.planned_duration(options),
             planned_iterations: self.planned_iterations(options),
@@ -43,6 +48,30 @@ impl LoadTest {
             k6_runs_setup: self.k6_runs_setup(),
             service_variable_copies: self.service_variable_copies(options),
         }
+    }
+
+    fn digests(&self) -> BTreeMap<String, String> {
+        const DIRECTORIES: [&str; 3] = ["directory", "directory/..", "directory/../.."];
+        let digest = |bytes: &[u8]| {
+            // The last digits, because the first hardly depend on the last byte.
+            let digits = format!("{:016x}", fnv_1a(bytes));
+            digits[digits.len() - ScriptPlan::DIGEST_LENGTH..].to_owned()
+        };
+        let mut digests = BTreeMap::new();
+        if let (Some(script), Some(_name)) = (self.command.script(), &self.script.file_name) {
+            let path = fs::canonicalize(script).unwrap_or_else(|_| PathBuf::from(script));
+            for (key, name) in DIRECTORIES.into_iter().zip(path.iter().rev().skip(1)) {
+                digests.insert(key.to_owned(), digest(name.as_bytes()));
+            }
+        }
+        for variable in self.command.values("env") {
+            if let Some((name, value)) = variable.split_once('=')
+                && digests.len() < ScriptPlan::MAX_DIGESTS
+            {
+                digests.insert(format!("-e {name}"), digest(value.as_bytes()));
+            }
+        }
+        digests
     }
 
     /// k6 copies its environment for each VU that it activates, and does that only after the start time.

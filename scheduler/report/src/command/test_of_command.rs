@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use model::{Error, test_label};
+use model::{Error, UNNAMED_SCRIPT, test_label};
 use program::units::{counted, number_text, short_duration_text};
 use protocol::measurements::{Corners, LoadShape, Scenario};
 use protocol::{Stop, exit};
@@ -146,11 +146,12 @@ impl TestOfCommand {
     pub fn earlier_test(&self) -> EarlierTest {
         let content = self.tested().and_then(|tested| tested.content.clone());
         // A command line shows its script less reliably than k6 does.
-        let only_file = self
-            .tested()
-            .filter(|tested| tested.scripts.len() == 1)
-            .and_then(|tested| tested.scripts.first());
-        EarlierTest { script: only_file.unwrap_or(&self.script).clone(), content }
+        let script = match self.tested().map(|tested| &tested.scripts) {
+            Some(files) if files.len() <= 1 => files.first().map_or(UNNAMED_SCRIPT, String::as_str),
+            _ => &self.script,
+        };
+        let start_at = self.json.as_ref().and_then(|file| file.tminus.start_at);
+        EarlierTest { script: script.to_owned(), content, start_at }
     }
 
     pub(crate) fn tested(&self) -> Option<&RunMetadata> {

@@ -3,7 +3,7 @@
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use rand::{Rng, SeedableRng};
-use results::fixtures;
+use results::{Meaning, fixtures};
 use serde_json::{Value, json};
 
 use super::*;
@@ -101,13 +101,55 @@ fn swapping_the_runs_swaps_the_conclusion() {
         let random = &mut StdRng::seed_from_u64(seed);
         let plan = one_of(random, &PLANS);
         let [one, other] = [Target::any(random), Target::any(random)];
-        let opposite = match change(&compared(one, other, plan, None)).unwrap() {
-            Change::Better => Change::Worse,
-            Change::Worse => Change::Better,
-            Change::Same => Change::Same,
+        let [forwards, backwards] = [(one, other), (other, one)]
+            .map(|(before, now)| change(&compared(before, now, plan, None)).unwrap());
+        // Beside more failures, a time is no gain. Beside fewer, it is still a loss.
+        let expected: &[_] = match forwards {
+            Change::Better => &[Change::Worse],
+            Change::Worse => &[Change::Better, Change::Mixed, Change::Worse],
+            Change::Mixed => &[Change::Mixed, Change::Worse],
+            Change::Same => &[Change::Same],
         };
-        assert_eq!(change(&compared(other, one, plan, None)), Some(opposite), "seed {seed}");
+        assert!(expected.contains(&backwards), "seed {seed}: {forwards:?}, {backwards:?}");
         assert_eq!(change(&compared(one, one, plan, Some(0.1))), Some(Change::Same), "seed {seed}");
+    }
+}
+
+#[test]
+fn a_run_with_a_worse_value_is_never_better_and_gets_no_tick() {
+    for seed in 0..SEEDS {
+        let random = &mut StdRng::seed_from_u64(seed);
+        let plan = one_of(random, &PLANS);
+        let gate = one_of(random, &[None, Some(0.1), Some(99.0)]);
+        let before = Target::healthy(random);
+        // The other times get shorter.
+        let gain = random.random_range(0.1..=1.0);
+        let improved = Target { page: gain * before.page, order: gain * before.order, ..before };
+        let loss = random.random_range(2.5..10.0);
+        let now = match random.random_range(0..4) {
+            0 => Target { page: loss * before.page + 100.0, ..improved },
+            1 => Target { order: loss * before.order, ..improved },
+            2 => Target { failing: loss / 10.0, ..improved },
+            _ => Target { wrong: loss / 10.0, ..improved },
+        };
+        let of_any = compared(Target::any(random), Target::any(random), plan, gate);
+        let has_loss = of_any
+            .comparison
+            .differences
+            .iter()
+            .any(|row| row.meaning == Meaning::Worse);
+        for runs in [Some(compared(before, now, plan, gate)), has_loss.then_some(of_any)]
+            .iter()
+            .flatten()
+        {
+            let line = verdict(runs);
+            assert!(
+                matches!(change(runs), Some(Change::Worse | Change::Mixed)),
+                "seed {seed}: {line}"
+            );
+            assert!(verdict_kind(runs) != VerdictKind::Passed, "seed {seed}: {line}");
+            assert!(!line.contains("better"), "seed {seed}: {line}");
+        }
     }
 }
 
@@ -160,21 +202,15 @@ fn headline_table_exit_code_junit_and_json_agree() {
         assert_eq!(json.exit_code, Some(if failed > 0 { 99 } else { 0 }), "{context}");
         assert_eq!(json.verdict.starts_with("failed"), failed > 0, "{context}");
 
-        let word_in = |text: &str| {
-            ["worse", "better"]
-                .into_iter()
-                .find(|word| text.contains(word))
+        let has = |word| rows.iter().any(|row| row.cells.concat().contains(word));
+        let (change, beginning) = match (has("worse"), has("better")) {
+            (true, true) => ("mixed", "mixed: "),
+            (true, false) => ("worse", "worse: "),
+            (false, true) => ("better", "better: "),
+            (false, false) => ("same", "no clear change: "),
         };
-        let words: Vec<_> = rows
-            .iter()
-            .filter_map(|row| word_in(&row.cells.concat()))
-            .collect();
-        assert_eq!(to_json(&json.change), *words.first().unwrap_or(&"same"), "{context}");
-        assert_eq!(word_in(&json.verdict), words.first().copied(), "{context}");
-        let is_mixed = words.contains(&"better") && words.contains(&"worse");
-        assert!(
-            !is_mixed || failed > 0 || (json.amber && json.verdict.contains(", but ")),
-            "{context}"
-        );
+        assert_eq!(to_json(&json.change), change, "{context}");
+        assert!(failed > 0 || json.verdict.contains(beginning), "{context}");
+        assert!(rows.iter().all(|row| !row.cells.concat().contains("+0%")), "{context}");
     }
 }

@@ -3,14 +3,14 @@
 use std::path::PathBuf;
 
 use anyhow::Result;
+use compare::{FinishedRuns, FinishedSuites};
 use model::test_label;
 use program::Output;
 use program::terminal::print_json;
 use program::units::counted;
 use protocol::clean::clean_text;
-use results::compare::FinishedSuites;
+use results::OutputDirectory;
 use results::summary_file::{Change, ComparedPaths, FileKind, SummaryFile, TminusFields, to_json};
-use results::{FinishedRuns, OutputDirectory};
 use screen::Stream;
 use serde_json::Value;
 
@@ -131,6 +131,7 @@ fn count(suites: &FinishedSuites, change: Option<Change>) -> usize {
 fn verdict(suites: &FinishedSuites) -> String {
     let kinds = [
         (Some(Change::Worse), "worse"),
+        (Some(Change::Mixed), "mixed"),
         (Some(Change::Better), "better"),
         (Some(Change::Same), "without a clear change"),
         (None, "not compared"),
@@ -168,8 +169,8 @@ fn verdict_kind(suites: &FinishedSuites) -> VerdictKind {
 }
 
 fn json(suites: &FinishedSuites) -> Value {
-    let before = suites.tests.iter().flat_map(|test| &test.comparison.runs);
-    let worst_first = [Change::Worse, Change::Better, Change::Same];
+    let before = suites.tests.iter().flat_map(|test| &test.before);
+    let worst_first = [Change::Worse, Change::Mixed, Change::Better, Change::Same];
     let tminus = TminusFields {
         subject: Some(suites.name.clone()),
         exit_code: Some(suites.verdict().exit_code()),

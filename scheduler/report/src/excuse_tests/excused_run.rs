@@ -124,7 +124,14 @@ fn summary(excuse: Excuse, failure: Option<&Failure>) -> Summary {
     };
     if excuse == Excuse::GateWithNothingToCompare {
         context.allowed_change = Some(0.1);
-        context.baselines.ruled_out.push(Mismatch::NoRuns);
+        context.compare = Some(Box::new(|now, gate| {
+            let ruled_out = vec![Mismatch::NoRuns];
+            compare::compare(
+                now,
+                &compare::Baselines { runs: Vec::new(), ruled_out, why_not_new: None },
+                gate,
+            )
+        }));
     }
     let mut summary = judge(&outcome, assessment, &context);
     let mut after_k6 = Vec::new();

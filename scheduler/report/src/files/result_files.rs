@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use anyhow::{Context, Result};
+use compare::history::History;
 use program::warn_once;
-use results::history::History;
 use results::summary_file::SummaryFile;
 use results::{OutputDirectory, ResultOptions, Summary};
 use serde_json::Value;

@@ -4,11 +4,11 @@ mod run_table;
 #[cfg(test)]
 mod tests;
 
+use compare::history::{HistoryEvent, PastRun, TestHistory};
 use maud::{Markup, html};
 use program::units::{counted, duration_text};
 use protocol::clean::clean_text;
 use results::Pipeline;
-use results::history::{HistoryEvent, PastRun, TestHistory};
 
 use super::{page, points};
 use crate::wording::comparing::history_text::{

@@ -1,11 +1,11 @@
 //! Charts with a line for each of several finished runs, all from their own start.
 
+use compare::{Baseline, FinishedRuns};
 use maud::{Markup, html};
 use program::units::duration_text;
 use protocol::Timeline;
 use protocol::clean::clean_number;
 use results::summary_file::{IntervalFields, RunFields};
-use results::{Baseline, FinishedRuns};
 
 use super::line_chart::{BLUE, Chart, ChartLine, GREY, VIOLET, YELLOW};
 use crate::wording::common::values::short_number_text;
@@ -82,7 +82,7 @@ fn chart(
 
 /// The runs that have values over time, each with the name and the colour of its line.
 fn drawn_runs(runs: &FinishedRuns) -> Vec<(&Baseline, String, usize)> {
-    let before = &runs.comparison.runs;
+    let before = &runs.before;
     let mut drawn: Vec<_> = before
         .iter()
         .enumerate()

@@ -1,7 +1,7 @@
 //! Draws the history of a metric: a point for each run, in front of a band that shows the usual range.
 
+use compare::history::{HistoryEvent, HistoryEventKind, Level, PastRun, Series};
 use maud::{Markup, html};
-use results::history::{HistoryEvent, HistoryEventKind, Level, PastRun, Series};
 
 use crate::html::axes::{Axes, LABEL_ROW_HEIGHT, percent, ticks};
 use crate::html::chart_labels::{Label, draw_labels, stack};

@@ -5,10 +5,11 @@ use std::fs;
 use std::path::Path;
 use std::sync::Arc;
 
+use compare::{Baseline, FinishedRuns};
 use model::Status;
 use protocol::{CpuUse, MemoryUse};
 use results::summary_file::to_json;
-use results::{Baseline, Context, FinishedRuns, fixtures};
+use results::{Context, fixtures};
 use serde_json::{Value, json};
 
 use super::render;
@@ -52,9 +53,10 @@ fn run() -> Value {
     lost.name = "runner-4".into();
     lost.status = Status::Lost(fixtures::start_at());
     outcome.runners.push(lost);
-    let earlier = fixtures::baseline(json!({"metrics": {"http_req_duration": {"p(95)": 9}}}));
+    let earlier = fixtures::file(json!({"metrics": {"http_req_duration": {"p(95)": 9}}}));
+    let baselines = vec![Baseline::from_history(earlier)].into();
     let context = Context {
-        baselines: vec![earlier].into(),
+        compare: Some(Box::new(|now, gate| compare::compare(now, &baselines, gate))),
         history_name: Some("a"),
         ..Context::default()
     };

@@ -2,9 +2,9 @@
 //!
 //! A trial runs the test with part of the script's load. A load *holds* if the target sustains it.
 
+use compare::ENOUGH_RUNS;
 use model::name_with_node;
 use program::units::{duration_text, number_text};
-use results::ENOUGH_RUNS;
 use results::search::{
     Answer, Bound, Failing, LoadUnit, MissingRunner, Search, SearchEnding, TargetShortage, Trial,
     TrialFailure, TrialVerdict, Weakness, lightest_that_holds,

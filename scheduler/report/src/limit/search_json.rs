@@ -2,8 +2,8 @@
 //! come from the trial with the highest sustained load. The maximum load and all trials are under the key `tminus`.
 
 use results::Verdict;
-use results::compare::Change;
 use results::search::{Search, Trial, TrialVerdict};
+use results::summary_file::Change;
 use results::summary_file::{
     FileKind, LimitFields, SummaryFile, TminusFields, TrialFields, to_json,
 };
@@ -18,6 +18,19 @@ pub fn render(search: &Search) -> Value {
     to_json(&summary_file(search))
 }
 
+/// What decides which earlier searches it can be compared with. A search has no single load.
+pub fn identity(search: &Search) -> TminusFields {
+    TminusFields {
+        subject: Some(search.test_name.clone()),
+        stage: Some(STAGE.to_owned()),
+        start_at: Some(search.start_at),
+        interleaved: Some(search.is_interleaved()),
+        skipped_seconds: Some(search.skipped.as_secs_f64()),
+        tested: Some(search.metadata().cloned().unwrap_or_default()),
+        ..TminusFields::new(FileKind::Search)
+    }
+}
+
 pub fn summary_file(search: &Search) -> SummaryFile {
     let of_best_trial = search.best_trial().map(|trial| trial.summary.clone());
     let trials = search
@@ -25,12 +38,6 @@ pub fn summary_file(search: &Search) -> SummaryFile {
         .iter()
         .map(|trial| trial_fields(search, trial));
     let tminus = TminusFields {
-        subject: Some(search.test_name.clone()),
-        stage: Some(STAGE.to_owned()),
-        start_at: Some(search.start_at),
-        interleaved: Some(search.is_interleaved()),
-        skipped_seconds: Some(search.skipped.as_secs_f64()),
-        tested: Some(search.metadata().cloned().unwrap_or_default()),
         exit_code: Some(search.exit_reason().exit_code()),
         verdict: answer_text(search),
         amber: Verdict::for_search(search) == Verdict::Doubtful,
@@ -38,7 +45,7 @@ pub fn summary_file(search: &Search) -> SummaryFile {
         baseline: to_json(&search.difference),
         limit: Some(limit_fields(search)),
         trials: Some(trials.collect()),
-        ..TminusFields::new(FileKind::Search)
+        ..identity(search)
     };
     SummaryFile { tminus, ..of_best_trial.unwrap_or_default() }
 }

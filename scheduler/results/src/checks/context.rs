@@ -5,10 +5,14 @@ use std::time::Duration;
 
 use protocol::{AddedThreshold, RunnerName};
 
-use crate::compare::baseline::Baselines;
+use crate::differences::Comparison;
 use crate::run_metadata::EarlierTest;
 use crate::run_metadata::pipeline::Pipeline;
 use crate::summary::Summary;
+use crate::summary_file::SummaryFile;
+
+/// Compares a result with earlier runs, and applies a gate that allows this change.
+pub type Compare<'a> = Box<dyn Fn(&SummaryFile, Option<f64>) -> Comparison + 'a>;
 
 /// What is needed besides the runners to evaluate a result.
 #[derive(Default)]
@@ -23,8 +27,8 @@ pub struct Context<'a> {
     pub options_not_applied: Vec<&'static str>,
     /// The results of the stages before this one, if it is the run's last.
     pub earlier_stages: &'a [Rc<Summary>],
-    /// Earlier runs to compare the result with.
-    pub baselines: Baselines,
+    /// None without `--baseline` and `--history`.
+    pub compare: Option<Compare<'a>>,
     /// How much worse a number may be than in earlier runs, as a share of the earlier value (`--baseline-fail`).
     pub allowed_change: Option<f64>,
     /// The pipeline that started tminus. The result names its commit and its address.

@@ -23,7 +23,7 @@ use exceptions_threshold::judge_exceptions_threshold;
 /// Evaluates `--threshold`, `--min-load` and `--skip-first`, and adds a finding for each threshold that has failed.
 pub(crate) fn check_demands(summary: &mut Summary, results: &[&RunnerResult], context: &Context) {
     // A run passes without results only if `--wait` is not set, because `tminus` then exits before the test ends.
-    if summary.complete_results() == 0 && !summary.verdict().has_failed() {
+    if summary.finished_runners() == 0 && !summary.verdict().has_failed() {
         for (option, is_given) in [
             ("--min-load", context.min_load.is_some()),
             ("--threshold", !context.thresholds.is_empty()),

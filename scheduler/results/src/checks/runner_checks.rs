@@ -418,9 +418,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::checks::context::Context;
     use crate::fixtures;
-    use crate::verdict::exit_reason::ExitReason;
 
     /// A runner that started 5 s before the others.
     fn first_runner() -> RunnerState {
@@ -467,25 +465,6 @@ mod tests {
     }
 
     #[test]
-    fn a_runner_that_never_appeared_is_missing_and_makes_no_target_slower() {
-        let requests = |count: u64| json!({"http_reqs": {"count": count, "rate": count}});
-        let earlier = json!({"metrics": requests(20), "tminus": {"stage": "main"}});
-        let context = Context {
-            baselines: vec![fixtures::baseline(earlier); 3].into(),
-            allowed_change: Some(0.1),
-            ..Context::default()
-        };
-        for (wanted, reason) in [(1, ExitReason::ThresholdFailed), (2, ExitReason::Incomplete)] {
-            let mut outcome = fixtures::outcome(vec![fixtures::finished("a", 0, requests(10))]);
-            outcome.wanted = wanted;
-            let summary = fixtures::summary_in(&context, &outcome);
-            let failures = summary.findings.iter().filter(|it| it.is_failure());
-            assert_eq!(failures.count(), 1, "{:?}", summary.findings);
-            assert_eq!(summary.verdict().reason(), reason);
-        }
-    }
-
-    #[test]
     fn more_load_than_wanted_is_no_clean_pass() {
         for (wanted, third_code, expected) in [(3, 0, None), (2, 0, Some(3)), (2, 105, None)] {
             let runner = |(name, code)| fixtures::finished(name, code, json!({}));
@@ -497,25 +476,6 @@ mod tests {
                 _ => None,
             });
             assert_eq!(too_many, expected, "{wanted} {third_code}");
-        }
-    }
-
-    #[test]
-    fn a_comparison_that_lacks_a_side_does_not_pass() {
-        let trend = |count: u64| json!({"count": count, "avg": 1, "min": 1, "max": 1, "p(95)": 1, "distribution": vec![1; 10]});
-        let earlier = json!({"metrics": {"pay": trend(5)}, "tminus": {"stage": "main"}});
-        let context = Context {
-            baselines: vec![fixtures::baseline(earlier); 3].into(),
-            allowed_change: Some(0.1),
-            ..Context::default()
-        };
-        for (metrics, reason) in [
-            (json!({"pay": trend(5)}), ExitReason::Passed),
-            (json!({"pay": trend(0)}), ExitReason::ThresholdFailed),
-            (json!({}), ExitReason::ThresholdFailed),
-        ] {
-            let outcome = fixtures::outcome(vec![fixtures::finished("a", 0, metrics)]);
-            assert_eq!(fixtures::summary_in(&context, &outcome).verdict().reason(), reason);
         }
     }
 

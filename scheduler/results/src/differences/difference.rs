@@ -4,12 +4,8 @@ use protocol::Protocol;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::compared_value::{ComparedValue, Meaning, Quantity};
-use super::noise::EarlierValues;
-
-/// To get a relative change, the difference is divided by the earlier value, but by no less than this. For example, if
-/// 0% of the requests failed before and 0.2% fail now, the change is 0.002 / 0.01 = 20%, and not infinite.
-pub const MIN_DIVISOR: f64 = 0.01;
+use super::earlier_values::EarlierValues;
+use super::value_kinds::{MIN_DIVISOR, Meaning, Quantity, Topic};
 
 /// Compares one number, such as the p(95) of `http_req_duration`, between this run and earlier runs.
 #[derive(Debug, Clone, Serialize, JsonSchema)]
@@ -17,15 +13,18 @@ pub const MIN_DIVISOR: f64 = 0.01;
 pub struct Difference {
     /// Stress tests add `held_load` (in `iterations/s` or `users`), `good requests at the highest load`, `duration at
     /// the highest load`, `downtime`, and `failed requests`, `failed checks` and `duration` followed by `at light
-    /// load`. Hangs add `hung iterations`, and two outages `failed requests or checks`. `--start-only` adds
-    /// `successful requests`, `requests at the peak`, `planned iterations run`, and thresholds such as `errors
-    /// rate<0.01`, and has the slowest runner's times.
+    /// load`. Hangs add `hung iterations`, two outages `failed requests or checks`, and a plan `planned iterations
+    /// run`. A threshold that only one side missed has a name such as `errors rate<0.01`. `--start-only` adds
+    /// `successful requests` and `requests at the peak`, and has the slowest runner's times.
     pub metric: String,
     #[serde(rename = "method")]
     pub statistic: String,
     pub now: f64,
     /// The lowest, the median and the highest earlier value.
     pub before: EarlierValues,
+    /// Only if it is worse than in the latest earlier run, but not than in the others: its number in that run.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub latest: Option<f64>,
     /// How much the number changed from the earlier runs' median, as a share of that median: 0.1 for 10% more.
     pub change: f64,
     /// The change in percentage points, if the number is itself a share, such as of failed requests.
@@ -36,20 +35,53 @@ pub struct Difference {
     pub fails: bool,
     /// Whether it would fail, but the earlier runs vary as much, or it comes from one slow sample.
     pub is_within_noise: bool,
+    pub meaning: Meaning,
     /// Whether the number would fail the run, but too few earlier runs have that number.
     #[serde(skip)]
     pub lacks_runs: bool,
+    /// The name of the request, if the number is about only one.
     #[serde(skip)]
-    pub meaning: Meaning,
-    /// The value that this row was made from.
+    pub request: Option<String>,
     #[serde(skip)]
-    pub value: Box<ComparedValue>,
+    pub topic: Topic,
+    #[serde(skip)]
+    pub quantity: Quantity,
+    /// Whether `--baseline-fail` applies to it.
+    #[serde(skip)]
+    pub is_judged: bool,
+    #[serde(skip)]
+    pub is_about_failures: bool,
+    #[serde(skip)]
+    pub is_of_slowest_runner: bool,
+    /// Whether a single slow sample takes it over the limit of `--baseline-fail`.
+    #[serde(skip)]
+    pub rests_on_one_sample: bool,
 }
 
 impl Difference {
+    /// The earlier number that its `meaning` is about.
+    pub fn reference(&self) -> f64 {
+        self.latest.unwrap_or(self.before.median)
+    }
+
     /// How large the change is in either direction, as `--baseline-fail` measures it.
     pub fn size(&self) -> f64 {
-        size_of_change(self.value.quantity, self.now, self.before.median)
+        self.quantity.size_of_change(self.before.median, self.now)
+    }
+
+    /// How far apart the sides lie, whichever came first. 1 if they are equal.
+    pub fn factor(&self) -> f64 {
+        let [before, now] = [self.reference(), self.now].map(|it| self.quantity.judged_part(it));
+        let distance = (now - before).abs();
+        if self.topic == Topic::Threshold {
+            // It has no size, and the value behind it says more.
+            1.0
+        } else if self.quantity.attempts().is_some() && !self.is_about_failures {
+            // A share of the plan counts by the work that is left.
+            1.0 + distance / (1.0 - before.max(now)).max(MIN_DIVISOR)
+        } else {
+            1.0 + distance / before.abs().min(now.abs()).max(MIN_DIVISOR)
+        }
     }
 
     /// Whether it is over the limit of `--baseline-fail`, but still passes.
@@ -58,15 +90,11 @@ impl Difference {
     }
 }
 
-pub fn size_of_change(quantity: Quantity, now: f64, before: f64) -> f64 {
-    (now - before).abs() / quantity.judged_part(before).max(MIN_DIVISOR)
-}
-
 /// The latency that people look for first: the main percentile of the requests, or else of any judged time.
 pub fn main_latency(differences: &[Difference]) -> Option<&Difference> {
     let mut times: Vec<_> = differences.iter().collect();
-    times.retain(|row| row.value.quantity == Quantity::Time);
-    times.retain(|row| row.value.is_judged || row.statistic == "p(95)");
+    times.retain(|row| row.quantity == Quantity::Time);
+    times.retain(|row| row.is_judged || row.statistic == "p(95)");
     let of = |protocol: &Protocol| {
         times
             .iter()

@@ -7,8 +7,7 @@ use chrono::{DateTime, Utc};
 use model::StageKind;
 use protocol::{MissingTotals, RunnerName, StageName, Stop, Work};
 
-use crate::compare::baseline::Mismatch;
-use crate::compare::comparison_finding::ComparisonFinding;
+use crate::differences::comparison_finding::{ComparisonFinding, Mismatch};
 use crate::events::TestEvent;
 use crate::findings::failure_counts::Failures;
 use crate::findings::runner_finding::RunnerFinding;

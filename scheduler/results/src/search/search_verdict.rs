@@ -21,7 +21,7 @@ impl Verdict {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::compare::baseline::Mismatch;
+    use crate::differences::comparison_finding::Mismatch;
     use crate::search::calculated_targets::{answers, search_on};
 
     #[test]

@@ -1,16 +1,13 @@
 //! Gives the result of a run with `--start-only` the metrics and scenarios that a comparison reads. They are never
 //! written, because programs would take the slowest runner's percentiles for those of all requests.
 
-use std::collections::BTreeMap;
-
-use protocol::{Condition, TotalCounts};
+use protocol::TotalCounts;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::{Metrics, RunFields, SeriesFields, SummaryFile};
 use crate::merge::load_over_time::Peak;
 use crate::merge::stage_totals::StageTotals;
-use crate::thresholds::runner_thresholds::RunnerThreshold;
 
 impl SummaryFile {
     pub fn is_start_only(&self) -> bool {
@@ -23,27 +20,13 @@ impl SummaryFile {
         self.metrics.has_any_samples() || run.totals.is_some() || run.series.is_some()
     }
 
-    /// The thresholds on a `rate` or a `count`, by name. One without samples has neither held nor been missed.
-    pub(crate) fn counting_thresholds(&self) -> BTreeMap<String, RunnerThreshold> {
-        let all: Vec<RunnerThreshold> =
-            read(self.tminus.run.runner_thresholds.as_ref()).unwrap_or_default();
-        let is_counting = |threshold: &RunnerThreshold| {
-            let condition = Condition::parse(&threshold.expression);
-            condition.is_some_and(|condition| matches!(condition.statistic, "rate" | "count"))
-        };
-        all.into_iter()
-            .filter(|threshold| threshold.doubt.is_none() && is_counting(threshold))
-            .map(|threshold| (threshold.name(), threshold))
-            .collect()
-    }
-
-    pub(crate) fn peak_rate(&self) -> Option<f64> {
+    pub fn peak_rate(&self) -> Option<f64> {
         read::<Peak>(self.tminus.run.peak.as_ref()).map(|peak| peak.requests_per_second)
     }
 
     /// Leaves a measured result as it is.
     #[must_use]
-    pub(crate) fn for_comparison(mut self) -> Self {
+    pub fn for_comparison(mut self) -> Self {
         if !self.is_start_only() {
             return self;
         }

@@ -17,23 +17,23 @@ impl SummaryFile {
 
     /// Beside a healthier run, half of the checks are enough. A test that always fails as much, such as one of a rate
     /// limit, has had no outage.
-    pub(crate) fn is_outage_beside(&self, other: &Self) -> bool {
+    pub fn is_outage_beside(&self, other: &Self) -> bool {
         are_most(self.failed_share()) && are_far_more(self.failed_share(), other.failed_share())
     }
 
     /// Whether the outage was the script's own. Its numbers are then not those of the test.
-    pub(crate) fn threw_throughout(&self) -> bool {
+    pub fn threw_throughout(&self) -> bool {
         self.exception_share()
             .is_some_and(|share| share >= NEARLY_ALL)
     }
 
     /// The share of requests that failed, or of answers that the script found wrong, whichever is higher.
-    pub(crate) fn failed_share(&self) -> f64 {
+    pub fn failed_share(&self) -> f64 {
         self.unserved_share().max(self.wrong_share())
     }
 
     /// Whether its VUs ran, but finished no request and no iteration.
-    pub(crate) fn has_only_hung(&self) -> bool {
+    pub fn has_only_hung(&self) -> bool {
         let has = |metric| self.metrics.has_samples(metric);
         let has_times = self.metrics.trends().next().is_some();
         let has_run = has("vus") || self.tminus.run.totals.is_some();

@@ -11,9 +11,9 @@ use crate::thresholds::failure_statistic::{FailureStatistic, failures_among};
 
 /// A script's own Rate or Counter that has a limit.
 pub struct FailureMetric<'a> {
-    name: &'a str,
+    pub name: &'a str,
     failures: FailureStatistic,
-    pub has_failed: bool,
+    has_failed: bool,
 }
 
 /// The highest share of exceptions, or of own failures that have failed their threshold.

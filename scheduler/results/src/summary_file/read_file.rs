@@ -2,7 +2,8 @@
 
 use std::fs::File;
 use std::io::{self, Read};
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use program::decode_text;
 use protocol::clean::clean_text;
@@ -19,6 +20,23 @@ const MAX_BYTES: u64 = MAX_MEGABYTES * 1_000_000;
 /// Enough of a file to recognise its format.
 const BEGINNING_BYTES: u64 = 16 * 1024;
 
+/// What a path of `--baseline`, `--history` or `tminus compare` holds.
+#[derive(Debug, Clone)]
+pub struct FoundRun {
+    /// The run's file or directory.
+    pub path: PathBuf,
+    /// The run's result, or why the path has none.
+    pub file: Result<Arc<SummaryFile>, String>,
+    /// Whether the run's suite passed. None unless the run was found as a test of a suite.
+    pub has_suite_passed: Option<bool>,
+}
+
+impl FoundRun {
+    pub fn new(path: PathBuf, file: Result<SummaryFile, String>) -> Self {
+        Self { path, file: file.map(Arc::new), has_suite_passed: None }
+    }
+}
+
 impl SummaryFile {
     /// Fails unless the file is the result of one run or search.
     pub fn read(path: &Path) -> Result<Self, String> {
@@ -26,7 +44,7 @@ impl SummaryFile {
     }
 
     /// Also reads a list of tests, or a comparison. Empty if the file cannot be read.
-    pub(crate) fn read_any(path: &Path) -> Self {
+    pub fn read_any(path: &Path) -> Self {
         let text = read_if_small(path).ok().and_then(decode_text);
         let json = serde_json::from_str(&text.unwrap_or_default());
         json.and_then(Self::migrate).unwrap_or_default()
@@ -38,7 +56,7 @@ impl SummaryFile {
     }
 
     /// 0 unless the file only lists the tests of a command.
-    pub(crate) fn count_listed_tests(path: &Path) -> usize {
+    pub fn count_listed_tests(path: &Path) -> usize {
         let tminus = Self::read_any(path).tminus;
         let listed = tminus
             .tests

@@ -139,7 +139,7 @@ pub struct EventFields {
 
 impl EventFields {
     /// Whether no request of any name was answered.
-    pub(crate) fn is_stall_of_all(&self) -> bool {
+    pub fn is_stall_of_all(&self) -> bool {
         self.kind == Trouble::STALL_NAME && self.request.is_none()
     }
 }

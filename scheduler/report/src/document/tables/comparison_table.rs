@@ -1,5 +1,7 @@
 //! The table of this run's numbers next to those of earlier runs.
 
+use std::ptr;
+
 use results::{Difference, EarlierRun, Meaning, Quantity, Summary, Topic, main_latency};
 use screen::Need::{Essential, Spare, Usual};
 
@@ -7,10 +9,10 @@ use crate::document::table_builder::TableBuilder;
 use crate::document::{Row, Table};
 use crate::wording::common::marks::difference_mark;
 use crate::wording::common::request_names::{public_metric, shared_origin, without_origin};
-use crate::wording::common::values::{compared_value_text, comparison_text, quantity_text};
-use crate::wording::comparing::comparison_lines::{
-    conclusion_text, earlier_runs_text, load_unit, slowest_time_name,
+use crate::wording::common::values::{
+    compared_value_text, comparison_text, is_unmoved, quantity_text,
 };
+use crate::wording::comparing::comparison_lines::{conclusion_text, earlier_runs_text, load_unit};
 
 /// Beyond this, the log only counts the values that changed.
 const CHANGES_IN_LOG: usize = 50;
@@ -21,13 +23,13 @@ pub fn comparison(summary: &Summary) -> Table {
         None => quantity_text(difference, value),
     };
     Table {
-        conclusion: summary.conclusion().map(conclusion_text),
+        conclusion: summary.conclusion.as_ref().map(conclusion_text),
         ..differences_table(&summary.differences, &summary.earlier_runs, with_unit)
     }
 }
 
-/// What misses the gate comes first, then gains and losses in the order in which they decide, and then other changes. The
-/// log shows only these, the limit, and the latency of all requests.
+/// What misses the gate comes first, then the losses and the gains, each with the largest first, and then other changes.
+/// The log shows only these, and the main values that differ at all.
 pub fn differences_table(
     all: &[Difference],
     earlier_runs: &[EarlierRun],
@@ -37,26 +39,37 @@ pub fn differences_table(
     differences.sort_by_key(|row| {
         let groups = [
             row.fails,
-            row.meaning.is_gain_or_loss(),
+            row.meaning == Meaning::Worse,
+            row.meaning == Meaning::Better,
             row.is_excused(),
-            is_key(row),
+            is_main(row, all),
             is_news(row),
         ];
         groups.iter().take_while(|belongs| !**belongs).count()
     });
-    let reference = main_latency(all).or(all.first());
-    let origin = shared_origin(all.iter().filter_map(|row| row.value.request.as_deref()));
+    let is_shown = |row: &Difference| is_news(row) || (is_main(row, all) && !is_unmoved(row));
+    // A table needs a row, even if nothing has moved.
+    let only_row = main_latency(all)
+        .or(all.first())
+        .filter(|_| !all.iter().any(is_shown));
+    let origin = shared_origin(all.iter().filter_map(|row| row.request.as_deref()));
 
     let text = |difference: &Difference, value: f64| {
-        let has_held_none = difference.value.quantity == Quantity::Amount && value == 0.0;
+        let has_held_none = difference.quantity == Quantity::Amount && value == 0.0;
         if has_held_none {
             "none".to_owned()
+        } else if difference.topic == Topic::Threshold {
+            if value > 0.0 { "missed" } else { "held" }.to_owned()
         } else {
             with_unit(difference, value)
         }
     };
     let mut table = TableBuilder::new("Compared with earlier runs", &differences, |row| {
-        difference_row(row, reference, origin.as_deref())
+        let is_minor = !is_shown(row) && !only_row.is_some_and(|only| ptr::eq(only, *row));
+        Row {
+            is_minor,
+            ..Row::named(difference_mark(row), name(row, origin.as_deref()))
+        }
     });
     table.column("earlier range", Spare, |row| {
         let lowest = text(row, row.before.lowest);
@@ -66,7 +79,10 @@ pub fn differences_table(
     table.column("before", Usual, |row| text(row, row.before.median));
     table.column("now", Essential, |row| text(row, row.now));
     table.column("change", Essential, |row| comparison_text(row));
-    let caption = earlier_runs_text(earlier_runs).map(|runs| format!("before: {runs}"));
+    let mut caption = earlier_runs_text(earlier_runs).map(|runs| format!("before: {runs}"));
+    if all.iter().any(|row| row.is_of_slowest_runner) {
+        caption = caption.map(|runs| format!("{runs}. Each time is the slowest runner's"));
+    }
     Table {
         minor_rows: "more values in the report",
         caption: caption.filter(|_| !all.is_empty()),
@@ -76,24 +92,13 @@ pub fn differences_table(
     .with_rows_in_log(CHANGES_IN_LOG)
 }
 
-fn difference_row(
-    difference: &Difference,
-    reference: Option<&Difference>,
-    origin: Option<&str>,
-) -> Row {
-    let is_reference = reference.is_some_and(|row| std::ptr::eq(row, difference));
-    let is_minor = !is_news(difference) && !is_reference && !is_key(difference);
-    Row {
-        is_minor,
-        ..Row::named(difference_mark(difference), name(difference, origin))
-    }
-}
-
-fn is_key(difference: &Difference) -> bool {
-    matches!(
-        difference.value.topic,
-        Topic::HeldLoad | Topic::HighestLoad | Topic::Outage | Topic::Counted
-    )
+/// The limit of a stress test, or else the failures, the rate and the latency of all requests.
+fn is_main(row: &Difference, all: &[Difference]) -> bool {
+    let is_of_limit = |row: &Difference| matches!(row.topic, Topic::HeldLoad | Topic::HighestLoad);
+    let is_latency = main_latency(all).is_some_and(|latency| ptr::eq(latency, row));
+    let is_total =
+        row.statistic == "rate" && matches!(&*row.metric, "http_req_failed" | "iterations");
+    is_of_limit(row) || is_latency || (is_total && !all.iter().any(is_of_limit))
 }
 
 fn is_news(difference: &Difference) -> bool {
@@ -102,22 +107,20 @@ fn is_news(difference: &Difference) -> bool {
 
 /// A request is not written as a submetric, because its name in tables is not the tag that a threshold would need.
 fn name(difference: &Difference, origin: Option<&str>) -> String {
-    let Difference { metric, statistic, value, .. } = difference;
-    let request = value
-        .request
+    let Difference { metric, statistic, topic, quantity, request, .. } = difference;
+    let request = request
         .as_ref()
         .map(|request| without_origin(request, origin));
-    match (value.topic, request) {
+    match (topic, request) {
         (Topic::HeldLoad, _) => format!("highest load that held, {}", load_unit(difference)),
-        (Topic::Threshold, _) => format!("runners that missed {}", public_metric(metric)),
+        (Topic::Threshold, _) => public_metric(metric),
         (Topic::HighestLoad, _) => "good/s at the highest load".to_owned(),
         (Topic::TimeAtHighestLoad, _) => format!("{statistic} at the highest load"),
         (Topic::LightLoad, Some(request)) => format!("{request} {statistic} at light load"),
-        (Topic::LightLoad, None) if value.quantity == Quantity::Time => {
+        (Topic::LightLoad, None) if *quantity == Quantity::Time => {
             "median at light load".to_owned()
         }
-        (Topic::Counted, _) if value.quantity == Quantity::Time => slowest_time_name(statistic),
-        (Topic::Counted | Topic::LightLoad | Topic::Hangs | Topic::Outage, _) => metric.clone(),
+        (Topic::LightLoad | Topic::Hangs | Topic::Outage, _) => metric.clone(),
         (_, request) => format!("{} {statistic}", request.as_ref().unwrap_or(metric)),
     }
 }

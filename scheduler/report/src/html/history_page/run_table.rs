@@ -1,8 +1,8 @@
 //! The table with a row for each run of a test, newest first.
 
+use compare::history::TestHistory;
 use maud::{Markup, html};
 use protocol::clean::clean_text;
-use results::history::TestHistory;
 
 use super::{draw_build, draw_commit};
 use crate::wording::comparing::history_text::{

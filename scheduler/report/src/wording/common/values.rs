@@ -93,7 +93,7 @@ pub fn measured_text(measured: &Measured, threshold: &Threshold) -> MeasuredText
 
 /// A value of a number that is compared with earlier runs.
 pub fn quantity_text(difference: &Difference, value: f64) -> String {
-    match difference.value.quantity {
+    match difference.quantity {
         Quantity::Time => duration_text(value),
         Quantity::Throughput => format!("{}/s", number_text(value)),
         Quantity::FailedShare { .. } | Quantity::PassedShare { .. } => percent_text(value),
@@ -103,7 +103,7 @@ pub fn quantity_text(difference: &Difference, value: f64) -> String {
 
 /// The same in a run's own result, whose script may set the unit of times.
 pub fn compared_value_text(measured: &Measured, difference: &Difference, value: f64) -> String {
-    if difference.value.quantity == Quantity::Time {
+    if difference.quantity == Quantity::Time {
         measured.merged.time_text(value)
     } else {
         quantity_text(difference, value)
@@ -127,14 +127,22 @@ pub fn change_text(difference: &Difference) -> String {
     format!("{shown_percent:+.0}%")
 }
 
+/// Whether its change is too small to write.
+pub fn is_unmoved(difference: &Difference) -> bool {
+    let digits = change_text(difference);
+    !difference.is_excused() && matches!(&digits[1..], "0%" | "0 points")
+}
+
 /// The change of a number, and what it means if it is larger than usual: `+12%, worse`.
 pub fn comparison_text(difference: &Difference) -> String {
     let change = change_text(difference);
     match difference.meaning {
+        Meaning::Usual if is_unmoved(difference) => "as before".to_owned(),
+        Meaning::Worse if difference.latest.is_some() => format!("{change}, worse than the latest"),
         Meaning::Better => format!("{change}, better"),
         Meaning::Worse => format!("{change}, worse"),
         _ if !difference.is_within_noise => change,
-        _ if difference.value.rests_on_one_sample => format!("{change}, one sample"),
+        _ if difference.rests_on_one_sample => format!("{change}, one sample"),
         _ => format!("{change}, within noise"),
     }
 }

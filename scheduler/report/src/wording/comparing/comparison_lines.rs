@@ -2,19 +2,22 @@
 
 mod conclusion_text;
 
+use compare::ENOUGH_RUNS;
 use program::units::{clock_text, counted, duration_text, number_text, percent_text};
 use protocol::clean::clean_text;
 use protocol::measurements::Scenario;
 use results::{
-    ComparisonFinding, Difference, ENOUGH_RUNS, EarlierRun, GateObstacle, LeftOut, Quantity,
-    RunnerResource, ScenarioRow, Severity, Topic, UnlikeRuns,
+    ComparisonFinding, Difference, EarlierRun, GateObstacle, LeftOut, Quantity, ScenarioRow,
+    Severity, Topic,
 };
 
 use crate::wording::common::request_names::{public_metric, public_name};
 use crate::wording::common::values::{change_text, date_text};
-use crate::wording::judging::obstacle_text::{ruled_out_text, unused_history_text};
+use crate::wording::judging::obstacle_text::{
+    mismatches_text, ruled_out_text, unused_history_text,
+};
 use conclusion_text::fact_text;
-pub use conclusion_text::{conclusion_text, load_unit};
+pub use conclusion_text::{conclusion_text, load_unit, reservations_text};
 
 /// A plan with more is only counted.
 const MAX_SCENARIOS: usize = 3;
@@ -39,7 +42,7 @@ fn finding_text(finding: &ComparisonFinding) -> String {
             format!("{} (only {runs})", regression_text(difference))
         }
         ComparisonFinding::WithinNoise(difference) => {
-            let excuse = if difference.value.rests_on_one_sample {
+            let excuse = if difference.rests_on_one_sample {
                 "from one slow sample"
             } else {
                 "within noise"
@@ -47,7 +50,7 @@ fn finding_text(finding: &ComparisonFinding) -> String {
             let name = value_name(difference);
             format!("{name} is over the limit: {} ({excuse})", change_text(difference))
         }
-        ComparisonFinding::UnjudgedLoss(difference) => fact_text(difference),
+        ComparisonFinding::Loss { largest, .. } => fact_text(largest),
         ComparisonFinding::NotEvaluated(obstacle) => {
             format!("--baseline-fail was not evaluated: {}", obstacle_text(obstacle))
         }
@@ -64,21 +67,16 @@ fn finding_text(finding: &ComparisonFinding) -> String {
             "--baseline-fail did not judge {}, because the files do not say which Trends are times",
             metrics.join(", ")
         ),
-        ComparisonFinding::OtherLoad { vus: None, .. } => {
-            "the baseline planned another load, so its rates were not judged".to_owned()
-        }
+        ComparisonFinding::OtherLoad { vus: None, before, now, .. } => format!(
+            "the baseline planned another load ({} before, {} now), so its rates were not judged",
+            plan_text(before),
+            plan_text(now)
+        ),
         ComparisonFinding::OtherLoad { vus: Some([before, now]), .. } => format!(
             "the baseline had another load (VUs: {} before, {} now), so its rates were not judged",
             number_text(*before),
             number_text(*now)
         ),
-        ComparisonFinding::Unlike(runs) => unlike_text(runs),
-        ComparisonFinding::EditedScript => {
-            "the script was edited, so an iteration may be other work, and the rate of iterations is only shown".to_owned()
-        }
-        ComparisonFinding::CutShort { second, is_new_run } => {
-            format!("{} hung or was aborted at {}", side_name(*is_new_run), clock_text((*second).into()))
-        }
         ComparisonFinding::Outage(share) => format!(
             "{} of the baseline's requests or checks failed, so its times and rates were not judged",
             percent_text(*share)
@@ -95,7 +93,12 @@ fn finding_text(finding: &ComparisonFinding) -> String {
         ComparisonFinding::OnlyItself { has_gate: true } => {
             "nothing was compared, because the only earlier run is the new run itself".to_owned()
         }
-        ComparisonFinding::Starved { resource, before, now } => starved_text(*resource, *before, *now),
+        ComparisonFinding::OnlyPoorRuns { mismatches, has_gate: true } => {
+            format!("--baseline-fail judged nothing, because {}", mismatches_text(mismatches))
+        }
+        ComparisonFinding::OnlyPoorRuns { mismatches, has_gate: false } => {
+            format!("the comparison may set the bar too low, because {}", mismatches_text(mismatches))
+        }
         ComparisonFinding::NothingCompared { mismatches, has_gate: true } => {
             ruled_out_text(mismatches)
         }
@@ -153,32 +156,6 @@ fn earlier_run_text(run: &EarlierRun) -> String {
     text
 }
 
-fn side_name(is_new_run: bool) -> &'static str {
-    if is_new_run { "the new run" } else { "the baseline" }
-}
-
-fn unlike_text(runs: &UnlikeRuns) -> String {
-    let why = match runs {
-        UnlikeRuns::Incomplete { is_new_run } => {
-            format!(
-                "{} lacks runners or their totals, or ended with an error",
-                side_name(*is_new_run)
-            )
-        }
-        UnlikeRuns::OtherPlan { before, now } => {
-            format!(
-                "the baseline planned another load ({} before, {} now)",
-                plan_text(before),
-                plan_text(now)
-            )
-        }
-        UnlikeRuns::UnknownPlan => {
-            "the plan of a run is unknown, as it always is before 0.19".to_owned()
-        }
-    };
-    format!("{why}, so the numbers are only shown")
-}
-
 /// `360 iterations over 6s + a ramp of 20 VUs over 30s`
 fn plan_text(scenarios: &[ScenarioRow]) -> String {
     if scenarios.len() > MAX_SCENARIOS {
@@ -205,20 +182,6 @@ fn scenario_text(load: &Scenario) -> String {
     text
 }
 
-fn starved_text(resource: RunnerResource, before: bool, now: bool) -> String {
-    let when = match (before, now) {
-        (true, true) => "both before and now",
-        (true, false) => "before, but not now",
-        (false, _) => "now, but not before",
-    };
-    let (what, effect) = match resource {
-        RunnerResource::Cpu => ("was short of CPU", "latencies"),
-        RunnerResource::Ports => ("ran out of ports", "failures"),
-        RunnerResource::OpenFiles => ("reached its limit of open files", "failures"),
-    };
-    format!("a runner {what} {when}, which may have changed the {effect}")
-}
-
 pub fn left_out_text(runs: &LeftOut) -> String {
     format!("the baseline {} is left out, because {}", runs.path, runs.reason_and_count())
 }
@@ -232,6 +195,7 @@ fn obstacle_text(obstacle: &GateObstacle) -> String {
         GateObstacle::NewestBaselineFailed(path) => format!(
             "no baseline can be used, and this test may not be new, because the newest run failed ({path})"
         ),
+        GateObstacle::NoTotals => "not every runner has reported its totals".to_owned(),
         GateObstacle::NoCommonMetric => "the baseline has no metrics to compare with".to_owned(),
         GateObstacle::NoCommonStatistic(metrics) => format!(
             "the runs have no percentile of {} in common. Add p(95) to summaryTrendStats",
@@ -243,32 +207,29 @@ fn obstacle_text(obstacle: &GateObstacle) -> String {
     }
 }
 
-pub fn slowest_time_name(statistic: &str) -> String {
-    format!("slowest runner's {}", if statistic == "med" { "median" } else { statistic })
-}
-
 /// `p(95) of http_req_duration`
 fn value_name(difference: &Difference) -> String {
-    let Difference { metric, statistic, value, .. } = difference;
-    let request = value.request.as_deref().map(public_name);
-    match (value.topic, request) {
+    let Difference { metric, statistic, topic, quantity, .. } = difference;
+    let request = difference.request.as_deref().map(public_name);
+    match (topic, request) {
         (Topic::LightLoad, Some(request)) => format!("{statistic} of {request} at light load"),
-        (Topic::LightLoad, None) if value.quantity == Quantity::Time => {
+        (Topic::LightLoad, None) if *quantity == Quantity::Time => {
             "the median at light load".to_owned()
         }
         (Topic::LightLoad | Topic::Outage, _) => format!("the share of {metric}"),
         (Topic::HighestLoad, _) => "throughput at the highest load".to_owned(),
         (Topic::TimeAtHighestLoad, _) => format!("{statistic} at the highest load"),
-        (Topic::Counted, _) if value.quantity == Quantity::Time => {
-            format!("the {}", slowest_time_name(statistic))
-        }
-        (Topic::Counted, _) => format!("the {statistic} of {metric}"),
         (Topic::Threshold, _) => format!("the threshold {}", public_metric(metric)),
         (Topic::Hangs, _) => format!("the number of {metric}"),
         (Topic::HeldLoad, _) => "the highest load that held".to_owned(),
         (Topic::Downtime, _) => "the downtime at the end".to_owned(),
-        (Topic::Total | Topic::Answers, request) => {
-            format!("{statistic} of {}", request.unwrap_or_else(|| public_metric(metric)))
+        (Topic::Total | Topic::OwnFailures | Topic::Answers, request) => {
+            let whose = if difference.is_of_slowest_runner {
+                "the slowest runner's "
+            } else {
+                ""
+            };
+            format!("{whose}{statistic} of {}", request.unwrap_or_else(|| public_metric(metric)))
         }
     }
 }
@@ -280,10 +241,10 @@ fn regression_text(difference: &Difference) -> String {
 
 /// `p(95) of http_req_duration is worse than before: +40% (and 2 more values)`. None if nothing failed.
 ///
-/// `failed`: in the order in which they decide.
+/// `failed`: the largest change first.
 pub fn failed_gate_text(failed: &[&Difference]) -> Option<String> {
-    let (deciding, others) = failed.split_first()?;
-    let mut text = regression_text(deciding);
+    let (largest, others) = failed.split_first()?;
+    let mut text = regression_text(largest);
     if !others.is_empty() {
         text += &format!(" (and {})", counted(others.len(), "more value"));
     }

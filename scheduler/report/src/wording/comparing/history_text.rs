@@ -1,13 +1,13 @@
 //! The words of `history.html`.
 
 use chrono::{DateTime, Utc};
+use compare::history::{
+    HistoryEvent, HistoryEventKind, Measure, PastRun, Reading, RunStatus, RunnerCount, Shift,
+};
 use program::units::{counted, number_text, short_duration_text};
 use protocol::clean::clean_text;
 use protocol::exit;
-use results::compare::Change;
-use results::history::{
-    HistoryEvent, HistoryEventKind, Measure, PastRun, Reading, RunStatus, RunnerCount, Shift,
-};
+use results::summary_file::Change;
 use results::{EarlierRun, Pipeline, RunnerResource};
 
 use crate::wording::load::step_text::load_unit;
@@ -229,6 +229,7 @@ pub fn change_text(run: &PastRun) -> Option<&'static str> {
     {
         Change::Better => Some("better"),
         Change::Worse => Some("worse"),
+        Change::Mixed => Some("mixed"),
         Change::Same => None,
     }
 }

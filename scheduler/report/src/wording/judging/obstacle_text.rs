@@ -57,15 +57,10 @@ pub fn unused_history_text(mismatches: &[Mismatch]) -> String {
     } else {
         "--history"
     };
-    let mut text = format!("{option} compared nothing, because {}", mismatches_text(mismatches));
-    if mismatches.contains(&Mismatch::Failed) || mismatches.contains(&Mismatch::MoreFailedRequests)
-    {
-        text += ". `tminus compare` takes such runs too";
-    }
-    text
+    format!("{option} compared nothing, because {}", mismatches_text(mismatches))
 }
 
-fn mismatches_text(mismatches: &[Mismatch]) -> String {
+pub fn mismatches_text(mismatches: &[Mismatch]) -> String {
     let mut differences = Vec::new();
     for mismatch in mismatches {
         let difference = match mismatch {

@@ -8,8 +8,6 @@ use crate::wording::common::phrases::shown_count;
 
 /// What takes the place of `--min-load`.
 pub const ADVICE_ON_DROPS: &str = "to fail a test that drops iterations, give the script the threshold dropped_iterations: ['count==0']";
-/// What takes the place of `--baseline-fail`.
-pub const ADVICE_ON_GATE: &str = "to fail a test whose target is too slow, give the script a threshold such as http_req_duration: ['p(95)<500']";
 const MAX_NAMES: usize = 3;
 
 /// `k6 dropped 251 of 272 iterations, and load-1 was the weakest`

@@ -1,44 +1,135 @@
 //! Says whether a run is better or worse than earlier ones, in one sentence.
 
-use program::units::short_duration_text;
-use results::compare::{Change, Conclusion};
-use results::{Difference, Distortion, ENOUGH_RUNS, Meaning, Quantity, Topic};
+use compare::ENOUGH_RUNS;
+use program::units::{clock_text, number_text, percent_text, short_duration_text};
+use results::summary_file::Change;
+use results::{Conclusion, Difference, Quantity, Reservation, RunnerResource, Side, Topic};
 
 use super::value_name;
-use crate::wording::common::values::{change_text, quantity_text, rounded_text};
+use crate::wording::common::values::{quantity_text, rounded_text};
 
 /// `better: the highest load that held rose from 30 to 45 iter./s`
-pub fn conclusion_text(conclusion: Conclusion) -> String {
+pub fn conclusion_text(conclusion: &Conclusion) -> String {
+    let facts: Vec<_> = conclusion
+        .loss
+        .iter()
+        .chain(&conclusion.gain)
+        .map(fact_text)
+        .collect();
+    let facts = facts.join(", while ");
+    let reservations = reservations_text(conclusion);
     let mut text = match conclusion.change {
-        Change::Better => format!("better: {}", fact_text(&conclusion.fact)),
-        Change::Worse => format!("worse: {}", fact_text(&conclusion.fact)),
-        Change::Same => closest_text(&conclusion.fact),
+        Change::Same if conclusion.is_withheld && facts.is_empty() => {
+            return format!("no conclusion about the target: {}", reservations.unwrap_or_default());
+        }
+        Change::Same if conclusion.is_withheld => {
+            format!("no conclusion about the target: {facts}")
+        }
+        Change::Same => "no clear change: no loss and no gain".to_owned(),
+        Change::Better => format!("better: {facts}"),
+        Change::Worse => format!("worse: {facts}"),
+        Change::Mixed => format!("mixed: {facts}"),
     };
-    if let Some(load) = &conclusion.held_load {
-        text += &format!(", and {}", fact_text(load));
+    if conclusion.is_of_totals && conclusion.loss.is_none() && !conclusion.is_withheld {
+        text += " in the totals, which can hide one endpoint";
     }
-    if let Some(opposite) = &conclusion.opposite {
-        text += &format!(", but {}", fact_text(opposite));
+    if let Some(reservations) = reservations {
+        text += &format!(", but {reservations}");
+    } else if conclusion.change == Change::Same && conclusion.earlier_runs < ENOUGH_RUNS {
+        text += &format!(
+            ". With {ENOUGH_RUNS} earlier runs, tminus can tell a smaller change from noise"
+        );
     }
     text
 }
 
+/// `a runner was short of CPU in the new run, and the script was edited`. None without any.
+pub fn reservations_text(conclusion: &Conclusion) -> Option<String> {
+    let texts: Vec<_> = conclusion
+        .reservations
+        .iter()
+        .map(reservation_text)
+        .collect();
+    (!texts.is_empty()).then(|| texts.join(", and "))
+}
+
+fn reservation_text(reservation: &Reservation) -> String {
+    match reservation {
+        Reservation::OtherLoad => "the runs did not plan the same load".to_owned(),
+        Reservation::Incomplete { side, .. } => {
+            format!("{} lacked runners or their totals, or ended with an error", runs_text(*side))
+        }
+        Reservation::Outages { before, now } => format!(
+            "{} of the requests or checks failed before, and {} now, so their times say nothing",
+            percent_text(*before),
+            percent_text(*now)
+        ),
+        Reservation::CutShort { side, second, may_have_hung, .. } => {
+            let verb = if *side == Side::Both { "were" } else { "was" };
+            let which = if *side == Side::Both { ", the new one" } else { "" };
+            let hung = if *may_have_hung { "hung or " } else { "" };
+            let time = clock_text((*second).into());
+            format!("{} {hung}{verb} aborted{which} at {time}", runs_text(*side))
+        }
+        Reservation::Starved { resource, side } => {
+            let what = match resource {
+                RunnerResource::Cpu => "was short of CPU",
+                RunnerResource::Ports => "ran out of ports",
+                RunnerResource::OpenFiles => "reached its limit of open files",
+            };
+            format!("a runner {what} in {}", runs_text(*side))
+        }
+        Reservation::EditedScript => "the script was edited".to_owned(),
+        Reservation::OtherVus { before, now } => format!(
+            "the script had {} VUs before, and {} now",
+            number_text(*before),
+            number_text(*now)
+        ),
+        Reservation::FewSamples(tail) => {
+            format!("{}, with too few samples to tell", fact_text(tail))
+        }
+        Reservation::UnseenFailures => {
+            "--start-only cannot see failures of gRPC or WebSockets, which would look the same"
+                .to_owned()
+        }
+    }
+}
+
+fn runs_text(side: Side) -> &'static str {
+    match side {
+        Side::Before => "the earlier run",
+        Side::Now => "the new run",
+        Side::Both => "both runs",
+    }
+}
+
 /// `p(95) of http_req_duration rose from 216ms to 315ms`
 pub fn fact_text(fact: &Difference) -> String {
-    let [before, now] = both_texts(fact);
-    let verb = if fact.change > 0.0 { "rose" } else { "fell" };
-    let movement = format!("{} {verb} from {before} to {now}", value_name(fact));
-    match (fact.value.topic, fact.value.is_loss()) {
+    let [before, now] = [fact.reference(), fact.now].map(|value| match fact.quantity {
+        Quantity::Time => short_duration_text(value),
+        Quantity::Throughput => format!("{}/s", rounded_text(value)),
+        Quantity::Amount => rounded_text(value),
+        _ => quantity_text(fact, value),
+    });
+    let name = value_name(fact);
+    let verb = if fact.now > fact.reference() { "rose" } else { "fell" };
+    let movement = format!("{name} {verb} from {before} to {now}");
+    let text = match (fact.topic, fact.quantity.is_loss(fact.reference(), fact.now)) {
         (Topic::Downtime, true) => format!("unlike before, the target was down for the last {now}"),
         (Topic::Downtime, false) => {
             format!("the target kept serving, and was down for the last {before} before")
         }
         (Topic::Answers, true) => "unlike before, no request has finished".to_owned(),
         (Topic::Answers, false) => "unlike before, the target has answered".to_owned(),
-        (Topic::Threshold, true) => format!("unlike before, {} was missed", value_name(fact)),
-        (Topic::Threshold, false) => format!("unlike before, {} held", value_name(fact)),
+        (Topic::Threshold, true) => format!("unlike before, {name} was missed"),
+        (Topic::Threshold, false) => format!("unlike before, {name} held"),
         (Topic::HeldLoad, _) => format!("{movement} {}", load_unit(fact)),
         _ => movement,
+    };
+    if fact.latest.is_some() {
+        format!("{text} since the latest run")
+    } else {
+        text
     }
 }
 
@@ -49,53 +140,4 @@ pub fn load_unit(load: &Difference) -> &str {
         ("held_load", _) => "iter./s",
         (_, unit) => unit,
     }
-}
-
-/// What comes closest to a change, and why it is none.
-fn closest_text(fact: &Difference) -> String {
-    if let Some(distortion) = fact.value.distortion()
-        && (fact.meaning == Meaning::Different || distortion == Distortion::UnlikeRuns)
-    {
-        let reason = match distortion {
-            Distortion::LighterLoad => "under a lighter load",
-            Distortion::HeavierLoad => "under a heavier load",
-            Distortion::EndedSooner => "the new run ended sooner",
-            Distortion::EditedScript => "the script was edited",
-            Distortion::UncountedFailures => "without checks, quick failures would look the same",
-            Distortion::FewHttpRequests => "HTTP requests are only a small part of this test",
-            Distortion::UnlikeRuns => {
-                return "no conclusion about the target: the runs are not comparable".to_owned();
-            }
-            Distortion::Failures => "failures distort that",
-        };
-        return format!("no conclusion about the target: {}, but {reason}", fact_text(fact));
-    }
-    let [before, now] = both_texts(fact);
-    let largest =
-        format!("the largest difference is {} in {}", change_text(fact), value_name(fact));
-    let reason = if fact.value.topic == Topic::Outage {
-        format!(
-            "{before} of the requests or checks failed before, and {now} now, so their times say nothing"
-        )
-    } else if fact.value.topic == Topic::HighestLoad {
-        format!("the target served {before} before and {now} now at the highest load")
-    } else if fact.value.margin.is_none() {
-        format!("{largest}, which has too few samples to tell")
-    } else if fact.before.all.len() < ENOUGH_RUNS && fact.value.topic != Topic::Counted {
-        format!(
-            "{largest}. With {ENOUGH_RUNS} earlier runs, tminus can tell a smaller change from noise"
-        )
-    } else {
-        largest
-    };
-    format!("no clear change: {reason}")
-}
-
-fn both_texts(fact: &Difference) -> [String; 2] {
-    [fact.before.median, fact.now].map(|value| match fact.value.quantity {
-        Quantity::Time => short_duration_text(value),
-        Quantity::Throughput => format!("{}/s", rounded_text(value)),
-        Quantity::Amount => rounded_text(value),
-        _ => quantity_text(fact, value),
-    })
 }

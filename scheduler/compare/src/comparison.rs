@@ -1,0 +1,220 @@
+//! Compares a run with earlier runs. Each value is better, worse or unchanged by its own margin, and none outranks
+//! another.
+//!
+//! `compared_runs` holds each value against its earlier numbers, `classify` makes a row of it and applies the gate,
+//! `latest_run` holds the rows against the latest run, and `conclusion` sums them up.
+
+mod classify;
+pub mod compare_limit;
+mod compare_steps;
+mod compared_runs;
+mod compared_value;
+pub mod conclusion;
+#[cfg(test)]
+mod conclusion_tests;
+#[cfg(test)]
+mod direction_tests;
+mod gaps;
+#[cfg(test)]
+mod gate_tests;
+mod latest_run;
+mod overload;
+#[cfg(test)]
+mod pair_tests;
+mod reservations;
+#[cfg(test)]
+mod simulated_gate;
+
+use results::summary_file::{Change, SummaryFile};
+use results::{
+    Comparison, ComparisonFinding, Difference, EarlierRun, GateObstacle, Meaning, Quantity,
+    main_latency,
+};
+
+use crate::ending::RunEnding;
+use crate::runs::baseline::{Baseline, Baselines};
+use crate::runs::usable_runs::usable_runs;
+use crate::same_plan::other_vus;
+use classify::{Gate, classify};
+use compared_runs::ComparedRuns;
+
+/// A comparison says little if the latency's noise is more than this share of the earlier runs' median latency.
+const MAX_NOISE: f64 = 0.5;
+
+/// `allowed_change`: how much worse a value may be, as a share of the earlier one. None without a gate.
+pub fn compare(
+    now: &SummaryFile,
+    baselines: &Baselines,
+    allowed_change: Option<f64>,
+) -> Comparison {
+    compare_and_list_runs(now, baselines, allowed_change).0
+}
+
+/// Also returns the earlier runs that could be used.
+pub fn compare_and_list_runs(
+    now: &SummaryFile,
+    baselines: &Baselines,
+    mut allowed_change: Option<f64>,
+) -> (Comparison, Vec<Baseline>) {
+    let mut findings = Vec::new();
+    if now.is_start_only() && now.lacks_runners() && allowed_change.take().is_some() {
+        findings.push(ComparisonFinding::NotEvaluated(GateObstacle::NoTotals));
+    }
+    if now.is_start_only() && !now.has_numbers() {
+        return (Comparison { findings, ..Comparison::default() }, Vec::new());
+    }
+    let (usable, left_out) = usable_runs(now, baselines, allowed_change.is_some());
+    findings.extend(left_out);
+    if usable.is_empty() {
+        return (Comparison { findings, ..Comparison::default() }, Vec::new());
+    }
+    if !baselines.ruled_out.is_empty() {
+        let has_gate = allowed_change.take().is_some();
+        let mismatches = baselines.ruled_out.clone();
+        findings.push(ComparisonFinding::OnlyPoorRuns { mismatches, has_gate });
+    }
+    let recent = latest_run::newest_first(&usable);
+    let runs = without_starved(&usable);
+    let before: Vec<_> = runs.iter().map(|run| &*run.file).collect();
+    let compared = ComparedRuns::new(now, &before, &recent, allowed_change);
+    let gate = Gate::new(allowed_change, &runs);
+
+    let values = compared.values();
+    let mut differences: Vec<_> = values.iter().map(|value| classify(value, gate)).collect();
+    latest_run::hold_against_latest(&mut differences, &values, &compared);
+    for row in &mut differences {
+        row.is_of_slowest_runner = now.is_start_only() && row.quantity == Quantity::Time;
+    }
+    differences.sort_by(|one, other| other.factor().total_cmp(&one.factor()));
+    let reservations = reservations::reservations(&compared, &values);
+    let conclusion = conclusion::conclude(&differences, reservations, now.is_start_only());
+
+    findings.extend(circumstances(&compared));
+    findings.extend(losses(&differences, allowed_change));
+    if gate.is_some_and(|gate| runs.len() < gate.runs_needed) {
+        findings.push(ComparisonFinding::TooFewRuns(runs.len()));
+    } else if compared.follow_outage() && !compared.basis.is_of_stress_tests() {
+        findings.extend(gate.map(|_| ComparisonFinding::Outage(before[0].failed_share())));
+    } else if !(now.is_start_only() && now.lacks_runners()) {
+        findings.extend(gaps::gaps(&compared, !differences.is_empty()));
+    }
+    let change = conclusion.as_ref().map(|conclusion| conclusion.change);
+    findings.extend(doubts(&compared, &differences, change));
+    let steps = compare_steps::compare_steps(now, &before).filter(|_| compared.have_same_plan());
+    let earlier_runs = earlier_runs(&runs);
+    (Comparison { earlier_runs, differences, steps, conclusion, findings }, runs)
+}
+
+/// Oldest first.
+pub fn earlier_runs(runs: &[Baseline]) -> Vec<EarlierRun> {
+    let mut earlier: Vec<_> = runs.iter().map(EarlierRun::from).collect();
+    earlier.sort_by_key(|run| run.start_at);
+    earlier
+}
+
+fn without_starved(runs: &[Baseline]) -> Vec<Baseline> {
+    let are_all_starved = runs.iter().all(|run| run.is_only_recent);
+    let kept = runs
+        .iter()
+        .filter(|run| !run.is_only_recent || are_all_starved);
+    kept.cloned().collect()
+}
+
+/// What may explain a difference, besides the target.
+fn circumstances(runs: &ComparedRuns) -> Vec<ComparisonFinding> {
+    let now = runs.now;
+    let mut findings = Vec::new();
+    if !runs.have_same_plan() {
+        findings.push(ComparisonFinding::OtherLoad {
+            before: runs.before[0].scenarios(),
+            now: now.scenarios(),
+            vus: runs.before.iter().find_map(|run| other_vus(run, now)),
+            has_gate: runs.allowed_change.is_some(),
+        });
+    }
+    if runs
+        .before
+        .iter()
+        .any(|run| has_other_interleaving(run, now))
+    {
+        findings.push(ComparisonFinding::OtherInterleaving);
+    }
+    findings
+}
+
+fn has_other_interleaving(before: &SummaryFile, now: &SummaryFile) -> bool {
+    // k6's own files had a single runner.
+    let are_both_of_tminus = !before.is_of_k6() && !now.is_of_k6();
+    are_both_of_tminus && before.is_interleaved() != now.is_interleaved()
+}
+
+/// A finding for each value that fails the gate, or else for the largest one that it excuses, or else for the largest
+/// loss. `rows`: the largest first.
+pub fn losses(rows: &[Difference], allowed_change: Option<f64>) -> Vec<ComparisonFinding> {
+    if rows.iter().any(|row| row.fails) {
+        let failed = rows.iter().filter(|row| row.fails).cloned();
+        return failed.map(ComparisonFinding::Regression).collect();
+    }
+    let excused = rows.iter().filter(|row| row.is_excused());
+    if let Some(worst) = excused.max_by(|one, other| one.size().total_cmp(&other.size())) {
+        return if worst.lacks_runs {
+            vec![ComparisonFinding::PossibleRegression(worst.clone())]
+        } else {
+            vec![ComparisonFinding::WithinNoise(worst.clone())]
+        };
+    }
+    let Some(loss) = rows.iter().find(|row| row.meaning == Meaning::Worse) else {
+        return Vec::new();
+    };
+    let is_over_limit =
+        loss.latest.is_none() && allowed_change.is_some_and(|allowed| loss.size() > allowed);
+    vec![ComparisonFinding::Loss { largest: loss.clone(), is_over_limit }]
+}
+
+/// Why a run that passes may be worse than it looks.
+fn doubts(
+    runs: &ComparedRuns,
+    rows: &[Difference],
+    change: Option<Change>,
+) -> Vec<ComparisonFinding> {
+    let has_gate = runs.allowed_change.is_some();
+    let mut findings = Vec::new();
+    if change != Some(Change::Worse)
+        && let RunEnding::Down { from, .. } = RunEnding::from_run(runs.now)
+    {
+        findings.push(ComparisonFinding::EndedDown { second: from, has_gate });
+    }
+    if change == Some(Change::Same) && may_hide_other_limit(runs, rows) {
+        findings.push(ComparisonFinding::NoSteps { has_gate });
+    }
+    if !rows.iter().any(|row| row.fails) {
+        let latency = main_latency(rows).filter(|row| row.is_judged);
+        findings.extend(latency.and_then(|row| too_much_noise(row, runs.allowed_change)));
+    }
+    findings
+}
+
+/// Two ramps that a threshold aborted have the same latency, and differ only in how far they got.
+fn may_hide_other_limit(runs: &ComparedRuns, rows: &[Difference]) -> bool {
+    let is_other_rate =
+        |row: &Difference| row.quantity == Quantity::Throughput && row.meaning != Meaning::Usual;
+    runs.all().any(SummaryFile::is_of_k6)
+        && runs
+            .all()
+            .all(|run| run.tminus.exit_code == Some(protocol::exit::THRESHOLDS))
+        && runs.have_same_plan()
+        && rows.iter().any(is_other_rate)
+}
+
+/// Returns a finding if the latency seems unchanged, but the noise would hide even a large change.
+fn too_much_noise(latency: &Difference, allowed_change: Option<f64>) -> Option<ComparisonFinding> {
+    let before = &latency.before;
+    if latency.meaning != Meaning::Usual || before.noise <= MAX_NOISE * before.median {
+        return None;
+    }
+    // If half of the earlier runs were bad, their median is bad too, so compare with the best run.
+    let is_far_from_best =
+        allowed_change.is_some_and(|allowed| latency.now > (1.0 + allowed) * before.lowest);
+    let may_hide_regression = is_far_from_best && before.noise > before.median;
+    Some(ComparisonFinding::Noisy { latency: latency.clone(), may_hide_regression })
+}

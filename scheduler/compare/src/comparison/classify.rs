@@ -1,0 +1,183 @@
+//! Makes a row of a compared value, and decides whether it fails `--baseline-fail`.
+
+use protocol::clean::clean_text;
+use results::{Difference, MIN_DIVISOR, Meaning};
+
+use super::compared_value::ComparedValue;
+use crate::runs::baseline::{Baseline, runs_needed};
+use crate::values::{Role, Value};
+
+/// `--baseline-fail`
+#[derive(Debug, Clone, Copy)]
+pub struct Gate {
+    /// How much worse a number may be, as a share of the earlier value.
+    pub allowed_change: f64,
+    /// How many earlier runs must have a number before that number can fail the new run.
+    pub runs_needed: usize,
+}
+
+impl Gate {
+    pub fn new(allowed_change: Option<f64>, baselines: &[Baseline]) -> Option<Self> {
+        Some(Self { allowed_change: allowed_change?, runs_needed: runs_needed(baselines) })
+    }
+}
+
+/// Decides whether a value fails `--baseline-fail`. The gate must judge the value, and enough earlier runs must have
+/// it. The value must be worse than the earlier runs' median by more than the allowed change. The value must also lie
+/// beyond their noise, or be that much worse than the worst of them. Failures that chance explains, and a percentile or
+/// a rate that rests on one slow sample, never fail the run.
+pub fn classify(value: &ComparedValue, gate: Option<Gate>) -> Difference {
+    let Value { ref name, number: now, quantity, is_judged, .. } = value.now;
+    let before = &value.before;
+    let exceeds_limit = |earlier| {
+        gate.is_some_and(|gate| quantity.size_of_change(earlier, now) > gate.allowed_change)
+    };
+    // A few stray failures would make every other run amber.
+    let is_stray = quantity
+        .attempts()
+        .is_some_and(|all| value.is_chance_among(all));
+    let is_over_limit = is_judged && value.is_loss() && exceeds_limit(before.median) && !is_stray;
+    // No noise excuses a value that the worst earlier run would fail by itself.
+    let is_beyond_noise = before.is_beyond_noise(now) || exceeds_limit(before.nearest(now));
+    let is_regression = is_over_limit && is_beyond_noise && !value.rests_on_one_sample;
+    let fails = is_regression && gate.is_some_and(|gate| before.all.len() >= gate.runs_needed);
+    Difference {
+        metric: clean_text(&name.metric),
+        statistic: clean_text(&name.statistic),
+        now,
+        before: before.clone(),
+        latest: None,
+        change: (now - before.median) / before.median.max(MIN_DIVISOR),
+        points: quantity.attempts().map(|_| 100.0 * (now - before.median)),
+        is_outside: before.all.len() > 1 && now != before.nearest(now),
+        fails,
+        is_within_noise: is_over_limit && !is_regression,
+        lacks_runs: is_regression && !fails,
+        // A change that exceeds the user's own `--baseline-fail` is a clear change, even below the value's margin.
+        meaning: if fails { Meaning::Worse } else { value.meaning() },
+        request: name.request.clone(),
+        topic: name.topic,
+        quantity,
+        is_judged,
+        is_about_failures: value.now.role == Role::Failures,
+        is_of_slowest_runner: false,
+        rests_on_one_sample: value.rests_on_one_sample,
+    }
+}
+
+#[cfg(test)]
+pub mod tests {
+    use results::Quantity::{self, FailedShare, Other, PassedShare, Throughput, Time};
+
+    use super::*;
+    use crate::margin::Margin;
+
+    pub fn difference(quantity: Quantity, now: f64, before: &[f64], limit: f64) -> Difference {
+        let value = |number: &f64| Value {
+            is_judged: quantity != Other,
+            role: if quantity == Other { Role::Shown } else { Role::Time },
+            margin: Some(if quantity == Time {
+                Margin::for_time(1.3)
+            } else {
+                Margin::new(1.1)
+            }),
+            ..Value::new("a", "b", quantity, *number)
+        };
+        let earlier: Vec<_> = before.iter().map(value).collect();
+        let compared = ComparedValue::new(&value(&now), &earlier.iter().collect::<Vec<_>>());
+        classify(&compared.unwrap(), Some(Gate { allowed_change: limit, runs_needed: 1 }))
+    }
+
+    #[test]
+    fn a_value_fails_if_it_is_over_the_limit_and_beyond_noise() {
+        let failed = FailedShare { attempts: 2000.0 };
+        let passed = PassedShare { attempts: 2000.0 };
+        let noisy = [104.0, 121.0, 96.0, 108.0, 100.0, 120.0, 85.0, 103.0, 97.0, 94.0];
+        for (quantity, now, before, limit, expected) in [
+            (Time, 115.0, &[100.0][..], 0.1, "red"),
+            (Time, 105.0, &[100.0], 0.1, "green"),
+            (Time, 50.0, &[100.0], 0.1, "green"),
+            (Time, 115.0, &[120.0, 100.0, 90.0], 0.1, "amber"),
+            (Time, 131.0, &[120.0, 100.0, 90.0], 0.1, "amber"),
+            // The worst earlier run would fail these by itself.
+            (Time, 133.0, &[120.0, 100.0, 90.0], 0.1, "red"),
+            (Throughput, 80.0, &[120.0, 100.0, 90.0], 0.1, "red"),
+            (passed, 0.0, &[1.0, 0.55], 0.25, "red"),
+            (passed, 0.5, &[1.0, 0.55], 0.25, "amber"),
+            (Time, 141.0, &[140.0, 100.0, 90.0], 0.1, "red"),
+            (Time, 122.0, &noisy, 0.1, "amber"),
+            (Time, 165.0, &noisy, 0.1, "red"),
+            // One bad run excuses nothing, and one good run demands nothing.
+            (Time, 650.0, &[150.0, 800.0, 150.0, 150.0], 0.5, "red"),
+            (Time, 900.0, &[150.0, 800.0, 150.0], 0.5, "red"),
+            (Time, 200.0, &[150.0, 800.0, 150.0], 0.5, "green"),
+            (Time, 650.0, &[150.0, 640.0, 660.0], 0.5, "green"),
+            (Other, 200.0, &[100.0], 0.1, "green"),
+            (Throughput, 50.0, &[100.0], 0.1, "red"),
+            (Throughput, 200.0, &[100.0], 0.1, "green"),
+            (Throughput, 85.0, &[120.0, 100.0, 90.0], 0.1, "amber"),
+            (failed, 0.0005, &[0.0], 0.1, "green"),
+            (failed, 0.005, &[0.0], 0.1, "red"),
+            // 4 and 5 failures after none in one run, and 3 and 4 after none in three.
+            (failed, 0.002, &[0.0], 0.1, "green"),
+            (failed, 0.0025, &[0.0], 0.1, "red"),
+            (failed, 0.0015, &[0.0; 3], 0.1, "green"),
+            (failed, 0.002, &[0.0; 3], 0.1, "red"),
+            (failed, 0.002, &[0.0, 0.0, 0.001], 0.1, "green"),
+            (failed, 0.005, &[0.0, 0.0, 0.04], 0.1, "red"),
+            // 2 and 4 of only 50 after none, and 4 after 1.
+            (PassedShare { attempts: 50.0 }, 0.96, &[1.0], 0.1, "green"),
+            (PassedShare { attempts: 50.0 }, 0.92, &[1.0], 0.1, "red"),
+            (PassedShare { attempts: 50.0 }, 0.92, &[0.98], 0.1, "green"),
+            // 18, 30 and 80 failures after 14, 17 and 15.
+            (passed, 0.991, &[0.993, 0.9915, 0.9925], 0.1, "green"),
+            (passed, 0.985, &[0.993, 0.9915, 0.9925], 0.1, "green"),
+            (passed, 0.96, &[0.993, 0.9915, 0.9925], 0.1, "red"),
+            (failed, 0.085, &[0.01, 0.04, 0.08], 0.1, "amber"),
+            (passed, 0.9995, &[1.0], 0.1, "green"),
+            (passed, 0.995, &[1.0], 0.1, "red"),
+            (passed, 0.79, &[0.8], 0.1, "green"),
+            (PassedShare { attempts: 20_000.0 }, 0.77, &[0.8], 0.1, "red"),
+            (passed, 1.0, &[0.8], 0.1, "green"),
+        ] {
+            let found = difference(quantity, now, before, limit);
+            let expected = (expected == "red", expected == "amber");
+            assert_eq!((found.fails, found.is_within_noise), expected, "{found:?}");
+        }
+    }
+
+    #[test]
+    fn a_large_change_stands_out_in_either_direction() {
+        let failed = FailedShare { attempts: 1000.0 };
+        for (quantity, now, before, meaning) in [
+            (failed, 0.004, &[0.118][..], Meaning::Better),
+            (failed, 0.0, &[0.002], Meaning::Usual),
+            (Time, 76.0, &[100.0], Meaning::Better),
+            (Time, 78.0, &[100.0], Meaning::Usual),
+            (Time, 131.0, &[100.0], Meaning::Worse),
+            (Time, 1.4, &[0.7], Meaning::Usual),
+            (Time, 140.0, &[100.0, 110.0], Meaning::Usual),
+            (Time, 400.0, &[100.0, 300.0], Meaning::Worse),
+            // Three runs show the noise.
+            (Time, 107.0, &[100.0; 3], Meaning::Usual),
+            (Time, 114.0, &[99.0, 100.0, 102.0], Meaning::Worse),
+            (Time, 114.0, &[99.0, 100.0, 112.0], Meaning::Usual),
+            (Time, 135.0, &[90.0, 100.0, 110.0], Meaning::Usual),
+            (Time, 600.0, &[150.0, 800.0, 150.0], Meaning::Worse),
+            (Other, 70.0, &[100.0], Meaning::Different),
+        ] {
+            assert_eq!(
+                difference(quantity, now, before, 99.0).meaning,
+                meaning,
+                "{now} {before:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_share_changes_by_points_from_the_median_of_the_earlier_runs() {
+        let found = difference(PassedShare { attempts: 4.0 }, 0.25, &[1.0, 0.5, 0.75], 0.1);
+        assert_eq!(found.points, Some(-50.0));
+        assert_eq!(<[f64; 3]>::from(found.before), [0.5, 0.75, 1.0]);
+    }
+}

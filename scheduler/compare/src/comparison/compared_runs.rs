@@ -1,0 +1,193 @@
+//! The runs of a comparison, and which of their differences say something about the target.
+
+use std::collections::BTreeMap;
+use std::iter;
+
+use results::summary_file::SummaryFile;
+use results::summary_file::outage::are_far_more;
+use results::{Meaning, Quantity, Topic};
+
+use super::compared_value::ComparedValue;
+use super::overload::weigh_overload;
+use crate::limits::{StressTest, comparable_by_limit};
+use crate::same_plan::{is_lighter, is_plan_in_doubt, may_have_same_load};
+use crate::values::{Basis, Role, Value, ValueName, values};
+
+pub struct ComparedRuns<'a> {
+    pub now: &'a SummaryFile,
+    /// At least one.
+    pub before: Vec<&'a SummaryFile>,
+    /// The earlier runs, newest first, with those that were short of CPU. Empty if their order is unknown.
+    pub recent: Vec<&'a SummaryFile>,
+    pub basis: Basis<'a>,
+    pub allowed_change: Option<f64>,
+}
+
+impl<'a> ComparedRuns<'a> {
+    pub fn new(
+        now: &'a SummaryFile,
+        before: &[&'a SummaryFile],
+        recent: &[&'a SummaryFile],
+        allowed_change: Option<f64>,
+    ) -> Self {
+        let mut before = before.to_vec();
+        let mut recent = recent.to_vec();
+        let mut lowest_limit = None;
+        let stress_tests = comparable_by_limit(now, &before);
+        if 2 * stress_tests.len() > before.len() {
+            let limits = stress_tests.iter().chain([&now]);
+            let held = limits.filter_map(|run| Some(StressTest::even_of_outage(run)?.low));
+            lowest_limit = held.reduce(f64::min);
+            before = stress_tests;
+            recent = comparable_by_limit(now, &recent);
+        }
+        let all: Vec<_> = iter::once(now).chain(before.iter().copied()).collect();
+        Self {
+            now,
+            before,
+            recent,
+            basis: Basis::new(&all, lowest_limit),
+            allowed_change,
+        }
+    }
+
+    /// All runs, the new run first.
+    pub fn all(&self) -> impl Iterator<Item = &'a SummaryFile> {
+        iter::once(self.now).chain(self.before.iter().copied())
+    }
+
+    pub fn latest(&self) -> &'a SummaryFile {
+        let last_named = self.before[self.before.len() - 1];
+        self.recent.first().copied().unwrap_or(last_named)
+    }
+
+    pub fn have_same_plan(&self) -> bool {
+        let mut before = self.before.iter();
+        before.all(|run| may_have_same_load(run, self.now))
+    }
+
+    pub fn follow_outage(&self) -> bool {
+        self.before.iter().all(|run| run.is_outage_beside(self.now))
+    }
+
+    /// The values that both sides have.
+    pub fn values(&self) -> Vec<ComparedValue> {
+        self.values_against(&self.before)
+    }
+
+    pub fn values_against(&self, before: &[&SummaryFile]) -> Vec<ComparedValue> {
+        let earlier: Vec<_> = before.iter().map(|run| self.values_by_name(run)).collect();
+        let mut compared = Vec::new();
+        for now in values(self.now, &self.basis) {
+            let same: Vec<_> = earlier
+                .iter()
+                .filter_map(|run| run.get(&now.name))
+                .collect();
+            compared.extend(ComparedValue::new(&now, &same).filter(is_worth_a_row));
+        }
+        if let Some(allowed_change) = self.allowed_change {
+            mark_single_slow_samples(&mut compared, allowed_change);
+        }
+        if self.basis.is_of_stress_tests() {
+            weigh_overload(&mut compared, self.now, before);
+        } else {
+            weigh_totals(&mut compared, self.now, before);
+        }
+        compared
+    }
+
+    pub fn values_by_name(&self, run: &SummaryFile) -> BTreeMap<ValueName, Value> {
+        let all = values(run, &self.basis).into_iter();
+        all.map(|value| (value.name.clone(), value)).collect()
+    }
+}
+
+fn is_worth_a_row(value: &ComparedValue) -> bool {
+    match value.now.name.topic {
+        Topic::Answers | Topic::Hangs | Topic::Threshold => value.is_zero_on_one_side(),
+        Topic::OwnFailures => value.now.number > 0.0 || value.before.highest > 0.0,
+        _ => true,
+    }
+}
+
+/// Whether the runs have sent different loads, or may have. A lighter load makes any target look fast.
+pub fn are_unlike(now: &SummaryFile, before: &[&SummaryFile]) -> bool {
+    let has_other_plan =
+        |run: &&SummaryFile| !may_have_same_load(run, now) || is_plan_in_doubt(run, now);
+    before.iter().any(has_other_plan)
+        || now.lacks_runners()
+        || before.iter().all(|run| run.lacks_runners())
+}
+
+/// Neither a broken target nor another load makes a gain, and neither sets the bar for a later run.
+fn weigh_totals(values: &mut [ComparedValue], now: &SummaryFile, before: &[&SummaryFile]) {
+    let is_broken = |run: &SummaryFile, other| run.is_outage() || run.is_outage_beside(other);
+    let is_broken_now = before.iter().all(|old| is_broken(now, old));
+    let was_broken = before.iter().all(|old| is_broken(old, now));
+    let follow_outage = before.iter().all(|old| old.is_outage_beside(now));
+    // Looping VUs get more done if their requests fail at once.
+    let was_inflated = before
+        .iter()
+        .all(|old| are_far_more(old.failed_share(), now.failed_share()));
+    let was_lighter = before.iter().all(|old| is_lighter(old, now));
+    let have_same_plan = before.iter().all(|old| may_have_same_load(old, now));
+    let are_unlike = are_unlike(now, before);
+
+    for value in values.iter_mut() {
+        let Value { role, quantity, .. } = value.now;
+        let is_outage = value.now.name.topic == Topic::Outage;
+        if (is_broken_now && !is_outage) || are_unlike {
+            value.can_gain = false;
+        }
+        let is_excused_by_outage = was_broken && (role != Role::Failures || is_broken_now);
+        let is_other_work = role == Role::Work && (are_unlike || was_inflated);
+        if (is_excused_by_outage && !is_outage) || is_other_work || was_lighter {
+            value.can_lose = false;
+        }
+        let is_other_rate = quantity == Quantity::Throughput && (!have_same_plan || was_inflated);
+        if is_other_rate || (quantity == Quantity::Time && follow_outage) {
+            value.now.is_judged = false;
+        }
+    }
+    deny_gains_beside_failures(values);
+}
+
+/// Failures are quick, and a request that is never answered has no time.
+pub fn deny_gains_beside_failures(values: &mut [ComparedValue]) {
+    let is_breakage = |value: &ComparedValue| {
+        value.now.role == Role::Failures && value.meaning() == Meaning::Worse
+    };
+    if values.iter().any(is_breakage) {
+        for value in values {
+            value.can_gain &= value.now.role == Role::Failures;
+        }
+    }
+}
+
+/// Finds the percentiles that only their slowest sample takes over the gate's limit, while their median has held.
+fn mark_single_slow_samples(values: &mut [ComparedValue], allowed_change: f64) {
+    let limit = |value: &ComparedValue| (1.0 + allowed_change) * value.before.median;
+    let mut metrics = Vec::new();
+    for value in values.iter() {
+        let is_one_over_limit = value.now.number > limit(value)
+            && value
+                .now
+                .second_slowest
+                .is_some_and(|time| time <= limit(value));
+        let is_held_median = |other: &ComparedValue| {
+            other.now.name.metric == value.now.name.metric
+                && other.now.name.statistic == "med"
+                && other.now.number <= limit(other)
+        };
+        if is_one_over_limit && values.iter().any(is_held_median) {
+            metrics.push(value.now.name.metric.clone());
+        }
+    }
+    // One slow iteration among ten lowers the rate of a VU too.
+    if metrics.iter().any(|metric| metric == "iteration_duration") {
+        metrics.extend(["http_reqs", "iterations"].map(str::to_owned));
+    }
+    for value in values {
+        value.rests_on_one_sample = value.now.is_judged && metrics.contains(&value.now.name.metric);
+    }
+}

@@ -1,0 +1,287 @@
+//! What `--baseline-fail` makes of earlier runs that are few, noisy, unusable or incomplete.
+
+use results::{Context, ExitReason, Mismatch, Verdict, fixtures};
+use serde_json::{Value, json};
+
+use super::compare;
+use crate::{Baseline, Baselines};
+
+const RED: Verdict = Verdict::Failed(ExitReason::ThresholdFailed);
+const AMBER: Verdict = Verdict::Doubtful;
+const GREEN: Verdict = Verdict::Passed;
+
+fn chosen(file: Value) -> Baseline {
+    Baseline::chosen("old.json", fixtures::file(file))
+}
+
+fn stored(file: Value) -> Baseline {
+    Baseline::from_history(fixtures::file(file))
+}
+
+fn latency(p95: u64) -> Value {
+    json!({"metrics": {"http_req_duration": {"p(95)": p95}}})
+}
+
+/// `finding`: the beginning of the first finding. Empty if there must be no findings.
+#[track_caller]
+fn check(now: Value, baselines: Baselines, limit: Option<f64>, verdict: Verdict, finding: &str) {
+    let findings = compare(&fixtures::file(now.clone()), &baselines, limit).findings;
+    let found = Verdict::from_severities(findings.iter().map(|finding| finding.severity()));
+    let text = format!("{findings:?}");
+    assert_eq!((found, findings.is_empty()), (verdict, finding.is_empty()), "{now}: {text}");
+    assert!(text[1..].starts_with(finding), "{now}: {text}");
+}
+
+#[test]
+fn a_history_says_how_much_it_can_tell() {
+    let gate = Some(0.5);
+    for (now, before, limit, verdict, finding) in [
+        (200, &[100][..], gate, AMBER, "PossibleRegression"),
+        (200, &[100, 100], gate, AMBER, "PossibleRegression"),
+        (100, &[100, 100], gate, GREEN, "TooFewRuns"),
+        (200, &[100, 100, 100], gate, RED, "Regression"),
+        (160, &[80, 100, 120], gate, AMBER, "WithinNoise"),
+        (650, &[150, 800], gate, AMBER, "TooFewRuns"),
+        (650, &[150, 800, 800, 150], gate, AMBER, "Noisy"),
+        (160, &[150, 800, 800, 150], gate, GREEN, "Noisy"),
+        (100, &[100], None, GREEN, ""),
+        (140, &[100], None, AMBER, "Loss"),
+        (150, &[100, 105, 110], None, AMBER, "Loss"),
+        (100, &[100, 60, 120], None, GREEN, "Noisy"),
+    ] {
+        let runs: Vec<_> = before.iter().map(|p95| stored(latency(*p95))).collect();
+        check(latency(now), runs.into(), limit, verdict, finding);
+    }
+    for (limit, verdict) in [(gate, AMBER), (None, GREEN)] {
+        let empty = Baselines { ruled_out: vec![Mismatch::NoRuns], ..Baselines::default() };
+        check(latency(100), empty, limit, verdict, "NothingCompared");
+    }
+}
+
+#[test]
+fn an_unusable_baseline_fails_only_a_gate_that_has_no_other() {
+    let bad = || chosen(json!({"metrics": {}}));
+    check(latency(100), vec![bad()].into(), None, GREEN, "LeftOut");
+    check(latency(100), vec![bad()].into(), Some(0.1), RED, "LeftOut");
+    check(
+        latency(100),
+        vec![bad(), chosen(latency(100))].into(),
+        Some(0.1),
+        GREEN,
+        "LeftOut",
+    );
+}
+
+#[test]
+fn no_time_drops_out_in_silence_and_nothing_else_is_missed() {
+    let trend = |value: u64| json!({"avg": value, "p(95)": value, "p(99)": value, "max": value});
+    let counter = |rate: u64| json!({"count": rate, "rate": rate});
+    let one_error = || json!({"passes": 1, "fails": 0, "value": 1});
+    let none = || json!({});
+    for (metric, before, now, verdict, finding) in [
+        ("http_req_duration", json!({"p(99)": 20}), trend(400), RED, "Regression"),
+        ("http_req_duration", json!({"avg": 20}), trend(400), RED, "Regression"),
+        ("http_req_duration", json!({"avg": 20}), trend(20), GREEN, ""),
+        ("http_req_duration", json!({"p(95)": 20, "p(99)": 1}), trend(20), GREEN, ""),
+        (
+            "http_req_duration",
+            json!({"max": 20}),
+            trend(20),
+            RED,
+            "NotEvaluated(NoCommonStat",
+        ),
+        ("http_req_duration", json!({"avg": 20}), none(), RED, "NotEvaluated(Lost"),
+        ("http_req_duration", none(), trend(20), AMBER, "NewTimes"),
+        ("http_req_waiting", trend(20), trend(400), GREEN, ""),
+        ("login_time", trend(20), trend(400), RED, "Regression"),
+        ("login_time", trend(20), none(), RED, "NotEvaluated(Lost"),
+        ("login_time{page:a}", trend(20), trend(400), GREEN, ""),
+        ("items_sold", trend(20), trend(400), GREEN, ""),
+        ("items_sold", trend(20), none(), GREEN, ""),
+        ("of_an_old_file", trend(20), trend(400), AMBER, "UnknownUnits"),
+        ("orders", counter(100), counter(1), GREEN, ""),
+        ("http_reqs", counter(100), counter(0), RED, "Loss"),
+        ("errors", one_error(), none(), GREEN, ""),
+        ("checks", one_error(), none(), RED, "NotEvaluated(Lost"),
+    ] {
+        let units = json!({"units": {"login_time": "time", "items_sold": "plain"}});
+        let run = |fields| json!({"metrics": {"iterations": counter(5), metric: fields}, "tminus": units});
+        check(run(now), vec![chosen(run(before))].into(), Some(0.1), verdict, finding);
+    }
+}
+
+#[test]
+fn a_latency_that_is_gone_is_named_without_a_gate_too() {
+    check(json!({}), vec![chosen(latency(100))].into(), None, GREEN, "Incomplete(Lost");
+}
+
+#[test]
+fn more_refused_websockets_fail_the_run() {
+    let run = |failed: u64| json!({"tminus": {"protocols": {"websocket": {"requests": 40, "failed": failed}}}});
+    check(run(20), vec![stored(run(0)); 3].into(), Some(0.1), RED, "Regression");
+}
+
+#[test]
+fn a_small_script_does_not_hide_in_the_sum() {
+    let checks = |good: u64, bad: u64| json!({"checks": {"passes": good, "fails": bad, "value": good as f64 / (good + bad) as f64}});
+    let pay = json!({"script": "pay", "metrics": checks(3, 0)});
+    let before = json!({"metrics": checks(1003, 0), "tminus": {"scripts": [pay]}});
+    let baselines = vec![stored(before); 3].into();
+    let compare = Box::new(|now: &_, gate| compare(now, &baselines, gate));
+    let context = Context {
+        compare: Some(compare),
+        allowed_change: Some(0.1),
+        ..Context::default()
+    };
+    for (pay, has_passed) in [(checks(3, 0), true), (checks(0, 3), false), (json!({}), false)] {
+        let outcome = fixtures::outcome_of_scripts(vec![
+            fixtures::finished("browse", 0, checks(1000, 0)),
+            fixtures::finished("pay", 0, pay.clone()),
+        ]);
+        let summary = fixtures::summary_in(&context, &outcome);
+        assert_eq!(summary.has_passed_gates(), has_passed, "{pay}");
+    }
+}
+
+#[test]
+fn a_slower_endpoint_is_amber() {
+    let by_name = |requests: u64, failed: u64, median: u64| {
+        let pay = json!({"requests": requests, "failed": failed, "med": median, "p(95)": median});
+        let names = json!({"GET pay": pay, "GET report": {"requests": 900, "med": 1200}});
+        json!({"metrics": latency(1200)["metrics"], "tminus": {"byRequest": names}})
+    };
+    let by_tag = |median: u64| {
+        let mut file = latency(1200);
+        file["metrics"]["http_req_duration{name:pay}"] =
+            json!({"med": median, "p(95)": median, "thresholds": {"p(95)<3000": false}});
+        file
+    };
+    for (before, now, verdict, finding) in [
+        (by_name(5, 0, 100), by_name(5, 0, 200), AMBER, "Loss"),
+        (by_tag(100), by_tag(700), AMBER, "Loss"),
+        (by_name(4, 0, 100), by_name(5, 0, 700), GREEN, ""),
+        (by_name(19, 0, 200), by_name(19, 0, 390), GREEN, ""),
+        (by_name(20, 0, 80), by_name(20, 0, 145), AMBER, "Loss"),
+        (by_name(50, 0, 10), by_name(50, 0, 29), GREEN, ""),
+        (by_name(50, 40, 2), by_name(50, 0, 700), GREEN, ""),
+    ] {
+        check(now, vec![chosen(before)].into(), Some(0.5), verdict, finding);
+    }
+}
+
+#[test]
+fn one_slow_sample_is_amber_but_several_are_red() {
+    let run = |count: usize, slow: usize, usual: f64| {
+        let times = [vec![usual; count - slow], vec![3000.0; slow]].concat();
+        let at = |percent: f64| {
+            let position = percent / 100.0 * (count - 1) as f64;
+            let [below, above] = [position.floor(), position.ceil()].map(|at| times[at as usize]);
+            below + position.fract() * (above - below)
+        };
+        let time = json!({"count": count, "med": at(50.0), "p(95)": at(95.0), "max": at(100.0)});
+        let iterations =
+            json!({"count": count, "rate": 1e3 * count as f64 / times.iter().sum::<f64>()});
+        json!({"metrics": {"http_req_duration": time, "iteration_duration": time, "iterations": iterations}})
+    };
+    for (count, slow, usual, verdict, finding) in [
+        (10, 1, 505.0, AMBER, "WithinNoise"),
+        (20, 1, 505.0, AMBER, "WithinNoise"),
+        (10, 2, 505.0, RED, "Regression"),
+        (20, 8, 505.0, RED, "Regression"),
+        (10, 1, 560.0, RED, "Regression"),
+        (1, 1, 505.0, RED, "Regression"),
+    ] {
+        let before = chosen(run(count, 0, 500.0));
+        check(run(count, slow, usual), vec![before].into(), Some(0.1), verdict, finding);
+    }
+}
+
+#[test]
+fn quick_failures_set_no_bar() {
+    let run = |failed: u64, p95: u64, rate: u64| {
+        let share =
+            json!({"passes": failed, "fails": 100 - failed, "value": failed as f64 / 100.0});
+        let mut file = latency(p95);
+        file["metrics"]["http_req_failed"] = share;
+        file["metrics"]["http_reqs"] = json!({"count": 100, "rate": rate});
+        file
+    };
+    let outage = || run(100, 2, 900);
+    for (before, now, verdict, finding) in [
+        (vec![outage()], run(0, 500, 10), AMBER, "Outage"),
+        (
+            vec![json!({"metrics": {"vus": {"value": 4}}})],
+            run(0, 500, 10),
+            AMBER,
+            "Outage",
+        ),
+        (vec![outage(), run(0, 500, 10)], run(0, 500, 10), GREEN, "LeftOut"),
+        (vec![outage(), run(0, 100, 10)], run(0, 500, 10), RED, "LeftOut"),
+        (vec![run(30, 490, 14)], run(0, 500, 10), GREEN, ""),
+        (vec![run(30, 100, 14)], run(0, 500, 10), RED, "Regression"),
+        // All requests of this test are meant to be refused.
+        (vec![outage()], run(100, 500, 900), RED, "Regression"),
+    ] {
+        let runs: Vec<_> = before.into_iter().map(chosen).collect();
+        check(now, runs.into(), Some(0.1), verdict, finding);
+    }
+}
+
+#[test]
+fn a_run_is_never_its_own_baseline() {
+    let night = |day: u32, p95: u64| {
+        let start = format!("2026-12-{day}T19:00:00Z");
+        json!({"metrics": latency(p95)["metrics"], "tminus": {"subject": "a.js", "startAt": start}})
+    };
+    let export = || json!({"metrics": {"iteration_duration": {"avg": 500.123}}});
+    for (before, now, verdict, finding) in [
+        (vec![night(11, 500)], night(11, 500), AMBER, "OnlyItself"),
+        (vec![export()], export(), AMBER, "OnlyItself"),
+        (vec![night(10, 50), night(11, 500)], night(11, 500), RED, "LeftOut"),
+    ] {
+        let runs: Vec<_> = before.into_iter().map(chosen).collect();
+        check(now, runs.into(), Some(0.25), verdict, finding);
+    }
+}
+
+#[test]
+fn a_runner_that_never_appeared_is_missing_and_makes_no_target_slower() {
+    let requests = |count: u64| json!({"http_reqs": {"count": count, "rate": count}});
+    let earlier = json!({"metrics": requests(20), "tminus": {"stage": "main"}});
+    let baselines = vec![stored(earlier); 3].into();
+    let compare = Box::new(|now: &_, gate| compare(now, &baselines, gate));
+    let context = Context {
+        compare: Some(compare),
+        allowed_change: Some(0.1),
+        ..Context::default()
+    };
+    for (wanted, reason) in [(1, ExitReason::ThresholdFailed), (2, ExitReason::Incomplete)] {
+        let mut outcome = fixtures::outcome(vec![fixtures::finished("a", 0, requests(10))]);
+        outcome.wanted = wanted;
+        let summary = fixtures::summary_in(&context, &outcome);
+        let failures = summary.findings.iter().filter(|it| it.is_failure());
+        assert_eq!(failures.count(), 1, "{:?}", summary.findings);
+        assert_eq!(summary.verdict().reason(), reason);
+    }
+}
+
+#[test]
+fn a_comparison_that_lacks_a_side_does_not_pass() {
+    let trend = |count: u64| json!({"count": count, "avg": 1, "min": 1, "max": 1, "p(95)": 1, "distribution": vec![1; 10]});
+    let earlier = json!({"metrics": {"pay": trend(5)}, "tminus": {"stage": "main"}});
+    let baselines = vec![stored(earlier); 3].into();
+    let compare = Box::new(|now: &_, gate| compare(now, &baselines, gate));
+    let context = Context {
+        compare: Some(compare),
+        allowed_change: Some(0.1),
+        ..Context::default()
+    };
+    for (metrics, reason) in [
+        (json!({"pay": trend(5)}), ExitReason::Passed),
+        (json!({"pay": trend(0)}), ExitReason::ThresholdFailed),
+        (json!({}), ExitReason::ThresholdFailed),
+    ] {
+        let outcome = fixtures::outcome(vec![fixtures::finished("a", 0, metrics)]);
+        assert_eq!(fixtures::summary_in(&context, &outcome).verdict().reason(), reason);
+    }
+}

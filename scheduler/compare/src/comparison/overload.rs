@@ -1,0 +1,102 @@
+//! Which values count between stress tests, whose totals measure mostly the overshoot, and which the gate judges.
+
+use protocol::{Protocol, without_tags};
+use results::summary_file::SummaryFile;
+use results::summary_file::outage::FAR_MORE_FAILURES;
+use results::{MANY_FAILED_REQUESTS, Meaning, Topic};
+
+use super::compared_runs::deny_gains_beside_failures;
+use super::compared_value::ComparedValue;
+use crate::ending::RunEnding;
+use crate::limits::StressTest;
+use crate::values::Role;
+use crate::values::failure_values::failed_requests;
+
+pub fn weigh_overload(values: &mut Vec<ComparedValue>, now: &SummaryFile, before: &[&SummaryFile]) {
+    let is_request_at_peak = |value: &mut ComparedValue| {
+        value.now.name.topic == Topic::TimeAtHighestLoad && value.now.name.request.is_some()
+    };
+    let at_peak: Vec<_> = values.extract_if(.., is_request_at_peak).collect();
+    let names: Vec<_> = failed_requests(now).into_iter().map(|it| it.name).collect();
+    let failed: Vec<_> = values
+        .iter()
+        .filter(|value| names.contains(&value.now.name))
+        .cloned()
+        .collect();
+    values.retain_mut(|value| match value.now.name.topic {
+        Topic::Downtime => has_one_side_stayed_down(now, before),
+        Topic::HeldLoad => weigh_held_load(value, now, before).is_some(),
+        _ => true,
+    });
+    for value in values.iter_mut() {
+        if may_be_chance(value, &at_peak) || may_be_overshoot(value, &failed) {
+            value.only_show();
+        }
+    }
+    deny_gains_beside_failures(values);
+
+    // A target that takes more load meets its next bottleneck, so the gate judges no loss that comes with that gain.
+    let gains = || {
+        values
+            .iter()
+            .filter(|value| value.meaning() == Meaning::Better)
+    };
+    let takes_more_load = gains().any(|gain| gain.now.role != Role::Time);
+    let has_higher_limit = gains().any(|gain| gain.now.name.topic == Topic::HeldLoad);
+    for value in values {
+        let is_excused = (takes_more_load && value.now.role == Role::Time)
+            || (has_higher_limit && value.now.name.topic == Topic::HighestLoad);
+        value.now.is_judged = value.meaning() == Meaning::Worse && !is_excused;
+    }
+}
+
+fn has_one_side_stayed_down(now: &SummaryFile, before: &[&SummaryFile]) -> bool {
+    let ending = RunEnding::from_run(now);
+    let mut earlier = before.iter().map(|run| RunEnding::from_run(run));
+    earlier.all(|old| old.has_outlived(ending) || ending.has_outlived(old))
+}
+
+/// The load has changed only if the limits lie apart. None if other thresholds make "held" mean something else.
+fn weigh_held_load(
+    load: &mut ComparedValue,
+    now: &SummaryFile,
+    before: &[&SummaryFile],
+) -> Option<()> {
+    let new = StressTest::even_of_outage(now)?;
+    let runs = before.iter().copied();
+    let mut earlier: Vec<_> = runs.filter_map(StressTest::even_of_outage).collect();
+    earlier.sort_by(|one, other| one.low.total_cmp(&other.low));
+    let typical = earlier.get(earlier.len() / 2)?;
+    if !new.lies_above(typical) && !typical.lies_above(&new) {
+        load.now.margin = None;
+    }
+    (typical.run.metrics.thresholds() == now.metrics.thresholds()).then_some(())
+}
+
+/// If about half of the requests are sent above the limit, chance decides on which side of it their median lies. So a
+/// request's time over the whole run counts only if it moved the same way at the highest load.
+fn may_be_chance(total: &ComparedValue, at_peak: &[ComparedValue]) -> bool {
+    let name = &total.now.name;
+    let confirms = |time: &ComparedValue| {
+        // Steps know no tags, so any request can confirm a time with tags.
+        let is_same_request = name.request.is_none() || name.request == time.now.name.request;
+        is_same_request && time.has_changed() && time.is_loss() == total.is_loss()
+    };
+    Protocol::from_duration_metric(without_tags(&name.metric)).is_some()
+        && !at_peak.iter().any(confirms)
+}
+
+/// The total of a share of wrong answers also moves with the requests that fail under overload.
+fn may_be_overshoot(share: &ComparedValue, failed_requests: &[ComparedValue]) -> bool {
+    let distance = |value: &ComparedValue| (value.now.number - value.before.median).abs();
+    let explains = |failed: &ComparedValue| {
+        distance(failed) >= MANY_FAILED_REQUESTS
+            && failed.has_changed()
+            && failed.is_loss() == share.is_loss()
+    };
+    let is_total = matches!(share.now.name.topic, Topic::Total | Topic::OwnFailures);
+    let is_small = distance(share) <= FAR_MORE_FAILURES;
+    is_total
+        && share.now.role == Role::Failures
+        && (is_small || failed_requests.iter().any(explains))
+}

@@ -1,0 +1,76 @@
+//! Whether the target was still serving when a run's steps ended. A target's capacity cannot show that the target fell
+//! over afterwards.
+
+use results::MIN_MISSES;
+use results::summary_file::SummaryFile;
+
+/// A target is down if its rate of successful requests is at most this share of the rate in its best step.
+const DOWN_SHARE: f64 = 0.1;
+/// A target has stayed down if it was down for at least this long at the run's end, and at least
+/// [`FAILURES_WHILE_DOWN`] requests failed in that time. A stall of all requests that lasts until the end counts too.
+const DOWN_SECONDS: i64 = 3;
+const FAILURES_WHILE_DOWN: u64 = 10;
+
+/// Times are in seconds after the start.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RunEnding {
+    ServingUntil(i64),
+    Down {
+        from: i64,
+        to: i64,
+    },
+    /// The run has no steps, or ended too soon after the trouble began.
+    Unclear,
+}
+
+impl RunEnding {
+    pub fn from_run(run: &SummaryFile) -> Self {
+        let fields = &run.tminus.run;
+        let Some(end) = fields.steps.last().map(|step| step.to) else {
+            return Self::Unclear;
+        };
+        for event in &fields.events {
+            if event.is_stall_of_all() && event.from < end && event.to >= end {
+                return Self::Down { from: event.from, to: end };
+            }
+        }
+        let best_rate = fields
+            .steps
+            .iter()
+            .map(|step| step.good_per_second)
+            .fold(0.0, f64::max);
+        let most_successes = DOWN_SHARE * best_rate * fields.seconds_per_interval() as f64;
+        let mut from = end;
+        let mut failed: u64 = 0;
+        for interval in fields.over_time.iter().rev() {
+            if interval.second as i64 >= end {
+                continue;
+            }
+            if interval.requests.saturating_sub(interval.failed) as f64 > most_successes {
+                break;
+            }
+            from = interval.second as i64;
+            failed = failed.saturating_add(interval.failed);
+        }
+        if failed >= FAILURES_WHILE_DOWN && end.saturating_sub(from) >= DOWN_SECONDS {
+            Self::Down { from, to: end }
+        } else if failed < MIN_MISSES {
+            // Hardly any request failed at the end, so the last seconds are quiet only if the test ramped down.
+            Self::ServingUntil(end)
+        } else {
+            Self::Unclear
+        }
+    }
+
+    pub fn seconds_down(self) -> i64 {
+        match self {
+            Self::Down { from, to } => to.saturating_sub(from),
+            Self::ServingUntil(_) | Self::Unclear => 0,
+        }
+    }
+
+    /// Whether this run's target went on serving when the `other` run's target was down.
+    pub fn has_outlived(self, other: Self) -> bool {
+        matches!((self, other), (Self::ServingUntil(end), Self::Down { from, .. }) if end.saturating_sub(from) >= DOWN_SECONDS)
+    }
+}

@@ -1,0 +1,516 @@
+//! `--history`: a directory with earlier results. `history_page.rs` shows how they changed over time.
+
+mod level;
+mod measure;
+mod past_run;
+mod series;
+mod test_history;
+mod test_order;
+
+use std::collections::BTreeSet;
+use std::io;
+use std::sync::Arc;
+
+use program::warn_once;
+use protocol::WARM_UP;
+use protocol::clean::clean_text;
+use results::summary_file::{FoundRun, SummaryFile, to_json};
+use results::{Mismatch, OtherNames, OutputDirectory, ResultOptions};
+use tracing::warn;
+
+pub use level::Level;
+pub use measure::{Measure, Reading};
+pub use past_run::{PastRun, RunStatus, RunnerCount};
+pub use series::{Series, Shift};
+pub use test_history::{HistoryEvent, HistoryEventKind, TestHistory};
+
+use crate::margin::ENOUGH_RUNS;
+use crate::runs::baseline::{Baseline, Baselines, NewRun, left_out};
+use crate::runs::chosen_runs::{chosen_runs, is_in_suite};
+use crate::runs::run_files::read_collection;
+use crate::test_id::{TestId, identify};
+
+/// How many earlier runs a new run is compared with, unless the user chooses them with `--baseline`.
+const RUNS_IN_BASELINE: usize = 10;
+
+/// The results of earlier runs. Empty without `--history`.
+#[derive(Default)]
+pub struct History {
+    /// The runs of all tests, oldest first.
+    pub runs: Vec<PastRun>,
+    /// k6's own summaries, in the order of their names. They name no test and no time, so no chart has them.
+    runs_of_k6: Vec<PastRun>,
+    /// The files that are no result, each with its flaw.
+    skipped: Vec<Baseline>,
+    other_names: OtherNames,
+}
+
+impl History {
+    /// Fails if the `--history` directory can neither give earlier runs nor keep this one. Call this before the test.
+    pub fn check(options: &ResultOptions) -> io::Result<()> {
+        let Some(directory) = options.history_directory() else {
+            return Ok(());
+        };
+        // A build may get a history only to compare with.
+        let history = Self::read(&directory, options.results.as_ref())?;
+        for files in left_out(&history.skipped, |run| run.flaw.clone()) {
+            warn_once(format!(
+                "--history skips {}, because {}",
+                files.path,
+                files.reason_and_count()
+            ));
+        }
+        if history.runs.is_empty() && history.runs_of_k6.is_empty() {
+            directory.check_writable()?;
+        }
+        Ok(())
+    }
+
+    /// Reads the results in the `--history` directory. If that fails, warns and continues without a history.
+    pub fn from_options(options: &ResultOptions) -> Self {
+        let Some(directory) = options.history_directory() else {
+            return Self::default();
+        };
+        Self::load(&directory, options).unwrap_or_else(|error| {
+            warn!("--history {}: {error}", directory.path().display());
+            Self::default()
+        })
+    }
+
+    pub fn load(directory: &OutputDirectory, options: &ResultOptions) -> io::Result<Self> {
+        let mut history = Self::read(directory, options.results.as_ref())?;
+        history.other_names = options.other_names.clone();
+        history.update_identities();
+        Ok(history)
+    }
+
+    /// Creates the directory if it is missing, as it is before the first run.
+    ///
+    /// `results`: where the new run writes. That may be inside the history, but has no earlier run.
+    fn read(directory: &OutputDirectory, results: Option<&OutputDirectory>) -> io::Result<Self> {
+        directory.create()?;
+        let own = results.and_then(|results| results.path().canonicalize().ok());
+        let mut history = Self::default();
+        for found in read_collection(&directory.path())? {
+            let is_own = found.path.is_dir() && found.path.canonicalize().ok() == own;
+            if !is_own {
+                history.sort_in(found);
+            }
+        }
+        history.runs.sort_by_key(|run| run.start_at);
+        Ok(history)
+    }
+
+    fn sort_in(&mut self, FoundRun { path, file, .. }: FoundRun) {
+        let flaw = match file.map(Arc::unwrap_or_clone) {
+            Ok(file) if file.is_of_k6() && file.metrics.has_any_samples() => {
+                return self.runs_of_k6.push(PastRun::from_k6_file(file));
+            }
+            Ok(file) => match PastRun::read(file) {
+                Some(run) => return self.runs.push(run),
+                None => "it has no metrics".to_owned(),
+            },
+            Err(flaw) => flaw,
+        };
+        self.skipped
+            .push(Baseline::found(FoundRun::new(path, Err(flaw))));
+    }
+
+    /// The runs to compare a new run with: those from `--baseline`, or else the latest suitable ones in the history.
+    pub fn baselines(&self, options: &ResultOptions, now: &SummaryFile) -> Baselines {
+        if !options.baselines.is_empty() {
+            let new_run = NewRun {
+                test: TestId::from_file(now),
+                is_start_only: now.is_start_only(),
+                is_in_suite: is_in_suite(options),
+                has_gate: options.baseline_fail.is_some(),
+            };
+            Baselines::chosen(chosen_runs(options), &new_run)
+        } else if options.history.is_some() {
+            let mut baselines = self.comparable_runs(now);
+            if now.tminus.stage.as_deref() != Some(WARM_UP) {
+                baselines.runs.extend_from_slice(&self.skipped);
+            }
+            baselines
+        } else {
+            Baselines::default()
+        }
+    }
+
+    /// The latest runs of the same test that had a similar load, and passed or failed only at their limit. If there are
+    /// none, those that failed.
+    fn comparable_runs(&self, now: &SummaryFile) -> Baselines {
+        let mut test = TestId::from_file(now);
+        test.rename(&self.other_names);
+        // Other stages do not count as earlier runs, because this run's own warm-up is one of them.
+        let mut earlier: Vec<_> = self.runs_of_k6.iter().chain(&self.runs).cloned().collect();
+        earlier.retain(|run| Some(&run.stage) == now.tminus.stage.as_ref());
+        identify(
+            earlier
+                .iter_mut()
+                .map(|run| &mut run.test)
+                .chain([&mut test]),
+        );
+
+        let mut good = Vec::new();
+        let mut poor = Vec::new();
+        let mut mismatches = BTreeSet::new();
+        let mut weaknesses = BTreeSet::new();
+        let mut of_other_tests = Vec::new();
+        for run in earlier
+            .iter()
+            .rev()
+            .filter(|run| !run.test.is_sibling(&test))
+        {
+            if !run.test.is_same(&test) && !run.file.is_of_k6() {
+                of_other_tests.push(run);
+            } else if let Some(mismatch) = run.mismatch(now) {
+                mismatches.insert(mismatch);
+            } else if let Some(weakness) = run.weakness(now) {
+                weaknesses.insert(weakness);
+                poor.push(run);
+            } else {
+                good.push(run);
+            }
+        }
+        if !good.is_empty() {
+            return latest_runs(good, &test, now).into();
+        }
+        mismatches.extend(weaknesses);
+        if mismatches.is_empty() {
+            mismatches.insert(why_test_has_no_runs(&test, now, &of_other_tests));
+        }
+        let ruled_out = mismatches.into_iter().collect();
+        Baselines { ruled_out, ..latest_runs(poor, &test, now).into() }
+    }
+
+    /// Saves a `summary.json`, unless the test never started and so measured nothing.
+    pub fn save(summary: SummaryFile, directory: &OutputDirectory) -> io::Result<()> {
+        let json = serde_json::to_vec_pretty(&to_json(&summary))?;
+        let Some(run) = PastRun::read(summary.for_comparison()) else {
+            // The test never started.
+            return Ok(());
+        };
+        // The file name, such as `2026-12-21T06-53-27.189Z-4f2a-main.json`, contains a random number, because tests
+        // that share the directory may start at the same time.
+        let time = run.start_at.format("%Y-%m-%dT%H-%M-%S%.3fZ");
+        let number = rand::random::<u16>();
+        let name = format!("{time}-{number:04x}-{}.json", run.stage);
+        directory.write(name, &json)
+    }
+
+    /// Gives each run the identity that it would have today.
+    fn update_identities(&mut self) {
+        let unnamed = self
+            .runs
+            .iter_mut()
+            .filter(|run| run.file.history_name().is_none());
+        for run in unnamed {
+            run.test.rename(&self.other_names);
+        }
+        identify(self.runs.iter_mut().map(|run| &mut run.test));
+    }
+}
+
+/// The ten runs that say what is usual, and those of the last ten that were short of CPU. `runs`: newest first.
+fn latest_runs(mut runs: Vec<&PastRun>, test: &TestId, now: &SummaryFile) -> Vec<Baseline> {
+    let of_k6: Vec<_> = runs.extract_if(.., |run| run.file.is_of_k6()).collect();
+    let subject = now.tminus.subject.as_deref().unwrap_or_default();
+    keep_only_if_enough(&mut runs, |run| {
+        !run.test.may_have_old_name() || run.is_of(subject, &run.stage)
+    });
+    test.keep_counterparts(&mut runs, |run| &run.test, ENOUGH_RUNS);
+    // These do not name their test or their scripts, and may have had others.
+    if runs.len() < ENOUGH_RUNS {
+        runs.extend(of_k6);
+    }
+    // A run that fell short of its plan may have been overloaded, and would set the bar too low.
+    keep_only_if_enough(&mut runs, PastRun::is_complete);
+    // So would one whose runners added their own delays.
+    let mut usual = runs.clone();
+    keep_only_if_enough(&mut usual, |run| !run.file.was_short_of_cpu());
+    let are_starved_left_out = usual.len() < runs.len();
+    let baseline = |run: &&PastRun| Baseline::from_history(run.file.clone());
+    let mut latest: Vec<_> = usual.iter().take(RUNS_IN_BASELINE).map(baseline).collect();
+    for run in runs.iter().take(RUNS_IN_BASELINE) {
+        if are_starved_left_out && run.file.was_short_of_cpu() {
+            let mut starved = baseline(run);
+            starved.is_only_recent = true;
+            latest.push(starved);
+        }
+    }
+    latest
+}
+
+/// Names a test that the history has instead of this one. `of_other_tests`: newest first.
+fn why_test_has_no_runs(test: &TestId, now: &SummaryFile, of_other_tests: &[&PastRun]) -> Mismatch {
+    let renamed = of_other_tests
+        .iter()
+        .find(|run| would_history_name_help(test, now, run));
+    if let Some(run) = renamed {
+        return Mismatch::OtherName(clean_text(&run.test_name));
+    }
+    let Some(newest) = of_other_tests.first() else {
+        return Mismatch::NoRuns;
+    };
+    if newest.test.has_same_owner(test) && newest.test.has_other_scripts(test) {
+        let scripts: Vec<_> = newest.file.scripts().into_iter().collect();
+        Mismatch::OtherTest(clean_text(&scripts.join(", ")))
+    } else {
+        Mismatch::OtherTest(clean_text(&newest.test_name))
+    }
+}
+
+/// The advice does not help a user who has added the option since the earlier run.
+fn would_history_name_help(test: &TestId, now: &SummaryFile, earlier: &PastRun) -> bool {
+    let has_added_option = now.history_name().is_some() && earlier.file.history_name().is_none();
+    earlier.test.is_same_but_for_name(test) && !has_added_option
+}
+
+/// Removes the other runs, unless too few would be left to compare with.
+fn keep_only_if_enough(runs: &mut Vec<&PastRun>, is_preferred: impl Fn(&PastRun) -> bool) {
+    if runs.iter().filter(|run| is_preferred(run)).count() >= ENOUGH_RUNS {
+        runs.retain(|run| is_preferred(run));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use serde_json::{Value, json};
+
+    use super::*;
+    use results::fixtures;
+
+    fn scenarios(planned: u64) -> Value {
+        json!([{"name": "shop", "planned": planned}])
+    }
+
+    /// A run of `Job shop` that passed, and completed its 100 iterations, except for these `changes`.
+    fn run(changes: Value) -> PastRun {
+        let mut fields = json!({
+            "subject": "Job shop in old", "stage": "main", "startAt": "2026-12-22T19:00:00Z", "exitCode": 0,
+            "scenarios": scenarios(100), "load": {"planned": 100, "made": 100},
+        });
+        for (name, value) in changes.as_object().unwrap() {
+            fields[name] = value.clone();
+        }
+        PastRun::read(fixtures::file(json!({"tminus": fields})).for_comparison()).unwrap()
+    }
+
+    /// A later run of `Job shop`, which knows nothing about itself but these `fields`.
+    fn new_run(fields: Value) -> SummaryFile {
+        let mut all =
+            json!({"subject": "Job shop in new", "stage": "main", "tested": {"order": {}}});
+        for (name, value) in fields.as_object().unwrap() {
+            all[name] = value.clone();
+        }
+        fixtures::file(json!({"tminus": all})).for_comparison()
+    }
+
+    #[test]
+    fn the_newest_ten_runs_are_compared_whatever_their_files_are_called() {
+        let folder = tempfile::tempdir().unwrap();
+        for day in 10..25 {
+            let run = run(
+                json!({"startAt": format!("2026-12-{day}T19:00:00Z"), "started": day, "wanted": day}),
+            );
+            let path = folder.path().join(format!("{}.json", 99 - day));
+            fs::write(path, to_json(&*run.file).to_string()).unwrap();
+        }
+        let directory = OutputDirectory::named_by_user(folder.path().to_owned());
+        let history = History::read(&directory, None).unwrap();
+        let found = history.comparable_runs(&new_run(json!({})));
+        let days: BTreeSet<_> = found
+            .runs
+            .iter()
+            .map(|run| run.file.tminus.run.started)
+            .collect();
+        assert_eq!(days, (15..25).collect::<BTreeSet<_>>());
+    }
+
+    #[test]
+    fn failed_runs_are_compared_only_if_none_passed_and_then_without_a_gate() {
+        for is_start_only in [false, true] {
+            let mode = json!({"startOnly": is_start_only, "totals": {}, "plan": scenarios(100)});
+            let night = |exit_code: u8| {
+                let mut changes = mode.clone();
+                changes["exitCode"] = exit_code.into();
+                run(changes)
+            };
+            for (nights, used, ruled_out) in [
+                (&[0, 99][..], &[0][..], &[][..]),
+                (&[0, 0, 99, 0], &[0, 0, 0], &[]),
+                (&[99, 99], &[99, 99], &[Mismatch::Failed]),
+            ] {
+                let runs = nights.iter().copied().map(night).collect();
+                let history = History { runs, ..History::default() };
+                let found = history.comparable_runs(&new_run(mode.clone()));
+                let codes = found
+                    .runs
+                    .iter()
+                    .filter_map(|run| run.file.tminus.exit_code);
+                assert_eq!(codes.collect::<Vec<_>>(), used, "{nights:?}");
+                assert_eq!(found.ruled_out, ruled_out, "{nights:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn tests_of_one_build_are_never_each_others_baseline() {
+        let test = |number: usize| {
+            let tested =
+                json!({"scripts": ["-"], "order": {}, "suiteStartAt": "2026-12-22T19:00:00Z"});
+            json!({"subject": format!("load.sh, test {number}, -"), "tested": tested})
+        };
+        let history = History { runs: vec![run(test(2))], ..History::default() };
+        assert_eq!(history.comparable_runs(&new_run(test(3))).ruled_out, [Mismatch::NoRuns]);
+    }
+
+    #[test]
+    fn a_measured_run_is_not_compared_with_a_counted_one() {
+        let runs = vec![run(json!({"startOnly": true, "totals": {}}))];
+        let history = History { runs, ..History::default() };
+        let found = history.comparable_runs(&new_run(json!({})));
+        assert!(found.runs.is_empty());
+        assert_eq!(found.ruled_out, [Mismatch::OtherMode]);
+    }
+
+    #[test]
+    fn k6s_summaries_are_used_and_other_files_are_named() {
+        let folder = tempfile::tempdir().unwrap();
+        let export = |has_failed: bool| json!({"metrics": {"http_req_duration": {"med": 9, "thresholds": {"med<9": has_failed}}}});
+        for (name, json) in
+            [("good", export(false)), ("failed", export(true)), ("other", json!([]))]
+        {
+            let path = folder.path().join(name).with_extension("json");
+            fs::write(path, json.to_string()).unwrap();
+        }
+        let directory = OutputDirectory::named_by_user(folder.path().to_owned());
+        let history = History::read(&directory, None).unwrap();
+        let now = |stage| new_run(json!({"stage": stage, "interleaved": true}));
+        let used = |stage| history.comparable_runs(&now(stage)).runs.len();
+        assert_eq!([used("main"), used("warm-up")], [1, 0]);
+        assert!(matches!(&history.skipped[..], [only] if only.name().ends_with("other.json")));
+    }
+
+    #[test]
+    fn a_stress_test_counts_if_only_its_thresholds_failed() {
+        for (marks, mut changes, is_used) in [
+            ("✓1 ✗2", json!({}), true),
+            ("✓1 ✗2", json!({"load": {"planned": 100, "made": 40}}), true),
+            ("✓1 ✗2", json!({"load": {"planned": 100, "made": 40, "minShare": 0.9}}), false),
+            ("✓1 ✗2", json!({"baseline": [{"fails": false}, {"fails": true}]}), false),
+            ("✓1 ✗2", json!({"failedAtLimit": false}), false),
+            ("✓1 ✗2", json!({"wanted": 2, "started": 1}), false),
+            ("✓1 ✗2", json!({"unfinished": [{}]}), false),
+            ("✗1 ✗2", json!({}), false),
+            ("✓1 ✓2", json!({}), false),
+        ] {
+            changes["exitCode"] = 99.into();
+            changes["steps"] = to_json(&fixtures::steps(marks));
+            let now = new_run(json!({"load": {"planned": 100, "made": 100}}));
+            assert_eq!(run(changes.clone()).weakness(&now).is_none(), is_used, "{changes}");
+        }
+    }
+
+    #[test]
+    fn earlier_runs_are_used_or_the_difference_is_named() {
+        let same = || json!({});
+        let made = |made: u64| json!({"load": {"planned": 100, "made": made}});
+        let other_test = || json!({"subject": "Job cart in old"});
+        let of_script = |name: &str| json!({"tested": {"scripts": [name]}});
+        let own = || of_script("shop.js");
+        let short = || json!({"shortOfCpu": true});
+        let short_in_old_file =
+            json!({"notes": ["a and b had no CPU left for about 90% of the time"]});
+        for (runs, made_now, used, ruled_out) in [
+            (vec![own(), same(), of_script("cart.js")], 100, 2, vec![]),
+            (vec![own(), own(), own(), same()], 100, 3, vec![]),
+            (
+                vec![of_script("cart.js")],
+                100,
+                0,
+                vec![Mismatch::OtherTest("cart.js".to_owned())],
+            ),
+            (vec![same(), same(), short(), same(), short_in_old_file], 100, 3, vec![]),
+            (vec![same(), same(), short(), short()], 100, 4, vec![]),
+            (vec![], 100, 0, vec![Mismatch::NoRuns]),
+            (vec![json!({"stage": "warm-up"})], 100, 0, vec![Mismatch::NoRuns]),
+            (vec![same(), other_test()], 100, 1, vec![]),
+            (vec![same(); 12], 100, RUNS_IN_BASELINE, vec![]),
+            (vec![made(87), made(86), made(88)], 87, 3, vec![]),
+            (vec![made(87), made(86), made(88)], 50, 3, vec![]),
+            (vec![same(), same(), same(), made(95)], 100, 3, vec![]),
+            (vec![made(50)], 100, 1, vec![Mismatch::FewerIterations]),
+            (
+                vec![other_test()],
+                100,
+                0,
+                vec![Mismatch::OtherName("Job cart in old".to_owned())],
+            ),
+            (vec![other_test(), json!({"exitCode": 99})], 100, 1, vec![Mismatch::Failed]),
+            (
+                vec![json!({"skippedSeconds": 5}), json!({"scenarios": scenarios(200)})],
+                100,
+                0,
+                vec![Mismatch::OtherLoad, Mismatch::OtherCut],
+            ),
+        ] {
+            let history =
+                History { runs: runs.iter().cloned().map(run).collect(), ..History::default() };
+            let now = json!({
+                "scenarios": scenarios(100), "load": {"planned": 100, "made": made_now}, "tested": {"scripts": ["shop.js"]},
+            });
+            let found = history.comparable_runs(&new_run(now));
+            let usual = found.runs.iter().filter(|run| !run.is_only_recent);
+            assert_eq!((usual.count(), found.ruled_out), (used, ruled_out));
+        }
+    }
+
+    #[test]
+    fn a_history_name_is_advised_only_if_it_would_join_the_runs() {
+        let advised = |name: &str| Mismatch::OtherName(name.to_owned());
+        let not_advised = |name: &str| Mismatch::OtherTest(name.to_owned());
+        // The new run is of shop.js in `Job b in x`.
+        for (subject, script, name_before, name_now, expected) in [
+            ("Job a in x", "shop.js", None, None, advised("Job a in x")),
+            ("Job a in x", "shop.js", Some("n"), None, advised("Job n in x")),
+            ("Job a in x", "shop.js", Some("n-1"), Some("n-2"), advised("Job n-1 in x")),
+            ("Job a in x", "shop.js", None, Some("n"), not_advised("Job a in x")),
+            ("Job a in x", "cart.js", None, None, not_advised("Job a in x")),
+            ("Job a in x", "cart.js", Some("n"), Some("n"), not_advised("cart.js")),
+            ("Job b in x", "cart.js", None, None, not_advised("cart.js")),
+            (
+                "Job a in x of eu, us",
+                "shop.js",
+                None,
+                None,
+                not_advised("Job a in x of eu, us"),
+            ),
+            ("load.sh", "shop.js", Some("n"), Some("n"), not_advised("n")),
+        ] {
+            let before = json!({"scripts": [script], "historyName": name_before});
+            let runs = vec![run(json!({"subject": subject, "tested": before}))];
+            let history = History { runs, ..History::default() };
+            let now = json!({"scripts": ["shop.js"], "historyName": name_now});
+            let found =
+                history.comparable_runs(&new_run(json!({"subject": "Job b in x", "tested": now})));
+            assert_eq!(found.ruled_out, [expected], "{subject} {before} {name_now:?}");
+        }
+    }
+
+    #[test]
+    fn the_advice_names_the_same_test_of_a_renamed_suite() {
+        let of = |subject: &str, script: &str| {
+            run(json!({"subject": subject, "tested": {"scripts": [script]}}))
+        };
+        let second_test = "Job a, test 2, cart.js in x";
+        let runs = vec![of(second_test, "cart.js"), of("Job b in x", "shop.js")];
+        let history = History { runs, ..History::default() };
+        let found =
+            history.comparable_runs(&new_run(json!({"subject": "Job b, test 2, cart.js in x"})));
+        assert_eq!(found.ruled_out, [Mismatch::OtherName(second_test.to_owned())]);
+    }
+}

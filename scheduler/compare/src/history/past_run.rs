@@ -1,0 +1,332 @@
+//! A run whose `summary.json` was saved.
+
+use std::sync::Arc;
+
+use chrono::{DateTime, Utc};
+use model::is_named_as_warm_up;
+use protocol::{ExitMeaning, exit};
+use results::summary_file::outage::are_far_more;
+use results::summary_file::{RunFields, SummaryFile};
+use results::{
+    COMPLETE_SHARE, CompletedIterations, EarlierRun, Mismatch, Pipeline, RunMetadata,
+    RunnerResource,
+};
+use serde::Deserialize;
+use serde_json::Value;
+
+use crate::limits::{has_failed_at_limit, has_limit};
+use crate::same_plan::{is_same_plan, is_similar_or_unknown};
+use crate::test_id::{TestId, owner_name, subject_with_name, subject_with_scripts};
+
+/// An earlier run is not comparable if its share of completed iterations is lower than the new run's by more than this.
+/// Some tests fall a little short in each run, for example because k6 drops an iteration for each VU that it adds.
+const MAX_EXTRA_MISSING_SHARE: f64 = 0.1;
+
+#[derive(Clone)]
+pub struct PastRun {
+    pub start_at: DateTime<Utc>,
+    /// What was tested, such as `Job checkout in load-test`. With `--history-name`, it contains that name.
+    pub test_name: String,
+    pub test: TestId,
+    pub stage: String,
+    pub exit_code: u8,
+    /// None for a search, and for k6's own files.
+    pub runners: Option<RunnerCount>,
+    /// The `summary.json`. Its largest fields are removed to save memory, because there may be thousands of runs.
+    pub file: Arc<SummaryFile>,
+}
+
+/// How a run ended, as its build showed it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RunStatus {
+    Passed,
+    PassedWithWarnings,
+    /// Only thresholds failed, above a load that held.
+    FailedAtLimit,
+    /// A value was worse than `--baseline-fail` allows.
+    Regressed,
+    /// It has exit code 99 for another reason.
+    ThresholdFailed,
+    /// It has any other exit code.
+    FailedWith(u8),
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct RunnerCount {
+    pub wanted: usize,
+    pub started: usize,
+    /// How many of those that started were lost.
+    pub lost: usize,
+}
+
+impl RunnerCount {
+    fn from_fields(run: &RunFields) -> Option<Self> {
+        let rows = run.runners.as_array().into_iter().flatten();
+        let lost = rows.filter(|row| was_lost(row)).count();
+        Some(Self { wanted: run.wanted?, started: run.started, lost })
+    }
+}
+
+/// Whether a [`RunnerRow`](results::RunnerRow) is of a runner that started, and was then stopped from outside or fell silent.
+fn was_lost(row: &Value) -> bool {
+    let has_started = row["lateness"].is_number();
+    let exit_code = u8::deserialize(&row["exitCode"]).ok();
+    has_started && exit_code.is_none_or(|code| ExitMeaning::from_code(code).was_stopped())
+}
+
+impl PastRun {
+    /// `None` if this is not the `summary.json` of a test that started.
+    pub fn read(mut file: SummaryFile) -> Option<Self> {
+        let runners = RunnerCount::from_fields(&file.tminus.run);
+        // No comparison needs these.
+        file.root_group = Value::Null;
+        file.tminus.run.runners = Value::Null;
+        if let Some(requests) = &mut file.tminus.run.requests {
+            requests.counts = Vec::new();
+        }
+        // With steps, the intervals show whether the target stayed down.
+        if file.tminus.run.steps.is_empty() {
+            file.tminus.run.over_time = Vec::new();
+        }
+        let subject = file.tminus.subject.as_deref()?;
+        let test_name = match file.history_name() {
+            Some(name) => subject_with_name(subject, name),
+            None => subject.to_owned(),
+        };
+        Some(Self {
+            start_at: file.tminus.start_at?,
+            test: TestId::from_file(&file),
+            test_name,
+            stage: file.tminus.stage.clone()?,
+            exit_code: file.tminus.exit_code?,
+            runners,
+            file: Arc::new(file),
+        })
+    }
+
+    /// One of k6's own summaries, which counts as an old run of the main stage.
+    pub(super) fn from_k6_file(mut file: SummaryFile) -> Self {
+        file.root_group = Value::Null;
+        Self {
+            start_at: DateTime::UNIX_EPOCH,
+            test_name: String::new(),
+            test: TestId::from_file(&file),
+            stage: protocol::MAIN.to_owned(),
+            exit_code: file.tminus.exit_code.unwrap_or(0),
+            runners: None,
+            file: Arc::new(file),
+        }
+    }
+
+    /// A result does not store the kind of its stage, so only the stage's name tells.
+    pub fn is_warm_up(&self) -> bool {
+        is_named_as_warm_up(&self.stage)
+    }
+
+    /// Whether the Job or command with this name has run it, in this stage. `--history-name` does not count.
+    pub fn is_of(&self, test_name: &str, stage: &str) -> bool {
+        let id = |subject| TestId::new(subject, &RunMetadata::default());
+        let own_subject = self.file.tminus.subject.as_deref().unwrap_or_default();
+        self.stage == stage && id(own_subject).has_same_owner(&id(test_name))
+    }
+
+    /// Its [`test_name`](Self::test_name) with its scripts, because one Job or `--history-name` can have several tests.
+    pub fn name_with_scripts(&self) -> String {
+        subject_with_scripts(&self.test_name, &self.file.scripts())
+    }
+
+    /// The name of its Job or command, if `--history-name` has replaced that. None if it is only the script's name.
+    pub fn replaced_name(&self) -> Option<&str> {
+        let own_name = owner_name(self.file.tminus.subject.as_deref()?);
+        let is_replaced = self.file.history_name().is_some();
+        let is_of_script = self.file.scripts().contains(own_name);
+        (is_replaced && !is_of_script).then_some(own_name)
+    }
+
+    /// The runs that it was compared with. Empty if there were none.
+    pub fn compared_with(&self) -> Vec<EarlierRun> {
+        Vec::deserialize(&self.file.tminus.baseline_runs).unwrap_or_default()
+    }
+
+    /// The build that it ran in. Empty outside a known build server.
+    pub fn pipeline(&self) -> Pipeline {
+        self.file.pipeline()
+    }
+
+    /// The share of the planned iterations that were completed. `None` if the script plans no number of them.
+    pub fn made_share(&self) -> Option<f64> {
+        let load = self.file.tminus.run.load?;
+        (load.planned > 0.0).then(|| load.made_share())
+    }
+
+    /// The share of requests that failed, in the protocol with the highest one.
+    pub fn failed_share(&self) -> Option<f64> {
+        self.file.failed_request_share()
+    }
+
+    /// How a later run of the same test differs from this one, so that they cannot be compared. None if they can.
+    pub(super) fn mismatch(&self, now: &SummaryFile) -> Option<Mismatch> {
+        if self.file.is_start_only() != now.is_start_only() {
+            Some(Mismatch::OtherMode)
+        } else if self.file.skipped() != now.skipped() {
+            Some(Mismatch::OtherCut)
+        } else if !self.has_same_load(now) {
+            Some(Mismatch::OtherLoad)
+        } else if self.file.is_interleaved() != now.is_interleaved() && !self.file.is_of_k6() {
+            Some(Mismatch::OtherInterleaving)
+        } else {
+            None
+        }
+    }
+
+    /// Why this run would set the bar too low for a later one. None if a gate can rely on it.
+    pub(super) fn weakness(&self, now: &SummaryFile) -> Option<Mismatch> {
+        if self.exit_code != 0 && !has_failed_at_limit(&self.file) {
+            Some(Mismatch::Failed)
+        } else if has_limit(&self.file) && !self.file.threw_throughout() {
+            // Its failures and its missing iterations are what it has measured.
+            None
+        } else if self.has_too_many_exceptions(now) {
+            Some(Mismatch::Exceptions)
+        } else if let (Some(before), Some(now)) = (self.failed_share(), now.failed_request_share())
+            && are_far_more(before, now)
+        {
+            Some(Mismatch::MoreFailedRequests)
+        } else if let (Some(before), Some(now)) = (self.made_share(), now.tminus.run.load)
+            && before < now.made_share() - MAX_EXTRA_MISSING_SHARE
+        {
+            Some(Mismatch::FewerIterations)
+        } else {
+            None
+        }
+    }
+
+    fn has_too_many_exceptions(&self, now: &SummaryFile) -> bool {
+        let share = |run: &SummaryFile| run.exception_share().unwrap_or(0.0);
+        self.file.threw_throughout() || are_far_more(share(&self.file), share(now))
+    }
+
+    /// Whether both runs had about the same load. True if one of the loads is unknown.
+    fn has_same_load(&self, now: &SummaryFile) -> bool {
+        let scenarios = now.scenarios();
+        if let Some(is_same) = is_same_plan(&self.file.scenarios(), &scenarios, now.skipped()) {
+            return is_same;
+        }
+        // Some files, such as k6's own, only have totals.
+        let planned =
+            CompletedIterations::from_scenarios(&scenarios, None).map(|load| load.planned);
+        let planned_before = self.file.tminus.run.load.map(|load| load.planned);
+        let has_looping_vus = scenarios.iter().any(|row| row.load.looping_vus.is_some());
+        let has_no_plan = planned.is_none() && planned_before.is_none();
+        let vus = |run: &SummaryFile| run.metrics.value("vus_max", "max");
+        let vus_now = vus(now).filter(|_| has_looping_vus || has_no_plan);
+        is_similar_or_unknown(planned_before, planned)
+            && is_similar_or_unknown(vus(&self.file), vus_now)
+    }
+
+    /// Whether all runners ran to the end, and sent their load.
+    pub(super) fn is_complete(&self) -> bool {
+        // A run can exit with 0 even if it completed too few iterations. Above a limit, that is expected.
+        let lacks_load = self
+            .made_share()
+            .is_some_and(|share| share < COMPLETE_SHARE)
+            && !has_limit(&self.file);
+        self.file.has_finished() && !lacks_load
+    }
+
+    pub fn status(&self) -> RunStatus {
+        if self.exit_code == 0 {
+            if self.file.tminus.amber {
+                RunStatus::PassedWithWarnings
+            } else {
+                RunStatus::Passed
+            }
+        } else if self.exit_code != exit::THRESHOLDS {
+            RunStatus::FailedWith(self.exit_code)
+        } else if self.file.has_regression() {
+            RunStatus::Regressed
+        } else if has_failed_at_limit(&self.file) {
+            RunStatus::FailedAtLimit
+        } else {
+            RunStatus::ThresholdFailed
+        }
+    }
+
+    /// What any of its runners ran short of, so that its numbers may not be the target's.
+    pub fn lacked_resources(&self) -> Vec<RunnerResource> {
+        let all = RunnerResource::ALL.into_iter();
+        all.filter(|resource| resource.was_lacked_in(&self.file))
+            .collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use results::fixtures;
+
+    #[test]
+    fn a_run_that_threw_is_no_baseline() {
+        for (exceptions_before, share_now, is_comparable) in [
+            (json!(null), 0.0, true),
+            (json!(3), 0.0, true),
+            (json!(30), 0.0, false),
+            (json!(30), 0.28, true),
+            (json!(100), 1.0, false),
+        ] {
+            let before = PastRun::read(fixtures::file(json!({
+                "metrics": {"iterations": {"count": 100}},
+                "tminus": {
+                    "subject": "shop", "stage": "main", "startAt": "2026-12-22T19:00:00Z", "exitCode": 0,
+                    "iterationsThatThrew": exceptions_before,
+                },
+            })));
+            let now = fixtures::file(json!({
+                "metrics": {"iterations": {"count": 100}}, "tminus": {"iterationsThatThrew": (100.0 * share_now) as u64},
+            }));
+            let mismatch = before.unwrap().weakness(&now);
+            assert_eq!(mismatch.is_none(), is_comparable, "{exceptions_before} {share_now}");
+        }
+    }
+
+    #[test]
+    fn only_runs_with_the_same_load_are_compared() {
+        let run = |planned: Option<u64>| {
+            let summary = json!({
+                "metrics": {
+                    "vus_max": {"value": 8, "min": 8, "max": 8},
+                    "http_req_failed": {"passes": 5, "fails": 5, "value": 0.5},
+                },
+                "tminus": {
+                    "subject": "shop", "stage": "main", "startAt": "2026-12-22T19:00:00Z", "exitCode": 0,
+                    "load": planned.map(|planned| json!({"planned": planned, "made": planned})),
+                },
+            });
+            PastRun::read(fixtures::file(summary)).unwrap()
+        };
+        for (planned_before, planned_iterations, vus, failed_share, is_same) in [
+            (Some(100), Some(101.0), Some(4.0), None, true),
+            (Some(100), Some(50.0), Some(8.0), None, false),
+            (Some(100), None, Some(4.0), None, true),
+            (None, None, Some(8.0), None, true),
+            // There were twice as many runners.
+            (None, None, Some(4.0), None, false),
+            (None, None, None, None, true),
+            (None, None, None, Some(0.47), true),
+            // In the earlier run, half of the requests failed.
+            (None, None, None, Some(0.0), false),
+        ] {
+            let now = fixtures::file(json!({
+                "metrics": {"vus_max": {"value": vus, "max": vus}, "http_req_failed": {"passes": 1, "value": failed_share}},
+                "tminus": {"scenarios": [{"name": "", "planned": planned_iterations}]},
+            }));
+            let before = run(planned_before);
+            let is_comparable = before.mismatch(&now).or(before.weakness(&now)).is_none();
+            assert_eq!(is_comparable, is_same, "{planned_before:?} {now:?}");
+        }
+        let interleaved = fixtures::file(json!({"tminus": {"interleaved": true}}));
+        assert_eq!(run(None).mismatch(&interleaved), Some(Mismatch::OtherInterleaving));
+    }
+}

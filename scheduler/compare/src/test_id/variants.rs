@@ -1,0 +1,120 @@
+//! Tells apart the tests of a suite whose scripts have one name, by what differs between them: the script's directory,
+//! or the variables of `-e`. What is the same in all of them does not count, such as a build's number or a token.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::TestId;
+
+#[derive(Debug, Clone)]
+pub struct Variant {
+    /// One for each key that tells the tests apart.
+    pub digests: Vec<Option<String>>,
+    /// Whether another test of its suite has the same digests, so that their order decides.
+    pub has_twin: bool,
+}
+
+pub fn add_variants(tests: &mut [&mut TestId]) {
+    let mut by_name: BTreeMap<_, Vec<&mut TestId>> = BTreeMap::new();
+    for test in tests.iter_mut().filter(|test| test.digests.is_some()) {
+        let name = (test.files.clone(), test.stage.clone());
+        by_name.entry(name).or_default().push(test);
+    }
+    for mut namesakes in by_name.into_values() {
+        let keys = telling_keys(&namesakes);
+        let digests_of = |test: &TestId| -> Vec<_> {
+            keys.iter().map(|key| test.digest(key).cloned()).collect()
+        };
+        let mut counts: BTreeMap<_, usize> = BTreeMap::new();
+        for test in &namesakes {
+            *counts
+                .entry((test.suite_start, digests_of(test)))
+                .or_default() += 1;
+        }
+        for test in &mut namesakes {
+            let digests = digests_of(test);
+            let has_twin = counts[&(test.suite_start, digests.clone())] > 1;
+            test.variant = (!keys.is_empty()).then_some(Variant { digests, has_twin });
+        }
+    }
+}
+
+fn telling_keys(tests: &[&mut TestId]) -> BTreeSet<String> {
+    let mut suites: BTreeMap<_, Vec<&TestId>> = BTreeMap::new();
+    for test in tests {
+        suites.entry(test.suite_start).or_default().push(test);
+    }
+    let mut differing = BTreeSet::new();
+    for suite in suites.values() {
+        let digests = suite.iter().flat_map(|test| test.digests.iter().flatten());
+        for (key, digest) in digests {
+            if suite.iter().any(|other| other.digest(key) != Some(digest)) {
+                differing.insert(key.clone());
+            }
+        }
+    }
+    // A timestamp or a temporary directory differs too, but never comes again.
+    let largest_suite = suites.values().map(Vec::len).max().unwrap_or(0);
+    let comes_again = |key: &&String| {
+        let distinct: BTreeSet<_> = tests.iter().map(|test| test.digest(key)).collect();
+        2 * (tests.len() - distinct.len()) >= tests.len() - largest_suite
+    };
+    let lasting: BTreeSet<_> = differing.iter().filter(comes_again).cloned().collect();
+    // After only one earlier suite, that looks the same as a new test.
+    if lasting.is_empty() && suites.len() <= 2 {
+        differing
+    } else {
+        lasting
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use results::fixtures;
+    use serde_json::json;
+
+    use super::*;
+
+    /// Each word has the digests of one test of `api.js`: that of its API, and then that of another variable.
+    fn suite(day: usize, words: &str) -> Vec<TestId> {
+        let start = format!("2026-12-1{day}T19:00:00Z");
+        let test = |(position, word): (usize, &str)| {
+            let (api, other) = word.split_at(1);
+            let digests = (word != "?").then(|| json!({"-e API": api, "-e OTHER": other}));
+            let subject = model::name_in_suite("load", position + 1, "api.js");
+            TestId::from_file(&fixtures::file(json!({"tminus": {"subject": subject, "tested": {
+                "scripts": ["api.js"], "content": "a", "order": {"byName": position, "byContent": position},
+                "digests": digests, "suiteStartAt": start,
+            }}})))
+        };
+        words.split(' ').enumerate().map(test).collect()
+    }
+
+    #[test]
+    fn what_differs_between_tests_of_one_name_tells_them_apart() {
+        // For each test of the last suite, its number in the suite before it, or 0.
+        for (suites, expected) in [
+            (&["a b", "c a b"][..], &[0, 1, 2][..]),
+            (&["a", "c a"], &[0, 1]),
+            // A build's number is the same in all of its tests.
+            (&["a1 b1", "b2 a2"], &[2, 1]),
+            // A timestamp is not.
+            (&["a1 b2", "b3 a4"], &[2, 1]),
+            (&["a1 a2", "a3 a4", "a5 a6"], &[1, 2]),
+            (&["a1 a1", "a2 a2"], &[1, 2]),
+            (&["a a b", "a a b"], &[1, 2, 3]),
+            (&["a", "b"], &[1]),
+            (&["? ?", "b a"], &[1, 2]),
+        ] {
+            let days = suites.iter().enumerate();
+            let mut all: Vec<_> = days.map(|(day, words)| suite(day, words)).collect();
+            add_variants(&mut all.iter_mut().flatten().collect::<Vec<_>>());
+            let [.., before, today] = &all[..] else { unreachable!() };
+            let number_before = |test: &TestId| -> usize {
+                let same = before.iter().filter(|old| old.is_same(test));
+                same.map(|old| old.number).sum()
+            };
+            let found: Vec<_> = today.iter().map(number_before).collect();
+            assert_eq!(found, expected, "{suites:?}");
+        }
+    }
+}

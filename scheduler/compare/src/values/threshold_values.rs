@@ -1,0 +1,57 @@
+//! The values that thresholds are about, and whether those on counts, rates and Gauges were missed.
+
+use protocol::{built_in_kind, without_tags};
+use results::summary_file::SummaryFile;
+use results::{Quantity, Topic};
+
+use super::basis::limited_statistic;
+use super::{Basis, Role, Value};
+
+/// The statistics of a threshold that is not on a Trend.
+const COUNTING_STATISTICS: [&str; 3] = ["count", "rate", "value"];
+
+/// Gives each value its thresholds, and adds the values that only a threshold is about.
+pub fn add_thresholds(values: &mut Vec<Value>, run: &SummaryFile, basis: &Basis) {
+    for (metric, fields) in &run.metrics.0 {
+        for (expression, is_missed) in &fields.thresholds {
+            let Some(statistic) = limited_statistic(expression) else {
+                continue;
+            };
+            let is_limited = |value: &Value| {
+                let name = &value.name;
+                name.topic != Topic::Answers
+                    && name.metric == *metric
+                    && name.statistic == statistic
+            };
+            if !values.iter().any(is_limited) {
+                values.extend(plain_value(run, metric, statistic));
+            }
+            if let Some(value) = values.iter_mut().find(|value| is_limited(value)) {
+                value.thresholds.insert(expression.clone(), *is_missed);
+            }
+            if COUNTING_STATISTICS.contains(&statistic) && !basis.is_of_stress_tests() {
+                values.push(miss(metric, expression, *is_missed, basis));
+            }
+        }
+    }
+}
+
+/// Nothing tells which direction is worse, so it is only shown.
+fn plain_value(run: &SummaryFile, metric: &str, statistic: &str) -> Option<Value> {
+    let fields = run.metrics.0.get(metric)?;
+    let is_counter = !fields.is_trend() && !fields.is_rate() && statistic != "value";
+    let number = run.metrics.value(metric, statistic);
+    let counted = number.or(is_counter.then_some(0.0))?;
+    Some(Value::new(metric, statistic, Quantity::Other, counted))
+}
+
+/// 1 if the threshold was missed, and otherwise 0.
+fn miss(metric: &str, expression: &str, is_missed: bool, basis: &Basis) -> Value {
+    let base_name = without_tags(metric);
+    let has_own_value =
+        built_in_kind(base_name).is_some() || basis.failure_metrics.contains_key(metric);
+    let name = format!("{metric} {}", expression.trim());
+    let value = Value::new(&name, "missed", Quantity::Faults, f64::from(is_missed));
+    let role = if has_own_value { Role::Alarm } else { Role::Failures };
+    Value { role, ..value }.about(Topic::Threshold)
+}
