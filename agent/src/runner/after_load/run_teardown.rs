@@ -140,9 +140,7 @@ impl Runner<'_> {
 
     fn why_teardown_cannot_wait(&self) -> &'static str {
         match &self.messages.borrow().plan {
-            Some(plan) if !plan.announces_teardown => {
-                "that needs `tminus start --wait`, 0.7 or later"
-            }
+            Some(plan) if !plan.announces_teardown => "that needs `tminus start --wait`",
             _ => "this runner had to stop",
         }
     }
