@@ -273,7 +273,8 @@ mod tests {
         let result = |invented_metrics: usize, invented_thresholds: usize| {
             let mut metrics = json!({ "orders": orders });
             for number in 0..invented_metrics {
-                metrics[format!("a{number}")] = json!({"count": 1, "rate": 1});
+                // Packing would leave out so many metrics without thresholds.
+                metrics[format!("a{number}")] = orders.clone();
             }
             for number in 0..invented_thresholds {
                 metrics["orders"]["thresholds"][format!("count>{number}.5")] = json!(false);

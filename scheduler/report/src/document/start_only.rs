@@ -216,8 +216,11 @@ mod tests {
 
     fn runner(index: usize, totals: Value) -> RunnerState {
         let mut runner = fixtures::finished(&format!("load-{index}"), 0, json!({}));
-        Arc::make_mut(runner.report.as_mut().unwrap()).totals =
-            serde_json::from_value(totals).unwrap();
+        let report = Arc::make_mut(runner.report.as_mut().unwrap());
+        // Runners with equal counts have read the same export.
+        report.load_details =
+            serde_json::from_value(json!({"k6Seconds": totals["requests"]})).unwrap();
+        report.totals = serde_json::from_value(totals).unwrap();
         runner
     }
 
