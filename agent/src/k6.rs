@@ -9,12 +9,13 @@ pub mod fake;
 pub mod flags;
 pub mod known_metrics;
 mod log;
-pub mod named_files;
+pub mod own_parts;
 mod process_group;
 pub mod script;
 mod setup_function;
 pub mod summary_export;
 pub mod whole_test;
+pub mod written_files;
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -43,7 +44,7 @@ use log::StdoutReader;
 use log::errors_in_log::ErrorsInLog;
 pub use log::k6_error::K6Error;
 use log::k6_terminal;
-use named_files::value_with_name;
+use own_parts::OwnParts;
 pub use process_group::ProcessGroup;
 pub use setup_function::SetupFunction;
 
@@ -97,9 +98,7 @@ pub struct Start<'a> {
     /// The value of an `--out` flag that makes k6 send its samples to the agent.
     pub output_for_agent: Option<String>,
     pub added_arguments: Vec<OsString>,
-    /// The runner's name, if it must be added to the names of k6's output files so that runners do not overwrite each
-    /// other's files.
-    pub name_in_files: Option<&'a str>,
+    pub parts: Option<&'a OwnParts>,
     /// Whether k6 waits for a signal after the test.
     pub lingers: bool,
     /// Whether k6 generates only a part of the load: it has an execution segment, or there are other runners.
@@ -134,18 +133,10 @@ pub fn start(start: Start, standard_input: Stdio) -> io::Result<(Process, Api)> 
         .output_for_agent
         .map(|output| format!("--out={output}"));
     let no_flags_to_drop = "";
-    // For instance, `csv=rows.csv` becomes `csv=rows.runner-1.csv`. `None` keeps a flag's value as it is.
-    let add_runner_to_file_names = |flag: &str, value: &str| {
-        let runner = start.name_in_files?;
-        value_with_name(flag, value, runner)
-    };
+    let with_parts = |flag: &str, value: &str| start.parts?.value(flag, value);
     // Rebuild the user's command, with the agent's flag right after `run`.
-    let mut words = command.with_action(
-        "run",
-        out_flag.as_deref().as_slice(),
-        no_flags_to_drop,
-        add_runner_to_file_names,
-    );
+    let mut words =
+        command.with_action("run", out_flag.as_deref().as_slice(), no_flags_to_drop, with_parts);
     words.push("--paused".into());
     words.push(format!("--address={api_address}").into());
     words.extend(start.added_arguments);

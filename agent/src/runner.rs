@@ -278,16 +278,15 @@ impl Runner<'_> {
         let has_setup_failed = matches!(cause, EndReason::Setup(_));
         // Report this runner's result first, because the summary below needs the results of all runners.
         let ended = self.report_end(cause, k6_exit, has_k6_died, signals).await;
-        match self.numbers {
+        let exit_code = match self.numbers {
             Numbers::Measured(measuring) => {
                 self.summarize_and_return(measuring, ended, has_setup_failed, signals)
                     .await
             }
-            Numbers::Counted(_) => {
-                self.wait_for_summary_files(ended, signals).await;
-                wait_for_return(ended, self.messages.clone()).await
-            }
-        }
+            Numbers::Counted(_) => wait_for_return(ended, self.messages.clone()).await,
+        };
+        self.wait_for_joined_files(ended, signals).await;
+        exit_code
     }
 
     /// Gets k6 ready, resumes it at the start time, and tells it to exit after the test. Returns only if something goes
@@ -312,6 +311,7 @@ impl Runner<'_> {
 
     async fn get_ready_and_resume(&self) -> Result<(), EndReason> {
         self.wait_until_k6_is_paused().await?;
+        self.test.lock_samples(self.options)?;
         if self.options.is_only_runner() {
             // `start_paused_k6` has already waited for the start time, before it started k6.
             return self.resume_k6_at_start_time(self.plan_for_now()?).await;

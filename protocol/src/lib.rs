@@ -18,6 +18,7 @@ mod live;
 mod load_part;
 pub mod measurements;
 mod names;
+pub mod parts;
 mod report;
 mod script_errors;
 mod stage_settings;

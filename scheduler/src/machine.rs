@@ -4,8 +4,8 @@
 //! from `tminus`, such as the start time.
 
 mod job_control;
+mod join_parts;
 mod local_agent;
-mod runner_files;
 mod runner_logs;
 mod script_lines;
 mod start_agents;
@@ -29,17 +29,20 @@ use program::signs_of_life::with_signs_of_life;
 use program::terminal_text::{is_progress, without_wrapping};
 use program::{Output, Signals, shell_quoted, terminal};
 use protocol::store::directory;
-use protocol::{Message, Published, RunMessage, RunnerName, StageName, Store};
+use protocol::{ExitMeaning, Message, Published, RunMessage, RunnerName, StageName, Store};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
+use join_parts::Parts;
 use local_agent::LocalAgent;
 pub use local_agent::{agent_program, child_processes};
-use runner_files::{RunnerFile, name_summary_writers};
 use runner_logs::NewLines;
 use script_lines::ScriptLines;
 use start_agents::LocalRun;
 pub use start_agents::{check_before_start, create_shared_directory, print_log_directory};
+
+/// How often to look whether the runners have written their files.
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// A run whose runners are all on this machine.
 pub struct Machine {
@@ -63,10 +66,10 @@ pub struct Machine {
     shows_each_summary: bool,
     /// The format of the run's result on standard output.
     result_format: Output,
-    /// The files that the user asked k6 for, and that each runner writes under a name of its own.
-    runner_files: Vec<RunnerFile>,
-    /// The runners that have written their own summaries under the names that the user chose.
-    summary_writers: Vec<String>,
+    /// What the runners write instead of the user's files, until it is joined.
+    parts: Option<Parts>,
+    /// What became of those files.
+    lines_about_files: Vec<String>,
     /// Runs `job_control::follow_terminal`. It is in a `JoinSet`, because that stops it when this is dropped.
     terminal_task: JoinSet<()>,
     /// None for commands with `--store`.
@@ -89,8 +92,8 @@ impl Machine {
             script_lines: None,
             shows_each_summary: false,
             result_format: Output::Text,
-            runner_files: Vec::new(),
-            summary_writers: Vec::new(),
+            parts: None,
+            lines_about_files: Vec::new(),
             terminal_task: JoinSet::new(),
             local: None,
         })
@@ -118,7 +121,14 @@ impl Machine {
             let mut signals = Signals::listen();
             // After a test, wait without a timeout, because the user's command may have more to do after k6.
             let is_test_complete = outcome.error.is_none();
-            let exits = join_all(self.agents.iter_mut().map(|agent| agent.process.wait()));
+            let exits = async {
+                while self.may_write_parts() {
+                    sleep(POLL_INTERVAL).await;
+                }
+                // A command that runs in each runner waits for this before its next step.
+                self.join_parts(outcome.runners.iter().all(has_come_to_summary));
+                join_all(self.agents.iter_mut().map(|agent| agent.process.wait())).await
+            };
             let line = || "the result follows when the runners' commands have ended".to_owned();
             let exits = with_signs_of_life(exits, line);
             tokio::select! {
@@ -130,6 +140,28 @@ impl Machine {
         }
         for agent in &mut self.agents {
             agent.kill().await;
+        }
+        let is_complete = false;
+        self.join_parts(is_complete);
+    }
+
+    fn may_write_parts(&mut self) -> bool {
+        let Some(parts) = &self.parts else { return false };
+        self.agents.iter_mut().any(|agent| {
+            agent.check_for_exit();
+            agent.end.is_none() && !parts.directory.end_mark(&agent.runner).exists()
+        })
+    }
+
+    /// Does nothing the second time.
+    fn join_parts(&mut self, is_complete: bool) {
+        let Some(parts) = self.parts.take() else { return };
+        let prints_samples = self.agents.iter().any(|agent| parts.prints_samples(agent));
+        self.lines_about_files = parts.join(&self.agents, is_complete);
+        if prints_samples && !self.shows_each_summary {
+            let warning = "warning: the samples are in the runners' logs, not on standard output. To get them in one \
+                file: --out json=FILE, or csv=FILE";
+            self.lines_about_files.push(warning.to_owned());
         }
     }
 
@@ -243,6 +275,10 @@ fn runner_of<'a>(agent: &LocalAgent, runners: &'a [RunnerState]) -> Option<&'a R
     runners.iter().find(|runner| runner.name == agent.runner)
 }
 
+fn has_come_to_summary(runner: &RunnerState) -> bool {
+    matches!(&runner.status, Status::Ended(end) if end.meaning() != ExitMeaning::Killed)
+}
+
 fn show_lines(lines: &NewLines, result_format: Output) {
     show_k6_stdout(&lines.stdout, result_format);
     terminal::write_error_text(&lines.logged_by_k6);
@@ -346,7 +382,7 @@ impl Backend for Machine {
         scripts
     }
 
-    /// Shows k6's last output, and joins its files. Returns a text that names the logs with output that the terminal
+    /// Shows k6's last output, and where its files are. Returns a text that names the logs with output that the terminal
     /// has not shown.
     fn finish_output(&mut self) -> Option<String> {
         // Pass no start time, so that k6's last messages are shown like those before the test: once for each script.
@@ -358,16 +394,9 @@ impl Backend for Machine {
         }
         if self.shows_each_summary {
             self.show_each_summary();
-            self.runner_files.retain(|file| !file.is_standard_output());
         }
-        if !self.summary_writers.is_empty() {
-            name_summary_writers(&self.summary_writers);
-            self.runner_files.retain(|file| !file.is_summary());
-        }
-        let with_samples = self.agents.iter().filter(|agent| agent.has_samples);
-        let runners: Vec<_> = with_samples.map(|agent| &*agent.runner).collect();
-        for file in &self.runner_files {
-            file.join_or_name(&runners);
+        for line in self.lines_about_files.drain(..) {
+            terminal::print_error_line(line);
         }
         let unshown_logs: Vec<_> = self
             .agents
@@ -409,11 +438,6 @@ impl Backend for Machine {
             // Keep k6's output in one piece: lines about the result come next.
             self.show_unfinished_line();
         }
-        self.summary_writers = reports
-            .iter()
-            .filter(|report| report.end.has_written_users_names)
-            .map(|report| report.runner.to_string())
-            .collect();
 
         let mut runners: Vec<_> = self
             .agents
@@ -438,15 +462,8 @@ impl Backend for Machine {
                 .iter()
                 .find(|report| report.runner == runner.name);
             runner.next_k6 = next_report.map(NextK6::from_report);
-            if let Some(agent) = self
-                .agents
-                .iter_mut()
-                .find(|agent| agent.runner == runner.name)
-            {
+            if let Some(agent) = self.agents.iter().find(|agent| agent.runner == runner.name) {
                 runner.script.clone_from(&agent.script);
-                agent.has_samples = runner.reported_start().is_some()
-                    || runner.has_setup_failed()
-                    || runner.ended_by_threshold();
             }
         }
         // Within each script, shorter names come first, so that runner-9 is before runner-10.

@@ -14,7 +14,7 @@ use protocol::measurements::USUAL_STATS;
 use protocol::{LoadPart, Setup};
 use serde_json::Value;
 
-use super::named_files::value_with_name;
+use super::own_parts::OwnParts;
 use super::script::script_facts::is_older_than;
 use super::script::script_thresholds::selections;
 use crate::agent_options::RunOptions;
@@ -88,13 +88,11 @@ pub struct AddedArguments<'a> {
     pub has_no_thresholds: bool,
     /// Whether to turn off k6's end-of-test summary.
     pub has_no_summary: bool,
-    /// Where k6 exports its summary for the agent.
-    pub private_export: Option<&'a Path>,
+    /// Where k6 exports its summary, if not at the user's path.
+    pub export: Option<&'a Path>,
     /// Such as `2.2.0`. Empty if it is unknown.
     pub k6_version: &'a str,
-    /// The runner's name, if it must be added to the names of k6's output files so that runners do not overwrite each
-    /// other's files.
-    pub name_in_files: Option<&'a str>,
+    pub parts: Option<&'a OwnParts>,
 }
 
 impl AddedArguments<'_> {
@@ -107,14 +105,9 @@ impl AddedArguments<'_> {
         let mut arguments = Vec::new();
         // The agent reads k6's samples through an `--out` flag of its own. That makes k6 ignore the outputs in `K6_OUT`
         // and in the config file, so repeat those as flags.
-        for mut output in outputs_to_repeat {
-            if let Some(runner) = self.name_in_files
-                && let Some(renamed) = value_with_name("out", &output, runner)
-            {
-                // For instance, `csv=rows.csv` becomes `csv=rows.runner-1.csv`.
-                output = renamed;
-            }
-            arguments.push(format!("--out={output}").into());
+        for output in outputs_to_repeat {
+            let changed = self.parts.and_then(|parts| parts.value("out", &output));
+            arguments.push(format!("--out={}", changed.unwrap_or(output)).into());
         }
         let selections = selections(self.options);
         let is_tag_in_threshold = selections
@@ -131,7 +124,7 @@ impl AddedArguments<'_> {
             let flag = if is_before_v2 { "--no-summary" } else { "--summary-mode=disabled" };
             arguments.push(flag.into());
         }
-        if let Some(path) = self.private_export {
+        if let Some(path) = self.export {
             // Not as a variable, because scripts take `__ENV.K6_SUMMARY_EXPORT` for the path of their own report.
             arguments.extend(["--summary-export".into(), path.into()]);
         }
@@ -212,7 +205,7 @@ impl AddedArguments<'_> {
     }
 }
 
-fn default_config(k6_version: &str) -> DefaultConfig {
+pub fn default_config(k6_version: &str) -> DefaultConfig {
     if is_older_than(k6_version, 0, 58) {
         DefaultConfig::Old
     } else if is_older_than(k6_version, 2, 0) {
@@ -335,9 +328,9 @@ mod tests {
                 runs_teardown: false,
                 has_no_thresholds: false,
                 has_no_summary: false,
-                private_export: None,
+                export: None,
                 k6_version: "2.2.0",
-                name_in_files: None,
+                parts: None,
             };
             let arguments = added.words().join(" ".as_ref());
             assert_eq!(arguments, case.expected, "{} {}", case.command, case.options);

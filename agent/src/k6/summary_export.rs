@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
 use program::K6Command;
+use protocol::parts::modified;
 use protocol::{
     Condition, Emptiness, ExportedRate, ExportedThreshold, MissingTotals, RunnerTotals, TotalCounts,
 };
@@ -63,7 +64,7 @@ impl SummaryExport {
     }
 
     /// None unless k6 has written the file: an earlier run may have left one.
-    pub fn written_file(&self) -> Option<&Path> {
+    fn written_file(&self) -> Option<&Path> {
         let is_written = self.path.is_file() && modified(&self.path) != self.modified_before;
         is_written.then_some(&self.path)
     }
@@ -72,10 +73,6 @@ impl SummaryExport {
 /// The path that the user has given to k6, by flag or variable.
 pub fn users_export(k6: &K6Command) -> Option<String> {
     k6.setting("summary-export").filter(|path| !path.is_empty())
-}
-
-fn modified(path: &Path) -> Option<SystemTime> {
-    fs::metadata(path).ok()?.modified().ok()
 }
 
 /// Everything else in the file is skipped, and takes up no memory.

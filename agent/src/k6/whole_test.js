@@ -87,8 +87,6 @@ function exportedGroup(group) {
   return { ...group, groups: byName(group.groups.map(exportedGroup)), checks: byName(group.checks) };
 }
 
-const isFile = (path) => path !== 'stdout' && path !== 'stderr' && !path.startsWith('/dev/');
-
 function metricsInNewForm(metrics) {
   const inNewForm = [];
   for (const [name, { type, contains, values }] of Object.entries(metrics)) {
@@ -151,7 +149,7 @@ function answerWithFiles(files) {
   const contents = {};
   for (const [path, content] of Object.entries(files || {})) {
     if (writesFiles && isFile(path) && path !== summaryExport) {
-      addFile(filesToWrite, path, content);
+      filesToWrite[path] = content;
     }
     if (content instanceof ArrayBuffer) {
       contents[path] = { base64: encoding.b64encode(content) };
@@ -177,5 +175,5 @@ function answer(summary) {
     // tminus prints the export.
     summary.files.stdout = { text: filesToWrite.stdout };
   }
-  return { ...filesToWrite, stdout: `\n${JSON.stringify(summary)}\n` };
+  return { ...asParts(filesToWrite), stdout: `\n${JSON.stringify(summary)}\n` };
 }

@@ -11,18 +11,17 @@ use nix::sys::signal::Signal;
 use program::k6_log::BEFORE_HANDLE_SUMMARY;
 use program::{K6Command, signals};
 use protocol::{Content, ScriptSummary};
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::process::Command;
 use tokio::time::timeout;
 
 use super::log::log_entry::logged_message;
-use super::named_files::name_in_files;
 use super::script::archive::{Archive, command_for_module, literal};
 use crate::agent_options::Variables;
 
 /// The JavaScript module that k6 runs in place of the script. It calls the script's handleSummary(), and prints the
 /// result to standard output as JSON.
-const SUMMARY_MODULE: &str = concat!(include_str!("whole_test.js"), include_str!("with_name.js"));
+const SUMMARY_MODULE: &str = concat!(include_str!("whole_test.js"), include_str!("as_parts.js"));
 
 /// The reason with which the module aborts the test before its load. k6 logs it as an error.
 const NO_LOAD: &str = "this k6 only calls handleSummary()";
@@ -80,10 +79,10 @@ pub struct WholeTest<'a> {
     pub is_on_terminal: bool,
     /// Whether the user would see k6's log.
     pub shows_log: bool,
-    /// Whether k6 also writes the files, at the paths that the user named.
+    /// Whether k6 also writes the files.
     pub writes_files: bool,
-    /// Whether files that get the runner's name are also written without it.
-    pub writes_users_names: bool,
+    /// Where it writes them, as `as_parts.js` describes.
+    pub parts: Value,
     /// The path of `--summary-export`, if k6 should write that file.
     pub summary_export: Option<String>,
 }
@@ -106,14 +105,12 @@ pub async fn summarize(
         SummaryOf::AllRunners => "all runners",
         SummaryOf::ThisRunner => "this runner",
     };
-    let name_in_files = name_in_files().filter(|_| test.summary_of == SummaryOf::ThisRunner);
     // Each of these texts in the module is replaced with a JavaScript expression.
     let placeholders = [
         ("'IS_ON_TERMINAL'", test.is_on_terminal.to_string()),
         ("'WRITES_FILES'", test.writes_files.to_string()),
         ("'LOG_MARKER'", literal(&format!("{BEFORE_HANDLE_SUMMARY} {runners}"))),
-        ("'RUNNER'", json!(name_in_files).to_string()),
-        ("'WRITES_USERS_NAMES'", test.writes_users_names.to_string()),
+        ("'PARTS'", test.parts.to_string()),
         ("'NO_LOAD'", literal(NO_LOAD)),
         ("'SUMMARY_EXPORT'", json!(test.summary_export).to_string()),
         ("'PATHS_IN_ORDER'", json!(test.paths_in_order).to_string()),

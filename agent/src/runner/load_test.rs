@@ -9,8 +9,10 @@ mod setup_and_teardown;
 mod start_k6;
 mod users_variables;
 
+use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::Mutex;
 
 use program::{K6Command, StandardInput};
 use protocol::{MissingTotals, Setup};
@@ -19,7 +21,7 @@ use crate::agent_options::{RunOptions, Variables};
 use crate::end::EndReason;
 use crate::k6::arguments::is_summary_off;
 use crate::k6::flags;
-use crate::k6::named_files::name_in_files;
+use crate::k6::own_parts::OwnParts;
 use crate::k6::script::script_facts;
 use crate::k6::script::script_facts::ScriptFacts;
 use crate::k6::script::script_facts::with_variables;
@@ -54,9 +56,10 @@ pub struct LoadTest {
     /// does not repeat the test.
     pub marker: PathBuf,
     directory: PathBuf,
-    /// The runner's name, to add to the names of output files so that runners on one machine do not overwrite each
-    /// other's. None if there is no need to.
-    name_in_files: Option<String>,
+    /// None if k6 writes to the user's paths.
+    pub parts: Option<OwnParts>,
+    /// See [`LoadTest::lock_samples`].
+    sample_locks: Mutex<Vec<File>>,
     /// Where k6 exports its summary, or why it does not.
     export: Result<SummaryExport, MissingTotals>,
 }
@@ -97,7 +100,8 @@ impl LoadTest {
             is_left_to_k6: options.settings.start_only && options.settings.setup == Some(Setup::K6),
             thresholds: thresholds(&script.options),
             is_start_only: options.settings.start_only,
-            name_in_files: name_in_files(),
+            parts: None,
+            sample_locks: Mutex::default(),
             export: Err(MissingTotals::ExportOff),
             directory: directory.to_owned(),
             command,
@@ -106,6 +110,7 @@ impl LoadTest {
             variables,
             marker,
         };
+        test.parts = test.announce_files(options).map_err(cannot_run)?;
         // This needs `has_handle_summary` as the script has it, before it is cleared below.
         test.export = test.choose_export(options);
         // The script's report is meant for the main test.
@@ -121,9 +126,9 @@ impl LoadTest {
             keep_only_aborting_thresholds(&mut self.script.options);
             self.thresholds = thresholds(&self.script.options);
         }
-        self.add_runner_name_to_summary_files(options)
+        self.write_summary_as_parts(options)
             .map_err(|error| self.cannot_run(error))?;
-        if self.is_start_only && self.name_in_files.is_none() {
+        if self.is_start_only && self.parts.is_none() {
             // Nothing needs it any more, and in a pod it takes up memory.
             self.script.archive = None;
         }

@@ -11,8 +11,8 @@ use std::ffi::OsString;
 pub use added_flags::{ADDED_FLAGS, add_flags_of_variable};
 pub use outputs::{DefaultConfig, outputs_in_config, outputs_without_flag};
 pub use paths::{
-    Piece, WRITING_FLAGS, WRITING_SETTINGS_WITHOUT_FLAG, path_of_runner, pieces,
-    rewrite_path_in_value, with_default_path,
+    Piece, WRITING_FLAGS, WRITING_SETTINGS_WITHOUT_FLAG, is_file, pieces, rewrite_path_in_value,
+    with_default_path,
 };
 
 use words::{Flag, Words};

@@ -52,9 +52,6 @@ pub struct ReportedEnd {
     /// How many parts this runner has stored of what handleSummary() returned. None if it has stored nothing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub summary_parts: Option<usize>,
-    /// Whether any summary files with the names that the user chose hold only this runner's numbers. False in a cluster.
-    #[serde(default, skip_serializing_if = "is_false")]
-    pub has_written_users_names: bool,
 }
 
 impl ReportedEnd {

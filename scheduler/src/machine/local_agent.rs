@@ -32,8 +32,6 @@ pub struct LocalAgent {
     pub log_has_unshown_text: bool,
     /// The file that the agent writes its reason for exiting to.
     pub termination_log: PathBuf,
-    /// Whether the runner has reported that its test began, or that its setup() failed.
-    pub has_samples: bool,
     /// `None` until `check_for_exit` finds that the process has exited.
     pub end: Option<RunnerEnd>,
 }

@@ -16,14 +16,15 @@ use program::k6_command::NAMES_OF_ENV_FLAGS;
 use program::terminal::print_error_line;
 use program::units::counted;
 use program::{Output, StandardInput, signals};
+use protocol::parts::PARTS_VARIABLE;
 use protocol::{RunnerName, SCRIPT_VARIABLE, StageName, StageSettings};
 use results::OutputDirectory;
 use tempfile::TempDir;
 use tokio::process::Command;
 
 use super::Machine;
+use super::join_parts::Parts;
 use super::local_agent::{LocalAgent, agent_program};
-use super::runner_files::runner_files;
 use super::runner_logs::RunnerOutput;
 use super::script_lines::ScriptLines;
 use crate::cli::{LocalOptions, LocalScript, name_of_test};
@@ -45,14 +46,6 @@ pub struct LocalRun {
 }
 
 impl LocalRun {
-    /// Where k6 runs. Empty for this program's own directory.
-    fn directory_of_k6(&self) -> &Path {
-        match &self.options.in_command {
-            Some(in_command) => &in_command.working_directory,
-            None => Path::new(""),
-        }
-    }
-
     /// The number of runners of all scripts.
     fn total_runners(&self) -> usize {
         self.scripts.iter().map(|script| script.runners).sum()
@@ -117,8 +110,12 @@ impl Machine {
         // k6's own files cannot stand for the test if they cover only one runner, or also the skipped part.
         let has_files_by_runner = total_runners > 1 || options.test.settings().skipped().is_some();
         if has_files_by_runner {
-            // All scripts have the same flags.
-            self.runner_files = runner_files(&local.scripts[0].command, local.directory_of_k6());
+            let directory = local
+                .shared_directory
+                .path()
+                .join(format!("files-{}", stage.name));
+            let parts = Parts::create(directory, &absolute_logs).map_err(on_file(logs.path()))?;
+            self.parts = Some(parts);
         }
         self.agents.clear();
         for script in &local.scripts {
@@ -132,7 +129,7 @@ impl Machine {
                     local.shared_directory.path(),
                 )?,
                 script,
-                has_files_by_runner,
+                parts: self.parts.as_ref(),
                 log_directory: &absolute_logs,
             };
             for index in 0..script.runners {
@@ -219,8 +216,8 @@ struct Launcher<'a> {
     /// What the agent runs.
     command: Vec<OsString>,
     script: &'a LocalScript,
-    /// Whether each k6 must write its files under a name of its own.
-    has_files_by_runner: bool,
+    /// None if k6 writes to the user's paths.
+    parts: Option<&'a Parts>,
     /// A copy of the script if k6 reads it from standard input, and otherwise empty.
     standard_input: StandardInput,
     log_directory: &'a OutputDirectory,
@@ -278,7 +275,6 @@ impl Launcher<'_> {
             output,
             log_has_unshown_text: false,
             termination_log,
-            has_samples: false,
             end: None,
         })
     }
@@ -320,11 +316,8 @@ impl Launcher<'_> {
             // The agent writes to files, so it cannot see for itself that k6 should show colours and a progress bar.
             command.env("TMINUS_IS_ON_TERMINAL", "true");
         }
-        if self.has_files_by_runner {
-            // The agent adds this name to k6's output files, as in `rows.runner-1.csv`. Otherwise, all runners would
-            // write to the same files.
-            let runner_name: &str = runner;
-            command.env("TMINUS_NAME_IN_FILES", runner_name);
+        if let Some(parts) = self.parts {
+            command.env(PARTS_VARIABLE, &parts.directory.0);
         }
         command.envs(self.settings.variables());
         let names_of_env_flags = self

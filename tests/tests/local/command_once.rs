@@ -114,7 +114,7 @@ fn files(local: &Local) -> BTreeSet<String> {
             names.insert(format!("{directory}/{}", file.unwrap().file_name().display()));
         }
     }
-    names.retain(|name| name != "./out" && !name.contains(".runner-"));
+    names.retain(|name| name != "./out");
     names
 }
 
@@ -204,12 +204,9 @@ fn no_command_reads_the_summary_of_an_earlier_run(mode: Mode) {
         let code = if k6.contains("no-login") { 78 } else { 0 };
         let output = Process::start(&mut shell(&local, &mode.with("--runners 2 LIMIT=13"), &line))
             .ends_with(code);
-        assert_ne!(read(&local, "report.txt"), "", "{k6}: {output}");
-        assert_eq!(
-            output.matches("only the numbers of runner-1").count(),
-            mode.choose(0, 1),
-            "{k6}: {output}"
-        );
+        let has_whole = mode == Mode::Measuring;
+        assert_eq!(local.directory.path().join("report.txt").exists(), has_whole, "{k6}: {output}");
+        assert_eq!(output.contains("out/parts/report.runner-"), !has_whole, "{k6}: {output}");
     }
 }
 

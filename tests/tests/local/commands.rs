@@ -211,18 +211,10 @@ fn compare(line: &str, file: &str, runners: usize) -> Vec<String> {
     if !file.is_empty() {
         let in_file = requests_in(&plain.directory().join(file));
         assert!(in_file > 0, "{line}: {}", plain_run.output());
-        for runner in 1..=runners {
-            let mut our_file = PathBuf::from(file);
-            if runners > 1 {
-                let extension = our_file.extension().unwrap().to_owned();
-                our_file.set_extension(format!("runner-{runner}"));
-                our_file.add_extension(extension);
-            }
-            let in_our_file = requests_in(&ours.directory().join(&our_file));
-            if in_our_file != in_file {
-                let name = our_file.display();
-                differences.push(format!("{in_our_file} requests in {name}, not {in_file}"));
-            }
+        let in_our_file = requests_in(&ours.directory().join(file));
+        if in_our_file != in_file * runners as u64 {
+            differences
+                .push(format!("{in_our_file} requests in {file}, and {in_file} in that of k6"));
         }
     }
     for difference in &mut differences {
@@ -250,7 +242,7 @@ struct LockedCase {
     out: &'static str,
     code: i32,
     says: &'static str,
-    /// Where the file of the first runner is then.
+    /// Where that file is then.
     written: &'static str,
 }
 
@@ -262,7 +254,7 @@ const LOCKED: [LockedCase; 6] = [
         out: "out.csv",
         code: 0,
         says: "passed",
-        written: "out.runner-1.csv",
+        written: "out.csv",
     },
     LockedCase {
         directory: ".",
@@ -271,7 +263,7 @@ const LOCKED: [LockedCase; 6] = [
         out: "out.csv",
         // As with plain k6. The logs are in the system's temporary directory.
         code: 255,
-        says: "open out.runner-1.csv: permission denied",
+        says: "open out.csv: permission denied",
         written: "",
     },
     LockedCase {
@@ -280,7 +272,7 @@ const LOCKED: [LockedCase; 6] = [
         options: "--dir ../out",
         out: "out.csv",
         code: 255,
-        says: "open out.runner-1.csv: permission denied",
+        says: "open out.csv: permission denied",
         written: "",
     },
     LockedCase {
@@ -307,7 +299,7 @@ const LOCKED: [LockedCase; 6] = [
         options: "--dir out",
         out: "locked/out.csv",
         code: 255,
-        says: "open locked/out.runner-1.csv: permission denied",
+        says: "open locked/out.csv: permission denied",
         written: "",
     },
 ];
@@ -357,7 +349,7 @@ fn a_directory_that_cannot_be_written_is_refused_before_the_load() {
         assert!(output.contains(case.says), "{}: {output}", case.directory);
         assert_eq!(shop.target.is_idle(), case.code != 0, "{output}");
         if !case.written.is_empty() {
-            assert_eq!(requests_in(&shop.directory().join(case.written)), 4, "{output}");
+            assert_eq!(requests_in(&shop.directory().join(case.written)), 8, "{output}");
         }
     }
 }
@@ -378,18 +370,17 @@ fn a_directory_can_be_used_again() {
     shop.run("$LOCAL k6 run --out csv=out.csv a.js", local)
         .ends_with(0);
     let file = |name: &str| shop.directory().join(name);
-    fs::rename(file("out.runner-1.csv"), file("before.csv")).unwrap();
-    fs::remove_file(file("out.runner-2.csv")).unwrap();
+    assert_eq!(requests_in(&file("out.csv")), 8);
 
     shop.run("$LOCAL k6 run --out csv=out.csv -i 2 a.js", local)
         .ends_with(0);
-    assert_eq!(requests_in(&file("before.csv")), 4, "the user has kept it");
-    assert_eq!(requests_in(&file("out.runner-1.csv")), 2);
-    assert_eq!(requests_in(&file("out.runner-2.csv")), 2);
+    assert_eq!(requests_in(&file("out.csv")), 4);
+    assert_eq!(requests_in(&file("out/parts/out.runner-1.csv")), 2);
+    assert_eq!(requests_in(&file("out/parts/out.runner-2.csv")), 2);
 
-    fs::remove_file(file("out.runner-1.csv")).unwrap();
+    fs::remove_file(file("out.csv")).unwrap();
     shop.run("$LOCAL k6 run a.js", local).ends_with(0);
-    assert!(!file("out.runner-1.csv").exists(), "this run has not written it");
+    assert!(!file("out.csv").exists(), "this run has not written it");
 }
 
 #[test]

@@ -91,13 +91,17 @@ fn tminus_local_runs_a_script_once(mode: Mode) {
     for (command, code) in [SHAPES[0], SHAPES[2]] {
         let target = Run::default().target;
         let test = "long failing";
-        let expected = Container::new(code, &k6()).run_with_plain_k6(command, test, &target);
+        let mut expected = Container::new(code, &k6()).run_with_plain_k6(command, test, &target);
+        if mode == Mode::StartOnly {
+            // There is no report of the whole test.
+            expected.steps = expected.steps.replace("the report", "");
+        }
         let container = Container::new(code, &k6());
         let mut local = Command::new(program("tminus"));
         local.args(format!("local {} -- {command}", options_for_two(mode)).split(' '));
         let mut process = container.start(&mut local, test, &target);
         assert_eq!(container.behaviour(&mut process), expected, "{}", process.output());
-        assert!(container.0.path().join("report.runner-2.txt").exists());
+        assert_eq!(container.0.path().join("report.txt").exists(), mode == Mode::Measuring);
     }
 }
 

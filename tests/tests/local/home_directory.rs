@@ -133,7 +133,7 @@ fn a_test_runs_where_people_have_it_and_however_they_start_it() {
         assert!(output.contains(says), "{command}: {output}");
         let is_known = says.starts_with("count");
         if is_known {
-            assert_eq!(home.orders("orders.runner-1.txt"), "5", "{command}: {output}");
+            assert_eq!(home.orders("out/parts/orders.runner-1.txt"), "5", "{command}: {output}");
             assert_eq!(home.orders("orders.txt"), "10", "{command}: {output}");
             assert_eq!(home.orders("out/handleSummary/orders.txt"), "10", "{command}: {output}");
         }

@@ -16,12 +16,12 @@ const ROUNDING: f64 = 1e-6;
 /// The samples that k6 itself wrote in all runners.
 fn samples_of_k6(directory: &Path) -> Vec<Value> {
     let mut samples = Vec::new();
-    for runner in 1..=3 {
-        let lines = fs::read_to_string(directory.join(format!("samples.runner-{runner}.json")));
-        for line in lines.unwrap().lines() {
-            if line.contains("_duration\"") && line.contains("\"Point\"") {
-                samples.push(serde_json::from_str(line).unwrap());
-            }
+    for line in fs::read_to_string(directory.join("samples.json"))
+        .unwrap()
+        .lines()
+    {
+        if line.contains("_duration\"") && line.contains("\"Point\"") {
+            samples.push(serde_json::from_str(line).unwrap());
         }
     }
     samples

@@ -74,6 +74,7 @@ mod test_data;
 mod threshold_values;
 mod totals;
 mod unlike_scripts;
+mod users_files;
 mod verdict;
 mod warm_up;
 mod warnings;

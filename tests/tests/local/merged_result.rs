@@ -24,7 +24,7 @@ fn latency(path: &str) -> Duration {
 fn samples(directory: &Path, metric: &str, tag: &str) -> Vec<f64> {
     let mut samples = Vec::new();
     for runner in 1..=3 {
-        let file = directory.join(format!("samples.runner-{runner}.json"));
+        let file = directory.join(format!("parts/samples.runner-{runner}.json"));
         let lines = fs::read_to_string(file).unwrap();
         let points = lines.lines().filter_map(|line| {
             let line: Value = serde_json::from_str(line).unwrap();
@@ -91,7 +91,7 @@ fn the_merged_result_matches_all_samples() {
     let sum: u64 = curve.iter().filter_map(Value::as_u64).sum();
     assert_eq!(metrics["http_reqs"]["count"], sum);
     // Each runner has also written what its user has asked for.
-    let own = fs::read(directory.path().join("own.runner-2.json")).unwrap();
+    let own = fs::read(directory.path().join("parts/own.runner-2.json")).unwrap();
     let own: Value = serde_json::from_slice(&own).unwrap();
     let fields = own["metrics"]["http_req_duration"]
         .as_object()

@@ -55,10 +55,7 @@ fn scheduler(
 
 /// When each request ended, in seconds after the start, and how long it took.
 fn samples(directory: &Path, start_at: DateTime<Utc>) -> Vec<(f64, f64)> {
-    let files = (1..=3).map(|runner| directory.join(format!("samples.runner-{runner}.json")));
-    let text: String = files
-        .map(|file| fs::read_to_string(file).unwrap())
-        .collect();
+    let text = fs::read_to_string(directory.join("samples.json")).unwrap();
     let points = text.lines().filter_map(|line| {
         let line: Value = serde_json::from_str(line).unwrap();
         let is_meant = line["metric"] == "http_req_duration" && line["type"] == "Point";
@@ -167,7 +164,12 @@ fn outputs_of_the_user_keep_their_figures_and_the_page_has_them_too() {
     // The requests of setup() are not in the load.
     assert!(requests > 40, "{summary:#}");
     assert!(!target.requests("/write").is_empty());
-    assert!(directory.path().join("rows.runner-2.csv").exists());
+    assert!(
+        directory
+            .path()
+            .join("out/parts/rows.runner-2.csv")
+            .exists()
+    );
 }
 
 #[test]

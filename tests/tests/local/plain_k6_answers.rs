@@ -71,35 +71,20 @@ const CASES: [Case; 49] = [
         99,
         "aborted by the threshold ok rate>0.5",
     ),
-    case("abort-on-fail-by-log", &["--log-output=file=k6.txt"], 99, "k6.runner-2.txt"),
+    case("abort-on-fail-by-log", &["--log-output=file=k6.txt"], 99, "k6.txt"),
     case("infinite-sample", &[], 99, "seconds_per_item"),
     case("metric-named-vus", &["-eCHECK=gauge"], 99, "vus_free"),
     case("metric-named-vus", &["-eCHECK=trend"], 0, "vus_wait"),
-    case("output-in-a-directory", &[], 0, "results/report.runner-1.txt"),
+    case("output-in-a-directory", &[], 0, "results/report.txt"),
     case(
         "output-in-a-directory",
         &["--summary-export=results/sum.json"],
         0,
-        "results/sum.runner-2.json",
+        "results/sum.json",
     ),
-    case(
-        "output-in-a-directory",
-        &["--out=csv=results/rows.csv"],
-        0,
-        "results/rows.runner-2.csv",
-    ),
-    case(
-        "output-in-a-directory",
-        &["--out=csv=/proc/self/cwd/rows.csv"],
-        0,
-        "rows.runner-1.csv",
-    ),
-    case(
-        "output-in-a-directory",
-        &["K6_OUT=csv=results/../rows.csv"],
-        0,
-        "rows.runner-2.csv",
-    ),
+    case("output-in-a-directory", &["--out=csv=results/rows.csv"], 0, "results/rows.csv"),
+    case("output-in-a-directory", &["--out=csv=/proc/self/cwd/rows.csv"], 0, "rows.csv"),
+    case("output-in-a-directory", &["K6_OUT=csv=results/../rows.csv"], 0, "rows.csv"),
     case("abort-before-the-start", &["-eCHECK=took"], 0, "avg<100"),
     case("abort-before-the-start", &["-eCHECK=vus"], 0, "value>0"),
     case("abort-before-the-start", &["-eCHECK=vus", "--setup=once"], 0, "value>0"),
@@ -137,7 +122,7 @@ const CASES: [Case; 49] = [
         0,
         "passed",
     ),
-    case("empty-tag", &["--out=json=samples.json"], 0, "samples.runner-1.json"),
+    case("empty-tag", &["--out=json=samples.json"], 0, "samples.json"),
     case("handlesummary-lacks-own-percentile", &[], 0, "p(99.999)"),
     case("flags-of-the-summary", &["K6_NO_SUMMARY=true"], 0, "iterations"),
     case("metric-named-vus", &["-eCHECK=gauge", "K6_NO_THRESHOLDS=1"], 0, "passed"),
@@ -252,13 +237,13 @@ impl Answer {
         fs::read_to_string(self.directory.path().join(name)).unwrap_or_default()
     }
 
-    /// Without those of tminus, and without the runners' names.
+    /// Without those of tminus.
     fn files(&self) -> BTreeSet<String> {
         let mut names = BTreeSet::new();
         for place in [".", "results"] {
             for entry in fs::read_dir(self.directory.path().join(place)).unwrap() {
                 let name = format!("{place}/{}", entry.unwrap().file_name().display());
-                names.insert(name.replace(".runner-1", "").replace(".runner-2", ""));
+                names.insert(name);
             }
         }
         names.remove("./out");
@@ -294,7 +279,12 @@ fn check(case: &Case, mode: Mode) {
     } else {
         let plain = [0, 1].map(|index| Answer::from_plain_k6(case, index));
         assert_eq!(ours.code, plain[0].code.max(plain[1].code), "{seen}");
-        assert_eq!(ours.files(), plain[0].files(), "{seen}");
+        let mut expected = plain[0].files();
+        // There is no summary of the whole test.
+        expected.retain(|name| {
+            !seen.contains(&format!("{} is not written", name.trim_start_matches("./")))
+        });
+        assert_eq!(ours.files(), expected, "{seen}");
         let runs_for_a_time = case.script.starts_with("abort-");
         for (log, plain) in logs.iter().zip(&plain).filter(|_| !runs_for_a_time) {
             assert_eq!(iterations_in(log), iterations_in(&plain.output), "{seen}");

@@ -98,6 +98,7 @@ fn is_same(seed: u64, mode: Mode) -> bool {
     let mut ours = Command::new(program("tminus"));
     // Two runners that are measured would add up their counts.
     ours.args(["local", "--runners", mode.choose("1", "2"), "--lead", "1s", "--output", "json"])
+        .args(["--dir", "out"])
         .args(mode.option())
         .arg("--")
         .arg(k6())
@@ -114,7 +115,9 @@ fn is_same(seed: u64, mode: Mode) -> bool {
     let read = |name| read_summary(&directory.path().join(name));
     let our_summaries = match mode {
         Mode::Measuring => vec![summary(&output)],
-        Mode::StartOnly => vec![read("ours.runner-1.json"), read("ours.runner-2.json")],
+        Mode::StartOnly => {
+            vec![read("out/parts/ours.runner-1.json"), read("out/parts/ours.runner-2.json")]
+        }
     };
     // Only thresholds make tminus add up a metric by its tags.
     let has_submetrics = !flags.contains(&"--no-thresholds");

@@ -167,19 +167,17 @@ fn a_warning_about_the_shape_of_the_test_is_shown_once(mode: Mode) {
 }
 
 fn files_are_where_the_script_wants_them(mode: Mode) {
-    for (runners, names) in [(1, &[""][..]), (2, &[".runner-1", ".runner-2", ""])] {
+    for runners in [1, 2] {
+        let has_whole = mode == Mode::Measuring || runners == 1;
         let directory = Directory::new(mode);
         // Leaves the files of an earlier run.
         directory.run(0, &[], &["-e", "REPORT=none"], "prints.js");
         let ours = directory.run(runners, &[], &["-e", "REPORT=none"], "prints.js");
         for (place, file) in [("", "above"), ("reports", "beside"), ("absolute", "absolute")] {
-            let expected: Vec<_> = names
-                .iter()
-                .map(|name| format!("{file}{name}.txt"))
-                .collect();
-            assert_eq!(directory.files(place), expected, "{}", ours.stderr);
+            let expected = has_whole.then(|| format!("{file}.txt"));
+            assert_eq!(directory.files(place), expected.as_slice(), "{}", ours.stderr);
+            let part = format!("out/parts/{file}.runner-2.txt");
+            assert_eq!(ours.stderr.contains(&part), !has_whole, "{}", ours.stderr);
         }
-        let names_writer = ours.stderr.contains("has only the numbers of runner-1.");
-        assert_eq!(names_writer, mode == Mode::StartOnly && runners > 1, "{}", ours.stderr);
     }
 }

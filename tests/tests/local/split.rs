@@ -30,7 +30,7 @@ fn several_runners_make_the_load_of_one() {
             let share = &summary["metrics"][format!("runner_{index}_of_3")]["count"];
             assert!(share.as_u64() > Some(0), "{summary}");
         }
-        let samples = fs::read_to_string(directory.path().join("samples.runner-2.json"));
+        let samples = fs::read_to_string(directory.path().join("parts/samples.runner-2.json"));
         let samples = samples.unwrap();
         let point = samples
             .lines()

@@ -58,7 +58,7 @@ fn with_start_only_the_values_are_those_of_each_k6() {
     let result = json("out/summary.json");
     let thresholds = result["tminus"]["runnerThresholds"].as_array().unwrap();
     for metric in ["http_req_duration{scenario:browse}", "http_req_duration{scenario:pay}"] {
-        let mut of_runners = ["own-0.runner-1.json", "own-1.runner-2.json"].map(|path| {
+        let mut of_runners = ["own-0.json", "own-1.json"].map(|path| {
             json(path)["metrics"][metric]["values"]["p(95)"]
                 .as_f64()
                 .unwrap()

@@ -66,7 +66,7 @@ impl Archive {
     /// Returns an archive in which k6 runs the agent's module. It is for k6's standard input.
     ///
     /// - `template`: the module's source code.
-    /// - `placeholders`: texts to replace in the template, such as `'RUNNER'`, and their values.
+    /// - `placeholders`: texts to replace in the template, such as `'PARTS'`, and their values.
     pub fn with_module(
         &self,
         template: &str,

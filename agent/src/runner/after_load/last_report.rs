@@ -34,11 +34,6 @@ impl Runner<'_> {
         has_k6_died: bool,
         signals: &mut Signals,
     ) -> EndedK6 {
-        let mut has_written_users_names = false;
-        if self.test.writes_users_names(self.options) {
-            let has_export = self.test.copy_export_to_users_name();
-            has_written_users_names = has_export || self.test.script.has_handle_summary;
-        }
         let numbers = self.finish_numbers(&k6_exit, signals).await;
         self.resources
             .set_shortage_of_connections(numbers.shortage_of_connections);
@@ -96,7 +91,6 @@ impl Runner<'_> {
                 is_aborted_by_k6 || matches!(end, EndReason::Threshold(_));
             report.end.has_setup_failed = self.has_setup_failed(&end, numbers.has_iterations);
             report.end.awaits_metrics = awaits_merged_metrics;
-            report.end.has_written_users_names = has_written_users_names;
             report.result = packed_result;
             if let Some(counted) = numbers.counted {
                 counted.add_to_report(report);

@@ -1,27 +1,27 @@
-//! A command that follows k6 may read its summary files. On one machine, another runner writes those. With
-//! `--start-only`, `k6` waits for no verdict, so the command could otherwise find the files of an earlier run.
+//! A command that follows k6 may read its files, so `k6` returns only when `tminus local` has joined their parts.
 
 use program::Signals;
-use protocol::{EndedK6, ExitMeaning};
+use protocol::EndedK6;
 use tokio::time::sleep;
 use tracing::info;
 
 use crate::runner::Runner;
 
 impl Runner<'_> {
-    /// Call this after the last report. Each runner writes its files before that, so all exist once the stage is over.
-    pub async fn wait_for_summary_files(&self, ended: EndedK6, signals: &mut Signals) {
-        let has_failed = ExitMeaning::from_code(ended.own_code).is_failure();
-        let has_run_test = self.has_started() && !has_failed && !ended.has_got_signal;
-        let needs_files =
-            ended.is_behind_script && self.test.leaves_file_to_first_runner(self.options);
-        if !has_run_test || !needs_files {
+    /// Call this when the runner writes nothing more.
+    pub async fn wait_for_joined_files(&self, ended: EndedK6, signals: &mut Signals) {
+        let Some(parts) = &self.test.parts else {
+            return;
+        };
+        parts.end();
+        let may_have_files = parts.has_named_files() || self.test.script.has_handle_summary;
+        if !may_have_files || !ended.is_behind_script || ended.has_got_signal {
             return;
         }
-        info!("waiting for the other runners, because the first one writes the summary files");
+        info!("waiting for the files of the other runners");
         let after_load = self.test.longest_teardown() + self.test.longest_summary();
         tokio::select! {
-            () = self.wait_until(|messages| messages.is_over) => {}
+            () = parts.wait_until_joined() => {}
             _signal = signals.next() => {}
             // The scheduler is gone.
             () = sleep(self.longest_time_left().saturating_add(after_load)) => {}

@@ -9,7 +9,6 @@ use crate::agent_options::{RunOptions, Variables};
 use crate::clock::ResumedAt;
 use crate::end::EndReason;
 use crate::k6::arguments::{AddedArguments, OwnSegment};
-use crate::k6::named_files::variables_with_name;
 use crate::k6::script::script_facts::with_variables;
 use crate::k6::summary_export::SummaryExport;
 use crate::k6::{self, Api, Process, Start};
@@ -36,7 +35,8 @@ impl LoadTest {
         changes: K6Changes,
         resumed_at: &ResumedAt,
     ) -> Result<(Process, Api), EndReason> {
-        let name_in_files = self.name_in_files.as_deref();
+        self.lock_samples(options)?;
+        let parts = self.parts.as_ref();
         let private_export = self
             .export
             .as_ref()
@@ -58,16 +58,16 @@ impl LoadTest {
             runs_teardown: self.agent_runs_teardown(),
             has_no_thresholds: changes.has_no_thresholds,
             has_no_summary: changes.has_no_summary || is_warm_up_without_totals,
-            private_export,
+            export: private_export.or(self.part_of_export()),
             k6_version: &self.script.k6_version,
-            name_in_files,
+            parts,
         };
         let start = Start {
             command: &with_variables(&self.command, &self.variables),
             variables: self.k6_environment(changes.variables),
             output_for_agent: changes.output,
             added_arguments: added.words(),
-            name_in_files,
+            parts,
             lingers: self.waits_after_load(),
             has_part_of_load: OwnSegment::for_runner(options).is_some()
                 || !options.is_only_runner(),
@@ -87,10 +87,8 @@ impl LoadTest {
     fn k6_environment(&self, added: Variables) -> Vec<(String, String)> {
         let all = self.variables.iter().cloned().chain(added);
         let mut variables: Vec<_> = all.map(|(name, value)| (name.to_owned(), value)).collect();
-        if let Some(name) = &self.name_in_files {
-            variables.extend(variables_with_name(name));
-            // Several dashboards cannot share a port. With 0, each uses a free one.
-            variables.push(("K6_WEB_DASHBOARD_PORT".to_owned(), "0".to_owned()));
+        if let Some(parts) = &self.parts {
+            variables.extend(parts.variables());
         }
         variables
     }

@@ -6,11 +6,11 @@ use std::io::{self, Write};
 use anyhow::Result;
 use protocol::measurements::inflate;
 use protocol::{RunnerResult, ScriptSummary, StartPlan};
+use serde_json::json;
 use tracing::warn;
 
 use super::Measuring;
 use super::own_metrics::metrics_for_script;
-use crate::k6::named_files::name_in_files;
 use crate::k6::script::script_facts::with_variables;
 use crate::k6::summary_export::users_export;
 use crate::k6::whole_test::{self, SummaryOf, WholeTest};
@@ -23,15 +23,17 @@ impl Measuring<'_> {
     /// such a function or the user wants `--summary-export`. Call this after k6 exits.
     pub(super) fn is_chosen_for_summary(&self, plan: Option<&StartPlan>) -> bool {
         let is_chosen = plan.is_some_and(|plan| plan.is_chosen_for_summary(&self.options.runner));
-        let writes_export =
-            self.writes_files_of_whole_test() && users_export(&self.test.command).is_some();
+        let writes_export = self.writes_files_of_whole_test()
+            && self.has_one_summary()
+            && users_export(&self.test.command).is_some();
         is_chosen && (self.test.script.has_handle_summary || writes_export)
     }
 
-    /// Whether to write the summary's files for the whole test at the paths that the user named. These are free if each
-    /// runner adds its name to its own files, unless several scripts compete for them.
+    /// Whether to write the summary's files for the whole test. In a pod, each k6 has written its own at these paths.
     fn writes_files_of_whole_test(&self) -> bool {
-        name_in_files().is_some() && !self.options.settings.is_warm_up && self.has_one_summary()
+        self.test.parts.is_some()
+            && !self.options.settings.is_warm_up
+            && !self.test.is_summary_off()
     }
 
     /// Whether the user wants a summary, and no other script has one.
@@ -83,7 +85,7 @@ impl Measuring<'_> {
 
     /// Starts k6 again, only to call the script's handleSummary() with these metrics.
     ///
-    /// `writes_files`: whether k6 writes that function's files and `--summary-export`, at the paths that the user named.
+    /// `writes_files`: whether k6 writes that function's files and `--summary-export`.
     pub(super) async fn call_handle_summary(
         &self,
         setup_data: &[u8],
@@ -91,6 +93,10 @@ impl Measuring<'_> {
         metrics_json: &str,
         writes_files: bool,
     ) -> Result<ScriptSummary> {
+        let is_whole = summary_of == SummaryOf::AllRunners;
+        // Several scripts may name the same paths.
+        let keeps_paths = is_whole && self.has_one_summary();
+        let parts = self.test.parts.as_ref();
         let input = WholeTest {
             summary_of,
             metrics_of_all: metrics_json,
@@ -100,12 +106,13 @@ impl Measuring<'_> {
             is_on_terminal: self.options.is_on_terminal(),
             shows_log: self.test.reads_log(),
             writes_files,
-            writes_users_names: self.test.writes_users_names(self.options),
-            summary_export: users_export(&self.test.command).filter(|_| writes_files),
+            parts: json!(parts.map(|parts| parts.for_summary(is_whole, keeps_paths))),
+            summary_export: users_export(&self.test.command)
+                .filter(|_| writes_files && (keeps_paths || !is_whole)),
         };
         let mut variables = self.options.variables();
         for (name, value) in &mut variables {
-            if *name == "TMINUS_RUNNER" && summary_of == SummaryOf::AllRunners {
+            if *name == "TMINUS_RUNNER" && is_whole {
                 // This lets the script distinguish this call from the one for a single runner.
                 *value = "all".to_owned();
             }

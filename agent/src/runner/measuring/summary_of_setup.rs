@@ -11,7 +11,6 @@ use tracing::warn;
 use super::Measuring;
 use super::own_metrics::metrics_for_script;
 use super::results::runner_result;
-use crate::k6::named_files::name_in_files;
 use crate::k6::whole_test::SummaryOf;
 
 /// The runner that creates this file in the shared directory writes the summary.
@@ -40,7 +39,7 @@ impl Measuring<'_> {
     fn claim_summary_of_setup(&self) -> bool {
         // Otherwise k6 has written the files itself, or is not on the user's machine.
         let is_local_warm_up = self.options.is_local() && self.options.settings.is_warm_up;
-        let are_paths_unused = name_in_files().is_some() || is_local_warm_up;
+        let are_paths_unused = self.test.parts.is_some() || is_local_warm_up;
         are_paths_unused
             && self.has_one_summary()
             && File::create_new(self.test.marker.with_file_name(CLAIM)).is_ok()

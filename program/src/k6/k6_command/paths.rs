@@ -2,7 +2,7 @@
 
 use std::env;
 use std::ffi::OsString;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 /// Flags that name a file to write.
 pub const WRITING_FLAGS: [&str; 4] = ["console-output", "log-output", "out", "summary-export"];
@@ -136,22 +136,10 @@ fn strip_path_prefix(text: &str) -> Option<&str> {
         .find_map(|prefix| text.strip_prefix(prefix))
 }
 
-/// `results/rows.runner-1.csv` for `results/rows.csv`. None if the user has already named the file after the runner, or
-/// gave it a directory such as `runner-1/`, or if the path leads to standard output or a device.
-pub fn path_of_runner(path: &Path, runner: &str) -> Option<PathBuf> {
-    let is_not_a_file =
-        path == Path::new("-") || path.as_os_str().is_empty() || path.starts_with("/dev");
-    let file_name = path.file_name().unwrap_or_default().to_string_lossy();
-    let is_in_own_directory = path.parent().is_some_and(|parent| parent.ends_with(runner));
-    if is_not_a_file || file_name.contains(runner) || is_in_own_directory {
-        return None;
-    }
-    // Replace the extension with the runner's name, then append the original extension again.
-    let with_runner = path.with_extension(runner);
-    Some(match path.extension() {
-        Some(extension) => with_runner.with_added_extension(extension),
-        None => with_runner,
-    })
+/// False for the standard streams, and for devices.
+pub fn is_file(path: &str) -> bool {
+    let is_device = path.starts_with("/dev/") && !path.starts_with("/dev/shm/");
+    !matches!(path, "" | "-" | "stdout" | "stderr") && !is_device
 }
 
 #[cfg(test)]
@@ -159,27 +147,6 @@ mod tests {
     use std::ffi::OsStr;
 
     use super::*;
-
-    #[test]
-    fn the_file_of_a_runner_has_its_name() {
-        for (path, name) in [
-            ("rows.csv", Some("rows.runner-1.csv")),
-            ("../results/rows.csv", Some("../results/rows.runner-1.csv")),
-            ("/tmp/rows", Some("/tmp/rows.runner-1")),
-            ("rows.runner-1.csv", None),
-            ("results/runner-1/rows.csv", None),
-            ("/actions-runner-1/rows.csv", Some("/actions-runner-1/rows.runner-1.csv")),
-            ("/home/runner-1/shop/rows.csv", Some("/home/runner-1/shop/rows.runner-1.csv")),
-            ("/dev/stderr", None),
-            ("-", None),
-        ] {
-            assert_eq!(
-                path_of_runner(Path::new(path), "runner-1"),
-                name.map(PathBuf::from),
-                "{path}"
-            );
-        }
-    }
 
     #[test]
     fn only_a_path_is_rewritten_in_a_value() {

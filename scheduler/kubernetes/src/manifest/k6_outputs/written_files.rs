@@ -9,8 +9,8 @@ use k8s_openapi::api::core::v1::{PodSpec, VolumeMount};
 use model::Error;
 use program::guessed_k6::{read_command, starts_k6_in_shell};
 use program::k6_command::{
-    ADDED_FLAGS, Piece, WRITING_FLAGS, WRITING_SETTINGS_WITHOUT_FLAG, outputs_in_config, pieces,
-    variable_for_flag, with_default_path,
+    ADDED_FLAGS, Piece, WRITING_FLAGS, WRITING_SETTINGS_WITHOUT_FLAG, is_file, outputs_in_config,
+    pieces, variable_for_flag, with_default_path,
 };
 use program::{K6Command, read_text, warn_once};
 use serde_json::{Value, json};
@@ -171,12 +171,6 @@ fn values_of<'a>(setting: &str, k6: &'a K6Command, container: &'a PodContainer) 
     let of_env_flag = last_to_first.find_map(|variable| variable.strip_prefix(&prefix));
     let value = of_env_flag.or(container.variable(&name));
     value.into_iter().collect()
-}
-
-/// False for standard output, and for devices.
-fn is_file(path: &str) -> bool {
-    let is_device = path.starts_with("/dev/") && !path.starts_with("/dev/shm/");
-    !path.is_empty() && path != "-" && !is_device
 }
 
 fn fate(path: &str, container: &PodContainer, pod: &PodSpec, runners: usize) -> Fate {

@@ -17,16 +17,5 @@ export function handleSummary(data) {
     console.info(logMarker);
   }
   const files = script.handleSummary(data);
-  return files instanceof Promise ? files.then(withNames) : withNames(files);
-}
-
-function withNames(files) {
-  if (files === undefined || files === null) {
-    return files;
-  }
-  const named = {};
-  for (const [path, content] of Object.entries(files)) {
-    addFile(named, path, content);
-  }
-  return named;
+  return files instanceof Promise ? files.then(asParts) : asParts(files);
 }

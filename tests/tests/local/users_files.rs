@@ -1,0 +1,120 @@
+//! A path that the user names for k6 has the whole test or nothing, however many runners there are.
+
+use std::fs;
+use std::process::Command;
+
+use tminus_tests::{Local, Mode, Process, Run, k6, test_in_both_modes};
+
+test_in_both_modes!(
+    the_users_directory_has_only_files_of_the_whole_test,
+    a_path_that_differs_between_the_runners_stays,
+    runners_that_cannot_join_their_samples_refuse_to_share_a_file,
+);
+
+const SHOP: &str = "
+export const options = { iterations: 5 };
+export default function () { console.log('ordered'); }
+export function handleSummary(data) {
+  return { [__ENV.REPORT || 'files/report.txt']: `${data.metrics.iterations.values.count} orders` };
+}
+";
+const ITERATION: &str = r#""metric":"iterations","type":"Point""#;
+
+fn project() -> Local {
+    let local = Local::default();
+    fs::write(local.directory.path().join("shop.js"), SHOP).unwrap();
+    fs::create_dir(local.directory.path().join("files")).unwrap();
+    local
+}
+
+fn run_line(local: &Local, options: &str, line: &str) -> String {
+    Process::start(local.command(&[], options).args(["--", "sh", "-ec", line])).ends_with(0)
+}
+
+fn read(local: &Local, file: &str) -> String {
+    fs::read_to_string(local.directory.path().join(file)).unwrap_or_default()
+}
+
+fn the_users_directory_has_only_files_of_the_whole_test(mode: Mode) {
+    for command_runs in ["once", "per-runner"] {
+        let local = project();
+        for name in ["report.txt", "export.json", "samples.json"] {
+            fs::write(local.directory.path().join("files").join(name), ITERATION).unwrap();
+        }
+        // The copy shows what the command's next step finds.
+        let line = "K6_SUMMARY_EXPORT=files/export.json k6 run --out json=files/samples.json \
+            --out csv=files/rows.csv.gz --console-output files/console.log --log-output file=files/k6.log shop.js
+            cp -r files seen$TMINUS_INDEX; gunzip seen$TMINUS_INDEX/rows.csv.gz; rm seen$TMINUS_INDEX/k6.log";
+        let options = mode.with(&format!("--runners 2 --command-runs {command_runs}"));
+        let output = run_line(&local, &options, line);
+
+        let copies: &[&str] = if command_runs == "once" { &["seen"] } else { &["seen0", "seen1"] };
+        for copy in copies {
+            let count = |name: &str, text| {
+                read(&local, &format!("{copy}/{name}"))
+                    .matches(text)
+                    .count()
+            };
+            assert_eq!(count("samples.json", ITERATION), 10, "{output}");
+            assert_eq!(count("rows.csv", "\niterations,"), 10, "{output}");
+            assert_eq!(count("rows.csv", "metric_name"), 1, "{output}");
+            assert_eq!(count("console.log", "ordered"), 10, "{output}");
+            assert_eq!(count("report.txt", "10 orders"), mode.choose(1, 0), "{output}");
+            assert_eq!(count("export.json", "\"count\": 10,"), mode.choose(1, 0), "{output}");
+            let files = fs::read_dir(local.directory.path().join(copy)).unwrap();
+            assert_eq!(files.count(), mode.choose(5, 3), "{output}");
+        }
+        for part in ["out/parts/report.runner-1.txt", "out/parts/report.runner-2.txt"] {
+            assert_eq!(read(&local, part), "5 orders", "{output}");
+            assert_eq!(output.contains(part), mode == Mode::StartOnly, "{output}");
+        }
+    }
+}
+
+fn a_path_that_differs_between_the_runners_stays(mode: Mode) {
+    let local = project();
+    let line = "mkdir of$TMINUS_INDEX; cd of$TMINUS_INDEX
+        k6 run -e REPORT=report.txt --summary-export export.json --out json=samples.json ../shop.js
+        cat report.txt export.json samples.json >seen";
+    let output = run_line(&local, &mode.with("--runners 2"), line);
+    for file in ["of0/seen", "of1/seen"] {
+        let seen = read(&local, file);
+        assert!(
+            seen.starts_with("5 orders{") && seen.contains("\"count\": 5,"),
+            "{seen}\n{output}"
+        );
+        assert_eq!(seen.matches(ITERATION).count(), 5, "{output}");
+    }
+}
+
+#[test]
+fn each_script_has_the_files_that_only_it_writes() {
+    let local = project();
+    fs::write(local.directory.path().join("pay.js"), "export default () => {};").unwrap();
+    fs::write(local.directory.path().join("export.json"), "yesterday").unwrap();
+    let options = "shop.js pay.js --runners 2 --warm-up 100% -- --summary-export export.json";
+    let output = local.start(&[], options).ends_with(0);
+    assert_eq!(read(&local, "files/report.txt"), "10 orders", "{output}");
+    assert!(!local.directory.path().join("export.json").exists(), "{output}");
+    assert!(output.contains("parts/export.pay-2.json"), "{output}");
+}
+
+fn runners_that_cannot_join_their_samples_refuse_to_share_a_file(mode: Mode) {
+    for (names, code, iterations) in [(["a", "a"], 64, 0), (["a", "b"], 0, 5)] {
+        let (local, run) = (project(), Run::default());
+        let _agents = [0, 1].map(|index| {
+            let mut agent = run.join(Command::new(&run.agent));
+            agent
+                .args(["--ntp=none", &format!("--runner=r{index}"), "--"])
+                .arg(k6())
+                .args(["run", &format!("--out=json={}.json", names[index]), "shop.js"]);
+            Process::start(agent.current_dir(&local.directory))
+        });
+        let options = mode.with("--runners 2 --lead 1s --wait");
+        let output = run
+            .start(&options.split_whitespace().collect::<Vec<_>>())
+            .ends_with(code);
+        assert_eq!(output.contains("a.json"), code != 0, "{output}");
+        assert_eq!(read(&local, "a.json").matches(ITERATION).count(), iterations, "{output}");
+    }
+}
