@@ -28,5 +28,5 @@ pub use locking::lock;
 pub use log_commands::without_commands;
 pub use logging::{Output, log, warn_if_it_lasts, warn_of_runner, warn_once};
 pub use signals::Signals;
-pub use text::{decode, decode_text, read_text, shell_quoted};
+pub use text::{Decoded, decode, read_text, shell_quoted};
 pub use threads::check_threads;

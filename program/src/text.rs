@@ -27,9 +27,3 @@ pub fn read_text(file: impl AsRef<Path>) -> io::Result<String> {
 pub fn shell_quoted(text: &str) -> String {
     shlex::try_quote(text).unwrap_or_default().into_owned()
 }
-
-/// None if some bytes are no text.
-pub fn decode_text(content: Vec<u8>) -> Option<String> {
-    let decoded = decode(&content);
-    (!decoded.has_errors).then_some(decoded.text)
-}

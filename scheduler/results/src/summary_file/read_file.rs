@@ -5,7 +5,7 @@ use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use program::decode_text;
+use program::{Decoded, decode};
 use protocol::clean::clean_text;
 use serde_json::Value;
 
@@ -45,8 +45,8 @@ impl SummaryFile {
 
     /// Also reads a list of tests, or a comparison. Empty if the file cannot be read.
     pub fn read_any(path: &Path) -> Self {
-        let text = read_if_small(path).ok().and_then(decode_text);
-        let json = serde_json::from_str(&text.unwrap_or_default());
+        let text = decode(&read_if_small(path).unwrap_or_default()).text;
+        let json = serde_json::from_str(&text);
         json.and_then(Self::migrate).unwrap_or_default()
     }
 
@@ -66,7 +66,10 @@ impl SummaryFile {
 
     /// `path`: where it was read.
     pub fn parse(content: Vec<u8>, path: &Path) -> Result<Self, String> {
-        let text = decode_text(content).ok_or("it is no text in UTF-8 or UTF-16")?;
+        let Decoded { text, has_errors } = decode(&content);
+        if has_errors {
+            return Err("it is no text in UTF-8 or UTF-16".to_owned());
+        }
         let mut json: Value = serde_json::from_str(&text)
             .map_err(|error| format!("it is not JSON ({error}): {FILE_THAT_IS_MEANT}"))?;
         check_format(&json)?;
@@ -121,15 +124,16 @@ fn read_if_small(path: &Path) -> Result<Vec<u8>, String> {
 /// Recognises the files that people mistake for a result, and that can be huge.
 fn check_beginning(beginning: &[u8]) -> Result<(), String> {
     const GZIP: [u8; 2] = [0x1f, 0x8b];
-    let first_line = beginning.split(|byte| *byte == b'\n').next();
-    let first: Value = serde_json::from_slice(first_line.unwrap_or_default()).unwrap_or_default();
+    let text = decode(beginning).text;
+    let first_line = text.lines().next().unwrap_or_default();
+    let first: Value = serde_json::from_str(first_line).unwrap_or_default();
     let what = if beginning.is_empty() {
         "it is empty"
     } else if beginning.starts_with(&GZIP) {
         "it is compressed"
     } else if first["type"] == "Metric" || first["type"] == "Point" {
         "it has the samples of k6's --out json, and no summary"
-    } else if beginning.starts_with(b"metric_name,timestamp,") {
+    } else if text.starts_with("metric_name,timestamp,") {
         "it has the samples of k6's --out csv, and no summary"
     } else {
         return Ok(());
