@@ -35,18 +35,25 @@ pub fn weigh_overload(values: &mut Vec<ComparedValue>, now: &SummaryFile, before
     }
     deny_gains_beside_failures(values);
 
-    // A target that takes more load meets its next bottleneck, so the gate judges no loss that comes with that gain.
-    let gains = || {
-        values
-            .iter()
-            .filter(|value| value.meaning() == Meaning::Better)
-    };
-    let takes_more_load = gains().any(|gain| gain.now.role != Role::Time);
-    let has_higher_limit = gains().any(|gain| gain.now.name.topic == Topic::HeldLoad);
+    let gains: Vec<_> = values
+        .iter()
+        .filter(|value| value.meaning() == Meaning::Better)
+        .cloned()
+        .collect();
     for value in values {
-        let is_excused = (takes_more_load && value.now.role == Role::Time)
-            || (has_higher_limit && value.now.name.topic == Topic::HighestLoad);
+        let is_excused = gains.iter().any(|gain| comes_with(value, gain));
         value.now.is_judged = value.meaning() == Meaning::Worse && !is_excused;
+    }
+}
+
+/// A target that gets past one bottleneck meets the next, so the gate does not judge a loss that comes with such a gain.
+fn comes_with(loss: &ComparedValue, gain: &ComparedValue) -> bool {
+    let is_larger_time = gain.now.name.topic != Topic::TimeAtHighestLoad
+        && gain.before.median / gain.now.number > loss.now.number / loss.before.median;
+    if loss.now.role == Role::Time {
+        gain.now.role != Role::Time || is_larger_time
+    } else {
+        loss.now.name.topic == Topic::HighestLoad && gain.now.name.topic == Topic::HeldLoad
     }
 }
 
