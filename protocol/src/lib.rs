@@ -49,9 +49,10 @@ pub use measurements::{Check, Kind, Metric, RunnerResult, checks, keep_worst_che
 pub use names::{RunnerName, StageName};
 pub use report::clean;
 pub use report::clock_steps::ClockSteps;
+pub use report::exported_metric::{Emptiness, ExportedMetric, is_same_statistic};
 pub use report::k6_counters::{Work, WorkOverTime};
 pub use report::k6_totals::{FailureThreshold, MissingTotals, RunnerTotals, TotalCounts};
-pub use report::load_details::{Emptiness, ExportedRate, ExportedThreshold, LoadDetails};
+pub use report::load_details::{ExportedThreshold, LoadDetails, MAX_EXPORTED_METRICS};
 pub use report::repeated_number::RepeatedNumber;
 pub use report::reported_end::ReportedEnd;
 pub use report::runner_health::{CpuSpike, CpuUse, Health, MemoryUse, SPIKE_DURATION};

@@ -214,7 +214,7 @@ pub struct Metric {
 /// The field of a Gauge that says when it got its `value`, in seconds after the runner's start.
 pub const SET_AT: &str = "set_at";
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Kind {
     Counter,

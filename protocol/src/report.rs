@@ -3,6 +3,7 @@
 
 pub mod clean;
 pub mod clock_steps;
+pub mod exported_metric;
 pub mod k6_counters;
 pub mod k6_totals;
 pub mod load_details;

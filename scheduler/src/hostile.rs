@@ -286,9 +286,17 @@ fn report() -> Value {
     report["loadDetails"] = json!({
         "exceptions": 1,
         "medianIterationSeconds": 0.1,
-        "thresholds": [{"metric": HARMFUL_TEXT, "expression": "p(95)<1", "isMissed": true, "value": 2, "isTime": true}, {
-            "metric": "errors", "expression": "rate<0.1", "value": 0.5, "count": 1, "samples": {"passes": 1, "fails": 1},
-        }],
+        "thresholds": [
+            {"metric": HARMFUL_TEXT, "expression": "p(95)<1", "isMissed": true},
+            {"metric": "errors", "expression": "rate<0.1"},
+        ],
+        "metrics": {
+            HARMFUL_TEXT: {"statistics": {"p(95)": 2, HARMFUL_TEXT: 1}, "isTime": true},
+            "errors": {"statistics": {"passes": 1, "fails": 1, "value": 0.5}},
+            "orders": {"statistics": {"count": 2, "rate": 1}},
+        },
+        "omittedMetrics": 1,
+        "checks": [{"path": HARMFUL_TEXT, "passes": 1, "fails": 1}],
         "plan": {HARMFUL_TEXT: {"start": 1, "plannedSeconds": 9, "planned": 90, "dueAtEnd": 1, "loopingVus": 2}},
     });
     report["health"] = json!({

@@ -76,10 +76,10 @@ impl KnownMetrics {
         Some(self.by_name.get(name)?.kind)
     }
 
-    /// `name` may have tags. False if the metric is unknown.
-    pub fn is_time(&self, name: &str) -> bool {
-        let info = self.by_name.get(without_tags(name));
-        info.is_some_and(|info| info.unit() == Some("time"))
+    /// `name` may have tags. None if the metric is unknown.
+    pub fn is_time(&self, name: &str) -> Option<bool> {
+        let info = self.by_name.get(without_tags(name))?;
+        Some(info.unit() == Some("time"))
     }
 
     /// Adds the types in a response from k6's `/v1/metrics`.

@@ -4,6 +4,7 @@
 
 pub mod added_thresholds;
 pub mod archive;
+mod declared_trends;
 mod module_reader;
 mod name;
 mod name_flow;

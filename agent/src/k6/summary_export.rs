@@ -1,4 +1,4 @@
-//! The file of k6's `--summary-export`, and the totals in it.
+//! The file of k6's `--summary-export`, and the numbers in it.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File, Permissions};
@@ -8,16 +8,16 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
 use program::K6Command;
+use program::url_text::name_without_secrets;
 use protocol::parts::modified;
 use protocol::{
-    Condition, Emptiness, ExportedRate, ExportedThreshold, MissingTotals, RunnerTotals, TotalCounts,
+    Check, Condition, ExportedMetric, ExportedThreshold, MissingTotals, RunnerTotals, TotalCounts,
+    checks,
 };
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use tempfile::TempDir;
-
-use super::known_metrics::KnownMetrics;
 
 pub const EXPORT_VARIABLE: &str = "K6_SUMMARY_EXPORT";
 /// Reading a larger export would delay the runner's last report.
@@ -54,7 +54,7 @@ impl SummaryExport {
     }
 
     /// Call this after k6 exits.
-    pub fn read(&self) -> Result<ExportedMetrics, MissingTotals> {
+    pub fn read(&self) -> Result<ExportedSummary, MissingTotals> {
         let path = self.written_file().ok_or(MissingTotals::NotWritten)?;
         let file = File::open(path).map_err(|_| MissingTotals::Unreadable)?;
         if file.metadata().is_ok_and(|file| file.len() == 0) {
@@ -77,13 +77,19 @@ pub fn users_export(k6: &K6Command) -> Option<String> {
 
 /// Everything else in the file is skipped, and takes up no memory.
 #[derive(Deserialize)]
-struct ExportedSummary {
-    metrics: ExportedMetrics,
+pub struct ExportedSummary {
+    /// By name. They include the submetrics that have thresholds.
+    metrics: BTreeMap<String, Value>,
+    /// k6's tree of groups and checks.
+    #[serde(default)]
+    root_group: Value,
 }
 
-/// By name. They include the submetrics that have thresholds.
-#[derive(Deserialize)]
-pub struct ExportedMetrics(BTreeMap<String, Value>);
+#[derive(Clone, Copy, Deserialize)]
+struct ExportedRate {
+    passes: u64,
+    fails: u64,
+}
 
 #[derive(Clone, Copy, Deserialize)]
 struct ExportedCounter {
@@ -92,20 +98,19 @@ struct ExportedCounter {
 }
 
 /// None if the export is incomplete, or has the format of `--new-machine-readable-summary`.
-fn parse(export: impl Read) -> Option<ExportedMetrics> {
-    let ExportedSummary { metrics } = serde_json::from_reader(export).ok()?;
-    Some(metrics)
+fn parse(export: impl Read) -> Option<ExportedSummary> {
+    serde_json::from_reader(export).ok()
 }
 
-impl ExportedMetrics {
+impl ExportedSummary {
     /// The time by which k6 has divided its Counters. None if all are 0.
     pub fn seconds(&self) -> Option<f64> {
-        self.0.values().find_map(seconds_of_counter)
+        self.metrics.values().find_map(seconds_of_counter)
     }
 
     /// Divides each Counter by this much more time, and judges the thresholds on its `rate` again.
     pub fn add_time(&mut self, time: Duration) {
-        for counter in self.0.values_mut().filter(|_| !time.is_zero()) {
+        for counter in self.metrics.values_mut().filter(|_| !time.is_zero()) {
             let Some((count, seconds)) = sum_of_counter(counter).zip(seconds_of_counter(counter))
             else {
                 continue;
@@ -125,7 +130,7 @@ impl ExportedMetrics {
 
     pub fn has_missed_threshold(&self) -> bool {
         let by_metric = self
-            .0
+            .metrics
             .values()
             .filter_map(|metric| metric["thresholds"].as_object());
         by_metric
@@ -135,33 +140,50 @@ impl ExportedMetrics {
 
     /// How many requests have failed in a submetric such as `http_req_failed{name:login}`.
     pub fn failed_requests_of(&self, submetric: &str) -> Option<u64> {
-        self.0.get(submetric)?["passes"].as_u64()
+        self.metrics.get(submetric)?["passes"].as_u64()
     }
 
     /// None if `summaryTrendStats` leaves it out, or if no iteration has finished.
     pub fn median_iteration_seconds(&self) -> Option<f64> {
-        let durations = self.0.get("iteration_duration")?;
+        let durations = self.metrics.get("iteration_duration")?;
         let milliseconds = durations["med"].as_f64().or(durations["p(50)"].as_f64())?;
         // k6 lists a Trend without samples as zeros, if it has a threshold.
         (milliseconds > 0.0).then_some(milliseconds / 1e3)
     }
 
-    /// `known`: says which metrics are times, because the export does not.
-    pub fn thresholds(&self, known: &KnownMetrics) -> Vec<ExportedThreshold> {
+    pub fn thresholds(&self) -> Vec<ExportedThreshold> {
         let mut all = Vec::new();
-        for (name, metric) in &self.0 {
+        for (name, metric) in &self.metrics {
             for (expression, is_missed) in metric["thresholds"].as_object().into_iter().flatten() {
                 all.extend(is_missed.as_bool().map(|is_missed| ExportedThreshold {
                     metric: name.clone(),
                     expression: expression.clone(),
                     is_missed,
-                    emptiness: emptiness(metric),
-                    value: judged_value(metric, expression),
-                    count: sum_of_counter(metric),
-                    samples: ExportedRate::deserialize(metric).ok(),
-                    is_time: known.is_time(name),
                 }));
             }
+        }
+        all
+    }
+
+    /// `is_time`: whether the metric with this name holds times.
+    pub fn metrics(&self, is_time: impl Fn(&str) -> bool) -> BTreeMap<String, ExportedMetric> {
+        let mut all = BTreeMap::new();
+        for (name, metric) in &self.metrics {
+            let fields = metric.as_object().into_iter().flatten();
+            // k6 writes `null` for an infinite number.
+            let statistics = fields
+                .filter_map(|(statistic, value)| Some((statistic.clone(), value.as_f64()?)))
+                .collect();
+            all.insert(name.clone(), ExportedMetric { statistics, is_time: is_time(name) });
+        }
+        all
+    }
+
+    pub fn checks(&self) -> Vec<Check> {
+        let mut all = checks(&self.root_group);
+        for check in &mut all {
+            let names: Vec<_> = check.path.split("::").map(name_without_secrets).collect();
+            check.path = names.join("::");
         }
         all
     }
@@ -196,17 +218,8 @@ impl ExportedMetrics {
     }
 
     fn metric<T: DeserializeOwned>(&self, name: &str) -> serde_json::Result<Option<T>> {
-        Option::deserialize(self.0.get(name).unwrap_or(&Value::Null))
+        Option::deserialize(self.metrics.get(name).unwrap_or(&Value::Null))
     }
-}
-
-/// None if the export lacks the threshold's statistic: a Trend has only those of `summaryTrendStats`.
-fn judged_value(metric: &Value, expression: &str) -> Option<f64> {
-    let statistic = Condition::parse(expression)?.statistic;
-    let is_rate = metric.get("passes").is_some();
-    // The export calls a Rate's `rate` its `value`.
-    let key = if is_rate { "value" } else { statistic };
-    metric[key].as_f64()
 }
 
 /// None for other metrics. A Trend can have a `count` too, but no `rate`.
@@ -218,19 +231,6 @@ fn sum_of_counter(metric: &Value) -> Option<f64> {
 fn seconds_of_counter(metric: &Value) -> Option<f64> {
     let seconds = sum_of_counter(metric)? / metric["rate"].as_f64()?;
     seconds.is_normal().then_some(seconds)
-}
-
-/// The export does not name a metric's type, but only a Rate has `passes`, and only a Counter `rate`.
-fn emptiness(metric: &Value) -> Option<Emptiness> {
-    let fields = metric.as_object()?;
-    let mut numbers = fields.values().filter_map(Value::as_f64);
-    if fields.contains_key("rate") || numbers.any(|number| number != 0.0) {
-        None
-    } else if fields.contains_key("passes") {
-        Some(Emptiness::RateWithoutSamples)
-    } else {
-        Some(Emptiness::OnlyZeros)
-    }
 }
 
 #[cfg(test)]
@@ -261,66 +261,24 @@ mod tests {
     }
 
     #[test]
-    fn an_export_says_which_thresholds_were_missed_and_by_which_values() {
-        for (name, mut metric, expression, mut expected) in [
-            (
-                "http_req_duration{name:pay}",
-                json!({"p(95)": 41.5, "count": 3}),
-                "p(95) < 9",
-                json!({"value": 41.5, "isTime": true}),
-            ),
-            ("http_req_duration", json!({"p(95)": 41.5}), "p(99)<9", json!({"isTime": true})),
-            ("items", json!({"avg": 3.0}), "avg<2", json!({"value": 3.0})),
-            (
-                "errors",
-                json!({"count": 2.5, "rate": 0.5}),
-                "rate<0.1",
-                json!({"value": 0.5, "count": 2.5}),
-            ),
-            (
-                "paid",
-                json!({"passes": 1, "fails": 3, "value": 0.25}),
-                "rate>0.9",
-                json!({"value": 0.25, "samples": {"passes": 1, "fails": 3}}),
-            ),
-            (
-                "free",
-                json!({"value": 2, "min": 1, "max": 9}),
-                "value>5",
-                json!({"value": 2.0}),
-            ),
-        ] {
-            metric["thresholds"] = json!({expression: true});
-            let export = json!({"metrics": {name: metric}}).to_string();
-            let thresholds = parse(export.as_bytes())
-                .unwrap()
-                .thresholds(&KnownMetrics::default());
-            expected["metric"] = name.into();
-            expected["expression"] = expression.into();
-            expected["isMissed"] = true.into();
-            assert_eq!(json!(thresholds), json!([expected]));
-        }
+    fn all_metrics_and_thresholds_are_taken_from_an_export() {
+        let export = parse(EXPORT.as_bytes()).unwrap();
+        let metrics = export.metrics(|name| name == "http_req_duration");
+        assert_eq!(metrics.len(), 5);
+        let expected = json!({"statistics": {"p(99)": 41.5, "count": 10.0}, "isTime": true});
+        assert_eq!(json!(metrics["http_req_duration"]), expected);
+        let expected =
+            json!([{"metric": "http_req_duration", "expression": "p(99)<9", "isMissed": true}]);
+        assert_eq!(json!(export.thresholds()), expected);
     }
 
     #[test]
-    fn only_a_rate_shows_that_it_has_no_samples() {
-        for (metric, expected) in [
-            (
-                json!({"passes": 0, "fails": 0, "value": 0}),
-                Some(Emptiness::RateWithoutSamples),
-            ),
-            (json!({"passes": 0, "fails": 9, "value": 0}), None),
-            (json!({"count": 0, "rate": 0}), None),
-            (
-                json!({"med": 0, "max": 0, "thresholds": {"max<1": false}}),
-                Some(Emptiness::OnlyZeros),
-            ),
-            (json!({"med": 0, "max": 0, "count": 3}), None),
-            (json!({"value": 0, "min": 0, "max": 0}), Some(Emptiness::OnlyZeros)),
-            (json!({"value": 0, "min": -1, "max": 0}), None),
-        ] {
-            assert_eq!(emptiness(&metric), expected, "{metric}");
-        }
+    fn a_check_has_its_groups_but_no_secret_of_a_url() {
+        let check = json!({"path": "::pay::https://me:hunter2@shop/pay?token=hunter2 is 200", "passes": 1, "fails": 2});
+        let export =
+            json!({"metrics": {}, "root_group": {"groups": {"pay": {"checks": {"a": check}}}}});
+        let name = parse(export.to_string().as_bytes()).unwrap().checks()[0].name();
+        assert!(name.starts_with("pay › https://") && !name.contains("hunter2"), "{name}");
     }
 
     #[test]

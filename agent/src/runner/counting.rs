@@ -59,8 +59,8 @@ impl K6Counters {
         }
     }
 
-    /// A paused k6 lists the metrics that have thresholds, and has no samples to sort for that. If it does not answer,
-    /// as with v0.57 and a threshold on a Counter, the values of the script's own Trends have no unit.
+    /// A paused k6 lists the metrics that have thresholds, and has no samples to sort for that. v0.57 does not answer
+    /// if a Counter has a threshold.
     pub async fn learn_from_paused_k6(&self, api: &Api) {
         if let Some(answer) = api.metrics().await {
             self.known_metrics.borrow_mut().learn(&answer);

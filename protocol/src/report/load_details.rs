@@ -1,17 +1,30 @@
 //! What a runner's last report says besides its totals, with `--start-only`.
 
-use std::ops::Not;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::clean::{clean_count, clean_map, clean_metric_name, clean_number, clean_text};
-use crate::Condition;
+use super::clean::{
+    clean_count, clean_map, clean_metric_name, clean_names, clean_number, clean_text,
+};
+use super::exported_metric::ExportedMetric;
 use crate::measurements::{Scenario, Scenarios};
+use crate::{Check, Condition, MAX_THRESHOLDS, built_in_kind};
 
-/// Enough for [`MAX_THRESHOLDS`](crate::MAX_THRESHOLDS) of 400 characters each.
+/// Enough for [`MAX_THRESHOLDS`] of 400 characters each.
 const MAX_THRESHOLD_BYTES: usize = 512 << 10;
-/// About what a threshold takes up besides its texts.
-const THRESHOLD_OVERHEAD: usize = 96;
+/// Compressed, these take up about a third of a Lease.
+const MAX_METRIC_BYTES: usize = 352 << 10;
+const MAX_CHECK_BYTES: usize = 24 << 10;
+/// About what a threshold, a metric or a check takes up besides its texts and statistics.
+const OVERHEAD: usize = 48;
+/// A report has room for this many metrics, with k6's usual statistics and names of up to 80 bytes.
+pub const MAX_EXPORTED_METRICS: usize = MAX_THRESHOLDS + 100;
+/// The same for checks, with names of up to 70 bytes.
+const MAX_CHECKS: usize = 200;
+/// The path of the sum of the checks that a report has no room for.
+const OTHER_CHECKS: &str = "::(other checks)";
 /// The plan of a script with more scenarios is unknown.
 const MAX_SCENARIOS: usize = 100;
 
@@ -24,9 +37,15 @@ pub struct LoadDetails {
     pub k6_seconds: Option<f64>,
     /// None unless k6's export has it.
     pub median_iteration_seconds: Option<f64>,
-    /// Empty without k6's export.
+    /// This field and the next three are empty without k6's export.
     #[serde(with = "super::packed_list")]
     pub thresholds: Vec<ExportedThreshold>,
+    /// By name. They include the submetrics that have thresholds.
+    #[serde(with = "super::packed_list")]
+    pub metrics: BTreeMap<String, ExportedMetric>,
+    /// How many further metrics the report has no room for.
+    pub omitted_metrics: usize,
+    pub checks: Vec<Check>,
     /// This runner's part of each scenario, in which nothing is counted. Empty if it is unknown.
     pub plan: Scenarios,
 }
@@ -39,41 +58,10 @@ pub struct ExportedThreshold {
     pub metric: String,
     pub expression: String,
     pub is_missed: bool,
-    /// None if its metric has samples or is a Counter.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub emptiness: Option<Emptiness>,
-    /// The statistic that the expression names. None if the export lacks it.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub value: Option<f64>,
-    /// The sum of its metric, if that is a Counter.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub count: Option<f64>,
-    /// The samples of its metric, if that is a Rate.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub samples: Option<ExportedRate>,
-    /// Whether the values of its metric are times in ms.
-    #[serde(skip_serializing_if = "Not::not")]
-    pub is_time: bool,
-}
-
-/// How many samples of a Rate were true, and how many false.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ExportedRate {
-    pub passes: u64,
-    pub fails: u64,
-}
-
-/// Why a metric in k6's export seems to have no samples.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub enum Emptiness {
-    RateWithoutSamples,
-    /// A Trend or a Gauge looks the same without samples as with samples of 0.
-    OnlyZeros,
 }
 
 impl LoadDetails {
-    /// Makes them safe to show and to calculate with. Of too many thresholds, the missed ones stay.
+    /// Makes them safe to show and to calculate with, and small enough for a report.
     pub fn clean(&mut self) {
         self.exceptions = self.exceptions.map(clean_count);
         self.median_iteration_seconds = self.median_iteration_seconds.map(clean_number);
@@ -81,41 +69,102 @@ impl LoadDetails {
             self.plan.clear();
         }
         clean_map(&mut self.plan, Scenario::clean);
+        self.clean_thresholds();
+        self.clean_metrics();
+        self.clean_checks();
+    }
+
+    /// Of too many, the missed ones stay.
+    fn clean_thresholds(&mut self) {
         self.thresholds
             .sort_by_key(|threshold| !threshold.is_missed);
         let mut bytes = 0;
         self.thresholds.retain_mut(|threshold| {
-            threshold.clean();
-            bytes += threshold.memory();
+            threshold.metric = clean_metric_name(&threshold.metric);
+            threshold.expression = clean_text(&threshold.expression);
+            bytes += threshold.bytes();
             bytes <= MAX_THRESHOLD_BYTES && Condition::parse(&threshold.expression).is_some()
         });
     }
 
+    /// Of too many, k6's own stay, and then those with thresholds. Their values do not matter, so that all runners keep
+    /// the same.
+    fn clean_metrics(&mut self) {
+        clean_names(&mut self.metrics, clean_metric_name);
+        let judged: BTreeSet<_> = self
+            .thresholds
+            .iter()
+            .map(|threshold| &threshold.metric)
+            .collect();
+        let mut all: Vec<_> = std::mem::take(&mut self.metrics).into_iter().collect();
+        all.sort_by_key(|(name, _metric)| {
+            let is_of_k6 = built_in_kind(name).is_some() && !name.contains('{');
+            (!is_of_k6, !judged.contains(name))
+        });
+        let mut bytes = 0;
+        for (name, mut metric) in all {
+            metric.clean();
+            bytes += OVERHEAD + name.len() + metric.bytes();
+            if bytes <= MAX_METRIC_BYTES && self.metrics.len() < MAX_EXPORTED_METRICS {
+                self.metrics.insert(name, metric);
+            } else {
+                self.omitted_metrics = self.omitted_metrics.saturating_add(1);
+            }
+        }
+    }
+
+    /// Of too many, those that failed most often stay, and the others are added up.
+    fn clean_checks(&mut self) {
+        let mut all = std::mem::take(&mut self.checks);
+        all.sort_by_key(|check| Reverse(check.fails));
+        let mut others = Check { path: OTHER_CHECKS.to_owned(), passes: 0, fails: 0 };
+        let mut bytes = 0;
+        for check in all {
+            let path = clean_text(&check.path);
+            let is_named = path != OTHER_CHECKS;
+            if is_named {
+                bytes += OVERHEAD + path.len();
+            }
+            if is_named && bytes <= MAX_CHECK_BYTES && self.checks.len() < MAX_CHECKS {
+                self.checks.push(Check {
+                    path,
+                    passes: clean_count(check.passes),
+                    fails: clean_count(check.fails),
+                });
+            } else {
+                others.passes = clean_count(others.passes.saturating_add(check.passes));
+                others.fails = clean_count(others.fails.saturating_add(check.fails));
+            }
+        }
+        if others.total() > 0 {
+            self.checks.push(others);
+        }
+    }
+
     /// In bytes.
     pub(crate) fn memory(&self) -> usize {
-        let thresholds = self.thresholds.iter().map(ExportedThreshold::memory);
+        let thresholds = self.thresholds.iter().map(ExportedThreshold::bytes);
+        // Each statistic is an entry of a map, which takes up about three times as much as its JSON.
+        let metrics = self
+            .metrics
+            .iter()
+            .map(|(name, metric)| OVERHEAD + name.len() + 3 * metric.bytes());
+        let checks = self.checks.iter().map(|check| OVERHEAD + check.path.len());
         let scenarios = self
             .plan
             .keys()
             .map(|name| name.len() + size_of::<Scenario>());
-        thresholds.chain(scenarios).sum()
+        thresholds
+            .chain(metrics)
+            .chain(checks)
+            .chain(scenarios)
+            .sum()
     }
 }
 
 impl ExportedThreshold {
-    fn clean(&mut self) {
-        self.metric = clean_metric_name(&self.metric);
-        self.expression = clean_text(&self.expression);
-        self.value = self.value.map(clean_number);
-        self.count = self.count.map(clean_number);
-        if let Some(samples) = &mut self.samples {
-            samples.passes = clean_count(samples.passes);
-            samples.fails = clean_count(samples.fails);
-        }
-    }
-
-    fn memory(&self) -> usize {
-        THRESHOLD_OVERHEAD + self.metric.len() + self.expression.len()
+    fn bytes(&self) -> usize {
+        OVERHEAD + self.metric.len() + self.expression.len()
     }
 }
 
@@ -129,8 +178,6 @@ mod tests {
             metric: format!("✓ passed\n{{name:{number}}}"),
             expression: "p(95)<1".to_owned(),
             is_missed: number == 4000,
-            emptiness: Some(Emptiness::RateWithoutSamples),
-            ..ExportedThreshold::default()
         };
         let mut details = LoadDetails {
             thresholds: (0..5000).map(threshold).collect(),
@@ -141,5 +188,58 @@ mod tests {
         let sent = serde_json::to_string(&details).unwrap();
         assert!(sent.len() < crate::store::LEASE_CAPACITY / 4);
         assert_eq!(serde_json::from_str::<LoadDetails>(&sent).unwrap(), details);
+    }
+
+    #[test]
+    fn of_too_many_metrics_those_of_k6_and_those_with_thresholds_stay() {
+        let trend = |number: u32| {
+            let values = (6 * number..).map(|seed| f64::from(seed).sqrt());
+            let names = ["avg", "min", "med", "max", "p(90)", "p(95)"].map(str::to_owned);
+            ExportedMetric { statistics: names.into_iter().zip(values).collect(), is_time: true }
+        };
+        let mut names: Vec<_> = (0..1998).map(|number| format!("a{number:079}")).collect();
+        names.extend(["wait", "ws_connecting"].map(str::to_owned));
+        let threshold = ExportedThreshold {
+            metric: "wait".to_owned(),
+            expression: "max<1".to_owned(),
+            is_missed: false,
+        };
+        let mut details = LoadDetails {
+            metrics: names.into_iter().zip((0..).map(trend)).collect(),
+            thresholds: vec![threshold],
+            ..LoadDetails::default()
+        };
+        details.clean();
+        assert!(
+            details.metrics.contains_key("wait") && details.metrics.contains_key("ws_connecting")
+        );
+        assert_eq!((details.metrics.len(), details.omitted_metrics), (1100, 900));
+        let sent = serde_json::to_string(&details).unwrap();
+        assert!(sent.len() < crate::store::LEASE_CAPACITY / 2, "{}", sent.len());
+        assert_eq!(
+            serde_json::from_str::<LoadDetails>(&sent)
+                .unwrap()
+                .metrics
+                .len(),
+            1100
+        );
+    }
+
+    #[test]
+    fn of_too_many_checks_the_failed_ones_keep_their_names_and_no_count_is_lost() {
+        let check = |number| Check {
+            path: format!("::check {number}"),
+            passes: 1,
+            fails: u64::from(number == 900),
+        };
+        let mut details =
+            LoadDetails { checks: (0..1000).map(check).collect(), ..LoadDetails::default() };
+        details.clean();
+        let sent = details.clone();
+        details.clean();
+        assert_eq!(details, sent, "tminus cleans what the agent has cleaned");
+        assert_eq!(details.checks[0].name(), "check 900");
+        assert_eq!(details.checks.len(), 201);
+        assert_eq!(details.checks.iter().map(Check::total).sum::<u64>(), 1001);
     }
 }

@@ -1,4 +1,4 @@
-//! For `#[serde(with)]`: compresses a long list, so that its report still fits into a Lease.
+//! For `#[serde(with)]`: compresses a long list or map, so that its report still fits into a Lease.
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de, ser};
@@ -12,16 +12,19 @@ const MAX_JSON_BYTES: u64 = 1 << 20;
 
 #[derive(Deserialize)]
 #[serde(untagged)]
-enum SentList<T> {
-    Plain(Vec<T>),
+enum SentList<List> {
+    Plain(List),
     Packed(String),
 }
 
-pub fn serialize<T: Serialize, S: Serializer>(
-    list: &[T],
+pub fn serialize<'a, List: Serialize, S: Serializer>(
+    list: &'a List,
     serializer: S,
-) -> Result<S::Ok, S::Error> {
-    if list.len() <= FEW_ITEMS {
+) -> Result<S::Ok, S::Error>
+where
+    &'a List: IntoIterator,
+{
+    if list.into_iter().count() <= FEW_ITEMS {
         return list.serialize(serializer);
     }
     let json = serde_json::to_vec(list).map_err(ser::Error::custom)?;
@@ -30,9 +33,9 @@ pub fn serialize<T: Serialize, S: Serializer>(
         .serialize(serializer)
 }
 
-pub fn deserialize<'de, T: DeserializeOwned, D: Deserializer<'de>>(
+pub fn deserialize<'de, List: DeserializeOwned, D: Deserializer<'de>>(
     deserializer: D,
-) -> Result<Vec<T>, D::Error> {
+) -> Result<List, D::Error> {
     match SentList::deserialize(deserializer)? {
         SentList::Plain(list) => Ok(list),
         SentList::Packed(packed) => {

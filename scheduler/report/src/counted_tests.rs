@@ -195,7 +195,7 @@ fn only_a_missed_threshold_with_a_test_of_its_own_spares_all_runners_ran() {
 
 #[test]
 fn a_threshold_that_judged_nothing_has_no_tick() {
-    let (rate, zeros) = (Some("rateWithoutSamples"), Some("onlyZeros"));
+    let (rate, zeros) = (Some(r#"{"passes": 0, "fails": 0, "value": 0}"#), Some(r#"{"max": 0}"#));
     for (metric, expression, of_runners, is_missed, row, is_amber) in [
         ("checks", "rate>0.9", [None, None], false, "✓ held in 2 of 2 runners", false),
         ("checks", "rate>0.9", [rate, None], false, "✓ held in 2 of 2 runners", false),
@@ -261,16 +261,20 @@ fn a_threshold_that_judged_nothing_has_no_tick() {
         ("wait", "max<9", [zeros, zeros], false, "? only zeros in 2 runners", false),
         ("wait", "max>9", [zeros, zeros], true, "✗ missed in 2 of 2 runners", false),
     ] {
-        let runners = ["a", "bb"].into_iter().zip(of_runners).map(|(name, emptiness)| {
-            let threshold = json!({"metric": metric, "expression": expression, "isMissed": is_missed, "emptiness": emptiness});
+        let runners = ["a", "bb"].into_iter().zip(of_runners).map(|(name, empty)| {
+            let statistics: Value = serde_json::from_str(empty.unwrap_or(r#"{"passes": 1, "fails": 0, "value": 1}"#)).unwrap();
+            let threshold = json!({"metric": metric, "expression": expression, "isMissed": is_missed});
+            let details = json!({"thresholds": [threshold], "metrics": {metric: {"statistics": statistics}}});
             let code = if is_missed { exit::THRESHOLDS } else { 0 };
-            runner(name, &[(2, 5)], json!({"exitCode": code, "loadDetails": {"thresholds": [threshold]}}))
+            runner(name, &[(2, 5)], json!({"exitCode": code, "loadDetails": details}))
         });
         let summary = summary(runners.collect());
         let (mark, words) = row.split_once(' ').unwrap();
-        let name = format!("{mark} {metric} {expression} ");
-        let is_row = |line: &str| line.starts_with(&name) && line.ends_with(words);
-        assert!(log(&summary).lines().any(is_row), "{}", log(&summary));
+        let log = log(&summary);
+        let (_, below_name) = log
+            .split_once(&format!("\n{mark} {metric} {expression}"))
+            .unwrap();
+        assert!(below_name.lines().nth(1).unwrap().contains(words), "{log}");
         assert_eq!(warnings_text(&summary).is_some(), is_amber, "{row}");
         assert_eq!(summary.verdict().has_failed(), is_missed, "{row}");
         let case = &junit::suites(&summary)[1].cases[0];
@@ -398,70 +402,153 @@ fn a_runner_near_its_cpu_limit_is_named_once_next_to_dropped_iterations() {
     }
 }
 
-/// The result of two runners with 4,000 iterations each, whose only threshold has these further fields.
-fn with_threshold(metric: &str, expression: &str, of_runners: [Value; 2]) -> Summary {
+/// The result of two runners with 4,000 iterations each, and these further details.
+fn with_details(of_runners: [Value; 2]) -> Summary {
     let runners = ["a", "bb"]
         .into_iter()
         .zip(of_runners)
-        .map(|(name, mut threshold)| {
-            threshold["metric"] = metric.into();
-            threshold["expression"] = expression.into();
-            runner(name, &[(2, 5)], json!({"loadDetails": {"thresholds": [threshold]}}))
+        .map(|(name, details)| {
+            // Equal totals would be from a shared file.
+            let totals =
+                json!({"iterations": 4000, "iterationsPerSecond": 400, "checks": name.len()});
+            runner(name, &[(2, 5)], json!({"loadDetails": details, "totals": totals}))
         });
     summary(runners.collect())
 }
 
+/// The same with one threshold, whose metric has these statistics.
+fn with_threshold(metric: &str, expression: &str, of_runners: [Value; 2]) -> Summary {
+    with_details(of_runners.map(|statistics| {
+        json!({
+            "thresholds": [{"metric": metric, "expression": expression}],
+            "metrics": {metric: {"statistics": statistics, "isTime": metric == "wait"}},
+        })
+    }))
+}
+
+fn rate(passes: f64, fails: f64) -> Value {
+    json!({"passes": passes, "fails": fails, "value": passes / (passes + fails).max(1.0)})
+}
+
+/// Of a test of 10 s.
+fn counter(count: f64) -> Value {
+    json!({"count": count, "rate": count / 10.0})
+}
+
 #[test]
-fn a_threshold_shows_the_lowest_and_the_highest_value_of_the_runners() {
-    let time = |value: f64| json!({"value": value, "isTime": true});
-    let share = |value: f64| json!({"value": value, "samples": {"passes": 1, "fails": 1}});
-    let plain = |value: f64| json!({"value": value});
-    let empty = |is_missed: bool| json!({"value": 0, "isTime": true, "emptiness": "onlyZeros", "isMissed": is_missed});
+fn a_threshold_shows_the_range_of_the_runners_and_their_sum() {
+    let time = |value: f64| json!({"med": value, "p(95)": value});
+    let counted = |value: f64, count: u64| json!({"med": value, "count": count});
     for (metric, expression, of_runners, expected) in [
-        ("wait", "p(95)<500", [time(104.9), time(103.2)], "103–105ms"),
-        ("wait", "p(95)>=0", [time(950.0), time(1200.0)], "950ms–1.2s"),
-        ("wait", "max<500", [time(40.0), time(40.01)], "40ms"),
-        ("wait", "max<500", [time(40.0), empty(false)], "40ms"),
-        ("wait", "max>5", [time(40.0), empty(true)], "0s–40ms"),
-        ("errors", "rate<0.1", [share(0.0), share(0.0125)], "0.00–1.25%"),
-        ("orders", "rate>5", [plain(12.0), plain(14.5)], "12/s–14.5/s"),
-        ("orders", "count>5", [plain(12.0), plain(14.0)], "12–14"),
-        ("items", "avg<5", [plain(2.5), plain(3.0)], "2.5–3"),
-        ("data_received", "count<9000", [plain(2000.0), plain(2000.0)], "2 kB"),
-        ("wait", "max<500", [empty(false), empty(false)], ""),
-        // One agent is older, or one export lacks the statistic.
-        ("wait", "p(99)<500", [time(40.0), json!({})], ""),
+        ("wait", "p(95)<500", [time(104.9), time(103.2)], &["103–105ms"][..]),
+        ("wait", "p(95)>=0", [time(950.0), time(1200.0)], &["950ms–1.2s"]),
+        ("wait", "p(50)<500", [time(40.0), time(40.01)], &["40ms"]),
+        ("wait", "med<500", [time(40.0), time(0.0)], &["0s–40ms"]),
+        ("wait", "med<500", [counted(40.0, 9), counted(0.0, 0)], &["40ms"]),
+        ("backlog", "value<9", [json!({"value": 0}), json!({"value": 5})], &["0–5"]),
+        (
+            "errors",
+            "rate<0.1",
+            [rate(0.0, 20.0), rate(1.0, 79.0)],
+            &["0.00–1.25%", "1.00%"],
+        ),
+        ("errors", "rate<0.1", [rate(0.0, 0.0), rate(1.0, 79.0)], &["1.25%", "1.25%"]),
+        ("orders", "rate>5", [counter(120.0), counter(145.0)], &["12/s–14.5/s", "26.5/s"]),
+        ("orders", "count>5", [counter(10.0), counter(10.0)], &["10", "20"]),
+        ("orders", "count>=0", [counter(0.0), counter(14.0)], &["0–14", "14"]),
+        ("items", "med<5", [time(2.5), time(3.0)], &["2.5–3"]),
+        (
+            "data_received",
+            "count<9000",
+            [counter(2000.0), counter(2000.0)],
+            &["2 kB", "4 kB"],
+        ),
+        ("wait", "med<500", [time(0.0), time(0.0)], &["only zeros in 2 runners"]),
+        ("wait", "p(99)<500", [time(40.0), time(40.0)], &[]),
     ] {
         let summary = with_threshold(metric, expression, of_runners);
         let table = thresholds_table(summary.counted().unwrap());
-        let cells = &table.rows[0].cells;
+        assert_eq!(table.rows[0].cells[1..], *expected, "{metric} {expression}");
+        let advice = "To see the missing values, add p(99) to the script's summaryTrendStats.";
+        assert_eq!(table.conclusion.as_deref(), expected.is_empty().then_some(advice));
         let message = &junit::suites(&summary)[1].cases[0].text;
-        if expected.is_empty() {
-            assert_eq!((cells.len(), message), (2, &cells[1]), "{expression}");
-        } else {
-            assert_eq!(cells[1], expected);
-            assert!(message.ends_with(&format!("runners ({expected})")), "{message}");
-        }
+        assert!(expected.iter().all(|text| message.contains(text)), "{message}");
     }
 }
 
 #[test]
 fn a_threshold_on_errors_has_their_number_among_its_samples_or_the_iterations() {
-    let rate = |passes: u64, fails: u64| json!({"samples": {"passes": passes, "fails": fails}});
-    let counter = |count: u64| json!({"count": count});
     for (expression, of_runners, expected) in [
-        ("count==0", [counter(1), counter(2)], Some((3, 8000))),
-        ("rate<1", [counter(1), counter(2)], Some((3, 8000))),
-        ("rate<0.1", [rate(1, 9), rate(2, 8)], Some((3, 20))),
-        ("rate>0.9", [rate(9, 1), rate(8, 2)], Some((3, 20))),
+        ("count==0", [counter(1.0), counter(2.0)], Some((3, 8000))),
+        ("rate<1", [counter(1.0), counter(2.0)], Some((3, 8000))),
+        ("rate<0.1", [rate(1.0, 9.0), rate(2.0, 8.0)], Some((3, 20))),
+        ("rate>0.9", [rate(9.0, 1.0), rate(8.0, 2.0)], Some((3, 20))),
         // The script adds nothing but its errors.
-        ("rate<0.1", [rate(1, 0), rate(0, 0)], Some((1, 8000))),
-        ("count>5", [counter(1), counter(2)], None),
-        ("p(95)<5", [json!({"value": 1}), json!({"value": 1})], None),
-        ("count==0", [counter(1), json!({})], None),
+        ("rate<0.1", [rate(1.0, 0.0), rate(0.0, 0.0)], Some((1, 8000))),
+        ("count>5", [counter(1.0), counter(2.0)], None),
+        ("p(95)<5", [json!({"p(95)": 1}), json!({"p(95)": 1})], None),
     ] {
         let summary = with_threshold("errors", expression, of_runners);
         let failures = summary.counted().unwrap().thresholds[0].failures;
         assert_eq!(failures.map(|all| (all.failed, all.requests)), expected, "{expression}");
     }
+}
+
+fn export(slowness: f64) -> Value {
+    let trend = |med: f64| json!({"statistics": {"med": med, "p(95)": 2.0 * med, "max": 3.0 * med}, "isTime": true});
+    let good = "http_req_duration{expected_response:true}";
+    json!({
+        "metrics": {
+            "orders": {"statistics": counter(10.0)},
+            "paid": {"statistics": rate(9.0, 1.0)},
+            "backlog": {"statistics": {"value": slowness, "min": 0, "max": slowness}},
+            "ws_connecting": trend(10.0 * slowness),
+            "order_time": trend(100.0 * slowness),
+            "wait{step:never}": trend(0.0),
+            good: trend(slowness),
+        },
+        "thresholds": [
+            {"metric": "orders", "expression": "count>0"},
+            {"metric": good, "expression": "p(95)<500"},
+            {"metric": "order_time", "expression": "p(99)<500", "isMissed": slowness > 1.0},
+        ],
+        "checks": [{"path": "::pay::order is paid", "passes": 9, "fails": 1}, {"path": "::is 200", "passes": 5, "fails": 0}],
+    })
+}
+
+#[test]
+fn the_log_shows_all_that_k6_has_exported() {
+    let summary = with_details([export(1.0), export(2.0)]);
+    let result = text::render(&summary, MetricForm::Table, Window { columns: 80, ..Window::LOG });
+    insta::assert_snapshot!(plain_text(&result.lines()));
+}
+
+#[test]
+fn a_comparison_reads_the_sums_and_the_slowest_runner() {
+    let written = json::render(&with_details([export(1.0), export(2.0)]));
+    assert_eq!(written["metrics"], json!({}));
+    assert_eq!(written["root_group"]["checks"]["::pay::order is paid"]["fails"], 2);
+    let file = serde_json::from_value::<results::summary_file::SummaryFile>(written)
+        .unwrap()
+        .for_comparison();
+    for (metric, statistic, expected) in [
+        ("orders", "count", Some(20.0)),
+        ("orders", "rate", Some(2.0)),
+        ("paid", "rate", Some(0.9)),
+        ("ws_connecting", "p(50)", Some(20.0)),
+        ("order_time", "p(95)", Some(400.0)),
+        ("wait{step:never}", "med", None),
+    ] {
+        assert_eq!(file.metrics.value(metric, statistic), expected, "{metric} {statistic}");
+    }
+    assert_eq!(file.unit("order_time"), Some(results::Unit::Time));
+    assert!(file.metrics.0["order_time"].thresholds["p(99)<500"]);
+}
+
+#[test]
+fn a_metric_that_one_runner_had_no_room_for_has_no_sum() {
+    let crowded = json!({"metrics": {"paid": {"statistics": rate(1.0, 1.0)}}, "omittedMetrics": 7});
+    let log = log(&with_details([export(1.0), crowded]));
+    assert!(log.contains("10 out of 12") && log.contains("7 are left out"), "{log}");
+    assert!(!log.contains("orders..."), "{log}");
 }

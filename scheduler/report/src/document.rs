@@ -10,6 +10,7 @@ pub mod requests_by_load;
 pub mod run_document;
 pub mod search_document;
 pub mod sections;
+pub mod shown_metrics;
 pub mod start_only;
 pub mod steps_table;
 pub mod table_builder;

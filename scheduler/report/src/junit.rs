@@ -31,7 +31,7 @@ use crate::wording::judging::verdict::verdict;
 use crate::wording::judging::warnings::{exceptions_text, old_result_text, warning_text};
 use crate::wording::load::counted_text::plan_sentence;
 use crate::wording::load::target_lines::target_warning;
-use crate::wording::load::totals_text::runner_values_text;
+use crate::wording::load::totals_text::{runner_values_text, value_text};
 use crate::wording::runners::runners_line::runners_line_with_stage;
 
 pub fn render(summary: &Summary) -> Result<String, SerializeError> {
@@ -247,7 +247,13 @@ fn counted_threshold_cases(summary: &Summary, counted: &Counted) -> Vec<Case> {
         };
         let mut text = threshold_text(threshold);
         if let Some(values) = &threshold.values {
-            text += &format!(" ({})", runner_values_text(values));
+            text += &format!(" ({} in each", runner_values_text(values));
+            text.extend(
+                values
+                    .total
+                    .map(|total| format!(", {} in all", value_text(total, values.unit))),
+            );
+            text.push(')');
         }
         Case::new(threshold.name(), status, text)
     };

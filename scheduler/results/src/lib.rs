@@ -64,6 +64,7 @@ pub use merge::group::RunnerGroup;
 pub use merge::load_over_time::{CountedRunner, LoadOverTime, Peak};
 pub use merge::merged_result::{MergedResult, RequestRow, TREND_STATISTICS};
 pub use merge::percentile::median;
+pub use merge::runner_metrics::{RunnerMetric, RunnerMetrics};
 pub use merge::runner_row::{MeasuredByRunner, RunnerRow};
 pub use merge::scenario_rows::{COMPLETE_SHARE, CompletedIterations, PartOfLoad, ScenarioRow};
 pub use merge::silence::{Afterwards, Silence};

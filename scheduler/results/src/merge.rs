@@ -10,6 +10,7 @@ pub mod load_phase;
 pub mod merge_metrics;
 pub mod merged_result;
 pub mod percentile;
+pub mod runner_metrics;
 pub mod runner_row;
 pub mod scenario_rows;
 pub mod sender;

@@ -108,8 +108,13 @@ fn counted_file(counted: &Counted, runners: &[RunnerRow]) -> SummaryFile {
         scripts: groups_by_script(runners, &[]),
         ..Measured::default()
     });
+    let has_whole_totals = counted.whole_totals().is_some();
+    if has_whole_totals {
+        file.root_group = counted.root_group.clone();
+    }
     file.tminus.run = RunFields {
         start_only: true,
+        runner_metrics: has_whole_totals.then(|| to_json(&counted.metrics)),
         plan: (!plan.is_empty()).then(|| to_json(&plan)),
         load: counted.completed_iterations,
         cut_short_at: counted.cut_short_at(),

@@ -55,6 +55,8 @@ pub enum LongNames {
     Shorten,
     /// For names that are sentences, or contain numbers.
     Wrap,
+    /// For names that people search a log for. One with a word that does not fit beside its cells goes above them.
+    KeepWords,
 }
 
 /// A column that is shown.
@@ -82,7 +84,10 @@ impl Grid {
         }
         let heading_of = |index: usize| (Tone::Faint, self.columns[index].heading.as_str());
         lines.push(with_cells(heading, room_for_names, &placed, heading_of));
-        let names = self.name_lines(room_for_names.saturating_sub(MARK_WIDTH));
+        let names = self.name_lines(
+            room_for_names.saturating_sub(MARK_WIDTH),
+            columns.saturating_sub(MARK_WIDTH),
+        );
         for (row, name) in self.rows.iter().zip(&names) {
             lines.extend(Self::row_lines(row, name, room_for_names, &placed, columns));
         }
@@ -125,14 +130,18 @@ impl Grid {
         }
     }
 
-    /// The lines of each row's name.
-    fn name_lines(&self, room: usize) -> Vec<Vec<String>> {
+    /// The lines of each row's name. `room` is that beside the cells, and `whole_line` that without them.
+    fn name_lines(&self, room: usize, whole_line: usize) -> Vec<Vec<String>> {
         let names: Vec<_> = self.rows.iter().map(|row| row.name.as_str()).collect();
         match self.long_names {
             LongNames::Shorten => fit_names(&names, room),
             LongNames::Wrap => names
                 .iter()
                 .map(|name| wrap(name, room, LongPaths::Break))
+                .collect(),
+            LongNames::KeepWords => names
+                .iter()
+                .map(|name| wrap_whole_words(name, room, whole_line))
                 .collect(),
         }
     }
@@ -145,7 +154,6 @@ impl Grid {
         columns: usize,
     ) -> Vec<Line> {
         let mark = row.mark.clone().padded_to(MARK_WIDTH);
-        let first = mark.and(Tone::Plain, &name[0]);
         let cell = |index: usize| {
             let tone = if row.highlighted.contains(&index) {
                 Tone::Warning
@@ -154,10 +162,15 @@ impl Grid {
             };
             (tone, row.cells[index].as_str())
         };
-        let mut lines = vec![with_cells(first, room_for_names, placed, cell)];
         let indent = || Line::default().padded_to(MARK_WIDTH);
-        for part in &name[1..] {
-            lines.push(indent().and(Tone::Plain, part));
+        let mut lines = vec![mark.and(Tone::Plain, &name[0])];
+        lines.extend(name[1..].iter().map(|part| indent().and(Tone::Plain, part)));
+        match lines
+            .iter_mut()
+            .find(|line| line.width() <= room_for_names.max(MARK_WIDTH + 2))
+        {
+            Some(line) => *line = with_cells(line.clone(), room_for_names, placed, cell),
+            None => lines.push(with_cells(indent(), room_for_names, placed, cell)),
         }
         if !row.remark.is_empty() {
             for part in wrap(&row.remark, columns.saturating_sub(MARK_WIDTH), LongPaths::Break) {
@@ -166,6 +179,34 @@ impl Grid {
         }
         lines
     }
+}
+
+/// Wraps a name to `room` if each of its words fits. A word that is wider than a `whole_line` is broken after a sign.
+fn wrap_whole_words(name: &str, room: usize, whole_line: usize) -> Vec<String> {
+    if name.split(' ').all(|word| width(word) <= room) {
+        return wrap(name, room, LongPaths::Break);
+    }
+    let mut parts = Vec::new();
+    for word in name.split_inclusive(' ') {
+        if width(word.trim_end()) <= whole_line {
+            parts.push(word);
+        } else {
+            parts.extend(word.split_inclusive(['{', ',', ':', '/']));
+        }
+    }
+    let mut lines = Vec::new();
+    let mut line = String::new();
+    for part in parts {
+        if !line.is_empty() && width(&line) + width(part.trim_end()) > whole_line {
+            lines.push(std::mem::take(&mut line));
+        }
+        line += part;
+    }
+    lines.push(line);
+    lines
+        .iter()
+        .flat_map(|line| wrap(line, whole_line, LongPaths::Break))
+        .collect()
 }
 
 fn total_width(placed: &[Placed]) -> usize {
@@ -223,6 +264,30 @@ mod tests {
             (35, "✗ GET /商品/recently-viewed  74.2ms"),
         ] {
             assert_eq!(grid().lines(columns)[1].to_string(), row);
+        }
+    }
+
+    #[test]
+    fn a_name_whose_words_are_kept_goes_above_its_cells() {
+        let mut grid = Grid { long_names: LongNames::KeepWords, ..grid() };
+        grid.columns.truncate(1);
+        grid.rows[0].name = "wait{scenario:pay,name:/orders} max<5".to_owned();
+        for (columns, expected) in [
+            (40, &["✗ wait{scenario:pay,name:/orders}  12345", "  max<5"][..]),
+            (
+                39,
+                &[
+                    "✗ wait{scenario:pay,name:/orders} max<5",
+                    "                                  12345",
+                ],
+            ),
+            (29, &["✗ wait{scenario:pay,name:/", "  orders} max<5         12345"]),
+        ] {
+            let lines: Vec<_> = grid.lines(columns)[1..]
+                .iter()
+                .map(Line::to_string)
+                .collect();
+            assert_eq!(lines, expected);
         }
     }
 

@@ -1,4 +1,4 @@
-//! A threshold's row shows what was measured, in both modes.
+//! A result shows each threshold's value, each metric and each failed check, in both modes.
 
 use std::fs;
 use std::time::Duration;
@@ -7,6 +7,7 @@ use serde_json::Value;
 use tminus_tests::{Local, Mode, test_in_both_modes};
 
 test_in_both_modes!(each_threshold_shows_its_value_or_that_it_has_no_samples);
+test_in_both_modes!(the_scripts_own_metrics_and_its_failed_checks_are_shown);
 test_in_both_modes!(a_test_has_all_its_thresholds_in_the_result_or_is_refused_before_the_load);
 
 /// Each runner adds its own number of milliseconds to `wait`: 103 in the first, and 105 in the second.
@@ -38,14 +39,15 @@ fn read(local: &Local, path: &str) -> String {
 fn each_threshold_shows_its_value_or_that_it_has_no_samples(mode: Mode) {
     let (local, log) = run(mode);
     let missed_by = mode.choose("105ms", "103–105ms");
-    for (name, value) in [
-        ("✗ wait{scenario:pay} max<100", missed_by),
-        ("✓ items avg<9", " 7"),
-        ("✓ http_req_failed{status:500} rate==0", "no samples"),
-    ] {
+    for (name, value) in [("✗ wait{scenario:pay} max<100", missed_by), ("✓ items avg<9", " 7")]
+    {
         let row = log.lines().find_map(|line| line.strip_prefix(name));
         assert!(row.is_some_and(|cells| cells.contains(value)), "{name}: {log}");
     }
+    assert!(
+        log.contains("\n✓ http_req_failed{status:500} rate==0") && log.contains("no samples"),
+        "{log}"
+    );
     for path in ["out/summary.md", "out/report.html", "out/junit.xml"] {
         assert!(read(&local, path).contains(missed_by), "{path}");
     }
@@ -123,4 +125,73 @@ fn a_test_has_all_its_thresholds_in_the_result_or_is_refused_before_the_load(mod
             assert_eq!(thresholds.as_array().unwrap().len(), count);
         }
     }
+}
+
+/// Each runner places 5 orders, which take 613 ms in the first runner and 615 ms in the second.
+const OWN_METRICS: &str = "import http from 'k6/http'; import { check, group } from 'k6';
+    import { Counter, Gauge, Trend } from 'k6/metrics';
+    const orders = new Counter('orders'), backlog = new Gauge('backlog');
+    const pay = new Trend('pay', true), ship = new Trend('ship', true);
+    export const options = {
+        iterations: 5,
+        thresholds: {
+            orders: ['count>0'], backlog: ['value<9'], pay: ['p(50)<900', 'p(99)<900'],
+            'http_req_duration{expected_response:true}': ['p(95)<60000'],
+        },
+    };
+    export default () => {
+        http.get(__ENV.TARGET);
+        orders.add(1); backlog.add(5 * __ENV.TMINUS_INDEX); pay.add(613 + 2 * __ENV.TMINUS_INDEX); ship.add(777);
+        group('cart', () => { check(__ITER, { 'order is paid': (number) => number > 0, 'is number': () => true }); });
+    };";
+
+fn run_own_metrics(mode: Mode) -> (Local, String) {
+    let local = Local::default();
+    fs::write(local.directory.path().join("a.js"), OWN_METRICS).unwrap();
+    let log = local
+        .start(&[], &mode.with("a.js --runners 2 --results out"))
+        .ends_with(0);
+    (local, log)
+}
+
+/// Whether a line of the log begins with these words, apart from a name's dots.
+fn has_row(log: &str, words: &str) -> bool {
+    let plain = |line: &str| {
+        line.replace("..", " ")
+            .split_whitespace()
+            .filter(|word| !matches!(*word, "." | ".:" | ":"))
+            .collect::<Vec<_>>()
+            .join(" ")
+    };
+    log.lines().any(|line| plain(line).starts_with(words))
+}
+
+fn the_scripts_own_metrics_and_its_failed_checks_are_shown(mode: Mode) {
+    let (local, log) = run_own_metrics(mode);
+    for row in ["orders 10 ", "ship 777ms", "✗ cart › order is paid 80.00% 2 10"] {
+        assert!(has_row(&log, row), "{row}: {log}");
+    }
+    assert!(log.contains("✓ http_req_duration{expected_response:true} "), "{log}");
+    assert!(read(&local, "out/summary.md").contains("order is paid"));
+    assert!(read(&local, "out/report.html").contains(">ship<"));
+}
+
+#[test]
+fn with_start_only_a_row_has_the_range_of_the_runners_and_their_sum() {
+    let (_local, log) = run_own_metrics(Mode::StartOnly);
+    for row in [
+        "THRESHOLDS each runner all runners",
+        "✓ orders count>0 5 10",
+        "✓ backlog value<9 0–5",
+        "✓ pay p(50)<900 613–615ms",
+    ] {
+        assert!(has_row(&log, row), "{row}: {log}");
+    }
+    assert_eq!(log.matches("held in 2 of 2 runners").count(), 1, "{log}");
+    assert_eq!(
+        log.matches("add p(99) to the script's summaryTrendStats")
+            .count(),
+        1,
+        "{log}"
+    );
 }

@@ -9,6 +9,7 @@ use oxc_semantic::{Scoping, SemanticBuilder, SymbolId};
 use oxc_span::SourceType;
 use rustc_hash::{FxHashMap, FxHashSet};
 
+use super::declared_trends::{DeclaredTrend, DeclaredTrends};
 use super::name::Name;
 
 /// A larger module is data, and parsing it would take seconds and hundreds of MB.
@@ -39,6 +40,7 @@ pub struct Code {
     /// Each `list[index]`, by the list's name and a name in the index.
     pub indexes: Vec<(Name, Name)>,
     pub writes: Vec<Write>,
+    pub trends: DeclaredTrends,
     /// The code that `eval()` gets, and that is yet to be added. webpack's development mode has each module in one.
     pub evaluated: Vec<String>,
     modules: usize,
@@ -140,6 +142,7 @@ impl<'a> VisitJs<'a> for ModuleReader<'_> {
             }
             AstKind::CallExpression(call) => self.read_call(&call.callee, &call.arguments),
             AstKind::NewExpression(call) => {
+                self.code.trends.0.extend(declared_trend(call));
                 self.pass_arguments(&"constructor".into(), &call.arguments)
             }
             AstKind::ReturnStatement(statement) => self.add_result(statement.argument.as_ref()),
@@ -486,6 +489,26 @@ fn first_text(arguments: &[Argument]) -> Option<String> {
         Argument::CallExpression(call) => first_text(&call.arguments),
         _ => None,
     }
+}
+
+/// None if something else is created.
+fn declared_trend(call: &NewExpression) -> Option<DeclaredTrend> {
+    if last_word(&call.callee) != "Trend" {
+        return None;
+    }
+    let name = match call.arguments.first()? {
+        Argument::CallExpression(_) => None,
+        _ => first_text(&call.arguments),
+    };
+    let is_time = match call.arguments.get(1) {
+        Some(Argument::BooleanLiteral(literal)) => literal.value,
+        // Minifiers write `!0`.
+        Some(Argument::UnaryExpression(unary)) => {
+            unary.operator.is_not() && unary.argument.is_number_0()
+        }
+        _ => false,
+    };
+    Some(DeclaredTrend { name, is_time })
 }
 
 /// Also in `object?.key`, in brackets, and in a cast.

@@ -24,6 +24,7 @@ use tracing::warn;
 
 use super::added_thresholds::{add_thresholds, thresholds_on_metrics};
 use super::archive::{Archive, MAIN_MODULE, METADATA, from_first_entry};
+use super::declared_trends::DeclaredTrends;
 use super::parser_process::find_uses;
 use super::script_uses::{DataUses, Modules, ScriptUses};
 use crate::agent_options::Variables;
@@ -45,7 +46,7 @@ pub struct ScriptFacts {
     pub load: ScriptLoad,
     /// Such as `2.2.0`. Empty if it is unknown.
     pub k6_version: String,
-    /// This field and the next seven are those of [`ScriptUses`].
+    /// This field and the next eight are those of [`ScriptUses`].
     pub has_handle_summary: bool,
     pub has_setup: bool,
     pub has_teardown: bool,
@@ -54,6 +55,7 @@ pub struct ScriptFacts {
     pub uses_abort: bool,
     pub changes_summary: bool,
     pub needs_runner_index: bool,
+    pub trends: DeclaredTrends,
     data_uses: DataUses,
     /// Whether `K6_SUMMARY_EXPORT` is in the script's `__ENV`.
     pub sees_export_variable: bool,
@@ -103,6 +105,7 @@ impl ScriptFacts {
         if !uses.data.shares_files {
             self.bytes_in_each_vu += self.bytes_of_files;
         }
+        self.trends = uses.trends;
         self.data_uses = uses.data;
     }
 

@@ -5,6 +5,7 @@ use std::borrow::Cow;
 use protocol::RepeatedNumber;
 use serde::{Deserialize, Serialize};
 
+use super::declared_trends::DeclaredTrends;
 use super::module_reader::Code;
 
 const PROPERTIES_OF_INSTANCE: [&str; 5] = [
@@ -37,6 +38,7 @@ pub struct ScriptUses {
     /// Whether handleSummary() deletes or replaces a part of its data that k6's export needs.
     pub changes_summary: bool,
     pub data: DataUses,
+    pub trends: DeclaredTrends,
 }
 
 /// How the user's own modules use test data.
@@ -80,6 +82,7 @@ impl ScriptUses {
             abort: script.has_word("abort"),
             changes_summary: handle_summary && script.changes_summary(),
             data,
+            trends: script.code.trends,
         }
     }
 }

@@ -7,7 +7,7 @@ use crate::agent_options::RunOptions;
 use crate::k6::K6Exit;
 use crate::k6::known_metrics::KnownMetrics;
 use crate::k6::script::script_thresholds::ScriptThreshold;
-use crate::k6::summary_export::ExportedMetrics;
+use crate::k6::summary_export::ExportedSummary;
 use crate::runner::final_numbers::EndedLoad;
 
 impl LoadTest {
@@ -29,10 +29,10 @@ impl LoadTest {
             .filter_map(|threshold| failure_threshold(threshold, exported.as_ref().ok()))
             .collect();
         let k6_exit = load.map(|load| load.k6_exit);
-        let k6_seconds = exported.as_ref().ok().and_then(ExportedMetrics::seconds);
+        let k6_seconds = exported.as_ref().ok().and_then(ExportedSummary::seconds);
         let has_k6_missed = exported
             .as_ref()
-            .is_ok_and(ExportedMetrics::has_missed_threshold);
+            .is_ok_and(ExportedSummary::has_missed_threshold);
         // If the agent runs setup() and teardown(), k6 counts their samples, but not their time.
         if let (Ok(metrics), Some(load)) = (&mut exported, load)
             && !self.may_have_aborted(load.k6_exit)
@@ -55,9 +55,16 @@ impl LoadTest {
             median_iteration_seconds: exported
                 .as_ref()
                 .ok()
-                .and_then(ExportedMetrics::median_iteration_seconds),
-            thresholds: judged
-                .map(|metrics| metrics.thresholds(known))
+                .and_then(ExportedSummary::median_iteration_seconds),
+            thresholds: judged.map(ExportedSummary::thresholds).unwrap_or_default(),
+            metrics: exported
+                .as_ref()
+                .map(|summary| summary.metrics(|name| self.is_time(name, known)))
+                .unwrap_or_default(),
+            omitted_metrics: 0,
+            checks: exported
+                .as_ref()
+                .map(ExportedSummary::checks)
                 .unwrap_or_default(),
             plan: self
                 .planned_scenarios(options)
@@ -66,7 +73,7 @@ impl LoadTest {
                 .collect(),
         };
         details.clean();
-        let has_missed = judged.map_or(has_k6_missed, ExportedMetrics::has_missed_threshold);
+        let has_missed = judged.map_or(has_k6_missed, ExportedSummary::has_missed_threshold);
         CountedEnd {
             totals: exported.and_then(|metrics| metrics.totals().ok_or(MissingTotals::Unreadable)),
             failure_thresholds,
@@ -74,6 +81,13 @@ impl LoadTest {
             has_k6_overlooked_miss: has_missed && !has_k6_missed && !options.settings.is_warm_up,
             has_k6_missed_wrongly: has_k6_missed && !has_missed,
         }
+    }
+
+    /// `metric` may have tags.
+    fn is_time(&self, metric: &str, known: &KnownMetrics) -> bool {
+        known
+            .is_time(metric)
+            .unwrap_or_else(|| self.script.trends.is_time(metric))
     }
 
     /// Whether a threshold may have stopped k6. Only k6's own values can then explain why.
@@ -118,7 +132,7 @@ impl CountedEnd {
 /// the export shows no failures for its tags.
 fn failure_threshold(
     threshold: &ScriptThreshold,
-    exported: Option<&ExportedMetrics>,
+    exported: Option<&ExportedSummary>,
 ) -> Option<FailureThreshold> {
     let ScriptThreshold { selection, expression, .. } = threshold;
     let failed = if matches!(selection.name.as_str(), "http_req_failed" | "checks") {

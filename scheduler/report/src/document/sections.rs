@@ -6,6 +6,7 @@ use results::{Measured, Summary};
 use crate::document::compared_steps_table::compared_steps_table;
 use crate::document::key_metrics::key_metrics;
 use crate::document::requests_by_load::RequestsByLoad;
+use crate::document::shown_metrics::ShownMetrics;
 use crate::document::start_only::counted_metrics;
 use crate::document::steps_table::steps_table;
 use crate::document::tables::{self, load_parts};
@@ -53,6 +54,7 @@ pub fn sections(summary: &Summary, width: usize) -> Vec<Section> {
 
     let nothing_measured = Measured::default();
     let measured = summary.measured().unwrap_or(&nothing_measured);
+    let metrics = ShownMetrics::new(summary);
     let charts = page_charts(summary);
     let counted_metrics = summary.counted().map(counted_metrics).unwrap_or_default();
     let if_failed: &[_] = if summary.verdict().has_failed() { &[WarmUp] } else { &[] };
@@ -80,11 +82,11 @@ pub fn sections(summary: &Summary, width: usize) -> Vec<Section> {
         table(tables::runner_groups("Clusters", &measured.clusters)).in_log(RunnerGroups, &[]),
         table(tables::requests(measured)).in_log(Requests, &[]),
         table(tables::comparison(summary)).in_log(Comparison, &[BesideK6]),
-        table(tables::checks_table(measured)).in_log(Failures, &[]),
+        table(tables::checks_table(metrics)).in_log(Failures, &[]),
         table(tables::runners(summary)).in_log(Runners, if_totals),
         table(tables::health(&summary.runners)),
     ];
-    sections.extend(tables::all_metrics(measured).map(table));
+    sections.extend(tables::all_metrics(metrics).map(table));
     sections
 }
 

@@ -1,20 +1,22 @@
 //! What a result shows in place of measurements, with `--start-only`: how each runner started and ended, and what its
 //! k6 has counted.
 
+use std::collections::BTreeSet;
+
 use program::units::{self, percent_text, short_duration_text};
-use protocol::{Attempts, Emptiness, TotalCounts};
+use protocol::{Attempts, Condition, Emptiness, TotalCounts};
 use results::{Counted, LoadOverTime, Peak, RunnerRow, RunnerThreshold, StageTotals, Summary};
 use screen::LongNames;
 use screen::Need::{Essential, Spare, Usual};
 
 use super::key_metrics::KeyMetric;
 use super::table_builder::TableBuilder;
-use super::{Row, Table};
+use super::{REMARK_COLUMN, Row, Table};
 use crate::wording::common::marks::{FAILED, PASSED, UNDECIDED};
 use crate::wording::common::request_names::public_metric;
 use crate::wording::load::counted_text::{failed_share_text, rough_rate_text};
 use crate::wording::load::totals_text::{
-    count_text, duration_range_text, per_second_text, runner_values_text,
+    count_text, duration_range_text, per_second_text, runner_values_text, value_text,
 };
 
 /// The HTML report shows all.
@@ -57,26 +59,79 @@ fn share_text(failed: Option<u64>, all: Option<u64>) -> Option<String> {
 }
 
 pub fn thresholds_table(counted: &Counted) -> Table {
-    let row = |threshold: &RunnerThreshold| {
-        let mark = if threshold.missed_in > 0 {
-            FAILED
-        } else if threshold.doubt.is_some() {
-            UNDECIDED
-        } else {
-            PASSED
-        };
-        let values = threshold.values.as_ref().map(runner_values_text);
-        let cells = vec![threshold.name(), values.unwrap_or_default(), threshold_text(threshold)];
-        Row {
-            public_name: Some(public_metric(&threshold.name())),
-            ..Row::new(mark, cells)
-        }
+    let rows = counted.thresholds.iter().map(threshold_row).collect();
+    let table = Table::new("Thresholds", &["each runner", "all runners", REMARK_COLUMN], rows);
+    Table {
+        long_names: LongNames::KeepWords,
+        caption: held_text(&counted.thresholds),
+        conclusion: missing_statistics_text(&counted.thresholds),
+        ..table
+    }
+    .with_rows_in_log(usize::MAX)
+    .without_columns_of(&[""])
+}
+
+fn threshold_row(threshold: &RunnerThreshold) -> Row {
+    let mark = if threshold.missed_in > 0 {
+        FAILED
+    } else if threshold.doubt.is_some() {
+        UNDECIDED
+    } else {
+        PASSED
     };
-    let rows = counted.thresholds.iter().map(row).collect();
-    let table = Table::new("Thresholds", &["value", "result"], rows);
-    Table { long_names: LongNames::Wrap, ..table }
-        .with_rows_in_log(usize::MAX)
-        .without_columns_of(&[""])
+    let values = threshold.values.as_ref();
+    let total = values.and_then(|values| Some(value_text(values.total?, values.unit)));
+    let remark = (!has_simply_held(threshold)).then(|| threshold_text(threshold));
+    let cells = [Some(threshold.name()), values.map(runner_values_text), total, remark];
+    Row {
+        public_name: Some(public_metric(&threshold.name())),
+        ..Row::new(mark, cells.map(Option::unwrap_or_default).into())
+    }
+}
+
+/// Whether it had samples, and held in all runners of its script.
+fn has_simply_held(threshold: &RunnerThreshold) -> bool {
+    threshold.missed_in == 0
+        && threshold.emptiness.is_none()
+        && threshold.judged_in == threshold.runners
+}
+
+/// Says once what the rows without a remark have in common. None if there are no thresholds.
+fn held_text(thresholds: &[RunnerThreshold]) -> Option<String> {
+    let first = thresholds.first()?;
+    let judging = "Each k6 judges its own value";
+    let runners = if first.script.is_some() {
+        "all runners of their scripts".to_owned()
+    } else {
+        format!("{} of {}", first.runners, units::counted(first.runners, "runner"))
+    };
+    let held = thresholds
+        .iter()
+        .filter(|threshold| has_simply_held(threshold))
+        .count();
+    Some(if held == 0 {
+        format!("{judging}.")
+    } else if held == thresholds.len() {
+        format!("{judging}. All held in {runners}.")
+    } else {
+        format!("{judging}. Those without a remark held in {runners}.")
+    })
+}
+
+/// None if k6 has exported the statistic of each threshold.
+fn missing_statistics_text(thresholds: &[RunnerThreshold]) -> Option<String> {
+    let statistics: BTreeSet<_> = thresholds
+        .iter()
+        .filter(|threshold| threshold.lacks_statistic)
+        .filter_map(|threshold| Some(Condition::parse(&threshold.expression)?.statistic))
+        .collect();
+    let names: Vec<_> = statistics.into_iter().collect();
+    (!names.is_empty()).then(|| {
+        format!(
+            "To see the missing values, add {} to the script's summaryTrendStats.",
+            names.join(", ")
+        )
+    })
 }
 
 /// `missed in 1 of 4 runners`, or `held in 3 of 3 runners, 1 unknown`

@@ -11,7 +11,7 @@ use std::cmp::Reverse;
 use std::ops::Range;
 
 use program::units::{duration_text, number_text, percent_text, short_duration_text};
-use protocol::{Kind, checks};
+use protocol::Kind;
 use results::{
     Measured, Numbers, RequestRow, RunnerGroup, RunnerRow, Summary, Threshold, ThresholdVerdict,
 };
@@ -23,6 +23,7 @@ pub use failure_table::failures;
 pub use health_table::health;
 use load_parts::add_request_columns;
 
+use crate::document::shown_metrics::ShownMetrics;
 use crate::document::table_builder::TableBuilder;
 use crate::document::{REMARK_COLUMN, Row, Table, start_only};
 use crate::wording::common::marks::{FAILED, PASSED, threshold_mark};
@@ -44,12 +45,16 @@ const CHECKS_IN_LOG: usize = 8;
 const REQUESTS_IN_LOG: usize = 10;
 
 /// A table for each type of metric.
-pub fn all_metrics(measured: &Measured) -> [Table; 4] {
+pub fn all_metrics(metrics: ShownMetrics) -> [Table; 4] {
+    let trend_statistics = match metrics {
+        ShownMetrics::Measured(_) => TREND_STATISTICS.to_vec(),
+        ShownMetrics::Counted(_) => metrics.chosen_statistics(),
+    };
     [
-        metrics_table(measured, "Trends", Kind::Trend, &TREND_STATISTICS),
-        metrics_table(measured, "Counters", Kind::Counter, &["count", "rate"]),
-        metrics_table(measured, "Rates", Kind::Rate, &["rate", "count"]),
-        metrics_table(measured, "Gauges", Kind::Gauge, &["value", "min", "max"]),
+        metrics_table(metrics, "Trends", Kind::Trend, &trend_statistics),
+        metrics_table(metrics, "Counters", Kind::Counter, &["count", "rate"]),
+        metrics_table(metrics, "Rates", Kind::Rate, &["rate", "count"]),
+        metrics_table(metrics, "Gauges", Kind::Gauge, &["value", "min", "max"]),
     ]
 }
 
@@ -123,7 +128,7 @@ fn measured_thresholds(summary: &Summary, measured: &Measured) -> Table {
     // If there are several scripts, each threshold is evaluated over the runners of one of them.
     let heading = if measured.scripts.is_empty() { "all runners" } else { "measured" };
     let table = Table::new("Thresholds", &[heading, REMARK_COLUMN], rows);
-    Table { long_names: LongNames::Wrap, ..table }.with_rows_in_log(usize::MAX)
+    Table { long_names: LongNames::KeepWords, ..table }.with_rows_in_log(usize::MAX)
 }
 
 fn threshold_row(
@@ -171,16 +176,15 @@ fn missed_text(
 }
 
 /// The checks that failed most often come first.
-pub fn checks_table(measured: &Measured) -> Table {
-    let mut checks = checks(&measured.merged.root_group);
+pub fn checks_table(metrics: ShownMetrics) -> Table {
+    let mut checks = metrics.checks();
     checks.sort_by_key(|check| Reverse(check.fails));
     // Failed checks are not marked as a problem if the script has a threshold on `checks`, and it passed.
-    let mut thresholds = measured.thresholds.iter();
-    let has_threshold_failed =
-        thresholds.any(|threshold| threshold.metric == "checks" && threshold.has_failed());
-    let are_failures_tolerated = measured.has_threshold_on("checks") && !has_threshold_failed;
-    let mut table =
-        TableBuilder::new("Checks", &checks, |check| check_row(check, are_failures_tolerated));
+    let are_failures_tolerated =
+        metrics.has_threshold_on("checks") && !metrics.has_missed_threshold_on("checks");
+    let mut table = TableBuilder::new(&metrics.title("Checks"), &checks, |check| {
+        check_row(check, are_failures_tolerated)
+    });
     table.column("succeeded", Usual, |check| {
         percent_text(check.passes as f64 / check.total().max(1) as f64)
     });
@@ -258,28 +262,22 @@ fn p95_latency(runner: &RunnerRow) -> f64 {
 }
 
 /// All metrics of a type, with a column for each of these statistics.
-fn metrics_table(
-    measured: &Measured,
-    title: &str,
-    kind: Kind,
-    statistics: &[&'static str],
-) -> Table {
+fn metrics_table(metrics: ShownMetrics, title: &str, kind: Kind, statistics: &[&str]) -> Table {
     let row = |name: &str| {
         let mut cells = vec![name.to_owned()];
         cells.extend(
             statistics
                 .iter()
-                .map(|statistic| measured.merged.text(name, statistic)),
+                .map(|statistic| metrics.text(name, statistic)),
         );
         Row::new("", cells)
     };
-    let rows: Vec<_> = measured
-        .merged
-        .metrics()
-        .filter(|(_name, its_kind)| *its_kind == kind)
-        .map(|(name, _kind)| row(name))
-        .collect();
-    Table::new(title, statistics, rows)
+    let rows: Vec<_> = metrics.names(kind).into_iter().map(row).collect();
+    let has_ranges = matches!(kind, Kind::Trend | Kind::Gauge) && !rows.is_empty();
+    Table {
+        caption: metrics.caption().filter(|_| has_ranges),
+        ..Table::new(&metrics.title(title), statistics, rows)
+    }
 }
 
 #[cfg(test)]

@@ -128,10 +128,9 @@ fn comparison_of_steps() -> Value {
 fn start_only() -> Value {
     let mut runner = model::fixtures::counting("a", protocol::Phase::Finished, &[(10, 1)]);
     let totals = serde_json::from_value(json!({"requestDuration": {"p(95)": 1}}));
-    let samples = json!({"passes": 1, "fails": 0});
-    let threshold =
-        json!({"metric": "checks", "expression": "rate>0.9", "value": 1, "samples": samples});
-    let details = json!({"thresholds": [threshold], "plan": {"a": {}}});
+    let metrics = json!({"checks": {"statistics": {"passes": 1, "fails": 0, "value": 1}}});
+    let threshold = json!({"metric": "checks", "expression": "rate>0.9"});
+    let details = json!({"thresholds": [threshold], "metrics": metrics, "plan": {"a": {}}});
     let report = Arc::make_mut(runner.report.as_mut().unwrap());
     report.totals = totals.unwrap();
     report.load_details = serde_json::from_value(details).unwrap();

@@ -5,13 +5,14 @@
 //! ```
 
 use program::units::percent_text;
-use protocol::{Kind, checks};
-use results::{Measured, Summary};
+use protocol::Kind;
+use results::Summary;
 use screen::{Line, Tone, Window};
 
 use super::metric_names::{INDENT, name_line, with_dots};
-use super::{MetricForm, like_k6, trends};
+use super::{MetricForm, like_k6, marked_sentence, trends};
 use crate::document::key_metrics::key_metrics;
+use crate::document::shown_metrics::ShownMetrics;
 
 /// A terminal does without these lines, because the charts and the tables show the same.
 const REPEATED_METRICS: [&str; 3] = ["http_req_failed", "vus", "vus_max"];
@@ -28,18 +29,22 @@ impl Total {
     }
 }
 
-/// Empty unless they were measured.
+/// Empty if no runner has totals, with `--start-only`.
 pub fn lines(summary: &Summary, form: MetricForm, window: Window) -> Vec<Line> {
-    let Some(measured) = summary.measured() else {
+    let metrics = ShownMetrics::new(summary);
+    if summary.counted().is_some() && metrics.all().is_empty() {
         return Vec::new();
-    };
-    let mut lines = vec![Line::new(Tone::Strong, "TOTAL RESULTS")];
+    }
+    let mut lines = vec![Line::new(Tone::Strong, metrics.title("TOTAL RESULTS"))];
     let mut totals = Vec::new();
-    match form {
-        MetricForm::LikeK6 => lines.extend(like_k6::lines(&measured.merged)),
-        MetricForm::Table => {
-            totals.extend(checks_total(measured).into_iter().chain(metrics(measured)))
-        }
+    let in_form_of_k6 = summary.measured().filter(|_| form == MetricForm::LikeK6);
+    match in_form_of_k6 {
+        Some(measured) => lines.extend(like_k6::lines(&measured.merged)),
+        None => totals.extend(
+            checks_total(metrics)
+                .into_iter()
+                .chain(metric_totals(metrics)),
+        ),
     }
     for key_metric in key_metrics(summary) {
         // k6's own metrics already have a line.
@@ -54,17 +59,20 @@ pub fn lines(summary: &Summary, form: MetricForm, window: Window) -> Vec<Line> {
             lines.extend(fitted_lines(&total, window.columns));
         }
     }
-    if form == MetricForm::Table {
-        lines.extend(trends::lines(measured, window));
+    if in_form_of_k6.is_none() {
+        lines.extend(trends::lines(metrics, window));
+    }
+    if let Some(caption) = metrics.caption() {
+        lines.extend(marked_sentence("", &caption, window));
     }
     lines
 }
 
 /// All checks together.
-fn checks_total(measured: &Measured) -> Option<Total> {
+fn checks_total(metrics: ShownMetrics) -> Option<Total> {
     let mut passes: u64 = 0;
     let mut total: u64 = 0;
-    for check in checks(&measured.merged.root_group) {
+    for check in metrics.checks() {
         passes = passes.saturating_add(check.passes);
         total = total.saturating_add(check.total());
     }
@@ -73,17 +81,17 @@ fn checks_total(measured: &Measured) -> Option<Total> {
 }
 
 /// Each Counter, Rate and Gauge, except for `checks`.
-fn metrics(measured: &Measured) -> Vec<Total> {
-    measured
-        .merged
-        .metrics()
+fn metric_totals(metrics: ShownMetrics) -> Vec<Total> {
+    metrics
+        .all()
+        .into_iter()
         .filter(|(name, _kind)| *name != "checks")
-        .filter_map(|(name, kind)| metric_total(measured, name, kind))
+        .filter_map(|(name, kind)| metric_total(metrics, name, kind))
         .collect()
 }
 
-fn metric_total(measured: &Measured, name: &str, kind: Kind) -> Option<Total> {
-    let value = |statistic| measured.merged.text(name, statistic);
+fn metric_total(metrics: ShownMetrics, name: &str, kind: Kind) -> Option<Total> {
+    let value = |statistic| metrics.text(name, statistic);
     Some(match kind {
         Kind::Counter => Total::new(name, value("count"), value("rate")),
         Kind::Rate => {

@@ -6,12 +6,12 @@
 //! ```
 
 use protocol::Kind;
-use results::Measured;
 use screen::fit::width;
 use screen::{Line, Tone, Window};
 
 use super::metric_names::{INDENT, NAME_WIDTH, name_line, with_dots};
-use crate::wording::common::values::{GOOD_REQUESTS, failed_share};
+use crate::document::shown_metrics::ShownMetrics;
+use crate::wording::common::values::GOOD_REQUESTS;
 
 /// A column is wider if its heading or a value needs more room.
 const MIN_COLUMN_WIDTH: usize = 8;
@@ -24,29 +24,30 @@ struct Column<'a> {
 }
 
 /// The user has chosen the statistics. So those that do not fit are not dropped, but continue in another table.
-pub fn lines(measured: &Measured, window: Window) -> Vec<Line> {
+pub fn lines(metrics: ShownMetrics, window: Window) -> Vec<Line> {
     let columns = window.columns;
     // A terminal has few rows, and its table of requests shows which have failed.
-    let is_spare = |name: &str| {
-        window.is_terminal && name == GOOD_REQUESTS && !measured.has_threshold_on(name)
-    };
-    let trends: Vec<_> = measured
-        .merged
-        .metrics()
-        .filter(|(name, kind)| {
-            *kind == Kind::Trend && is_in_table(measured, name) && !is_spare(name)
-        })
-        .map(|(name, _kind)| name)
-        .collect();
+    let is_spare =
+        |name: &str| window.is_terminal && name == GOOD_REQUESTS && !metrics.has_threshold_on(name);
+    let mut trends = metrics.names(Kind::Trend);
+    trends.retain(|name| is_in_table(metrics, name) && !is_spare(name));
     let mut lines = Vec::new();
     let mut table: Vec<Column> = Vec::new();
-    for heading in &measured.merged.chosen_statistics {
+    for heading in metrics.chosen_statistics() {
         let values: Vec<_> = trends
             .iter()
-            .map(|name| measured.merged.text(name, heading))
+            .map(|name| metrics.text(name, heading))
             .collect();
-        let widest = values.iter().chain([heading]).map(|text| width(text)).max();
-        let column = Column { heading, values, width: widest.unwrap_or(0).max(MIN_COLUMN_WIDTH) };
+        let widest = values
+            .iter()
+            .map(String::as_str)
+            .chain([heading])
+            .map(width)
+            .max();
+        let widest = widest.unwrap_or(0);
+        // A long value, such as a range, needs a gap after the dots of its name.
+        let column_width = if widest > MIN_COLUMN_WIDTH { widest + 1 } else { MIN_COLUMN_WIDTH };
+        let column = Column { heading, values, width: column_width };
         let used: usize = table.iter().map(|column| column.width + 1).sum();
         if INDENT.len() + NAME_WIDTH + used + column.width > columns && !table.is_empty() {
             lines.extend(table_lines(&trends, &table, columns));
@@ -92,10 +93,10 @@ fn row<'a>(
 }
 
 /// Whether the table shows this Trend. The HTML report and `summary.json` show all.
-fn is_in_table(measured: &Measured, trend: &str) -> bool {
+fn is_in_table(metrics: ShownMetrics, trend: &str) -> bool {
     if trend == GOOD_REQUESTS {
         // k6 always has this Trend for the successful requests. Unless some failed, it repeats `http_req_duration`.
-        return measured.has_threshold_on(trend) || failed_share(measured) > 0.0;
+        return metrics.has_threshold_on(trend) || metrics.has_failed_requests();
     }
     let has_tags = trend.contains('{');
     if has_tags {

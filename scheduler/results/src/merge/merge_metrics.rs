@@ -13,7 +13,7 @@ use crate::merge::percentile::{Estimate, decided_by_counts, max, min, percentile
 
 /// How many checks are listed by name at most. The rest are added up into one. A test can have thousands of checks, for
 /// instance if their names contain an order number.
-const MAX_NAMED_CHECKS: usize = 2000;
+pub(crate) const MAX_NAMED_CHECKS: usize = 2000;
 /// The lower bound for a test's duration, in seconds. The bound is not 0, because counts are divided by the duration.
 const MIN_TIME: f64 = 1e-6;
 

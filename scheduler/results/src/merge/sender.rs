@@ -17,10 +17,13 @@ impl Sender {
         self.details()?.exceptions
     }
 
-    /// The thresholds in k6's summary export. Empty unless the export is this runner's own.
+    /// What k6's summary export has besides the totals. None unless the export is this runner's own.
+    pub fn export(&self) -> Option<&LoadDetails> {
+        self.details().filter(|_| self.totals.is_ok())
+    }
+
     pub fn thresholds(&self) -> &[ExportedThreshold] {
-        let details = self.details().filter(|_| self.totals.is_ok());
-        details.map_or(&[], |details| &details.thresholds)
+        self.export().map_or(&[], |export| &export.thresholds)
     }
 
     fn details(&self) -> Option<&LoadDetails> {

@@ -27,14 +27,27 @@ pub struct RangeOfRunners {
 
 impl RangeOfRunners {
     /// None if `values` is empty.
-    pub(crate) fn from_values(values: &[f64]) -> Option<Self> {
+    fn from_values(values: &[f64]) -> Option<Self> {
         let lowest = values.iter().copied().reduce(f64::min)?;
         let highest = values.iter().copied().reduce(f64::max)?;
         Some(Self { lowest, highest })
     }
+
+    /// The range of each statistic that all of these runners have.
+    pub(crate) fn by_statistic(runners: &[&BTreeMap<String, f64>]) -> BTreeMap<String, Self> {
+        let statistics = runners.first().into_iter().flat_map(|first| first.keys());
+        statistics
+            .filter_map(|statistic| Some((statistic.clone(), range(runners, statistic)?)))
+            .collect()
+    }
 }
 
 impl StageTotals {
+    /// The time over which its rates are taken. None if it has no rate.
+    pub(crate) fn seconds(&self) -> Option<f64> {
+        seconds(self.counts)
+    }
+
     /// Adds up the runners' totals. None if there are no runners.
     pub fn new(runners: &[&RunnerTotals]) -> Option<Self> {
         (!runners.is_empty()).then(|| Self {
@@ -83,13 +96,7 @@ fn duration_ranges(runners: &[&RunnerTotals]) -> BTreeMap<String, RangeOfRunners
         .map(|runner| &runner.request_duration)
         .filter(|statistics| !statistics.is_empty())
         .collect();
-    let Some(first) = with_requests.first() else {
-        return BTreeMap::new();
-    };
-    first
-        .keys()
-        .filter_map(|statistic| Some((statistic.clone(), range(&with_requests, statistic)?)))
-        .collect()
+    RangeOfRunners::by_statistic(&with_requests)
 }
 
 /// The range of a statistic over the runners. None if a runner lacks the statistic.

@@ -1,13 +1,17 @@
 //! What a result has with `--start-only`: what each k6 has counted by itself.
 
 use model::{Outcome, RunnerState, StageKind, Status};
+use protocol::measurements::in_one_group;
 use protocol::{
     ExitMeaning, LoggedErrors, MissingTotals, Phase, RunnerName, RunnerTotals, TotalCounts, Work,
-    WorkOverTime,
+    WorkOverTime, keep_worst_checks,
 };
+use serde_json::Value;
 
 use crate::merge::counted_plan::{counted_plan, scripts_with_plan};
 use crate::merge::load_over_time::LoadOverTime;
+use crate::merge::merge_metrics::MAX_NAMED_CHECKS;
+use crate::merge::runner_metrics::RunnerMetrics;
 use crate::merge::runner_row::too_late_by;
 use crate::merge::scenario_rows::{CompletedIterations, ScenarioRow};
 use crate::merge::sender::{Sender, counted};
@@ -26,6 +30,10 @@ pub struct Counted {
     pub(crate) senders: Vec<Sender>,
     /// The sum over the runners that have totals. None if none has.
     pub totals: Option<StageTotals>,
+    /// Of the same runners.
+    pub metrics: RunnerMetrics,
+    /// Their checks, added up, in the form of k6's tree of groups and checks. Null if there are none.
+    pub root_group: Value,
     /// Nothing is counted in these scenarios. Empty if they are unknown.
     pub(crate) plan: Vec<ScenarioRow>,
     /// None if the plan has no number of iterations, or the totals are incomplete.
@@ -87,6 +95,8 @@ impl Counted {
             is_log_in_cluster: outcome.is_in_cluster,
             errors: LoggedErrors::from_runners(reports.map(|report| &report.end.logged_errors)),
             totals: add_up(&senders),
+            metrics: RunnerMetrics::new(&senders.iter().collect::<Vec<_>>()),
+            root_group: add_up_checks(&senders),
             senders,
             load: LoadOverTime::new(&outcome.runners, plan),
         }
@@ -98,6 +108,15 @@ impl Counted {
             .iter()
             .filter(|sender| sender.totals.is_err())
             .count()
+    }
+
+    /// The most metrics that any runner's report had no room for.
+    pub fn omitted_metrics(&self) -> usize {
+        let exports = self.senders.iter().filter_map(Sender::export);
+        exports
+            .map(|export| export.omitted_metrics)
+            .max()
+            .unwrap_or(0)
     }
 
     /// How many iterations threw an exception. None if no runner could count them.
@@ -207,6 +226,17 @@ fn add_up(senders: &[Sender]) -> Option<StageTotals> {
     let with_totals = senders.iter().filter(|sender| sender.totals.is_ok());
     let counted = with_totals.map(|sender| counted(&sender.runner)).sum();
     Some(StageTotals { counts: without_deleted(sum.counts, counted), ..sum })
+}
+
+fn add_up_checks(senders: &[Sender]) -> Value {
+    let exports = senders.iter().filter_map(Sender::export);
+    let checks: Vec<_> = exports.flat_map(|export| export.checks.clone()).collect();
+    if checks.is_empty() {
+        return Value::Null;
+    }
+    let mut root_group = in_one_group(&checks);
+    keep_worst_checks(&mut root_group, MAX_NAMED_CHECKS);
+    root_group
 }
 
 /// A total that is below its counter lacks a metric that a handleSummary() has deleted.

@@ -1,13 +1,19 @@
 //! Gives the result of a run with `--start-only` the metrics and scenarios that a comparison reads. They are never
 //! written, because programs would take the slowest runner's percentiles for those of all requests.
 
-use protocol::TotalCounts;
+use std::collections::BTreeMap;
+
+use protocol::{Condition, Kind, TotalCounts, built_in_kind, is_same_statistic};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::{Metrics, RunFields, SeriesFields, SummaryFile};
 use crate::merge::load_over_time::Peak;
+use crate::merge::runner_metrics::{RunnerMetric, RunnerMetrics};
 use crate::merge::stage_totals::StageTotals;
+use crate::merge::unit::Unit;
+use crate::thresholds::runner_thresholds::RunnerThreshold;
+use crate::thresholds::runner_values::ValueUnit;
 
 impl SummaryFile {
     pub fn is_start_only(&self) -> bool {
@@ -47,8 +53,69 @@ impl SummaryFile {
         } else if let Some(series) = read(run.series.as_ref()) {
             self.metrics = metrics_of(add_up(&series));
         }
+        self.add_runner_metrics();
+        self.add_runner_thresholds();
         self
     }
+
+    /// Keeps the statistics that the totals have given.
+    fn add_runner_metrics(&mut self) {
+        let all: RunnerMetrics = read(self.tminus.run.runner_metrics.as_ref()).unwrap_or_default();
+        for (name, metric) in all.0 {
+            for (statistic, value) in compared_statistics(&metric) {
+                if self.metrics.value(&name, &statistic).is_none() {
+                    self.metrics.set(&name, &statistic, value);
+                }
+            }
+            if metric.kind == Kind::Trend && built_in_kind(&name).is_none() {
+                self.tminus.run.units.insert(name, metric.unit);
+            }
+        }
+    }
+
+    /// Up to 0.21, a file has the statistics of other Trends than `http_req_duration` only in its thresholds.
+    fn add_runner_thresholds(&mut self) {
+        let run = &mut self.tminus.run;
+        let all: Vec<RunnerThreshold> = read(run.runner_thresholds.as_ref()).unwrap_or_default();
+        for RunnerThreshold { metric, expression, missed_in, values, .. } in all {
+            if let Some(times) = values.filter(|values| {
+                values.unit == ValueUnit::Milliseconds && values.range.highest > 0.0
+            }) && let Some(Condition { statistic, .. }) = Condition::parse(&expression)
+                && run.totals.is_some()
+            {
+                // Several scripts may have the same threshold.
+                let so_far = self.metrics.value(&metric, statistic).unwrap_or(0.0);
+                self.metrics
+                    .set(&metric, statistic, so_far.max(times.range.highest));
+                if built_in_kind(&metric).is_none() {
+                    run.units.insert(metric.clone(), Unit::Time);
+                }
+            }
+            let fields = self.metrics.0.entry(metric).or_default();
+            *fields.thresholds.entry(expression).or_default() |= missed_in > 0;
+        }
+    }
+}
+
+/// The sums of a Counter or a Rate, or else the slowest runner's statistics.
+fn compared_statistics(metric: &RunnerMetric) -> BTreeMap<String, f64> {
+    if matches!(metric.kind, Kind::Counter | Kind::Rate) {
+        return metric.sums.clone();
+    }
+    let mut statistics = BTreeMap::new();
+    // A Trend without samples would look like one that takes no time.
+    if metric.kind == Kind::Trend && metric.has_only_zeros() {
+        return statistics;
+    }
+    for (statistic, range) in &metric.ranges {
+        // The slowest runner's times may rest on the fewest samples.
+        let is_lowest = statistic == "count" || (metric.kind == Kind::Gauge && statistic == "min");
+        statistics.insert(statistic.clone(), if is_lowest { range.lowest } else { range.highest });
+        if is_same_statistic(statistic, "med") {
+            statistics.extend(["med", "p(50)"].map(|name| (name.to_owned(), range.highest)));
+        }
+    }
+    statistics
 }
 
 fn read<Part: DeserializeOwned>(value: Option<&Value>) -> Option<Part> {

@@ -44,6 +44,10 @@ pub struct RunFields {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<crate::merge::stage_totals::StageTotals>")]
     pub totals: Option<Value>,
+    /// Only with `totals`: each metric in the runners' exports. Missing before 0.22.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<crate::merge::runner_metrics::RunnerMetrics>")]
+    pub runner_metrics: Option<Value>,
     /// Only with `--start-only`, and if k6's counters are known of each runner that sent load.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<SeriesFields>")]

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use protocol::{Attempts, Condition, Emptiness, ExportedThreshold};
+use protocol::{Attempts, Condition, Emptiness, ExportedThreshold, Kind};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::merge::runner_metrics::RunnerMetrics;
 use crate::merge::sender::Sender;
 use crate::thresholds::runner_values::{RunnerValues, limited_failures};
 use crate::thresholds::{may_record_only_errors, threshold_name, watches_for_errors};
@@ -34,7 +35,10 @@ pub struct RunnerThreshold {
     /// Set if its metric seems to have no samples in any runner. A threshold on errors needs none, and has no `doubt`.
     #[serde(skip)]
     pub emptiness: Option<Emptiness>,
-    /// Missing if k6's summary lacks the statistic, or if no runner has samples.
+    /// Whether its Trend has samples, but `summaryTrendStats` leaves out its statistic.
+    #[serde(skip)]
+    pub lacks_statistic: bool,
+    /// Missing if k6's summary lacks the statistic, if no runner has samples, and before 0.21.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub values: Option<RunnerValues>,
     /// Only if it limits the failures in a Rate or a Counter: how many of all runners' samples or iterations (`requests`)
@@ -55,36 +59,70 @@ pub enum ThresholdDoubt {
 impl RunnerThreshold {
     /// The missed ones come first.
     pub(crate) fn for_all_runners(senders: &[Sender]) -> Vec<Self> {
-        let mut runners_by_script: BTreeMap<_, usize> = BTreeMap::new();
-        let mut iterations_by_script: BTreeMap<_, f64> = BTreeMap::new();
-        let mut verdicts: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        let mut by_script: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for sender in senders {
-            let script = &sender.runner.script;
-            *runners_by_script.entry(script).or_default() += 1;
-            *iterations_by_script.entry(script).or_default() +=
-                sender.exported().iterations.unwrap_or(0) as f64;
-            for threshold in sender.thresholds() {
-                let key = (script, &threshold.metric, &threshold.expression);
-                verdicts.entry(key).or_default().push(threshold);
-            }
+            by_script
+                .entry(&sender.runner.script)
+                .or_default()
+                .push(sender);
         }
-        let mut all: Vec<_> = verdicts
-            .into_iter()
-            .map(|((script, metric, expression), of_runners)| Self {
-                script: script.clone(),
-                metric: metric.clone(),
-                expression: expression.clone(),
-                missed_in: of_runners.iter().filter(|own| own.is_missed).count(),
-                judged_in: of_runners.len(),
-                runners: runners_by_script[script],
-                doubt: shared(&of_runners, doubt),
-                emptiness: shared(&of_runners, |own| own.emptiness),
-                values: RunnerValues::new(&of_runners),
-                failures: limited_failures(&of_runners, iterations_by_script[script]),
-            })
+        let mut all: Vec<_> = by_script
+            .values()
+            .flat_map(|senders| Self::for_one_script(senders))
             .collect();
         all.sort_by_key(|threshold| threshold.missed_in == 0);
         all.truncate(MAX_THRESHOLDS);
+        all
+    }
+
+    fn for_one_script(senders: &[&Sender]) -> Vec<Self> {
+        let metrics = RunnerMetrics::new(senders);
+        let iterations = senders
+            .iter()
+            .filter_map(|sender| sender.exported().iterations)
+            .map(|count| count as f64)
+            .sum();
+        let mut verdicts: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for threshold in senders.iter().flat_map(|sender| sender.thresholds()) {
+            verdicts
+                .entry((&threshold.metric, &threshold.expression))
+                .or_default()
+                .push(threshold);
+        }
+        let mut all = Vec::new();
+        for ((name, expression), of_runners) in verdicts {
+            let Some(condition) = Condition::parse(expression) else {
+                continue;
+            };
+            let missed_in = of_runners.iter().filter(|own| own.is_missed).count();
+            let emptiness = shared_emptiness(senders, name);
+            // k6 exports 0 for a metric without samples. That is no measurement, but it can be why a threshold was missed.
+            let shown = metrics
+                .0
+                .get(name)
+                .filter(|_| emptiness.is_none() || missed_in > 0);
+            let values = shown.and_then(|metric| RunnerValues::new(metric, condition.statistic));
+            let is_trend_with_samples =
+                shown.is_some_and(|metric| metric.kind == Kind::Trend && !metric.has_only_zeros());
+            all.push(Self {
+                script: senders[0].runner.script.clone(),
+                metric: name.clone(),
+                expression: expression.clone(),
+                missed_in,
+                judged_in: of_runners.len(),
+                runners: senders.len(),
+                doubt: emptiness
+                    .filter(|_| missed_in == 0)
+                    .and_then(|emptiness| doubt(of_runners[0], emptiness)),
+                emptiness,
+                lacks_statistic: is_trend_with_samples && values.is_none(),
+                values,
+                failures: metrics
+                    .0
+                    .get(name)
+                    .and_then(|metric| limited_failures(metric, &condition, iterations)),
+            });
+        }
         all
     }
 
@@ -93,21 +131,21 @@ impl RunnerThreshold {
     }
 }
 
-/// None unless all runners have it: one runner with samples is enough.
-fn shared<T>(
-    of_runners: &[&ExportedThreshold],
-    read: fn(&ExportedThreshold) -> Option<T>,
-) -> Option<T> {
-    let all: Option<Vec<_>> = of_runners.iter().copied().map(read).collect();
+/// None unless the metric seems empty in all runners that have it: one runner with samples is enough.
+fn shared_emptiness(senders: &[&Sender], metric: &str) -> Option<Emptiness> {
+    let of_runners = senders
+        .iter()
+        .filter_map(|sender| sender.export()?.metrics.get(metric));
+    let all: Option<Vec<_>> = of_runners.map(|own| own.emptiness()).collect();
     all?.into_iter().next()
 }
 
-fn doubt(threshold: &ExportedThreshold) -> Option<ThresholdDoubt> {
-    if threshold.is_missed || watches_for_errors(&threshold.metric, &threshold.expression) {
+fn doubt(threshold: &ExportedThreshold, emptiness: Emptiness) -> Option<ThresholdDoubt> {
+    if watches_for_errors(&threshold.metric, &threshold.expression) {
         return None;
     }
     let condition = Condition::parse(&threshold.expression)?;
-    match threshold.emptiness? {
+    match emptiness {
         Emptiness::RateWithoutSamples if may_record_only_errors(&threshold.metric, &condition) => {
             None
         }

@@ -81,14 +81,18 @@ pub fn duration_range_text(range: &RangeOfRunners) -> String {
 
 /// `103–105ms`, `0.00–1.25%` or `12/s–14/s`
 pub fn runner_values_text(values: &RunnerValues) -> String {
-    range_text(&values.range, |value| match values.unit {
+    range_text(&values.range, |value| value_text(value, values.unit))
+}
+
+pub fn value_text(value: f64, unit: ValueUnit) -> String {
+    match unit {
         ValueUnit::Milliseconds => short_duration_text(value),
         ValueUnit::Share => percent_text(value),
         ValueUnit::Bytes => bytes_text(value),
         ValueUnit::BytesPerSecond => format!("{}/s", bytes_text(value)),
         ValueUnit::PerSecond => format!("{}/s", number_text(value)),
         ValueUnit::Plain => number_text(value),
-    })
+    }
 }
 
 fn range_text(range: &RangeOfRunners, with_unit: impl Fn(f64) -> String) -> String {
@@ -97,7 +101,7 @@ fn range_text(range: &RangeOfRunners, with_unit: impl Fn(f64) -> String) -> Stri
     if lowest == highest {
         return lowest;
     }
-    let without_shared_unit = ["ms", "%"]
+    let without_shared_unit = ["ms", "µs", "%"]
         .into_iter()
         .filter(|unit| highest.ends_with(unit))
         .find_map(|unit| lowest.strip_suffix(unit));

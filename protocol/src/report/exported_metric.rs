@@ -1,0 +1,128 @@
+//! A metric as one k6 has exported it, with `--start-only`.
+
+use std::collections::BTreeMap;
+use std::ops::Not;
+
+use serde::{Deserialize, Serialize};
+
+use super::clean::{clean_number, is_statistic_of_trend};
+use crate::{Kind, percent_of};
+
+/// k6 exports six statistics of a Trend by default.
+const MAX_STATISTICS: usize = 20;
+/// The most that a number and its punctuation take up in a report.
+const NUMBER_BYTES: usize = 28;
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct ExportedMetric {
+    /// By k6's names, such as `p(95)` or `passes`.
+    pub statistics: BTreeMap<String, f64>,
+    /// Whether it is known to hold times in ms. The export does not say so.
+    #[serde(skip_serializing_if = "Not::not")]
+    pub is_time: bool,
+}
+
+/// Why a metric in k6's export seems to have no samples.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Emptiness {
+    RateWithoutSamples,
+    /// A Trend or a Gauge looks the same without samples as with samples of 0.
+    OnlyZeros,
+}
+
+impl ExportedMetric {
+    /// The export does not name a metric's type, but each type has other statistics.
+    pub fn kind(&self) -> Kind {
+        let has = |statistic| self.statistics.contains_key(statistic);
+        if has("passes") {
+            Kind::Rate
+        } else if has("rate") {
+            Kind::Counter
+        } else if has("value") {
+            Kind::Gauge
+        } else {
+            Kind::Trend
+        }
+    }
+
+    /// None if it has samples, or is a Counter.
+    pub fn emptiness(&self) -> Option<Emptiness> {
+        if self.statistics.values().any(|value| *value != 0.0) {
+            return None;
+        }
+        match self.kind() {
+            Kind::Counter => None,
+            Kind::Rate => Some(Emptiness::RateWithoutSamples),
+            Kind::Gauge | Kind::Trend => Some(Emptiness::OnlyZeros),
+        }
+    }
+
+    /// Whether its zeros are surely no measurements. k6 exports such a metric if it has a threshold.
+    pub fn has_no_samples(&self) -> bool {
+        let has_counted_none =
+            self.kind() == Kind::Trend && self.statistics.get("count") == Some(&0.0);
+        has_counted_none || self.emptiness() == Some(Emptiness::RateWithoutSamples)
+    }
+
+    pub(super) fn clean(&mut self) {
+        let is_known = |statistic: &str| {
+            matches!(statistic, "rate" | "value" | "passes" | "fails")
+                || is_statistic_of_trend(statistic)
+        };
+        self.statistics = std::mem::take(&mut self.statistics)
+            .into_iter()
+            .filter(|(statistic, _)| is_known(statistic))
+            .map(|(statistic, value)| (statistic, clean_number(value)))
+            .take(MAX_STATISTICS)
+            .collect();
+    }
+
+    pub(super) fn bytes(&self) -> usize {
+        let statistics = self.statistics.keys().map(|name| name.len() + NUMBER_BYTES);
+        statistics.sum()
+    }
+}
+
+/// Whether two names mean the same statistic, as `med` and `p(50)` do.
+pub fn is_same_statistic(one: &str, other: &str) -> bool {
+    let percent = |statistic| if statistic == "med" { Some(50.0) } else { percent_of(statistic) };
+    one == other || (percent(one).is_some() && percent(one) == percent(other))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn only_a_rate_or_a_trends_count_shows_that_there_are_no_samples() {
+        use Emptiness::{OnlyZeros, RateWithoutSamples};
+        for (statistics, emptiness, is_sure) in [
+            (json!({"passes": 0, "fails": 0, "value": 0}), Some(RateWithoutSamples), true),
+            (json!({"passes": 0, "fails": 9, "value": 0}), None, false),
+            (json!({"count": 0, "rate": 0}), None, false),
+            (json!({"med": 0, "max": 0}), Some(OnlyZeros), false),
+            (json!({"med": 0, "count": 0}), Some(OnlyZeros), true),
+            (json!({"med": 0, "max": 0, "count": 3}), None, false),
+            (json!({"value": 0, "min": 0, "max": 0}), Some(OnlyZeros), false),
+            (json!({"value": 0, "min": -1, "max": 0}), None, false),
+        ] {
+            let metric = ExportedMetric::deserialize(json!({"statistics": statistics})).unwrap();
+            assert_eq!(
+                (metric.emptiness(), metric.has_no_samples()),
+                (emptiness, is_sure),
+                "{statistics}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_percentile_has_several_names() {
+        assert!(is_same_statistic("med", "p(50)"));
+        assert!(is_same_statistic("p(99.90)", "p(99.9)"));
+        assert!(!is_same_statistic("p(99)", "p(99.9)"));
+        assert!(!is_same_statistic("avg", "max"));
+    }
+}
