@@ -19,8 +19,9 @@ use std::path::{Path, PathBuf};
 use clap::{Arg, Args, Parser, Subcommand};
 use clap_complete::Shell;
 use kubernetes::job_objects::parse_job_name;
-use kubernetes::{ClustersOptions, JobAddress, JobOptions, ObserveOptions, RunnerCounts};
+use kubernetes::{ClustersOptions, JobAddress, JobOptions, RunnerCounts};
 use model::Error;
+use observe::ObserveOptions;
 use protocol::{StageName, store};
 
 pub use command_name::{name_in_command, name_of_test};

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use kubernetes::observe::Observation;
 use model::{Outcome, seconds_reported_by_all};
+use observe::Observation;
 use protocol::{LiveMetrics, RunnerResult};
 use report::live::{News, RequestTotals};
-use results::{Finding, OutputDirectory, TargetActivity, summarize_so_far};
+use results::{Finding, OutputDirectory, summarize_so_far};
 use tokio::time::Instant;
 
 /// How often the page is written if the runners report each second, and otherwise. It takes longer with more runners.
@@ -52,7 +52,7 @@ impl LivePage {
         if self.target.is_wanted()
             && let Some(test_period) = summary.time_so_far()
         {
-            summary.target = Some(TargetActivity::new(&self.target.recording(), &test_period));
+            summary.target = Some(self.target.activity(&test_period));
         }
         report::write_live(&summary, &self.directory);
         self.written_at = Some(Instant::now());

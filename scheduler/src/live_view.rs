@@ -4,8 +4,8 @@ use std::sync::{LazyLock, Mutex};
 use std::time::Duration;
 
 use coordinator::{Activity, Backend, ProgressHook, Run};
-use kubernetes::observe::Observation;
 use model::Outcome;
+use observe::Observation;
 use program::lock;
 use program::terminal::print_error_line;
 use report::HTML_REPORT_FILE;

@@ -90,7 +90,7 @@ pub(crate) fn is_evicted_or_deleted(pod: &Pod) -> bool {
 }
 
 /// Why Kubernetes is removing the pod from its node: for instance, it is evicted or must make room for another pod.
-pub(crate) fn disruption(pod: &Pod) -> Option<&PodCondition> {
+pub fn disruption(pod: &Pod) -> Option<&PodCondition> {
     let mut conditions = pod.status.as_ref()?.conditions.iter().flatten();
     conditions.find(|condition| condition.type_ == "DisruptionTarget" && condition.status == "True")
 }
@@ -99,11 +99,11 @@ fn phase_of(pod: &Pod) -> Option<&str> {
     pod.status.as_ref()?.phase.as_deref()
 }
 
-pub(crate) fn has_finished(pod: &Pod) -> bool {
+pub fn has_finished(pod: &Pod) -> bool {
     matches!(phase_of(pod), Some("Succeeded" | "Failed"))
 }
 
-pub(crate) fn container_statuses(pod: &Pod) -> Vec<&ContainerStatus> {
+pub fn container_statuses(pod: &Pod) -> Vec<&ContainerStatus> {
     let mut all = Vec::new();
     if let Some(status) = &pod.status {
         all.extend(status.container_statuses.iter().flatten());
@@ -113,7 +113,7 @@ pub(crate) fn container_statuses(pod: &Pod) -> Vec<&ContainerStatus> {
 }
 
 /// How a container exited. `None` if it is waiting or running.
-pub(crate) fn termination(container: &ContainerStatus) -> Option<&ContainerStateTerminated> {
+pub fn termination(container: &ContainerStatus) -> Option<&ContainerStateTerminated> {
     container.state.as_ref()?.terminated.as_ref()
 }
 

@@ -2,7 +2,6 @@
 //!
 //! - [`manifest`] builds and creates the Jobs of `tminus run`, with their RBAC.
 //! - [`jobs`] watches them, and is the coordinator's backend.
-//! - [`observe`] records what the target's pods do.
 
 mod access;
 mod cluster_options;
@@ -12,7 +11,6 @@ mod job_options;
 pub mod jobs;
 mod known_pods;
 pub mod manifest;
-pub mod observe;
 mod parse_errors;
 mod quantity;
 mod reports;
@@ -23,7 +21,6 @@ mod watched_job;
 pub use access::login::client;
 pub use cluster_options::{ClusterOptions, ClustersOptions, JobAddress, RunnerCounts};
 pub use job_options::{JobOptions, Resource, parse_resource};
-pub use observe::observe_options::{ObserveOptions, PodSelection, ServicePort, is_kubernetes_name};
 pub use quantity::{multiply, parse_quantity};
 pub use running_jobs::running_jobs;
 pub use watched_job::{WatchedJob, abort, end_unstarted_job, stored_run};

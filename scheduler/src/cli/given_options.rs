@@ -8,8 +8,8 @@ use std::fs;
 
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Args, Command, CommandFactory, FromArgMatches, Parser};
-use kubernetes::ObserveOptions;
 use model::Error;
+use observe::ObserveOptions;
 use program::terminal::print_error_line;
 use protocol::clean::clean_text;
 use results::parse_percent;

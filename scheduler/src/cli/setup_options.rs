@@ -4,7 +4,8 @@ use std::net::IpAddr;
 
 use clap::Args;
 use ipnet::IpNet;
-use kubernetes::{PodSelection, Resource, ServicePort, is_kubernetes_name, parse_resource};
+use kubernetes::{Resource, parse_resource};
+use observe::{PodSelection, ServicePort, is_kubernetes_name};
 
 #[derive(Debug, Args)]
 pub struct SetupOptions {

@@ -4,8 +4,8 @@ use std::rc::Rc;
 
 use compare::history::History;
 use coordinator::{Backend, EndedStage, Run, StageRun, StageStart, WaitFor};
-use kubernetes::observe::Observation;
 use model::{Outcome, StageKind, Status};
+use observe::Observation;
 use program::warn_once;
 use protocol::exit;
 use results::{
@@ -90,7 +90,7 @@ async fn target_activity(
             .await;
     }
     target.recording().has_missed_start = stage.outcome().was_under_way;
-    let activity = TargetActivity::new(&target.recording(), &test_period);
+    let activity = target.activity(&test_period);
     if stage.run().is_trial() {
         // The log does not show a trial's result, so its notes would go unseen.
         for note in &activity.notes {

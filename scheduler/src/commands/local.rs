@@ -18,8 +18,8 @@ use std::{env, fs};
 
 use chrono::Local;
 use coordinator::{Quorum, Run, RunSettings, TrialHooks};
-use kubernetes::observe::Observation;
 use model::{Error, check};
+use observe::Observation;
 use program::Signals;
 use program::find_k6::find_k6;
 use program::posing::mistake_with_container;

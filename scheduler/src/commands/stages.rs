@@ -4,8 +4,8 @@ use std::rc::Rc;
 
 use compare::history::History;
 use coordinator::{Backend, EndedStage, Others, Run, StageRun, StageStart, WaitFor};
-use kubernetes::observe::Observation;
 use model::{AfterK6, Error, Outcome, Stage, StageKind};
+use observe::Observation;
 use program::terminal::print_error_line;
 use protocol::{RunnerName, ScriptSummary};
 use results::{

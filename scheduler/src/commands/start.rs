@@ -1,9 +1,9 @@
 //! `start`: waits for runners that this program did not create, and starts them.
 
 use coordinator::{Quorum, Run, RunSettings};
-use kubernetes::observe::Observation;
 use model::{Error, Stage, check};
 use nix::unistd::gethostname;
+use observe::Observation;
 use program::Signals;
 use program::terminal::print_error_line;
 use protocol::StageName;

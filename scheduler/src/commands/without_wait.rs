@@ -3,8 +3,8 @@
 use std::env;
 
 use coordinator::Others;
-use kubernetes::ObserveOptions;
 use model::{Error, check};
+use observe::ObserveOptions;
 use program::shell_quoted;
 use program::terminal::print_error_line;
 

@@ -14,8 +14,8 @@ use kube::ResourceExt;
 use protocol::clean::{clean_number, clean_text};
 use results::{Allowance, EventKind, ObservedPods, PodRecord, UsageRecord};
 
-use crate::job_objects::{container_statuses, disruption, has_finished, termination};
-use crate::parse_quantity;
+use kubernetes::job_objects::{container_statuses, disruption, has_finished, termination};
+use kubernetes::parse_quantity;
 
 /// The label with the hash of a pod's template: for Deployments, for StatefulSets and DaemonSets, and for Argo Rollouts.
 const REVISION_LABELS: [&str; 3] =

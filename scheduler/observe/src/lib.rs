@@ -4,7 +4,7 @@
 //! history, so its answers are read after the test. If any of this fails, the result gets a note, and the test goes on.
 
 mod follow_pods;
-pub mod observe_options;
+mod observe_options;
 mod pod_metrics;
 mod pod_record;
 mod prometheus;
@@ -20,13 +20,14 @@ use chrono::Utc;
 use futures_util::future::join_all;
 use kube::Client;
 use program::{lock, warn_once};
-use results::Recording;
+use results::{Recording, TargetActivity};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::ObserveOptions;
 use follow_pods::PodFollower;
 use prometheus::Prometheus;
+
+pub use observe_options::{ObserveOptions, PodSelection, ServicePort, is_kubernetes_name};
 
 /// The kubelet measures a container every 10 to 20 s. After a measurement in the last 10 s of a test, the next one
 /// would include idle time after the test, so it is not worth waiting for.
@@ -120,6 +121,11 @@ impl Observation {
     /// What has been recorded so far. The recording pauses until the guard is dropped.
     pub fn recording(&self) -> MutexGuard<'_, Recording> {
         self.recording.lock()
+    }
+
+    /// What the target did during a test, as far as it is recorded. `test`: its start and its end, in Unix time.
+    pub fn activity(&self, test: &Range<i64>) -> TargetActivity {
+        TargetActivity::new(&self.recording(), test)
     }
 
     /// Waits until metrics-server has the last measurements of a test. `test`: its start and its end, in Unix time.

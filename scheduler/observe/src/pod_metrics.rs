@@ -9,7 +9,7 @@ use protocol::clean::clean_number;
 use results::{ObservedPods, Reading, UsageRecord};
 use serde::Deserialize;
 
-use crate::parse_quantity;
+use kubernetes::parse_quantity;
 
 /// A longer window is not believed.
 const MAX_WINDOW: Duration = Duration::from_secs(3600);

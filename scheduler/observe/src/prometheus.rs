@@ -13,13 +13,11 @@ use protocol::store::kubernetes::in_short;
 use results::{ObservedPods, Query, Reading};
 use tokio::time::{Instant, timeout_at};
 
-use super::ObservedCluster;
-use super::prometheus_response::{
+use crate::prometheus_response::{
     QueryAnswer, Response, TimeSeries, distinct_names, too_slow_text,
 };
-use super::throttling::{THROTTLED_PERIODS, add_throttling, throttling_query};
-use crate::ServicePort;
-use crate::observe::SharedRecording;
+use crate::throttling::{THROTTLED_PERIODS, add_throttling, throttling_query};
+use crate::{ObservedCluster, ServicePort, SharedRecording};
 
 /// The charts of the HTML report have no more values than this.
 const MAX_VALUES: i64 = 240;

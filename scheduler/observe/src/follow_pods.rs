@@ -15,11 +15,9 @@ use protocol::store::kubernetes::{in_short, pause_after_watch_error, watch_confi
 use results::ObservedPods;
 use tokio::time::{sleep, timeout};
 
-use super::ObservedCluster;
-use super::pod_metrics::PodMetricsList;
-use super::pod_record::record_pod;
-use crate::PodSelection;
-use crate::observe::SharedRecording;
+use crate::pod_metrics::PodMetricsList;
+use crate::pod_record::record_pod;
+use crate::{ObservedCluster, PodSelection, SharedRecording};
 
 /// metrics-server keeps only the latest measurement, and may replace it after 10 s.
 const METRICS_READ_INTERVAL: Duration = Duration::from_secs(4);

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use results::{ObservedPods, Reading};
 
-use super::prometheus_response::{Labels, METRIC_NAME, TimeSeries};
+use crate::prometheus_response::{Labels, METRIC_NAME, TimeSeries};
 
 const ALL_PERIODS: &str = "container_cpu_cfs_periods_total";
 pub const THROTTLED_PERIODS: &str = "container_cpu_cfs_throttled_periods_total";
