@@ -1,4 +1,4 @@
-//! Evaluates a test stage (a warm-up or the main test): applies all rules in their order, and fills in its [`Summary`].
+//! Evaluates a test stage (a warm-up or the main test): applies all rules in their order, and builds its [`Summary`].
 
 use std::rc::Rc;
 
@@ -8,12 +8,14 @@ use protocol::RunnerResult;
 
 use crate::checks::context::Context;
 use crate::checks::courses::add_courses;
-use crate::checks::doubts::doubts;
+use crate::checks::doubts::{doubts, old_result, target_doubts};
+use crate::checks::excuses::apply_excuses;
 use crate::checks::find_steps::find_steps;
 use crate::checks::option_checks::check_demands;
 use crate::checks::runner_checks::Assessment;
+use crate::differences::Comparison;
 use crate::differences::comparison_finding::ComparisonFinding;
-use crate::findings::finding::{Finding, StageProblem};
+use crate::findings::finding::{EarlierStage, Finding, StageProblem};
 use crate::merge::group::{groups_by_cluster, groups_by_script};
 use crate::merge::merged_result::MergedResult;
 use crate::merge::runner_row::{MeasuredByRunner, RunnerRow};
@@ -23,7 +25,7 @@ use crate::merge::test_load::TestLoad;
 use crate::run_metadata::{RunMetadata, unreachable_localhost};
 use crate::summary::counted::Counted;
 use crate::summary::measured::Measured;
-use crate::summary::{Numbers, State, Summary};
+use crate::summary::{Numbers, State, Summary, findings_after_k6};
 use crate::thresholds::judge_own_thresholds;
 use crate::verdict::exit_reason::ExitReason;
 
@@ -31,6 +33,25 @@ use crate::verdict::exit_reason::ExitReason;
 ///
 /// `outcome` is how the stage and its runners ended, and `assessment` is what the runners measured and reported.
 pub fn judge(outcome: &Outcome, assessment: Assessment, context: &Context) -> Summary {
+    let alone = judge_alone(outcome, assessment, context);
+    let comparison = compare_with_baselines(&alone, context);
+    let Summary { mut findings, mut numbers, .. } = alone;
+    findings.extend(comparison.findings.into_iter().map(Finding::Comparison));
+    if let Numbers::Measured(measured) = &mut numbers {
+        measured.compared_steps = comparison.steps;
+    }
+    Summary {
+        findings: apply_excuses(findings, outcome, &numbers, context),
+        numbers,
+        earlier_runs: comparison.earlier_runs,
+        differences: comparison.differences,
+        conclusion: comparison.conclusion,
+        ..alone
+    }
+}
+
+/// The result without earlier runs, and without excuses. Each step returns its findings, and may read those before it.
+fn judge_alone(outcome: &Outcome, assessment: Assessment, context: &Context) -> Summary {
     let mut thresholds = Vec::new();
     for script in outcome.script_names() {
         let results = assessment.results_of_script(script);
@@ -42,7 +63,7 @@ pub fn judge(outcome: &Outcome, assessment: Assessment, context: &Context) -> Su
         unfinished,
         scenarios,
         merged,
-        findings,
+        findings: of_runners,
         target,
         followed_to_end,
     } = assessment;
@@ -70,47 +91,54 @@ pub fn judge(outcome: &Outcome, assessment: Assessment, context: &Context) -> Su
     for runner in &mut runners {
         add_numbers_of_runner(runner, &numbers, &results);
     }
-    let mut summary = Summary {
-        findings: findings_of_run(outcome, findings, context.earlier_stages),
+
+    let mut findings = findings_of_run(outcome, of_runners, context.earlier_stages);
+    findings.extend(refused_tests(outcome, &findings));
+    findings.extend(check_demands(
+        outcome,
+        &mut numbers,
+        &runners,
+        &results,
+        target.as_ref(),
+        &findings,
+        context,
+    ));
+    findings.extend(unreachable.map(Finding::UnreachableLocalhost));
+    findings.extend(old_result(outcome));
+    findings.extend(target.iter().flat_map(target_doubts));
+    findings.extend(doubts(&numbers, &runners, &findings, outcome.kind));
+    if let Numbers::Measured(measured) = &mut numbers {
+        add_courses(measured, &runners, &results);
+        (measured.steps, measured.coarser_steps) = find_steps(measured, &findings, outcome.kind);
+    }
+    Summary {
+        findings,
+        earlier_stages: context.earlier_stages.to_vec(),
         target,
         run_metadata,
         ..summary_without_findings(outcome, State::Ended, runners, numbers)
-    };
-    // The scripts must not be told that this run has passed.
+    }
+}
+
+/// The scripts must not be told that a run with a refused test has passed.
+fn refused_tests(outcome: &Outcome, known: &[Finding]) -> Vec<Finding> {
+    if outcome.plan.is_none() {
+        return Vec::new();
+    }
     let refusals = outcome.refusals().into_iter();
     let refused: Vec<_> = refusals
         .map(|(runner, why)| (runner, AfterK6::Refused(why)))
         .collect();
-    summary.add_ends_of_commands(&refused);
-    let all_results: Vec<_> = results.iter().collect();
-    check_demands(&mut summary, &all_results, context);
-    summary
-        .findings
-        .extend(unreachable.map(Finding::UnreachableLocalhost));
-    summary.findings.extend(doubts(&summary));
-    if let Numbers::Measured(measured) = &mut summary.numbers {
-        add_courses(measured, &summary.runners, &results);
-        (measured.steps, measured.coarser_steps) =
-            find_steps(measured, &summary.findings, summary.kind);
-    }
-    compare_with_baselines(&mut summary, context);
-    if context.passes_at_limit {
-        summary.excuse_limit();
-    }
-    if let Some(excuses) = &context.excuses {
-        summary.excuse_allowed_failures(outcome, excuses);
-        summary.excuse_replaced_runners(&excuses.replaced_runners);
-    }
-    summary
+    findings_after_k6(&refused, known)
 }
 
-/// Evaluates `--baseline-fail`. Call this late, because it compares everything that `summary.json` has.
-fn compare_with_baselines(summary: &mut Summary, context: &Context) {
+/// Evaluates `--baseline-fail`. It needs a whole summary, because it compares everything that `summary.json` has.
+fn compare_with_baselines(summary: &Summary, context: &Context) -> Comparison {
     let Some(compare) = &context.compare else {
-        return;
+        return Comparison::default();
     };
     if summary.finished_runners() == 0 && !summary.counted().is_some_and(Counted::has_numbers) {
-        return;
+        return Comparison::default();
     }
     // Fewer runners send fewer requests, however fast the target is. Missing measurements fail the run anyway.
     let lacks_results = summary.measured().is_some() && summary.complete_results() < summary.wanted;
@@ -123,15 +151,7 @@ fn compare_with_baselines(summary: &mut Summary, context: &Context) {
             !matches!(finding, Loss { .. } | NothingCompared { .. } | OnlyPoorRuns { .. })
         });
     }
-    summary.earlier_runs = comparison.earlier_runs;
-    summary.differences = comparison.differences;
-    summary.conclusion = comparison.conclusion;
-    if let Numbers::Measured(measured) = &mut summary.numbers {
-        measured.compared_steps = comparison.steps;
-    }
-    summary
-        .findings
-        .extend(comparison.findings.into_iter().map(Finding::Comparison));
+    comparison
 }
 
 fn add_numbers_of_runner(row: &mut RunnerRow, numbers: &Numbers, results: &[RunnerResult]) {
@@ -169,8 +189,11 @@ fn findings_of_run(
     let has_failed_runner = of_runners.iter().any(Finding::is_failure);
     let mut findings: Vec<_> = earlier_stages
         .iter()
-        .cloned()
-        .map(Finding::EarlierStage)
+        .enumerate()
+        .map(|(position, stage)| {
+            let findings = stage.findings.clone();
+            Finding::EarlierStage(EarlierStage { position, kind: stage.kind, findings })
+        })
         .collect();
     findings.extend(outcome.stop.clone().map(Finding::Stopped));
     findings.extend(of_runners);
@@ -207,6 +230,7 @@ pub fn summarize_not_started(outcome: &Outcome, earlier_stages: &[Rc<Summary>]) 
     let numbers = Numbers::new(outcome, followed_to_end, Measured::default);
     Summary {
         findings,
+        earlier_stages: earlier_stages.to_vec(),
         ..summary_without_findings(outcome, State::Ended, Vec::new(), numbers)
     }
 }
@@ -256,6 +280,7 @@ fn summary_without_findings(
         is_interleaved: outcome.is_interleaved(),
         runners,
         findings: Vec::new(),
+        earlier_stages: Vec::new(),
         differences: Vec::new(),
         earlier_runs: Vec::new(),
         conclusion: None,

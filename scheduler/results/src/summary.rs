@@ -6,6 +6,7 @@ pub mod measured;
 pub mod script_data;
 
 use std::ops::Range;
+use std::rc::Rc;
 
 use chrono::{DateTime, SubsecRound, Utc};
 use model::{AfterK6, Outcome, StageKind};
@@ -16,7 +17,7 @@ use crate::differences::difference::Difference;
 use crate::differences::earlier_run::EarlierRun;
 use crate::events::TestEvent;
 use crate::findings::deciding::deciding_finding;
-use crate::findings::finding::Finding;
+use crate::findings::finding::{EarlierStage, Finding};
 use crate::findings::runner_finding::RunnerFinding;
 use crate::merge::runner_row::RunnerRow;
 use crate::merge::start_spread::Spread;
@@ -58,6 +59,8 @@ pub struct Summary {
     pub is_interleaved: bool,
     /// What the user should know. The [`verdict`](Self::verdict) follows from these alone.
     pub findings: Vec<Finding>,
+    /// The results of the stages before this one, if it is the run's last.
+    pub earlier_stages: Vec<Rc<Self>>,
     /// The comparison with earlier runs.
     pub differences: Vec<Difference>,
     /// The runs of that comparison, oldest first.
@@ -90,6 +93,13 @@ impl Numbers {
             Self::Counted(Box::new(Counted::new(outcome, followed_to_end)))
         } else {
             Self::Measured(Box::new(measured()))
+        }
+    }
+
+    pub(crate) fn finished_runners(&self) -> usize {
+        match self {
+            Self::Measured(measured) => measured.complete_results(),
+            Self::Counted(counted) => counted.finished,
         }
     }
 }
@@ -126,16 +136,15 @@ impl Summary {
 
     /// Adds what the runners' commands did after k6, as far as that is news.
     pub fn add_ends_of_commands(&mut self, ends: &[(RunnerName, AfterK6)]) {
-        let verdict = self.verdict();
-        for (runner, after) in ends {
-            let Some(new) = RunnerFinding::after_k6(after, verdict) else {
-                continue;
-            };
-            let is_same = |old: &Finding| matches!(old, Finding::Runner(name, old) if name == runner && *old == new);
-            if self.start_at.is_some() && !self.findings.iter().any(is_same) {
-                self.findings.push(Finding::Runner(runner.clone(), new));
-            }
+        if self.start_at.is_some() {
+            self.findings
+                .extend(findings_after_k6(ends, &self.findings));
         }
+    }
+
+    /// The whole result of a stage that one of this summary's findings is about.
+    pub fn earlier_stage(&self, stage: &EarlierStage) -> &Self {
+        &self.earlier_stages[stage.position]
     }
 
     /// For a test that had ended before this command, but belongs to a run that goes on.
@@ -158,7 +167,7 @@ impl Summary {
                 Finding::Stopped(stop) => Some(stop),
                 _ => None,
             },
-            Finding::EarlierStage(earlier) => earlier.stop(),
+            Finding::EarlierStage(earlier) => self.earlier_stage(earlier).stop(),
             _ => None,
         })
     }
@@ -202,10 +211,7 @@ impl Summary {
 
     /// How many runners have reported their end, with a result unless nothing was measured.
     pub fn finished_runners(&self) -> usize {
-        match &self.numbers {
-            Numbers::Measured(measured) => measured.complete_results(),
-            Numbers::Counted(counted) => counted.finished,
-        }
+        self.numbers.finished_runners()
     }
 
     /// How many iterations ended with an exception. None if no runner counted them.
@@ -220,6 +226,22 @@ impl Summary {
     pub fn steps(&self) -> &[Step] {
         self.measured().map_or(&[], |measured| &measured.steps)
     }
+}
+
+/// What the runners' commands did after k6, as far as the `known` findings do not say it.
+pub(crate) fn findings_after_k6(ends: &[(RunnerName, AfterK6)], known: &[Finding]) -> Vec<Finding> {
+    let verdict = Verdict::from_findings(known);
+    let mut news = Vec::new();
+    for (runner, after) in ends {
+        let Some(new) = RunnerFinding::after_k6(after, verdict) else {
+            continue;
+        };
+        let is_same = |old: &Finding| matches!(old, Finding::Runner(name, old) if name == runner && *old == new);
+        if !known.iter().chain(&news).any(is_same) {
+            news.push(Finding::Runner(runner.clone(), new));
+        }
+    }
+    news
 }
 
 /// The time of a test that lasted this many seconds.

@@ -10,42 +10,38 @@ use crate::findings::finding::{Finding, Unexcused};
 use crate::findings::runner_finding::RunnerFinding;
 use crate::steps::load_limit::{LimitRange, LoadLimit};
 use crate::steps::step::Step;
+use crate::summary::Summary;
 use crate::summary::measured::Measured;
-use crate::summary::{Numbers, Summary};
 use crate::thresholds::threshold_course::ThresholdCourse;
 use crate::thresholds::{Threshold, ThresholdVerdict};
 
-impl Summary {
-    /// Applies `--pass-at-limit`. Call this when all else is judged.
-    pub(crate) fn excuse_limit(&mut self) {
-        let Numbers::Measured(measured) = &self.numbers else {
-            return;
-        };
-        for finding in &mut self.findings {
-            if measured.is_due_to_overload(finding) {
-                *finding = Finding::AtLimit(Box::new(finding.clone()));
-            }
-        }
-        let unexcused = self
-            .findings
-            .iter()
-            .filter_map(|finding| measured.why_unexcused(finding));
-        if let Some((why, threshold)) = unexcused.min() {
-            self.findings.push(Finding::NotAtLimit { threshold, why });
-        }
-        let missed_late: Vec<_> = self
-            .findings
-            .iter()
-            .filter(|finding| matches!(finding, Finding::AtLimit(_)))
-            .filter_map(Finding::excused_threshold)
-            .filter(|threshold| measured.has_held_through_peak(threshold))
-            .map(Threshold::name)
-            .collect();
-        if !missed_late.is_empty() {
-            self.findings.push(Finding::MissedAfterPeak(missed_late));
+/// Applies `--pass-at-limit`. Call this when all else is judged.
+pub(crate) fn excuse_limit(mut findings: Vec<Finding>, measured: &Measured) -> Vec<Finding> {
+    for finding in &mut findings {
+        if measured.is_due_to_overload(finding) {
+            *finding = Finding::AtLimit(Box::new(finding.clone()));
         }
     }
+    let unexcused = findings
+        .iter()
+        .filter_map(|finding| measured.why_unexcused(finding));
+    if let Some((why, threshold)) = unexcused.min() {
+        findings.push(Finding::NotAtLimit { threshold, why });
+    }
+    let missed_late: Vec<_> = findings
+        .iter()
+        .filter(|finding| matches!(finding, Finding::AtLimit(_)))
+        .filter_map(Finding::excused_threshold)
+        .filter(|threshold| measured.has_held_through_peak(threshold))
+        .map(Threshold::name)
+        .collect();
+    if !missed_late.is_empty() {
+        findings.push(Finding::MissedAfterPeak(missed_late));
+    }
+    findings
+}
 
+impl Summary {
     /// Whether `--pass-at-limit` has excused anything. Another failure may still have failed the run.
     pub fn has_excuse_at_limit(&self) -> bool {
         self.findings
@@ -228,7 +224,7 @@ mod tests {
 
     #[test]
     fn a_miss_only_after_the_peak_is_excused_with_a_warning() {
-        use crate::verdict::Verdict::{Doubtful, Failed, Passed};
+        use crate::verdict::Verdict::{self, Doubtful, Failed, Passed};
         use crate::verdict::exit_reason::ExitReason::ThresholdFailed;
         for (case, marks, outcomes, expected) in [
             ("at the peak", "✓10 ✗30", "+x", Passed),
@@ -238,9 +234,9 @@ mod tests {
             ("a recovery", "✓10 ✗30 ✗10 ✓10 ✓10", "++x++", Doubtful),
             ("a recovery's own", "✓19→20 ✗50 ✗20", "  x", Failed(ThresholdFailed)),
         ] {
-            let mut summary = stress_test(marks, outcomes);
-            summary.excuse_limit();
-            assert_eq!(summary.verdict(), expected, "{case}");
+            let summary = stress_test(marks, outcomes);
+            let findings = excuse_limit(summary.findings.clone(), fixtures::measured(&summary));
+            assert_eq!(Verdict::from_findings(&findings), expected, "{case}");
         }
     }
 

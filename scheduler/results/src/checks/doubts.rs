@@ -1,27 +1,39 @@
 //! Finds what k6 lets pass, but what can make a result worthless. None of it fails a run.
 
+use model::{Outcome, StageKind};
+
 use super::quality_checks::measured_doubts;
 use super::totals_checks::counted_doubts;
 use crate::findings::finding::Finding;
+use crate::merge::runner_row::RunnerRow;
+use crate::observed::target_activity::TargetActivity;
 use crate::observed::target_workload::Workload;
-use crate::summary::{Numbers, Summary};
+use crate::summary::Numbers;
 
-/// In the order in which a verdict names them.
-pub(crate) fn doubts(summary: &Summary) -> Vec<Finding> {
-    let mut findings = Vec::new();
-    if let Some(start_at) = summary.start_at.filter(|_| summary.is_old) {
-        findings.push(Finding::OldResult(start_at));
+pub(crate) fn old_result(outcome: &Outcome) -> Option<Finding> {
+    let plan = outcome.plan.as_ref().filter(|_| outcome.is_old)?;
+    Some(Finding::OldResult(plan.start_at))
+}
+
+pub(crate) fn target_doubts(target: &TargetActivity) -> Vec<Finding> {
+    let notes = target.notes.iter().cloned();
+    let mut findings: Vec<_> = notes.map(Finding::TargetNotObserved).collect();
+    let mut workloads = target.workloads_and_containers();
+    if workloads.any(Workload::was_disrupted) {
+        findings.push(Finding::TargetDisrupted);
     }
-    if let Some(target) = &summary.target {
-        findings.extend(target.notes.iter().cloned().map(Finding::TargetNotObserved));
-        let mut workloads = target.workloads_and_containers();
-        if workloads.any(Workload::was_disrupted) {
-            findings.push(Finding::TargetDisrupted);
-        }
-    }
-    findings.extend(match &summary.numbers {
-        Numbers::Measured(measured) => measured_doubts(summary, measured),
-        Numbers::Counted(counted) => counted_doubts(counted, summary.kind),
-    });
     findings
+}
+
+/// The doubts about the load, in the order in which a verdict names them. `known`: the findings so far.
+pub(crate) fn doubts(
+    numbers: &Numbers,
+    runners: &[RunnerRow],
+    known: &[Finding],
+    kind: StageKind,
+) -> Vec<Finding> {
+    match numbers {
+        Numbers::Measured(measured) => measured_doubts(measured, runners, known, kind),
+        Numbers::Counted(counted) => counted_doubts(counted, kind),
+    }
 }

@@ -1,75 +1,102 @@
 //! Failures that the user has allowed, or that Kubernetes mends. They become warnings or notes.
 
-use std::mem;
-
 use model::Outcome;
 use protocol::{RunnerName, exit};
 
-use crate::checks::context::Excuses;
+use crate::checks::at_limit::excuse_limit;
+use crate::checks::context::{Context, Excuses};
 use crate::findings::finding::Finding;
 use crate::findings::runner_finding::RunnerFinding;
-use crate::summary::Summary;
+use crate::summary::Numbers;
 use crate::verdict::Severity;
 use crate::verdict::exit_reason::ExitReason;
 
-impl Summary {
-    pub(crate) fn excuse_allowed_failures(&mut self, outcome: &Outcome, excuses: &Excuses) {
-        let can_spare_runners = self.can_spare_runners(outcome, excuses.min_runners);
-        for mut finding in mem::take(&mut self.findings) {
-            if excuses.may_miss_thresholds {
-                match finding {
-                    Finding::ThresholdFailed(threshold) => {
-                        finding = Finding::IgnoredThreshold(threshold)
-                    }
-                    // This repeats a threshold with abortOnFail for each runner.
-                    Finding::Runner(_, RunnerFinding::EndedByThreshold { .. }) => continue,
-                    // Without measurements, only k6's own error names the threshold.
-                    Finding::Runner(runner, RunnerFinding::Failed(end))
-                        if end.code == exit::THRESHOLDS =>
-                    {
-                        finding = Finding::Runner(runner, RunnerFinding::IgnoredThresholds(end))
-                    }
-                    _ => {}
-                }
-            }
-            self.findings.push(match finding {
-                Finding::Runner(runner, cause) if can_spare_runners && is_missing_load(&cause) => {
-                    Finding::Runner(runner, RunnerFinding::MissedWarmUp(Box::new(cause)))
-                }
-                other => other,
-            });
-        }
+/// Returns the findings that count. Call this when all else is judged.
+pub(crate) fn apply_excuses(
+    mut findings: Vec<Finding>,
+    outcome: &Outcome,
+    numbers: &Numbers,
+    context: &Context,
+) -> Vec<Finding> {
+    if context.passes_at_limit
+        && let Numbers::Measured(measured) = numbers
+    {
+        findings = excuse_limit(findings, measured);
     }
+    let Some(excuses) = &context.excuses else {
+        return findings;
+    };
+    let can_spare_runners = can_spare_runners(outcome, numbers, excuses.min_runners);
+    findings = excuse_allowed_failures(findings, excuses, can_spare_runners);
+    excuse_replaced_runners(findings, outcome, &excuses.replaced_runners)
+}
 
-    /// A warm-up can do without a pod that is replaced, and without its replacement, which comes too late. If that
-    /// misses the main test too, the main test fails.
-    pub(crate) fn excuse_replaced_runners(&mut self, replaced: &[RunnerName]) {
-        if !self.kind.is_warm_up() || self.start_at.is_none() || replaced.is_empty() {
-            return;
-        }
-        let have_others_started = self.started + replaced.len() >= self.wanted;
-        for finding in &mut self.findings {
-            if let Finding::Runner(runner, cause) = finding
-                && is_absence(cause)
-            {
-                let is_replacement =
-                    have_others_started && matches!(cause, RunnerFinding::DidNotStart { .. });
-                if replaced.contains(runner) || is_replacement {
-                    *cause = RunnerFinding::MissedWarmUp(Box::new(cause.clone()));
+fn excuse_allowed_failures(
+    findings: Vec<Finding>,
+    excuses: &Excuses,
+    can_spare_runners: bool,
+) -> Vec<Finding> {
+    let mut excused = Vec::new();
+    for mut finding in findings {
+        if excuses.may_miss_thresholds {
+            match finding {
+                Finding::ThresholdFailed(threshold) => {
+                    finding = Finding::IgnoredThreshold(threshold)
                 }
+                // This repeats a threshold with abortOnFail for each runner.
+                Finding::Runner(_, RunnerFinding::EndedByThreshold { .. }) => continue,
+                // Without measurements, only k6's own error names the threshold.
+                Finding::Runner(runner, RunnerFinding::Failed(end))
+                    if end.code == exit::THRESHOLDS =>
+                {
+                    finding = Finding::Runner(runner, RunnerFinding::IgnoredThresholds(end))
+                }
+                _ => {}
             }
         }
+        excused.push(match finding {
+            Finding::Runner(runner, cause) if can_spare_runners && is_missing_load(&cause) => {
+                Finding::Runner(runner, RunnerFinding::MissedWarmUp(Box::new(cause)))
+            }
+            other => other,
+        });
     }
+    excused
+}
 
-    /// Whether this is a warm-up that `--min-runners` lets do without some runners, and that had enough.
-    fn can_spare_runners(&self, outcome: &Outcome, min_runners: Option<usize>) -> bool {
-        let Some(plan) = &outcome.plan else {
-            return false;
-        };
-        // Another command may have started this stage. Only its `--min-runners` can have led to a plan for fewer runners.
-        let needed = plan.runners.min(min_runners.unwrap_or(self.wanted));
-        self.kind.is_warm_up() && needed < self.wanted && self.finished_runners() >= needed
+/// A warm-up can do without a pod that is replaced, and without its replacement, which comes too late. If that
+/// misses the main test too, the main test fails.
+fn excuse_replaced_runners(
+    mut findings: Vec<Finding>,
+    outcome: &Outcome,
+    replaced: &[RunnerName],
+) -> Vec<Finding> {
+    if !outcome.kind.is_warm_up() || outcome.plan.is_none() || replaced.is_empty() {
+        return findings;
     }
+    let have_others_started = outcome.count_started() + replaced.len() >= outcome.wanted;
+    for finding in &mut findings {
+        if let Finding::Runner(runner, cause) = finding
+            && is_absence(cause)
+        {
+            let is_replacement =
+                have_others_started && matches!(cause, RunnerFinding::DidNotStart { .. });
+            if replaced.contains(runner) || is_replacement {
+                *cause = RunnerFinding::MissedWarmUp(Box::new(cause.clone()));
+            }
+        }
+    }
+    findings
+}
+
+/// Whether this is a warm-up that `--min-runners` lets do without some runners, and that had enough.
+fn can_spare_runners(outcome: &Outcome, numbers: &Numbers, min_runners: Option<usize>) -> bool {
+    let Some(plan) = &outcome.plan else {
+        return false;
+    };
+    // Another command may have started this stage. Only its `--min-runners` can have led to a plan for fewer runners.
+    let needed = plan.runners.min(min_runners.unwrap_or(outcome.wanted));
+    outcome.kind.is_warm_up() && needed < outcome.wanted && numbers.finished_runners() >= needed
 }
 
 /// Whether a runner came late or was taken away, and did not fail by itself.
@@ -91,7 +118,6 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::checks::context::Context;
     use crate::fixtures;
     use crate::verdict::Verdict::{self, Doubtful, Failed};
 

@@ -4,6 +4,7 @@
 mod cut_checks;
 mod exceptions_threshold;
 
+use model::Outcome;
 use protocol::measurements::ALL_SCENARIOS;
 use protocol::{AddedThreshold, Kind, RunnerResult, tags_of_metric};
 
@@ -14,49 +15,57 @@ use crate::merge::runner_row::RunnerRow;
 use crate::merge::scenario_rows::{CompletedIterations, too_small_parts};
 use crate::observed::target_activity::TargetActivity;
 use crate::observed::target_threshold::{is_about_target, judge_target_threshold};
+use crate::summary::Numbers;
 use crate::summary::measured::Measured;
-use crate::summary::{Numbers, Summary};
 use crate::thresholds::obstacle::Obstacle;
 use crate::thresholds::{Threshold, ThresholdVerdict, judge_added_threshold};
+use crate::verdict::Verdict;
 use exceptions_threshold::judge_exceptions_threshold;
 
-/// Evaluates `--threshold`, `--min-load` and `--skip-first`, and adds a finding for each threshold that has failed.
-pub(crate) fn check_demands(summary: &mut Summary, results: &[&RunnerResult], context: &Context) {
+/// Evaluates `--threshold`, `--min-load` and `--skip-first`. The added thresholds go into `numbers`, and each threshold
+/// that has failed gets a finding. `known`: the findings so far.
+pub(crate) fn check_demands(
+    outcome: &Outcome,
+    numbers: &mut Numbers,
+    runners: &[RunnerRow],
+    results: &[RunnerResult],
+    target: Option<&TargetActivity>,
+    known: &[Finding],
+    context: &Context,
+) -> Vec<Finding> {
+    let mut findings = Vec::new();
     // A run passes without results only if `--wait` is not set, because `tminus` then exits before the test ends.
-    if summary.finished_runners() == 0 && !summary.verdict().has_failed() {
+    if numbers.finished_runners() == 0 && !Verdict::from_findings(known).has_failed() {
         for (option, is_given) in [
             ("--min-load", context.min_load.is_some()),
             ("--threshold", !context.thresholds.is_empty()),
             ("--baseline-fail", context.allowed_change.is_some()),
         ] {
             if is_given {
-                summary.findings.push(Finding::NeedsWait(option));
+                findings.push(Finding::NeedsWait(option));
             }
         }
     }
-    let Numbers::Measured(measured) = &mut summary.numbers else {
-        return;
+    let Numbers::Measured(measured) = numbers else {
+        return findings;
     };
-    let mut check = DemandCheck {
-        has_all_results: measured.complete_results() >= summary.wanted,
-        measured,
-        runners: &summary.runners,
-        findings: &mut summary.findings,
-    };
+    let results: Vec<_> = results.iter().collect();
+    let has_all_results = measured.complete_results() >= outcome.wanted;
+    let mut check = DemandCheck { measured, runners, known, findings, has_all_results };
     if check.measured.complete_results() > 0 {
-        check.check_added_thresholds(results, context);
+        check.check_added_thresholds(&results, context);
         check.check_min_load(context);
-        check.check_cut(results, context.skip_first);
+        check.check_cut(&results, context.skip_first);
         if !context.options_not_applied.is_empty() {
             check.findings.push(Finding::OptionsNotApplied {
                 options: context.options_not_applied.clone(),
-                kind: summary.kind,
+                kind: outcome.kind,
             });
         }
     }
     if check.measured.has_results() {
         // The target's restarts are known even if all runners were killed.
-        check.check_target_thresholds(summary.target.as_ref(), context);
+        check.check_target_thresholds(target, context);
     }
     for threshold in &check.measured.thresholds {
         if threshold.verdict == ThresholdVerdict::Failed {
@@ -71,13 +80,15 @@ pub(crate) fn check_demands(summary: &mut Summary, results: &[&RunnerResult], co
         }
     }
     check.findings.extend(aborted_by_one_runner(&check));
+    check.findings
 }
 
-/// The parts of a [`Summary`] that the checks read and add to.
+/// What the checks read, and what they have found.
 struct DemandCheck<'a> {
     measured: &'a mut Measured,
     runners: &'a [RunnerRow],
-    findings: &'a mut Vec<Finding>,
+    known: &'a [Finding],
+    findings: Vec<Finding>,
     /// Missing results fail the run anyway, and fewer runners send fewer requests, however fast the target is.
     has_all_results: bool,
 }
@@ -97,7 +108,7 @@ fn is_decided_by_sum(threshold: &Threshold, measured: &Measured) -> bool {
 /// None unless abortOnFail has stopped the test only for thresholds that hold over all runners.
 fn aborted_by_one_runner(check: &DemandCheck) -> Option<Finding> {
     let mut holding = None;
-    for finding in check.findings.iter() {
+    for finding in check.known {
         let Finding::Runner(runner, RunnerFinding::EndedByThreshold { thresholds, .. }) = finding
         else {
             continue;

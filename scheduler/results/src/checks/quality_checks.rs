@@ -15,7 +15,6 @@ use crate::findings::finding::{EmptyThreshold, Finding};
 use crate::findings::runner_finding::RunnerFinding;
 use crate::merge::runner_row::RunnerRow;
 use crate::merge::scenario_rows::{CompletedIterations, PartOfLoad, ScenarioRow, parts_of_load};
-use crate::summary::Summary;
 use crate::summary::measured::Measured;
 use crate::thresholds::ThresholdVerdict;
 use expected_statuses::{advice_on_statuses, mark_expected_bursts};
@@ -23,7 +22,12 @@ use failing_runners::failing_runners;
 use many_failures::{failed_checks, failed_requests};
 use stalls_of_parts::add_stalls_of_parts;
 
-pub(super) fn measured_doubts(summary: &Summary, measured: &Measured) -> Vec<Finding> {
+pub(super) fn measured_doubts(
+    measured: &Measured,
+    runners: &[RunnerRow],
+    known: &[Finding],
+    kind: StageKind,
+) -> Vec<Finding> {
     let scenarios: Vec<_> = measured.scenarios.iter().map(|row| row.load).collect();
     let mut events = find_events(
         &measured.merged.live_metrics,
@@ -34,9 +38,9 @@ pub(super) fn measured_doubts(summary: &Summary, measured: &Measured) -> Vec<Fin
     mark_expected_bursts(measured, &mut events);
     add_stalls_of_parts(measured, &mut events);
     let mut findings: Vec<_> = events.into_iter().map(Finding::Event).collect();
-    findings.extend(check_load(load_facts(summary, measured)));
+    findings.extend(check_load(load_facts(measured, runners, known, kind)));
     findings.extend(advice_on_statuses(measured, &findings));
-    findings.extend(failing_runners(measured, &summary.runners));
+    findings.extend(failing_runners(measured, runners));
     findings.extend(partial_rows(measured));
     findings
 }
@@ -51,19 +55,23 @@ fn empty_thresholds(measured: &Measured) -> Vec<EmptyThreshold> {
         .collect()
 }
 
-fn load_facts(summary: &Summary, measured: &Measured) -> LoadFacts {
+fn load_facts(
+    measured: &Measured,
+    runners: &[RunnerRow],
+    known: &[Finding],
+    kind: StageKind,
+) -> LoadFacts {
     let are_exceptions_allowed = measured.thresholds.iter().any(|threshold| {
         measured.means_exceptions(&threshold.metric)
             && threshold.verdict == ThresholdVerdict::Passed
     });
-    let unreadable_logs = unreadable_logs(summary, measured);
+    let unreadable_logs = unreadable_logs(runners, measured);
     let mut failures = vec![failed_checks(measured)];
     failures.extend(failed_requests(measured));
     LoadFacts {
         iterations: missing_iterations(&measured.scenarios, measured.completed_iterations),
         // An abort cuts off all iterations, however young they are.
-        stuck_iterations: stuck_iterations(measured, summary.kind)
-            .filter(|_| !was_aborted(summary)),
+        stuck_iterations: stuck_iterations(measured, kind).filter(|_| !was_aborted(known)),
         exceptions: measured
             .iterations_that_threw
             .filter(|_| !are_exceptions_allowed),
@@ -100,7 +108,7 @@ fn stuck_iterations(measured: &Measured, kind: StageKind) -> Option<u64> {
 }
 
 /// Whether the user or a runner ended the load before its time.
-fn was_aborted(summary: &Summary) -> bool {
+fn was_aborted(findings: &[Finding]) -> bool {
     let is_abort = |finding: &Finding| {
         matches!(
             finding,
@@ -110,10 +118,10 @@ fn was_aborted(summary: &Summary) -> bool {
                 | Finding::Runner(_, RunnerFinding::Failed(_))
         )
     };
-    summary.findings.iter().any(is_abort)
+    findings.iter().any(is_abort)
 }
 
-fn unreadable_logs(summary: &Summary, measured: &Measured) -> usize {
+fn unreadable_logs(runners: &[RunnerRow], measured: &Measured) -> usize {
     let is_unreadable = |row: &&RunnerRow| {
         // The result says anyway what a runner without a complete result lacks.
         let is_unfinished = measured
@@ -126,7 +134,7 @@ fn unreadable_logs(summary: &Summary, measured: &Measured) -> usize {
                 .as_ref()
                 .is_some_and(|own| own.has_unreadable_log)
     };
-    summary.runners.iter().filter(is_unreadable).count()
+    runners.iter().filter(is_unreadable).count()
 }
 
 fn partial_rows(measured: &Measured) -> Option<Finding> {

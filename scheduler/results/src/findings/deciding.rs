@@ -51,14 +51,11 @@ fn findings_that_count(findings: &[Finding]) -> impl Iterator<Item = &Finding> {
 
 #[cfg(test)]
 mod tests {
-    use std::rc::Rc;
-
     use model::{RunnerEnd, Stage};
 
     use super::*;
-    use crate::findings::finding::StageProblem;
+    use crate::findings::finding::{EarlierStage, StageProblem};
     use crate::findings::runner_finding::RunnerFinding;
-    use crate::fixtures;
     use crate::verdict::exit_reason::ExitReason;
 
     fn runner_fails(code: u8) -> Finding {
@@ -76,10 +73,8 @@ mod tests {
     }
 
     fn earlier(stage: &str, finding: Finding) -> Finding {
-        let mut summary = fixtures::summary(&fixtures::outcome(Vec::new()));
-        summary.kind = Stage::named(&[stage.into(), "main".into()])[0].kind;
-        summary.findings = vec![finding];
-        Finding::EarlierStage(Rc::new(summary))
+        let kind = Stage::named(&[stage.into(), "main".into()])[0].kind;
+        Finding::EarlierStage(EarlierStage { position: 0, kind, findings: vec![finding] })
     }
 
     #[test]

@@ -1,8 +1,6 @@
 //! A finding is a fact about a test stage that the user should know. The [`Verdict`] follows from the
 //! findings alone, and the crate `report` puts them into words.
 
-use std::rc::Rc;
-
 use chrono::{DateTime, Utc};
 use model::StageKind;
 use protocol::{MissingTotals, RunnerName, StageName, Stop, Work};
@@ -14,7 +12,6 @@ use crate::findings::runner_finding::RunnerFinding;
 use crate::merge::scenario_rows::PartOfLoad;
 use crate::merge::silence::Silence;
 use crate::observed::target_notes::TargetNote;
-use crate::summary::Summary;
 use crate::thresholds::Threshold;
 use crate::thresholds::obstacle::Obstacle;
 use crate::verdict::exit_reason::ExitReason;
@@ -24,8 +21,7 @@ use crate::verdict::{Severity, Verdict};
 pub enum Finding {
     // The run.
     /// The result of a stage before this one. Only a run's last stage has these, so its verdict is the run's.
-    // A summary has findings, so these two types name each other.
-    EarlierStage(Rc<Summary>),
+    EarlierStage(EarlierStage),
     NotStarted {
         failed_stage: StageName,
     },
@@ -313,8 +309,17 @@ impl Finding {
     }
 }
 
-fn severity_of_earlier_stage(stage: &Summary) -> Severity {
-    match stage.verdict() {
+/// What the verdict of a run needs of a stage before its last one.
+#[derive(Debug, Clone)]
+pub struct EarlierStage {
+    /// 0 for the run's first stage.
+    pub position: usize,
+    pub kind: StageKind,
+    pub findings: Vec<Finding>,
+}
+
+fn severity_of_earlier_stage(stage: &EarlierStage) -> Severity {
+    match Verdict::from_findings(&stage.findings) {
         Verdict::Failed(reason) => Severity::Failure(reason),
         Verdict::Doubtful if !stage.kind.is_warm_up() => Severity::Warning,
         Verdict::Doubtful | Verdict::Passed => Severity::Note,

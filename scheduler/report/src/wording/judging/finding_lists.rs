@@ -52,20 +52,23 @@ fn lines(
     let wanted = summary.findings.iter().filter(|finding| is_wanted(finding));
     let mut lines = runner_lines(about_runners(wanted.clone()), &summary.runners, None);
     for finding in wanted {
-        lines.extend(earlier_stage_line(finding).or_else(|| line(summary, finding, names_stage)));
+        lines.extend(
+            earlier_stage_line(summary, finding).or_else(|| line(summary, finding, names_stage)),
+        );
     }
     lines
 }
 
 /// The line that a finding has in these lists, if any.
 pub fn listed_line(summary: &Summary, finding: &Finding) -> Option<String> {
-    earlier_stage_line(finding).or_else(|| line_of(summary, finding, None))
+    earlier_stage_line(summary, finding).or_else(|| line_of(summary, finding, None))
 }
 
-fn earlier_stage_line(finding: &Finding) -> Option<String> {
-    let Finding::EarlierStage(earlier) = finding else {
+fn earlier_stage_line(summary: &Summary, finding: &Finding) -> Option<String> {
+    let Finding::EarlierStage(stage) = finding else {
         return None;
     };
+    let earlier = summary.earlier_stage(stage);
     finding
         .is_failure()
         .then(|| format!("stage {}: {}", earlier.stage, verdict(earlier)))

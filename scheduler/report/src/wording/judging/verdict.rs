@@ -111,7 +111,9 @@ pub(crate) fn explanation(summary: &Summary) -> Option<String> {
         return Some(text);
     }
     match deciding {
-        Finding::EarlierStage(earlier) => Some(earlier_stage_text(summary, earlier)),
+        Finding::EarlierStage(earlier) => {
+            Some(earlier_stage_text(summary, summary.earlier_stage(earlier)))
+        }
         _ => {
             let cause = cause(summary, deciding);
             let line = line_of(summary, cause, Some(summary.verdict().exit_code()));

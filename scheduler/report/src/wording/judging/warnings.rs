@@ -115,10 +115,13 @@ fn repeats_burst(summary: &Summary, finding: &Finding) -> bool {
 #[deny(clippy::wildcard_enum_match_arm)]
 pub fn warning_text(summary: &Summary, finding: &Finding) -> Option<String> {
     Some(match finding {
-        Finding::EarlierStage(earlier) => match warnings_text(earlier) {
-            Some(warnings) => format!("in stage {}, {warnings}", earlier.stage),
-            None => format!("stage {} has warnings", earlier.stage),
-        },
+        Finding::EarlierStage(stage) => {
+            let earlier = summary.earlier_stage(stage);
+            match warnings_text(earlier) {
+                Some(warnings) => format!("in stage {}, {warnings}", earlier.stage),
+                None => format!("stage {} has warnings", earlier.stage),
+            }
+        }
         Finding::OldResult(start_at) => old_result_text(*start_at),
         Finding::TooManyRunners(count) => {
             format!("{count} runners sent load instead of {}", summary.wanted)

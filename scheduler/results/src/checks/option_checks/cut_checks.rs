@@ -103,7 +103,7 @@ impl DemandCheck<'_> {
     }
 
     fn has_unplaced_samples(&self) -> bool {
-        self.findings.iter().any(|finding| {
+        self.known.iter().any(|finding| {
             matches!(finding, Finding::Runner(_, RunnerFinding::ClockSet(steps)) if steps.unplaced_samples > 0)
         })
     }

@@ -128,7 +128,7 @@ mod tests {
         live.protocols = ProtocolCounts::default();
         live.protocols
             .add(protocol, Attempts { requests: 3000, failed });
-        doubts(&summary)
+        doubts(&summary.numbers, &summary.runners, &summary.findings, summary.kind)
     }
 
     #[test]

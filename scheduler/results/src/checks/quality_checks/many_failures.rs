@@ -183,7 +183,7 @@ mod tests {
             Finding::ManyFailed(failures) => Some(failures),
             _ => None,
         };
-        doubts(summary)
+        doubts(&summary.numbers, &summary.runners, &summary.findings, summary.kind)
             .into_iter()
             .filter_map(failures_of)
             .collect()
