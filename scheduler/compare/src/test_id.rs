@@ -111,7 +111,7 @@ impl TestId {
     }
 
     /// Whether they would be the same test in the same suite.
-    fn is_counterpart(&self, other: &Self) -> bool {
+    pub(crate) fn is_counterpart(&self, other: &Self) -> bool {
         if let Some(is_same) = self.matches_by_variant(other) {
             return is_same;
         }
@@ -177,6 +177,11 @@ impl TestId {
     pub fn has_other_scripts(&self, other: &Self) -> bool {
         let are_known = !self.scripts.is_empty() && !other.scripts.is_empty();
         are_known && self.scripts != other.scripts && !self.has_same_content(other)
+    }
+
+    /// Lets its order decide.
+    pub(crate) fn forget_variant(&mut self) {
+        self.variant = None;
     }
 
     fn digest(&self, key: &str) -> Option<&String> {

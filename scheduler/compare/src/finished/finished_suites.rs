@@ -33,7 +33,7 @@ impl FinishedSuites {
         for (position, run) in runs.into_iter().enumerate() {
             let mut siblings = identities.clone();
             let test = siblings.remove(position);
-            let earlier = counterparts(before, &test, &siblings);
+            let earlier = counterparts(before, &test, Some(&siblings));
             missing.retain(|old| earlier.iter().all(|used| used.path != old.path));
             let why_not_new = why_no_test_is_new(before).filter(|_| earlier.is_empty());
             // As in a history, a new test cannot have regressed. But if the new test failed, the gate fails too.

@@ -77,7 +77,9 @@ impl Baselines {
     pub fn chosen(mut runs: Vec<Baseline>, new_run: &NewRun) -> Self {
         let NewRun { ref test, is_start_only, is_in_suite, has_gate } = *new_run;
         if is_in_suite || test.number > 1 || runs.iter().any(Baseline::is_further_test) {
-            let found = counterparts(&runs, test, &[]);
+            // While a suite runs, a test that has yet to come may be the counterpart of any earlier one.
+            let siblings = (!is_in_suite).then_some(&[][..]);
+            let found = counterparts(&runs, test, siblings);
             if !found.is_empty() {
                 return found.into();
             }
@@ -114,13 +116,22 @@ pub fn why_no_test_is_new(runs: &[Baseline]) -> Option<GateObstacle> {
     (!newest.has_passed()).then(|| GateObstacle::NewestBaselineFailed(newest.name().to_owned()))
 }
 
-/// The earlier runs of this test. `siblings`: the other tests of its suite, as far as they are known.
-pub fn counterparts(runs: &[Baseline], test: &TestId, siblings: &[TestId]) -> Vec<Baseline> {
+/// The earlier runs of this test. If none has its directory and variables, these may have been edited, and the order
+/// decides among the runs that none of its `siblings` has. Those are the other tests of its suite, or None if unknown.
+pub fn counterparts(
+    runs: &[Baseline],
+    test: &TestId,
+    siblings: Option<&[TestId]>,
+) -> Vec<Baseline> {
     let mut found = with_identities(runs);
     let mut test = test.clone();
-    let mut siblings = siblings.to_vec();
+    let mut others = siblings.unwrap_or_default().to_vec();
     let earlier = found.iter_mut().map(|(_run, own)| own);
-    identify(earlier.chain(&mut siblings).chain([&mut test]));
+    identify(earlier.chain(&mut others).chain([&mut test]));
+    if siblings.is_some() && !found.iter().any(|(_run, own)| test.is_counterpart(own)) {
+        found.retain(|(_run, own)| !others.iter().any(|other| other.is_counterpart(own)));
+        test.forget_variant();
+    }
     // A file of k6 counts as a first test, unless it is no result at all.
     found.retain(|(run, _own)| !run.is_no_result());
     // Runs with and without `--start-only` are never compared, so a closer match in one mode must not hide the runs of
@@ -293,6 +304,32 @@ mod tests {
             (vec![night("11", 0), run("k6", json!({}))], Some(ForeignBaseline("k6".into()))),
         ] {
             assert_eq!(why_no_test_is_new(&runs), expected);
+        }
+    }
+
+    #[test]
+    fn a_test_whose_variable_was_edited_is_found_by_its_order_unless_a_sibling_has_that_run() {
+        let suite = |day: u32, apis: &str| -> Vec<_> {
+            let test = |(position, api): (usize, char)| {
+                let fields = json!({"stage": "main", "subject": model::name_in_suite("load", position + 1, "a.js"), "tested": {
+                    "scripts": ["a.js"], "order": {"byName": position}, "digests": {"-e API": api},
+                    "suiteStartAt": format!("2026-12-{day}T19:00:00Z"),
+                }});
+                Baseline::chosen(
+                    &api.to_string(),
+                    results::fixtures::file(json!({"tminus": fields})),
+                )
+            };
+            apis.chars().enumerate().map(test).collect()
+        };
+        for (today, position, expected) in [("ax", 1, "b"), ("xab", 0, ""), ("xab", 1, "a")] {
+            let ids = suite(11, today)
+                .into_iter()
+                .map(|run| TestId::from_file(&run.file));
+            let mut siblings: Vec<_> = ids.collect();
+            let test = siblings.remove(position);
+            let found = counterparts(&suite(10, "ab"), &test, Some(&siblings));
+            assert_eq!(found.iter().map(Baseline::name).collect::<String>(), expected, "{today}");
         }
     }
 
