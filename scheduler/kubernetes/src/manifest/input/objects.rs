@@ -49,7 +49,12 @@ pub fn read_objects(path: &Path, kind: KindField) -> Result<Vec<Value>, Error> {
     let decoded = decode(&read_file_or_input(path).map_err(on_file(path))?);
     check(!decoded.has_errors, format!("{}: save it as UTF-8", path.display()))?;
 
-    let documents = parse_documents(path, &decoded.text, kind)?;
+    // As for kubectl, each of several joined files may begin with a byte order mark.
+    let text = decoded
+        .text
+        .replace("\n\u{feff}", "\n")
+        .replace("}\u{feff}{", "}{");
+    let documents = parse_documents(path, &text, kind)?;
     let mut objects = Vec::new();
     for document in documents {
         if document["kind"] == "List" {
@@ -181,9 +186,10 @@ mod tests {
     #[test]
     fn joined_files_are_read() {
         for content in [
-            "\u{feff}kind: A\r\n---\r\nkind: B\r\n",
+            "\u{feff}kind: A\r\n---\r\n\u{feff}kind: B\r\n",
+            "kind: A\n\u{feff}---\nkind: B\n",
             "{\"kind\": \"A\"}\n{\n  \"kind\": \"B\"\n}\n",
-            "\u{feff}{\"kind\": \"A\"}{\"kind\": \"List\", \"items\": [{\"kind\": \"B\"}]}",
+            "\u{feff}{\"kind\": \"A\"}\u{feff}{\"kind\": \"List\", \"items\": [{\"kind\": \"B\"}]}",
             "{\"kind\": \"A\"}\n---\n{kind: B}\n",
         ] {
             let objects = read(content).unwrap();
@@ -197,7 +203,6 @@ mod tests {
             ("user: hunter1\npassword: @hunter2\nkey: hunter3\n", "line 2"),
             ("{\"kind\": \"A\"}\n{\"password\": hunter2}", "line 2"),
             ("{\"metric\": 1}\n{ is never read", "job.yaml has an object without a `kind`"),
-            ("kind: A\n---\n\u{feff}password: hunter2\n", "line 3"),
             ("{\"kind\": \"A\"}{}{ is never read", "without a `kind`"),
             ("kind: A\n---\npassword: hunter2\n", "without a `kind`"),
             ("name: a\nimage: {{IMAGE}}:1\n", "Fill in the placeholder {{IMAGE}} first"),
