@@ -37,7 +37,8 @@ pub struct LoggedErrors {
 #[serde(rename_all = "camelCase")]
 pub struct LoggedError {
     pub source: ErrorSource,
-    /// Has `…` in place of the numbers and IDs that differed: `order … failed with status 500`.
+    /// In files, this is only the kind of the error, such as `TypeError`.
+    // Elsewhere, it has `…` in place of the numbers and IDs that differed: `order … failed with status 500`.
     pub message: String,
     /// Where it was thrown, such as `orders.js:12`. None without a stack trace, as for `console.error`.
     pub place: Option<String>,

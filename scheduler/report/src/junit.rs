@@ -201,7 +201,7 @@ fn exceptions_case(summary: &Summary) -> Option<Case> {
 
 /// The test that lists the errors in k6's log. None if there are none, because then the log may not have been read.
 fn errors_case(summary: &Summary) -> Option<Case> {
-    let lines = errors::lines(summary.measured()?);
+    let lines = errors::lines(summary);
     let name = "no error was logged".to_owned();
     (!lines.is_empty()).then(|| Case { name, status: Warning, text: lines.join("\n") })
 }

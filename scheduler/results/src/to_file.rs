@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use protocol::{Failure, Interval, Kind, Shortage, Timeline, built_in_kind};
-use serde_json::Value;
 
 use crate::findings::finding::Finding;
 use crate::findings::runner_finding::RunnerFinding;
@@ -124,7 +123,7 @@ fn counted_file(counted: &Counted, runners: &[RunnerRow]) -> SummaryFile {
         runner_thresholds: (!counted.thresholds.is_empty()).then(|| to_json(&counted.thresholds)),
         // Here, empty values would read as if there had been none.
         aborted: None,
-        errors: Value::Null,
+        errors: to_json(&(!counted.errors.is_empty()).then(|| counted.errors.without_messages())),
         protocols: None,
         requests: None,
         ..file.tminus.run

@@ -17,7 +17,7 @@ use nix::sys::stat::{Mode, fchmod};
 use program::k6_command::FLAGS_NOT_FOR_ARCHIVE;
 use program::{K6Command, StandardInput, decode, signals, unnamed_file};
 use protocol::measurements::UnevenSplit;
-use protocol::{AddedThreshold, RepeatedNumber};
+use protocol::{AddedThreshold, RepeatedNumber, exit};
 use serde_json::Value;
 use tar::Entry;
 use tracing::warn;
@@ -28,7 +28,7 @@ use super::declared_trends::DeclaredTrends;
 use super::parser_process::find_uses;
 use super::script_uses::{DataUses, Modules, ScriptUses};
 use crate::agent_options::Variables;
-use crate::k6::log::log_entry::logged_message;
+use crate::k6::log::k6_error::K6Error;
 use crate::k6::summary_export::EXPORT_VARIABLE;
 
 /// The variable that decides whether a script can read k6's environment variables. By default, it can in `k6 run`, and
@@ -238,7 +238,8 @@ fn run_archive_command(
     let read = from_first_entry(&mut pipe).and_then(|archive| read_archive(archive, directory));
     // Close the pipe. Otherwise, k6 would wait forever if the archive was not read to its end.
     drop(pipe);
-    if child.wait()?.success() {
+    let status = child.wait()?;
+    if status.success() {
         // Only now that k6 has given its memory back.
         let (mut script, modules) = read?;
         script.set_uses(find_uses(&modules));
@@ -249,7 +250,10 @@ fn run_archive_command(
     log.read_to_end(&mut bytes)?;
     let log_text = String::from_utf8_lossy(&bytes);
     let last_line = log_text.lines().rfind(|line| !line.trim().is_empty());
-    bail!(logged_message(last_line.unwrap_or("k6 archive failed")))
+    let Some(last_line) = last_line else {
+        bail!("k6 archive failed");
+    };
+    bail!(K6Error::from_line(last_line, exit::code_of(status)).log_words_of_script())
 }
 
 /// k6 opens its end again as `/dev/stdout`, and may be another user, as with `sudo -u load k6 run`. The pipe has no name,

@@ -2,7 +2,7 @@
 
 use program::units::{clock_text, counted};
 use protocol::{ErrorSource, LoggedError, LoggedErrors, OTHERS};
-use results::{Measured, Numbers, Summary};
+use results::{Numbers, Summary};
 use screen::LongNames;
 
 use crate::document::{Row, Table};
@@ -42,11 +42,8 @@ fn error_row(error: &LoggedError) -> Row {
 }
 
 /// A line for each kind of error, such as `TypeError (6 times, first at 0:21, orders.js:12)`.
-pub fn lines(measured: &Measured) -> Vec<String> {
-    measured
-        .merged
-        .live_metrics
-        .errors
+pub fn lines(summary: &Summary) -> Vec<String> {
+    logged(summary)
         .without_messages()
         .most_frequent
         .iter()
