@@ -178,7 +178,7 @@ bench: build ## Measures on a real Kubernetes, as root: starts of six pods, test
 	TMINUS_LAST_RELEASE=$$(tools/get.sh last-release-optimized) tests/cluster.sh $(CARGO_BENCH) --offline --bench start
 	tests/clusters.sh $(CARGO_BENCH) --offline --bench clusters
 	tests/cluster.sh $(CARGO_BENCH) --offline --bench long_test --bench scale
-	$(CARGO_BENCH) --bench tallies --bench percentiles --bench interleaving --bench limit
+	$(CARGO_BENCH) --bench tallies --bench percentiles --bench interleaving --bench limit --bench history
 
 .PHONY: check
 check: ## Checks formatting, lints of the code, the scripts and the workflows, and the licences and sources of the dependencies

@@ -2,6 +2,7 @@
 
 mod abort;
 mod before_load;
+mod build_row;
 mod compare;
 mod find_limit;
 mod job;

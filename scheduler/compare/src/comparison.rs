@@ -8,7 +8,7 @@ mod classify;
 pub mod compare_limit;
 mod compare_steps;
 mod compared_runs;
-mod compared_value;
+pub(crate) mod compared_value;
 pub mod conclusion;
 #[cfg(test)]
 mod conclusion_tests;

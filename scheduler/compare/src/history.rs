@@ -1,11 +1,13 @@
 //! `--history`: a directory with earlier results. `history_page.rs` shows how they changed over time.
 
-mod level;
-mod measure;
+mod build_record;
+mod build_table;
+mod builds;
+mod changes;
+mod columns;
 mod past_run;
-mod series;
-mod test_history;
-mod test_order;
+mod plans;
+mod shifts;
 
 use std::collections::BTreeSet;
 use std::io;
@@ -18,11 +20,13 @@ use results::summary_file::{FoundRun, SummaryFile, to_json};
 use results::{Mismatch, OtherNames, OutputDirectory, ResultOptions};
 use tracing::warn;
 
-pub use level::Level;
-pub use measure::{Measure, Reading};
+pub use build_record::{BUILD_EXTENSION, BuildRecord, RunId};
+pub use build_table::{BuildTable, TestHistory};
+pub use builds::{Build, StoredBuilds};
+pub use changes::Change;
+pub use columns::{Cell, Column};
 pub use past_run::{PastRun, RunStatus, RunnerCount};
-pub use series::{Series, Shift};
-pub use test_history::{HistoryEvent, HistoryEventKind, TestHistory};
+pub use shifts::Shift;
 
 use crate::margin::ENOUGH_RUNS;
 use crate::runs::baseline::{Baseline, Baselines, NewRun, left_out};

@@ -36,8 +36,8 @@ pub struct TestId {
 
 /// What runs a test: its Jobs, scripts or command, and its clusters. The namespace does not count, because teams create
 /// one for each build.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-struct Owner {
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Owner {
     is_job: bool,
     names: BTreeSet<String>,
     clusters: String,
@@ -97,6 +97,10 @@ impl TestId {
 
     pub fn is_of_job(&self) -> bool {
         self.owner.is_job
+    }
+
+    pub(crate) fn into_owner(self) -> Owner {
+        self.owner
     }
 
     pub fn has_same_owner(&self, other: &Self) -> bool {
@@ -228,6 +232,12 @@ pub fn subject_with_name(subject: &str, name: &str) -> String {
         None => name.to_owned(),
     };
     model::name_in_suite(&owner, number, script)
+}
+
+/// `Job load in shop` for `Job load, test 2, search.js in shop`.
+pub(super) fn subject_of_owner(subject: &str) -> String {
+    let Subject { number, script, .. } = Subject::parse(subject);
+    subject.replacen(&format!(", {}", model::test_label(number, script)), "", 1)
 }
 
 /// Adds the scripts to a result's name that lacks them: `Job load, shop.js in perf`.

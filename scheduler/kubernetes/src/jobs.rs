@@ -179,17 +179,22 @@ impl Jobs {
 /// clusters `eu` and `us`, `Job checkout in load-test of eu, us`.
 fn display_name(members: &[Member]) -> String {
     // A script goes by the name of its Job, so these are the Jobs' names.
-    let mut jobs: Vec<_> = members.iter().map(Member::script).collect();
-    jobs.sort();
-    jobs.dedup();
-    let word = if jobs.len() > 1 { "Jobs" } else { "Job" };
+    let jobs: Vec<_> = members.iter().map(Member::script).collect();
     let namespace = members[0].watched.job.namespace().unwrap_or_default();
-    let mut name = format!("{word} {} in {namespace}", jobs.join(", "));
-    let mut clusters: Vec<_> = members.iter().filter_map(Member::cluster_name).collect();
-    clusters.sort();
-    clusters.dedup();
-    if !clusters.is_empty() && members.len() > 1 {
-        name += &format!(" of {}", clusters.join(", "));
+    let clusters = members
+        .iter()
+        .filter_map(Member::cluster_name)
+        .filter(|_| members.len() > 1);
+    name_of_jobs(jobs.iter().map(String::as_str).collect(), &namespace, clusters.collect())
+}
+
+/// `Job load in shop`, or `Jobs a, b in shop of eu, us`. `clusters` is empty if there is only one.
+pub fn name_of_jobs(jobs: BTreeSet<&str>, namespace: &str, clusters: BTreeSet<&str>) -> String {
+    let list = |names: BTreeSet<&str>| names.into_iter().collect::<Vec<_>>().join(", ");
+    let word = if jobs.len() > 1 { "Jobs" } else { "Job" };
+    let mut name = format!("{word} {} in {namespace}", list(jobs));
+    if !clusters.is_empty() {
+        name += &format!(" of {}", list(clusters));
     }
     name
 }

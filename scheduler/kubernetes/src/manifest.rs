@@ -177,6 +177,12 @@ impl Manifest {
         self.job["metadata"]["name"].as_str().unwrap_or_default()
     }
 
+    /// Its name without the random suffix of `generateName`.
+    pub fn lasting_name(&self) -> &str {
+        let prefix = self.job["metadata"]["generateName"].as_str();
+        prefix.map_or(self.name(), |prefix| prefix.trim_end_matches('-'))
+    }
+
     /// The Job's namespace: from `-n`, or else from the manifest. `None` if neither names one.
     pub fn namespace(&self, named_by_user: Option<&str>) -> Result<Option<String>, Error> {
         if let Some(by_user) = named_by_user {

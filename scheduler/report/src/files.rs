@@ -4,6 +4,8 @@
 
 pub mod earlier_results;
 pub mod file_names;
+pub(crate) mod history_csv;
+pub mod history_files;
 pub mod own_files;
 pub mod part_marker;
 pub mod result_files;

@@ -7,7 +7,6 @@ mod frame;
 pub(crate) mod history_page;
 mod line_chart;
 pub(crate) mod overlay_charts;
-mod points;
 mod spikes;
 mod target_charts;
 

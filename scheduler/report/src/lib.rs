@@ -28,15 +28,16 @@ mod files;
 #[cfg(test)]
 mod shop_fixture;
 
+use std::io;
 use std::path::{Path, PathBuf};
 
+use compare::history::{BuildRecord, History};
 use program::terminal::{print_error_line, print_json};
 use program::{Output, warn_once};
 use results::summary_file::SummaryFile;
 use results::{OutputDirectory, ResultOptions, Summary};
 use screen::Stream;
 
-use files::result_files;
 use text::MetricForm;
 
 pub use command::{command_result, test_of_command};
@@ -53,16 +54,30 @@ pub use wording::judging::obstacle_text::{target_note_text, unused_history_text}
 pub use wording::judging::verdict::verdict;
 pub use wording::load::totals_text::ADVICE_ON_DROPS;
 
-/// Adds a result to the directory of `--history`, and returns the path of the updated `history.html`. The error is a
-/// sentence for the verdict.
-pub fn keep_in_history(
-    summary: SummaryFile,
-    directory: &OutputDirectory,
+/// Adds a run's result to the directory of `--history`. The error is a sentence for the verdict.
+pub fn keep_in_history(summary: SummaryFile, directory: &OutputDirectory) -> Result<(), String> {
+    History::save(summary, directory).map_err(|error| not_in_history_text(directory, &error))
+}
+
+/// Gives a build its row in the history, after its runs have been saved there. Returns the path of the updated
+/// `history.html`, if there is one. The error is a sentence for the verdict.
+pub fn end_build(
+    record: impl FnOnce() -> BuildRecord,
     options: &ResultOptions,
-) -> Result<PathBuf, String> {
-    result_files::write_history(summary, directory, options).map_err(|error| {
-        format!("the result could not be saved in {}: {error}", directory.path().display())
-    })
+) -> Result<Option<PathBuf>, String> {
+    // A `k6 run` in the user's command is only a part of that command's build.
+    let Some(directory) = options
+        .history_for_saving()
+        .filter(|_| !options.is_output_of_k6)
+    else {
+        return Ok(None);
+    };
+    files::history_files::end_build(record(), &directory, options)
+        .map_err(|error| not_in_history_text(&directory, &error))
+}
+
+fn not_in_history_text(directory: &OutputDirectory, error: &io::Error) -> String {
+    format!("the result could not be saved in {}: {error}", directory.path().display())
 }
 
 /// The sentence for the verdict if a result's files could not be written. If the user has asked for none, that fails

@@ -38,7 +38,7 @@ pub struct ResultOptions {
     /// What those paths held when the command began.
     #[arg(skip)]
     pub baseline_files: Vec<FoundRun>,
-    /// Save the result in this directory, and chart all saved results in DIR/history.html. The result is compared
+    /// Save the result in this directory, and list all builds in DIR/history.html and history.csv. The result is compared
     /// with suitable earlier runs from there, unless --baseline is given
     #[arg(long, value_name = "DIR", group = EARLIER_RUNS)]
     pub history: Option<PathBuf>,

@@ -9,7 +9,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use chrono::Utc;
-use compare::history::History;
+use compare::history::{BuildRecord, History, RunId};
 use compare::{Baselines, compare_limit, runs_needed};
 use coordinator::TrialHooks;
 use futures_util::FutureExt;
@@ -23,7 +23,7 @@ use results::search::{
     judge_all, lightest_that_holds, next_step,
 };
 use results::summary_file::SummaryFile;
-use results::{ExitReason, Mismatch, OutputDirectory, Summary};
+use results::{ExitReason, Mismatch, OutputDirectory, Summary, Verdict};
 use screen::{Line, Stream};
 use tokio::time::Instant;
 
@@ -37,6 +37,8 @@ use trial::{TrialRun, failure_of_run};
 const MAX_RECOVERY_RUNS: u32 = 5;
 
 pub struct SearchOptions {
+    /// What its result is going to be called, as far as the options tell.
+    pub subject: String,
     /// The search continues until the highest passing load and the lowest failing one are this close: 0.05 for 5%.
     pub precision: f64,
     /// The maximum number of trials, and the maximum duration of the search.
@@ -324,13 +326,23 @@ where
             self.search.not_saved = Some(why);
         }
         let mut pages = Pages::default();
+        let mut subject = self.options.subject.clone();
+        let mut runs = Vec::new();
         // The name is unknown if the search was stopped before its first trial had runners.
         if let Some(directory) = history_for_saving.filter(|_| !self.search.test_name.is_empty()) {
             let summary = limit::search_json::summary_file(&self.search);
-            match report::keep_in_history(summary, &directory, options) {
-                Ok(page) => pages.history = Some(page),
-                Err(why) => self.search.not_saved = Some(why),
+            subject.clone_from(&self.search.test_name);
+            runs.extend(RunId::from_file(&summary));
+            if let Err(why) = report::keep_in_history(summary, &directory) {
+                self.search.not_saved = Some(why);
             }
+        }
+        let verdict = Verdict::for_search(&self.search);
+        let last_line = limit::answer_text(&self.search);
+        let record = || BuildRecord::new(subject, verdict, last_line, runs, options);
+        match report::end_build(record, options) {
+            Ok(page) => pages.history = page,
+            Err(why) => self.search.not_saved = Some(why),
         }
         if self.search.not_saved.is_some() {
             // The files that can be written must not say that it has passed.

@@ -24,19 +24,38 @@ use program::Signals;
 use program::find_k6::find_k6;
 use program::posing::mistake_with_container;
 use results::search::Search;
-use results::{ExitReason, OutputDirectory, Summary, Verdict};
+use results::{ExitReason, OutputDirectory, Verdict};
 
 use super::before_load::{check_directories, check_target_thresholds};
+use super::build_row::end_with_error;
 use super::find_limit::{SearchOptions, find_limit};
 use super::stages::{RunEnd, start_stages};
-use crate::cli::{CommandRuns, LocalOptions};
+use crate::cli::{CommandRuns, LocalOptions, name_of_test};
 use crate::machine::{Machine, check_before_start, print_log_directory};
 use command_directory::CommandDirectory;
 use command_once::run_command_once;
 pub use k6_call::K6Call;
 use per_runner_command::how_often;
 
-pub async fn local(mut options: LocalOptions) -> Result<ExitReason, Error> {
+pub async fn local(options: LocalOptions) -> Result<ExitReason, Error> {
+    let subject = subject(&options)?;
+    let result_options = options.test.result.clone();
+    run_locally(options)
+        .await
+        .inspect_err(|error| end_with_error(error, subject, &result_options))
+}
+
+/// What the results are going to be called.
+fn subject(options: &LocalOptions) -> Result<String, Error> {
+    let names: Vec<_> = options
+        .scripts()?
+        .iter()
+        .map(|script| name_of_test(&script.command))
+        .collect();
+    Ok(names.join(", "))
+}
+
+async fn run_locally(mut options: LocalOptions) -> Result<ExitReason, Error> {
     // Reject an invalid `--min-runners` before creating anything.
     Quorum::new(&options.test.stage, runner_count(&options)?)?;
     let directory = prepare_directories(&mut options, new_directory);
@@ -80,14 +99,14 @@ fn is_k6_itself(command: &[OsString]) -> bool {
 
 /// The result of a `k6 run`.
 enum TestResult {
-    Run(Box<Summary>),
+    Run(Box<RunEnd>),
     Search(Box<Search>),
 }
 
 impl TestResult {
     fn verdict(&self) -> Verdict {
         match self {
-            Self::Run(summary) => summary.verdict(),
+            Self::Run(end) => end.last.verdict(),
             Self::Search(search) => Verdict::for_search(search),
         }
     }
@@ -101,7 +120,7 @@ async fn run_test(options: LocalOptions, directory: &OutputDirectory) -> Result<
         return Ok(TestResult::Search(Box::new(search(options, precision, directory).await?)));
     }
     let end = run_stages(options, directory, None).await?;
-    Ok(TestResult::Run(Box::new(end.last)))
+    Ok(TestResult::Run(Box::new(end)))
 }
 
 /// Runs the warm-up if there is one, and then the main test.
@@ -136,8 +155,12 @@ async fn search(
     precision: f64,
     directory: &OutputDirectory,
 ) -> Result<Search, Error> {
-    let search_options =
-        SearchOptions { precision, limit: options.limit.clone(), test: options.test.clone() };
+    let search_options = SearchOptions {
+        subject: subject(&options)?,
+        precision,
+        limit: options.limit.clone(),
+        test: options.test.clone(),
+    };
     // Only the first run warms up.
     let warm_up = Cell::new(options.before.warm_up.clone());
     // `find_limit` calls the closure for each run of the test, with the `TestOptions` for that run.

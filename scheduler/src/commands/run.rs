@@ -16,6 +16,7 @@ use program::units::{bytes_text, counted};
 use results::ExitReason;
 
 use super::before_load::{check_directories, check_directories_of_stages, check_target_thresholds};
+use super::build_row::{end_with_error, subject_of_jobs};
 use super::find_limit::{SearchOptions, find_limit};
 use super::job::{JobStart, accept_missing_cluster, end_unstarted_jobs, start_jobs};
 use super::stages::RunEnd;
@@ -62,6 +63,29 @@ async fn run_in_cluster(options: RunOptions) -> Result<ExitReason, Error> {
         print(&yaml.join("---\n"));
         return Ok(ExitReason::Passed);
     }
+    let subject = subject(&options, &manifests)?;
+    let result_options = options.test.result.clone();
+    run_manifests(options, manifests, subject.clone())
+        .await
+        .inspect_err(|error| end_with_error(error, subject, &result_options))
+}
+
+/// What the results are going to be called.
+fn subject(options: &RunOptions, manifests: &[Manifest]) -> Result<String, Error> {
+    let clusters = options.job.clusters.each()?;
+    let cluster_names = clusters
+        .iter()
+        .filter_map(|cluster| cluster.name.as_deref())
+        .collect();
+    let names = manifests.iter().map(Manifest::lasting_name).collect();
+    Ok(subject_of_jobs(names, options.job.clusters.namespace.as_deref(), cluster_names))
+}
+
+async fn run_manifests(
+    options: RunOptions,
+    manifests: Vec<Manifest>,
+    subject: String,
+) -> Result<ExitReason, Error> {
     check_directories(&options.test.result)?;
     check_target_thresholds(&options.test.result, options.target.is_wanted())?;
     let mut scripts = Vec::new();
@@ -76,12 +100,14 @@ async fn run_in_cluster(options: RunOptions) -> Result<ExitReason, Error> {
         scripts.push(ScriptToRun { manifest, package });
     }
     if let Some(precision) = options.limit.find_limit {
-        return search(options, scripts, precision).await;
+        return search(options, scripts, precision, subject).await;
     }
     let mut test = LoadTest::prepare(options, scripts).await?;
     // Catch Ctrl-C only from here on. Until now there was nothing to clean up, so it could end this program at once.
     let mut signals = Signals::listen();
     if test.create_jobs(&mut signals).await? == Creation::Interrupted {
+        let error = Error::Aborted(STOPPED_BY_SIGNAL.to_owned());
+        end_with_error(&error, subject, &test.options.test.result);
         return Ok(ExitReason::Aborted);
     }
     test.print_created()?;
@@ -95,9 +121,14 @@ async fn search(
     options: RunOptions,
     scripts: Vec<ScriptToRun>,
     precision: f64,
+    subject: String,
 ) -> Result<ExitReason, Error> {
-    let search_options =
-        SearchOptions { precision, limit: options.limit.clone(), test: options.test.clone() };
+    let search_options = SearchOptions {
+        subject,
+        precision,
+        limit: options.limit.clone(),
+        test: options.test.clone(),
+    };
     let is_first_run = Cell::new(true);
 
     // `find_limit` calls this for each run of the test, and changes some of the user's `TestOptions` for it.

@@ -1,5 +1,8 @@
 //! The result of a stage that is over. It is written and printed once, when nothing can change its verdict.
 
+use std::path::PathBuf;
+use std::rc::Rc;
+
 use model::StageKind;
 use program::terminal::print_error_line;
 use protocol::{ScriptSummary, StageName};
@@ -9,6 +12,7 @@ use report::{Destination, Pages};
 use results::{Finding, OutputDirectory, ResultOptions, Summary};
 use tracing::warn;
 
+use super::build_row::end_with_stage;
 use super::local::new_directory;
 
 pub struct StageResult {
@@ -29,6 +33,15 @@ pub enum StageEnding {
     Followed(Box<Extras>),
 }
 
+/// Where a stage is among those of its command.
+#[derive(Clone, Copy)]
+pub enum Place<'a> {
+    /// Another stage follows, or the result of a suite.
+    Earlier,
+    /// Its verdict is the command's.
+    Last { earlier: &'a [Rc<Summary>] },
+}
+
 /// What goes with the result of a stage that was followed.
 pub struct Extras {
     /// None if the result has no place in the history, or is already there.
@@ -40,20 +53,19 @@ pub struct Extras {
 }
 
 impl StageResult {
-    /// Writes its files, and prints it. `is_last`: whether this is the command's last stage.
-    pub fn show(self, options: &ResultOptions, is_last: bool) -> Summary {
+    /// Writes its files, and prints it.
+    pub fn show(self, options: &ResultOptions, place: Place) -> Summary {
         let directory = results_directory(options, &self.summary.stage, self.summary.shows_stage);
-        self.show_in(directory, options, is_last)
+        self.show_in(directory, options, place)
     }
 
     /// The same for the test with this number in a suite.
     pub fn show_in_suite(self, options: &ResultOptions, number: usize) -> Summary {
         let of_suite = results_directory(options, &self.summary.stage, self.summary.shows_stage);
-        let is_last = false;
         self.show_in(
             of_suite.map(|directory| directory.join(subdirectory(number))),
             options,
-            is_last,
+            Place::Earlier,
         )
     }
 
@@ -61,17 +73,23 @@ impl StageResult {
         self,
         directory: Option<OutputDirectory>,
         options: &ResultOptions,
-        is_last: bool,
+        place: Place,
     ) -> Summary {
         let Self { mut summary, ending, .. } = self;
         match ending {
             StageEnding::Trial | StageEnding::Shown => {}
             StageEnding::NotStarted => {
-                write_files(&summary, options).print();
+                let mut pages = write_files(&summary, options);
+                if let Place::Last { earlier } = place {
+                    pages.history = end_with_stage(&summary, earlier, options)
+                        .inspect_err(|why| warn!("{why}"))
+                        .unwrap_or_default();
+                }
+                pages.print();
                 report::print_verdict(&summary);
             }
             StageEnding::Followed(extras) => {
-                show_followed(&mut summary, *extras, directory, options, is_last)
+                show_followed(&mut summary, *extras, directory, options, place)
             }
         }
         summary
@@ -83,9 +101,15 @@ fn show_followed(
     extras: Extras,
     directory: Option<OutputDirectory>,
     options: &ResultOptions,
-    is_last: bool,
+    place: Place,
 ) {
-    let pages = save(summary, &extras, directory.as_ref(), options);
+    let mut pages = save(summary, &extras, directory.as_ref(), options);
+    if let Place::Last { earlier } = place {
+        match end_with_stage(summary, earlier, options) {
+            Ok(page) => pages.history = page,
+            Err(why) => pages.report = fail_as_not_saved(summary, why, directory.as_ref()),
+        }
+    }
     let has_script_printed = extras.script_summaries.iter().any(|(_script, returned)| {
         matches!(returned, ScriptSummary::Files(files) if files.contains_key("stdout"))
     });
@@ -108,7 +132,7 @@ fn show_followed(
     } else {
         Destination::LikeK6
     };
-    report::print_result(summary, &pages, destination, is_last);
+    report::print_result(summary, &pages, destination, matches!(place, Place::Last { .. }));
 }
 
 /// Writes the result and the script's files, and prints the script's text. What cannot be written fails the stage.
@@ -145,19 +169,30 @@ fn save(
     }
 
     if let Some(history) = &extras.history {
-        match report::keep_in_history(report::json::summary_file(summary), history, options) {
-            Ok(page) => pages.history = Some(page),
-            Err(why) => not_saved = not_saved.or(Some(why)),
-        }
+        let kept = report::keep_in_history(report::json::summary_file(summary), history);
+        not_saved = not_saved.or(kept.err());
     }
 
     if let Some(why) = not_saved {
-        summary.findings.push(Finding::NotSaved(why));
-        // The files that can be written must not say that it has passed.
-        pages.report =
-            directory.and_then(|directory| report::write_result(summary, directory).ok());
+        pages.report = fail_as_not_saved(summary, why, directory);
     }
     pages
+}
+
+/// Writes the result again, because the files that can be written must not say that it has passed. Returns the report's path.
+fn fail_as_not_saved(
+    summary: &mut Summary,
+    why: String,
+    directory: Option<&OutputDirectory>,
+) -> Option<PathBuf> {
+    if !summary
+        .findings
+        .iter()
+        .any(|finding| matches!(finding, Finding::NotSaved(_)))
+    {
+        summary.findings.push(Finding::NotSaved(why));
+    }
+    report::write_result(summary, directory?).ok()
 }
 
 /// Writes the result of a stage that has failed anyway.

@@ -14,7 +14,9 @@ use results::{
 
 use super::before_load::{check_gates, requirements};
 use super::judge_stage::{judge_again, judge_stage};
-use super::stage_result::{Extras, StageEnding, StageResult, results_directory, write_files};
+use super::stage_result::{
+    Extras, Place, StageEnding, StageResult, results_directory, write_files,
+};
 use super::suite::Suite;
 use crate::live_view;
 
@@ -99,9 +101,12 @@ impl UnshownRun {
                 "--on-failure continue: this command exits with 0, and the one that waits for the main test fails",
             );
         }
-        let is_last = true;
-        let last = self.last.show(options, is_last);
-        let verdict_of_suite = self.suite.map(|suite| suite.show(&last, options));
+        let last = self
+            .last
+            .show(options, Place::Last { earlier: &self.earlier });
+        let verdict_of_suite = self
+            .suite
+            .map(|suite| suite.show(&last, &self.earlier, options));
         // The next command cannot know of a result that this one has lost.
         let goes_on = goes_on && last.verdict().reason() != ExitReason::NotSaved;
         RunEnd { earlier: self.earlier, last, verdict_of_suite, goes_on }
@@ -229,9 +234,8 @@ async fn run_earlier_stage(
     target: &Observation,
     earlier: &mut Vec<Rc<Summary>>,
 ) -> Result<Option<EndedStage>, Error> {
-    let is_last = false;
     let (result, ended) = run_stage(run, options, start, &[], target).await?;
-    let summary = Rc::new(result.show(options, is_last));
+    let summary = Rc::new(result.show(options, Place::Earlier));
     earlier.push(summary.clone());
     let goes_on = can_go_on(run, &ended, &summary).await;
     Ok((!goes_on).then_some(ended))

@@ -10,6 +10,7 @@ use protocol::StageName;
 use results::ExitReason;
 
 use super::before_load::{check_directories, check_directories_of_stages};
+use super::build_row::{end_with_error, subject_of_jobs};
 use super::job::{JobStart, end_unstarted_jobs, start_jobs};
 use super::stages::start_stages;
 use super::stored_run::StoredRun;
@@ -18,6 +19,31 @@ use crate::cli::StartOptions;
 use crate::machine::Machine;
 
 pub async fn start(options: StartOptions) -> Result<ExitReason, Error> {
+    let subject = subject(&options)?;
+    let result_options = options.test.result.clone();
+    start_runners(options)
+        .await
+        .inspect_err(|error| end_with_error(error, subject, &result_options))
+}
+
+/// What the results are going to be called.
+fn subject(options: &StartOptions) -> Result<String, Error> {
+    if let Some((_path, run_id)) = options.backend.directory() {
+        return Ok(format!("run {run_id}"));
+    }
+    let jobs = options.backend.jobs()?;
+    let names = jobs.iter().map(|job| job.name.as_str()).collect();
+    let namespace = jobs
+        .first()
+        .and_then(|job| job.cluster.namespace.as_deref());
+    let clusters = jobs
+        .iter()
+        .filter_map(|job| job.cluster.name.as_deref())
+        .collect();
+    Ok(subject_of_jobs(names, namespace, clusters))
+}
+
+async fn start_runners(options: StartOptions) -> Result<ExitReason, Error> {
     check_directories(&options.test.result)?;
     check_directories_of_stages(&options.test.result, &options.stages)?;
     // With `--stage`, only the Job shows whether this command starts the main test.

@@ -1,5 +1,7 @@
 //! A container that runs several tests. Each has a result of its own, as in a command of `tminus local`.
 
+use std::rc::Rc;
+
 use coordinator::EndedStage;
 use model::test_label;
 use report::command_result::{CommandResult, show_suite};
@@ -7,6 +9,7 @@ use report::test_of_command::{TestEnd, TestOfCommand};
 use results::command::SuiteEnd;
 use results::{ResultOptions, Summary, Verdict};
 
+use super::build_row::run_ids;
 use super::stage_result::{StageResult, results_directory};
 
 pub struct Suite {
@@ -59,8 +62,14 @@ impl Suite {
         summary
     }
 
-    /// `last`: the result of its last test.
-    pub fn show(self, last: &Summary, options: &ResultOptions) -> Verdict {
+    /// `last`: the result of its last test. `earlier`: those of the stages before its first.
+    pub fn show(
+        mut self,
+        last: &Summary,
+        earlier: &[Rc<Summary>],
+        options: &ResultOptions,
+    ) -> Verdict {
+        self.tests[0].earlier_runs = run_ids(earlier);
         let mut result = CommandResult::for_suite(self.name, &self.end, self.tests);
         let directory = results_directory(options, &last.stage, last.shows_stage);
         show_suite(&mut result, directory.as_ref(), options);

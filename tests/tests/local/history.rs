@@ -62,7 +62,7 @@ fn earlier_runs_are_kept_and_compared() {
     }
     assert_eq!(runs, 2);
     let page = fs::read_to_string(history.join("history.html")).unwrap();
-    assert!(page.contains("is-silent.js") && page.contains("2 runs since"), "{page}");
+    assert!(page.contains("is-silent.js") && page.contains(">2 builds. "), "{page}");
     assert!(history.join("report.css").exists());
 }
 
@@ -85,7 +85,7 @@ fn builds_with_one_start_time_each_get_their_row() {
         build.ends_with(0);
     }
     let page = fs::read_to_string(history.join("history.html")).unwrap();
-    assert!(page.contains("3 runs since"), "{page}");
+    assert!(page.contains(">4 builds. "), "{page}");
 }
 
 /// Turns the only run of a history into the three that a gate needs, and gives them this name.
@@ -120,7 +120,7 @@ fn neither_a_late_runner_nor_the_name_that_0_12_gave_switches_the_gate_off() {
         .ends_with(99);
     assert!(log.contains("✗ order_time p(95)"), "{log}");
     let page = fs::read_to_string(directory.join("history/history.html")).unwrap();
-    assert!(page.contains("4 runs since") && !page.contains("hunter2"), "{page}");
+    assert!(page.contains(">4 builds. ") && !page.contains("hunter2"), "{page}");
 }
 
 #[test]
@@ -168,10 +168,16 @@ fn the_page_of_a_suite_can_be_read_without_its_logs() {
         assert!(!log.contains("the same --history-name"), "{log}");
 
         let page = fs::read_to_string(directory.join("history/history.html")).unwrap();
-        let (first, second) = page.split_once("<h1>load, test 2, cart.js ").unwrap();
-        assert!(first.contains("<h1>load, shop.js "), "{page}");
-        for expected in [">build 41</a>", ">load-41</td>", ">failed with exit code 99: "] {
-            assert!(second.contains(expected), "{expected}: {page}");
+        assert_eq!(page.matches("<td class=\"build\">").count(), 1, "{page}");
+        for expected in [
+            "<h1>load <b class=\"failed\">",
+            "<b>shop.js</b>",
+            "<b>cart.js</b>",
+            ">build 41</a>",
+            ">load-41</td>",
+            ">failed with exit code 99: ",
+        ] {
+            assert!(page.contains(expected), "{expected}: {page}");
         }
     }
 }

@@ -140,7 +140,7 @@ fn bursts_can_be_asked_for_and_are_not_compared_with_turns() {
     let baseline = &summary(&output)["tminus"]["baseline"];
     assert_eq!(baseline.as_array().map(Vec::len), Some(0), "{output}");
     let page = fs::read_to_string(local.directory.path().join("history/history.html"));
-    assert_eq!(page.unwrap().matches(": 1 run since").count(), 2);
+    assert!(page.unwrap().contains("the plan changed"));
 
     let saved = local.directory.path().join("turns.json");
     fs::copy(local.directory.path().join("out/summary.json"), saved).unwrap();

@@ -26,6 +26,7 @@ mod handle_summary;
 mod hangs;
 mod healthy_scripts;
 mod history;
+mod history_builds;
 mod home_directory;
 mod in_an_image;
 mod interleaving;

@@ -88,11 +88,11 @@ fn a_run_is_compared_with_earlier_ones_of_its_mode_and_can_fail_a_gate() {
     assert!(compare(&local, "fast measured", 64).contains("it ran with --start-only"));
     let page = read(&local, "history/history.html");
     for expected in [
-        "with --start-only: 3 runs",
-        "95th percentile of the slowest runner",
-        "<b>worse</b>",
+        ">4 builds. ",
+        "each time is the slowest runner",
+        "worse than ",
         ">runners</th>",
-        "Stage main: 1 run",
+        "plan changed",
     ] {
         assert!(page.contains(expected), "{expected}: {page}");
     }

@@ -15,7 +15,7 @@ const SUMMARY: &str = "summary.json";
 /// A directory with this page is a collection of runs, even if the directory has a `summary.json` too.
 const HISTORY_PAGE: &str = "history.html";
 /// tminus writes files with these extensions next to its results. Such a file is never a run's result.
-const OWN_EXTENSIONS: [&str; 5] = ["html", "css", "md", "xml", "log"];
+const OWN_EXTENSIONS: [&str; 7] = ["html", "css", "csv", "build", "md", "xml", "log"];
 const NO_SUMMARY: &str = "it has no summary.json: name the --results directory of a run, or a file";
 
 /// Reads what a path names, and returns at least one entry. Only a wrong path is an error: what one bad run has left

@@ -6,6 +6,7 @@
 //! A suite in a cluster has the same result. There, the first test is known to have a successor when it is written.
 
 use anyhow::Result;
+use compare::history::{BuildRecord, RunId};
 use program::Output;
 use program::posing::{K6_IS_OUT_OF_REACH, UNSEEN_LOAD};
 use program::terminal::{print_error_line, print_json};
@@ -57,6 +58,9 @@ pub fn show(command: &mut CommandResult, directory: &OutputDirectory, options: &
     if !command.is_told_by_only_test() {
         let written = move_first_test(command, directory).and_then(|()| write(command, directory));
         after_writing(written, command, directory, options);
+    }
+    keep_in_history(command, Some(directory), options);
+    if !command.is_told_by_only_test() {
         if command.tests.len() == 1 {
             // The command's JSON contains that of its only test.
             json_lines.clear();
@@ -81,6 +85,7 @@ pub fn show_suite(
     if let Some(directory) = directory {
         after_writing(write(suite, directory), suite, directory, options);
     }
+    keep_in_history(suite, directory, options);
     match options.output {
         Output::Json => print_json(&to_json(&suite.summary_file())),
         Output::Text => print_verdicts(suite, Stream::Output),
@@ -102,6 +107,23 @@ fn after_writing(
         command.findings.push(CommandFinding::NotSaved(why));
         // The files that can be written must not say that it has passed.
         let _ = write(command, directory);
+    }
+}
+
+/// Gives the command its row in the history, and prints the page's path. Or else it fails the command.
+fn keep_in_history(
+    command: &mut CommandResult,
+    directory: Option<&OutputDirectory>,
+    options: &ResultOptions,
+) {
+    match crate::end_build(|| command.build_record(options), options) {
+        Ok(history) => crate::Pages { report: None, history }.print(),
+        Err(why) => {
+            command.findings.push(CommandFinding::NotSaved(why));
+            if let Some(directory) = directory {
+                let _ = write(command, directory);
+            }
+        }
     }
 }
 
@@ -172,6 +194,30 @@ impl CommandResult {
 
     pub fn verdict(&self) -> Verdict {
         Verdict::for_command(&self.findings)
+    }
+
+    fn build_record(&self, options: &ResultOptions) -> BuildRecord {
+        let mut runs = Vec::new();
+        for test in &self.tests {
+            runs.extend_from_slice(&test.earlier_runs);
+            runs.extend(test.json.as_ref().and_then(RunId::from_file));
+        }
+        let last_line = match &self.tests[..] {
+            [only] if self.is_told_by_only_test() => only.sentence.clone(),
+            _ => self.sentence(),
+        };
+        // A command without a name goes by that of its first script.
+        let first_subject = self
+            .tests
+            .first()
+            .and_then(|test| test.json.as_ref()?.tminus.subject.clone());
+        BuildRecord::new(
+            first_subject.unwrap_or_else(|| self.name.clone()),
+            self.verdict(),
+            last_line,
+            runs,
+            options,
+        )
     }
 
     /// Whether the files of the only test already have the command's verdict.

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use compare::history::RunId;
 use model::{Error, UNNAMED_SCRIPT, test_label};
 use program::units::{counted, number_text, short_duration_text};
 use protocol::measurements::{Corners, LoadShape, Scenario};
@@ -54,6 +55,8 @@ pub struct TestOfCommand {
     pub(crate) suites: Vec<Suite>,
     /// Its `summary.json`. None if it has no result.
     pub(crate) json: Option<SummaryFile>,
+    /// The warm-ups that ran before it.
+    pub earlier_runs: Vec<RunId>,
 }
 
 /// How a test ended.
@@ -93,6 +96,7 @@ impl TestOfCommand {
             markdown: String::new(),
             suites: Vec::new(),
             json: None,
+            earlier_runs: Vec::new(),
         };
         match end {
             TestEnd::Run(summary) => {

@@ -1,14 +1,12 @@
 //! The files of a result: HTML and Markdown for people, JUnit for build servers, and JSON for other programs.
 //! `--results` sets their directory.
 
+use std::fs;
 use std::path::{Path, PathBuf};
-use std::{fs, io};
 
 use anyhow::{Context, Result};
-use compare::history::History;
 use program::warn_once;
-use results::summary_file::SummaryFile;
-use results::{OutputDirectory, ResultOptions, Summary};
+use results::{OutputDirectory, Summary};
 use serde_json::Value;
 
 use super::file_names::{HTML_REPORT_FILE, JSON, JUNIT, MARKDOWN};
@@ -18,9 +16,6 @@ use crate::files::{own_files, part_marker, script_files};
 use crate::html;
 use crate::html::{STYLES, STYLES_FILE};
 use crate::{json, junit, markdown};
-
-/// The page of `--history`, which has its own directory.
-const HISTORY: &str = "history.html";
 
 /// Writes all files for a finished test. Returns the HTML report's path.
 pub fn write_result(summary: &Summary, directory: &OutputDirectory) -> Result<PathBuf> {
@@ -102,32 +97,6 @@ pub fn write_live(summary: &Summary, directory: &OutputDirectory) {
     if let Err(error) = write_page(&page, directory) {
         warn_once(format!("the report cannot be written: {error:#}"));
     }
-}
-
-/// Saves a run in the history, and writes the page about all its runs. Returns the page's path.
-pub fn write_history(
-    summary: SummaryFile,
-    directory: &OutputDirectory,
-    options: &ResultOptions,
-) -> io::Result<PathBuf> {
-    History::save(summary, directory)?;
-    directory.write(STYLES_FILE, STYLES.as_bytes())?;
-    loop {
-        let saved = count_saved_runs(directory)?;
-        let page = html::history_page::render(&History::load(directory, options)?.runs);
-        directory.write(HISTORY, page.as_bytes())?;
-        // Otherwise another build has ended meanwhile, and this page may have replaced one that had its run.
-        if count_saved_runs(directory)? == saved {
-            return Ok(directory.path().join(HISTORY));
-        }
-    }
-}
-
-fn count_saved_runs(directory: &OutputDirectory) -> io::Result<usize> {
-    let entries = fs::read_dir(directory.path())?.flatten();
-    Ok(entries
-        .filter(|entry| entry.path().extension() == Some("json".as_ref()))
-        .count())
 }
 
 fn write_page(page: &str, directory: &OutputDirectory) -> Result<()> {

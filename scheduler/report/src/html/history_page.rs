@@ -1,107 +1,120 @@
-//! The page of `--history`: how each test has changed over its last runs, and with which build.
+//! The page of `--history`: the last builds of each Job or command, what has changed, and since which build.
 
-mod run_table;
+mod build_rows;
 #[cfg(test)]
 mod tests;
+mod value_chart;
 
-use compare::history::{HistoryEvent, PastRun, TestHistory};
+use std::cmp::Reverse;
+
+use compare::history::{Build, BuildTable, Change, Column, StoredBuilds, TestHistory};
 use maud::{Markup, html};
-use program::units::{counted, duration_text};
+use program::units::counted;
 use protocol::clean::clean_text;
 use results::Pipeline;
 
-use super::{page, points};
+use super::page;
 use crate::wording::comparing::history_text::{
-    build_text, event_text, long_unit, names, run_time, run_verdict, shortage_sentence, value_text,
+    build_text, build_verdict, change_text, last_line, shortage_sentence, test_labels, time_text,
+    unchanged_text, value_name, with_label,
 };
 
-/// Renders the page from the runs of all tests, which must be sorted oldest first.
-pub fn render(runs: &[PastRun]) -> String {
+/// `history.csv` has all.
+const MAX_BUILDS: usize = 60;
+/// Older ones are folded, so that the table stays on the first screen.
+const OPEN_CHANGES: usize = 3;
+
+/// A test of a table, with what tells it from the others. That is empty for the only main test.
+type LabelledTest<'a> = (&'a TestHistory<'a>, &'a str);
+
+pub fn render(stored: &StoredBuilds) -> String {
     let body = html! {
-        @for test in TestHistory::for_all_tests(runs) {
-            @if test.last_run().is_warm_up() { (draw_warm_up(&test)) } @else { (draw_test(&test)) }
+        @for all in stored.by_owner() {
+            @let latest = &all[all.len().saturating_sub(MAX_BUILDS)..];
+            (draw_table(&BuildTable::new(latest).with_changes(), all.len()))
         }
     };
     let is_unfinished = false;
     page("Load tests over time", is_unfinished, &body)
 }
 
-/// A warm-up is folded, but its last verdict stays in view: if it fails, the main test has no row for that build.
-fn draw_warm_up(test: &TestHistory) -> Markup {
-    let last = test.last_run();
-    let verdict = run_verdict(last);
+/// `stored_builds`: how many the history has of this Job or command.
+fn draw_table(table: &BuildTable, stored_builds: usize) -> Markup {
+    let labels = test_labels(table);
+    let tests: Vec<LabelledTest> = table
+        .tests
+        .iter()
+        .zip(labels.iter().map(String::as_str))
+        .collect();
+    let (warm_ups, main_tests): (Vec<_>, Vec<_>) = tests
+        .iter()
+        .copied()
+        .partition(|(test, _label)| test.last_run().is_warm_up());
     html! {
-        details.warm-up {
-            summary {
-                "Warm-up of " (clean_text(&last.name_with_scripts())) ": "
-                b class=(verdict.class) { "last run " (verdict.text) }
+        (draw_header(table, &main_tests))
+        section.builds {
+            div { (build_rows::draw(table, &tests)) }
+            p.legend {
+                @if stored_builds > table.builds.len() { "The last " (table.builds.len()) " of " }
+                (counted(stored_builds, "build")) ". "
+                "A value was " mark.worse { "worse" } " or " mark.better { "better" } " in its build's comparison, or "
+                mark.missed { "✗ missed" } " its threshold. "
+                @if table.builds.iter().flat_map(|build| &build.runs).any(|run| run.file.is_start_only()) {
+                    "With --start-only, each time is the slowest runner's. "
+                }
+                "history.csv has the numbers of all builds."
             }
-            div { (draw_test(test)) }
+        }
+        (draw_values(table, &main_tests))
+        @if !warm_ups.is_empty() {
+            details.warm-up { summary { "The warm-up over time" } (draw_values(table, &warm_ups)) }
         }
     }
 }
 
-fn draw_test(test: &TestHistory) -> Markup {
-    let events = test.events();
-    html! {
-        (draw_header(test, &events))
-        (draw_last_values(test))
-        section.charts {
-            @for series in &test.series {
-                figure {
-                    h2 {
-                        (names(&series.measure).title)
-                        @if let Some(unit) = long_unit(&series.measure) {
-                            ", in " (unit) " " small { "a line ends at the load that did not hold" }
-                        }
-                    }
-                    (points::draw(&test.runs, series, &events))
-                }
-            }
-            @if !test.series.is_empty() && !test.runs.iter().all(|run| run.file.has_finished()) {
-                p.legend {
-                    "A hollow dot is a run that ended with an error, or lacks a runner's numbers. "
-                    "It does not count for the usual range."
-                }
-            }
-        }
-        (run_table::draw(test))
+fn draw_header(table: &BuildTable, tests: &[LabelledTest]) -> Markup {
+    let last = table.last_build();
+    let verdict = build_verdict(last);
+    let name = match tests {
+        [(only, _label)] => only.last_run().name_with_scripts(),
+        _ => last.name(),
+    };
+    let mut changes = Vec::new();
+    for test in tests {
+        changes.extend(test.0.changes.iter().map(|change| (*test, change)));
     }
-}
-
-fn draw_header(test: &TestHistory, events: &[HistoryEvent]) -> Markup {
-    let last = test.last_run();
-    let verdict = run_verdict(last);
-    let skipped = last.file.skipped();
+    changes.sort_by_key(|(_test, change)| Reverse(change.build));
+    let (open, folded) = changes.split_at(changes.len().min(OPEN_CHANGES));
+    let list = |changes: &[(LabelledTest, &Change)]| {
+        html! {
+            ul { @for (test, change) in changes { (draw_change(table, *test, change)) } }
+        }
+    };
     html! {
         header {
-            h1 { (clean_text(&last.name_with_scripts())) " " b class=(verdict.class) { "last run " (verdict.text) } }
-            p {
-                "Stage " (last.stage) @if last.file.is_interleaved() { ", arrivals interleaved" }
-                @if last.file.is_start_only() { ", with --start-only" }
-                @if !skipped.is_zero() { ", without the first " (duration_text(1e3 * skipped.as_secs_f64())) }
-                ": " (counted(test.runs.len(), "run")) " since " (run_time(test.runs[0])) " UTC. "
-                @if !test.is_judged() {
-                    "There are too few runs to tell what is usual."
-                } @else if events.is_empty() {
-                    "There is no lasting change. A band shows the usual range."
-                } @else {
-                    "A band shows the usual range, and a dashed line one of these changes:"
-                }
-            }
-            @if !events.is_empty() {
-                ul { @for event in events { (draw_event(test, event)) } }
+            h1 { (clean_text(&name)) " " b class=(verdict.class) { "last build " (verdict.text) } }
+            @if let Some(line) = last_line(last) { p.last-line { (line) } }
+            @if !open.is_empty() { (list(open)) }
+            @if !folded.is_empty() {
+                details { summary { (counted(folded.len(), "earlier change")) } (list(folded)) }
             }
         }
     }
 }
 
-fn draw_event(test: &TestHistory, event: &HistoryEvent) -> Markup {
-    let before = test.runs[event.previous_run].pipeline();
-    let after = test.runs[event.run].pipeline();
+fn draw_change(table: &BuildTable, (test, label): LabelledTest, change: &Change) -> Markup {
+    let build = &table.builds[change.build];
+    let before = table.builds[change.previous_build].pipeline();
+    let after = build.pipeline();
     html! {
         li {
-            b { (run_time(test.runs[event.run])) } ": " (event_text(event))
+            b {
+                "Since "
+                @if after.build_number().is_some() { (draw_build(build)) " of " }
+                (time_text(build.time()))
+            }
+            @if !label.is_empty() { ", in " (label) }
+            ": " (change_text(change, &test.columns))
             @if after.commit.is_some() {
                 @if before.commit == after.commit {
                     "; the commit stayed "
@@ -112,22 +125,37 @@ fn draw_event(test: &TestHistory, event: &HistoryEvent) -> Markup {
                 }
                 (draw_commit(&after))
             }
-            @if after.link().is_some() { " (" (draw_build(&after)) ")" }
             "."
-            @if let Some(sentence) = shortage_sentence(test.runs[event.previous_run], test.runs[event.run]) {
+            @if let Some(sentence) = shortage_sentence(test.runs[&change.previous_build], test.runs[&change.build]) {
                 " " b { (sentence) }
             }
         }
     }
 }
 
-fn draw_last_values(test: &TestHistory) -> Markup {
+/// A chart for each value, or a line of text if it never changed.
+fn draw_values(table: &BuildTable, tests: &[LabelledTest]) -> Markup {
+    let mut columns = Vec::new();
+    for (test, label) in tests {
+        columns.extend(test.columns.iter().map(|column| (*test, *label, column)));
+    }
+    let (unchanged, changed): (Vec<_>, Vec<_>) = columns
+        .into_iter()
+        .partition(|(_test, _label, column)| column.has_never_changed());
+    let title = |label: &str, column: &Column| with_label(label, &value_name(&column.name));
     html! {
-        section.tiles {
-            @for series in &test.series {
-                @if let Some(reading) = series.readings.get(&(test.runs.len() - 1)) {
-                    div { "Last run: " (names(&series.measure).column) strong { (value_text(&series.measure, reading.value)) } }
+        section.values {
+            @for (test, label, column) in changed {
+                figure {
+                    h2 {
+                        (title(label, column))
+                        @for threshold in &column.thresholds { " " small { i.dashed.bad {} (clean_text(threshold)) } }
+                    }
+                    (value_chart::draw(table.builds, test, column))
                 }
+            }
+            @for (_test, label, column) in unchanged {
+                div.unchanged { h2 { (title(label, column)) } ": " (unchanged_text(column)) }
             }
         }
     }
@@ -136,13 +164,14 @@ fn draw_last_values(test: &TestHistory) -> Markup {
 fn draw_commit(pipeline: &Pipeline) -> Markup {
     html! {
         @if let Some(commit) = &pipeline.commit {
-            code title=(commit) { (pipeline.short_commit().unwrap_or_default()) }
+            code title=(clean_text(commit)) { (clean_text(&pipeline.short_commit().unwrap_or_default())) }
         }
     }
 }
 
-fn draw_build(pipeline: &Pipeline) -> Markup {
+fn draw_build(build: &Build) -> Markup {
+    let pipeline = build.pipeline();
     html! {
-        @if let Some(link) = pipeline.link() { a href=(link) { (build_text(pipeline)) } }
+        @if let Some(link) = pipeline.link() { a href=(link) { (build_text(&pipeline)) } }
     }
 }

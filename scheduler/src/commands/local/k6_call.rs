@@ -27,6 +27,7 @@ use super::command_directory::{CommandDirectory, Invocation, LOG_OUTPUT, TestRec
 use super::command_once::results_of_tests;
 use super::{TestResult, prepare_directories, run_test};
 use crate::cli::{InCommand, LocalOptions, name_in_command, name_of_test};
+use crate::commands::build_row::run_ids;
 
 /// How often to look whether `tminus local` was stopped.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
@@ -116,11 +117,15 @@ impl K6Call {
             never = stop_with_tminus_local(&self.shared) => match never {},
         };
         let end = match &result {
-            Ok(TestResult::Run(summary)) => TestEnd::Run(summary),
+            Ok(TestResult::Run(end)) => TestEnd::Run(&end.last),
             Ok(TestResult::Search(search)) => TestEnd::Search(search),
             Err(error) => TestEnd::Error(error),
         };
-        record.end = Some(TestOfCommand::new(test.number, self.script.clone(), has_gates, end));
+        let mut ended = TestOfCommand::new(test.number, self.script.clone(), has_gates, end);
+        if let Ok(TestResult::Run(end)) = &result {
+            ended.earlier_runs = run_ids(&end.earlier);
+        }
+        record.end = Some(ended);
         test.write(&record).map_err(on_file(&self.shared.path))?;
         Ok(result?.verdict().reason())
     }

@@ -1,161 +1,179 @@
-//! The words of `history.html`.
+//! The words of `history.html` and `history.csv`.
 
 use chrono::{DateTime, Utc};
-use compare::history::{
-    HistoryEvent, HistoryEventKind, Measure, PastRun, Reading, RunStatus, RunnerCount, Shift,
-};
-use program::units::{counted, number_text, short_duration_text};
+use compare::history::{Build, BuildTable, Cell, Column, PastRun, RunStatus, RunnerCount, Shift};
+use compare::values::ValueName;
+use program::units::{self, counted};
 use protocol::clean::clean_text;
-use protocol::exit;
+use protocol::{MAIN, exit};
 use results::summary_file::Change;
-use results::{EarlierRun, Pipeline, RunnerResource};
+use results::{EarlierRun, Pipeline, RunnerResource, Topic, ValueUnit};
 
-use crate::wording::load::step_text::load_unit;
+use crate::wording::common::request_names::{public_metric, public_name};
+use crate::wording::load::totals_text::value_text;
 
-/// A sentence only counts any further values, which the charts show.
-const SHIFTS_IN_SENTENCE: usize = 2;
+/// A sentence only counts any further values, which the table shows.
+const SHIFTS_IN_SENTENCE: usize = 3;
 
-pub struct MeasureNames {
-    pub title: &'static str,
-    pub in_sentence: &'static str,
-    pub column: &'static str,
+/// What tells each test of a table from the others, such as `test 2, cart.js`. Empty for the only main test.
+pub fn test_labels(table: &BuildTable) -> Vec<String> {
+    let last_runs: Vec<_> = table.tests.iter().map(|test| test.last_run()).collect();
+    let mut labels = Vec::new();
+    for (position, run) in last_runs.iter().enumerate() {
+        let of_stage =
+            |runs: &[&PastRun]| runs.iter().filter(|other| other.stage == run.stage).count();
+        let has_same_scripts = |other: &&&PastRun| {
+            other.stage == run.stage && other.file.scripts() == run.file.scripts()
+        };
+        let mut words = Vec::new();
+        if run.stage != MAIN && (run.file.tminus.limit.is_none() || last_runs.len() > 1) {
+            words.push(run.stage.clone());
+        }
+        if of_stage(&last_runs) > 1 {
+            words.extend(run.file.scripts());
+            let namesakes = last_runs[..position]
+                .iter()
+                .filter(has_same_scripts)
+                .count();
+            if namesakes > 0 {
+                words.push(format!("no. {}", namesakes + 1));
+            }
+        }
+        labels.push(clean_text(&words.join(", ")));
+    }
+    labels
 }
 
-pub fn names(measure: &Measure) -> MeasureNames {
-    let (title, in_sentence, column) = match measure {
-        Measure::Limit(_) => {
-            ("Highest sustained load", "the highest sustained load", "sustained load")
+/// `cart.js: failed requests`
+pub fn with_label(label: &str, text: &str) -> String {
+    if label.is_empty() {
+        text.to_owned()
+    } else {
+        format!("{label}: {text}")
+    }
+}
+
+/// `p(95) of http_req_duration{scenario:pay}`, or `failed requests`
+pub fn value_name(name: &ValueName) -> String {
+    match &heading_lines(name)[..] {
+        [metric, tags, statistic] => format!("{statistic} of {metric}{tags}"),
+        [subject, statistic] => format!("{statistic} of {subject}"),
+        lines => lines.concat(),
+    }
+}
+
+/// A whole name. Or else a metric, its tags if it has any, and the statistic.
+pub fn heading_lines(name: &ValueName) -> Vec<String> {
+    let metric = public_metric(&clean_text(&name.metric));
+    let statistic = match name.statistic.as_str() {
+        "med" => "median".to_owned(),
+        other => clean_text(other),
+    };
+    let request = name.request.as_deref().map(public_name);
+    let whole_name = match (name.topic, metric.as_str(), statistic.as_str()) {
+        (Topic::HighestLoad, ..) => "throughput at the highest load".to_owned(),
+        (Topic::HeldLoad, _, unit) => format!("highest load that held, in {unit}"),
+        (Topic::TimeAtHighestLoad, ..) => format!("{statistic} at the highest load"),
+        (Topic::LightLoad, ..) if request.is_some() => {
+            format!("{statistic} of {} at light load", request.unwrap_or_default())
         }
-        Measure::Capacity => (
-            "Good requests per second at the highest load",
-            "throughput at the highest load",
-            "good/s at the highest load",
-        ),
-        Measure::HeldLoad(_) => ("Load that held", "the load that held", "load that held"),
-        Measure::MedianAtLightLoad => {
-            ("Median at light load", "the median at light load", "median at light load")
-        }
-        Measure::FailedShare => ("Failed requests", "failed requests", "failed"),
-        Measure::FailedChecks => ("Failed checks", "failed checks", "failed checks"),
-        Measure::Median => ("Median request duration", "the median", "median"),
-        Measure::P95 => ("95th percentile of request duration", "the p(95)", "p(95)"),
-        Measure::SlowestP95 => (
-            "95th percentile of the slowest runner",
-            "the slowest runner's p(95)",
-            "slowest p(95)",
-        ),
-        Measure::P95OfIterations => (
-            "95th percentile of iteration duration",
-            "the p(95) of iterations",
-            "p(95) of iterations",
-        ),
-        Measure::RequestRate => ("Requests per second", "requests", "requests"),
-        Measure::PeakRate => ("Requests per second at the peak", "the peak", "peak"),
-        Measure::IterationRate => ("Iterations per second", "iterations", "iterations"),
-        Measure::CompletedShare => {
-            ("Planned iterations completed", "completed iterations", "completed")
+        (Topic::LightLoad, _, "median") => "median at light load".to_owned(),
+        (Topic::Downtime, ..) => "downtime at the end".to_owned(),
+        (Topic::LightLoad | Topic::Hangs, ..) => metric,
+        (_, "http_req_failed", "rate") => "failed requests".to_owned(),
+        (_, "checks", "rate") => "passed checks".to_owned(),
+        (_, "http_reqs", "rate") => "requests".to_owned(),
+        (_, "iterations", "rate") => "iterations".to_owned(),
+        _ => {
+            let subject = request.unwrap_or(metric);
+            let (base_name, tags) = subject.split_at(subject.find('{').unwrap_or(subject.len()));
+            let lines = [base_name, tags, &statistic]
+                .into_iter()
+                .filter(|line| !line.is_empty());
+            return lines.map(str::to_owned).collect();
         }
     };
-    MeasureNames { title, in_sentence, column }
+    vec![whole_name]
 }
 
-/// The unit of a load, which is too long for an axis.
-pub fn long_unit(measure: &Measure) -> Option<&str> {
-    match measure {
-        Measure::Limit(unit) => Some(unit),
-        Measure::HeldLoad(kind) => Some(load_unit(*kind)),
-        _ => None,
-    }
-}
-
-/// Without the [`long_unit`].
-pub fn short_text(measure: &Measure, value: f64) -> String {
-    let scale = if value < 10.0 { 100.0 } else { 10.0 };
-    let rounded = number_text((scale * value).round() / scale);
-    match measure {
-        Measure::Limit(_) | Measure::HeldLoad(_) => rounded,
-        Measure::Capacity | Measure::RequestRate | Measure::PeakRate | Measure::IterationRate => {
-            format!("{rounded}/s")
+/// With three digits, which is as much as two runs can be told apart by.
+pub fn number_text(column: &Column, number: f64) -> String {
+    let scale = if number.abs() < 10.0 { 100.0 } else { 10.0 };
+    match column.unit {
+        ValueUnit::Share => format!("{}%", units::number_text(100.0 * number)),
+        ValueUnit::PerSecond | ValueUnit::Plain if number.abs() >= 1.0 => {
+            value_text((scale * number).round() / scale, column.unit)
         }
-        Measure::FailedShare | Measure::FailedChecks | Measure::CompletedShare => {
-            format!("{}%", number_text(100.0 * value))
-        }
-        Measure::MedianAtLightLoad
-        | Measure::Median
-        | Measure::P95
-        | Measure::SlowestP95
-        | Measure::P95OfIterations => short_duration_text(value),
+        unit => value_text(number, unit),
     }
 }
 
-pub fn value_text(measure: &Measure, value: f64) -> String {
-    match long_unit(measure) {
-        Some(unit) => format!("{} {unit}", short_text(measure, value)),
-        None => short_text(measure, value),
+/// `14.1/s`, or `30 (failed at 40)`
+pub fn cell_text(column: &Column, cell: &Cell) -> String {
+    let text = number_text(column, cell.number);
+    match cell.up_to.filter(|high| *high > cell.number) {
+        Some(high) => format!("{text} (failed at {})", number_text(column, high)),
+        None => text,
     }
 }
 
-/// `14.1/s`, or `30 VUs (failed at 40)`
-pub fn reading_text(measure: &Measure, reading: Reading) -> String {
-    let value = value_text(measure, reading.value);
-    match reading.up_to.filter(|high| *high > reading.value) {
-        Some(high) => format!("{value} (failed at {})", short_text(measure, high)),
-        None => value,
+/// `101ms to 104ms in 12 builds`
+pub fn unchanged_text(column: &Column) -> String {
+    let (lowest, highest) = column.range();
+    let mut numbers = vec![number_text(column, lowest), number_text(column, highest)];
+    numbers.dedup();
+    let mut text = format!("{} in {}", numbers.join(" to "), counted(column.cells.len(), "build"));
+    if column.cells.values().all(|cell| cell.is_missed) {
+        text += ", with a missed threshold";
     }
+    text
 }
 
 /// `throughput at the highest load fell from 40/s to 32/s (-20%)`
-pub fn event_text(event: &HistoryEvent) -> String {
-    let mut clauses: Vec<_> = event
-        .shifts
-        .iter()
-        .take(SHIFTS_IN_SENTENCE)
-        .map(shift_text)
+pub fn change_text(change: &compare::history::Change, columns: &[Column]) -> String {
+    if change.shifts.is_empty() {
+        return "the plan changed to another load, mode or thresholds, so a jump says nothing about the target".to_owned();
+    }
+    let named = change.shifts.iter().take(SHIFTS_IN_SENTENCE);
+    let mut clauses: Vec<_> = named
+        .filter_map(|shift| shift_text(shift, columns))
         .collect();
-    let others = event.shifts.len() - clauses.len();
+    let others = change.shifts.len() - clauses.len();
     if others > 0 {
         clauses.push(format!("{} changed", counted(others, "more value")));
     }
-    let changes = clauses.join(", and ");
-    match event.kind {
-        HistoryEventKind::LastingChange => changes,
-        HistoryEventKind::RecentChange => format!("{changes}, but it is too early to tell whether that lasts"),
-        HistoryEventKind::NewPlan => "the plan changed to another load or other thresholds, so a jump in the charts says nothing about the target".to_owned(),
+    if change.has_lasted {
+        clauses.join(", and ")
+    } else {
+        format!("{}, but it is too early to tell whether that lasts", clauses.join(", and "))
     }
 }
 
-fn shift_text(Shift { measure, before, after, .. }: &Shift) -> String {
-    let name = names(measure).in_sentence;
+fn shift_text(Shift { value, before, after, .. }: &Shift, columns: &[Column]) -> Option<String> {
+    let column = columns.iter().find(|column| column.name == value.name)?;
     let verb = if after > before { "rose" } else { "fell" };
     let text = format!(
-        "{name} {verb} from {} to {}",
-        short_text(measure, *before),
-        value_text(measure, *after)
+        "{} {verb} from {} to {}",
+        value_name(&value.name),
+        number_text(column, *before),
+        number_text(column, *after)
     );
     let percent = 100.0 * (after - before) / before;
-    // A percentage of a share is ambiguous, and that of a load only measures the plan's steps.
-    let is_telling = !matches!(
-        measure,
-        Measure::HeldLoad(_)
-            | Measure::FailedShare
-            | Measure::FailedChecks
-            | Measure::CompletedShare
-    );
-    if is_telling && percent.is_finite() {
-        format!("{text} ({percent:+.0}%)")
-    } else {
-        text
-    }
+    // A percentage of a share is ambiguous, and that of a load that held only measures the plan's steps.
+    let is_telling =
+        column.unit != ValueUnit::Share && value.name.metric != "held_load" && percent.is_finite();
+    Some(if is_telling { format!("{text} ({percent:+.0}%)") } else { text })
 }
 
-pub struct RunVerdict {
+pub struct BuildVerdict {
     pub text: String,
     /// The class in report.css that sets its colour.
     pub class: &'static str,
 }
 
-pub fn run_verdict(run: &PastRun) -> RunVerdict {
-    let (text, class) = match run.status() {
+pub fn build_verdict(build: &Build) -> BuildVerdict {
+    let (text, class) = match build.status() {
+        _ if build.has_only_warmed_up() => ("only warmed up", "unfinished"),
         RunStatus::Passed => ("passed", "passed"),
         RunStatus::PassedWithWarnings => ("passed with warnings", "doubtful"),
         RunStatus::FailedAtLimit => ("failed at its limit", "failed"),
@@ -165,14 +183,13 @@ pub fn run_verdict(run: &PastRun) -> RunVerdict {
         RunStatus::FailedWith(exit::ABORTED) => ("failed (aborted)", "failed"),
         RunStatus::FailedWith(code) => (&*format!("failed with exit code {code}"), "failed"),
     };
-    RunVerdict { text: text.to_owned(), class }
+    BuildVerdict { text: text.to_owned(), class }
 }
 
-/// The last line of the run's log, as it was stored. None for a green run, and for an old result that lacks it.
-pub fn last_line(run: &PastRun) -> Option<String> {
-    let line = &run.file.tminus.verdict;
-    let is_green = run.status() == RunStatus::Passed;
-    (!is_green && !line.is_empty()).then(|| clean_text(line))
+/// The last line of a build's log, as it was stored. None for a green build, and for an old result that lacks it.
+pub fn last_line(build: &Build) -> Option<String> {
+    let is_green = build.status() == RunStatus::Passed;
+    (!is_green && !build.last_line().is_empty()).then(|| clean_text(build.last_line()))
 }
 
 /// `4`, `3 of 4` if one did not start, or `4 (1 lost)`
@@ -219,28 +236,20 @@ pub fn shortage_sentence(before: &PastRun, after: &PastRun) -> Option<String> {
     Some(format!("A runner was {what}, so the cause may not be the target."))
 }
 
-/// With `--start-only`, each run was compared with the one before it, which shows a change before it has lasted.
-pub fn change_text(run: &PastRun) -> Option<&'static str> {
-    match run
-        .file
-        .tminus
-        .change
-        .filter(|_| run.file.is_start_only())?
-    {
-        Change::Better => Some("better"),
-        Change::Worse => Some("worse"),
-        Change::Mixed => Some("mixed"),
-        Change::Same => None,
-    }
-}
-
-/// What a run is better or worse than, such as `build 41`. `run_before`: the one in the row below it.
-pub fn baseline_text(run: &PastRun, run_before: Option<&PastRun>) -> String {
-    match &run.compared_with()[..] {
-        [] => "an earlier run".to_owned(),
+/// `worse than build 41`. None unless the run's comparison saw a change. `run_before`: the test's run before it.
+pub fn comparison_text(run: &PastRun, run_before: Option<&PastRun>) -> Option<String> {
+    let words = match run.file.tminus.change? {
+        Change::Better => "better than",
+        Change::Worse => "worse than",
+        Change::Mixed => "better and worse than",
+        Change::Same => return None,
+    };
+    let baseline = match &run.compared_with()[..] {
+        [] => "earlier runs".to_owned(),
         [only] => earlier_run_text(only, run, run_before),
         several => format!("the median of {} runs", several.len()),
-    }
+    };
+    Some(format!("{words} {baseline}"))
 }
 
 fn earlier_run_text(earlier: &EarlierRun, run: &PastRun, run_before: Option<&PastRun>) -> String {
@@ -267,10 +276,16 @@ pub fn build_text(pipeline: &Pipeline) -> String {
     }
 }
 
-pub fn run_time(run: &PastRun) -> String {
-    time_text(run.start_at)
+/// `build 41`, or else its time.
+pub fn short_build_text(build: &Build) -> String {
+    let pipeline = build.pipeline();
+    if pipeline.build_number().is_some() {
+        build_text(&pipeline)
+    } else {
+        time_text(build.time())
+    }
 }
 
-fn time_text(time: DateTime<Utc>) -> String {
+pub fn time_text(time: DateTime<Utc>) -> String {
     time.format("%-d %b %H:%M").to_string()
 }

@@ -1,0 +1,96 @@
+//! What a history keeps of one call of `tminus`, beside the results of its runs. A build that never got to a run has
+//! nothing else there.
+
+use std::path::Path;
+use std::{fs, io};
+
+use chrono::{DateTime, Utc};
+use results::summary_file::SummaryFile;
+use results::{OutputDirectory, Pipeline, ResultOptions, Verdict};
+use serde::{Deserialize, Serialize};
+
+/// The file is JSON, but must not pass for a result in `--baseline history/*.json`.
+pub const BUILD_EXTENSION: &str = "build";
+
+/// It is stored, so no key may change.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct BuildRecord {
+    /// The version of tminus that wrote it.
+    pub version: String,
+    /// Its Job or command, such as `Job checkout in load-test`.
+    pub subject: String,
+    /// `--history-name`
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub history_name: Option<String>,
+    pub ended_at: DateTime<Utc>,
+    pub exit_code: u8,
+    /// Whether it passed with warnings.
+    pub amber: bool,
+    /// The last line of its log.
+    pub verdict: String,
+    #[serde(flatten)]
+    pub pipeline: Pipeline,
+    /// Those of its runs that the history has, in their order.
+    pub runs: Vec<RunId>,
+}
+
+/// Finds a run's result, whatever its file is called.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct RunId {
+    pub start_at: DateTime<Utc>,
+    pub subject: String,
+}
+
+impl RunId {
+    /// None if the run never started.
+    pub fn from_file(file: &SummaryFile) -> Option<Self> {
+        let (start_at, subject) = file.identity()?;
+        Some(Self { start_at, subject })
+    }
+}
+
+impl BuildRecord {
+    /// For a build that ends now.
+    pub fn new(
+        subject: String,
+        verdict: Verdict,
+        last_line: String,
+        runs: Vec<RunId>,
+        options: &ResultOptions,
+    ) -> Self {
+        Self {
+            version: protocol::VERSION.to_owned(),
+            subject,
+            history_name: options.history_name.clone(),
+            ended_at: Utc::now(),
+            exit_code: verdict.exit_code(),
+            amber: verdict == Verdict::Doubtful,
+            verdict: last_line,
+            pipeline: Pipeline::from_environment(),
+            runs,
+        }
+    }
+
+    pub(super) fn save(&self, directory: &OutputDirectory) -> io::Result<()> {
+        let time = self.ended_at.format("%Y-%m-%dT%H-%M-%S%.3fZ");
+        let name = format!("{time}-{:04x}.{BUILD_EXTENSION}", rand::random::<u16>());
+        directory.write(name, &serde_json::to_vec_pretty(self)?)
+    }
+
+    /// Oldest first. The runs of a damaged record count as builds of their own.
+    pub(super) fn read_all(directory: &Path) -> io::Result<Vec<Self>> {
+        let mut records = Vec::new();
+        for entry in fs::read_dir(directory)? {
+            let path = entry?.path();
+            if path.is_file() && path.extension() == Some(BUILD_EXTENSION.as_ref()) {
+                let json = fs::read(path).unwrap_or_default();
+                records.extend(serde_json::from_slice::<Self>(&json).ok());
+            }
+        }
+        records.retain(|record| !record.subject.is_empty());
+        records.sort_by_key(|record| record.ended_at);
+        Ok(records)
+    }
+}

@@ -1,0 +1,173 @@
+//! The builds of one Job or command, with the values of each of its tests.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::PastRun;
+use super::builds::Build;
+use super::changes::{Change, changes};
+use super::columns::{Column, columns};
+use super::plans::Plan;
+
+pub struct BuildTable<'a> {
+    /// Oldest first, and not empty. Elsewhere, a build is its position in here.
+    pub builds: &'a [Build<'a>],
+    /// In the order of the last build, but warm-ups come last.
+    pub tests: Vec<TestHistory<'a>>,
+}
+
+pub struct TestHistory<'a> {
+    /// By build. It is not empty.
+    pub runs: BTreeMap<usize, &'a PastRun>,
+    pub columns: Vec<Column>,
+    /// Newest first. Empty for a warm-up, and unless [`BuildTable::with_changes`] was called.
+    pub changes: Vec<Change>,
+    plans: Vec<Plan<'a>>,
+}
+
+impl<'a> BuildTable<'a> {
+    pub fn new(builds: &'a [Build<'a>]) -> Self {
+        let mut tests: Vec<_> = runs_by_test(builds)
+            .into_iter()
+            .map(TestHistory::new)
+            .collect();
+        tests.sort_by_key(|test| test.last_run().is_warm_up());
+        Self { builds, tests }
+    }
+
+    /// Finds what has changed. Each value that a change names gets a column.
+    #[must_use]
+    pub fn with_changes(mut self) -> Self {
+        for test in self
+            .tests
+            .iter_mut()
+            .filter(|test| !test.last_run().is_warm_up())
+        {
+            test.changes = changes(&test.plans, &test.columns);
+            let shifts = test.changes.iter().flat_map(|change| &change.shifts);
+            test.columns = columns(&test.plans, &shifts.map(|shift| &shift.value.name).collect());
+        }
+        self
+    }
+
+    pub fn last_build(&self) -> &'a Build<'a> {
+        &self.builds[self.builds.len() - 1]
+    }
+}
+
+impl<'a> TestHistory<'a> {
+    fn new(runs: BTreeMap<usize, &'a PastRun>) -> Self {
+        let plans = Plan::for_all_runs(runs.iter().map(|(build, run)| (*build, &*run.file)));
+        Self {
+            columns: columns(&plans, &BTreeSet::new()),
+            changes: Vec::new(),
+            runs,
+            plans,
+        }
+    }
+
+    pub fn last_run(&self) -> &'a PastRun {
+        let (_build, run) = self.runs.last_key_value().expect("a test has a run");
+        run
+    }
+
+    /// Whether its run in this build has another plan than the run before it.
+    pub fn has_other_plan(&self, build: usize) -> bool {
+        let plan_of = |wanted: usize| {
+            self.plans
+                .iter()
+                .position(|plan| plan.runs.iter().any(|(build, _run)| *build == wanted))
+        };
+        let previous = self.runs.range(..build).next_back();
+        self.runs.contains_key(&build)
+            && previous.is_some_and(|(previous, _run)| plan_of(*previous) != plan_of(build))
+    }
+}
+
+/// A run belongs to the test whose next run is of the same test, so a script can be edited and renamed in turn.
+fn runs_by_test<'a>(builds: &[Build<'a>]) -> Vec<BTreeMap<usize, &'a PastRun>> {
+    let mut tests: Vec<BTreeMap<usize, &PastRun>> = Vec::new();
+    for (position, build) in builds.iter().enumerate().rev() {
+        for run in &build.runs {
+            let next_run = |test: &BTreeMap<usize, &'a PastRun>| test.values().next().copied();
+            let fitting = tests.iter_mut().filter(|test| {
+                !test.contains_key(&position)
+                    && next_run(test)
+                        .is_some_and(|next| next.stage == run.stage && next.test.is_same(&run.test))
+            });
+            match fitting
+                .min_by_key(|test| next_run(test).map(|next| !next.test.matches_by_name(&run.test)))
+            {
+                Some(test) => test.extend([(position, *run)]),
+                None => tests.push(BTreeMap::from([(position, *run)])),
+            }
+        }
+    }
+    tests
+}
+
+#[cfg(test)]
+mod tests {
+    use results::{Topic, fixtures};
+    use serde_json::json;
+
+    use super::*;
+    use crate::history::StoredBuilds;
+
+    /// A stress test that served this many requests per second. `p` after the number is another plan, `t` another
+    /// threshold, `a` an abort, and `h` lets one more step hold.
+    fn night((day, word): (usize, &str)) -> PastRun {
+        let capacity: f64 = word.trim_end_matches(char::is_alphabetic).parse().unwrap();
+        let mut steps = fixtures::steps("✓10 ✗20 ✗90");
+        steps[0].holds = Some(capacity > 0.0);
+        steps[1].holds = Some(word.ends_with('h'));
+        steps[2].good_per_second = capacity;
+        steps[2].requests = 900;
+        let threshold = if word.ends_with('t') { "med<9" } else { "med<50" };
+        let file = fixtures::file(json!({
+            "metrics": {"http_req_duration": {"med": 99, "thresholds": {threshold: true}}},
+            "tminus": {
+                "subject": "a.js", "stage": "main", "startAt": format!("2026-12-{}T19:00:00Z", 10 + day), "steps": steps,
+                "exitCode": if word.ends_with('a') { 105 } else { 99 },
+                "scenarios": [{"name": "a", "planned": if word.ends_with('p') { 200 } else { 100 }}],
+            },
+        }));
+        PastRun::read(file).unwrap()
+    }
+
+    #[test]
+    fn each_change_lies_between_the_right_two_builds() {
+        for (after_five_nights, expected) in [
+            ("41 39 40", ""),
+            ("38 38 38 38 38 38", ""),
+            ("40h 40h 40h 40h", ""),
+            ("0 40", ""),
+            ("20 20 40", ""),
+            ("20 20 40 40 40", ""),
+            ("9a 9a 9a", ""),
+            ("32", "recent 4-5"),
+            ("20 20", "recent 4-5"),
+            ("32 32 32", "lasting 4-5"),
+            ("0 0 0", "lasting 4-5"),
+            ("9a 80p 32 32 32", "lasting 4-7"),
+            ("32 32 32 50 50 50", "lasting 7-8, lasting 4-5"),
+            ("80p 80p 80p 80p 80p", "plan 4-5"),
+            ("20t", "plan 4-5"),
+        ] {
+            let nights = format!("40 40 40 40 40 {after_five_nights}");
+            let stored = StoredBuilds {
+                runs: nights.split(' ').enumerate().map(night).collect(),
+                records: Vec::new(),
+            };
+            let builds = &stored.by_owner()[0];
+            let test = &BuildTable::new(builds).with_changes().tests[0];
+            let mut texts = Vec::new();
+            for Change { build, previous_build, has_lasted, shifts } in &test.changes {
+                let lasting = if *has_lasted { "lasting" } else { "recent" };
+                let kind = if shifts.is_empty() { "plan" } else { lasting };
+                texts.push(format!("{kind} {previous_build}-{build}"));
+            }
+            assert_eq!(texts.join(", "), expected, "{nights}");
+            assert_eq!(test.columns[0].name.topic, Topic::HighestLoad);
+        }
+    }
+}

@@ -1,0 +1,268 @@
+//! Joins the runs of a history into builds. A build is one call of `tminus`.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::io;
+
+use chrono::{DateTime, Utc};
+use protocol::exit;
+use results::{OutputDirectory, Pipeline, ResultOptions, RunMetadata};
+
+use super::build_record::{BuildRecord, RunId};
+use super::{History, PastRun, RunStatus};
+use crate::test_id::{TestId, owner_name, subject_of_owner, subject_with_name};
+
+/// All that a history has stored.
+pub struct StoredBuilds {
+    /// Oldest first.
+    pub runs: Vec<PastRun>,
+    /// Oldest first.
+    pub records: Vec<BuildRecord>,
+}
+
+/// It has a record, or a single run, or both.
+pub struct Build<'a> {
+    /// None before 0.22, and if `tminus` was killed.
+    record: Option<&'a BuildRecord>,
+    /// In their order. Empty if none got far enough to have numbers.
+    pub runs: Vec<&'a PastRun>,
+}
+
+impl StoredBuilds {
+    pub fn load(directory: &OutputDirectory, options: &ResultOptions) -> io::Result<Self> {
+        let runs = History::load(directory, options)?.runs;
+        Ok(Self { runs, records: BuildRecord::read_all(&directory.path())? })
+    }
+
+    /// Saves the record of a build whose runs are saved, and returns whether it was news.
+    pub fn add(&mut self, record: BuildRecord, directory: &OutputDirectory) -> io::Result<bool> {
+        let Some(record) = self.as_news(record) else {
+            return Ok(false);
+        };
+        record.save(directory)?;
+        self.records.push(record);
+        Ok(true)
+    }
+
+    /// None if its command only started a test, or only showed a result that an earlier command has recorded.
+    fn as_news(&self, mut record: BuildRecord) -> Option<BuildRecord> {
+        let is_stored = |id: &RunId| {
+            self.runs.iter().any(|run| {
+                run.start_at == id.start_at && RunId::from_file(&run.file).as_ref() == Some(id)
+            })
+        };
+        record.runs.retain(is_stored);
+        let has_same_runs =
+            |earlier: &&BuildRecord| !record.runs.is_empty() && earlier.runs == record.runs;
+        if let Some(earlier) = self.records.iter().find(has_same_runs) {
+            if earlier.exit_code == record.exit_code {
+                return None;
+            }
+            record.runs.clear();
+        }
+        (!record.runs.is_empty() || record.exit_code != 0).then_some(record)
+    }
+
+    /// The builds of each Job or command, oldest first. The one that ran last comes first.
+    pub fn by_owner(&self) -> Vec<Vec<Build<'_>>> {
+        let mut by_owner: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for build in self.builds() {
+            by_owner
+                .entry(build.test().into_owner())
+                .or_default()
+                .push(build);
+        }
+        let mut all: Vec<_> = by_owner.into_values().collect();
+        all.sort_by_key(|builds| Reverse(builds.last().map(Build::time)));
+        all
+    }
+
+    /// Oldest first.
+    fn builds(&self) -> Vec<Build<'_>> {
+        // Two runs have the same ID if they had the same `--at`, or if a file was copied.
+        let mut unlisted: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for run in &self.runs {
+            unlisted
+                .entry(RunId::from_file(&run.file))
+                .or_default()
+                .push(run);
+        }
+        let mut builds = Vec::new();
+        // A command that takes over a run from another one has the last word on it.
+        for record in self.records.iter().rev() {
+            let take = |id: &RunId| unlisted.get_mut(&Some(id.clone()))?.pop();
+            let runs: Vec<_> = record.runs.iter().filter_map(take).collect();
+            // Otherwise, its runs are a later command's, or the user has removed them.
+            if !runs.is_empty() || record.runs.is_empty() {
+                builds.push(Build { record: Some(record), runs });
+            }
+        }
+        builds.reverse();
+        let single_runs = unlisted.into_values().flatten();
+        builds.extend(single_runs.map(|run| Build { record: None, runs: vec![run] }));
+        builds.sort_by_key(Build::time);
+        builds
+    }
+}
+
+impl<'a> Build<'a> {
+    /// The start of its first run, or else its end.
+    pub fn time(&self) -> DateTime<Utc> {
+        let start = self.runs.first().map(|run| run.start_at);
+        start
+            .or(self.record.map(|record| record.ended_at))
+            .unwrap_or_default()
+    }
+
+    /// Its Job or command, such as `Job checkout in load-test`. With `--history-name`, it contains that name.
+    pub fn name(&self) -> String {
+        match (self.runs.first(), self.record) {
+            (Some(run), _) => subject_of_owner(&run.test_name),
+            (None, Some(BuildRecord { subject, history_name: Some(name), .. })) => {
+                subject_with_name(subject, name)
+            }
+            (None, record) => record
+                .map(|record| record.subject.clone())
+                .unwrap_or_default(),
+        }
+    }
+
+    /// The name of its Job or command, if `--history-name` has replaced that.
+    pub fn replaced_name(&self) -> Option<&'a str> {
+        match self.runs.first() {
+            Some(run) => run.replaced_name(),
+            None => self
+                .record
+                .filter(|record| record.history_name.is_some())
+                .map(|record| owner_name(&record.subject)),
+        }
+    }
+
+    pub fn is_of_job(&self) -> bool {
+        self.test().is_of_job()
+    }
+
+    fn test(&self) -> TestId {
+        match self.runs.first() {
+            Some(run) => run.test.clone(),
+            None => TestId::new(&self.name(), &RunMetadata::default()),
+        }
+    }
+
+    /// Empty outside a known build server.
+    pub fn pipeline(&self) -> Pipeline {
+        match self.record {
+            Some(record) => record.pipeline.clone(),
+            None => self.runs[0].pipeline(),
+        }
+    }
+
+    pub fn exit_code(&self) -> u8 {
+        self.record
+            .map_or_else(|| self.runs[0].exit_code, |record| record.exit_code)
+    }
+
+    /// The last line of its log. Empty if an old result lacks it.
+    pub fn last_line(&self) -> &'a str {
+        match self.record {
+            Some(record) => &record.verdict,
+            None => &self.runs[0].file.tminus.verdict,
+        }
+    }
+
+    pub fn status(&self) -> RunStatus {
+        let Some(record) = self.record else {
+            return self.runs[0].status();
+        };
+        match record.exit_code {
+            0 if record.amber => RunStatus::PassedWithWarnings,
+            0 => RunStatus::Passed,
+            exit::THRESHOLDS => {
+                let failed = self
+                    .runs
+                    .iter()
+                    .find(|run| run.exit_code == exit::THRESHOLDS);
+                failed.map_or(RunStatus::ThresholdFailed, |run| run.status())
+            }
+            code => RunStatus::FailedWith(code),
+        }
+    }
+
+    /// Whether its verdict is about nothing but a warm-up.
+    pub fn has_only_warmed_up(&self) -> bool {
+        self.exit_code() == 0 && self.runs.iter().all(|run| run.is_warm_up())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use results::fixtures;
+    use serde_json::json;
+
+    use super::*;
+
+    fn run(job: &str, minute: u32) -> PastRun {
+        let fields = json!({
+            "subject": format!("Job {job} in shop"), "stage": "main", "startAt": format!("2026-12-22T19:{minute:02}:00Z"), "exitCode": 0,
+        });
+        PastRun::read(fixtures::file(json!({"tminus": fields}))).unwrap()
+    }
+
+    /// Of the Job `a`, whose runs began in these minutes.
+    fn record(minute: u32, exit_code: u8, runs: &[u32]) -> BuildRecord {
+        BuildRecord {
+            subject: "Job a in shop".to_owned(),
+            ended_at: run("a", minute).start_at,
+            exit_code,
+            runs: runs
+                .iter()
+                .filter_map(|minute| RunId::from_file(&run("a", *minute).file))
+                .collect(),
+            ..BuildRecord::default()
+        }
+    }
+
+    #[test]
+    fn each_call_and_each_old_file_is_a_build() {
+        for (case, records, expected) in [
+            ("old files", vec![], "b: 0/1; a: 0/1 0/1"),
+            ("a warm-up and a test", vec![record(3, 99, &[1, 2])], "b: 0/1; a: 99/2"),
+            (
+                "no pods came",
+                vec![record(3, 0, &[1, 2]), record(9, 75, &[])],
+                "a: 0/2 75/0; b: 0/1",
+            ),
+            ("taken over", vec![record(2, 78, &[1]), record(3, 0, &[1, 2])], "b: 0/1; a: 0/2"),
+            ("moved away", vec![record(9, 0, &[8])], "b: 0/1; a: 0/1 0/1"),
+        ] {
+            let stored =
+                StoredBuilds { runs: vec![run("a", 1), run("a", 2), run("b", 5)], records };
+            let mut tables = Vec::new();
+            for builds in stored.by_owner() {
+                let rows: Vec<_> = builds
+                    .iter()
+                    .map(|build| format!("{}/{}", build.exit_code(), build.runs.len()))
+                    .collect();
+                tables.push(format!("{}: {}", owner_name(&builds[0].name()), rows.join(" ")));
+            }
+            assert_eq!(tables.join("; "), expected, "{case}");
+        }
+    }
+
+    #[test]
+    fn a_command_that_adds_nothing_is_no_build() {
+        let stored = StoredBuilds {
+            runs: vec![run("a", 1), run("a", 2)],
+            records: vec![record(2, 0, &[1])],
+        };
+        for (case, new, runs) in [
+            ("did not wait", record(9, 0, &[8]), None),
+            ("failed without numbers", record(9, 107, &[8]), Some(0)),
+            ("showed the result again", record(9, 0, &[1]), None),
+            ("failed because the result was old", record(9, 64, &[1]), Some(0)),
+            ("went on", record(9, 0, &[1, 2]), Some(2)),
+        ] {
+            assert_eq!(stored.as_news(new).map(|news| news.runs.len()), runs, "{case}");
+        }
+    }
+}

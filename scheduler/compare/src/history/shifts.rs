@@ -1,0 +1,178 @@
+//! Finds the builds in which a value began to differ, by the comparison's own arithmetic.
+//!
+//! A value's runs are read from the oldest on, and each is compared with the first runs since the last shift. So later
+//! runs cannot take a shift back, and a value that creeps is noticed once it is far enough from where it began.
+
+use results::{Meaning, median};
+
+use crate::comparison::compared_value::ComparedValue;
+use crate::margin::{MIN_FACTOR, Margin};
+use crate::values::Value;
+
+/// A shift lasts if this many runs in a row show it.
+pub const LASTING_RUNS: usize = 3;
+/// The first run of a test may have met a cold target, so it is not enough to say what was usual.
+const MIN_RUNS_BEFORE: usize = 2;
+const MAX_RUNS_BEFORE: usize = 10;
+
+#[derive(Debug, Clone)]
+pub struct Shift {
+    /// As the first run that shows the shift has it.
+    pub value: Value,
+    /// The position of that run's build.
+    pub build: usize,
+    /// That of the last run before it.
+    pub previous_build: usize,
+    /// The median of the runs that it differs from.
+    pub before: f64,
+    /// The median of its first runs.
+    pub after: f64,
+    pub is_loss: bool,
+    /// False if the latest runs show it, but are too few.
+    pub has_lasted: bool,
+}
+
+impl Shift {
+    /// As a factor of at least 1.
+    pub(super) fn size(&self) -> f64 {
+        let [before, after] =
+            [self.before, self.after].map(|number| self.value.quantity.judged_part(number));
+        before.max(after) / before.min(after).max(f64::EPSILON)
+    }
+}
+
+/// `runs`: one value in the runs of one plan, oldest first, each with the position of its build.
+pub fn shifts(runs: &[(usize, Value)]) -> Vec<Shift> {
+    let mut shifts = Vec::new();
+    let mut level_start = 0;
+    let mut position = MIN_RUNS_BEFORE;
+    while position < runs.len() {
+        let level = runs[level_start..position].iter().take(MAX_RUNS_BEFORE);
+        let before: Vec<_> = level.map(|(_build, value)| value).collect();
+        let after: Vec<_> = runs[position..]
+            .iter()
+            .take(LASTING_RUNS)
+            .map(|(_build, value)| value)
+            .collect();
+        let Some(meaning) = shared_meaning(&before, &after) else {
+            position += 1;
+            continue;
+        };
+        let middle = |values: &[&Value]| {
+            median(&values.iter().map(|value| value.number).collect::<Vec<_>>())
+        };
+        shifts.push(Shift {
+            value: after[0].clone(),
+            build: runs[position].0,
+            previous_build: runs[position - 1].0,
+            before: middle(&before),
+            after: middle(&after),
+            is_loss: meaning == Meaning::Worse,
+            has_lasted: after.len() == LASTING_RUNS,
+        });
+        level_start = position;
+        position += LASTING_RUNS;
+    }
+    shifts
+}
+
+/// None unless each of the values `after` is worse than those `before`, or each is better.
+fn shared_meaning(before: &[&Value], after: &[&Value]) -> Option<Meaning> {
+    let mut meanings = after.iter().map(|now| meaning(now, before));
+    let first = meanings
+        .next()
+        .filter(|first| matches!(first, Meaning::Better | Meaning::Worse))?;
+    meanings.all(|other| other == first).then_some(first)
+}
+
+fn meaning(now: &Value, before: &[&Value]) -> Meaning {
+    // The load that held moves by one step by chance.
+    let lies_above = |one: &Value, other: &Value| {
+        other
+            .up_to
+            .is_some_and(|high| one.number > MIN_FACTOR * high)
+    };
+    let is_within_a_step =
+        |earlier: &&Value| !lies_above(now, earlier) && !lies_above(earlier, now);
+    if now.name.metric == "held_load" && before.iter().any(is_within_a_step) {
+        return Meaning::Usual;
+    }
+    let Some(compared) = ComparedValue::new(now, before) else {
+        return Meaning::Usual;
+    };
+    // What was usual must have lasted too. Otherwise the return from two bad nights would be a shift.
+    let differing = before
+        .iter()
+        .filter(|earlier| compared.exceeds(Margin::new(MIN_FACTOR), earlier.number));
+    if differing.count() < LASTING_RUNS.min(before.len()) {
+        return Meaning::Usual;
+    }
+    compared.meaning()
+}
+
+#[cfg(test)]
+mod tests {
+    use results::Quantity;
+
+    use super::*;
+    use crate::margin::MEDIAN_FACTOR;
+    use crate::values::Role;
+
+    /// `3+` for a lasting rise from the fourth night on, and `3-?` for a fall that has not lasted yet.
+    fn found(medians: &[f64]) -> String {
+        let night = |median: &f64| Value {
+            role: Role::Time,
+            margin: Some(Margin::for_time(MEDIAN_FACTOR)),
+            ..Value::new("wait", "med", Quantity::Time, *median)
+        };
+        let runs: Vec<_> = medians.iter().map(night).enumerate().collect();
+        let text = |shift: &Shift| {
+            format!(
+                "{}{}{}",
+                shift.build,
+                if shift.is_loss { "+" } else { "-" },
+                if shift.has_lasted { "" } else { "?" }
+            )
+        };
+        shifts(&runs).iter().map(text).collect::<Vec<_>>().join(" ")
+    }
+
+    #[test]
+    fn a_shift_begins_with_the_first_of_three_runs_that_show_it() {
+        for (nights, expected) in [
+            ("", ""),
+            ("100 300", ""),
+            ("100 103 98 101 104 97", ""),
+            ("100 100 300 300 300", "2+"),
+            ("100 100 100 300 100 100", ""),
+            ("100 100 100 100 300 300 100", ""),
+            ("100 300 300 100 100 100 100", ""),
+            ("100 100 100 300", "3+?"),
+            ("100 100 100 300 300", "3+?"),
+            ("100 100 100 300 200 165 240 200", "3+"),
+            ("100 170 100 200 200 200", "3+"),
+            ("100 100 100 900 100 100 200 200 200", "6+"),
+            ("100 100 100 200 200 200 100 100 100", "3+ 6-"),
+            ("100 100 100 200 200 200 400", "3+ 6+?"),
+            (
+                "100 102 104 106 108 110 112 114 116 118 120 122 124 126 128 130 132 134 136",
+                "15+",
+            ),
+        ] {
+            let medians: Vec<f64> = nights
+                .split_whitespace()
+                .map(|word| word.parse().unwrap())
+                .collect();
+            assert_eq!(found(&medians), expected, "{nights}");
+        }
+    }
+
+    #[test]
+    fn no_later_night_takes_a_lasting_shift_back() {
+        let mut nights = vec![100.0, 100.0, 100.0, 300.0, 200.0, 165.0];
+        for number in 0..50 {
+            nights.push(f64::from(165 + number * 7919 % 400));
+            assert_eq!(found(&nights).split(' ').next(), Some("3+"), "{nights:?}");
+        }
+    }
+}

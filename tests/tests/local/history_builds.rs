@@ -1,0 +1,131 @@
+//! Each call of `tminus` has one row in `history.html` and `history.csv`, however it ends.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::Path;
+
+use tminus_tests::{Local, Mode, project, test_in_both_modes};
+
+test_in_both_modes!(each_build_has_a_row_with_its_own_verdict);
+test_in_both_modes!(a_slow_scenario_is_named_with_the_build_in_which_it_began);
+
+/// The scenario `pay` takes `PAY` ms, whatever this machine does.
+const SCRIPT: &str = "import { Trend } from 'k6/metrics';
+    if (__ENV.BROKEN) throw new Error('broken');
+    const wait = new Trend('wait', true), scenario = { executor: 'per-vu-iterations', iterations: 30 };
+    export const options = {
+        scenarios: { browse: { ...scenario, env: { TIME: '50' } }, pay: { ...scenario, env: { TIME: __ENV.PAY || '100' } } },
+        thresholds: { 'wait{scenario:browse}': ['med<900'], 'wait{scenario:pay}': ['med<900'] },
+    };
+    export default () => { wait.add(Number(__ENV.TIME)); };";
+const PAY_COLUMN: &str = "median of wait{scenario:pay} (ms)";
+
+fn shop() -> Local {
+    let local = Local::default();
+    fs::write(local.directory.path().join("shop.js"), SCRIPT).unwrap();
+    local
+}
+
+fn build(local: &Local, number: usize, options: &str, code: i32) {
+    let options = format!(
+        "BUILD_URL=https://ci.example.com/job/load/{number}/ --runners 2 --history history {options}"
+    );
+    local.start(&[], &options).ends_with(code);
+}
+
+fn page(local: &Local) -> String {
+    fs::read_to_string(local.directory.path().join("history/history.html")).unwrap()
+}
+
+/// The cells of each row of `history.csv`, by their headings.
+fn rows(history: &Path) -> Vec<BTreeMap<String, String>> {
+    let mut reader = csv::Reader::from_path(history.join("history.csv")).unwrap();
+    reader.deserialize().map(Result::unwrap).collect()
+}
+
+fn each_build_has_a_row_with_its_own_verdict(mode: Mode) {
+    let local = shop();
+    fs::write(local.directory.path().join("load.sh"), "k6 run shop.js && exit $CODE").unwrap();
+    for (number, options, code, verdict) in [
+        (1, "CODE=0 --warm-up 50%", 0, "passed"),
+        (2, "CODE=0 BROKEN=yes", 107, "failed"),
+        (3, "CODE=0 BROKEN=yes --warm-up 50%", 107, "failed"),
+        (4, "CODE=3", 3, "failed"),
+        (5, "CODE=0 --min-runners 3", 64, "failed"),
+    ] {
+        build(&local, number, &format!("{} -- sh load.sh", mode.with(options)), code);
+        let page = page(&local);
+        assert_eq!(page.matches("<h1>").count(), 1, "{page}");
+        assert!(page.contains(&format!(">last build {verdict}")), "{options}: {page}");
+        assert_eq!(page.matches("<td class=\"build\">").count(), number, "{options}: {page}");
+    }
+    let rows = rows(&local.directory.path().join("history"));
+    let cells: Vec<_> = rows
+        .iter()
+        .map(|row| {
+            ["build", "exit code", PAY_COLUMN]
+                .map(|heading| &*row[heading])
+                .join("|")
+        })
+        .collect();
+    assert_eq!(cells, ["1|0|100", "2|107|", "3|107|", "4|3|100", "5|64|"]);
+}
+
+fn a_slow_scenario_is_named_with_the_build_in_which_it_began(mode: Mode) {
+    let local = shop();
+    for (pay, number) in [100, 100, 300, 200, 165, 240].into_iter().zip(1..) {
+        build(&local, number, &mode.with(&format!("shop.js PAY={pay}")), 0);
+    }
+    build(&local, 7, &mode.with("shop.js BROKEN=yes"), 107);
+    let page = page(&local);
+    assert!(page.contains(">last build failed"), "{page}");
+    let since = page
+        .split("<li>")
+        .find(|item| item.contains("median of wait{scenario:pay} rose from 100ms to 200ms"));
+    assert!(
+        since.is_some_and(
+            |item| item.starts_with("<b>Since <a href=\"https://ci.example.com/job/load/3/\">")
+        ),
+        "{page}"
+    );
+    assert!(
+        page.contains(">300ms</mark>") && !page.contains("scenario:browse} rose"),
+        "{page}"
+    );
+}
+
+#[test]
+fn the_recorded_histories_show_all_their_runs_and_no_zero_for_what_they_lack() {
+    let releases = fs::read_dir(project().join("tests/released"))
+        .unwrap()
+        .flatten();
+    let histories: Vec<_> = releases
+        .map(|release| release.path().join("history"))
+        .filter(|history| history.exists())
+        .collect();
+    assert!(!histories.is_empty());
+    for recorded in histories {
+        let local = shop();
+        let history = local.directory.path().join("history");
+        fs::create_dir(&history).unwrap();
+        let mut runs = 0;
+        for file in fs::read_dir(&recorded).unwrap().flatten() {
+            fs::copy(file.path(), history.join(file.file_name())).unwrap();
+            runs += usize::from(file.path().extension() == Some("json".as_ref()));
+        }
+        build(&local, 1, "shop.js BROKEN=yes", 107);
+        let rows = rows(&history);
+        assert_eq!(rows.len(), runs + 1, "{recorded:?}");
+        assert_eq!(page(&local).matches("<td class=\"build\">").count(), runs + 1, "{recorded:?}");
+        let times: Vec<_> = rows
+            .iter()
+            .flatten()
+            .filter(|(heading, _cell)| heading.ends_with("(ms)"))
+            .map(|(_heading, cell)| cell)
+            .collect();
+        assert!(
+            times.iter().any(|cell| !cell.is_empty()) && times.iter().all(|cell| *cell != "0"),
+            "{rows:?}"
+        );
+    }
+}
