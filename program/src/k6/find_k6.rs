@@ -17,6 +17,8 @@ use crate::{Action, K6Command, read_text};
 const LAUNCHERS: &str = "chrt env ionice nice nohup numactl prlimit setsid stdbuf taskset time timeout \
     chpst doas gosu runuser setpriv su-exec sudo ip nsenter unshare catatonit dumb-init tini \
     aqua asdf conda devbox mamba micromamba mise nix npx pipenv pipx pixi pkgx poetry proto uv uvx";
+/// The words after which a launcher takes a user or a group. Many are named after a program, as in `sudo -u node`.
+const BEFORE_USER: [&str; 7] = ["-u", "--user", "-g", "--reuid", "--regid", "gosu", "su-exec"];
 /// Every build of k6 has this text after a colon, in the tag of one of its options.
 const MARK_OF_K6: &[u8] = b"\"K6_SETUP_TIMEOUT\"";
 /// A larger file is a binary or data.
@@ -34,7 +36,11 @@ pub fn find_k6(words: &[OsString]) -> Option<K6Command> {
         if command.action == Action::Run && is_k6(Path::new(word)) {
             return Some(command);
         }
-        if may_have_steps(word) {
+        let is_user = position > 0
+            && BEFORE_USER
+                .iter()
+                .any(|before| words[position - 1] == *before);
+        if !is_user && may_have_steps(word) {
             return None;
         }
     }
@@ -63,18 +69,19 @@ fn is_shim(script: &Path) -> bool {
     let is_installed_k6 = installed_program("k6")
         .is_some_and(|k6| k6.canonicalize().ok() == script.canonicalize().ok());
     let code = read_script(script).unwrap_or_default();
-    let mut commands = code.lines().map(str::trim);
-    let begins_with_exec = commands
-        .find(|line| !line.is_empty() && !line.starts_with('#'))
-        .is_some_and(|first| first.starts_with("exec "));
-    is_installed_k6 || script.ends_with("shims/k6") || begins_with_exec
+    let commands: Vec<_> = code
+        .lines()
+        .map(str::trim)
+        .filter(|line| !line.is_empty() && !line.starts_with('#'))
+        .collect();
+    let is_one_exec = matches!(commands[..], [only] if only.starts_with("exec "));
+    is_installed_k6 || script.ends_with("shims/k6") || is_one_exec
 }
 
 /// Whether a word before k6 names a program or a script, and is neither a launcher nor just an argument of one.
 fn may_have_steps(word: &OsStr) -> bool {
     let name = Path::new(word).file_name().unwrap_or_default();
-    // In `gosu k6 k6 run script.js`, the first `k6` is a user.
-    if word == "k6" || LAUNCHERS.split(' ').any(|launcher| name == launcher) {
+    if LAUNCHERS.split(' ').any(|launcher| name == launcher) {
         return false;
     }
     let text = word.to_string_lossy();
@@ -139,6 +146,7 @@ mod tests {
             ("shims/k6", "#!/bin/sh\nset -e\nexec pyenv exec k6 \"$@\""),
             ("pinned/k6", "#!/bin/sh\n# asdf-plugin: k6\nexec asdf exec k6 \"$@\""),
             ("scripts/k6", with_steps),
+            ("logged/k6", "#!/bin/sh\nexec 2>&1\nk6 \"$@\" && promote"),
             ("entry.sh", with_steps),
             ("main.py", "settings = {'timeout':\"K6_SETUP_TIMEOUT\"}"),
         ] {
@@ -155,10 +163,12 @@ mod tests {
             ("nice -n 5 ~/generator", Some(3)),
             ("env A=b/c timeout 1.5m k6", Some(4)),
             ("gosu k6 k6", Some(2)),
+            ("sudo -u sh k6", Some(3)),
             ("uv run k6", Some(2)),
             ("~/run-k6", None),
             ("~/run-k6 k6", None),
             ("~/scripts/k6", None),
+            ("~/logged/k6", None),
             ("~/entry.sh", None),
             ("~/main.py", None),
             ("timeout 60 ~/entry.sh k6", None),

@@ -144,38 +144,37 @@ fn without_a_scheduler_it_gives_up() {
 
 #[test]
 fn a_k6_that_is_asked_for_its_help_ends_with_a_killed_agent() {
-    // The agent asks whether a path is k6, and whether an unknown flag takes a value.
-    for k6_command in ["./k6 run load.js", "k6 run --unknown load.js"] {
-        let run = Run::default();
-        let directory = run.directory.path();
-        let hanging_k6 = directory.join("k6");
-        write_program(
-            &hanging_k6,
-            "#!/bin/sh\n[ $2 = --help ] && echo $$ >pid && exec /bin/sleep 200\n",
-        );
-        let mut command = run.join(Command::new(program("tminus-agent")));
-        command
-            .args(["--runner", "a", "--ntp", "none", "--"])
-            .args(k6_command.split(' '));
-        let agent = Process::start(command.current_dir(directory).env("PATH", directory));
-        let _scheduler = run.start(&["--runners", "1"]);
-        let pid: u32 = until("the question", || {
-            fs::read_to_string(directory.join("pid"))
-                .ok()?
-                .trim()
-                .parse()
-                .ok()
-        });
-        agent.signal(Signal::SIGKILL);
-        until("the end of k6", || fs::read_link(format!("/proc/{pid}/exe")).err());
-    }
+    // The agent asks whether an unknown flag takes a value.
+    let run = Run::default();
+    let directory = run.directory.path();
+    let hanging_k6 = directory.join("k6");
+    write_program(
+        &hanging_k6,
+        "#!/bin/sh\n[ $2 = --help ] && echo $$ >pid && exec /bin/sleep 200\n",
+    );
+    let mut command = run.join(Command::new(program("tminus-agent")));
+    command
+        .args(["--runner", "a", "--ntp", "none", "--"])
+        .args(["k6", "run", "--unknown", "load.js"]);
+    let agent = Process::start(command.current_dir(directory).env("PATH", directory));
+    let _scheduler = run.start(&["--runners", "1"]);
+    let pid: u32 = until("the question", || {
+        fs::read_to_string(directory.join("pid"))
+            .ok()?
+            .trim()
+            .parse()
+            .ok()
+    });
+    agent.signal(Signal::SIGKILL);
+    until("the end of k6", || fs::read_link(format!("/proc/{pid}/exe")).err());
 }
 
 #[test]
 fn what_k6_has_started_ends_with_a_killed_agent() {
     let run = Run::default();
     // As k6 v2 does for a script that needs extensions.
-    let launcher = run.directory.path().join("k6");
+    let launcher = run.directory.path().join("shims/k6");
+    fs::create_dir(launcher.parent().unwrap()).unwrap();
     write_program(&launcher, format!("#!/bin/sh\n{} \"$@\" &\nwait\n", k6().display()));
     let mut command = Command::new(program("tminus-agent"));
     command.args(["--run", "r", "--runner", "a", "--ntp", "none", "--setup", "k6", "--store"]);
