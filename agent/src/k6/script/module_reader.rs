@@ -21,18 +21,12 @@ const NUMBER_FUNCTIONS: [&str; 9] =
 const PARSING_FUNCTIONS: [&str; 5] =
     ["parse", "json", "structuredClone", "require", "__webpack_require__"];
 
-// The values that have no name in the code. They are not followed.
-pub const NEW_OBJECT: &str = "<new object>";
-pub const PARSED_OBJECT: &str = "<parsed object>";
-const TEXT: &str = "<text>";
-const UNKNOWN: &str = "<unknown>";
-
 #[derive(Default)]
 pub struct Code {
     /// All identifiers, keys and whole strings.
     pub words: FxHashSet<String>,
     /// Each `object.key`.
-    pub members: FxHashSet<String>,
+    pub members: FxHashSet<Name>,
     /// For each name, those that it gets values from.
     pub sources: FxHashMap<Name, Vec<Name>>,
     /// For each name, those that get its values.
@@ -135,7 +129,7 @@ impl<'a> VisitJs<'a> for ModuleReader<'_> {
             AstKind::StaticMemberExpression(member) => {
                 self.code
                     .members
-                    .insert(field_of(&member.object, &member.property.name));
+                    .insert(field_of(&member.object, Some(member.property.name.as_str())));
             }
             AstKind::ComputedMemberExpression(member) => {
                 self.add_index(&member.object, &member.expression);
@@ -162,7 +156,7 @@ impl<'a> VisitJs<'a> for ModuleReader<'_> {
             }
             AstKind::PropertyDefinition(PropertyDefinition { key, value: Some(value), .. }) => {
                 let key = key.name().unwrap_or_default();
-                self.assign(format!("this.{key}").into(), value);
+                self.assign(Name::field(Some("this"), Some(&key)), value);
                 self.assign(Name::from(&*key), value);
             }
             AstKind::ImportDeclaration(import) => self.read_import(import),
@@ -188,8 +182,8 @@ impl ModuleReader<'_> {
         if let BindingPattern::ObjectPattern(object) = pattern {
             for field in &object.properties {
                 let key = field.key.name().unwrap_or_default();
-                self.code.members.insert(field_of(value, &key));
-                self.bind(&field.value, &member_names(value, &key));
+                self.code.members.insert(field_of(value, Some(&key)));
+                self.bind(&field.value, &member_names(value, Some(&key)));
             }
         }
         let BindingPattern::BindingIdentifier(id) = pattern else {
@@ -207,7 +201,7 @@ impl ModuleReader<'_> {
         }
         if self.scoping.symbol_is_mutated(id.symbol_id()) {
             // Not all ways to set a variable are read.
-            self.bind(pattern, &[UNKNOWN.into()]);
+            self.bind(pattern, &[Name::Unknown]);
         }
         self.assign(self.variable(id.symbol_id()), value);
     }
@@ -225,7 +219,9 @@ impl ModuleReader<'_> {
             let mut source = module.to_string();
             if let ImportDeclarationSpecifier::ImportSpecifier(named) = specifier {
                 source = named.imported.name().to_string();
-                self.code.members.insert(format!("{module}.{source}"));
+                self.code
+                    .members
+                    .insert(Name::field(Some(module.as_str()), Some(&source)));
             }
             self.add_sources(specifier.name().to_string().into(), vec![source.into()]);
         }
@@ -237,12 +233,12 @@ impl ModuleReader<'_> {
         let is_clearing = can_be_nullish(&assignment.right);
         self.add_write(member, if is_clearing { WriteKind::Clear } else { WriteKind::Set });
         if let AssignmentTarget::AssignmentTargetIdentifier(variable) = &assignment.left {
-            self.add_sources(self.reference(variable), vec![UNKNOWN.into()]);
+            self.add_sources(self.reference(variable), vec![Name::Unknown]);
             self.assign(self.reference(variable), &assignment.right);
         } else if let Some(member) = member
             && let Some(key) = key_of(member)
         {
-            self.assign(field_of(member.object(), key).into(), &assignment.right);
+            self.assign(field_of(member.object(), Some(key)), &assignment.right);
             self.assign(key.into(), &assignment.right);
         }
     }
@@ -274,7 +270,7 @@ impl ModuleReader<'_> {
         let name = self.next_function.take().or(own_name).unwrap_or("".into());
         for (position, parameter) in parameters.items.iter().enumerate() {
             // Not all calls of a function can be found.
-            let sources = [name.argument(position), UNKNOWN.into()];
+            let sources = [name.argument(position), Name::Unknown];
             self.bind(&parameter.pattern, &sources);
             if let Some(default) = &parameter.initializer {
                 self.declare(&parameter.pattern, default);
@@ -283,7 +279,7 @@ impl ModuleReader<'_> {
             if parameter.has_modifier()
                 && let Some(field) = parameter.pattern.get_identifier_name()
             {
-                self.add_sources(format!("this.{field}").into(), sources.into());
+                self.add_sources(Name::field(Some("this"), Some(field.as_str())), sources.into());
             }
         }
         self.functions.push(name);
@@ -347,14 +343,14 @@ impl ModuleReader<'_> {
     /// The names whose value an expression has, or is calculated from.
     fn names_in(&self, expression: &Expression) -> Vec<Name> {
         if let Some(member) = member_in(expression) {
-            return member_names(member.object(), key_of(member).unwrap_or(UNKNOWN));
+            return member_names(member.object(), key_of(member));
         }
         let name = match expression.get_inner_expression() {
             Expression::Identifier(variable) => self.reference(variable),
-            Expression::StringLiteral(_) | Expression::TemplateLiteral(_) => TEXT.into(),
+            Expression::StringLiteral(_) | Expression::TemplateLiteral(_) => Name::Text,
             Expression::ObjectExpression(_)
             | Expression::ArrayExpression(_)
-            | Expression::NewExpression(_) => NEW_OBJECT.into(),
+            | Expression::NewExpression(_) => Name::NewObject,
             Expression::CallExpression(call) => return self.names_in_result(call),
             Expression::UnaryExpression(unary) if unary.operator.is_arithmetic() => {
                 return self.names_in(&unary.argument);
@@ -363,7 +359,7 @@ impl ModuleReader<'_> {
                 SimpleAssignmentTarget::AssignmentTargetIdentifier(variable) => {
                     self.reference(variable)
                 }
-                other => other.get_identifier_name().unwrap_or(UNKNOWN).into(),
+                other => other.get_identifier_name().into(),
             },
             Expression::LogicalExpression(choice) => {
                 return self.names_in_all([&choice.left, &choice.right]);
@@ -375,24 +371,24 @@ impl ModuleReader<'_> {
                 if binary.operator.is_numeric_or_string_binary_operator() =>
             {
                 let (mut left, right) = (self.names_in(&binary.left), self.names_in(&binary.right));
-                if left != [TEXT.into()] && right != [TEXT.into()] {
+                if left != [Name::Text] && right != [Name::Text] {
                     left.extend(right);
                     return left;
                 }
-                TEXT.into()
+                Name::Text
             }
-            _ => UNKNOWN.into(),
+            _ => Name::Unknown,
         };
         vec![name]
     }
 
     fn names_in_result(&self, call: &CallExpression) -> Vec<Name> {
-        let function = last_word(&call.callee);
+        let function = last_word(&call.callee).unwrap_or_default();
         let arguments = call.arguments.iter().filter_map(Argument::as_expression);
         if NUMBER_FUNCTIONS.contains(&function) {
             self.names_in_all(arguments)
         } else if PARSING_FUNCTIONS.contains(&function) {
-            vec![PARSED_OBJECT.into()]
+            vec![Name::ParsedObject]
         } else if call.callee.is_specific_member_access("Object", "assign") {
             self.names_in_all(arguments.take(1))
         } else {
@@ -414,7 +410,7 @@ impl ModuleReader<'_> {
     /// `list` or `data.list`
     fn name_of(&self, expression: &Expression) -> Name {
         match (member_in(expression), expression.get_identifier_reference()) {
-            (Some(member), _) => field_of(member.object(), last_word(expression)).into(),
+            (Some(member), _) => field_of(member.object(), last_word(expression)),
             (None, Some(variable)) => self.reference(variable),
             (None, None) => last_word(expression).into(),
         }
@@ -423,7 +419,7 @@ impl ModuleReader<'_> {
     /// `pick` for `pick` and `data.pick`. But `JSON.stringify` is not a polyfill's `stringify`.
     fn callee(&self, called: &Expression) -> Name {
         let is_built_in = |method: &MemberExpression| {
-            matches!(last_word(method.object()), "JSON" | "Object" | "console")
+            matches!(last_word(method.object()), Some("JSON" | "Object" | "console"))
         };
         match member_in(called) {
             Some(method) if !is_built_in(method) => last_word(called).into(),
@@ -446,7 +442,7 @@ impl ModuleReader<'_> {
         if is_top_level || matches!(name, "exports" | "handleSummary") {
             return name.into();
         }
-        format!("{name} {} {}", self.code.modules, symbol.index()).into()
+        Name::Local { word: name.into(), module: self.code.modules, symbol: symbol.index() }
     }
 }
 
@@ -493,7 +489,7 @@ fn first_text(arguments: &[Argument]) -> Option<String> {
 
 /// None if something else is created.
 fn declared_trend(call: &NewExpression) -> Option<DeclaredTrend> {
-    if last_word(&call.callee) != "Trend" {
+    if last_word(&call.callee) != Some("Trend") {
         return None;
     }
     let name = match call.arguments.first()? {
@@ -529,20 +525,20 @@ fn key_of<'a>(member: &MemberExpression<'a>) -> Option<&'a str> {
     }
 }
 
-/// `scenario` for `scenario` and `exec.scenario`.
-fn last_word<'a>(expression: &Expression<'a>) -> &'a str {
+/// `scenario` for `scenario` and `exec.scenario`. None for anything else, such as a call.
+fn last_word<'a>(expression: &Expression<'a>) -> Option<&'a str> {
     match expression.get_inner_expression() {
-        Expression::Identifier(variable) => variable.name.as_str(),
-        Expression::ThisExpression(_) => "this",
-        _ => member_in(expression).and_then(key_of).unwrap_or(UNKNOWN),
+        Expression::Identifier(variable) => Some(variable.name.as_str()),
+        Expression::ThisExpression(_) => Some("this"),
+        _ => member_in(expression).and_then(key_of),
     }
 }
 
-fn field_of(object: &Expression, key: &str) -> String {
-    [last_word(object), key].join(".")
+fn field_of(object: &Expression, key: Option<&str>) -> Name {
+    Name::field(last_word(object), key)
 }
 
 /// What reading `object.key` gives. Not all ways to set a field are read.
-fn member_names(object: &Expression, key: &str) -> Vec<Name> {
-    vec![key.into(), field_of(object, key).into(), UNKNOWN.into()]
+fn member_names(object: &Expression, key: Option<&str>) -> Vec<Name> {
+    vec![key.into(), field_of(object, key), Name::Unknown]
 }

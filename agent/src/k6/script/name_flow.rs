@@ -3,7 +3,7 @@
 
 use std::collections::HashSet;
 
-use super::module_reader::{Code, NEW_OBJECT, PARSED_OBJECT, Write, WriteKind};
+use super::module_reader::{Code, Write, WriteKind};
 use super::name::Name;
 
 /// Through how many names a number is followed.
@@ -15,7 +15,11 @@ impl Code {
     /// Whether a number, or one that is calculated from it, is an index. A list that the VUs fill by that number does
     /// not count, as in `tokens[__VU] = login()`.
     pub fn picks_by(&self, number: &str) -> bool {
-        let numbers = self.reached_from(number.into(), MAX_STEPS_OF_NUMBER, |_name| true);
+        let start = match number.split_once('.') {
+            Some((object, key)) => Name::field(Some(object), Some(key)),
+            None => number.into(),
+        };
+        let numbers = self.reached_from(start, MAX_STEPS_OF_NUMBER, |_name| true);
         let is_by_number = |write: &&Write| write.index.iter().any(|name| numbers.contains(name));
         let filled: HashSet<_> = self
             .writes
@@ -31,10 +35,8 @@ impl Code {
     /// Whether the code reads `object.key`, also after it has given the object another name.
     pub fn reads(&self, object: &str, key: &str) -> bool {
         let names = self.reached_from(object.into(), 1, |_name| true);
-        let mut words = names
-            .iter()
-            .filter_map(|name| name.word()?.split(' ').next());
-        words.any(|word| self.members.contains(&format!("{word}.{key}")))
+        let mut words = names.iter().filter_map(Name::word);
+        words.any(|word| self.members.contains(&Name::field(Some(word), Some(key))))
     }
 
     /// Whether the code may replace a metric of the summary, or remove more than single metrics.
@@ -62,7 +64,7 @@ impl Code {
             // As after `const all = data.metrics`.
             _ => self
                 .sources_of(&write.root)
-                .any(|name| name.word() == Some("metrics")),
+                .any(|name| matches!(name, Name::Word(word) if &**word == "metrics")),
         };
         let breaks_metric = if write.kind == WriteKind::Delete {
             keys.ends_with(&[Some("values")])
@@ -75,21 +77,20 @@ impl Code {
     /// Whether a write's object is plainly no part of the summary, because the script has made it.
     fn is_to_other_object(&self, write: &Write) -> bool {
         let is_new = |name: &Name| {
-            matches!(name.word(), Some("this" | "exports" | "globalThis"))
-                || self.is_always(name, &[NEW_OBJECT, PARSED_OBJECT])
+            matches!(name, Name::Word(word) if matches!(&**word, "this" | "exports" | "globalThis"))
+                || self.is_always(name, &[Name::NewObject, Name::ParsedObject])
         };
         // A new object may hold parts of the summary, as `{ ...data }` does.
         (is_new(&write.root) && is_new(&write.object))
-            || self.is_always(&write.root, &[PARSED_OBJECT])
+            || self.is_always(&write.root, &[Name::ParsedObject])
     }
 
     /// Whether all values of a name come from these `origins`.
-    fn is_always(&self, name: &Name, origins: &[&str]) -> bool {
+    fn is_always(&self, name: &Name, origins: &[Name]) -> bool {
         let mut seen = HashSet::from([name]);
         let mut pending = vec![name];
         while let Some(next) = pending.pop() {
-            let is_origin = next.word().is_some_and(|word| origins.contains(&word));
-            if !self.sources.contains_key(next) && !is_origin {
+            if !self.sources.contains_key(next) && !origins.contains(next) {
                 return false;
             }
             pending.extend(self.sources_of(next).filter(|source| seen.insert(source)));
