@@ -12,11 +12,11 @@ use program::{warn_if_it_lasts, warn_once};
 use protocol::StoreError;
 use protocol::clean::clean_text;
 use protocol::store::kubernetes::{in_short, pause_after_watch_error, watch_config};
-use results::ObservedPods;
 use tokio::time::{sleep, timeout};
 
 use crate::pod_metrics::PodMetricsList;
 use crate::pod_record::record_pod;
+use crate::recording::ObservedPods;
 use crate::{ObservedCluster, PodSelection, SharedRecording};
 
 /// metrics-server keeps only the latest measurement, and may replace it after 10 s.

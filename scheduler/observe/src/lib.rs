@@ -2,14 +2,22 @@
 //!
 //! Tasks in the background watch the pods, and read their CPU and memory from metrics-server. Prometheus keeps its own
 //! history, so its answers are read after the test. If any of this fails, the result gets a note, and the test goes on.
+//!
+//! [`activity()`] then reads a test's part of that [`Recording`]. The other crates see only its answer, a
+//! [`TargetActivity`].
 
+mod activity;
 mod follow_pods;
+mod notes;
 mod observe_options;
+mod pod_counts;
 mod pod_metrics;
 mod pod_record;
 mod prometheus;
 mod prometheus_response;
+mod recording;
 mod throttling;
+mod workloads;
 
 use std::ops::Range;
 use std::rc::Rc;
@@ -20,14 +28,16 @@ use chrono::Utc;
 use futures_util::future::join_all;
 use kube::Client;
 use program::{lock, warn_once};
-use results::{Recording, TargetActivity};
+use results::TargetActivity;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
 use follow_pods::PodFollower;
 use prometheus::Prometheus;
 
+pub use activity::activity;
 pub use observe_options::{ObserveOptions, PodSelection, ServicePort, is_kubernetes_name};
+pub use recording::{ObservedPods, PodEvent, PodRecord, Recording, UsageRecord};
 
 /// The kubelet measures a container every 10 to 20 s. After a measurement in the last 10 s of a test, the next one
 /// would include idle time after the test, so it is not worth waiting for.
@@ -125,7 +135,7 @@ impl Observation {
 
     /// What the target did during a test, as far as it is recorded. `test`: its start and its end, in Unix time.
     pub fn activity(&self, test: &Range<i64>) -> TargetActivity {
-        TargetActivity::new(&self.recording(), test)
+        activity(&self.recording(), test)
     }
 
     /// Waits until metrics-server has the last measurements of a test. `test`: its start and its end, in Unix time.

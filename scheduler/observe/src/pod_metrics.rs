@@ -5,11 +5,12 @@ use std::slice;
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
+use kubernetes::parse_quantity;
 use protocol::clean::clean_number;
-use results::{ObservedPods, Reading, UsageRecord};
+use results::Reading;
 use serde::Deserialize;
 
-use kubernetes::parse_quantity;
+use crate::recording::{ObservedPods, UsageRecord};
 
 /// A longer window is not believed.
 const MAX_WINDOW: Duration = Duration::from_secs(3600);
@@ -119,10 +120,10 @@ fn sum(containers: &[ContainerMetrics], resource: &str) -> Option<f64> {
 
 #[cfg(test)]
 mod tests {
-    use results::PodRecord;
     use serde_json::json;
 
     use super::*;
+    use crate::recording::PodRecord;
 
     #[test]
     fn each_measurement_is_recorded_once_at_its_own_time_and_gaps_stay() {

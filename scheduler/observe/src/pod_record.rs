@@ -11,11 +11,12 @@ use k8s_openapi::api::core::v1::{
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::ResourceExt;
-use protocol::clean::{clean_number, clean_text};
-use results::{Allowance, EventKind, ObservedPods, PodRecord, UsageRecord};
-
 use kubernetes::job_objects::{container_statuses, disruption, has_finished, termination};
 use kubernetes::parse_quantity;
+use protocol::clean::{clean_number, clean_text};
+use results::{Allowance, EventKind};
+
+use crate::recording::{ObservedPods, PodRecord, UsageRecord};
 
 /// The label with the hash of a pod's template: for Deployments, for StatefulSets and DaemonSets, and for Argo Rollouts.
 const REVISION_LABELS: [&str; 3] =

@@ -10,12 +10,13 @@ use kube::client::Body;
 use program::warn_once;
 use protocol::clean::clean_text;
 use protocol::store::kubernetes::in_short;
-use results::{ObservedPods, Query, Reading};
+use results::{Query, Reading};
 use tokio::time::{Instant, timeout_at};
 
 use crate::prometheus_response::{
     QueryAnswer, Response, TimeSeries, distinct_names, too_slow_text,
 };
+use crate::recording::ObservedPods;
 use crate::throttling::{THROTTLED_PERIODS, add_throttling, throttling_query};
 use crate::{ObservedCluster, ServicePort, SharedRecording};
 

@@ -6,9 +6,10 @@
 
 use std::collections::BTreeMap;
 
-use results::{ObservedPods, Reading};
+use results::Reading;
 
 use crate::prometheus_response::{Labels, METRIC_NAME, TimeSeries};
+use crate::recording::ObservedPods;
 
 const ALL_PERIODS: &str = "container_cpu_cfs_periods_total";
 pub const THROTTLED_PERIODS: &str = "container_cpu_cfs_throttled_periods_total";

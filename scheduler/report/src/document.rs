@@ -8,7 +8,6 @@ pub mod facts;
 pub mod key_metrics;
 pub mod requests_by_load;
 pub mod run_document;
-pub mod search_document;
 pub mod sections;
 pub mod shown_metrics;
 pub mod start_only;

@@ -1,15 +1,14 @@
-//! Shows the result of a run or a search to people and programs.
+//! Shows the result of a run to people and programs.
 //!
 //! For people, the verdict, tables and charts are first collected in a format-neutral struct, `document::Document`.
 //! It is then rendered as HTML, Markdown or terminal text. Programs get JSON and JUnit, whose keys and test names must
 //! never change.
 
-// The output formats. `limit` contains those for `--find-limit`.
+// The output formats.
 pub mod comparison;
 pub mod html;
 pub mod json;
 pub mod junit;
-pub mod limit;
 pub mod live;
 pub mod markdown;
 pub mod text;
@@ -17,7 +16,7 @@ pub mod text;
 // Their content.
 #[cfg(test)]
 mod counted_tests;
-mod document;
+pub mod document;
 mod wording;
 
 mod command;
@@ -44,15 +43,17 @@ pub use command::{command_result, test_of_command};
 pub use document::run_document;
 pub use files::earlier_results::remove_earlier_results;
 pub use files::file_names::{HTML_REPORT_FILE, subdirectory};
-pub use files::result_files::{remove_page, write_live, write_result, write_trial};
+pub use files::result_files::{remove_page, write_files, write_live, write_result, write_trial};
 pub use files::script_files::{has_script_files, show_script_summary};
 pub use html::PAGE_RELOAD_INTERVAL;
-pub use wording::common::request_names;
+pub use wording::common::phrases::share_text;
+pub use wording::common::{marks, request_names};
 pub use wording::comparing::comparison_lines::left_out_text;
 pub use wording::judging::finding_lists;
-pub use wording::judging::obstacle_text::{target_note_text, unused_history_text};
+pub use wording::judging::obstacle_text::{ruled_out_text, target_note_text, unused_history_text};
 pub use wording::judging::verdict::verdict;
 pub use wording::load::totals_text::ADVICE_ON_DROPS;
+pub use wording::runners::runner_text::line_of_finding;
 
 /// Adds a run's result to the directory of `--history`. The error is a sentence for the verdict.
 pub fn keep_in_history(summary: SummaryFile, directory: &OutputDirectory) -> Result<(), String> {

@@ -241,11 +241,11 @@ fn verdict_of_stage(summary: &Summary, document: &Document, window: Window) -> V
     verdict_lines(document.verdict_kind, &verdict, window)
 }
 
-pub(crate) fn marked_sentence(mark: &str, text: &str, window: Window) -> Vec<Line> {
+pub fn marked_sentence(mark: &str, text: &str, window: Window) -> Vec<Line> {
     sentence(&mark_prefix(mark), Tone::Plain, text, window.sentence_columns())
 }
 
-pub(crate) fn verdict_lines(kind: VerdictKind, text: &str, window: Window) -> Vec<Line> {
+pub fn verdict_lines(kind: VerdictKind, text: &str, window: Window) -> Vec<Line> {
     let mark = kind.symbol();
     sentence(&mark_prefix(mark), tone_of_mark(mark), text, window.sentence_columns())
 }

@@ -10,18 +10,17 @@
 //! - `run_metadata`: what was tested, and in which build
 //! - `merge`: the runners' numbers, added up
 //! - `thresholds`: which thresholds hold, and which failures they allow
-//! - `observed`: what the target's pods did
+//! - `observed`: what the crate `observe` finds
 //! - `events`: stalls, bursts of failures, and slow times
 //! - `steps`: the result at each load
-//! - `differences`: what the crate `compare` finds
 //! - `summary_file`: the content of `summary.json`
+//! - `differences`: what the crate `compare` finds
 //! - `findings`: what the user should know, and how severe that is
 //! - `summary`: the whole result of a stage
 //! - `checks`: the rules that make findings and steps
 //! - `to_file`: puts a summary into the form of `summary.json`
 //! - `judging`: applies all rules to a stage
 //! - `result_options`: the options that ask for all this
-//! - `search`: the next load of `--find-limit`
 
 mod checks;
 mod differences;
@@ -35,7 +34,6 @@ mod observed;
 mod output_directory;
 mod result_options;
 mod run_metadata;
-pub mod search;
 mod steps;
 mod summary;
 pub mod summary_file;
@@ -56,7 +54,9 @@ pub use differences::earlier_values::EarlierValues;
 pub use differences::value_kinds::{MIN_DIVISOR, Meaning, Quantity, Topic};
 pub use events::{Medians, TestEvent, Trouble, Unanswered, unanswered_times};
 pub use findings::failure_counts::{Attempted, Failures};
-pub use findings::finding::{Demand, EmptyThreshold, Finding, StageProblem, Unexcused};
+pub use findings::finding::{
+    Demand, EarlierStage, EmptyThreshold, Finding, StageProblem, Unexcused,
+};
 pub use findings::runner_finding::{AbortingThreshold, Loss, RunnerFinding};
 pub use judging::{judge, summarize_not_started, summarize_so_far};
 pub use merge::dropped_iterations::DroppedIterations;
@@ -66,20 +66,19 @@ pub use merge::merged_result::{MergedResult, RequestRow, TREND_STATISTICS};
 pub use merge::percentile::median;
 pub use merge::runner_metrics::{RunnerMetric, RunnerMetrics};
 pub use merge::runner_row::{MeasuredByRunner, RunnerRow};
-pub use merge::scenario_rows::{COMPLETE_SHARE, CompletedIterations, PartOfLoad, ScenarioRow};
+pub use merge::scenario_rows::{
+    COMPLETE_SHARE, CompletedIterations, PartOfLoad, ScenarioRow, idle_scenarios,
+};
 pub use merge::silence::{Afterwards, Silence};
 pub use merge::stage_totals::{RangeOfRunners, StageTotals};
 pub use merge::test_load::TestLoad;
 pub use merge::unit::Unit;
-pub use observed::recording::{
-    Allowance, EventKind, ObservedPods, PodEvent, PodId, PodRecord, Reading, Recording, UsageRecord,
-};
-pub use observed::series::{AtLimit, UsageSeries};
+pub use observed::series::{Allowance, AtLimit, Reading, UsageSeries};
 pub use observed::target_activity::{Query, TargetActivity};
 pub use observed::target_notes::TargetNote;
 pub use observed::target_pods::{PodCount, PodHistory, SAME_MOMENT_SECONDS};
 pub use observed::target_threshold::is_about_target;
-pub use observed::target_workload::{Workload, WorkloadEvent};
+pub use observed::target_workload::{EventKind, Workload, WorkloadEvent};
 pub use output_directory::OutputDirectory;
 pub use result_options::{OtherNames, ResultOptions, parse_percent};
 pub use run_metadata::pipeline::Pipeline;
@@ -96,7 +95,7 @@ pub use summary::counted::Counted;
 pub use summary::measured::Measured;
 pub use summary::script_data::metrics_for_script;
 pub use summary::{Numbers, State, Summary};
-pub use thresholds::allowed_failures::{CHECKS, MANY_FAILED_REQUESTS, are_most};
+pub use thresholds::allowed_failures::{CHECKS, FailureAllowance, MANY_FAILED_REQUESTS, are_most};
 pub use thresholds::obstacle::Obstacle;
 pub use thresholds::request_limits::{Limit, LimitedMetric, is_named, limit};
 pub use thresholds::runner_thresholds::RunnerThreshold;

@@ -1,8 +1,7 @@
 //! What the target's pods did during a test: `--observe` and `--prometheus`.
 //!
-//! In: a recording of pods, events and usage. Out: the activity of each workload, and `target_restarts`.
+//! These are the types that the crate `observe` fills, and the threshold `target_restarts` on them.
 
-pub mod recording;
 pub mod series;
 pub mod target_activity;
 pub mod target_notes;

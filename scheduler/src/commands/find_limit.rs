@@ -1,7 +1,7 @@
 //! `--find-limit` of `run` and `local`: searches for the highest load at which all thresholds pass.
 //!
 //! A search runs the same test repeatedly. Each run is a trial with a different part of the script's load, such as
-//! 3/16. The module `search` decides which part comes next, and what the result is.
+//! 3/16. The crate `search` decides which part comes next, and what the result is.
 
 mod trial;
 
@@ -17,14 +17,14 @@ use model::Error;
 use program::terminal::{print_error_line, print_json};
 use program::{Output, Signals, warn_once};
 use protocol::LoadPart;
-use report::{Pages, limit};
-use results::search::{
-    LoadUnit, Measurements, RecoveryGoal, Search, SearchEnding, SearchStep, Trial, TrialVerdict,
-    judge_all, lightest_that_holds, next_step,
-};
+use report::Pages;
 use results::summary_file::SummaryFile;
-use results::{ExitReason, Mismatch, OutputDirectory, Summary, Verdict};
+use results::{ExitReason, Mismatch, OutputDirectory, Summary};
 use screen::{Line, Stream};
+use search::{
+    LoadUnit, Measurements, RecoveryGoal, Search, SearchEnding, SearchStep, Trial, TrialVerdict,
+    judge_all, lightest_that_holds, next_step, output,
+};
 use tokio::time::Instant;
 
 use super::before_load::check_baselines_of_search;
@@ -73,7 +73,7 @@ pub async fn find_limit(
     options: SearchOptions,
     run_test: impl AsyncFn(TestOptions, Rc<dyn TrialHooks>, &str) -> Result<RunEnd, Error>,
 ) -> Result<Search, Error> {
-    check_baselines_of_search(&options.test.result, limit::search_json::STAGE)?;
+    check_baselines_of_search(&options.test.result, output::search_json::STAGE)?;
     if options.test.result.min_load.is_some() {
         warn_once("--find-limit ignores --min-load: it has its own rules for when a load holds");
     }
@@ -193,7 +193,7 @@ where
         // Evaluate the earlier trials again too, because this one may show what share of failures is normal.
         judge_all(&mut self.search.trials);
         let stream = self.stream_for_people();
-        stream.print(&limit::search_table::trial_lines(&self.search, stream.window()));
+        stream.print(&output::search_table::trial_lines(&self.search, stream.window()));
         if let Some(why) = self.write_files() {
             warn_once(why);
         }
@@ -330,15 +330,15 @@ where
         let mut runs = Vec::new();
         // The name is unknown if the search was stopped before its first trial had runners.
         if let Some(directory) = history_for_saving.filter(|_| !self.search.test_name.is_empty()) {
-            let summary = limit::search_json::summary_file(&self.search);
+            let summary = output::search_json::summary_file(&self.search);
             subject.clone_from(&self.search.test_name);
             runs.extend(RunId::from_file(&summary));
             if let Err(why) = report::keep_in_history(summary, &directory) {
                 self.search.not_saved = Some(why);
             }
         }
-        let verdict = Verdict::for_search(&self.search);
-        let last_line = limit::answer_text(&self.search);
+        let verdict = self.search.verdict();
+        let last_line = output::answer_text(&self.search);
         let record = || BuildRecord::new(subject, verdict, last_line, runs, options);
         match report::end_build(record, options) {
             Ok(page) => pages.history = page,
@@ -355,14 +355,14 @@ where
         match self.options.test.result.output {
             // The first trial was interrupted or failed to run, so there is no table to finish.
             Output::Text if self.search.trials.is_empty() => {
-                let answer = limit::answer_text(&self.search);
+                let answer = output::answer_text(&self.search);
                 print_error_line(format_args!("error: {answer}"));
             }
             Output::Text => {
                 let window = Stream::Output.window();
-                Stream::Output.print(&limit::search_table::last_lines(&self.search, window));
+                Stream::Output.print(&output::search_table::last_lines(&self.search, window));
             }
-            Output::Json => print_json(&limit::search_json::render(&self.search)),
+            Output::Json => print_json(&output::search_json::render(&self.search)),
         }
     }
 
@@ -371,8 +371,8 @@ where
         let options = &self.options.test.result;
         let search = &mut self.search;
         // Searches have a stage name of their own, so that they are compared only with other searches.
-        let stage = limit::search_json::STAGE;
-        let identity = limit::search_json::identity(search);
+        let stage = output::search_json::STAGE;
+        let identity = output::search_json::identity(search);
         let now = SummaryFile { tminus: identity, ..SummaryFile::default() };
         let Baselines { mut runs, ruled_out, .. } = history.baselines(options, &now);
         runs.retain(|run| {
@@ -399,7 +399,7 @@ where
     /// Writes the HTML report and the other files with the results so far. Returns why that failed, if it did.
     fn write_files(&self) -> Option<String> {
         let options = &self.options.test.result;
-        let error = limit::write_files(&self.search, options.results.as_ref()?).err()?;
+        let error = output::write_files(&self.search, options.results.as_ref()?).err()?;
         report::why_not_saved(&error, options)
     }
 

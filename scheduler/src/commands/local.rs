@@ -23,8 +23,8 @@ use observe::Observation;
 use program::Signals;
 use program::find_k6::find_k6;
 use program::posing::mistake_with_container;
-use results::search::Search;
 use results::{ExitReason, OutputDirectory, Verdict};
+use search::Search;
 
 use super::before_load::{check_directories, check_target_thresholds};
 use super::build_row::end_with_error;
@@ -107,7 +107,7 @@ impl TestResult {
     fn verdict(&self) -> Verdict {
         match self {
             Self::Run(end) => end.last.verdict(),
-            Self::Search(search) => Verdict::for_search(search),
+            Self::Search(search) => search.verdict(),
         }
     }
 }

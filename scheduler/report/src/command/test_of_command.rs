@@ -1,27 +1,21 @@
 //! What a test contributes to the result of its command. Each test is a process of its own, and hands this over.
 
-use std::path::Path;
-
 use compare::history::RunId;
 use model::{Error, UNNAMED_SCRIPT, test_label};
 use program::units::{counted, number_text, short_duration_text};
 use protocol::measurements::{Corners, LoadShape, Scenario};
 use protocol::{Stop, exit};
 use results::command::JudgedTest;
-use results::search::Search;
 use results::summary_file::SummaryFile;
 use results::{
-    EarlierTest, ExitReason, Finding, Measured, Mismatch, Numbers, RunMetadata, ScenarioRow,
-    Summary, Verdict,
+    EarlierTest, ExitReason, Finding, Measured, Numbers, RunMetadata, ScenarioRow, Summary, Verdict,
 };
 use serde::{Deserialize, Serialize};
 
 use crate::document::start_only::p95_range_text;
-use crate::document::{Document, VerdictKind, run_document, search_document};
+use crate::document::{Document, VerdictKind, run_document};
 use crate::junit::junit_file::Suite;
-use crate::limit::{answer_text, search_json, search_junit};
 use crate::verdict;
-use crate::wording::judging::obstacle_text::ruled_out_text;
 use crate::wording::judging::verdict::explanation;
 use crate::wording::judging::warnings::warnings_text;
 use crate::wording::load::step_text::held_load_text;
@@ -59,10 +53,22 @@ pub struct TestOfCommand {
     pub earlier_runs: Vec<RunId>,
 }
 
+/// A result that is no single run, such as that of a search. Its own crate has judged it, and put it into words.
+pub struct WordedResult {
+    pub verdict: Verdict,
+    pub sentence: String,
+    pub has_run: bool,
+    pub lacks_baseline: bool,
+    pub warnings: Option<String>,
+    pub document: Document,
+    pub suite: Suite,
+    pub json: SummaryFile,
+}
+
 /// How a test ended.
 pub enum TestEnd<'a> {
     Run(&'a Summary),
-    Search(&'a Search),
+    Worded(Box<WordedResult>),
     Error(&'a Error),
     /// Its process was killed.
     Killed,
@@ -71,9 +77,9 @@ pub enum TestEnd<'a> {
 impl TestOfCommand {
     /// `has_gates`: whether the user gave `--threshold`, `--min-load` or `--baseline-fail`.
     pub fn new(number: usize, script: String, has_gates: bool, end: TestEnd) -> Self {
-        let verdict_of_end = match end {
+        let verdict_of_end = match &end {
             TestEnd::Run(summary) => summary.verdict(),
-            TestEnd::Search(search) => Verdict::for_search(search),
+            TestEnd::Worded(result) => result.verdict,
             TestEnd::Error(error) => Verdict::Failed(ExitReason::from_error(error)),
             TestEnd::Killed => Verdict::Failed(ExitReason::Runner(exit::SIGKILLED)),
         };
@@ -115,16 +121,14 @@ impl TestOfCommand {
                 test.suites = junit::suites(summary);
                 test.json = Some(json::summary_file(summary));
             }
-            TestEnd::Search(search) => {
-                test.sentence = answer_text(search);
-                test.judged.has_run = search.metadata().is_some();
-                let mismatches = &search.history_ruled_out;
-                test.judged.lacks_baseline = mismatches.contains(&Mismatch::NewTest);
-                test.warnings = (!mismatches.is_empty()).then(|| ruled_out_text(mismatches));
-                // Markdown has no links to the trials, so their directory does not matter.
-                test.markdown = test.section(search_document::document(search, Path::new("")));
-                test.suites = vec![search_junit::suite(search)];
-                test.json = Some(search_json::summary_file(search));
+            TestEnd::Worded(result) => {
+                test.sentence = result.sentence;
+                test.judged.has_run = result.has_run;
+                test.judged.lacks_baseline = result.lacks_baseline;
+                test.warnings = result.warnings;
+                test.markdown = test.section(result.document);
+                test.suites = vec![result.suite];
+                test.json = Some(result.json);
             }
             TestEnd::Error(error) => {
                 let code = verdict_of_end.exit_code();

@@ -9,7 +9,7 @@ use results::unanswered_times;
 
 use super::LiveView;
 use super::live_numbers::{LiveNumbers, Source};
-use crate::limit::answer_text::share_text;
+use crate::wording::common::phrases::share_text;
 use crate::wording::load::counted_text::{partial_suffix, rough_rate_text};
 use crate::wording::load::totals_text::count_text;
 

@@ -3,8 +3,6 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use crate::observed::recording::Reading;
-
 /// From this share of its limit on, a container counts as being at the limit. CPU use is an average over some seconds,
 /// and a container that averages 90% is already throttled in about a quarter of the kernel's periods.
 const AT_LIMIT: f64 = 0.9;
@@ -20,6 +18,21 @@ const IDLE_SECONDS: i64 = 30;
 pub struct UsageSeries {
     /// Each pod's readings during the test, and the last one before it.
     pub by_pod: BTreeMap<String, Vec<Reading>>,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq)]
+pub struct Allowance {
+    pub request: Option<f64>,
+    pub limit: Option<f64>,
+}
+
+/// A value that was measured at the time `to`. It stands for the time since `from`, usually the previous reading.
+#[derive(Debug, Clone, Copy, Default, PartialEq)]
+pub struct Reading {
+    pub from: i64,
+    pub to: i64,
+    pub value: f64,
+    pub allowance: Allowance,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq)]

@@ -1,12 +1,9 @@
-//! What the target did during a test stage: the part of the recording between its start and its end. All times are
-//! seconds after the start.
+//! What the target did during a test stage. All times are seconds after the start.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 
-use crate::observed::recording::{ObservedPods, Reading, Recording};
-use crate::observed::series::UsageSeries;
-use crate::observed::target_notes::{TargetNote, are_all_events_known, target_notes};
+use crate::observed::series::{Reading, UsageSeries};
+use crate::observed::target_notes::TargetNote;
 use crate::observed::target_workload::Workload;
 
 #[derive(Debug, Default)]
@@ -32,41 +29,6 @@ pub struct Query {
 }
 
 impl TargetActivity {
-    /// `test`: its start and its end, in Unix time.
-    pub fn new(recording: &Recording, test: &Range<i64>) -> Self {
-        let mut pods_by_workload = BTreeMap::new();
-        for observed in &recording.observed {
-            let prefix = prefix(observed, &recording.observed);
-            for (id, pod) in &observed.pods {
-                let lifetime = pod.lifetime();
-                if lifetime.start < test.end && test.start < lifetime.end {
-                    let entry = pods_by_workload.entry(format!("{prefix}{}", pod.workload));
-                    // This is a map, because two `--observe` options may select the same pod.
-                    entry.or_insert_with(BTreeMap::new).insert(id, pod);
-                }
-            }
-        }
-        let workloads: Vec<_> = pods_by_workload
-            .into_iter()
-            .map(|(name, pods)| {
-                let mut workload = Workload::new(name, &pods, test);
-                workload.pods.forget_until(recording.seconds_missed(test));
-                workload
-            })
-            .collect();
-        let windows = recording
-            .observed
-            .iter()
-            .map(|observed| observed.window_seconds);
-        Self {
-            workloads,
-            are_all_events_known: are_all_events_known(recording, test),
-            window_seconds: windows.max().unwrap_or_default(),
-            queries: recording.queries.clone(),
-            notes: target_notes(recording, test),
-        }
-    }
-
     pub fn workloads_and_containers(&self) -> impl Iterator<Item = &Workload> {
         self.workloads.iter().flat_map(Workload::with_containers)
     }
@@ -98,19 +60,4 @@ impl Query {
             _ => &self.text,
         }
     }
-}
-
-/// What distinguishes the workloads of these pods from others with the same name, such as `eu/shop/`.
-fn prefix(observed: &ObservedPods, all: &[ObservedPods]) -> String {
-    let mut prefix = String::new();
-    if let Some(cluster) = &observed.cluster {
-        prefix += &format!("{cluster}/");
-    }
-    if all
-        .iter()
-        .any(|other| other.namespace != observed.namespace)
-    {
-        prefix += &format!("{}/", observed.namespace);
-    }
-    prefix
 }

@@ -1,19 +1,10 @@
-//! What one workload of the target did during a test. Results have times in seconds after the start, and each `test` is
-//! the test's start and its end in Unix time.
+//! What one workload of the target did during a test. Times are in seconds after the start.
 
 use std::collections::BTreeMap;
 use std::iter::once;
-use std::ops::Range;
 
-use crate::observed::recording::{EventKind, PodEvent, PodId, PodRecord, UsageRecord};
 use crate::observed::series::UsageSeries;
-use crate::observed::target_pods::{PodHistory, SAME_MOMENT_SECONDS};
-
-/// A container is crash-looping after this many restarts, for as long as it never runs for `CRASH_LOOP_SECONDS`.
-const CRASH_LOOP_RESTARTS: usize = 2;
-const CRASH_LOOP_SECONDS: i64 = 60;
-/// If it had been up for longer at the start, it may have recovered from an earlier test, and this one crashed it anew.
-const RECOVERED_AFTER_SECONDS: i64 = 10;
+use crate::observed::target_pods::PodHistory;
 
 /// The pods of a Deployment, a StatefulSet or the like, or one container in all of them.
 #[derive(Debug, Default)]
@@ -48,23 +39,30 @@ pub struct WorkloadEvent {
     pub recovered_second: Option<i64>,
 }
 
-impl Workload {
-    pub fn new(name: String, pods: &BTreeMap<&PodId, &PodRecord>, test: &Range<i64>) -> Self {
-        let records: Vec<_> = pods.values().copied().collect();
-        let history = PodHistory::new(&records, test);
-        let mut workload = Self { name, pods: history, ..Self::default() };
-        for ((pod_name, _created_at), pod) in pods {
-            workload.add_usage(pod_name, &pod.total, test);
-            for (container, usage) in &pod.containers {
-                let part = workload.containers.entry(container.clone()).or_default();
-                part.name = format!("{} ({container})", workload.name);
-                part.add_usage(pod_name, usage, test);
-            }
-            workload.add_events(pod_name, pod, test);
-        }
-        workload
+/// The most serious kind comes first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum EventKind {
+    KilledForMemory,
+    /// A container stopped with this exit code.
+    Exited(i32),
+    Evicted,
+    NotReady,
+    Removed,
+    Added,
+}
+
+impl EventKind {
+    /// Whether the target did not stay up, or did not stay the same.
+    pub fn is_disruption(self) -> bool {
+        !matches!(self, Self::NotReady | Self::Added)
     }
 
+    pub fn is_restart(self) -> bool {
+        matches!(self, Self::KilledForMemory | Self::Exited(_))
+    }
+}
+
+impl Workload {
     /// The workload itself, and then each of its containers if it has several.
     pub fn with_containers(&self) -> impl Iterator<Item = &Self> {
         once(self).chain(self.containers.values())
@@ -95,91 +93,4 @@ impl Workload {
         let events = self.unexplained_events();
         self.pods.was_disrupted() || events.iter().any(|event| event.kind.is_disruption())
     }
-
-    fn add_usage(&mut self, pod: &str, usage: &UsageRecord, test: &Range<i64>) {
-        self.cpu.add(pod, &usage.cpu, test);
-        self.memory.add(pod, &usage.memory, test);
-        self.throttling.add(pod, &usage.throttling, test);
-    }
-
-    fn add_events(&mut self, pod_name: &str, pod: &PodRecord, test: &Range<i64>) {
-        let mut crash_looping = Vec::new();
-        for container in pod.restarts.keys() {
-            if let Some(restarts) = restarts_of_earlier_crash_loop(pod, container, test) {
-                *self.part(container).earlier_restarts.get_or_insert(0) += restarts;
-                crash_looping.push(container);
-            }
-        }
-        for event in &pod.events {
-            let is_during_test = (test.start..=test.end + SAME_MOMENT_SECONDS).contains(&event.at);
-            if is_during_test && event.kind.is_restart() {
-                self.restarts += 1;
-                if let Some(container) = self.containers.get_mut(&event.container) {
-                    container.restarts += 1;
-                }
-            }
-            let is_shown = if event.kind == EventKind::NotReady {
-                crash_looping.is_empty() && is_unready_by_itself(event, pod, test)
-            } else {
-                is_during_test && !crash_looping.contains(&&event.container)
-            };
-            if is_shown {
-                let events = &mut self.part(&event.container).events;
-                events.push(WorkloadEvent {
-                    second: event.at - test.start,
-                    kind: event.kind,
-                    pod: pod_name.to_owned(),
-                    recovered_second: event.recovered_at.map(|at| at - test.start),
-                });
-                events.sort();
-            }
-        }
-    }
-
-    /// The container with this name, or else the whole workload.
-    fn part(&mut self, container: &str) -> &mut Self {
-        if !self.containers.contains_key(container) {
-            return self;
-        }
-        self.containers.entry(container.to_owned()).or_default()
-    }
-}
-
-/// Whether this loss of readiness touches the test, and is not just the effect of a container's restart.
-fn is_unready_by_itself(event: &PodEvent, pod: &PodRecord, test: &Range<i64>) -> bool {
-    let touches_test = event.at <= test.end && event.recovered_at.is_none_or(|at| at > test.start);
-    let mut stops = pod
-        .events
-        .iter()
-        .filter(|other| other.kind.is_restart() && other.at >= test.start);
-    touches_test && !stops.any(|stop| (event.at - stop.at).abs() <= SAME_MOMENT_SECONDS)
-}
-
-/// How often a container was restarted before the test. `None` unless it was crash-looping then, and did not recover.
-fn restarts_of_earlier_crash_loop(
-    pod: &PodRecord,
-    container: &str,
-    test: &Range<i64>,
-) -> Option<usize> {
-    let stops: Vec<_> = pod
-        .events
-        .iter()
-        .filter(|event| event.container == container)
-        .collect();
-    let last_before_test = stops.iter().rposition(|stop| stop.at < test.start)?;
-    let mut restarts = *pod.restarts.get(container)?;
-    for (index, stop) in stops.iter().enumerate().skip(last_before_test) {
-        let Some(restarted_at) = stop.recovered_at else {
-            continue;
-        };
-        let ran_until = stops.get(index + 1).map_or(test.end, |next| next.at);
-        let was_up_at_start = test.start - restarted_at >= RECOVERED_AFTER_SECONDS;
-        if was_up_at_start || ran_until - restarted_at >= CRASH_LOOP_SECONDS {
-            return None;
-        }
-        if restarted_at >= test.start {
-            restarts = restarts.saturating_sub(1);
-        }
-    }
-    (restarts >= CRASH_LOOP_RESTARTS).then_some(restarts)
 }

@@ -40,7 +40,7 @@ impl FailureAllowance {
 }
 
 impl Threshold {
-    pub(crate) fn allowance(&self) -> FailureAllowance {
+    pub fn allowance(&self) -> FailureAllowance {
         FailureAllowance::from_threshold(&self.metric, &self.expression)
     }
 }

@@ -7,8 +7,8 @@ use coordinator::TrialHooks;
 use model::{Error, Outcome, RunnerState, Status, check};
 use protocol::{ExitMeaning, LoadPart};
 use report::finding_lists::{listed_line, problems};
-use results::search::RecoveryGoal;
 use results::{ExitReason, Finding, Obstacle, RunnerFinding, Summary};
+use search::RecoveryGoal;
 
 /// Rejects runners that would generate a different load, and may end the run early.
 ///

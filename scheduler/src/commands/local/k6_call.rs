@@ -118,7 +118,9 @@ impl K6Call {
         };
         let end = match &result {
             Ok(TestResult::Run(end)) => TestEnd::Run(&end.last),
-            Ok(TestResult::Search(search)) => TestEnd::Search(search),
+            Ok(TestResult::Search(search)) => {
+                TestEnd::Worded(Box::new(search::output::for_command(search)))
+            }
             Err(error) => TestEnd::Error(error),
         };
         let mut ended = TestOfCommand::new(test.number, self.script.clone(), has_gates, end);

@@ -12,6 +12,20 @@ pub fn first_and_count(texts: &[String], noun: &str) -> Option<String> {
     Some(format!("{first} ({})", counted(others.len(), noun)))
 }
 
+/// A share of the load: `47%`, `6.3%`, `0.39%`
+pub fn share_text(share: f64) -> String {
+    let percent = 100.0 * share;
+    let decimals = if percent < 1.0 {
+        2
+    } else if percent < 99.95 {
+        1
+    } else {
+        // One decimal would show as `100.0`.
+        0
+    };
+    format!("{percent:.decimals$}%")
+}
+
 pub fn with_name(name: Option<&str>, text: String) -> String {
     match name {
         Some(name) => format!("{name}: {text}"),

@@ -9,7 +9,7 @@ use crate::thresholds::{Threshold, ThresholdVerdict};
 
 impl Measured {
     /// Whether a threshold's metric stands for the exceptions that the runners count. A script's own metric wins.
-    pub(crate) fn means_exceptions(&self, metric: &str) -> bool {
+    pub fn means_exceptions(&self, metric: &str) -> bool {
         metric == SCRIPT_EXCEPTIONS && self.merged.kind(metric).is_none()
     }
 }
@@ -44,7 +44,6 @@ mod tests {
     use crate::checks::context::Context;
     use crate::fixtures;
     use crate::result_options::parse_threshold;
-    use crate::search::Measurements;
     use crate::verdict::Verdict::{Doubtful, Failed, Passed};
     use crate::verdict::exit_reason::ExitReason::ThresholdFailed;
 
@@ -69,13 +68,6 @@ mod tests {
             let summary =
                 fixtures::summary_in(&Context { thresholds, ..Context::default() }, &outcome);
             assert_eq!(summary.verdict(), expected, "{condition} {counts:?}");
-            if condition == "count==0" {
-                let fails_trial = Measurements::from_summary(&summary)
-                    .unwrap()
-                    .failed_test
-                    .is_some();
-                assert_eq!(fails_trial, expected.has_failed(), "{counts:?}");
-            }
         }
     }
 }

@@ -2,12 +2,10 @@
 
 use std::ops::Range;
 
+use observe::{ObservedPods, PodEvent, PodRecord, Recording, UsageRecord};
 use protocol::{Interval, LatencyHistogram};
 use results::EventKind::{Added, Evicted, Exited, KilledForMemory, NotReady, Removed};
-use results::{
-    Allowance, Context, ObservedPods, PodEvent, PodRecord, Reading, Recording, UsageRecord,
-    assess_runners, fixtures, judge,
-};
+use results::{Allowance, Context, Reading, assess_runners, fixtures, judge};
 use serde_json::json;
 
 use super::*;
@@ -77,7 +75,7 @@ fn summary(recording: &Recording, threshold: &str) -> Summary {
         intervals.push(Interval { requests: 1, latency, ..Interval::default() });
     }
     assessment.merged.load_seconds = TEST.end as f64;
-    assessment.target = Some(TargetActivity::new(recording, &TEST));
+    assessment.target = Some(observe::activity(recording, &TEST));
     judge(&outcome, assessment, &Context::default())
 }
 
@@ -256,7 +254,7 @@ fn what_was_not_observed_gets_a_note() {
         ),
         (recording(Vec::new()), TEST, "--observe found no pods in shop", false),
     ] {
-        let target = TargetActivity::new(&recording, &test);
+        let target = observe::activity(&recording, &test);
         let texts: Vec<_> = target.notes.iter().map(target_note_text).collect();
         let notes = texts.join("; ");
         assert!(notes.starts_with(note) && notes.is_empty() == note.is_empty(), "{notes}");
@@ -268,7 +266,7 @@ fn what_was_not_observed_gets_a_note() {
 fn a_pod_that_was_replaced_before_the_watch_began_is_no_scaling() {
     let pods = vec![pod(&[], &[(Added, 3, None)]), pod(&[], &[(Added, 40, None)])];
     let late = Recording { began_at: 20, has_missed_start: true, ..recording(pods) };
-    let target = TargetActivity::new(&late, &TEST);
+    let target = observe::activity(&late, &TEST);
     assert_eq!(pod_numbers(&target.workloads[0]), ["1", "2"]);
 }
 

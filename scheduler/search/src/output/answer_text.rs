@@ -5,13 +5,12 @@
 use compare::ENOUGH_RUNS;
 use model::name_with_node;
 use program::units::{duration_text, number_text};
-use results::search::{
+use report::{line_of_finding, ruled_out_text};
+
+use crate::{
     Answer, Bound, Failing, LoadUnit, MissingRunner, Search, SearchEnding, TargetShortage, Trial,
     TrialFailure, TrialVerdict, Weakness, lightest_that_holds,
 };
-
-use crate::wording::judging::obstacle_text::ruled_out_text;
-use crate::wording::runners::runner_text::line_of_finding;
 
 /// How many of the target's shortages a sentence names.
 const MAX_TARGET_SHORTAGES: usize = 3;
@@ -157,7 +156,7 @@ fn target_at_failing_load(search: &Search) -> String {
 }
 
 /// What the target lacked during a trial, such as `, when cart had no CPU left`. Empty if nothing is known.
-pub(crate) fn target_text(search: &Search, trial: &Trial) -> String {
+pub fn target_text(search: &Search, trial: &Trial) -> String {
     // Leave out what the target lacks even under the lightest load, such as CPU for a worker that is always busy.
     let lightest = lightest_that_holds(&search.trials);
     let always_lacking = lightest.map_or(&[][..], |lightest| &lightest.measured.target_shortages);
@@ -207,7 +206,7 @@ pub fn note(search: &Search) -> Option<&'static str> {
     }
 }
 
-pub(crate) fn answer_mark(search: &Search) -> Mark {
+pub fn answer_mark(search: &Search) -> Mark {
     let answer = search.answer();
     let no_load_holds = search.ending == Some(SearchEnding::Complete) && answer.holds.is_none();
     if search.misses_baseline() || no_load_holds {
@@ -220,7 +219,7 @@ pub(crate) fn answer_mark(search: &Search) -> Mark {
 }
 
 /// A trial's result, such as `holds` or `fails: http_req_duration p(95)<500`.
-pub(crate) fn trial_text(trial: &Trial) -> String {
+pub fn trial_text(trial: &Trial) -> String {
     match &trial.verdict {
         TrialVerdict::Holds => "holds".to_owned(),
         TrialVerdict::Fails(failure) => format!("fails: {}", failure_text(failure)),
@@ -231,7 +230,7 @@ pub(crate) fn trial_text(trial: &Trial) -> String {
     }
 }
 
-pub(crate) fn trial_mark(trial: &Trial) -> Mark {
+pub fn trial_mark(trial: &Trial) -> Mark {
     match trial.verdict {
         TrialVerdict::Holds => Mark::Good,
         TrialVerdict::Fails(_) => Mark::Bad,
@@ -274,7 +273,7 @@ fn reason_text(verdict: &TrialVerdict) -> String {
 }
 
 /// `http_req_duration p(95)<500`, or `31.2% of the requests failed, compared with 4.0% under a light load`
-pub(crate) fn failure_text(failure: &TrialFailure) -> String {
+pub fn failure_text(failure: &TrialFailure) -> String {
     match failure {
         TrialFailure::Thresholds(thresholds) => thresholds.join(", "),
         // A runner failed on its own, for example because of abortOnFail. The line names the runner and the reason.
@@ -314,12 +313,12 @@ pub(crate) fn failure_text(failure: &TrialFailure) -> String {
 }
 
 /// `2,390 requests/s`, `40 users`
-pub(crate) fn load_text(unit: LoadUnit, load: f64) -> String {
+pub fn load_text(unit: LoadUnit, load: f64) -> String {
     format!("{} {}", amount_text(load), unit.name())
 }
 
 /// Rounds to one decimal below 100, and otherwise to a whole number with commas: `23.7`, `191`, `72,000`.
-pub(crate) fn amount_text(amount: f64) -> String {
+pub fn amount_text(amount: f64) -> String {
     if amount < 100.0 {
         let with_one_decimal = (10.0 * amount).round() / 10.0;
         return number_text(with_one_decimal);
@@ -336,30 +335,15 @@ pub(crate) fn amount_text(amount: f64) -> String {
     text
 }
 
-/// `47%`, `6.3%`, `0.39%`
-pub(crate) fn share_text(share: f64) -> String {
-    let percent = 100.0 * share;
-    let decimals = if percent < 1.0 {
-        2
-    } else if percent < 99.95 {
-        1
-    } else {
-        // One decimal would show as `100.0`.
-        0
-    };
-    format!("{percent:.decimals$}%")
-}
-
 #[cfg(test)]
 mod tests {
     use protocol::{LoadPart, Shortage};
     use results::ExitReason;
-    use results::search::calculated_targets::{answers, trial};
-
     use screen::{Window, plain_text};
 
     use super::*;
-    use crate::limit::{search_junit, search_table};
+    use crate::calculated_targets::{answers, trial};
+    use crate::output::{search_junit, search_table};
 
     /// A search whose whole load is 72,000 requests per second. Each trial has a percentage of that.
     fn search(trials: &[(f64, &TrialVerdict)], ending: Option<SearchEnding>) -> Search {

@@ -3,9 +3,9 @@
 
 use protocol::LoadPart;
 
-use super::bounds::lightest_that_holds;
-use super::failures::usual_failures;
-use super::{FailedShares, Measurements, Trial, TrialFailure, TrialVerdict, Weakness};
+use crate::bounds::lightest_that_holds;
+use crate::failures::usual_failures;
+use crate::{FailedShares, Measurements, Trial, TrialFailure, TrialVerdict, Weakness};
 
 /// This share of the iterations may be dropped, or hang.
 const MAX_DROPPED_SHARE: f64 = 0.001;
@@ -157,10 +157,10 @@ mod tests {
     use protocol::Shortage;
 
     use super::*;
-    use crate::search::MissingRunner;
-    use crate::search::calculated_targets::{answers, trial};
-    use crate::search::failures::Failing;
-    use crate::search::measured::Minimum;
+    use crate::MissingRunner;
+    use crate::calculated_targets::{answers, trial};
+    use crate::failures::Failing;
+    use crate::measured::Minimum;
 
     #[test]
     fn only_the_target_can_make_a_load_fail() {

@@ -8,7 +8,7 @@
 
 use std::cmp::Ordering;
 
-use super::{Trial, TrialVerdict};
+use crate::{Trial, TrialVerdict};
 
 /// If the target answers less than this share of the requests, the load was far too much. A hiccup would not
 /// leave so many unanswered.
@@ -122,8 +122,8 @@ mod tests {
     use protocol::LoadPart;
 
     use super::*;
-    use crate::search::TrialFailure;
-    use crate::search::calculated_targets::{answers, trial};
+    use crate::TrialFailure;
+    use crate::calculated_targets::{answers, trial};
 
     #[test]
     fn a_low_rate_does_not_tell_how_large_others_are() {

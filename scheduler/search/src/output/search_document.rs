@@ -4,19 +4,18 @@
 use std::path::Path;
 
 use program::units::{counted, duration_text, number_text};
-use results::Verdict;
-use results::search::{Search, Trial};
+use report::document::facts::facts;
+use report::document::key_metrics::KeyMetric;
+use report::document::{Document, MarkedLine, Part, Row, Table, VerdictKind};
+use report::marks::NOTE;
+use report::{HTML_REPORT_FILE, share_text};
 
-use crate::HTML_REPORT_FILE;
-use crate::document::facts::facts;
-use crate::document::key_metrics::KeyMetric;
-use crate::document::{Document, MarkedLine, Part, Row, Table, VerdictKind};
-use crate::limit::answer_text::{
-    Mark, amount_text, answer_mark, answer_text, load_text, note, share_text, target_text,
-    trial_mark, trial_text,
+use super::answer_text::{
+    Mark, amount_text, answer_mark, answer_text, load_text, note, target_text, trial_mark,
+    trial_text,
 };
-use crate::limit::chart::{AxisScale, Chart, Point};
-use crate::wording::common::marks::NOTE;
+use super::chart::{AxisScale, Chart, Point};
+use crate::{Search, Trial};
 
 /// `directory`: where the HTML report will be written. The trials' own reports are in its subdirectories.
 pub fn document(search: &Search, directory: &Path) -> Document {
@@ -67,12 +66,12 @@ fn percent_failed_or_dropped(trial: &Trial) -> Option<f64> {
 }
 
 /// The kind of answer, which determines its colour and its symbol.
-pub(crate) fn verdict_kind(search: &Search) -> VerdictKind {
+pub fn verdict_kind(search: &Search) -> VerdictKind {
     if search.ending.is_none() {
         return VerdictKind::Unfinished;
     }
     match answer_mark(search) {
-        Mark::Good => Verdict::for_search(search).into(),
+        Mark::Good => search.verdict().into(),
         Mark::Bad => VerdictKind::Failed,
         Mark::Unsure => VerdictKind::Unknown,
     }

@@ -8,9 +8,9 @@
 
 use protocol::LoadPart;
 
-use super::bounds::{Bounds, is_last_above_limit, is_within_limit};
-use super::failures::nothing_works;
-use super::{LoadUnit, Search, Trial, TrialVerdict};
+use crate::bounds::{Bounds, is_last_above_limit, is_within_limit};
+use crate::failures::nothing_works;
+use crate::{LoadUnit, Search, Trial, TrialVerdict};
 
 /// The part of the load that a search begins with.
 const FIRST_SHARE: f64 = 1.0 / 16.0;
@@ -184,8 +184,8 @@ mod tests {
     use protocol::Shortage;
 
     use super::*;
-    use crate::search::calculated_targets::{PRECISION, Target, answers, search_on, trial};
-    use crate::search::{Measurements, TrialFailure, Weakness};
+    use crate::calculated_targets::{PRECISION, Target, answers, search_on, trial};
+    use crate::{Measurements, TrialFailure, Weakness};
 
     /// Answers this many requests per second. With more, a queue grows for 10 s.
     fn queue(load: f64, capacity: f64) -> Measurements {

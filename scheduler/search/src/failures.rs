@@ -5,9 +5,9 @@
 //! load, for example because the script requests a page that does not exist.
 
 use protocol::RunnerName;
+use results::RunnerFinding;
 
-use super::Trial;
-use crate::findings::runner_finding::RunnerFinding;
+use crate::Trial;
 
 /// How far the share of failures can rise above the usual share before the load counts as too high. If 10% fail under a
 /// light load, a heavier load is too high only if more than 15% fail.
@@ -148,8 +148,8 @@ mod tests {
     use protocol::LoadPart;
 
     use super::*;
-    use crate::search::calculated_targets::{answers, trial};
-    use crate::search::{Measurements, TrialVerdict};
+    use crate::calculated_targets::{answers, trial};
+    use crate::{Measurements, TrialVerdict};
 
     #[test]
     fn only_failures_that_a_light_load_does_not_have_are_due_to_the_load() {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use crate::observed::target_activity::Query;
+use results::{Allowance, EventKind, Query, Reading};
 
 #[derive(Default)]
 pub struct Recording {
@@ -115,21 +115,6 @@ pub struct UsageRecord {
     pub throttling: Vec<Reading>,
 }
 
-#[derive(Debug, Clone, Copy, Default, PartialEq)]
-pub struct Allowance {
-    pub request: Option<f64>,
-    pub limit: Option<f64>,
-}
-
-/// A value that was measured at the time `to`. It stands for the time since `from`, usually the previous reading.
-#[derive(Debug, Clone, Copy, Default, PartialEq)]
-pub struct Reading {
-    pub from: i64,
-    pub to: i64,
-    pub value: f64,
-    pub allowance: Allowance,
-}
-
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PodEvent {
     pub kind: EventKind,
@@ -138,29 +123,6 @@ pub struct PodEvent {
     pub at: i64,
     /// When the pod became ready, or when the stopped container was restarted. `None` if that has not happened.
     pub recovered_at: Option<i64>,
-}
-
-/// The most serious kind comes first.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum EventKind {
-    KilledForMemory,
-    /// A container stopped with this exit code.
-    Exited(i32),
-    Evicted,
-    NotReady,
-    Removed,
-    Added,
-}
-
-impl EventKind {
-    /// Whether the target did not stay up, or did not stay the same.
-    pub fn is_disruption(self) -> bool {
-        !matches!(self, Self::NotReady | Self::Added)
-    }
-
-    pub fn is_restart(self) -> bool {
-        matches!(self, Self::KilledForMemory | Self::Exited(_))
-    }
 }
 
 impl PodRecord {

@@ -5,16 +5,18 @@
 //! inconclusive.
 //!
 //! `judge.rs` evaluates a trial, `bounds.rs` narrows down the limit, `next.rs` chooses the next step, and `answer.rs`
-//! gives the answer. These are pure functions of the trials so far. `commands/find_limit.rs` runs them.
+//! gives the answer. These are pure functions of the trials so far. [`output`] shows them. The scheduler's
+//! `commands/find_limit.rs` runs the trials.
 
 mod answer;
 mod bounds;
-#[cfg(any(test, feature = "fixtures"))]
-pub mod calculated_targets;
+#[cfg(test)]
+mod calculated_targets;
 mod failures;
 mod judge;
 mod measured;
 mod next;
+pub mod output;
 mod recovery;
 mod search_verdict;
 mod trial_verdict;
@@ -24,6 +26,8 @@ use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 use protocol::LoadPart;
+use results::summary_file::SummaryFile;
+use results::{Difference, Mismatch, RunMetadata};
 use serde::Serialize;
 
 pub use answer::{Answer, Bound, SearchEnding};
@@ -34,11 +38,6 @@ pub use measured::{Measurements, MissingRunner, TargetShortage};
 pub use next::{SearchStep, next_step};
 pub use recovery::RecoveryGoal;
 pub use trial_verdict::{TrialVerdict, Weakness};
-
-use crate::differences::comparison_finding::Mismatch;
-use crate::differences::difference::Difference;
-use crate::run_metadata::RunMetadata;
-use crate::summary_file::SummaryFile;
 
 /// The state of a search.
 pub struct Search {

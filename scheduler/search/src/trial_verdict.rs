@@ -2,7 +2,7 @@
 
 use protocol::Shortage;
 
-use super::{MissingRunner, TrialFailure};
+use crate::{MissingRunner, TrialFailure};
 
 /// What a trial shows about its load.
 #[derive(Debug, Clone, PartialEq)]

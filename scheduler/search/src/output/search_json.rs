@@ -2,7 +2,6 @@
 //! come from the trial with the highest sustained load. The maximum load and all trials are under the key `tminus`.
 
 use results::Verdict;
-use results::search::{Search, Trial, TrialVerdict};
 use results::summary_file::Change;
 use results::summary_file::{
     FileKind, LimitFields, SummaryFile, TminusFields, TrialFields, to_json,
@@ -10,6 +9,7 @@ use results::summary_file::{
 use serde_json::Value;
 
 use super::answer_text::{answer_text, note, trial_text};
+use crate::{Search, Trial, TrialVerdict};
 
 /// The stage name in a search's result. Results are compared by stage, so searches are compared only with each other.
 pub const STAGE: &str = "find-limit";
@@ -40,7 +40,7 @@ pub fn summary_file(search: &Search) -> SummaryFile {
     let tminus = TminusFields {
         exit_code: Some(search.exit_reason().exit_code()),
         verdict: answer_text(search),
-        amber: Verdict::for_search(search) == Verdict::Doubtful,
+        amber: search.verdict() == Verdict::Doubtful,
         change: search.difference.as_ref().map(Change::from_difference),
         baseline: to_json(&search.difference),
         limit: Some(limit_fields(search)),

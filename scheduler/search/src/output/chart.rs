@@ -2,9 +2,9 @@
 //! point, with its load on the horizontal axis and a measured value, such as its latency, as its height.
 
 use maud::{Markup, html};
+use report::html::axes::{Axes, percent, ticks};
 
 use super::answer_text::{Mark, amount_text};
-use crate::html::axes::{Axes, percent, ticks};
 
 const AXES: Axes = Axes { top: 14.0, bottom: 236.0 };
 /// The horizontal axis is this many times as long as needed, to leave some room to the right of the last point.

@@ -4,10 +4,10 @@
 //! *limit* is the highest such load.
 
 use protocol::LoadPart;
+use results::ExitReason;
 
-use super::bounds::Bounds;
-use super::{Search, Trial, TrialVerdict, Weakness};
-use crate::verdict::exit_reason::ExitReason;
+use crate::bounds::Bounds;
+use crate::{Search, Trial, TrialVerdict, Weakness};
 
 /// Why a search ended.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -2,9 +2,9 @@
 
 use protocol::LoadPart;
 
-use super::judge::judge_all;
-use super::next::{SearchStep, next_step};
-use super::{LoadUnit, Measurements, Search, SearchEnding, Trial, TrialFailure, TrialVerdict};
+use crate::judge::judge_all;
+use crate::next::{SearchStep, next_step};
+use crate::{LoadUnit, Measurements, Search, SearchEnding, Trial, TrialFailure, TrialVerdict};
 
 pub const PRECISION: f64 = 0.05;
 /// The script's full load, in requests per second.

@@ -1,15 +1,14 @@
 //! A `--find-limit` search as text: a table that gets a new line after each trial, and the answer in the last line.
 
 use program::units::short_duration_text;
-use results::search::{LoadUnit, Search, Trial, TrialVerdict};
+use report::marks::{NOTE, mark_prefix};
+use report::share_text;
+use report::text::{marked_sentence, verdict_lines};
 use screen::{Line, Tone, Window, sentence};
 
-use super::answer_text::{
-    amount_text, answer_text, note, share_text, target_text, trial_mark, trial_text,
-};
-use crate::document::search_document::verdict_kind;
-use crate::text::{marked_sentence, verdict_lines};
-use crate::wording::common::marks::{NOTE, mark_prefix};
+use super::answer_text::{amount_text, answer_text, note, target_text, trial_mark, trial_text};
+use super::search_document::verdict_kind;
+use crate::{LoadUnit, Search, Trial, TrialVerdict};
 
 /// The table row for the latest trial. For the first trial, this includes the table's header.
 pub fn trial_lines(search: &Search, window: Window) -> Vec<Line> {

@@ -2,19 +2,12 @@
 
 use protocol::measurements::{Scenario, peak_rate};
 use protocol::{Attempts, ExitMeaning, Kind, Protocol, RunnerName, Shortage, exit};
+use results::{
+    EventKind, FailureAllowance, Finding, Measured, MeasuredByRunner, RunnerFinding, RunnerRow,
+    Summary, TargetActivity, Threshold, ThresholdVerdict, idle_scenarios, is_about_target,
+};
 
-use super::failures::{FailedShares, TrialFailure};
-use crate::findings::finding::Finding;
-use crate::findings::runner_finding::RunnerFinding;
-use crate::merge::runner_row::{MeasuredByRunner, RunnerRow};
-use crate::merge::scenario_rows::idle_scenarios;
-use crate::observed::recording::EventKind;
-use crate::observed::target_activity::TargetActivity;
-use crate::observed::target_threshold::is_about_target;
-use crate::summary::Summary;
-use crate::summary::measured::Measured;
-use crate::thresholds::allowed_failures::FailureAllowance;
-use crate::thresholds::{Threshold, ThresholdVerdict};
+use crate::failures::{FailedShares, TrialFailure};
 
 /// If k6 uses more than this share of the CPU time, a CPU shortage is blamed on the load, not on other programs.
 const HIGH_CPU_SHARE: f64 = 0.4;
@@ -409,10 +402,11 @@ fn is_lost(row: &RunnerRow) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use protocol::AddedThreshold;
+    use results::{Context, fixtures};
     use serde_json::json;
 
     use super::*;
-    use crate::fixtures;
 
     #[test]
     fn an_overloaded_runner_is_the_limit_even_if_a_threshold_failed() {
@@ -421,6 +415,31 @@ mod tests {
         let measured = Measurements::from_summary(&fixtures::summary(&outcome)).unwrap();
         assert!(measured.failed_test.is_some());
         assert_eq!(measured.missing_runner, Some(MissingRunner::Overloaded));
+    }
+
+    #[test]
+    fn a_threshold_on_exceptions_fails_a_trial_unless_all_runners_counted_none() {
+        let own_metric = json!({"script_exceptions": {"count": 0, "rate": 0}});
+        let thresholds = &[AddedThreshold {
+            metric: "script_exceptions".to_owned(),
+            expression: "count==0".to_owned(),
+        }];
+        for (counts, metrics, fails) in [
+            ([Some(0), Some(0)], json!({}), false),
+            ([Some(0), Some(2)], json!({}), true),
+            ([Some(0), None], json!({}), true),
+            ([Some(0), Some(2)], own_metric, false),
+        ] {
+            let runners = ["a", "b"].map(|name| fixtures::finished(name, 0, metrics.clone()));
+            let mut outcome = fixtures::outcome(runners.into());
+            for (result, count) in outcome.reported.results.values_mut().flatten().zip(counts) {
+                result.exceptions = count;
+            }
+            let summary =
+                fixtures::summary_in(&Context { thresholds, ..Context::default() }, &outcome);
+            let measured = Measurements::from_summary(&summary).unwrap();
+            assert_eq!(measured.failed_test.is_some(), fails, "{counts:?}");
+        }
     }
 
     #[test]

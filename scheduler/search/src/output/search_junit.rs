@@ -3,11 +3,11 @@
 //! The names must never change, because build servers track tests by name.
 
 use quick_junit::SerializeError;
-use results::search::Search;
+use report::junit::junit_file;
+use report::junit::junit_file::{Case, CaseStatus, Suite};
 
 use super::answer_text::{Mark, answer_mark, answer_text, load_text};
-use crate::junit::junit_file;
-use crate::junit::junit_file::{Case, CaseStatus, Suite};
+use crate::Search;
 
 const SUITE: &str = "limit";
 

@@ -5,8 +5,8 @@
 use model::RunnerState;
 use protocol::{Interval, Phase};
 
-use super::Measurements;
-use super::failures::SMALL_SHARE;
+use crate::Measurements;
+use crate::failures::SMALL_SHARE;
 
 /// The target has recovered if its median latency under a light load is at most this many times what it was before.
 const MAX_SLOWDOWN: f64 = 1.5;
