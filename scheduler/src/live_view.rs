@@ -1,9 +1,11 @@
 //! Shows a running stage: on the terminal or in the log, and in its HTML report.
 
+mod stage_lines;
+
 use std::sync::{LazyLock, Mutex};
 use std::time::Duration;
 
-use coordinator::{Activity, Backend, ProgressHook, Run};
+use coordinator::{Backend, Event, ProgressHook, Run};
 use model::Outcome;
 use observe::Observation;
 use program::lock;
@@ -16,6 +18,7 @@ use results::OutputDirectory;
 use screen::{Progress, Stream};
 
 use crate::live_page::LivePage;
+use stage_lines::{fitting_line, hides_progress, print_event};
 
 /// How often a log gets a line, and how often while something is wrong.
 const LOG_INTERVAL: Duration = Duration::from_secs(30);
@@ -67,12 +70,29 @@ pub fn onlooker_hook() -> ProgressHook {
     hook_of(Screens::default(), LiveTest::for_onlooker())
 }
 
+/// The same for a stage that is over, and has no numbers to show.
+pub fn hook_without_numbers() -> ProgressHook {
+    let is_one_of_many = false;
+    Box::new(move |outcome, event| print_event(outcome, event, is_one_of_many))
+}
+
 fn hook_of(mut screens: Screens, mut test: LiveTest) -> ProgressHook {
     let trial = screens.trial.clone();
-    Box::new(move |outcome, activity| match activity {
-        Activity::Waiting(line) => screens.update_page(outcome, || vec![line.to_owned()]),
-        Activity::Running { since_start, are_reports_current } => {
-            screens.show(&test.update(outcome, trial.as_deref(), since_start, are_reports_current));
+    Box::new(move |outcome, event| {
+        print_event(outcome, event, trial.is_some());
+        match event {
+            Event::Waiting { line, line_for_log, .. } => {
+                screens.update_page(outcome, || vec![fitting_line(line, line_for_log).to_owned()]);
+            }
+            Event::Running { since_start, are_reports_current } => {
+                screens.show(&test.update(
+                    outcome,
+                    trial.as_deref(),
+                    since_start,
+                    are_reports_current,
+                ));
+            }
+            _ => {}
         }
     })
 }
@@ -88,7 +108,7 @@ impl Screens {
             page.add_news(problems.iter().chain(&about_runners));
         }
         self.update_page(view.outcome, || [vec![log_line(view)], alerts.clone()].concat());
-        if coordinator::hides_progress(view.outcome, self.trial.is_some()) {
+        if hides_progress(view.outcome, self.trial.is_some()) {
             return;
         }
         let shown_problems = if self.is_in_command { &[][..] } else { &problems };

@@ -5,13 +5,12 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use model::{AfterK6, Error, GroupedRunners, NextK6, Outcome, RunnerState, Status};
-use program::terminal::erase_block;
 use program::warn_once;
 use protocol::{FurtherTests, MAX_TESTS, Message, Phase, Refusal, RunnerName};
 use tokio::time::{Instant, sleep};
 
 use crate::follow::MAX_SILENCE;
-use crate::{Backend, ConditionTimer, POLL_INTERVAL, StageRun, WaitFor, progress};
+use crate::{Backend, ConditionTimer, Event, POLL_INTERVAL, StageRun, WaitFor, progress};
 
 /// How long the commands after k6 may take, such as an upload.
 pub const CONTAINER_EXIT_TIMEOUT: Duration = Duration::from_secs(120);
@@ -202,7 +201,7 @@ impl<P: Backend> StageRun<'_, P> {
                 break;
             }
         }
-        erase_block();
+        self.tell(Event::WaitOver);
     }
 
     /// The test is over, so its runners and their exit codes stay as they are.

@@ -18,7 +18,7 @@ use protocol::Format;
 
 use crate::start::interleave;
 use crate::start::start_decision::Decision;
-use crate::{Backend, StageRun};
+use crate::{Backend, Event, StageRun};
 use service_links::note_on_service_links;
 
 impl<P: Backend> StageRun<'_, P> {
@@ -124,10 +124,9 @@ impl<P: Backend> StageRun<'_, P> {
         }
         if let Some(note) =
             memory_notes::note_on_missing_summaries(&self.outcome.runners, self.start.wait_for)
-            && !self.run.is_trial()
             && self.outcome.is_main_test()
         {
-            self.say(&note);
+            self.tell(Event::Routine(&note));
         }
     }
 }

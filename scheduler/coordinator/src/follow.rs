@@ -16,8 +16,7 @@ use crate::early_warnings::memory_notes;
 use crate::start::interleave::line_about_offsets;
 use crate::whole_run::stop_in_background;
 use crate::{
-    Activity, Backend, ConditionTimer, Others, StageRun, WaitFor, machine_now, progress,
-    setup_turns,
+    Backend, ConditionTimer, Event, Others, StageRun, WaitFor, machine_now, progress, setup_turns,
 };
 
 /// How often to print a new progress line if the output goes to a log instead of a terminal.
@@ -97,10 +96,10 @@ impl<P: Backend> StageRun<'_, P> {
             // Runners hold teardown() back until a message says that the load of all is over.
             let only_teardown_is_left = setup_turns::only_teardown_is_left(&awaited);
 
-            if runners.iter().any(RunnerState::is_overloaded) && !self.run.is_trial() {
-                warn_once(progress::OVERLOAD_WARNING);
+            if runners.iter().any(RunnerState::is_overloaded) {
+                self.tell(Event::Overloaded);
             }
-            if let Some(warning) = memory_notes::warning_of_many_series(runners) {
+            if let Some(warning) = memory_notes::warning_of_many_series(&self.outcome.runners) {
                 warn_once(warning);
             }
             self.show_activity(since_start);
@@ -136,8 +135,7 @@ impl<P: Backend> StageRun<'_, P> {
             self.show_progress(&progress::countdown(-since_start), LOG_INTERVAL);
         } else {
             let are_reports_current = self.are_reports_current;
-            let activity = Activity::Running { since_start, are_reports_current };
-            (self.progress_hook)(&self.outcome, activity);
+            self.tell(Event::Running { since_start, are_reports_current });
         }
     }
 
@@ -185,11 +183,8 @@ impl<P: Backend> StageRun<'_, P> {
         }
     }
 
-    /// Prints the start time, except with `--find-limit`, which would repeat the line for each of its runs.
     pub(super) fn say_start_time(&mut self) {
-        if let Some(plan) = &self.outcome.plan
-            && !self.run.is_trial()
-        {
+        if let Some(plan) = &self.outcome.plan {
             let start_at = plan.start_at.to_rfc3339_opts(SecondsFormat::Millis, true);
             let ready = plan.runners;
             // `status` may look at only some of a run's Jobs.
@@ -200,9 +195,9 @@ impl<P: Backend> StageRun<'_, P> {
                 &mut self.run.has_advised_split,
             );
             let starts = if self.outcome.is_old { "started" } else { "starts" };
-            self.say(&format!("{starts} at {start_at} with {ready} of {wanted}"));
+            self.tell(Event::Routine(&format!("{starts} at {start_at} with {ready} of {wanted}")));
             if let Some(line) = about_offsets {
-                self.say(&line);
+                self.tell(Event::Routine(&line));
             }
         }
     }

@@ -6,7 +6,8 @@
 //! 2. `follow` follows the runners until they end, or until the `brake` of `--stop-if-missed` stops them.
 //! 3. `after_test` tells the runners the verdict, and waits for the end of their scripts, or for their next test.
 //!
-//! A [`Backend`] hides where the runners are.
+//! A [`Backend`] hides where the runners are. The coordinator prints nothing: it logs its warnings, and tells a
+//! [`ProgressHook`] all else.
 
 mod absences;
 mod after_test;
@@ -33,17 +34,12 @@ use std::time::Duration;
 
 use chrono::TimeDelta;
 use model::{AfterK6, Error, Outcome, Results};
-use program::terminal::erase_block;
 use program::warn_once;
 use protocol::{Message, Published, RunnerName};
-#[cfg(not(test))]
-use screen::Progress;
 use tokio::time::{Instant, timeout};
 
 use absences::Absences;
 use clocks::runners_time::RunnersTime;
-#[cfg(test)]
-use simulation::SilentProgress as Progress;
 use start::runner_slots::RunnerSlots;
 
 pub use after_test::CONTAINER_EXIT_TIMEOUT;
@@ -64,19 +60,40 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long runners may take to stop after teardown(): 20 s for k6 (the agent's --grace), and 6 s to report it.
 pub const STOP_TIMEOUT: Duration = Duration::from_secs(26);
 
-/// Called after each poll of the runners. It shows the running test, on the terminal and in the HTML report.
-pub type ProgressHook = Box<dyn FnMut(&Outcome, Activity)>;
+/// Learns what happens in a stage, in order to show it.
+pub type ProgressHook = Box<dyn FnMut(&Outcome, Event)>;
 
-/// What a stage is doing.
 #[derive(Debug, Clone, Copy)]
-pub enum Activity<'a> {
-    /// Its runners are getting ready, waiting for the start time, or stopping. The terminal already shows this line.
-    Waiting(&'a str),
+pub enum Event<'a> {
+    /// The runners are getting ready, waiting for the start time, or stopping.
+    Waiting {
+        line: &'a str,
+        /// The same without what earlier lines have said, because a log keeps them all.
+        line_for_log: &'a str,
+        log_every: Duration,
+    },
     Running {
         since_start: TimeDelta,
         /// See [`Snapshot::is_current`].
         are_reports_current: bool,
     },
+    /// The load is over, and this line says what the result waits for.
+    Finishing(&'a str),
+    /// The last of the events above no longer holds.
+    WaitOver,
+    /// A line about something that has happened.
+    News(&'a str),
+    /// A line that any run of this test has, such as its start time.
+    Routine(&'a str),
+    /// A runner's k6 has `--quiet`.
+    Quiet,
+    /// A runner's k6 cannot write its samples in time.
+    Overloaded,
+    /// This many runners are told to stop, after a signal.
+    Stopping(usize),
+    /// They are killed, after another signal.
+    Killing,
+    Ended,
 }
 
 /// One stage of a [`Run`], while it is started and followed.
@@ -199,7 +216,7 @@ impl<'a, P: Backend> StageRun<'a, P> {
         };
         // A signal that came too late to abort anything still means that the user is waiting.
         self.run.is_cancelled |= self.run.stopped_at.is_some() && self.outcome.error.is_none();
-        erase_block();
+        self.tell(Event::WaitOver);
     }
 
     /// The runners that were taken away, and that Kubernetes may replace.
@@ -212,8 +229,8 @@ impl<'a, P: Backend> StageRun<'a, P> {
         replaced.map(|runner| runner.name.clone()).collect()
     }
 
-    pub fn end(self) -> EndedStage {
-        progress::print_errors_of_script(&self.outcome);
+    pub fn end(mut self) -> EndedStage {
+        self.tell(Event::Ended);
         EndedStage {
             was_stopped_after_test: self.was_stopped_after_test(),
             verdict: self.published.verdict,
@@ -223,41 +240,25 @@ impl<'a, P: Backend> StageRun<'a, P> {
         }
     }
 
-    /// Awaits `waiting`, unless a signal such as Ctrl-C arrives.
-    ///
-    /// `line`: what the terminal shows in the meantime.
+    /// Awaits `waiting`, unless a signal such as Ctrl-C arrives. `line` says what it is.
     pub async fn wait_unless_stopped(&mut self, line: &str, waiting: impl Future<Output = ()>) {
-        if !self.hides_progress() {
-            let line_of_stage = self.outcome.with_stage(line);
-            let log_every = Duration::ZERO;
-            self.run.progress.show(&line_of_stage, log_every);
-        }
+        self.tell(Event::Finishing(line));
         self.run
             .unless_cancelled(&self.outcome, async |_backend| waiting.await)
             .await;
-        erase_block();
+        self.tell(Event::WaitOver);
     }
 
-    /// Shows what the stage waits for, on the terminal and through the progress hook. On a terminal, each line replaces the
-    /// previous one. In a log, the lines are at least `log_every` apart.
+    fn tell(&mut self, event: Event) {
+        (self.progress_hook)(&self.outcome, event);
+    }
+
     fn show_progress(&mut self, line: &str, log_every: Duration) {
-        let line_of_stage = self.outcome.with_stage(line);
-        if !self.hides_progress() {
-            self.run.progress.show(&line_of_stage, log_every);
-        }
-        (self.progress_hook)(&self.outcome, Activity::Waiting(line));
+        self.tell(Event::Waiting { line, line_for_log: line, log_every });
     }
 
-    fn hides_progress(&self) -> bool {
-        hides_progress(&self.outcome, self.run.is_trial())
-    }
-
-    /// Prints a line that stays on the terminal, unless the terminal shows the output of a single local runner's k6.
     fn say(&mut self, line: &str) {
-        if self.outcome.shows_k6 {
-            return;
-        }
-        self.run.progress.say(&self.outcome.with_stage(line));
+        self.tell(Event::News(line));
     }
 
     /// Publishes a message for this stage. A timeout is not an error: the caller sees at the next poll that the message
@@ -269,14 +270,6 @@ impl<'a, P: Backend> StageRun<'a, P> {
         }
         Ok(())
     }
-}
-
-/// Whether standard error gets no progress of this stage.
-pub fn hides_progress(outcome: &Outcome, is_trial: bool) -> bool {
-    // The many trials of a search would fill a log with progress lines.
-    let is_trial_in_log = is_trial && !screen::can_draw_block();
-    // With a single local runner, the terminal shows k6's own progress.
-    is_trial_in_log || outcome.shows_k6
 }
 
 /// Measures how long a condition has been true without interruption.

@@ -5,13 +5,12 @@ use std::time::Duration;
 use clap::{Args, Command, FromArgMatches};
 use model::{Error, RunnerState, Stage, Status};
 use program::Signals;
-use program::terminal::erase_block;
 use protocol::Published;
 
 use crate::follow::LAST_REPORT_TIMEOUT;
 use crate::poll_runners::sleep_until_next_poll;
 use crate::{
-    Backend, CONTAINER_EXIT_TIMEOUT, ConditionTimer, ProgressHook, Quorum, Run, RunSettings,
+    Backend, CONTAINER_EXIT_TIMEOUT, ConditionTimer, Event, ProgressHook, Quorum, Run, RunSettings,
     StageOptions, StageRun, StageStart, progress,
 };
 
@@ -55,7 +54,7 @@ impl<P: Backend> Onlooker<P> {
 impl<P: Backend> WatchedStage<'_, P> {
     pub async fn watch(&mut self) -> Result<WatchEnd, Error> {
         let end = self.follow().await;
-        erase_block();
+        self.stage.tell(Event::WaitOver);
         end
     }
 

@@ -5,13 +5,12 @@ use std::time::Duration;
 use model::{
     Error, LOST_AFTER, RENEWALS_UNTIL_LOST, ReportedMetrics, RunnerState, Status, Waiting,
 };
-use program::units::counted;
 use protocol::RunMessage;
 use tokio::time::{Instant, sleep};
 use tracing::info;
 
 use crate::clocks::runners_time::MAX_WRITE_TIME;
-use crate::{Backend, POLL_INTERVAL, STOP_TIMEOUT, StageRun, machine_now};
+use crate::{Backend, Event, POLL_INTERVAL, STOP_TIMEOUT, StageRun, machine_now};
 
 /// If waiting for `POLL_INTERVAL` takes longer than this, this process was suspended, for example on a sleeping laptop.
 const SUSPENDED_AFTER: Duration = Duration::from_secs(3);
@@ -86,7 +85,7 @@ impl<P: Backend> StageRun<'_, P> {
             .flat_map(|runner| &runner.report)
             .any(|report| report.is_quiet)
         {
-            screen::forbid_block();
+            self.tell(Event::Quiet);
         }
         if self.outcome.is_start_only() {
             // A poll before the plan was known may have listed the runners, which would now seem to report no numbers.
@@ -170,12 +169,7 @@ impl<P: Backend> StageRun<'_, P> {
             }
         }
         if stopping > 0 {
-            let runners = counted(stopping, "runner");
-            let mut line = format!("stopping {runners}, then teardown()");
-            if screen::is_interactive() {
-                line += "; press Ctrl-C again to stop immediately";
-            }
-            self.run.progress.say(&line);
+            self.tell(Event::Stopping(stopping));
         }
         self.run
             .notify_in_background(RunMessage::Abort(self.run.settings.reason_after_signal.clone()));
@@ -183,7 +177,7 @@ impl<P: Backend> StageRun<'_, P> {
 
     /// Makes each runner kill k6, after another signal.
     fn kill_runners(&mut self) {
-        self.run.progress.say("killing them now");
+        self.tell(Event::Killing);
         self.run.notify_in_background(RunMessage::Kill);
     }
 }

@@ -4,14 +4,9 @@ use std::collections::HashSet;
 use std::time::Duration;
 
 use chrono::TimeDelta;
-use model::{GroupedRunners, Outcome, RunnerState, Status, Waiting};
-use program::terminal::print_error_line;
+use model::{GroupedRunners, RunnerState, Status, Waiting};
 use program::units::counted;
 use protocol::{Published, StartPlan, exit};
-
-const MAX_ERRORS_OF_SCRIPT: usize = 5;
-pub const OVERLOAD_WARNING: &str = "a runner is overloaded: k6 cannot write its samples in time, so live metrics and \
-    abortOnFail are late, and the test ends early if memory gets short. Use more runners, with less load on each, or --start-only";
 
 /// Progress until tminus publishes the plan with the start time:
 ///
@@ -75,22 +70,6 @@ pub fn status_of_stage(stage: &str, published: &Published, runners: &[RunnerStat
         all.add(runner, status_in_stage(runner, published.plan.as_ref()));
     }
     format!("{stage}: {course}; {}", all.lines().join("; "))
-}
-
-/// Prints the errors that have ended runners, in the script's own words. They may be secret, so no result has them.
-pub fn print_errors_of_script(outcome: &Outcome) {
-    let mut runners = GroupedRunners::default();
-    for runner in &outcome.runners {
-        if let Some(report) = &runner.report
-            && let Some(error) = &report.end.error_of_script
-            && !outcome.shows_k6
-        {
-            runners.add(runner, error);
-        }
-    }
-    for line in runners.lines().iter().take(MAX_ERRORS_OF_SCRIPT) {
-        print_error_line(format_args!("error: {line}"));
-    }
 }
 
 fn status_in_stage(runner: &RunnerState, plan: Option<&StartPlan>) -> String {

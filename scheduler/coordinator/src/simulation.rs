@@ -30,16 +30,6 @@ use modelled_cluster::{Cluster, Connection, Test};
 /// Longer than any wait of the coordinator.
 const MAX_HISTORY: Duration = Duration::from_secs(30 * 60);
 
-/// Replaces the progress lines, which the test harness would not hide.
-#[derive(Default)]
-pub struct SilentProgress {}
-
-impl SilentProgress {
-    pub fn show(&mut self, _line: &str, _log_every: Duration) {}
-
-    pub fn say(&mut self, _line: &str) {}
-}
-
 #[derive(Parser)]
 #[command(args_override_self = true)]
 struct Options {

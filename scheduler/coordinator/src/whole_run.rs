@@ -7,7 +7,7 @@ use program::{Signals, warn_once};
 use protocol::{Message, RunMessage, RunnerName, StageName};
 use tokio::time::{Instant, timeout};
 
-use crate::{ANSWER_TIMEOUT, Backend, Progress, Publishing, RunSettings};
+use crate::{ANSWER_TIMEOUT, Backend, Publishing, RunSettings};
 
 /// How long to try to tell waiting runners that they will not start. The API server may be unreachable.
 const ABORT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -23,7 +23,6 @@ pub struct Run<P> {
     pub(crate) stopped_at: Option<Instant>,
     /// Whether a signal has arrived after the load, so that nothing may delay the result any longer.
     pub(crate) is_cancelled: bool,
-    pub(crate) progress: Progress,
     /// Whether an abort was already forwarded to the runners of all clusters, which is needed only once.
     pub(crate) has_forwarded_abort: bool,
     /// Whether a stage has advised `--split`, which the others need not repeat.
@@ -51,7 +50,6 @@ impl<P: Backend> Run<P> {
             signals,
             stopped_at: None,
             is_cancelled: false,
-            progress: Progress::default(),
             has_forwarded_abort: false,
             has_advised_split: false,
         }

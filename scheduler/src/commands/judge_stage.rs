@@ -13,13 +13,15 @@ use results::{
     judge,
 };
 
+use crate::live_view;
+
 /// Evaluates the stored reports of a stage that is over, without showing or writing its result.
 pub async fn judge_again(
     run: &mut Run<impl Backend>,
     options: &ResultOptions,
     start: &StageStart,
 ) -> (Summary, EndedStage) {
-    let mut stage = StageRun::new(run, start.clone(), Box::new(|_outcome, _activity| {}));
+    let mut stage = StageRun::new(run, start.clone(), live_view::hook_without_numbers());
     stage.start_and_follow().await;
     stage.mark_as_current();
     let mut summary =

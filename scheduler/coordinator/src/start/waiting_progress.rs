@@ -7,7 +7,7 @@ use model::{RunnerState, Status, Waiting};
 
 use crate::start::gathering::Gathering;
 use crate::start::quorum::QuorumDecision;
-use crate::{Backend, StageRun, progress};
+use crate::{Backend, Event, StageRun, progress};
 
 /// The progress line appears only after this time, because it is not needed if all runners are ready at once.
 const SHOW_PROGRESS_AFTER: Duration = Duration::from_secs(1);
@@ -23,13 +23,6 @@ impl<P: Backend> StageRun<'_, P> {
             return;
         }
         let runners = &self.outcome.runners;
-        // A terminal shows only the newest line, but a log keeps them all.
-        let said = if screen::can_draw_block() {
-            &HashSet::new()
-        } else {
-            &gathering.shown_obstacles
-        };
-        let mut line = progress::line_before_plan(runners, self.run.settings.quorum.wanted, said);
         // Ask as if the wait for the last runners had just begun, so that `Wait` means that more may become ready.
         let minimum_ready_for = Duration::ZERO;
         let decision = self.run.settings.quorum.decide(runners, minimum_ready_for);
@@ -39,6 +32,7 @@ impl<P: Backend> StageRun<'_, P> {
             return;
         }
         let may_become_ready = decision == QuorumDecision::Wait;
+        let mut times = String::new();
         // A log gets a new line only if the text has changed, so add a time that changes every minute. Some build
         // servers end a job that prints nothing for ten minutes.
         if gathering.waited > SHOW_TIME_LEFT_AFTER && may_become_ready {
@@ -48,15 +42,19 @@ impl<P: Backend> StageRun<'_, P> {
                 .options
                 .max_wait
                 .saturating_sub(gathering.waited);
-            line += &format!("; waiting {}", progress::time_left(left));
+            times += &format!("; waiting {}", progress::time_left(left));
         }
         if self.is_queued {
-            line += &format!("; {} min so far", gathering.queued_for.as_secs() / 60);
+            times += &format!("; {} min so far", gathering.queued_for.as_secs() / 60);
         }
+        let wanted = self.run.settings.quorum.wanted;
+        let line = progress::line_before_plan(runners, wanted, &HashSet::new()) + &times;
+        let for_log =
+            progress::line_before_plan(runners, wanted, &gathering.shown_obstacles) + &times;
         // Log a new obstacle at once, because the user may have to fix it.
         let has_new_obstacle = gathering.note_obstacles(runners);
         let log_every = if has_new_obstacle { Duration::ZERO } else { LOG_INTERVAL };
-        self.show_progress(&line, log_every);
+        self.tell(Event::Waiting { line: &line, line_for_log: &for_log, log_every });
     }
 }
 
