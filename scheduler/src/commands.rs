@@ -11,6 +11,7 @@ mod judge_stage;
 mod local;
 mod run;
 mod run_so_far;
+mod sequel;
 mod setup;
 mod stage_result;
 mod stages;
@@ -18,6 +19,7 @@ mod start;
 mod status;
 mod stored_run;
 mod suite;
+mod waits;
 mod without_wait;
 
 pub use self::compare::compare;

@@ -3,9 +3,8 @@
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
-use std::time::Duration;
 
-use coordinator::{CONTAINER_EXIT_TIMEOUT, Quorum, Run, RunSettings, StageOptions, TrialHooks};
+use coordinator::{Quorum, Run, RunSettings, StageOptions, TrialHooks};
 use futures_util::future::join_all;
 use kubernetes::jobs::{Jobs, Member};
 use kubernetes::{JobAddress, WatchedJob, job_objects};
@@ -21,13 +20,9 @@ use super::job_end::{END_JOB_TIMEOUT, end_jobs, ends_shown_by_pods};
 use super::run_so_far::RunSoFar;
 use super::stages::{RunEnd, start_stages};
 use super::stored_run::StoredRun;
+use super::waits::Waits;
 use super::without_wait::check_without_wait;
 use crate::cli::{SharingOptions, TestOptions};
-
-/// How long to wait for a missing Job by default. A pipeline may create the Job and start `tminus` at the same time.
-const MISSING_JOB_TIMEOUT: Duration = Duration::from_secs(30);
-/// The search for a Job ends this long before `--max-wait` does, so that the error names the Job.
-const TIME_TO_GIVE_UP: Duration = Duration::from_secs(1);
 
 /// Which Jobs and test stages (warm-ups and the main test) to start, and how.
 pub struct JobStart {
@@ -94,11 +89,7 @@ pub async fn start_jobs(mut start: JobStart, mut signals: Signals) -> Result<Run
     let target = Observation::start(&start.target, &clusters).await;
     let stored_run = StoredRun::from_jobs(&jobs, start.runners, &start.options, start.sharing);
     jobs.keep_finished_jobs();
-    let longest_pause = if start.options.given.has("max-wait") {
-        CONTAINER_EXIT_TIMEOUT.max(start.options.stage.max_wait)
-    } else {
-        CONTAINER_EXIT_TIMEOUT
-    };
+    let longest_pause = Waits::new(&start.options).after_last_test;
     let run_settings = RunSettings {
         options: start.options.stage,
         quorum,
@@ -229,25 +220,18 @@ async fn read_stored_run(
 
 /// Waits until these Jobs exist.
 async fn connect(jobs: &[JobAddress], start: &JobStart) -> Result<Vec<Member>, Error> {
-    let max_wait = start.options.stage.max_wait;
-    // With the default of `--max-wait`, a mistyped name would go unnoticed for too long.
-    let waits_longer = start.options.given.has("max-wait") && max_wait > MISSING_JOB_TIMEOUT;
-    let wait_for_job = if waits_longer {
-        max_wait - TIME_TO_GIVE_UP
-    } else {
-        MISSING_JOB_TIMEOUT
-    };
+    let waits = Waits::new(&start.options);
     let mut names: Vec<&str> = jobs.iter().map(|job| job.name.as_str()).collect();
     // A Job has the same name in each cluster.
     names.dedup();
     let line_while_waiting = || format!("still waiting for the Job {}", names.join(", "));
     let connections = jobs
         .iter()
-        .map(|job| WatchedJob::connect(job, wait_for_job));
+        .map(|job| WatchedJob::connect(job, waits.for_missing_job));
     // A long wait prints this line every minute.
     let connecting = with_signs_of_life(join_all(connections), line_while_waiting);
-    let Ok(results) = timeout(max_wait, connecting).await else {
-        return Err(Error::TimedOut(max_wait));
+    let Ok(results) = timeout(waits.for_runners, connecting).await else {
+        return Err(Error::TimedOut(waits.for_runners));
     };
 
     let mut members = Vec::new();

@@ -3,7 +3,7 @@
 use std::rc::Rc;
 
 use compare::history::History;
-use coordinator::{Backend, EndedStage, Others, Run, StageRun, StageStart, WaitFor};
+use coordinator::{Backend, EndedStage, Run, StageRun, StageStart, WaitFor};
 use model::{AfterK6, Error, Outcome, Stage, StageKind};
 use observe::Observation;
 use program::terminal::print_error_line;
@@ -14,14 +14,12 @@ use results::{
 
 use super::before_load::{check_gates, requirements};
 use super::judge_stage::{judge_again, judge_stage};
+use super::sequel::{Sequel, accepts_failure, were_runners_stopped};
 use super::stage_result::{
     Extras, Place, StageEnding, StageResult, results_directory, write_files,
 };
 use super::suite::Suite;
 use crate::live_view;
-
-const ADVICE_ON_THRESHOLDS: &str = "To let a warm-up miss its thresholds, give its k6 --no-thresholds, or see \
-    docs/baked-image.md#a-warm-up-that-may-miss-its-thresholds";
 
 /// How a run ended.
 pub struct RunEnd {
@@ -161,15 +159,7 @@ pub async fn start_stages(
         }
     }
     if let Some(ended) = stopped_by {
-        let last = not_started(run, last_stage, &earlier);
-        let unshown = UnshownRun {
-            earlier,
-            last,
-            suite: None,
-            was_cut_short: true,
-            is_failure_accepted: false,
-        };
-        return Ok((unshown, ended));
+        return Ok((cut_short(run, last_stage, earlier), ended));
     }
 
     let is_main_test = last_stage.kind == StageKind::Main;
@@ -179,17 +169,39 @@ pub async fn start_stages(
         WaitFor::AllStarted
     };
     let start = StageStart { at: fixed_start, wait_for, ..start_of(last_stage) };
-    let (first_test, ended) = run_stage(run, options, &start, &earlier, target).await?;
+    run_last_stage(run, options, &start, target, earlier).await
+}
+
+async fn run_last_stage(
+    run: &mut Run<impl Backend>,
+    options: &ResultOptions,
+    start: &StageStart,
+    target: &Observation,
+    earlier: Vec<Rc<Summary>>,
+) -> Result<(UnshownRun, EndedStage), Error> {
+    let (first_test, ended) = run_stage(run, options, start, &earlier, target).await?;
     let (last, ended, suite) =
-        run_further_tests(run, options, last_stage, first_test, ended, target).await?;
+        run_further_tests(run, options, &start.stage, first_test, ended, target).await?;
+    let is_main_test = start.stage.kind == StageKind::Main;
     let was_cut_short = if is_main_test {
         were_runners_stopped(&ended.outcome)
     } else {
-        !can_go_on(run, &ended, &last.summary).await
+        end_earlier_stage(run, &ended, &last.summary).await != Sequel::NextStage
     };
-    let is_failure_accepted =
-        !is_main_test && run.settings().options.on_failure == Some(Others::Continue);
+    let is_failure_accepted = !is_main_test && accepts_failure(run);
     Ok((UnshownRun { earlier, last, suite, was_cut_short, is_failure_accepted }, ended))
+}
+
+/// A run that never came to its `last` stage.
+fn cut_short(run: &Run<impl Backend>, last: &Stage, earlier: Vec<Rc<Summary>>) -> UnshownRun {
+    let last = not_started(run, last, &earlier);
+    UnshownRun {
+        earlier,
+        last,
+        suite: None,
+        was_cut_short: true,
+        is_failure_accepted: false,
+    }
 }
 
 /// Runs the tests that follow `test` in its container. Returns the last one, with its suite if there were several.
@@ -237,52 +249,19 @@ async fn run_earlier_stage(
     let (result, ended) = run_stage(run, options, start, &[], target).await?;
     let summary = Rc::new(result.show(options, Place::Earlier));
     earlier.push(summary.clone());
-    let goes_on = can_go_on(run, &ended, &summary).await;
-    Ok((!goes_on).then_some(ended))
+    let sequel = end_earlier_stage(run, &ended, &summary).await;
+    Ok((sequel != Sequel::NextStage).then_some(ended))
 }
 
-fn were_runners_stopped(outcome: &Outcome) -> bool {
-    outcome.error.is_some() || outcome.aborted_for.is_some()
-}
-
-/// Whether the next stage can start after this one. If not, the runners learn that here, unless they know it.
-async fn can_go_on(run: &Run<impl Backend>, ended: &EndedStage, summary: &Summary) -> bool {
-    let has_missed_threshold = summary.verdict() == Verdict::Failed(ExitReason::ThresholdFailed);
-    let has_failed = has_missed_threshold
-        || run.have_too_many_failed(ended)
-        || !ended.outcome.refusals().is_empty();
-    let is_failure_accepted = run.settings().options.on_failure == Some(Others::Continue);
-    // The stage of `--warm-up` has no command of its own, and ignores ordinary thresholds anyway.
-    let is_users_stage = ended.outcome.kind != StageKind::AddedWarmUp;
-    if has_missed_threshold && is_users_stage && !is_failure_accepted {
-        print_error_line(ADVICE_ON_THRESHOLDS);
-    }
-    if were_runners_stopped(&ended.outcome) {
-        return false;
-    }
-    if run.is_cancelled() {
-        // This command may exit now, and no pod must be left waiting for the next stage.
-        run.abort(run.settings().reason_after_signal.clone()).await;
-    }
-    if !has_failed || is_failure_accepted {
-        return true;
-    }
-    let why = format!("stage {} failed, so no other stage starts", summary.stage);
-    // No option lets a pod go on after a failed init container.
-    let has_command_failed = ended
-        .after_k6
-        .iter()
-        .any(|(_runner, after)| matches!(after, AfterK6::Failed(_) | AfterK6::Refused(_)));
-    let have_pods_failed =
-        ended.outcome.is_in_cluster && (has_command_failed || ended.outcome.is_start_only());
-    let advice = if have_pods_failed {
-        ""
-    } else {
-        ". To continue anyway: --on-failure continue"
-    };
-    print_error_line(format_args!("{why}{advice}"));
-    run.abort(why).await;
-    false
+async fn end_earlier_stage(
+    run: &Run<impl Backend>,
+    ended: &EndedStage,
+    summary: &Summary,
+) -> Sequel {
+    let sequel = Sequel::new(run, ended, summary);
+    sequel.tell_user(run, ended, summary);
+    sequel.tell_runners(run).await;
+    sequel
 }
 
 /// Runs one stage, from the start of its agents to their end.
