@@ -1,10 +1,13 @@
 //! Keeps runners from overwriting each other's files. Those of `tminus local` write parts. Others cannot join any, so
 //! they refuse to share a file of samples.
 
-use std::fs::{File, TryLockError};
+use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use nix::errno::Errno;
+use nix::fcntl::{FcntlArg, fcntl};
+use nix::libc;
 use nix::unistd::geteuid;
 use program::k6_command::is_file;
 use program::k6_log::BEFORE_HANDLE_SUMMARY;
@@ -88,7 +91,7 @@ impl LoadTest {
             let Ok(file) = File::options().append(true).open(path) else {
                 continue;
             };
-            if let Err(TryLockError::WouldBlock) = file.try_lock() {
+            if try_lock(&file).is_err_and(|error| matches!(error, Errno::EAGAIN | Errno::EACCES)) {
                 let name = if options.is_local() { "the runner's name" } else { "$(HOSTNAME)" };
                 return Err(EndReason::Usage(format!(
                     "another runner writes its samples to {path} too, and they would overwrite each other: put \
@@ -99,4 +102,16 @@ impl LoadTest {
         }
         Ok(())
     }
+}
+
+/// Locks one byte far beyond the file's end. SMB enforces locks, so one on the whole file would keep k6 from writing.
+fn try_lock(file: &File) -> nix::Result<()> {
+    let byte = libc::flock {
+        l_type: libc::F_WRLCK as libc::c_short,
+        l_whence: libc::SEEK_SET as libc::c_short,
+        l_start: 1 << 62,
+        l_len: 1,
+        l_pid: 0,
+    };
+    fcntl(file, FcntlArg::F_OFD_SETLK(&byte)).map(drop)
 }
