@@ -77,6 +77,11 @@ pub fn render(stored: &StoredBuilds) -> io::Result<Vec<u8>> {
     writer.into_inner().map_err(|error| error.into_error())
 }
 
+/// Whether a file begins as those of [`render`] do.
+pub fn is_rendered(content: &[u8]) -> bool {
+    content.starts_with(FIRST_HEADINGS.join(",").as_bytes())
+}
+
 impl Headings {
     /// Adds the heading if it is new.
     fn position(&mut self, label: &str, column: &Column) -> usize {
