@@ -217,7 +217,9 @@ fn no_load_holds_just_because_the_thresholds_are_unknown() {
         "#!/bin/sh\n[ \"$1\" = archive ] && echo not here >&2 && exit 1\nexec '{}' \"$@\"\n",
         k6().display()
     );
-    for (runners, expected) in [(1, "does not hold even"), (2, "`k6 archive` failed: not here")] {
+    for (runners, expected) in
+        [(1, "does not hold even"), (2, "`k6 archive` failed: an error in k6's log")]
+    {
         let local = Local::default();
         let wrapper = local.directory.path().join("bin/k6");
         fs::remove_file(&wrapper).unwrap();

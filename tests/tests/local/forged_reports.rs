@@ -62,7 +62,8 @@ fn no_name_ends_the_scheduler_or_forges_a_line() {
     let results = run.directory.path().join("results");
     let with_files = ["--results", results.to_str().unwrap()];
     let output = run.result(&with_files).ends_with(0);
-    let json = run.result(&["--output", "json"]).ends_with(0);
+    // The result has been delivered, so it does not pass again.
+    let json = run.result(&["--output", "json"]).ends_with(78);
     let status = run.status().ends_with(0);
     for printed in [&output, &json, &status] {
         assert!(!printed.contains("##vso[") && !printed.contains('\u{1b}'), "{printed}");

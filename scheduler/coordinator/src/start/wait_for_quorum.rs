@@ -146,7 +146,7 @@ mod tests {
             let removed = fixtures::not_started("a", exit::INTERRUPTED, "stopped by SIGTERM");
             Ok(Snapshot {
                 runners: vec![removed],
-                published: Published::default(),
+                published: Published { max_wait: Some(Duration::ZERO), ..Published::default() },
                 is_current: true,
                 is_queued: Instant::now() < self.queued_until,
             })
