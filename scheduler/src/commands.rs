@@ -1,6 +1,7 @@
 //! The program's commands, each in the file of its name. The other files contain code that several commands share.
 
 mod abort;
+mod agenda;
 mod before_load;
 mod build_row;
 mod compare;
@@ -19,7 +20,6 @@ mod start;
 mod status;
 mod stored_run;
 mod suite;
-mod waits;
 mod without_wait;
 
 pub use self::compare::compare;

@@ -24,16 +24,16 @@ use stage_lines::{fitting_line, hides_progress, print_event};
 const LOG_INTERVAL: Duration = Duration::from_secs(30);
 const LOG_ALERT_INTERVAL: Duration = Duration::from_secs(10);
 
-/// A search repeats the same failures in each of its trials, and tells of them only once.
-static NEWS_OF_SEARCH: LazyLock<Mutex<ToldNews>> = LazyLock::new(Mutex::default);
+/// The many runs of one command repeat the same failures, which it tells of only once.
+static NEWS_OF_ALL_RUNS: LazyLock<Mutex<ToldNews>> = LazyLock::new(Mutex::default);
 
 #[derive(Default)]
 struct Screens {
     page: Option<LivePage>,
     progress: Progress,
     told_news: ToldNews,
-    /// Such as `trial 3`. None outside a search.
-    trial: Option<String>,
+    /// What the run is called, if it is one of many.
+    title: Option<String>,
     /// Whether the user's command gets k6's log, which has the failures and errors.
     is_in_command: bool,
     has_printed_path: bool,
@@ -48,16 +48,11 @@ pub fn progress_hook(
     target: &Observation,
     is_in_command: bool,
 ) -> ProgressHook {
-    let trial = run
-        .settings()
-        .trial_hooks
-        .as_ref()
-        .map(|hooks| hooks.title());
     let screens = Screens {
         page: directory.map(|directory| LivePage::new(directory, target.clone())),
         progress: Progress::after_a_line(),
         told_news: ToldNews::default(),
-        trial,
+        title: run.settings().caller.title.clone(),
         is_in_command,
         has_printed_path: false,
     };
@@ -77,9 +72,9 @@ pub fn hook_without_numbers() -> ProgressHook {
 }
 
 fn hook_of(mut screens: Screens, mut test: LiveTest) -> ProgressHook {
-    let trial = screens.trial.clone();
+    let title = screens.title.clone();
     Box::new(move |outcome, event| {
-        print_event(outcome, event, trial.is_some());
+        print_event(outcome, event, title.is_some());
         match event {
             Event::Waiting { line, line_for_log, .. } => {
                 screens.update_page(outcome, || vec![fitting_line(line, line_for_log).to_owned()]);
@@ -87,7 +82,7 @@ fn hook_of(mut screens: Screens, mut test: LiveTest) -> ProgressHook {
             Event::Running { since_start, are_reports_current } => {
                 screens.show(&test.update(
                     outcome,
-                    trial.as_deref(),
+                    title.as_deref(),
                     since_start,
                     are_reports_current,
                 ));
@@ -108,7 +103,7 @@ impl Screens {
             page.add_news(problems.iter().chain(&about_runners));
         }
         self.update_page(view.outcome, || [vec![log_line(view)], alerts.clone()].concat());
-        if hides_progress(view.outcome, self.trial.is_some()) {
+        if hides_progress(view.outcome, self.title.is_some()) {
             return;
         }
         let shown_problems = if self.is_in_command { &[][..] } else { &problems };
@@ -119,10 +114,10 @@ impl Screens {
     }
 
     fn new_problems(&mut self, outcome: &Outcome) -> Vec<News> {
-        if self.trial.is_none() {
+        if self.title.is_none() {
             return self.told_news.new_problems(outcome);
         }
-        let mut told = lock(&NEWS_OF_SEARCH);
+        let mut told = lock(&NEWS_OF_ALL_RUNS);
         told.new_problems(outcome)
     }
 

@@ -75,7 +75,8 @@ impl<P: Backend> StageRun<'_, P> {
     /// Those that are still running, although neither `--tests` nor a final `sleep` shows that their tests are over.
     fn containers_that_may_run_test(&self) -> Vec<(RunnerName, String)> {
         let is_counted = self.run.settings.options.tests.is_some();
-        if is_counted || !self.outcome.is_main_test() || self.run.is_trial() {
+        let is_only_test = self.run.settings.caller.no_further_tests.is_some();
+        if is_counted || is_only_test || !self.outcome.is_main_test() {
             return Vec::new();
         }
         let mut running = self
@@ -98,8 +99,8 @@ impl<P: Backend> StageRun<'_, P> {
     pub(super) fn rule_for_further_tests(&self) -> FurtherTests {
         FurtherTests::Refused(if !self.outcome.is_main_test() {
             Refusal::BeforeMainTest
-        } else if self.run.is_trial() {
-            Refusal::InSearch
+        } else if let Some(refusal) = self.run.settings.caller.no_further_tests {
+            refusal
         } else if !self.run.backend.is_single_job() {
             Refusal::SeveralJobs
         } else if self.start.wait_for == WaitFor::AllStarted {

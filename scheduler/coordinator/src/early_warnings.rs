@@ -40,7 +40,7 @@ impl<P: Backend> StageRun<'_, P> {
             Decision::WaitForSetupTime | Decision::RunSetup => self.check_test(),
             Decision::WaitForMessages | Decision::Publish => {
                 self.check_test()?;
-                self.check_load_of_trial()
+                self.ask_supervisor()
             }
         }
     }
@@ -73,10 +73,9 @@ impl<P: Backend> StageRun<'_, P> {
         Ok(())
     }
 
-    /// Fails if the runners would generate another load than `--find-limit` has asked for.
-    fn check_load_of_trial(&self) -> Result<(), Error> {
-        match &self.run.settings.trial_hooks {
-            Some(trial_hooks) => trial_hooks.check_runners(&self.outcome),
+    fn ask_supervisor(&self) -> Result<(), Error> {
+        match &self.run.settings.caller.supervisor {
+            Some(supervisor) => supervisor.check_runners(&self.outcome),
             None => Ok(()),
         }
     }
@@ -93,7 +92,10 @@ impl<P: Backend> StageRun<'_, P> {
             static SAID: Once = Once::new();
             SAID.call_once(|| self.say(note));
         }
-        if let Some(run) = self.outcome.kind.added_run(self.run.is_trial())
+        if let Some(run) = self
+            .outcome
+            .kind
+            .added_run(self.run.settings.caller.ends_after_k6)
             && self
                 .outcome
                 .runners
@@ -110,7 +112,6 @@ impl<P: Backend> StageRun<'_, P> {
         if !self.run.settings.options.no_interleave
             && let Some(note) = interleave::note_on_bursts(&self.outcome.runners)
         {
-            // Only once, because this is the same in each trial of `--find-limit`.
             warn_once(note);
         }
     }

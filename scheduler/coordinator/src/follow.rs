@@ -103,7 +103,7 @@ impl<P: Backend> StageRun<'_, P> {
                 warn_once(warning);
             }
             self.show_activity(since_start);
-            self.abort_if_search_has_seen_enough();
+            self.abort_if_supervisor_asks();
             if only_teardown_is_left {
                 let is_message_published = self.published.tear_down;
                 if !is_message_published {
@@ -174,10 +174,9 @@ impl<P: Backend> StageRun<'_, P> {
         Ok(())
     }
 
-    /// Aborts this run if it is a trial, and the `--find-limit` search asks for that.
-    fn abort_if_search_has_seen_enough(&self) {
-        if let Some(trial_hooks) = &self.run.settings.trial_hooks
-            && let Some(reason) = trial_hooks.reason_to_stop(&self.outcome.runners)
+    fn abort_if_supervisor_asks(&self) {
+        if let Some(supervisor) = &self.run.settings.caller.supervisor
+            && let Some(reason) = supervisor.reason_to_stop(&self.outcome.runners)
         {
             self.run.notify_in_background(RunMessage::Abort(reason));
         }

@@ -46,7 +46,9 @@ pub use after_test::CONTAINER_EXIT_TIMEOUT;
 pub use backend::{Backend, Messages, Publishing, Snapshot};
 pub use clocks::machine_time::machine_now;
 pub use onlooker::{Onlooker, WatchEnd, WatchedStage};
-pub use run_settings::{Requirements, RunSettings, StageStart, TrialHooks, WaitFor};
+pub use run_settings::{
+    CallerSettings, Requirements, RunSettings, StageStart, Supervisor, WaitFor,
+};
 pub use stage_options::{Others, StageOptions};
 pub use start::quorum::Quorum;
 pub use whole_run::{EndedStage, Run};

@@ -1,21 +1,22 @@
 //! What a command tells the coordinator: once for the whole run, and then for each stage.
 
 use std::collections::BTreeSet;
+use std::fmt::Debug;
 use std::rc::Rc;
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 use model::{Error, Outcome, RunnerState, Stage};
-use protocol::StageSettings;
+use protocol::{Refusal, StageSettings};
 
 use crate::{CONTAINER_EXIT_TIMEOUT, Quorum, STOPPED_BY_SIGNAL, StageOptions};
 
 /// What applies to all stages of a run. It never changes.
+#[derive(Clone)]
 pub struct RunSettings {
     pub options: StageOptions,
     pub quorum: Quorum,
-    /// `None` unless the run is a trial of `--find-limit`.
-    pub trial_hooks: Option<Rc<dyn TrialHooks>>,
+    pub caller: CallerSettings,
     /// What a later scheduler needs in order to give the same verdict. It is stored with each stage.
     pub stored_run: Option<String>,
     /// The main test's settings, to hand over to the runners. None if this program starts their agents itself.
@@ -31,7 +32,7 @@ impl RunSettings {
         Self {
             options,
             quorum,
-            trial_hooks: None,
+            caller: CallerSettings::default(),
             stored_run: None,
             for_runners: None,
             reason_after_signal: STOPPED_BY_SIGNAL.to_owned(),
@@ -40,11 +41,24 @@ impl RunSettings {
     }
 }
 
-/// The hooks with which `--find-limit` controls a *trial*: one of its runs, with part of the script's load.
-pub trait TrialHooks {
-    /// Such as `trial 3`.
-    fn title(&self) -> String;
+/// The settings of a caller that runs a test for a purpose of its own. By default, a run stands for itself.
+#[derive(Debug, Clone, Default)]
+pub struct CallerSettings {
+    /// What the run is called, if it is one of many.
+    pub title: Option<String>,
+    /// Whether the result goes to the caller alone: it is not shown, passed to handleSummary(), or marked as delivered.
+    pub takes_result: bool,
+    /// Whether a test that fails is to leave its Job successful.
+    pub expects_failure: bool,
+    /// Whether the runners' commands should skip what follows the main test's k6.
+    pub ends_after_k6: bool,
+    /// Why no further test may follow the main test.
+    pub no_further_tests: Option<Refusal>,
+    pub supervisor: Option<Rc<dyn Supervisor>>,
+}
 
+/// Can refuse the start of a stage, and end it early.
+pub trait Supervisor: Debug {
     /// Called when the runners are ready. An error prevents the start.
     fn check_runners(&self, outcome: &Outcome) -> Result<(), Error>;
 

@@ -68,11 +68,6 @@ impl<P: Backend> Run<P> {
         &self.settings
     }
 
-    /// Whether this run is one of the trials of `--find-limit`.
-    pub fn is_trial(&self) -> bool {
-        self.settings.trial_hooks.is_some()
-    }
-
     pub fn is_cancelled(&self) -> bool {
         self.is_cancelled
     }
@@ -159,7 +154,7 @@ impl<P: Backend> Run<P> {
         // After an error, a later command either fails as well, or gets a result that this one has not had.
         if outcome.is_main_test()
             && outcome.error.is_none()
-            && !self.is_trial()
+            && !self.settings.caller.takes_result
             && !self
                 .publish_patiently(&outcome.stage, Message::Delivered)
                 .await

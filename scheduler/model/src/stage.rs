@@ -33,10 +33,10 @@ impl StageKind {
     }
 
     /// None if the user's command is meant to run to its end in such a stage.
-    pub fn added_run(self, is_trial: bool) -> Option<AddedRun> {
+    pub fn added_run(self, ends_after_k6: bool) -> Option<AddedRun> {
         match self {
             Self::AddedWarmUp => Some(AddedRun::WarmUp),
-            Self::Main if is_trial => Some(AddedRun::Trial),
+            Self::Main if ends_after_k6 => Some(AddedRun::Trial),
             _ => None,
         }
     }

@@ -1,7 +1,7 @@
 //! The options that `tminus start`, `tminus run` and `tminus local` have in common.
 
 use clap::Args;
-use coordinator::StageOptions;
+use coordinator::{CallerSettings, StageOptions};
 use model::{Error, check};
 use protocol::{LoadPart, StageSettings};
 use report::ADVICE_ON_DROPS;
@@ -32,6 +32,8 @@ pub struct TestOptions {
     /// The fraction of the script's load to generate, set by `--find-limit` for each trial. `None` for the full load.
     #[arg(skip)]
     pub part_of_load: Option<LoadPart>,
+    #[arg(skip)]
+    pub caller: CallerSettings,
 }
 
 impl TestOptions {

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use compare::history::History;
 use compare::{Baseline, chosen_runs, is_in_suite, left_out};
-use coordinator::{Backend, Requirements, Run};
-use model::{Error, Stage, StageKind, check, on_file};
+use coordinator::{Backend, Requirements, Run, StageStart};
+use model::{Error, StageKind, check, on_file};
 use observe::Observation;
 use program::units::counted;
 use protocol::{MAX_TESTS, StageName};
@@ -60,12 +60,13 @@ pub fn check_writable(directory: &OutputDirectory, option: &str) -> Result<(), E
 pub fn check_gates(
     run: &Run<impl Backend>,
     options: &ResultOptions,
-    stages: &[Stage],
+    starts: &[StageStart],
     target: &Observation,
 ) -> Result<(), Error> {
     check_target_thresholds(options, target.is_wanted())?;
     let wanted_tests = run.settings().options.tests;
-    let most_tests = if run.backend().is_single_job() && !run.is_trial() {
+    let is_only_test = run.settings().caller.no_further_tests.is_some();
+    let most_tests = if run.backend().is_single_job() && !is_only_test {
         MAX_TESTS
     } else {
         1
@@ -79,10 +80,13 @@ pub fn check_gates(
     )?;
     // Agents that others have started may have a cut of their own.
     let cut_of_agents = run.backend().starts_agents().then_some(Duration::ZERO);
-    match stages.iter().find(|stage| stage.kind == StageKind::Main) {
+    match starts
+        .iter()
+        .find(|start| start.stage.kind == StageKind::Main)
+    {
         Some(main) => check_baselines(
             options,
-            Some(&main.name),
+            Some(&main.stage.name),
             options.skip_first.or(cut_of_agents),
             Some(run.settings().options.start_only),
         ),

@@ -11,7 +11,6 @@ use std::time::Duration;
 use chrono::Utc;
 use compare::history::{BuildRecord, History, RunId};
 use compare::{Baselines, compare_limit, runs_needed};
-use coordinator::TrialHooks;
 use futures_util::FutureExt;
 use model::Error;
 use program::terminal::{print_error_line, print_json};
@@ -65,13 +64,11 @@ struct Trials<RunTest> {
 
 /// Searches for the highest load that the target sustains.
 ///
-/// `run_test`: runs the whole test once, as without `--find-limit`. Its arguments are
-/// - the options of this trial,
-/// - the hooks through which the search can reject the run's runners or stop the run early,
-/// - the name of a directory for this trial's logs and results.
+/// `run_test`: runs the whole test once, as without `--find-limit`. It gets the options of this trial, and the name
+/// of a directory for its logs and results.
 pub async fn find_limit(
     options: SearchOptions,
-    run_test: impl AsyncFn(TestOptions, Rc<dyn TrialHooks>, &str) -> Result<RunEnd, Error>,
+    run_test: impl AsyncFn(TestOptions, &str) -> Result<RunEnd, Error>,
 ) -> Result<Search, Error> {
     check_baselines_of_search(&options.test.result, output::search_json::STAGE)?;
     if options.test.result.min_load.is_some() {
@@ -111,7 +108,7 @@ pub async fn find_limit(
 
 impl<RunTest> Trials<RunTest>
 where
-    RunTest: AsyncFn(TestOptions, Rc<dyn TrialHooks>, &str) -> Result<RunEnd, Error>,
+    RunTest: AsyncFn(TestOptions, &str) -> Result<RunEnd, Error>,
 {
     /// Runs trials until the search is over. Fails if not even the first one could run.
     async fn run_all(&mut self) -> Result<SearchEnding, Error> {
@@ -155,7 +152,7 @@ where
     ) -> Result<Option<SearchEnding>, Error> {
         let number = self.search.trials.len() + 1;
         let began = Instant::now();
-        // The run gets this as its hooks, and records in it what the runners report about the script.
+        // The run gets this as its supervisor, and records in it what the runners report about the script.
         let trial = Rc::new(TrialRun::new(number, part));
         let name = format!("trial-{number:02}");
         let end = match self.run_test_once(&trial, &name).await {
@@ -254,10 +251,11 @@ where
             *results = results.join(name);
         }
         options.part_of_load = Some(trial.part);
+        options.caller = trial.settings();
         trial
             .has_added_threshold
             .set(!options.result.thresholds.is_empty());
-        let end_or_error = (self.run_test)(options, trial.clone(), name).await;
+        let end_or_error = (self.run_test)(options, name).await;
         // `--at` sets only the first trial's start time.
         self.options.test.stage.at = None;
         let end = end_or_error?;

@@ -2,9 +2,8 @@
 //! test with several scripts or clusters has several, whose runners all start together.
 
 use std::collections::BTreeMap;
-use std::rc::Rc;
 
-use coordinator::{Quorum, Run, RunSettings, StageOptions, TrialHooks};
+use coordinator::{EndedStage, Quorum, Run, RunSettings, StageOptions};
 use futures_util::future::join_all;
 use kubernetes::jobs::{Jobs, Member};
 use kubernetes::{JobAddress, WatchedJob, job_objects};
@@ -14,13 +13,14 @@ use program::Signals;
 use program::signs_of_life::with_signs_of_life;
 use program::terminal::print_error_line;
 use protocol::StageName;
+use results::ResultOptions;
 use tokio::time::timeout;
 
+use super::agenda::{Agenda, Waits};
 use super::job_end::{END_JOB_TIMEOUT, end_jobs, ends_shown_by_pods};
 use super::run_so_far::RunSoFar;
-use super::stages::{RunEnd, start_stages};
+use super::stages::{RunEnd, UnshownRun, start_stages};
 use super::stored_run::StoredRun;
-use super::waits::Waits;
 use super::without_wait::check_without_wait;
 use crate::cli::{SharingOptions, TestOptions};
 
@@ -39,72 +39,82 @@ pub struct JobStart {
     pub options: TestOptions,
     /// What to observe of the system under test.
     pub target: ObserveOptions,
-    /// The hooks with which `--find-limit` controls a trial. `None` for an ordinary run.
-    pub trial_hooks: Option<Rc<dyn TrialHooks>>,
     /// Why the run was aborted, if a signal stops this program.
     pub reason_after_signal: String,
 }
 
 /// Waits until the Jobs exist, starts their stages, and ends each Job that does not end by itself.
 pub async fn start_jobs(mut start: JobStart, mut signals: Signals) -> Result<RunEnd, Error> {
-    let mut jobs = tokio::select! {
-        connected = connect_to_whole_run(&mut start) => connected?,
+    let (mut jobs, agenda) = tokio::select! {
+        connected = connect_with_agenda(&mut start) => connected?,
         _signal = signals.next() => return Err(Error::Aborted(start.reason_after_signal)),
     };
+    let clusters = observed_clusters(&jobs).await?;
+    let target = Observation::start(&start.target, &clusters).await;
+    jobs.keep_finished_jobs();
+    let mut run = Run::new(jobs, agenda.settings.clone(), signals);
+    let (ended, last_followed) = start_stages(&mut run, &agenda, &target).await?;
+    Ok(end_run(&mut run, &agenda, ended, &last_followed, &start.options.result).await)
+}
+
+/// Connects to the Jobs, and decides what this command is to do with them.
+async fn connect_with_agenda(start: &mut JobStart) -> Result<(Jobs, Agenda), Error> {
+    let jobs = connect_to_whole_run(start).await?;
     let stages = choose_stages(&start.stages, jobs.stages()?)?;
     let names_main_test =
         !start.stages.is_empty() && stages.iter().any(|stage| stage.kind == StageKind::Main);
     if names_main_test && !start.wait {
         check_without_wait(&start.options, &start.target)?;
     }
+    let settings = run_settings(start, &jobs)?;
+    let mut agenda = Agenda::new(settings, &start.options.result, stages, start.wait);
+    if start.is_created_by_others {
+        let so_far = RunSoFar::read(&jobs).await?;
+        let first = &agenda.starts[0].stage;
+        if !so_far.has_main_test_started() {
+            so_far.check_for_earlier_end(&jobs)?;
+            jobs.check_settings(
+                &start
+                    .options
+                    .settings_to_hand_over(start.sharing, agenda.settings.quorum.wanted),
+            )?;
+            so_far.warn_of_unstarted_stage(first, &jobs);
+        }
+        agenda.started_by_others = so_far.started_before(first);
+        agenda.was_delivered = so_far.was_delivered();
+    }
+    Ok((jobs, agenda))
+}
+
+fn run_settings(start: &JobStart, jobs: &Jobs) -> Result<RunSettings, Error> {
+    let JobStart { options, runners, sharing, .. } = start;
     let mut pods_at_once = 0;
     for member in jobs.members() {
         let job = &member.watched.job;
         job_objects::warn_of_surprises(job);
         pods_at_once += job_objects::pods_at_once(job);
     }
+    let wanted_runners = runners.unwrap_or(pods_at_once);
+    Ok(RunSettings {
+        options: options.stage.clone(),
+        quorum: Quorum::new(&options.stage, wanted_runners)?,
+        caller: options.caller.clone(),
+        stored_run: Some(StoredRun::from_jobs(jobs, *runners, options, *sharing).to_json()),
+        for_runners: Some(options.settings_to_hand_over(*sharing, wanted_runners)),
+        reason_after_signal: start.reason_after_signal.clone(),
+        longest_pause: Waits::new(options).after_last_test,
+    })
+}
 
-    let wanted_runners = start.runners.unwrap_or(pods_at_once);
-    // The quorum decides when enough runners are ready to start.
-    let quorum = Quorum::new(&start.options.stage, wanted_runners)?;
-    let settings = start
-        .options
-        .settings_to_hand_over(start.sharing, wanted_runners);
-    let mut started_by_others = Vec::new();
-    let mut was_delivered = false;
-    if start.is_created_by_others {
-        let so_far = tokio::select! {
-            so_far = RunSoFar::read(&jobs) => so_far?,
-            _signal = signals.next() => return Err(Error::Aborted(start.reason_after_signal)),
-        };
-        if !so_far.has_main_test_started() {
-            so_far.check_for_earlier_end(&jobs)?;
-            jobs.check_settings(&settings)?;
-            so_far.warn_of_unstarted_stage(&stages[0], &jobs);
-        }
-        started_by_others = so_far.started_before(&stages[0]);
-        was_delivered = so_far.was_delivered();
-    }
-    let clusters = observed_clusters(&jobs).await?;
-    let target = Observation::start(&start.target, &clusters).await;
-    let stored_run = StoredRun::from_jobs(&jobs, start.runners, &start.options, start.sharing);
-    jobs.keep_finished_jobs();
-    let longest_pause = Waits::new(&start.options).after_last_test;
-    let run_settings = RunSettings {
-        options: start.options.stage,
-        quorum,
-        trial_hooks: start.trial_hooks,
-        stored_run: Some(stored_run.to_json()),
-        for_runners: Some(settings),
-        reason_after_signal: start.reason_after_signal,
-        longest_pause,
-    };
-    let mut run = Run::new(jobs, run_settings, signals);
-    let options = &start.options.result;
-    let (mut ended, last_followed) =
-        start_stages(&mut run, options, &started_by_others, &stages, start.wait, &target).await?;
+/// Shows the result, and ends the Jobs if the run is over.
+async fn end_run(
+    run: &mut Run<Jobs>,
+    agenda: &Agenda,
+    mut ended: UnshownRun,
+    last_followed: &EndedStage,
+    options: &ResultOptions,
+) -> RunEnd {
     let outcome = &last_followed.outcome;
-
     if let Some(Error::Silent(_) | Error::LoginExpired | Error::NotStopped) = &outcome.error {
         // The runners stopped reporting (`Silent`), or did not confirm an abort (`NotStopped`). They may still be
         // generating load, so leave the Job running.
@@ -114,23 +124,23 @@ pub async fn start_jobs(mut start: JobStart, mut signals: Signals) -> Result<Run
              to get its result: tminus start{to_find} --wait\n\
              to abort it: tminus abort{to_find}"
         ));
-        return Ok(ended.show(options));
+        return ended.show(options);
     }
     // The user may have started only the stages before the main test.
-    let has_followed_main_test = start.wait && ended.last.summary.kind == StageKind::Main;
+    let has_followed_main_test = agenda.wait && ended.last.summary.kind == StageKind::Main;
     let is_run_over = has_followed_main_test || ended.was_cut_short;
     if is_run_over && outcome.error.is_some() {
         // The error alone decides the verdict, and a pipeline that was cancelled has no time to wait for the pods.
         let end = ended.show(options);
         run.backend_mut().let_jobs_expire().await;
-        end_jobs(&mut run, &last_followed).await;
-        return Ok(end);
+        end_jobs(run, last_followed).await;
+        return end;
     }
     if is_run_over {
-        end_jobs(&mut run, &last_followed).await;
-        ended.add_ends_of_commands(ends_shown_by_pods(run.backend(), &last_followed));
+        end_jobs(run, last_followed).await;
+        ended.add_ends_of_commands(ends_shown_by_pods(run.backend(), last_followed));
     }
-    if was_delivered {
+    if agenda.was_delivered {
         ended.fail_as_delivered();
     }
     let end = ended.show(options);
@@ -140,7 +150,7 @@ pub async fn start_jobs(mut start: JobStart, mut signals: Signals) -> Result<Run
         }
         run.backend_mut().let_jobs_expire().await;
     }
-    Ok(end)
+    end
 }
 
 /// The clusters of these Jobs, each only once.
@@ -184,7 +194,7 @@ async fn connect_to_whole_run(start: &mut JobStart) -> Result<Jobs, Error> {
     // Without `--wait`, there is no verdict.
     if start.wait {
         let all_options = start.options.given.with_stored(&stored_run.options)?;
-        start.options = all_options.test;
+        start.options = TestOptions { caller: start.options.caller.clone(), ..all_options.test };
         start.target = all_options.target;
     }
     stored_run.pass_on_start_only(&mut start.options)?;

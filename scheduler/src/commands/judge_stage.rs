@@ -93,8 +93,8 @@ async fn target_activity(
     }
     target.recording().has_missed_start = stage.outcome().was_under_way;
     let activity = target.activity(&test_period);
-    if stage.run().is_trial() {
-        // The log does not show a trial's result, so its notes would go unseen.
+    if stage.run().settings().caller.takes_result {
+        // The log does not show this result, so its notes would go unseen.
         for note in &activity.notes {
             warn_once(report::target_note_text(note));
         }

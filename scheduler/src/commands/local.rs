@@ -13,11 +13,10 @@ use std::cell::Cell;
 use std::ffi::OsString;
 use std::io::ErrorKind;
 use std::path::PathBuf;
-use std::rc::Rc;
 use std::{env, fs};
 
 use chrono::Local;
-use coordinator::{Quorum, Run, RunSettings, TrialHooks};
+use coordinator::{Quorum, Run, RunSettings};
 use model::{Error, check};
 use observe::Observation;
 use program::Signals;
@@ -26,11 +25,12 @@ use program::posing::mistake_with_container;
 use results::{ExitReason, OutputDirectory, Verdict};
 use search::Search;
 
+use super::agenda::Agenda;
 use super::before_load::{check_directories, check_target_thresholds};
 use super::build_row::end_with_error;
 use super::find_limit::{SearchOptions, find_limit};
 use super::stages::{RunEnd, start_stages};
-use crate::cli::{CommandRuns, LocalOptions, name_of_test};
+use crate::cli::{CommandRuns, LocalOptions, TestOptions, name_of_test};
 use crate::machine::{Machine, check_before_start, print_log_directory};
 use command_directory::CommandDirectory;
 use command_once::run_command_once;
@@ -119,16 +119,12 @@ async fn run_test(options: LocalOptions, directory: &OutputDirectory) -> Result<
         print_log_directory(runner_count, directory);
         return Ok(TestResult::Search(Box::new(search(options, precision, directory).await?)));
     }
-    let end = run_stages(options, directory, None).await?;
+    let end = run_stages(options, directory).await?;
     Ok(TestResult::Run(Box::new(end)))
 }
 
 /// Runs the warm-up if there is one, and then the main test.
-async fn run_stages(
-    options: LocalOptions,
-    directory: &OutputDirectory,
-    trial_hooks: Option<Rc<dyn TrialHooks>>,
-) -> Result<RunEnd, Error> {
+async fn run_stages(options: LocalOptions, directory: &OutputDirectory) -> Result<RunEnd, Error> {
     let stages = options.stages();
     let reads_input = options.scripts()?[0].command.iter().any(|word| word == "-");
     check(
@@ -138,15 +134,15 @@ async fn run_stages(
     let quorum = Quorum::new(&options.test.stage, runner_count(&options)?)?;
     let signals = Signals::listen();
     let machine = Machine::for_local(&options, directory)?;
-    let settings = RunSettings { trial_hooks, ..RunSettings::new(options.test.stage, quorum) };
-    let mut run = Run::new(machine, settings, signals);
+    let TestOptions { stage, result, caller, .. } = options.test;
+    let settings = RunSettings { caller, ..RunSettings::new(stage, quorum) };
     let wait_for_end = true;
+    let agenda = Agenda::new(settings, &result, stages, wait_for_end);
+    let mut run = Run::new(machine, agenda.settings.clone(), signals);
     // `--observe` needs a cluster.
     let no_target = Observation::default();
-    let result_options = &options.test.result;
-    let (ended, _last_followed) =
-        start_stages(&mut run, result_options, &[], &stages, wait_for_end, &no_target).await?;
-    Ok(ended.show(result_options))
+    let (ended, _last_followed) = start_stages(&mut run, &agenda, &no_target).await?;
+    Ok(ended.show(&result))
 }
 
 /// `--find-limit`: runs the test repeatedly. `directory` gets a subdirectory for each run's logs.
@@ -164,10 +160,10 @@ async fn search(
     // Only the first run warms up.
     let warm_up = Cell::new(options.before.warm_up.clone());
     // `find_limit` calls the closure for each run of the test, with the `TestOptions` for that run.
-    find_limit(search_options, async |test, trial_hooks, name_of_run| {
+    find_limit(search_options, async |test, name_of_run| {
         let mut options_of_run = LocalOptions { test, ..options.clone() };
         options_of_run.before.warm_up = warm_up.take();
-        run_stages(options_of_run, &directory.join(name_of_run), Some(trial_hooks)).await
+        run_stages(options_of_run, &directory.join(name_of_run)).await
     })
     .await
 }

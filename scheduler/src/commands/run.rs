@@ -5,7 +5,7 @@ use std::rc::Rc;
 use std::{env, fs};
 
 use chrono::Utc;
-use coordinator::{Quorum, STOPPED_BY_SIGNAL, StageOptions, TrialHooks};
+use coordinator::{Quorum, STOPPED_BY_SIGNAL, StageOptions};
 use kube::Client;
 use kubernetes::manifest::{Manifest, Package, ScriptFile};
 use kubernetes::{ClusterOptions, JobAddress};
@@ -111,8 +111,7 @@ async fn run_manifests(
         return Ok(ExitReason::Aborted);
     }
     test.print_created()?;
-    let trial_hooks = None;
-    let end = test.start(signals, trial_hooks).await?;
+    let end = test.start(signals).await?;
     Ok(end.verdict().reason())
 }
 
@@ -132,7 +131,7 @@ async fn search(
     let is_first_run = Cell::new(true);
 
     // `find_limit` calls this for each run of the test, and changes some of the user's `TestOptions` for it.
-    let run_test = async |test: TestOptions, hooks: Rc<dyn TrialHooks>, _name_of_run: &str| {
+    let run_test = async |test: TestOptions, _name_of_run: &str| {
         // Listen before `prepare`, or a Ctrl-C during it would be missed: the search already catches signals, so
         // they no longer kill this process.
         let mut signals = Signals::listen();
@@ -150,7 +149,7 @@ async fn search(
             test.print_created()?;
             is_first_run.set(false);
         }
-        test.start(signals, Some(hooks)).await
+        test.start(signals).await
     };
     Ok(find_limit(search_options, run_test).await?.exit_reason())
 }
@@ -350,12 +349,8 @@ impl LoadTest {
     }
 
     /// Starts the runners, and waits until they finish.
-    async fn start(
-        self,
-        signals: Signals,
-        trial_hooks: Option<Rc<dyn TrialHooks>>,
-    ) -> Result<RunEnd, Error> {
-        let is_run_of_search = trial_hooks.is_some();
+    async fn start(self, signals: Signals) -> Result<RunEnd, Error> {
+        let is_run_of_search = self.options.test.part_of_load.is_some();
         let addresses: Vec<_> = self
             .jobs
             .iter()
@@ -376,7 +371,6 @@ impl LoadTest {
             sharing: SharingOptions::default(),
             options: self.options.test,
             target: self.options.target,
-            trial_hooks,
             reason_after_signal: STOPPED_BY_SIGNAL.to_owned(),
         };
         let ended = start_jobs(start, signals).await;

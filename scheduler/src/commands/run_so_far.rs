@@ -8,8 +8,8 @@ use program::warn_once;
 use protocol::Published;
 use protocol::clean::first_clean_line;
 
+use super::agenda::StartedStage;
 use super::job_end::command_to_delete;
-use super::stages::StartedStage;
 
 pub struct RunSoFar {
     /// All of the Jobs' stages, with their messages.

@@ -26,8 +26,8 @@ pub struct StageResult {
 pub enum StageEnding {
     /// An earlier stage has failed.
     NotStarted,
-    /// `--find-limit` writes and prints the results of its trials itself.
-    Trial,
+    /// The caller takes the result.
+    Taken,
     /// It was the last test of a suite, and has been shown as such.
     Shown,
     Followed(Box<Extras>),
@@ -77,7 +77,7 @@ impl StageResult {
     ) -> Summary {
         let Self { mut summary, ending, .. } = self;
         match ending {
-            StageEnding::Trial | StageEnding::Shown => {}
+            StageEnding::Taken | StageEnding::Shown => {}
             StageEnding::NotStarted => {
                 let mut pages = write_files(&summary, options);
                 if let Place::Last { earlier } = place {

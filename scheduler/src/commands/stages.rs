@@ -12,6 +12,7 @@ use results::{
     ExitReason, Finding, ResultOptions, Summary, Verdict, metrics_for_script, summarize_not_started,
 };
 
+use super::agenda::{Agenda, StartedStage};
 use super::before_load::{check_gates, requirements};
 use super::judge_stage::{judge_again, judge_stage};
 use super::sequel::{Sequel, accepts_failure, were_runners_stopped};
@@ -64,15 +65,6 @@ pub struct UnshownRun {
     is_failure_accepted: bool,
 }
 
-/// A stage that another command has started. It counts for the verdict as if this one had.
-pub struct StartedStage {
-    pub stage: Stage,
-    /// Whether that command has followed it to its end, and shown its result.
-    pub was_judged: bool,
-    /// Whether the run was aborted before the next stage started.
-    pub has_ended_run: bool,
-}
-
 impl UnshownRun {
     pub fn add_ends_of_commands(&mut self, ends: Vec<(RunnerName, AfterK6)>) {
         match &mut self.suite {
@@ -114,62 +106,52 @@ impl UnshownRun {
 /// Starts stages one after another, and stops after the first one that goes wrong. Shows the results of all but the last.
 /// Also returns the last stage that was followed.
 ///
-/// `wait`: whether to follow the main test's runners to their end. Those of earlier stages are always followed.
-///
 /// `target`: records what the system under test does, for `--observe` and `--prometheus`.
 pub async fn start_stages(
     run: &mut Run<impl Backend>,
-    options: &ResultOptions,
-    started_by_others: &[StartedStage],
-    stages: &[Stage],
-    wait: bool,
+    agenda: &Agenda,
     target: &Observation,
 ) -> Result<(UnshownRun, EndedStage), Error> {
-    let wanted_tests = options.wanted_tests.or(run.settings().options.tests);
-    let options = &ResultOptions { wanted_tests, ..options.clone() };
-    check_gates(run, options, stages, target)?;
-    let start_of = |stage: &Stage| StageStart {
-        requirements: requirements(options, wait),
-        ..StageStart::new(stage.clone())
-    };
+    let options = &agenda.options;
+    let (last, before_last) = agenda.starts.split_last().expect("a run has a stage");
+    check_gates(run, options, &agenda.starts, target)?;
     let mut earlier = Vec::new();
     // The stage after which no other can start.
     let mut stopped_by = None;
-    for StartedStage { stage, was_judged, has_ended_run } in started_by_others {
-        let start = start_of(stage);
-        if *was_judged {
-            let (summary, ended) = judge_again(run, options, &start).await;
-            // The other command has decided whether the run goes on after a failure.
-            stopped_by = (summary.verdict().has_failed() && *has_ended_run).then_some(ended);
-            earlier.push(Rc::new(summary));
-        } else {
-            stopped_by = run_earlier_stage(run, options, &start, target, &mut earlier).await?;
-        }
+    for started in &agenda.started_by_others {
+        stopped_by = take_over_stage(run, agenda, started, target, &mut earlier).await?;
     }
-
-    // `--at` is for the first stage that this command starts.
-    let mut fixed_start = run.settings().options.at;
-    let (last_stage, earlier_stages) = stages.split_last().expect("a run has a stage");
-    for stage in earlier_stages {
+    for start in before_last {
         if stopped_by.is_none() {
-            let start = StageStart { at: fixed_start.take(), ..start_of(stage) };
-            stopped_by = run_earlier_stage(run, options, &start, target, &mut earlier).await?;
-        } else if !run.is_trial() {
-            write_files(&not_started(run, stage, &earlier).summary, options).print();
+            stopped_by = run_earlier_stage(run, options, start, target, &mut earlier).await?;
+        } else if !agenda.settings.caller.takes_result {
+            write_files(&not_started(run, &start.stage, &earlier).summary, options).print();
         }
     }
-    if let Some(ended) = stopped_by {
-        return Ok((cut_short(run, last_stage, earlier), ended));
+    match stopped_by {
+        Some(ended) => Ok((cut_short(run, &last.stage, earlier), ended)),
+        None => run_last_stage(run, options, last, target, earlier).await,
     }
+}
 
-    let is_main_test = last_stage.kind == StageKind::Main;
-    let wait_for = if wait || !is_main_test {
-        WaitFor::AllEnded
-    } else {
-        WaitFor::AllStarted
-    };
-    let start = StageStart { at: fixed_start, wait_for, ..start_of(last_stage) };
-    run_last_stage(run, options, &start, target, earlier).await
+/// Adds the result of another command's stage to `earlier`. Returns the stage if no other can start.
+async fn take_over_stage(
+    run: &mut Run<impl Backend>,
+    agenda: &Agenda,
+    started: &StartedStage,
+    target: &Observation,
+    earlier: &mut Vec<Rc<Summary>>,
+) -> Result<Option<EndedStage>, Error> {
+    let requirements = requirements(&agenda.options, agenda.wait);
+    let start = StageStart { requirements, ..StageStart::new(started.stage.clone()) };
+    if !started.was_judged {
+        return run_earlier_stage(run, &agenda.options, &start, target, earlier).await;
+    }
+    let (summary, ended) = judge_again(run, &agenda.options, &start).await;
+    // The other command has decided whether the run goes on after a failure.
+    let has_ended_run = summary.verdict().has_failed() && started.has_ended_run;
+    earlier.push(Rc::new(summary));
+    Ok(has_ended_run.then_some(ended))
 }
 
 async fn run_last_stage(
@@ -301,8 +283,8 @@ async fn run_stage(
     if !ended.outcome.is_in_suite() {
         summary.add_ends_of_commands(&ended.after_k6);
     }
-    if run.is_trial() {
-        return Ok((StageResult { summary, ending: StageEnding::Trial, has_further_test }, ended));
+    if run.settings().caller.takes_result {
+        return Ok((StageResult { summary, ending: StageEnding::Taken, has_further_test }, ended));
     }
     let extras = Extras {
         history: history_for_saving.filter(|_| summary.has_numbers() && !is_in_history),
@@ -350,8 +332,8 @@ async fn call_handle_summaries(
 /// The result of a stage that did not start because the last of the `earlier` ones failed.
 fn not_started(run: &Run<impl Backend>, stage: &Stage, earlier: &[Rc<Summary>]) -> StageResult {
     let outcome = run.outcome_before_start(stage);
-    let ending = if run.is_trial() {
-        StageEnding::Trial
+    let ending = if run.settings().caller.takes_result {
+        StageEnding::Taken
     } else {
         StageEnding::NotStarted
     };

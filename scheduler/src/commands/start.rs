@@ -9,6 +9,7 @@ use program::terminal::print_error_line;
 use protocol::StageName;
 use results::ExitReason;
 
+use super::agenda::Agenda;
 use super::before_load::{check_directories, check_directories_of_stages};
 use super::build_row::{end_with_error, subject_of_jobs};
 use super::job::{JobStart, end_unstarted_jobs, start_jobs};
@@ -83,7 +84,6 @@ async fn start_runners(options: StartOptions) -> Result<ExitReason, Error> {
         sharing: options.sharing,
         options: options.test,
         target: options.target,
-        trial_hooks: None,
         reason_after_signal: reason_after_signal(),
     };
     let started = start_jobs(start, signals).await;
@@ -128,13 +128,16 @@ async fn start_in_store(
         reason_after_signal: reason_after_signal(),
         ..RunSettings::new(test.stage, quorum)
     };
-    let mut run = Run::new(machine, settings, signals);
-    let no_target = Observation::default();
     // There is no Job that lists the runners' stages, so assume that they have none besides these.
     let stages = Stage::named(&stages);
-    let (mut ended, last_followed) =
-        start_stages(&mut run, &test.result, &[], &stages, options.wait, &no_target).await?;
-    if was_delivered {
+    let agenda = Agenda {
+        was_delivered,
+        ..Agenda::new(settings, &test.result, stages, options.wait)
+    };
+    let mut run = Run::new(machine, agenda.settings.clone(), signals);
+    let no_target = Observation::default();
+    let (mut ended, last_followed) = start_stages(&mut run, &agenda, &no_target).await?;
+    if agenda.was_delivered {
         ended.fail_as_delivered();
     }
     let end = ended.show(&test.result);

@@ -147,10 +147,10 @@ impl Machine {
 fn command_of_stage(
     command: &[OsString],
     stage: &Stage,
-    is_trial: bool,
+    ends_after_k6: bool,
 ) -> Result<Vec<OsString>, Error> {
     let mut words = command.to_vec();
-    if let Some(run) = stage.kind.added_run(is_trial) {
+    if let Some(run) = stage.kind.added_run(ends_after_k6) {
         let change = run
             .change_command(command)
             .map_err(|why| Error::Usage(why.to_owned()))?;

@@ -91,7 +91,7 @@ impl<P: Backend> StageRun<'_, P> {
             runner_for_teardown: setup_turns::choose_runner_for_teardown(runners),
             announces_teardown: self.start.wait_for == WaitFor::AllEnded,
             announces_verdict: scheduler_judges_thresholds && self.outcome.is_main_test(),
-            is_trial: self.run.is_trial(),
+            is_trial: self.run.settings.caller.expects_failure,
             is_start_only: self.run.settings.options.start_only,
             // Only the backend knows this.
             precedes_container: false,
@@ -110,8 +110,7 @@ impl<P: Backend> StageRun<'_, P> {
         let is_started_by_user = !self.run.backend.starts_agents();
         let is_single_local_runner = self.run.backend.has_single_runner()
             || (P::IS_ONE_MACHINE && is_started_by_user && self.outcome.runners.len() == 1);
-        // The runs of `--find-limit` do not show custom summaries.
-        waits_for_results && !self.run.is_trial() && !is_single_local_runner
+        waits_for_results && !self.run.settings.caller.takes_result && !is_single_local_runner
     }
 
     /// Sends the plan to the runners of all clusters, and returns it. If some of them cannot be reached, it fails early

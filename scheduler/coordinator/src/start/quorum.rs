@@ -6,7 +6,7 @@ use model::{Error, RunnerState, Status, Waiting, check};
 
 use crate::StageOptions;
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Quorum {
     /// The number of runners wanted. The stage starts at once when this many are ready.
     pub wanted: usize,

@@ -2,10 +2,11 @@
 //! of the script's load.
 
 use std::cell::Cell;
+use std::rc::Rc;
 
-use coordinator::TrialHooks;
+use coordinator::{CallerSettings, Supervisor};
 use model::{Error, Outcome, RunnerState, Status, check};
-use protocol::{ExitMeaning, LoadPart};
+use protocol::{ExitMeaning, LoadPart, Refusal};
 use report::finding_lists::{listed_line, problems};
 use results::{ExitReason, Finding, Obstacle, RunnerFinding, Summary};
 use search::RecoveryGoal;
@@ -50,16 +51,25 @@ impl TrialRun {
     pub fn until_recovered(number: usize, part: LoadPart, goal: RecoveryGoal) -> Self {
         Self { recovery_goal: Some(goal), ..Self::new(number, part) }
     }
-}
 
-impl TrialHooks for TrialRun {
-    fn title(&self) -> String {
-        match self.recovery_goal {
+    /// How this run differs from an ordinary one.
+    pub fn settings(self: &Rc<Self>) -> CallerSettings {
+        let title = match self.recovery_goal {
             Some(_) => format!("recovery from trial {}", self.number),
             None => format!("trial {}", self.number),
+        };
+        CallerSettings {
+            title: Some(title),
+            takes_result: true,
+            expects_failure: true,
+            ends_after_k6: true,
+            no_further_tests: Some(Refusal::InSearch),
+            supervisor: Some(self.clone()),
         }
     }
+}
 
+impl Supervisor for TrialRun {
     /// Rejects runners that would generate a different part of the load than `part`, and a test without thresholds,
     /// which would not show when a load is too high. Also records `has_arrival_rate` and `most_vus`.
     fn check_runners(&self, outcome: &Outcome) -> Result<(), Error> {
