@@ -168,13 +168,16 @@ impl Finished {
                 if let Some(planned) = planned {
                     // Each runner may start one more at the very end.
                     let most = planned + self.plan.runners as f64;
-                    let due = completed + hanging + number(&row["dropped"]);
+                    let dropped = number(&row["dropped"]);
+                    let due = completed + hanging + dropped;
                     assert!(due <= most, "{row}");
+                    // That one makes up for no dropped iteration.
+                    let least = if dropped > 0.0 { completed + dropped } else { 0.0 };
                     // What the target has left hanging is no load.
-                    script_completed += completed.min(planned);
+                    script_completed += completed.min(planned.max(least));
                     // The last iteration of a ramp is due just when its time is over, so k6 may not start it.
                     let optional = if scenario.is_ramping_rate() { copies as f64 } else { 0.0 };
-                    script_planned += due.clamp(planned - optional, planned);
+                    script_planned += due.clamp(planned - optional, planned).max(least);
                 }
             }
             all_completed += script_completed;

@@ -27,18 +27,24 @@ fn k6_without_archives() -> String {
 
 #[test]
 fn thresholds_are_evaluated_by_the_type_of_their_metric_or_fail() {
-    let unknown_type = "the thresholds on errors cannot be evaluated, because its type is unknown: no archives here";
+    let unknown_type = "the thresholds on errors cannot be evaluated, because its type is unknown: an error in k6's log";
     for (reads_archives, thresholds, code, expected) in [
         (true, "{ errors: ['rate<0.1'] }", 99, "errors rate<0.1"),
         (false, "{ errors: ['rate<=1'] }", 99, unknown_type),
-        (false, "{}", 0, "lacks errors, because the type is unknown: no archives here"),
+        (
+            false,
+            "{}",
+            0,
+            "lacks errors, because the type is unknown: an error in k6's log",
+        ),
     ] {
         let directory = TempDir::new().unwrap();
         let script = SCRIPT.replace("THRESHOLDS", thresholds);
         fs::write(directory.path().join("shop.js"), script).unwrap();
         let mut chosen_k6 = k6();
         if !reads_archives {
-            chosen_k6 = directory.path().join("k6");
+            fs::create_dir(directory.path().join("shims")).unwrap();
+            chosen_k6 = directory.path().join("shims/k6");
             write_program(&chosen_k6, k6_without_archives());
         }
         let mut command = Command::new(program("tminus"));

@@ -1,7 +1,7 @@
 //! What a script sees, prints and writes is the same as with plain k6.
 
 use std::fs::{self, File};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::thread;
 
@@ -317,10 +317,16 @@ fn an_archive_of_k6_is_run_like_its_script() {
     assert_eq!(lines_of_script(&plain_output), lines_of_script(&log));
 }
 
+/// A script at this path counts as k6, and not as a command around it.
+fn path_of_shim(directory: &Path) -> PathBuf {
+    fs::create_dir(directory.join("shims")).unwrap();
+    directory.join("shims/k6")
+}
+
 #[test]
 fn a_program_that_cannot_start_k6_says_why() {
     let directory = directory();
-    let broken_k6 = directory.path().join("k6");
+    let broken_k6 = path_of_shim(directory.path());
     write_program(&broken_k6, "#!/bin/sh\necho 'this machine has no licence' >&2\nexit 3\n");
 
     let script = script("script_environment/without-default.js");
@@ -332,7 +338,7 @@ fn a_program_that_cannot_start_k6_says_why() {
 #[test]
 fn a_switch_of_a_newer_k6_takes_no_value() {
     let directory = directory();
-    let newer_k6 = directory.path().join("k6");
+    let newer_k6 = path_of_shim(directory.path());
     // Adds a switch `--newer` to the real k6.
     let program = format!(
         r#"#!/bin/bash
