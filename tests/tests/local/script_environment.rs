@@ -332,7 +332,9 @@ fn a_program_that_cannot_start_k6_says_why() {
     let script = script("script_environment/without-default.js");
     let Measured { code, output, .. } = run_measured(&broken_k6, &script, &[], directory.path());
     assert_eq!(code, 3, "{output}");
-    assert!(output.contains("did not start: this machine has no licence"), "{output}");
+    // A line that is not in k6's format may be the script's, so it is not in the verdict.
+    assert!(output.contains("this machine has no licence"), "{output}");
+    assert!(output.contains("did not start: an error in k6's log"), "{output}");
 }
 
 #[test]

@@ -228,7 +228,7 @@ fn the_fault_of_a_script_is_the_code_of_the_run() {
         .arg("run")
         .arg(script("fails-in-setup.js"));
     let output = Process::start(&mut command).ends_with(107);
-    assert!(output.contains("no account"), "{output}");
+    assert!(output.contains("setup() failed: Error at fails-in-setup.js:2"), "{output}");
 }
 
 #[test]

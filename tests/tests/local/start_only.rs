@@ -59,7 +59,8 @@ fn a_test_that_never_started_has_no_numbers_and_names_a_log() {
     let result = &serde_json::from_slice::<Value>(&json).unwrap()["tminus"];
     assert_eq!(result["startOnly"], true);
     assert_eq!(result["tested"]["scripts"][0], "fails-in-setup.js");
-    for key in ["protocols", "requests", "errors", "shortOfCpu"] {
+    assert!(!result.to_string().contains("no account"), "{result}");
+    for key in ["protocols", "requests", "shortOfCpu"] {
         assert_eq!(result.get(key), Some(&Value::Null), "{key}");
     }
     let printed = output

@@ -94,7 +94,7 @@ fn its_failure_has_the_exit_code_of_k6(mode: Mode) {
 }
 
 fn its_error_and_that_of_setup_take_no_secrets_into_the_result(mode: Mode) {
-    let mut cases = vec![("", "//shop/?key=… for guest")];
+    let mut cases = vec![("", "Error at leaks-in-setup.js:")];
     if k6_has("k6/secrets", [1, 0]) {
         cases.push(("K6_SECRET_SOURCE=mock=key=hunter2", "the error is hidden"));
     }
@@ -108,7 +108,8 @@ fn its_error_and_that_of_setup_take_no_secrets_into_the_result(mode: Mode) {
             for file in ["summary.md", "summary.json", "junit.xml", "report.html"] {
                 let text = fs::read_to_string(local.directory.path().join("out").join(file));
                 let text = text.unwrap();
-                assert!(text.contains(says) && !text.contains("hunter2"), "{options}: {text}");
+                assert!(text.contains(says), "{options}: {text}");
+                assert!(!text.contains("hunter2") && !text.contains("guest"), "{options}: {text}");
             }
         }
     }

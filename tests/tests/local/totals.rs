@@ -71,7 +71,9 @@ fn the_counts_are_what_the_target_saw(mode: Mode) {
             "{junit}"
         );
         assert_eq!(result["metrics"] == json!({}), mode == Mode::StartOnly);
-        assert_eq!(local.directory.path().join("own.json").exists(), options.contains("own.json"));
+        // With --start-only, no k6 has a summary of the whole test.
+        let has_export = options.contains("own.json") && mode != Mode::StartOnly;
+        assert_eq!(local.directory.path().join("own.json").exists(), has_export);
         assert!(!format!("{output}{result}").contains("not-for-results"), "{output}");
     }
 }
@@ -166,7 +168,7 @@ fn without_a_summary_an_old_export_is_not_read() {
     let summary_off = if is_v2 { "--summary-mode disabled" } else { "--no-summary" };
     let options = "--runners 2 --start-only -- --summary-export own.json";
     let local = Local::default();
-    run(&local, options, 0);
+    run(&local, &options.replace("--runners 2", "--runners 1"), 0);
     let export = read(&local, "own.json");
 
     let output = run(&local, &format!("{options} {summary_off}"), 0);

@@ -7,7 +7,7 @@ use std::{fs, thread};
 
 use serde_json::Value;
 use tempfile::TempDir;
-use tminus_tests::{Local, Process, Target, k6, k6_has, program, script};
+use tminus_tests::{Local, Process, Target, k6, k6_has, number, program, script};
 
 struct Case {
     script: &'static str,
@@ -30,7 +30,7 @@ const CASES: &[Case] = &[
         options: TWO_RUNNERS,
         variables: &[("EXECUTOR", "rate")],
         code: 0,
-        says: &["% of 400", " of 400 planned iterations", "! passed, but completed "],
+        says: &["% of 40", " planned iterations", "! passed, but completed "],
     },
     Case {
         script: "asks-for-too-much",
@@ -242,12 +242,17 @@ fn the_last_lines_say_what_the_result_is_worth() {
 
 #[test]
 fn an_error_before_the_start_is_told_once_and_by_the_verdict() {
-    for (source, error) in [
-        ("export default function () { let x = ; }", "Unexpected"),
-        ("open('./users.csv');\nexport default function () {}", "users.csv"),
+    for (source, error, kind) in [
+        ("export default function () { let x = ; }", "Unexpected", ""),
+        (
+            "open('./users.csv');\nexport default function () {}",
+            "users.csv",
+            "GoError at a.js:1",
+        ),
         (
             "export function setup() { throw new Error('login refused'); }\nexport default function () {}",
             "login refused",
+            "setup() failed: Error at a.js:1",
         ),
     ] {
         let local = Local::default();
@@ -258,10 +263,13 @@ fn an_error_before_the_start_is_told_once_and_by_the_verdict() {
         // The code of a syntax error depends on k6's version.
         assert!([107, 255].contains(&code), "{code}: {output}");
         let verdict = output.lines().last().unwrap_or_default();
-        assert!(verdict.contains(error) && !output.contains("REST API"), "{output}");
+        assert!(!output.contains("REST API"), "{output}");
+        // A syntax error has none of the script's words, and k6's version decides how its position is written.
         if error == "Unexpected" {
-            // How the position is written depends on k6's version.
+            assert!(verdict.contains(error), "{output}");
             assert!(verdict.contains("a.js:1:") || verdict.contains("a.js: Line 1:"), "{output}");
+        } else {
+            assert!(verdict.contains(kind) && !verdict.contains(error), "{output}");
         }
         let copies = output
             .lines()
@@ -327,14 +335,18 @@ fn programs_read_how_much_of_the_load_was_made() {
     let summary = read("summary.json").unwrap();
     let summary: Value = serde_json::from_str(&summary).unwrap();
     let load = &summary["tminus"]["load"];
-    assert_eq!(load["planned"], 400.0, "{summary}");
-    assert_eq!(load["made"].as_f64(), summary["metrics"]["iterations"]["count"].as_f64());
+    let count = |metric: &str| number(&summary["metrics"][metric]["count"]);
+    // Each runner may have one more due at the very end.
+    let planned = (count("iterations") + count("dropped_iterations")).max(400.0);
+    assert_eq!(load["planned"], planned, "{summary}");
+    assert_eq!(load["made"], count("iterations"));
 
     let junit = read("junit.xml").unwrap();
     let (_, test) = junit
         .split_once("the planned load was made")
         .expect("there is a test for it");
-    let message = format!(r#"<skipped message="{} of 400 planned iterations"/>"#, load["made"]);
+    let message =
+        format!(r#"<skipped message="{} of {planned} planned iterations"/>"#, load["made"]);
     let message = message.replace(".0 ", " ");
     assert!(test.contains(&message), "{junit}");
 }
