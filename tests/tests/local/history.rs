@@ -85,7 +85,7 @@ fn builds_with_one_start_time_each_get_their_row() {
         build.ends_with(0);
     }
     let page = fs::read_to_string(history.join("history.html")).unwrap();
-    assert!(page.contains(">4 builds. "), "{page}");
+    assert!(page.contains(">3 builds. "), "{page}");
 }
 
 /// Turns the only run of a history into the three that a gate needs, and gives them this name.
@@ -147,7 +147,7 @@ fn runs_with_one_history_name_belong_together_if_their_scripts_are_the_same() {
             assert_eq!(names_option, command == "load-2", "{command}: {log}");
         }
         let page = fs::read_to_string(directory.join("history/history.html")).unwrap();
-        assert!(page.contains("3 runs since") && !page.contains("<h1>load-4"), "{page}");
+        assert!(page.contains(">4 builds. ") && !page.contains("<h1>load-4"), "{page}");
     }
 }
 
@@ -175,7 +175,7 @@ fn the_page_of_a_suite_can_be_read_without_its_logs() {
             "<b>cart.js</b>",
             ">build 41</a>",
             ">load-41</td>",
-            ">failed with exit code 99: ",
+            "failed with exit code 99: ",
         ] {
             assert!(page.contains(expected), "{expected}: {page}");
         }

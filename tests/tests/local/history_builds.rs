@@ -11,7 +11,7 @@ test_in_both_modes!(a_slow_scenario_is_named_with_the_build_in_which_it_began);
 
 /// The scenario `pay` takes `PAY` ms, whatever this machine does.
 const SCRIPT: &str = "import { Trend } from 'k6/metrics';
-    if (__ENV.BROKEN) throw new Error('broken');
+    export function setup() { if (__ENV.BROKEN) throw new Error('broken'); }
     const wait = new Trend('wait', true), scenario = { executor: 'per-vu-iterations', iterations: 30 };
     export const options = {
         scenarios: { browse: { ...scenario, env: { TIME: '50' } }, pay: { ...scenario, env: { TIME: __ENV.PAY || '100' } } },

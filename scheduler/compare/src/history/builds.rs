@@ -46,21 +46,31 @@ impl StoredBuilds {
 
     /// None if its command only started a test, or only showed a result that an earlier command has recorded.
     fn as_news(&self, mut record: BuildRecord) -> Option<BuildRecord> {
-        let is_stored = |id: &RunId| {
-            self.runs.iter().any(|run| {
-                run.start_at == id.start_at && RunId::from_file(&run.file).as_ref() == Some(id)
-            })
-        };
-        record.runs.retain(is_stored);
-        let has_same_runs =
-            |earlier: &&BuildRecord| !record.runs.is_empty() && earlier.runs == record.runs;
-        if let Some(earlier) = self.records.iter().find(has_same_runs) {
+        record.runs.retain(|id| self.count_runs(id) > 0);
+        let with_same_runs: Vec<_> = self
+            .records
+            .iter()
+            .filter(|earlier| earlier.runs == record.runs)
+            .collect();
+        let are_all_recorded = record
+            .runs
+            .first()
+            .is_some_and(|id| self.count_runs(id) <= with_same_runs.len());
+        if let Some(earlier) = with_same_runs.last().filter(|_| are_all_recorded) {
             if earlier.exit_code == record.exit_code {
                 return None;
             }
             record.runs.clear();
         }
         (!record.runs.is_empty() || record.exit_code != 0).then_some(record)
+    }
+
+    /// Two runs have the same ID if they had the same `--at`, or if a file was copied.
+    fn count_runs(&self, id: &RunId) -> usize {
+        let started_then = self.runs.iter().filter(|run| run.start_at == id.start_at);
+        started_then
+            .filter(|run| RunId::from_file(&run.file).as_ref() == Some(id))
+            .count()
     }
 
     /// The builds of each Job or command, oldest first. The one that ran last comes first.
@@ -79,8 +89,7 @@ impl StoredBuilds {
 
     /// Oldest first.
     fn builds(&self) -> Vec<Build<'_>> {
-        // Two runs have the same ID if they had the same `--at`, or if a file was copied.
-        let mut unlisted: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        let mut unlisted: BTreeMap<_, Vec<&PastRun>> = BTreeMap::new();
         for run in &self.runs {
             unlisted
                 .entry(RunId::from_file(&run.file))
@@ -90,7 +99,13 @@ impl StoredBuilds {
         let mut builds = Vec::new();
         // A command that takes over a run from another one has the last word on it.
         for record in self.records.iter().rev() {
-            let take = |id: &RunId| unlisted.get_mut(&Some(id.clone()))?.pop();
+            let take = |id: &RunId| {
+                let candidates = unlisted.get_mut(&Some(id.clone()))?;
+                candidates.sort_by_key(|run| {
+                    (run.pipeline() == record.pipeline, run.exit_code == record.exit_code)
+                });
+                candidates.pop()
+            };
             let runs: Vec<_> = record.runs.iter().filter_map(take).collect();
             // Otherwise, its runs are a later command's, or the user has removed them.
             if !runs.is_empty() || record.runs.is_empty() {
@@ -252,14 +267,15 @@ mod tests {
     #[test]
     fn a_command_that_adds_nothing_is_no_build() {
         let stored = StoredBuilds {
-            runs: vec![run("a", 1), run("a", 2)],
-            records: vec![record(2, 0, &[1])],
+            runs: vec![run("a", 1), run("a", 2), run("a", 3), run("a", 3)],
+            records: vec![record(2, 0, &[1]), record(4, 0, &[3])],
         };
         for (case, new, runs) in [
             ("did not wait", record(9, 0, &[8]), None),
             ("failed without numbers", record(9, 107, &[8]), Some(0)),
             ("showed the result again", record(9, 0, &[1]), None),
             ("failed because the result was old", record(9, 64, &[1]), Some(0)),
+            ("had the same --at", record(9, 0, &[3]), Some(1)),
             ("went on", record(9, 0, &[1, 2]), Some(2)),
         ] {
             assert_eq!(stored.as_news(new).map(|news| news.runs.len()), runs, "{case}");
