@@ -93,7 +93,7 @@ fn draw_header(table: &BuildTable, tests: &[LabelledTest]) -> Markup {
     html! {
         header {
             h1 { (clean_text(&name)) " " b class=(verdict.class) { "last build " (verdict.text) } }
-            @if let Some(line) = last_line(last) { p.last-line { (line) } }
+            @if let Some(line) = last_line(last) { p { (line) } }
             @if !open.is_empty() { (list(open)) }
             @if !folded.is_empty() {
                 details { summary { (counted(folded.len(), "earlier change")) } (list(folded)) }

@@ -51,7 +51,7 @@ pub fn draw(table: &BuildTable, tests: &[LabelledTest]) -> Markup {
                     }
                     @if has_runners { td { (runners_text(build).unwrap_or_default()) } }
                     @if has_names { td { (clean_text(build.replaced_name().unwrap_or_default())) } }
-                    @if !remarks.is_empty() { td.remarks { span { (remarks.join(" · ")) } } }
+                    @if !remarks.is_empty() { td.remarks { span tabindex="0" { (remarks.join(" · ")) } } }
                 }
             }
         }
@@ -84,7 +84,7 @@ fn draw_cell(column: &Column, cell: &Cell) -> Markup {
 
 /// What the line below a build's numbers says.
 fn remarks(build: &Build, position: usize, tests: &[LabelledTest]) -> Vec<String> {
-    let mut remarks: Vec<_> = last_line(build).into_iter().collect();
+    let mut remarks = Vec::new();
     for (test, label) in tests {
         let Some(run) = test.runs.get(&position) else {
             continue;
@@ -106,5 +106,6 @@ fn remarks(build: &Build, position: usize, tests: &[LabelledTest]) -> Vec<String
             remarks.push(with_label(label, &of_run.join(", ")));
         }
     }
+    remarks.extend(last_line(build));
     remarks
 }
