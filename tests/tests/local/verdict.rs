@@ -30,6 +30,7 @@ const CASES: &[Case] = &[
         options: TWO_RUNNERS,
         variables: &[("EXECUTOR", "rate")],
         code: 0,
+        // One more iteration of each runner may be due at the very end.
         says: &["% of 40", " planned iterations", "! passed, but completed "],
     },
     Case {
@@ -37,7 +38,7 @@ const CASES: &[Case] = &[
         options: &["--runners=2", "--split", "--min-load=50%"],
         variables: &[("EXECUTOR", "rate")],
         code: 99,
-        says: &[" of 200 planned iterations", "% of the planned iterations, not 50%"],
+        says: &[" of 20", " planned iterations", "% of the planned iterations, not 50%"],
     },
     Case {
         script: "asks-for-too-much",
