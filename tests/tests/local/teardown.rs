@@ -96,7 +96,7 @@ fn its_failure_has_the_exit_code_of_k6(mode: Mode) {
 fn its_error_and_that_of_setup_take_no_secrets_into_the_result(mode: Mode) {
     let mut cases = vec![("", "Error at leaks-in-setup.js:")];
     if k6_has("k6/secrets", [1, 0]) {
-        cases.push(("K6_SECRET_SOURCE=mock=key=hunter2", "the error is hidden"));
+        cases.push(("K6_SECRET_SOURCE=mock=key=hunter2", "an error in k6"));
     }
     for (variables, says) in cases {
         for function in ["setup", "teardown"] {

@@ -120,7 +120,9 @@ const CASES: &[Case] = &[
         options: &["--runners=2", "--on-failure=continue"],
         variables: &[],
         code: 108,
-        says: &["✗ failed with exit code 108: runner-1, runner-2: test aborted: no shop is open"],
+        says: &[
+            "✗ failed with exit code 108: runner-1, runner-2: the script aborted the test at aborts-itself.js:6",
+        ],
     },
     Case {
         script: "wants-rows-in-seconds",
