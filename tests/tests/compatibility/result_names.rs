@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use serde_json::Value;
-use tminus_tests::{Run, program, script};
+use tminus_tests::{Run, Target, program, script};
 
 use crate::released_program;
 
@@ -20,8 +21,10 @@ fn a_result_of_start_only_keeps_its_names() {
 }
 
 fn assert_names_are_kept(mode: &[&str]) {
-    let released = ResultFiles::from_run(released_program, mode);
-    let today = ResultFiles::from_run(program, mode);
+    // Its address is in the name of each request.
+    let target = Target::start("127.0.0.1:0", |_path| Duration::ZERO).unwrap();
+    let released = ResultFiles::from_run(released_program, &target, mode);
+    let today = ResultFiles::from_run(program, &target, mode);
     assert_has_keys_of(&released.summary, &today.summary, "");
     let lost: Vec<_> = released.test_cases.difference(&today.test_cases).collect();
     assert!(lost.is_empty(), "junit.xml lacks {lost:?}");
@@ -34,7 +37,7 @@ struct ResultFiles {
 }
 
 impl ResultFiles {
-    fn from_run(find_program: fn(&str) -> PathBuf, mode: &[&str]) -> Self {
+    fn from_run(find_program: fn(&str) -> PathBuf, target: &Target, mode: &[&str]) -> Self {
         let run = Run {
             scheduler: find_program("tminus"),
             agent: find_program("tminus-agent"),
@@ -43,7 +46,9 @@ impl ResultFiles {
         let results = run.directory.path().join("results");
         let options = ["--runners", "2", "--wait", "--results", results.to_str().unwrap()];
         let mut tminus = run.start(&[&options, mode].concat());
-        let _agents = ["a", "b"].map(|name| run.agent_with(&script("stored/steady.js"), name, &[]));
+        let variable = format!("TARGET={}", target.url);
+        let _agents =
+            ["a", "b"].map(|name| run.agent_with(&script("stored/steady.js"), name, &[&variable]));
         tminus.ends_with(0);
 
         let summary = fs::read(results.join("main/summary.json")).unwrap();
