@@ -44,10 +44,10 @@ fn all_stages_start_at_once_in_each_pod_and_nothing_outlives_the_job() {
     for part in ["main: start time", "6 runners on ", ": finished"] {
         assert!(status.contains(part), "{status}");
     }
-    // A second call shows the result again.
+    // A second call shows the result again, but does not pass with it.
     let again = job
         .scheduler(&["start", "--wait", "--stage=main", "--output=json"])
-        .ends_with(0);
+        .ends_with(78);
     assert_eq!(summary(&again)["tminus"]["startAt"], stages[1]["tminus"]["startAt"]);
     kubectl(&["-n", name, "delete", "job", name]);
     until("the Leases and the ConfigMap to go with their Job", || {
