@@ -36,7 +36,7 @@ const LARGE_SHARE: f64 = 0.05;
 pub struct Margin {
     pub factor: f64,
     pub distance: f64,
-    /// Whether [`MIN_FACTOR`] is enough once the noise is known. Among many small parts, one would always meet that.
+    /// Whether `MIN_FACTOR` is enough once the noise is known. Among many small parts, one would always meet that.
     pub can_shrink: bool,
 }
 
