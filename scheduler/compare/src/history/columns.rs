@@ -42,9 +42,9 @@ enum ColumnKind {
     Failures,
     Rate,
     Time,
-    Threshold,
-    /// It is there because a change names it.
+    /// A change names it, so it should be in view.
     Shifted,
+    Threshold,
 }
 
 /// The main values and those with a threshold, and also those with the names in `shifted`.
@@ -55,7 +55,7 @@ pub fn columns(plans: &[Plan], shifted: &BTreeSet<&ValueName>) -> Vec<Column> {
         let main = MainValues::new(&values);
         for value in &values {
             let other_kind = shifted.contains(&value.name).then_some(ColumnKind::Shifted);
-            if let Some(kind) = main.kind(value).or(other_kind) {
+            if let Some(kind) = main.kind(value).into_iter().chain(other_kind).min() {
                 let (known_kind, _unit) = kinds
                     .entry(value.name.clone())
                     .or_insert((kind, unit(value, run)));
