@@ -176,7 +176,7 @@ mod tests {
             (exited(), 99, "aborting logged-abort", 99, by_threshold),
             (exited(), 99, "aborting no-log", 99, by_threshold),
             (exited(), 99, "no-log", 99, "k6's error"),
-            (exited(), 0, "teardown marked", 110, ""),
+            (exited(), 0, "teardown marked", 110, "the script failed the test"),
             (exited(), 0, "teardown-threw threshold", 107, "teardown() failed: no cart"),
             (
                 exited(),
@@ -188,7 +188,7 @@ mod tests {
             (exited(), 99, "teardown-threw aborting logged-abort", 99, by_threshold),
             (exited(), 108, "teardown-threw", 108, "k6's error"),
             (time_over(), 103, "", 0, ""),
-            (time_over(), 103, "marked", 110, ""),
+            (time_over(), 103, "marked", 110, "the script failed the test"),
             (time_over(), 103, "teardown-threw", 107, "teardown() failed: no cart"),
             (time_over(), 137, "", 137, "k6's error"),
             (aborted(), 103, "threshold", 76, "the run was aborted: enough"),

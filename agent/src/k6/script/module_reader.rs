@@ -196,7 +196,8 @@ impl ModuleReader<'_> {
                 .filter_map(ObjectPropertyKind::as_property)
             {
                 let key = field.key.name().unwrap_or_default();
-                self.add_sources(format!("{}.{key}", id.name).into(), self.names_in(&field.value));
+                let name = Name::field(Some(id.name.as_str()), Some(&key));
+                self.add_sources(name, self.names_in(&field.value));
             }
         }
         if self.scoping.symbol_is_mutated(id.symbol_id()) {
