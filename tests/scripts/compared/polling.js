@@ -5,8 +5,8 @@ import { sleep } from 'k6';
 export const options = { scenarios: { shop: { executor: 'per-vu-iterations', vus: 10, iterations: 2 } } };
 
 export default function () {
-  http.get(`http://${__ENV.SERVER}/wait/600`);
-  for (let poll = 0; poll < (__ENV.CHANGED ? 8 : 1); poll++) {
+  http.get(`http://${__ENV.SERVER}/wait/1200`);
+  for (let poll = 0; poll < (__ENV.CHANGED ? 12 : 1); poll++) {
     http.get(`http://${__ENV.SERVER}/wait/20`);
     sleep(0.3);
   }

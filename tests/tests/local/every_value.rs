@@ -58,10 +58,10 @@ impl Shop {
 
 fn a_slower_order_is_a_loss_although_its_polls_are_quick(mode: Mode) {
     let line = Shop::new(mode).compare("polling.js", "changed");
-    assert!(
-        line.starts_with("! mixed: ") && line.contains("iteration_duration rose"),
-        "{line}"
-    );
+    // The VUs loop, so the time and the rate of the iterations move by the same factor. Either can be the largest loss.
+    let names_loss =
+        line.contains("iteration_duration rose") || line.contains("of iterations fell");
+    assert!(line.starts_with("! mixed: ") && names_loss, "{line}");
 }
 
 fn slower_handshakes_are_a_loss_beside_quicker_logins(mode: Mode) {
