@@ -81,6 +81,8 @@ impl PastRun {
         // No comparison needs these.
         file.root_group = Value::Null;
         file.tminus.run.runners = Value::Null;
+        file.tminus.run.runner_metrics = None;
+        file.tminus.run.runner_thresholds = None;
         if let Some(requests) = &mut file.tminus.run.requests {
             requests.counts = Vec::new();
         }
