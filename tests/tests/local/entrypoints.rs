@@ -6,7 +6,9 @@ use std::fs;
 use std::process::Command;
 
 use tminus_tests::random::sample;
-use tminus_tests::{Mode, Process, Run, k6, program, project, test_in_both_modes};
+use tminus_tests::{
+    Local, Mode, Process, Run, k6, program, project, script, test_in_both_modes, write_program,
+};
 
 use crate::entrypoint_shapes::{Container, SHAPES};
 
@@ -17,6 +19,7 @@ test_in_both_modes!(
     tminus_local_runs_a_script_once,
     a_script_that_goes_around_the_path_runs_once_and_fails,
     any_program_before_k6_runs_once,
+    a_script_named_k6_that_goes_on_after_k6_is_the_users,
     a_shim_is_k6,
     the_replacement_of_a_runner_that_failed_with_its_test_repeats_no_load,
 );
@@ -159,6 +162,22 @@ fn any_program_before_k6_runs_once(mode: Mode) {
             assert_eq!(done, "login\n", "{shape:?}");
         }
     }
+}
+
+fn a_script_named_k6_that_goes_on_after_k6_is_the_users(mode: Mode) {
+    let local = Local::default();
+    let wrapper = local.directory.path().join("bin/k6");
+    fs::remove_file(&wrapper).unwrap();
+    let code = format!(
+        "#!/bin/sh\necho seed >>done\n'{}' \"$@\" && echo promote >>done",
+        k6().display()
+    );
+    write_program(&wrapper, code);
+    let output = local
+        .start(&[&script("crosses-a-threshold.js")], &mode.with("--runners 1"))
+        .ends_with(104);
+    assert!(output.contains("without a path"), "{output}");
+    assert_eq!(fs::read_to_string(local.directory.path().join("done")).unwrap(), "seed\n");
 }
 
 fn a_shim_is_k6(mode: Mode) {

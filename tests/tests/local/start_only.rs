@@ -152,7 +152,8 @@ fn a_wrapper_around_k6_gets_no_output_and_no_signal() {
     fs::remove_file(&wrapper).unwrap();
     write_program(
         &wrapper,
-        format!("#!/bin/sh\n'{}' \"$@\" && echo \"$*\" >>calls\n", k6().display()),
+        // A signal would end the shell without this trap.
+        format!("#!/bin/sh\ntrap 'echo \"$*\" >>calls' EXIT\n'{}' \"$@\"\n", k6().display()),
     );
     local
         .start(&[&script("own-verdict.js")], "--runners 2 --start-only")
