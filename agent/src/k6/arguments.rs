@@ -119,7 +119,8 @@ impl AddedArguments<'_> {
         if self.has_no_thresholds {
             arguments.push("--no-thresholds".into());
         }
-        if self.has_no_summary {
+        // Each k6 refuses one of the two flags, and that error would hide the script's own.
+        if self.has_no_summary && !self.k6_version.is_empty() {
             let is_before_v2 = is_older_than(self.k6_version, 2, 0);
             let flag = if is_before_v2 { "--no-summary" } else { "--summary-mode=disabled" };
             arguments.push(flag.into());

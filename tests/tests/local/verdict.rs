@@ -30,15 +30,14 @@ const CASES: &[Case] = &[
         options: TWO_RUNNERS,
         variables: &[("EXECUTOR", "rate")],
         code: 0,
-        // One more iteration of each runner may be due at the very end.
-        says: &["% of 40", " planned iterations", "! passed, but completed "],
+        says: &["% of ~400~\n", " of ~400~ planned iterations", "! passed, but completed "],
     },
     Case {
         script: "asks-for-too-much",
         options: &["--runners=2", "--split", "--min-load=50%"],
         variables: &[("EXECUTOR", "rate")],
         code: 99,
-        says: &[" of 20", " planned iterations", "% of the planned iterations, not 50%"],
+        says: &[" of ~200~ planned iterations", "% of the planned iterations, not 50%"],
     },
     Case {
         script: "asks-for-too-much",
@@ -213,6 +212,18 @@ fn target() -> Target {
     Target::start("127.0.0.1:0", latency).unwrap()
 }
 
+/// One more iteration of each runner may be due at the very end. A text's `~400~` then includes it.
+fn with_due_iterations(text: &str, directory: &Path) -> String {
+    let [before, planned, after] = text.split('~').collect::<Vec<_>>()[..] else {
+        return text.to_owned();
+    };
+    let summary = fs::read_to_string(directory.join("out/summary.json")).unwrap();
+    let summary: Value = serde_json::from_str(&summary).unwrap();
+    let count = |metric: &str| summary["metrics"][metric]["count"].as_f64().unwrap_or(0.0);
+    let due = count("iterations") + count("dropped_iterations");
+    format!("{before}{}{after}", due.max(planned.parse().unwrap()))
+}
+
 #[test]
 fn the_last_lines_say_what_the_result_is_worth() {
     let target = target();
@@ -227,7 +238,8 @@ fn the_last_lines_say_what_the_result_is_worth() {
         for (case, mut run, directory) in started {
             let code = run.code();
             let output = run.output();
-            let says_all = case.says.iter().all(|text| output.contains(text));
+            let says = |text: &&str| output.contains(&with_due_iterations(text, directory.path()));
+            let says_all = case.says.iter().all(says);
             if code != case.code || !says_all {
                 let Case { script, variables, says, .. } = case;
                 wrong.push(format!("{script} {variables:?}: {code}, and not {says:?}\n{output}"));
@@ -241,6 +253,18 @@ fn the_last_lines_say_what_the_result_is_worth() {
         }
     }
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+}
+
+#[test]
+fn an_error_in_the_init_code_is_also_that_of_a_warm_up() {
+    for mode in ["", "--start-only"] {
+        let local = Local::default();
+        let source = "throw new Error('no users'); export default () => {};";
+        fs::write(local.directory.path().join("a.js"), source).unwrap();
+        let options = format!("a.js --runners 1 --warm-up 50% {mode}");
+        let output = local.start(&[], options.trim_end()).ends_with(107);
+        assert!(output.contains("no users"), "{output}");
+    }
 }
 
 #[test]

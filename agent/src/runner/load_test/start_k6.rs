@@ -62,9 +62,13 @@ impl LoadTest {
             k6_version: &self.script.k6_version,
             parts,
         };
+        let mut variables = changes.variables;
+        if added.has_no_summary && added.k6_version.is_empty() {
+            variables.push(("K6_NO_SUMMARY", "true".to_owned()));
+        }
         let start = Start {
             command: &with_variables(&self.command, &self.variables),
-            variables: self.k6_environment(changes.variables),
+            variables: self.k6_environment(variables),
             output_for_agent: changes.output,
             added_arguments: added.words(),
             parts,
