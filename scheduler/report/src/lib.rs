@@ -43,6 +43,7 @@ pub use command::{command_result, test_of_command};
 pub use document::run_document;
 pub use files::earlier_results::remove_earlier_results;
 pub use files::file_names::{HTML_REPORT_FILE, subdirectory};
+pub use files::own_files::add_own_file;
 pub use files::result_files::{remove_page, write_files, write_live, write_result, write_trial};
 pub use files::script_files::{has_script_files, show_script_summary};
 pub use html::PAGE_RELOAD_INTERVAL;

@@ -44,6 +44,8 @@ type PartsByPath = BTreeMap<PathBuf, Vec<Part>>;
 impl Parts {
     /// `directory`: a new one among those that the agents share. `logs` must exist, and have an absolute path.
     pub fn create(directory: PathBuf, logs: &OutputDirectory) -> io::Result<Self> {
+        // With `--results` elsewhere, nothing else has removed them.
+        report::remove_earlier_results(&logs.join(KEPT_PARTS), &[]);
         fs::create_dir(&directory)?;
         let directory = PartsDirectory(directory);
         let written = TempDir::with_prefix_in(".parts-", logs.path())?;
@@ -57,6 +59,7 @@ impl Parts {
         for agent in agents {
             self.add_parts(agent, &mut by_path);
         }
+        gather_dated_parts(&mut by_path);
         let listed: Vec<_> = agents
             .iter()
             .filter(|agent| self.list(agent).is_some())
@@ -192,12 +195,13 @@ impl Parts {
             name.insert(0, '_');
         }
         let kept = self.logs.join(KEPT_PARTS);
-        if part.file == path {
-            io::copy(&mut File::open(path)?, &mut kept.create_file(&name)?)?;
-        } else {
+        report::add_own_file(&kept, &name, || {
+            if part.file == path {
+                return io::copy(&mut File::open(path)?, &mut kept.create_file(&name)?).map(drop);
+            }
             let written = OutputDirectory::named_by_user(self.written.path().to_owned());
-            written.rename(part.file.file_name().unwrap_or_default(), &kept, name.as_ref())?;
-        }
+            written.rename(part.file.file_name().unwrap_or_default(), &kept, name.as_ref())
+        })?;
         Ok(shown(&kept.path().join(name)))
     }
 }
@@ -209,7 +213,27 @@ impl Drop for Parts {
     }
 }
 
-/// The part that belongs at a path whose parts cannot be joined. None if none has what the path stands for.
+/// A name such as `report-${Date.now()}.html` is a new one in each call of `handleSummary()`, also in the call for the
+/// whole test. The runners' files whose paths differ from that file's only in their digits are its parts.
+fn gather_dated_parts(by_path: &mut PartsByPath) {
+    let without_digits = |path: &Path| path.to_string_lossy().replace(char::is_numeric, "");
+    let lacks_parts = |parts: &[Part]| parts.iter().all(|part| part.is_whole);
+    let wholes = by_path.iter().filter(|(_path, parts)| lacks_parts(parts));
+    let wholes: Vec<_> = wholes.map(|(path, _parts)| path.clone()).collect();
+    for whole in wholes {
+        let script = by_path[&whole][0].script.clone();
+        let is_its_part = |path: &PathBuf, parts: &mut Vec<Part>| {
+            let is_report = |part: &Part| part.format == Format::Report && part.script == script;
+            without_digits(path) == without_digits(&whole)
+                && parts.iter().all(|part| is_report(part) && !part.is_whole)
+        };
+        let found = by_path.extract_if(.., is_its_part);
+        let found: Vec<_> = found.flat_map(|(_path, parts)| parts).collect();
+        by_path.entry(whole).or_default().extend(found);
+    }
+}
+
+/// The part that belongs at a path whose parts cannot be joined. None if none has the whole content of that path.
 ///
 /// `runners`: those that have come to their k6, with their scripts.
 fn choose_report<'a>(

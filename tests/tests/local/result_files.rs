@@ -51,7 +51,9 @@ fn another_programs_files_outlast_any_number_of_runs() {
     }
     // A run that is refused leaves nothing else.
     run("a.js --typo").ends_with(64);
-    assert_eq!(files_with("", &results).len(), count);
+    let left = files_with("", &results);
+    assert_eq!(left.len(), count);
+    assert!(!left.iter().any(|path| path.ends_with("junit.xml")), "{left:?}");
 }
 
 #[test]

@@ -88,6 +88,34 @@ fn a_path_that_differs_between_the_runners_stays(mode: Mode) {
 }
 
 #[test]
+fn a_name_with_the_time_in_it_is_that_of_one_file() {
+    let local = project();
+    let dated = SHOP.replace("'files/report.txt'", "`files/${Date.now()}.txt`");
+    fs::write(local.directory.path().join("shop.js"), dated).unwrap();
+    let line = "k6 run shop.js; cat files/* >seen";
+    let output = run_line(&local, "--runners 2", line);
+    assert_eq!(read(&local, "seen"), "10 orders", "{output}");
+}
+
+#[test]
+fn only_the_parts_of_the_newest_run_have_their_usual_names() {
+    let local = project();
+    let parts = local.directory.path().join("out/parts");
+    fs::create_dir_all(&parts).unwrap();
+    fs::write(parts.join("report.runner-1.txt"), "notes").unwrap();
+    for (options, code, count) in
+        [("--runners 3", 0, 3), ("--runners 2 --results other", 0, 2), ("--typo", 64, 0)]
+    {
+        let options = format!("shop.js --start-only {options}");
+        let output = local.start(&[], &options).ends_with(code);
+        let names = ["1", "2", "3"].map(|number| format!("report.runner-{number}.txt"));
+        let found = names.iter().filter(|name| parts.join(name).exists());
+        assert_eq!(found.count(), count, "{output}");
+    }
+    assert_eq!(read(&local, "out/parts/report.runner-1.txt.~1~"), "notes");
+}
+
+#[test]
 fn each_script_has_the_files_that_only_it_writes() {
     let local = project();
     fs::write(local.directory.path().join("pay.js"), "export default () => {};").unwrap();

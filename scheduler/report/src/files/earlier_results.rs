@@ -46,6 +46,12 @@ pub fn remove_result(directory: &OutputDirectory, needed: &[PathBuf]) -> io::Res
             print_error_line(format_args!("the earlier result is kept as {backup}, and so on"));
         }
     }
+    // A file that an earlier run has moved aside is never deleted, but it must not pass for the new run's either.
+    for name in RESULT_FILES {
+        if !is_needed(&Path::new(script_files::DIRECTORY).join(name)) {
+            own_files::back_up(&directory.join(script_files::DIRECTORY), name.as_ref())?;
+        }
+    }
     Ok(())
 }
 

@@ -2,15 +2,16 @@
 //! replaced, and only while their content is unchanged. Any other file that is in the way gets another name.
 
 use std::ffi::OsStr;
+use std::fs::{self, File};
+use std::io::{self, Read};
 use std::path::{Component, Path, PathBuf};
-use std::{fs, io};
 
-use flate2::Crc;
+use flate2::CrcReader;
 use program::warn_once;
 use results::OutputDirectory;
 use serde::{Deserialize, Serialize};
 
-use super::script_files;
+use super::{part_marker, script_files};
 
 const LIST: &str = ".tminus-files";
 
@@ -22,16 +23,20 @@ struct Listed {
 }
 
 impl Listed {
-    fn new(path: &Path, content: &[u8]) -> Self {
-        let mut crc = Crc::new();
-        crc.update(content);
-        Self { path: path.to_owned(), crc32: crc.sum() }
+    fn new(path: &Path, content: impl Read) -> io::Result<Self> {
+        let mut reader = CrcReader::new(content);
+        io::copy(&mut reader, &mut io::sink())?;
+        Ok(Self { path: path.to_owned(), crc32: reader.crc().sum() })
+    }
+
+    fn read(directory: &OutputDirectory, path: &Path) -> io::Result<Self> {
+        Self::new(path, File::open(directory.path().join(path))?)
     }
 
     fn is_unchanged(&self, directory: &OutputDirectory) -> bool {
         let file = directory.path().join(&self.path);
-        fs::symlink_metadata(&file).is_ok_and(|metadata| metadata.is_file())
-            && fs::read(file).is_ok_and(|content| Self::new(&self.path, &content) == *self)
+        fs::symlink_metadata(file).is_ok_and(|metadata| metadata.is_file())
+            && Self::read(directory, &self.path).is_ok_and(|now| now == *self)
     }
 }
 
@@ -44,7 +49,7 @@ pub fn write(directory: &OutputDirectory, path: &Path, content: &[u8]) -> io::Re
         move_aside(directory, path)?;
     }
     // The list comes first, and keeps the old content too, so that it is right whenever tminus is killed.
-    let new = Listed::new(path, content);
+    let new = Listed::new(path, content)?;
     if !list.contains(&new) {
         list.push(new);
         write_list(directory, &list)?;
@@ -52,10 +57,25 @@ pub fn write(directory: &OutputDirectory, path: &Path, content: &[u8]) -> io::Re
     parent.write(name, content)
 }
 
-/// Lists a file that an earlier release has written.
+/// The same for a file that `put` moves or copies into the directory, because it may not fit into memory.
+pub fn add_own_file(
+    directory: &OutputDirectory,
+    name: &str,
+    put: impl FnOnce() -> io::Result<()>,
+) -> io::Result<()> {
+    part_marker::mark(directory)?;
+    let is_own = |file: &Listed| file.path == *name && file.is_unchanged(directory);
+    if !read_list(directory).iter().any(is_own) {
+        back_up(directory, name.as_ref())?;
+    }
+    put()?;
+    adopt(directory, name)
+}
+
+/// Lists a file that is already there.
 pub fn adopt(directory: &OutputDirectory, name: &str) -> io::Result<()> {
     let mut list = read_list(directory);
-    list.push(Listed::new(name.as_ref(), &fs::read(directory.path().join(name))?));
+    list.push(Listed::read(directory, name.as_ref())?);
     write_list(directory, &list)
 }
 
@@ -203,7 +223,7 @@ mod tests {
         fs::write(&outside, "mine").unwrap();
         let results = OutputDirectory::named_by_user(temporary.path().join("results"));
         let paths = [Path::new("../keep.txt"), Path::new("link/keep.txt"), &outside];
-        write_list(&results, &paths.map(|path| Listed::new(path, b"mine"))).unwrap();
+        write_list(&results, &paths.map(|path| Listed::new(path, &b"mine"[..]).unwrap())).unwrap();
         symlink(temporary.path(), results.path().join("link")).unwrap();
         remove(&results, |_path| true).unwrap();
         assert!(outside.exists());
