@@ -49,7 +49,7 @@ impl Shop {
         self.run(name, change);
         let mut command = Command::new(program("tminus"));
         command
-            .args(["compare", "usual", change])
+            .args(["compare", "usual", change, "--results", "compared"])
             .current_dir(&self.local.directory);
         let output = Process::start(&mut command).ends_with(0);
         output.trim_end().lines().last().unwrap().to_owned()
@@ -57,11 +57,18 @@ impl Shop {
 }
 
 fn a_slower_order_is_a_loss_although_its_polls_are_quick(mode: Mode) {
-    let line = Shop::new(mode).compare("polling.js", "changed");
-    // The VUs loop, so the time and the rate of the iterations move by the same factor. Either can be the largest loss.
-    let names_loss =
-        line.contains("iteration_duration rose") || line.contains("of iterations fell");
-    assert!(line.starts_with("! mixed: ") && names_loss, "{line}");
+    let shop = Shop::new(mode);
+    let line = shop.compare("polling.js", "changed");
+    assert!(line.starts_with("! mixed: "), "{line}");
+    let text = fs::read_to_string(shop.local.directory.path().join("compared/summary.json"));
+    let result: Value = serde_json::from_str(&text.unwrap()).unwrap();
+    let rows = result["tminus"]["baseline"].as_array().unwrap();
+    for (metric, method, meaning) in
+        [("iteration_duration", "med", "worse"), ("http_req_duration", "med", "better")]
+    {
+        let is_row = |row: &&Value| row["metric"] == metric && row["method"] == method;
+        assert_eq!(rows.iter().find(is_row).unwrap()["meaning"], meaning, "{metric}: {rows:?}");
+    }
 }
 
 fn slower_handshakes_are_a_loss_beside_quicker_logins(mode: Mode) {
