@@ -4,7 +4,7 @@ use protocol::LoadPart;
 
 use crate::judge::judge_all;
 use crate::next::{SearchStep, next_step};
-use crate::{LoadUnit, Measurements, Search, SearchEnding, Trial, TrialFailure, TrialVerdict};
+use crate::{Measurements, Search, SearchEnding, Trial, TrialFailure, TrialVerdict};
 
 pub const PRECISION: f64 = 0.05;
 /// The script's full load, in requests per second.
@@ -23,17 +23,7 @@ pub fn search_on(target: Target) -> Search {
     let mut search = Search {
         test_name: "a test".to_owned(),
         runners: 2,
-        start_at: chrono::DateTime::UNIX_EPOCH,
-        unit: LoadUnit::RequestsPerSecond,
-        skipped: std::time::Duration::ZERO,
-        most_vus: None,
-        trials: Vec::new(),
-        ending: None,
-        difference: None,
-        lacks_baseline: false,
-        has_short_history: false,
-        history_ruled_out: Vec::new(),
-        not_saved: None,
+        ..Search::new(chrono::DateTime::UNIX_EPOCH, std::time::Duration::ZERO)
     };
     while search.trials.len() < MAX_TRIALS {
         let (SearchStep::Try(part) | SearchStep::TryAgain(part)) = next_step(&search, PRECISION)

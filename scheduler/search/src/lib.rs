@@ -66,6 +66,27 @@ pub struct Search {
     pub not_saved: Option<String>,
 }
 
+impl Search {
+    /// The name, the number of runners and the unit are placeholders until the first trial has run.
+    pub fn new(start_at: DateTime<Utc>, skipped: Duration) -> Self {
+        Self {
+            test_name: String::new(),
+            runners: 0,
+            start_at,
+            skipped,
+            unit: LoadUnit::RequestsPerSecond,
+            most_vus: None,
+            trials: Vec::new(),
+            ending: None,
+            difference: None,
+            lacks_baseline: false,
+            has_short_history: false,
+            history_ruled_out: Vec::new(),
+            not_saved: None,
+        }
+    }
+}
+
 /// The unit of a load.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]

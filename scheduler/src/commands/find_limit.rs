@@ -74,22 +74,7 @@ pub async fn find_limit(
     if options.test.result.min_load.is_some() {
         warn_once("--find-limit ignores --min-load: it has its own rules for when a load holds");
     }
-    // The name, the number of runners and the unit are placeholders until the first trial has run.
-    let search = Search {
-        test_name: String::new(),
-        runners: 0,
-        start_at: Utc::now(),
-        unit: LoadUnit::RequestsPerSecond,
-        skipped: options.test.result.skip_first.unwrap_or_default(),
-        most_vus: None,
-        trials: Vec::new(),
-        ending: None,
-        difference: None,
-        lacks_baseline: false,
-        has_short_history: false,
-        history_ruled_out: Vec::new(),
-        not_saved: None,
-    };
+    let search = Search::new(Utc::now(), options.test.result.skip_first.unwrap_or_default());
     let mut trials = Trials {
         options,
         run_test,
