@@ -54,11 +54,9 @@ pub struct Scenario {
     pub interrupted: u64,
     /// Iterations that are in no other count because of `--skip-first`.
     pub skipped: u64,
-    /// Those of `interrupted` that hung. None before 0.9.
-    // So read it with `stuck_iterations`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub stuck: Option<u64>,
-    /// What versions 0.7 and 0.8 have instead of `stuck`: whether the interruptions are normal.
+    /// Those of `interrupted` that hung.
+    pub stuck: u64,
+    /// Whether iterations were interrupted, but none of them hung.
     pub has_long_iterations: bool,
 }
 
@@ -67,10 +65,9 @@ impl Scenario {
     pub fn add(&mut self, other: &Self) {
         let add_known = |a: Option<f64>, b: Option<f64>| Some(a? + b?);
         let planned_ends = self.planned_end().zip(other.planned_end());
-        self.stuck = Some(
-            self.stuck_iterations()
-                .saturating_add(other.stuck_iterations()),
-        );
+        self.stuck = self
+            .stuck_iterations()
+            .saturating_add(other.stuck_iterations());
         self.start = self.start.min(other.start);
         self.planned_seconds = planned_ends.map(|(a, b)| a.max(b) - self.start);
         self.planned = add_known(self.planned, other.planned);
@@ -131,8 +128,7 @@ impl Scenario {
 
     /// How many of the interrupted iterations hung.
     pub fn stuck_iterations(&self) -> u64 {
-        let of_old_agent = if self.has_long_iterations { 0 } else { self.interrupted };
-        self.stuck.unwrap_or(of_old_agent).min(self.interrupted)
+        self.stuck.min(self.interrupted)
     }
 
     /// How many iterations of an arrival rate are known to have been under way as usual when its planned end cut them off.
@@ -284,7 +280,7 @@ mod tests {
                 completed,
                 dropped,
                 interrupted,
-                stuck: Some(0),
+                stuck: 0,
                 ..Scenario::default()
             };
             assert_eq!(scenario.judged_plan(), Some(expected), "{scenario:?}");

@@ -496,8 +496,14 @@ mod tests {
             (40.0, 300, 100, (40.0, 30.0)),
         ] {
             let planned_seconds = Some(10.0);
-            fixtures::measured_mut(&mut summary).scenarios[0].load =
-                Scenario { planned_seconds, end, requests, interrupted, ..Scenario::default() };
+            fixtures::measured_mut(&mut summary).scenarios[0].load = Scenario {
+                planned_seconds,
+                end,
+                requests,
+                interrupted,
+                stuck: interrupted,
+                ..Scenario::default()
+            };
             let measured = Measurements::from_summary(&summary).unwrap();
             assert_eq!((measured.sent_rate, measured.rate), sent_and_served);
         }

@@ -173,7 +173,7 @@ fn complete_counts(judged: &mut Scenario, whole: &Scenario, due_before_cut: u64)
     judged.dropped_for_new_vus = whole.dropped_for_new_vus.saturating_sub(dropped_early);
     judged.added_vus = whole.added_vus.min(judged.dropped_for_new_vus);
     judged.interrupted = whole.interrupted - interrupted_early;
-    judged.stuck = Some(whole.stuck_iterations().min(judged.interrupted));
+    judged.stuck = whole.stuck_iterations().min(judged.interrupted);
 }
 
 fn complete_times(judged: &mut Scenario, whole: &Scenario, cut: f64) {

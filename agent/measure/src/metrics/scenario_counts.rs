@@ -211,7 +211,7 @@ impl ScenarioCounts {
         if !knows_load {
             // setup() and teardown() then look like interrupted iterations.
             all.interrupted = all.interrupted.saturating_sub(2);
-            all.stuck = Some(all.stuck_iterations());
+            all.stuck = all.stuck_iterations();
         }
         Scenarios::from([(ALL_SCENARIOS.to_owned(), all)])
     }
@@ -296,7 +296,7 @@ impl Counts {
             stuck += self.progress.interrupted();
         }
         scenario.interrupted += self.progress.interrupted();
-        scenario.stuck = Some(stuck);
+        scenario.stuck = stuck;
         scenario.has_long_iterations = scenario.interrupted > 0 && stuck == 0;
     }
 }

@@ -255,13 +255,8 @@ fn responses_that_never_resume_are_a_stall_only_if_the_plan_went_on_and_iteratio
         (35.0, 0, 9, ""),
     ] {
         let planned_seconds = Some(planned_seconds);
-        let scenario = Scenario {
-            planned_seconds,
-            completed,
-            interrupted: 9,
-            stuck: Some(stuck),
-            ..test.scenario()
-        };
+        let scenario =
+            Scenario { planned_seconds, completed, interrupted: 9, stuck, ..test.scenario() };
         assert_eq!(text_of(find_events(&live, &[scenario], None, 1)), expected, "{scenario:?}");
     }
 }

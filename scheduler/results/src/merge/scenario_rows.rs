@@ -67,7 +67,7 @@ pub fn scenario_rows(
     for (name, scenario) in complete.iter().flat_map(|runner| &runner.scenarios) {
         let mut own = *scenario;
         if has_hung_alone(name, scenario, &complete) {
-            own.stuck = Some(own.interrupted);
+            own.stuck = own.interrupted;
         }
         let sum = sums.entry(name.clone());
         sum.and_modify(|sum| sum.add(&own)).or_insert(own);
@@ -337,14 +337,13 @@ mod tests {
             end: 20.0,
             completed: 34,
             interrupted: 6,
-            stuck: Some(0),
+            stuck: 0,
             ..Scenario::default()
         };
         for (what, load, made) in [
             ("healthy", healthy, 40.0),
             ("some were dropped", Scenario { completed: 30, dropped: 4, ..healthy }, 36.0),
-            ("they hung", Scenario { stuck: Some(6), ..healthy }, 34.0),
-            ("an old agent cannot tell", Scenario { stuck: None, ..healthy }, 34.0),
+            ("they hung", Scenario { stuck: 6, ..healthy }, 34.0),
             ("aborted", Scenario { end: 19.0, ..healthy }, 34.0),
             ("maxDuration was over", Scenario { planned_seconds: None, ..healthy }, 34.0),
             ("none ever ended", Scenario { completed: 0, interrupted: 40, ..healthy }, 0.0),
