@@ -41,7 +41,7 @@ impl RunSettings {
     }
 }
 
-/// The settings of a caller that runs a test for a purpose of its own. By default, a run stands for itself.
+/// The settings of a caller that runs a test as one step of its own, as `--find-limit` does.
 #[derive(Debug, Clone, Default)]
 pub struct CallerSettings {
     /// What the run is called, if it is one of many.

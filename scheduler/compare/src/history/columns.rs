@@ -143,7 +143,7 @@ fn limit(expression: &str) -> Option<f64> {
     (!always_holds && condition.limit.is_finite()).then_some(condition.limit)
 }
 
-/// The rate and the time that stand for a whole run, which depend on its protocol.
+/// A run's main rate and main time, which depend on its protocol.
 struct MainValues<'a> {
     rate: Option<&'a ValueName>,
     time: Option<&'a ValueName>,

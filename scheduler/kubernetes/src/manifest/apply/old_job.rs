@@ -33,7 +33,7 @@ const MAX_LISTED_PODS: usize = 3;
 
 impl Manifest {
     /// Deletes the old Job, if there is one, and waits until it is gone. Fails if it is still running, if
-    /// it is somebody else's, or if the new one could not get its Secret.
+    /// tminus has not created it, or if the new one could not get its Secret.
     ///
     /// - `cluster`: the options that select the cluster, for the error message.
     /// - `replace`: delete the old Job even if it is still running.

@@ -43,7 +43,7 @@ pub fn passed_variables(options: &JobOptions) -> Vec<(&str, String)> {
     passed.into_iter().collect()
 }
 
-/// Adds the user's flags for k6 to a command, and those that stand for passed variables such as `K6_CONFIG`.
+/// Adds the user's flags for k6 to a command, and those that replace passed variables such as `K6_CONFIG`.
 pub fn with_users_flags(mut words: Vec<OsString>, options: &JobOptions) -> K6Command {
     words.extend(env_flags(options).into_iter().map(OsString::from));
     words.extend(options.k6.iter().map(OsString::from));

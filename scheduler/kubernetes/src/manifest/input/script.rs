@@ -29,7 +29,7 @@ pub(crate) const K6_IMAGE: &str =
 const DELETED_AFTER_SECONDS: u32 = 24 * 60 * 60;
 /// The only directory that the containers can write to, because many clusters forbid changes to the image's files.
 const WRITABLE_DIRECTORY: &str = "/tmp";
-/// The label of the pods of all scripts, by which they keep apart, and by which `run` knows its own Jobs.
+/// The label of the pods of all scripts. It keeps them on different nodes, and shows `run` which Jobs are its own.
 pub(crate) const RUNNER_LABEL: &str = "tminus/runner";
 
 /// Creates a manifest for each of the user's scripts.
