@@ -51,6 +51,8 @@ pub struct RunnerFiles {
     pub working_directory: OsString,
     pub files: Vec<NamedFile>,
     pub prints_samples: bool,
+    /// The names of the files that the script opens, without their directories.
+    pub opened_names: Vec<OsString>,
 }
 
 /// A file that a flag, a variable or k6's config file names.

@@ -27,8 +27,12 @@ pub struct OwnParts {
 }
 
 impl OwnParts {
-    /// Tells `tminus` which files this runner writes. None if `tminus` joins no files.
-    pub fn announce(runner: &str, written: &[WrittenFile]) -> io::Result<Option<Self>> {
+    /// Tells `tminus` which files this runner writes and opens. None if `tminus` joins no files.
+    pub fn announce(
+        runner: &str,
+        written: &[WrittenFile],
+        opened: &[PathBuf],
+    ) -> io::Result<Option<Self>> {
         let Some(directory) = env::var_os(PARTS_VARIABLE) else {
             return Ok(None);
         };
@@ -55,8 +59,13 @@ impl OwnParts {
         let prints_samples = written
             .iter()
             .any(|file| file.has_samples() && matches!(&*file.path, "-" | "/dev/stdout"));
-        let list =
-            RunnerFiles { working_directory: working_directory.into(), files, prints_samples };
+        let opened_names = opened.iter().filter_map(|path| path.file_name());
+        let list = RunnerFiles {
+            working_directory: working_directory.into(),
+            files,
+            prints_samples,
+            opened_names: opened_names.map(Into::into).collect(),
+        };
         fs::write(own.directory.list(runner), serde_json::to_vec(&list)?)?;
         Ok(Some(own))
     }

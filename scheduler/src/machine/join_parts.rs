@@ -37,6 +37,8 @@ struct Part {
     is_written: bool,
     /// Whether it has the metrics of all runners of its script.
     is_whole: bool,
+    /// Whether the script opens the user's path, as one does that keeps the numbers of earlier nights there.
+    is_opened: bool,
 }
 
 type PartsByPath = BTreeMap<PathBuf, Vec<Part>>;
@@ -98,13 +100,14 @@ impl Parts {
         let Some(list) = self.list(agent) else { return };
         let mut add = |path: PathBuf, format, file, is_written, is_whole| {
             let (runner, script) = (agent.runner.to_string(), agent.script.clone());
+            let is_opened = list.opened_names.iter().any(|name| path.ends_with(name));
             let parts = by_path.entry(path).or_default();
             // As in k6, `--summary-export` replaces the script's file of that name.
             if !parts
                 .iter()
                 .any(|part| part.runner == runner && part.is_whole == is_whole)
             {
-                parts.push(Part { runner, script, format, file, is_written, is_whole });
+                parts.push(Part { runner, script, format, file, is_written, is_whole, is_opened });
             }
         };
         for named in list.files {
@@ -180,6 +183,10 @@ impl Parts {
             }
             (Ok(()), None) => Some(format!(
                 "{path} is not written, because no k6 has it for the whole test. Each runner's own: {kept}"
+            )),
+            (Ok(()), Some(part)) if !part.is_whole && own_parts.count() > 1 => Some(format!(
+                "{path} is only that of {}, and stays because the script opens it. Each runner's own: {kept}",
+                part.runner
             )),
             (Ok(()), Some(_)) => None,
         })
@@ -257,11 +264,13 @@ fn choose_report<'a>(
     let is_of_one_script = parts.iter().all(|part| part.script.as_deref() == script);
     let whole = parts.iter().find(|part| part.is_whole && is_of_one_script);
     let only = only_part(parts).filter(|part| part.is_written);
-    if do_paths_differ {
+    let chosen = if do_paths_differ {
         only.or(whole)
     } else {
         whole.or(only.filter(|_| may_use_only_part))
-    }
+    };
+    // The script's next run needs its data.
+    chosen.or(parts.iter().find(|part| part.is_opened && part.is_written))
 }
 
 /// None unless exactly one runner has this path.
@@ -332,6 +341,7 @@ mod tests {
                 file: PathBuf::new(),
                 is_written: true,
                 is_whole: writer.ends_with('*'),
+                is_opened: false,
             });
         }
         let runners: Vec<_> = runners

@@ -116,6 +116,31 @@ fn only_the_parts_of_the_newest_run_have_their_usual_names() {
 }
 
 #[test]
+fn a_file_that_the_script_opens_keeps_its_earlier_nights() {
+    for (path, before, after) in
+        [("'./nights.txt'", None, "++"), ("`./${'nights'}.txt`", Some("+"), "+++")]
+    {
+        let local = project();
+        let code = format!(
+            "let nights = ''; try {{ nights = open({path}); }} catch {{}}
+            export default () => {{}};
+            export const handleSummary = () => ({{ 'nights.txt': nights + '+' }});"
+        );
+        fs::write(local.directory.path().join("a.js"), code).unwrap();
+        if let Some(nights) = before {
+            fs::write(local.directory.path().join("nights.txt"), nights).unwrap();
+        }
+        for _night in 0..2 {
+            let output = local
+                .start(&[], "a.js --runners 2 --start-only")
+                .ends_with(0);
+            assert!(output.contains("nights.txt is only that of runner-1"), "{output}");
+        }
+        assert_eq!(read(&local, "nights.txt"), after);
+    }
+}
+
+#[test]
 fn each_script_has_the_files_that_only_it_writes() {
     let local = project();
     fs::write(local.directory.path().join("pay.js"), "export default () => {};").unwrap();

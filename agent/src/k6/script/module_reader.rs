@@ -37,6 +37,8 @@ pub struct Code {
     pub trends: DeclaredTrends,
     /// The code that `eval()` gets, and that is yet to be added. webpack's development mode has each module in one.
     pub evaluated: Vec<String>,
+    /// The paths that `open()` gets as a plain string.
+    pub opened: Vec<String>,
     modules: usize,
 }
 
@@ -247,6 +249,8 @@ impl ModuleReader<'_> {
     fn read_call(&mut self, called: &Expression, arguments: &[Argument]) {
         if called.is_specific_id("eval") {
             self.code.evaluated.extend(first_text(arguments));
+        } else if called.is_specific_id("open") {
+            self.code.opened.extend(first_text(arguments));
         }
         let method = member_in(called);
         match method.map(|method| (method.object(), key_of(method))) {

@@ -7,7 +7,7 @@ use std::env;
 use std::ffi::OsString;
 use std::fs::File;
 use std::io::{self, PipeReader, PipeWriter, Read, Seek, Write};
-use std::path::{Path, absolute};
+use std::path::{Path, PathBuf, absolute};
 use std::process::Command;
 
 use anyhow::bail;
@@ -63,6 +63,8 @@ pub struct ScriptFacts {
     pub bytes_in_each_vu: u64,
     /// The size of the opened files.
     bytes_of_files: u64,
+    /// The files that the script opens, or tries to. Only their names are reliable, not their directories.
+    pub opened: Vec<PathBuf>,
     /// The name of the script's file, without its directory. None if it is unknown, as with `k6 run -`.
     pub file_name: Option<String>,
     /// Of the code, whatever its files are called, and in whatever order they come. None if the code is unknown.
@@ -106,6 +108,8 @@ impl ScriptFacts {
             self.bytes_in_each_vu += self.bytes_of_files;
         }
         self.trends = uses.trends;
+        self.opened
+            .extend(uses.opened.into_iter().map(PathBuf::from));
         self.data_uses = uses.data;
     }
 
@@ -296,6 +300,9 @@ fn read_archive(archive: impl Read, directory: &Path) -> io::Result<(ScriptFacts
             list.push(decode(&code).text);
         } else {
             script.bytes_of_files += entry.size();
+            if entry.header().entry_type().is_file() {
+                script.opened.push(name);
+            }
         }
     }
     // Copies of one script may differ in the data that they open.

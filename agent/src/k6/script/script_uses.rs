@@ -39,6 +39,8 @@ pub struct ScriptUses {
     pub changes_summary: bool,
     pub data: DataUses,
     pub trends: DeclaredTrends,
+    /// The paths that `open()` gets as a plain string. The files need not exist.
+    pub opened: Vec<String>,
 }
 
 /// How the user's own modules use test data.
@@ -83,6 +85,7 @@ impl ScriptUses {
             changes_summary: handle_summary && script.changes_summary(),
             data,
             trends: script.code.trends,
+            opened: script.code.opened,
         }
     }
 }

@@ -30,7 +30,7 @@ impl LoadTest {
         let mut files = written_files(&self.command, &self.script.k6_version);
         let export = users_export(&self.command).filter(|_| !options.settings.is_warm_up);
         files.extend(export.map(|path| WrittenFile { path, format: Format::Report }));
-        let parts = OwnParts::announce(&options.runner, &files)?;
+        let parts = OwnParts::announce(&options.runner, &files, &self.script.opened)?;
         // As in `sudo -u load k6 run`.
         let may_change_user = geteuid().is_root() && self.command.program > 0;
         if may_change_user && let Some(parts) = &parts {
