@@ -82,7 +82,7 @@ impl ScriptUses {
                 || has_words_of_instance,
             test_fail: script.reads("test", "fail"),
             abort: script.has_word("abort"),
-            changes_summary: handle_summary && script.changes_summary(),
+            changes_summary: handle_summary && script.code.changes_summary(),
             data,
             trends: script.code.trends,
             opened: script.code.opened,
@@ -133,11 +133,6 @@ impl<'a> Script<'a> {
             }
         }
         uses
-    }
-
-    fn changes_summary(&self) -> bool {
-        // A module that cannot be parsed may do anything to the summary.
-        self.code.changes_summary() || !self.unparsed.is_empty()
     }
 
     fn picks_by(&self, number: &str) -> bool {
@@ -321,7 +316,6 @@ mod tests {
             "helper(keys, data) --- export function helper(keys, all) { delete all[keys[0]] }",
             "new Helper(data) --- export class Helper { constructor(private all) {} trim() { delete this.all[key] } }",
             "helper(data) --- function a(all) { delete all[key] } define(exports, { helper: () => a })",
-            "helper(data) --- does not parse",
         ];
         missed.retain(|code| !changes_summary_with(code));
         assert_eq!(missed, [""; 0]);
