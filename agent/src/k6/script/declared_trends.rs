@@ -12,6 +12,8 @@ pub struct DeclaredTrends(pub Vec<DeclaredTrend>);
 pub struct DeclaredTrend {
     /// None if it is computed.
     pub name: Option<String>,
+    /// The fixed texts in a computed name, such as `_time` in `${step}_time`.
+    pub fixed_parts: Vec<String>,
     /// False also if that is computed.
     pub is_time: bool,
 }
@@ -26,7 +28,13 @@ impl DeclaredTrends {
         };
         let mut candidates: Vec<_> = with_name(Some(without_tags(metric))).collect();
         if candidates.is_empty() {
-            candidates = with_name(None).collect();
+            let may_be_it = |trend: &&DeclaredTrend| {
+                trend
+                    .fixed_parts
+                    .iter()
+                    .all(|part| without_tags(metric).contains(part))
+            };
+            candidates = with_name(None).filter(may_be_it).collect();
         }
         !candidates.is_empty() && candidates.iter().all(|trend| trend.is_time)
     }
@@ -49,7 +57,9 @@ mod tests {
             ("new Trend(name, true); new Trend('items')", true),
             ("new Trend(nameOf('step'), true)", true),
             ("new Trend(name, true); new Trend('wait')", false),
-            ("new Trend(name, true); new Trend(`${name}_size`)", false),
+            ("new Trend(name, true); new Trend(`${name}_size`)", true),
+            ("new Trend(name + 'it', true); new Trend('size_' + name + '_' + unit)", true),
+            ("new Trend(name, true); new Trend(`${name}it`)", false),
         ] {
             let mut code = Code::default();
             assert!(code.add_module(script));

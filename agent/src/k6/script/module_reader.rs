@@ -509,7 +509,26 @@ fn declared_trend(call: &NewExpression) -> Option<DeclaredTrend> {
         }
         _ => false,
     };
-    Some(DeclaredTrend { name, is_time })
+    let fixed_parts = call.arguments[0]
+        .as_expression()
+        .map(fixed_parts)
+        .unwrap_or_default();
+    Some(DeclaredTrend { name, fixed_parts, is_time })
+}
+
+fn fixed_parts(text: &Expression) -> Vec<String> {
+    match text.get_inner_expression() {
+        Expression::StringLiteral(literal) => vec![literal.value.to_string()],
+        Expression::TemplateLiteral(template) => template
+            .quasis
+            .iter()
+            .map(|part| part.value.raw.to_string())
+            .collect(),
+        Expression::BinaryExpression(sum) => {
+            [fixed_parts(&sum.left), fixed_parts(&sum.right)].concat()
+        }
+        _ => Vec::new(),
+    }
 }
 
 /// Also in `object?.key`, in brackets, and in a cast.
