@@ -128,14 +128,15 @@ impl ExportedSummary {
         }
     }
 
-    pub fn has_missed_threshold(&self) -> bool {
-        let by_metric = self
-            .metrics
-            .values()
-            .filter_map(|metric| metric["thresholds"].as_object());
-        by_metric
-            .flatten()
-            .any(|(_expression, is_missed)| *is_missed == true)
+    /// Each has its metric and its expression.
+    pub fn missed_thresholds(&self) -> Vec<(String, String)> {
+        let missed = self
+            .thresholds()
+            .into_iter()
+            .filter(|threshold| threshold.is_missed);
+        missed
+            .map(|threshold| (threshold.metric, threshold.expression))
+            .collect()
     }
 
     /// How many requests have failed in a submetric such as `http_req_failed{name:login}`.

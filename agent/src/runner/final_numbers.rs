@@ -37,7 +37,7 @@ pub struct FinalNumbers {
     pub failed_aborting_thresholds: Vec<String>,
     /// Whether the agent evaluates the thresholds instead of k6, and one failed or cannot be evaluated.
     pub agent_finds_failed_threshold: bool,
-    /// Whether k6 has missed thresholds only because its rates lack the time of setup() and teardown().
+    /// Whether k6 has missed the wrong thresholds, because its rates lack the time of setup() and teardown().
     pub has_k6_missed_wrongly: bool,
     /// Whether k6 began an iteration. None unless it was resumed, and measured.
     pub has_iterations: Option<bool>,

@@ -256,6 +256,17 @@ fn a_rate_includes_the_time_of_setup_and_teardown(mode: Mode) {
 }
 
 #[test]
+fn the_verdict_blames_no_threshold_that_only_k6_has_missed() {
+    let local = Local::default();
+    let script = SLOW_FUNCTION.replace("{ orders: [", "{ iterations: ['rate<1'], orders: [");
+    fs::write(local.directory.path().join("a.js"), script).unwrap();
+    let options = "a.js --runners 2 --start-only PART=teardown THRESHOLD=rate>11";
+    let output = local.start(&[], options).ends_with(99);
+    assert!(output.contains("✓ iterations rate<1"), "{output}");
+    assert!(!output.lines().last().unwrap().contains("iterations"), "{output}");
+}
+
+#[test]
 fn after_an_abort_the_rest_of_the_plan_is_not_called_unfinished() {
     let script = "import exec from 'k6/execution';
         export const options = { scenarios: { a: { executor: 'constant-arrival-rate', rate: 5, duration: '10m', preAllocatedVUs: 5 } } };

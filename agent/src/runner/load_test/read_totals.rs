@@ -30,9 +30,10 @@ impl LoadTest {
             .collect();
         let k6_exit = load.map(|load| load.k6_exit);
         let k6_seconds = exported.as_ref().ok().and_then(ExportedSummary::seconds);
-        let has_k6_missed = exported
+        let missed_by_k6 = exported
             .as_ref()
-            .is_ok_and(ExportedSummary::has_missed_threshold);
+            .map(ExportedSummary::missed_thresholds)
+            .unwrap_or_default();
         // If the agent runs setup() and teardown(), k6 counts their samples, but not their time.
         if let (Ok(metrics), Some(load)) = (&mut exported, load)
             && !self.may_have_aborted(load.k6_exit)
@@ -42,7 +43,7 @@ impl LoadTest {
         // k6 exports thresholds that it did not evaluate as if they had held.
         let are_evaluated = self.command.switch("no-thresholds") != Some(true);
         // handleSummary() can change the exported thresholds, but not k6's exit code.
-        let are_changed = has_k6_missed && k6_exit.is_some_and(|exit| exit.code == 0);
+        let are_changed = !missed_by_k6.is_empty() && k6_exit.is_some_and(|exit| exit.code == 0);
         let judged = exported
             .as_ref()
             .ok()
@@ -73,13 +74,15 @@ impl LoadTest {
                 .collect(),
         };
         details.clean();
-        let has_missed = judged.map_or(has_k6_missed, ExportedSummary::has_missed_threshold);
+        let missed = judged.map(ExportedSummary::missed_thresholds);
+        let corrected = missed.filter(|missed| *missed != missed_by_k6);
         CountedEnd {
             totals: exported.and_then(|metrics| metrics.totals().ok_or(MissingTotals::Unreadable)),
             failure_thresholds,
             details,
-            has_k6_overlooked_miss: has_missed && !has_k6_missed && !options.settings.is_warm_up,
-            has_k6_missed_wrongly: has_k6_missed && !has_missed,
+            has_k6_missed_wrongly: corrected.is_some() && !missed_by_k6.is_empty(),
+            has_k6_overlooked_miss: corrected.is_some_and(|missed| !missed.is_empty())
+                && !options.settings.is_warm_up,
         }
     }
 
@@ -106,9 +109,9 @@ pub struct CountedEnd {
     totals: Result<RunnerTotals, MissingTotals>,
     failure_thresholds: Vec<FailureThreshold>,
     details: LoadDetails,
-    /// Whether the time of setup() and teardown() fails a test that k6 has passed.
+    /// Whether the time of setup() and teardown() changes which thresholds are missed, and some are missed then.
     pub has_k6_overlooked_miss: bool,
-    /// Whether that time passes a test that k6 has failed.
+    /// Whether it changes them, and k6 has missed some.
     pub has_k6_missed_wrongly: bool,
 }
 
