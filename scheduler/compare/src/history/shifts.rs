@@ -23,7 +23,7 @@ pub struct Shift {
     pub build: usize,
     /// That of the last run before it.
     pub previous_build: usize,
-    /// The median of the runs that it differs from.
+    /// The median of the last runs before it.
     pub before: f64,
     /// The median of its first runs.
     pub after: f64,
@@ -47,8 +47,10 @@ pub fn shifts(runs: &[(usize, Value)]) -> Vec<Shift> {
     let mut level_start = 0;
     let mut position = MIN_RUNS_BEFORE;
     while position < runs.len() {
-        let level = runs[level_start..position].iter().take(MAX_RUNS_BEFORE);
-        let before: Vec<_> = level.map(|(_build, value)| value).collect();
+        let level = runs[level_start..position]
+            .iter()
+            .map(|(_build, value)| value);
+        let before: Vec<_> = level.clone().take(MAX_RUNS_BEFORE).collect();
         let after: Vec<_> = runs[position..]
             .iter()
             .take(LASTING_RUNS)
@@ -65,13 +67,14 @@ pub fn shifts(runs: &[(usize, Value)]) -> Vec<Shift> {
             value: after[0].clone(),
             build: runs[position].0,
             previous_build: runs[position - 1].0,
-            before: middle(&before),
+            before: middle(&level.rev().take(MAX_RUNS_BEFORE).collect::<Vec<_>>()),
             after: middle(&after),
             is_loss: meaning == Meaning::Worse,
             has_lasted: after.len() == LASTING_RUNS,
         });
         level_start = position;
-        position += LASTING_RUNS;
+        // The third of these runs may already begin the next shift.
+        position += MIN_RUNS_BEFORE;
     }
     shifts
 }
@@ -118,14 +121,18 @@ mod tests {
     use crate::margin::MEDIAN_FACTOR;
     use crate::values::Role;
 
-    /// `3+` for a lasting rise from the fourth night on, and `3-?` for a fall that has not lasted yet.
-    fn found(medians: &[f64]) -> String {
+    fn nights(medians: &[f64]) -> Vec<(usize, Value)> {
         let night = |median: &f64| Value {
             role: Role::Time,
             margin: Some(Margin::for_time(MEDIAN_FACTOR)),
             ..Value::new("wait", "med", Quantity::Time, *median)
         };
-        let runs: Vec<_> = medians.iter().map(night).enumerate().collect();
+        medians.iter().map(night).enumerate().collect()
+    }
+
+    /// `3+` for a lasting rise from the fourth night on, and `3-?` for a fall that has not lasted yet.
+    fn found(medians: &[f64]) -> String {
+        let runs = nights(medians);
         let text = |shift: &Shift| {
             format!(
                 "{}{}{}",
@@ -154,6 +161,8 @@ mod tests {
             ("100 100 100 900 100 100 200 200 200", "6+"),
             ("100 100 100 200 200 200 100 100 100", "3+ 6-"),
             ("100 100 100 200 200 200 400", "3+ 6+?"),
+            ("100 100 100 120 120 300 300 300", "3+ 5+"),
+            ("100 100 100 300 300 150 150 150", "3+ 5-"),
             (
                 "100 102 104 106 108 110 112 114 116 118 120 122 124 126 128 130 132 134 136",
                 "15+",
@@ -165,6 +174,13 @@ mod tests {
                 .collect();
             assert_eq!(found(&medians), expected, "{nights}");
         }
+    }
+
+    #[test]
+    fn a_shift_begins_at_the_value_of_the_runs_right_before_it() {
+        let medians = [&[100.0, 110.0].repeat(5)[..], &[112.0; 10], &[200.0; 3]].concat();
+        let [shift] = &shifts(&nights(&medians))[..] else { panic!() };
+        assert_eq!((shift.before, shift.after), (112.0, 200.0));
     }
 
     #[test]
