@@ -37,6 +37,9 @@ pub struct Value {
     pub is_judged: bool,
     /// Whether most of these requests failed, so that their time says only how quickly.
     pub is_time_of_failures: bool,
+    /// Only for the median of a time with pauses, which changes only if its average does too. With pauses of 1 or 2 s,
+    /// that median jumps between the two by chance.
+    pub average: Option<f64>,
     /// Only for a percentile in which the slowest sample has a part.
     pub second_slowest: Option<f64>,
     /// The run's thresholds on this value, by expression. As in k6, `true` means that it was missed.
@@ -104,6 +107,7 @@ impl Value {
             margin: Some(Margin::new(MIN_FACTOR)),
             is_judged: false,
             is_time_of_failures: false,
+            average: None,
             second_slowest: None,
             thresholds: BTreeMap::new(),
         }

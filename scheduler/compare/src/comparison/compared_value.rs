@@ -1,9 +1,12 @@
 //! One value of the new run, beside its numbers in the earlier runs.
 
-use results::{EarlierValues, Meaning};
+use results::{EarlierValues, Meaning, median};
 
 use crate::margin::{ENOUGH_RUNS, MIN_FACTOR, Margin, is_chance};
 use crate::values::{Role, Value};
+
+/// How much of a median's change its [average](Value::average) must follow.
+const SHARE_OF_AVERAGE: f64 = 0.5;
 
 #[derive(Debug, Clone)]
 pub struct ComparedValue {
@@ -29,6 +32,14 @@ impl ComparedValue {
         } else {
             smallest.margin
         };
+        let averages: Option<Vec<_>> = earlier.iter().map(|value| value.average).collect();
+        let has_only_jumped = now
+            .average
+            .zip(averages)
+            .is_some_and(|(average, averages)| {
+                (average - median(&averages)) / (now.number - before.median) < SHARE_OF_AVERAGE
+            });
+        let margin = margin.filter(|_| !has_only_jumped);
         let counts = all().all(|value| value.role != Role::Shown);
         Some(Self {
             before,

@@ -476,6 +476,19 @@ fn fewer_vus_for_an_arrival_rate_make_no_better_target() {
 }
 
 #[test]
+fn the_median_of_iterations_may_jump_between_two_pauses() {
+    let run = |median: u64, average: u64| {
+        let iterations = json!({"count": 80, "med": median, "avg": average, "p(95)": 2100});
+        results::fixtures::file(with(totals(100, 110, 0), "iteration_duration", iterations))
+    };
+    for (median, average, change) in [(2100, 1650, Same), (2100, 2100, Worse)] {
+        let before = vec![Baseline::from_history(run(1100, 1550))];
+        let comparison = compare(&run(median, average), &before.into(), None);
+        assert_eq!(comparison.conclusion.unwrap().change, change, "{average}");
+    }
+}
+
+#[test]
 fn a_value_is_held_against_the_latest_run_too() {
     // The medians of the earlier runs, oldest first. Those of starved runners are negative.
     for (earlier, now, change) in [
@@ -483,6 +496,7 @@ fn a_value_is_held_against_the_latest_run_too() {
         (&[300, -60], 200, Worse),
         (&[60, -300], 120, Worse),
         (&[-100, -100], 100, Same),
+        (&[-60, -240, -240, -240], 120, Better),
         (&[300, 300, 300, 60], 60, Same),
         (&[300, 300, 300, 300], 60, Better),
         // A step of 20 is usual for this target.

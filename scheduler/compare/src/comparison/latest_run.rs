@@ -26,15 +26,13 @@ pub fn newest_first(runs: &[Baseline]) -> Vec<&SummaryFile> {
 
 /// The less favourable meaning stands. `rows`: one for each of the `values`.
 pub fn hold_against_latest(rows: &mut [Difference], values: &[ComparedValue], runs: &ComparedRuns) {
-    let mut references = Vec::new();
-    for run in &runs.recent {
+    let compared_with = |run: &&SummaryFile| -> BTreeMap<_, _> {
         let compared = runs.values_against(&[run]).into_iter();
-        let by_name: BTreeMap<_, _> = compared.map(|it| (it.now.name.clone(), it)).collect();
-        references.push(by_name);
-        if !run.was_short_of_cpu() {
-            break;
-        }
-    }
+        compared.map(|it| (it.now.name.clone(), it)).collect()
+    };
+    let latest_with_cpu = runs.recent.iter().find(|run| !run.was_short_of_cpu());
+    let references = [runs.recent.first(), latest_with_cpu].into_iter().flatten();
+    let references: Vec<_> = references.map(compared_with).collect();
     let earlier: Vec<_> = runs
         .recent
         .iter()
@@ -43,7 +41,7 @@ pub fn hold_against_latest(rows: &mut [Difference], values: &[ComparedValue], ru
     for (row, value) in rows.iter_mut().zip(values) {
         let name = &value.now.name;
         let all: Vec<_> = references.iter().filter_map(|run| run.get(name)).collect();
-        // A shortage of CPU overstates latencies, so a gain against such a run may be a loss against the one before it.
+        // A shortage of CPU overstates latencies, so a gain against such a run may be a loss against one with enough.
         let fair = all
             .iter()
             .find(|latest| latest.meaning() != Meaning::Better);

@@ -148,13 +148,14 @@ impl<'a> Trend<'a> {
         if self.scope == Scope::Part {
             median.margin = margin_of_part(self.samples, basis);
         }
-        if self.scope != Scope::Main
-            && has_pauses(self.name)
-            && let Some(margin) = &mut median.margin
-            && let Some(p95) = self.metrics.value(self.name, "p(95)")
-        {
-            let chance = CHANCE_OF_MEDIAN * (p95 - median.number) / self.samples.sqrt();
-            margin.distance = margin.distance.max(chance);
+        if self.scope != Scope::Main && has_pauses(self.name) {
+            median.average = self.metrics.value(self.name, "avg");
+            if let Some(margin) = &mut median.margin
+                && let Some(p95) = self.metrics.value(self.name, "p(95)")
+            {
+                let chance = CHANCE_OF_MEDIAN * (p95 - median.number) / self.samples.sqrt();
+                margin.distance = margin.distance.max(chance);
+            }
         }
         Some(self.counting(median, basis))
     }

@@ -127,7 +127,7 @@ pub fn fact_text(fact: &Difference) -> String {
         _ => movement,
     };
     if fact.latest.is_some() {
-        format!("{text} since the latest run")
+        format!("{text} since the latest comparable run")
     } else {
         text
     }
