@@ -6,6 +6,7 @@ use std::path::Path;
 use crate::html::STYLES_FILE;
 
 pub const HTML_REPORT_FILE: &str = "report.html";
+pub const HISTORY_PAGE: &str = "history.html";
 pub const JUNIT: &str = "junit.xml";
 pub const JSON: &str = "summary.json";
 pub const MARKDOWN: &str = "summary.md";
@@ -19,7 +20,7 @@ pub fn subdirectory(number: usize) -> String {
 pub fn shows_tminus(directory: &Path, name: &str) -> bool {
     let sign = match name {
         JSON => "\"tminus\"",
-        HTML_REPORT_FILE => STYLES_FILE,
+        HTML_REPORT_FILE | HISTORY_PAGE => STYLES_FILE,
         _ => return false,
     };
     fs::read_to_string(directory.join(name)).is_ok_and(|content| content.contains(sign))

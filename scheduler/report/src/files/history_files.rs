@@ -7,10 +7,10 @@ use compare::history::{BUILD_EXTENSION, BuildRecord, StoredBuilds};
 use program::warn_once;
 use results::{OutputDirectory, ResultOptions};
 
+use super::file_names::{HISTORY_PAGE, HTML_REPORT_FILE, shows_tminus};
 use super::{history_csv, own_files};
 use crate::html::{STYLES, STYLES_FILE, history_page};
 
-const PAGE: &str = "history.html";
 const CSV: &str = "history.csv";
 
 /// Records a build whose runs are saved, and writes the page and the CSV about all builds. Returns the page's path, or
@@ -30,24 +30,42 @@ pub fn end_build(
         if stored.runs.is_empty() && stored.records.is_empty() {
             return Ok(None);
         }
+        keep_foreign_files(directory)?;
         directory.write(STYLES_FILE, STYLES.as_bytes())?;
-        directory.write(PAGE, history_page::render(&stored).as_bytes())?;
-        keep_foreign_csv(directory)?;
+        directory.write(HISTORY_PAGE, history_page::render(&stored).as_bytes())?;
         directory.write(CSV, &history_csv::render(&stored)?)?;
         // Otherwise another build has ended meanwhile, and these files may have replaced those that had its row.
         if count_builds(directory) == known {
-            return Ok(Some(directory.path().join(PAGE)));
+            return Ok(Some(directory.path().join(HISTORY_PAGE)));
         }
     }
 }
 
-/// A team may have kept its own spreadsheet under this name.
-fn keep_foreign_csv(directory: &OutputDirectory) -> io::Result<()> {
-    let path = directory.path().join(CSV);
-    let is_foreign = fs::read(&path).is_ok_and(|content| !history_csv::is_rendered(&content));
-    if is_foreign && let Some(backup) = own_files::back_up(directory, CSV.as_ref())? {
-        let (path, backup) = (path.display(), backup.display());
-        warn_once(format!("tminus writes its own {path}, so yours is now {backup}"));
+/// A team may have kept its own page or spreadsheet under these names. Builds that end together could not share a list
+/// of their files, so the content decides.
+fn keep_foreign_files(directory: &OutputDirectory) -> io::Result<()> {
+    let read = |name: &str| fs::read(directory.path().join(name)).ok();
+    let is_own_page = |name: &str| shows_tminus(&directory.path(), name);
+    let is_own = |name: &str, content: &[u8]| match name {
+        CSV => history_csv::is_rendered(content),
+        HISTORY_PAGE => is_own_page(HISTORY_PAGE),
+        // Each release has other styles.
+        _ => {
+            content == STYLES.as_bytes()
+                || is_own_page(HISTORY_PAGE)
+                || is_own_page(HTML_REPORT_FILE)
+        }
+    };
+    for name in [CSV, STYLES_FILE, HISTORY_PAGE] {
+        if read(name).is_some_and(|content| !is_own(name, &content))
+            && let Some(backup) = own_files::back_up(directory, name.as_ref())?
+        {
+            let (path, backup) = (directory.path().join(name), backup.display());
+            warn_once(format!(
+                "tminus writes its own {}, so yours is now {backup}",
+                path.display()
+            ));
+        }
     }
     Ok(())
 }
@@ -67,16 +85,24 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_foreign_csv_is_moved_aside() {
-        let folder = tempfile::tempdir().unwrap();
-        let directory = OutputDirectory::named_by_user(folder.path().to_owned());
+    fn only_foreign_files_are_moved_aside() {
         let empty = StoredBuilds { runs: Vec::new(), records: Vec::new() };
-        let own = history_csv::render(&empty).unwrap();
-        for content in [&own[..], b"build,p95", &own] {
-            fs::write(folder.path().join(CSV), content).unwrap();
-            keep_foreign_csv(&directory).unwrap();
+        for (name, own) in [
+            (CSV, history_csv::render(&empty).unwrap()),
+            (HISTORY_PAGE, history_page::render(&empty).into_bytes()),
+            (STYLES_FILE, STYLES.into()),
+        ] {
+            let folder = tempfile::tempdir().unwrap();
+            let directory = OutputDirectory::named_by_user(folder.path().to_owned());
+            for content in [&own[..], b"of the team", &own] {
+                fs::write(folder.path().join(name), content).unwrap();
+                keep_foreign_files(&directory).unwrap();
+            }
+            assert_eq!(
+                fs::read(folder.path().join(format!("{name}.~1~"))).unwrap(),
+                b"of the team"
+            );
+            assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 2);
         }
-        assert_eq!(fs::read(folder.path().join("history.csv.~1~")).unwrap(), b"build,p95");
-        assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 2);
     }
 }
