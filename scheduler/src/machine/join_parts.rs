@@ -171,7 +171,8 @@ impl Parts {
             return Ok(Some(format!("the {what} of all runners: {}", shown(path))));
         }
         let written = match chosen {
-            Some(part) if part.file == path => Ok(()),
+            // k6 has written it, unless its directory is missing, for example.
+            Some(part) if part.file == path => fs::metadata(path).map(drop),
             Some(part) => run_as_owner(r#"cat "$0" >"$1""#, &part.file, path),
             // An earlier run's file goes only if plain k6 could have replaced it.
             None => run_as_owner(r#"true >"$1" && rm "$1""#, &first.file, path),

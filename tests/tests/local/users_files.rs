@@ -141,6 +141,16 @@ fn a_file_that_the_script_opens_keeps_its_earlier_nights() {
 }
 
 #[test]
+fn a_summary_that_cannot_be_written_is_named_with_its_parts() {
+    for mode in ["", " --start-only"] {
+        let options = format!("shop.js --runners 2{mode} -- --summary-export missing/export.json");
+        let output = project().start(&[], &options).ends_with(0);
+        assert!(output.contains("cannot write missing/export.json"), "{output}");
+        assert!(output.contains("parts/export.runner-2.json"), "{output}");
+    }
+}
+
+#[test]
 fn each_script_has_the_files_that_only_it_writes() {
     let local = project();
     fs::write(local.directory.path().join("pay.js"), "export default () => {};").unwrap();
