@@ -57,14 +57,20 @@ const LIMIT: Duration = Duration::from_secs(180);
 /// # Panics
 /// After three minutes. `what` is named then.
 #[track_caller]
-pub fn until<T>(what: &str, mut find: impl FnMut() -> Option<T>) -> T {
+pub fn until<T>(what: &str, find: impl FnMut() -> Option<T>) -> T {
+    until_within(LIMIT, what, find)
+}
+
+/// The same for what may take longer.
+#[track_caller]
+pub fn until_within<T>(limit: Duration, what: &str, mut find: impl FnMut() -> Option<T>) -> T {
     let began = Instant::now();
     loop {
         let asked_at = Instant::now();
         if let Some(found) = find() {
             return found;
         }
-        assert!(began.elapsed() < LIMIT, "waited in vain for {what}");
+        assert!(began.elapsed() < limit, "waited in vain for {what}");
         // A costly question, such as one to kubectl, must leave the CPUs to what it waits for.
         let pause = 3 * asked_at.elapsed();
         sleep(pause.clamp(Duration::from_millis(20), Duration::from_millis(750)));

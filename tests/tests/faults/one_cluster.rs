@@ -18,7 +18,7 @@ use nix::unistd::Pid;
 use protocol::exit::{
     CANNOT_RUN, CLOCK, INCOMPLETE, K6_FAILED, NO_ACCESS, NO_PLAN, NOT_READY, SIGKILLED, THRESHOLDS,
 };
-use tminus_tests::{Daemon, Process, Random, random, until};
+use tminus_tests::{Daemon, Process, Random, random, until, until_within};
 
 use place::Place;
 
@@ -178,7 +178,8 @@ impl Round {
 
     /// What holds whatever has happened.
     fn check(&self, code: i32) {
-        until("the end of all agents and k6", || {
+        // On a full disk, an agent tries for two minutes to report, and then waits over a minute for the verdict.
+        until_within(Duration::from_secs(240), "the end of all agents and k6", || {
             (self.processes("tminus-agent").is_empty() && self.processes("k6").is_empty())
                 .then_some(())
         });
