@@ -92,7 +92,11 @@ impl LoadTest {
                 continue;
             };
             if try_lock(&file).is_err_and(|error| matches!(error, Errno::EAGAIN | Errno::EACCES)) {
-                let name = if options.is_local() { "the runner's name" } else { "$(HOSTNAME)" };
+                let name = if options.is_local() {
+                    "the runner's name"
+                } else {
+                    "$(HOSTNAME), with HOSTNAME in `env` as a fieldRef to metadata.name,"
+                };
                 return Err(EndReason::Usage(format!(
                     "another runner writes its samples to {path} too, and they would overwrite each other: put \
                      {name} into that path"
