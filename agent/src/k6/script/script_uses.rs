@@ -82,7 +82,7 @@ impl ScriptUses {
                 || has_words_of_instance,
             test_fail: script.reads("test", "fail"),
             abort: script.has_word("abort"),
-            changes_summary: handle_summary && script.code.changes_summary(),
+            changes_summary: handle_summary && script.changes_summary(),
             data,
             trends: script.code.trends,
             opened: script.code.opened,
@@ -133,6 +133,13 @@ impl<'a> Script<'a> {
             }
         }
         uses
+    }
+
+    fn changes_summary(&self) -> bool {
+        // The word `metrics` alone would not do, because any large bundle has it.
+        self.code.changes_summary()
+            || self.may_hide("root_group")
+            || self.may_hide("data.metrics =")
     }
 
     fn picks_by(&self, number: &str) -> bool {
@@ -316,6 +323,8 @@ mod tests {
             "helper(keys, data) --- export function helper(keys, all) { delete all[keys[0]] }",
             "new Helper(data) --- export class Helper { constructor(private all) {} trim() { delete this.all[key] } }",
             "helper(data) --- function a(all) { delete all[key] } define(exports, { helper: () => a })",
+            "helper(data) --- does not parse: delete all.root_group",
+            "helper(data) --- does not parse: data.metrics = {}",
         ];
         missed.retain(|code| !changes_summary_with(code));
         assert_eq!(missed, [""; 0]);
@@ -334,6 +343,7 @@ mod tests {
             "data[name] = __ENV[name] && __ENV[name].trim()",
             "data[name] ??= label(null); data[name] = (void log(name), 'a')",
             "data.label = short ? undefined : 'a'; other[key] = keep ? 1 : null",
+            "--- does not parse: import 'k6/metrics'; handleSummary; delete cache[key]",
             "--- function order(data) { delete data[key] }",
             "--- class A { constructor() { this.metrics = {}; this.metrics[name] = new Trend() } }",
             "--- exports.metrics = a",
