@@ -3,6 +3,7 @@
 use std::fs;
 use std::process::Command;
 
+use serde_json::Value;
 use tminus_tests::{Local, Mode, Process, Run, k6, test_in_both_modes};
 
 test_in_both_modes!(
@@ -75,15 +76,14 @@ fn a_path_that_differs_between_the_runners_stays(mode: Mode) {
     let local = project();
     let line = "mkdir of$TMINUS_INDEX; cd of$TMINUS_INDEX
         k6 run -e REPORT=report.txt --summary-export export.json --out json=samples.json ../shop.js
-        cat report.txt export.json samples.json >seen";
+        mkdir seen; cp report.txt export.json samples.json seen";
     let output = run_line(&local, &mode.with("--runners 2"), line);
-    for file in ["of0/seen", "of1/seen"] {
-        let seen = read(&local, file);
-        assert!(
-            seen.starts_with("5 orders{") && seen.contains("\"count\": 5,"),
-            "{seen}\n{output}"
-        );
-        assert_eq!(seen.matches(ITERATION).count(), 5, "{output}");
+    for directory in ["of0", "of1"] {
+        let seen = |name: &str| read(&local, &format!("{directory}/seen/{name}"));
+        assert_eq!(seen("report.txt"), "5 orders", "{output}");
+        let export: Value = serde_json::from_str(&seen("export.json")).unwrap();
+        assert_eq!(export["metrics"]["iterations"]["count"], 5, "{output}");
+        assert_eq!(seen("samples.json").matches(ITERATION).count(), 5, "{output}");
     }
 }
 
