@@ -3,11 +3,15 @@
 
 mod cli;
 mod commands;
+mod find_limit;
 #[cfg(test)]
 mod hostile;
+mod jobs;
 mod live_page;
 mod live_view;
 mod machine;
+mod snapshot;
+mod stages;
 
 use std::ffi::{OsStr, OsString};
 use std::path::Path;
@@ -101,10 +105,10 @@ fn remove_earlier_results(arguments: &[OsString]) {
         let baselines = options.baselines();
         let files = baselines.iter().flat_map(|path| summary_paths(path));
         let needed: Vec<_> = files.flat_map(fs::canonicalize).collect();
-        report::remove_earlier_results(&directory, &needed);
+        delivery::remove_earlier_results(&directory, &needed);
     }
     if let Some(path) = options.results_of_comparison() {
-        report::comparison::remove_earlier(&path);
+        delivery::remove_earlier_comparison(&path);
     }
 }
 

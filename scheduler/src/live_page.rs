@@ -4,8 +4,10 @@ use std::time::Duration;
 
 use model::{Outcome, seconds_reported_by_all};
 use observe::Observation;
+use observe::output::target_parts;
 use protocol::{LiveMetrics, RunnerResult};
 use report::live::{News, RequestTotals};
+use report::run_document::document;
 use results::{Finding, OutputDirectory, summarize_so_far};
 use tokio::time::Instant;
 
@@ -54,7 +56,7 @@ impl LivePage {
         {
             summary.target = Some(self.target.activity(&test_period));
         }
-        report::write_live(&summary, &self.directory);
+        delivery::write_live(&document(&summary, &target_parts(&summary)), &self.directory);
         self.written_at = Some(Instant::now());
     }
 }

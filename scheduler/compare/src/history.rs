@@ -20,7 +20,7 @@ use results::summary_file::{FoundRun, SummaryFile, to_json};
 use results::{Mismatch, OtherNames, OutputDirectory, ResultOptions};
 use tracing::warn;
 
-pub use build_record::{BUILD_EXTENSION, BuildRecord, RunId};
+pub use build_record::{BUILD_EXTENSION, BuildRecord};
 pub use build_table::{BuildTable, TestHistory};
 pub use builds::{Build, StoredBuilds};
 pub use changes::Change;
@@ -28,11 +28,11 @@ pub use columns::{Cell, Column};
 pub use past_run::{PastRun, RunStatus, RunnerCount};
 pub use shifts::Shift;
 
-use crate::margin::ENOUGH_RUNS;
 use crate::runs::baseline::{Baseline, Baselines, NewRun, left_out};
 use crate::runs::chosen_runs::{chosen_runs, is_in_suite};
 use crate::runs::run_files::read_collection;
 use crate::test_id::{TestId, identify};
+use results::ENOUGH_RUNS;
 
 /// How many earlier runs a new run is compared with, unless the user chooses them with `--baseline`.
 const RUNS_IN_BASELINE: usize = 10;

@@ -14,6 +14,7 @@
 //! - `comparison`: a row for each value, the gate, and the conclusion
 //! - `finished`: `tminus compare`
 //! - `history`: the runs in a `--history` directory
+//! - `output`: the last two, in words and charts
 
 mod comparison;
 mod ending;
@@ -21,17 +22,18 @@ mod finished;
 pub mod history;
 mod limits;
 mod margin;
+pub mod output;
 mod runs;
 mod same_plan;
 mod test_id;
 pub mod values;
 
 pub use comparison::compare;
-pub use comparison::compare_limit::compare_limit;
+pub use comparison::compare_limit::compare_searches;
 pub use finished::finished_runs::FinishedRuns;
 pub use finished::finished_suites::FinishedSuites;
-pub use margin::{ENOUGH_RUNS, Margin};
-pub use runs::baseline::{Baseline, Baselines, left_out, runs_needed};
+pub use margin::Margin;
+pub use runs::baseline::{Baseline, Baselines, left_out};
 pub use runs::chosen_runs::{chosen_runs, is_in_suite, read_baselines};
 pub use runs::run_files::{is_failed_run, result_in, summary_paths, tests_of_suite};
 pub use test_id::TestId;

@@ -3,9 +3,6 @@
 
 use results::median;
 
-/// How many earlier runs it takes to know how much results usually vary.
-pub const ENOUGH_RUNS: usize = 3;
-
 /// The smallest factor that counts as a change. It applies to loads and failures, and to values whose noise is known.
 pub const MIN_FACTOR: f64 = 1.1;
 pub const MEDIAN_FACTOR: f64 = 1.15;

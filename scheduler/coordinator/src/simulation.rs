@@ -166,7 +166,8 @@ async fn run_tests(run: &mut Run<Connection>, mut stage: Stage) -> (Vec<SeenTest
         .iter()
         .any(|(_runner, after)| matches!(after, model::AfterK6::MayRunTest(_)));
     if !ended.outcome.is_in_suite() {
-        last.add_ends_of_commands(&ended.after_k6);
+        let after_k6 = ended.after_k6.clone();
+        results::judge_aftermath(&mut last, &results::Aftermath { after_k6, ..Default::default() });
         return (tests, last.verdict(), may_run_test);
     }
     let end = SuiteEnd {

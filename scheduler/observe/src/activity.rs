@@ -6,6 +6,7 @@ use std::ops::Range;
 use results::TargetActivity;
 
 use crate::notes::{are_all_events_known, target_notes};
+use crate::output::target_lines::disruption_text;
 use crate::pod_counts::forget_until;
 use crate::recording::{ObservedPods, Recording};
 use crate::workloads::workload;
@@ -37,6 +38,7 @@ pub fn activity(recording: &Recording, test: &Range<i64>) -> TargetActivity {
         .iter()
         .map(|observed| observed.window_seconds);
     TargetActivity {
+        disruption: disruption_text(&workloads),
         workloads,
         are_all_events_known: are_all_events_known(recording, test),
         window_seconds: windows.max().unwrap_or_default(),

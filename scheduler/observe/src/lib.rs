@@ -4,12 +4,13 @@
 //! history, so its answers are read after the test. If any of this fails, the result gets a note, and the test goes on.
 //!
 //! [`activity()`] then reads a test's part of that [`Recording`]. The other crates see only its answer, a
-//! [`TargetActivity`].
+//! [`TargetActivity`], and what [`output`] makes of that.
 
 mod activity;
 mod follow_pods;
 mod notes;
 mod observe_options;
+pub mod output;
 mod pod_counts;
 mod pod_metrics;
 mod pod_record;

@@ -32,7 +32,10 @@ fn summary(runners: Vec<RunnerState>) -> Summary {
 }
 
 fn log(summary: &Summary) -> String {
-    plain_text(&text::render(summary, MetricForm::Table, Window::LOG).lines())
+    plain_text(
+        &text::render(summary, &crate::TargetParts::default(), MetricForm::Table, Window::LOG)
+            .lines(),
+    )
 }
 
 #[test]
@@ -519,7 +522,12 @@ fn export(slowness: f64) -> Value {
 #[test]
 fn the_log_shows_all_that_k6_has_exported() {
     let summary = with_details([export(1.0), export(2.0)]);
-    let result = text::render(&summary, MetricForm::Table, Window { columns: 80, ..Window::LOG });
+    let result = text::render(
+        &summary,
+        &crate::TargetParts::default(),
+        MetricForm::Table,
+        Window { columns: 80, ..Window::LOG },
+    );
     insta::assert_snapshot!(plain_text(&result.lines()));
 }
 

@@ -14,20 +14,22 @@ pub mod start_only;
 pub mod steps_table;
 pub mod table_builder;
 pub mod tables;
-pub mod target_table;
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use maud::Markup;
+use results::summary_file::TargetFields;
 use results::{RequestRow, Verdict};
 use screen::{Column, LongNames, Need};
 
 use crate::document::facts::Fact;
 use crate::document::key_metrics::KeyMetric;
+use crate::html::line_chart::{Chart, Mark};
 use crate::wording::common::marks::{FAILED, NOTE, PASSED, UNDECIDED};
 use crate::wording::common::phrases::shown_count;
 
+#[derive(Default)]
 pub struct Document {
     /// The name of the test.
     pub name: String,
@@ -48,17 +50,40 @@ pub struct Document {
 }
 
 /// What was observed of the system under test.
+#[derive(Clone)]
 pub struct Target {
     /// What changed during the test, except what [`Document::events`] says.
     pub lines: Vec<String>,
     pub workloads: Table,
 }
 
+/// What the crate `observe` adds to the result of a stage. It is empty without `--observe` and `--query`.
+#[derive(Default)]
+pub struct TargetParts {
+    /// Those that have a time within the test.
+    pub changes: Vec<Change>,
+    /// With the lines of all changes.
+    pub section: Option<Target>,
+    pub charts: Vec<Chart>,
+    /// For the charts of the latency and the requests.
+    pub marks: Vec<Mark>,
+    pub fields: Option<TargetFields>,
+}
+
+/// Something that happened during a test.
+#[derive(Clone)]
+pub struct Change {
+    pub second: i64,
+    pub text: String,
+    /// Whether the verdict mentions it.
+    pub is_warning: bool,
+}
+
 pub const EVENTS_TITLE: &str = "What happened";
 pub const TARGET_TITLE: &str = "At the same time in the target";
 
 /// The kind of verdict, which determines its colour and its symbol.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum VerdictKind {
     Passed,
     /// The test passed, but its numbers may be unreliable.
@@ -67,6 +92,7 @@ pub enum VerdictKind {
     /// The search ended before it had an answer.
     Unknown,
     /// The run or the search is still in progress.
+    #[default]
     Unfinished,
 }
 
@@ -96,6 +122,7 @@ pub const REMARK_COLUMN: &str = "";
 /// A shortened table keeps this many of its slowest rows, however many others have failures.
 const SLOWEST_ROWS: usize = 3;
 
+#[derive(Clone)]
 pub struct Table {
     pub title: String,
     /// Those after the first, which contains the rows' names.

@@ -1,14 +1,11 @@
 //! The HTML report. It uses no JavaScript and loads only its stylesheet, so that build servers can display it.
 
 pub mod axes;
-mod chart_labels;
+pub mod chart_labels;
 pub(crate) mod charts;
 mod frame;
-pub(crate) mod history_page;
-mod line_chart;
-pub(crate) mod overlay_charts;
+pub mod line_chart;
 mod spikes;
-mod target_charts;
 
 use maud::{Markup, html};
 
@@ -20,6 +17,8 @@ use crate::document::{
     Document, EVENTS_TITLE, MarkedLine, Part, Row, TARGET_TITLE, Table, VerdictKind,
 };
 use crate::wording::common::marks::FAILED;
+
+pub const HTML_REPORT_FILE: &str = "report.html";
 
 /// A longer cell is a text, which may take several lines.
 const MAX_VALUE_LEN: usize = 24;
@@ -91,8 +90,8 @@ fn verdict_class(verdict_kind: VerdictKind) -> &'static str {
 }
 
 /// Links a test's page to the list of all tests, which is one directory further up.
-pub(crate) fn with_link_to_list(page: &str) -> String {
-    let link = html! { nav { a href={ "../" (crate::HTML_REPORT_FILE) } { "← All tests" } } };
+pub fn with_link_to_list(page: &str) -> String {
+    let link = html! { nav { a href={ "../" (HTML_REPORT_FILE) } { "← All tests" } } };
     page.replacen("<header><h1>", &format!("<header>{}<h1>", link.into_string()), 1)
 }
 
@@ -212,9 +211,15 @@ mod tests {
                 .findings
                 .push(results::Finding::Progress("9 s, 1 running".to_owned()));
             summary.made_at = fixtures::start_at();
-            insta::assert_snapshot!(name, header(&render(&document(&summary))));
+            insta::assert_snapshot!(
+                name,
+                header(&render(&document(&summary, &crate::TargetParts::default())))
+            );
         }
-        let page = render(&document(&fixtures::summary(&fixtures::outcome(Vec::new()))));
+        let page = render(&document(
+            &fixtures::summary(&fixtures::outcome(Vec::new())),
+            &crate::TargetParts::default(),
+        ));
         assert!(!page.contains("This page was written at "), "{page}");
     }
 
@@ -228,7 +233,10 @@ mod tests {
             runners.push(fixtures::finished(&format!("fine-{latency}"), 0, metrics));
         }
         runners.push(fixtures::not_started("late", exit::LATE, "too late"));
-        let page = render(&document(&fixtures::summary(&fixtures::outcome(runners))));
+        let page = render(&document(
+            &fixtures::summary(&fixtures::outcome(runners)),
+            &crate::TargetParts::default(),
+        ));
 
         let (_, table_with_title) = page.split_once("<h2>Runners").unwrap();
         let (title, table) = table_with_title.split_once("</h2>").unwrap();

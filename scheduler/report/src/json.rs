@@ -3,23 +3,23 @@
 
 #[cfg(test)]
 mod key_tests;
-pub mod target_json;
 
 use results::summary_file::{EventFields, SummaryFile, to_json};
 use results::{Measured, Summary};
 use serde_json::Value;
 
+use crate::TargetParts;
 use crate::document::key_metrics::{KeyMetric, key_metrics};
-use crate::json::target_json::target_fields;
 use crate::wording::judging::finding_lists::{complete_problems, notes};
 use crate::wording::judging::verdict::verdict;
 use crate::wording::load::event_lines::event_sentence;
 
+/// Without an observed target.
 pub fn render(summary: &Summary) -> Value {
-    to_json(&summary_file(summary))
+    to_json(&summary_file(summary, &TargetParts::default()))
 }
 
-pub fn summary_file(summary: &Summary) -> SummaryFile {
+pub fn summary_file(summary: &Summary, target: &TargetParts) -> SummaryFile {
     let mut file = summary.file_without_words();
     file.tminus.verdict = verdict(summary);
     file.tminus.problems = complete_problems(summary, |_| true);
@@ -31,10 +31,7 @@ pub fn summary_file(summary: &Summary) -> SummaryFile {
     if let Some(measured) = summary.measured() {
         run.events = events(summary, measured);
     }
-    run.target = summary
-        .target
-        .as_ref()
-        .map(|target| target_fields(summary, target));
+    run.target.clone_from(&target.fields);
     file
 }
 

@@ -24,13 +24,12 @@ use crate::wording::common::values::{
     MeasuredText, compared_value_text, comparison_text, measured_text, missing_runners_text,
     quantity_text,
 };
-use crate::wording::comparing::comparison_lines::earlier_runs_text;
+use crate::wording::comparing::earlier_runs_text;
 use crate::wording::judging::finding_lists::{complete_problems, shortages};
 use crate::wording::judging::obstacle_text::target_note_text;
 use crate::wording::judging::verdict::verdict;
 use crate::wording::judging::warnings::{exceptions_text, old_result_text, warning_text};
 use crate::wording::load::counted_text::plan_sentence;
-use crate::wording::load::target_lines::target_warning;
 use crate::wording::load::totals_text::{runner_values_text, value_text};
 use crate::wording::runners::runners_line::runners_line_with_stage;
 
@@ -98,7 +97,7 @@ fn suites_without_shortages(summary: &Summary) -> Vec<Suite> {
     ]
 }
 
-pub(crate) fn name_earlier_runs(suite: &mut Suite, runs: &[EarlierRun]) {
+pub fn name_earlier_runs(suite: &mut Suite, runs: &[EarlierRun]) {
     if let Some(text) = earlier_runs_text(runs) {
         suite.add_property("compared with", text);
     }
@@ -126,7 +125,7 @@ fn runners_cases(summary: &Summary) -> Vec<Case> {
     if let Some(target) = &summary.target
         && !target.workloads.is_empty()
     {
-        let text = target_warning(summary);
+        let text = target.disruption.clone();
         cases.push(Case {
             name: "the target kept running".to_owned(),
             status: if text.is_none() && target.are_all_events_known {
@@ -339,13 +338,13 @@ fn comparison_cases(summary: &Summary, measured: &Measured) -> Vec<Case> {
 }
 
 /// Tests keep their order from run to run, unlike the rows of a comparison.
-pub(crate) fn by_name(differences: &[Difference]) -> Vec<&Difference> {
+pub fn by_name(differences: &[Difference]) -> Vec<&Difference> {
     let mut sorted: Vec<_> = differences.iter().collect();
     sorted.sort_by_key(|row| (&row.metric, &row.statistic));
     sorted
 }
 
-pub(crate) fn difference_case(difference: &Difference, with_unit: impl Fn(f64) -> String) -> Case {
+pub fn difference_case(difference: &Difference, with_unit: impl Fn(f64) -> String) -> Case {
     let now = with_unit(difference.now);
     // `before` describes one or more earlier runs.
     let before = with_unit(difference.before.median);

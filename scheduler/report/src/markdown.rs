@@ -242,7 +242,7 @@ mod tests {
             let mut summary = fixtures::summary(&outcome);
             name.clone_into(&mut summary.test_name);
             summary.findings.push(Finding::Progress(name.to_owned()));
-            let html = html(&render(&document(&summary)));
+            let html = html(&render(&document(&summary, &crate::TargetParts::default())));
 
             let as_text = name
                 .replace('&', "&amp;")
@@ -277,7 +277,7 @@ mod tests {
                 .findings
                 .push(Finding::NeverAppeared { runners: number });
         }
-        let text = render(&document(&summary));
+        let text = render(&document(&summary, &crate::TargetParts::default()));
         assert!(text.lines().count() < 40, "{text}");
     }
 }

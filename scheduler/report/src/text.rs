@@ -15,7 +15,9 @@ use screen::{Line, Tone, Window, sentence};
 
 use crate::document::run_document::without_sections;
 use crate::document::sections::{LogForm, sections};
-use crate::document::{Document, EVENTS_TITLE, TARGET_TITLE, Table, Target, VerdictKind};
+use crate::document::{
+    Document, EVENTS_TITLE, TARGET_TITLE, Table, Target, TargetParts, VerdictKind,
+};
 use crate::wording::common::marks::{mark_prefix, tone_of_mark};
 use crate::wording::common::phrases::shown_count;
 use crate::wording::load::counted_text::counted_sentences;
@@ -47,9 +49,14 @@ impl ResultText {
     }
 }
 
-pub fn render(summary: &Summary, form: MetricForm, window: Window) -> ResultText {
+pub fn render(
+    summary: &Summary,
+    target: &TargetParts,
+    form: MetricForm,
+    window: Window,
+) -> ResultText {
     // The document is the content that the log shares with the Markdown summary and the HTML report.
-    let document = without_sections(summary);
+    let document = without_sections(summary, target);
     let log = log_form(summary);
     let mut sections = match log {
         LogForm::Whole => vec![
@@ -93,7 +100,7 @@ fn log_form(summary: &Summary) -> LogForm {
 }
 
 fn table_sections(summary: &Summary, log: LogForm, window: Window) -> Vec<Vec<Line>> {
-    let mut all = sections(summary, window.columns);
+    let mut all = sections(summary, &TargetParts::default(), window.columns);
     all.sort_by_key(|section| section.place_in_log);
     let tables = all.iter().filter_map(|section| section.table_in_log(log));
     if log == LogForm::WarmUp {
@@ -137,7 +144,7 @@ fn health_section(summary: &Summary, window: Window) -> Vec<Line> {
         .collect()
 }
 
-pub(crate) fn table_section(table: &Table, window: Window) -> Vec<Line> {
+pub fn table_section(table: &Table, window: Window) -> Vec<Line> {
     let mut lines = table_lines(table, window.columns);
     for text in table.sentences() {
         lines.extend(marked_sentence("", text, window));

@@ -3,8 +3,8 @@
 use std::rc::Rc;
 
 use chrono::Utc;
-use model::{AfterK6, Error, Outcome, RunnerState};
-use protocol::RunnerResult;
+use model::{AfterK6, Error, Outcome, RunnerState, StageKind};
+use protocol::{RunnerName, RunnerResult};
 
 use crate::checks::context::Context;
 use crate::checks::courses::add_courses;
@@ -16,6 +16,7 @@ use crate::checks::runner_checks::Assessment;
 use crate::differences::Comparison;
 use crate::differences::comparison_finding::ComparisonFinding;
 use crate::findings::finding::{EarlierStage, Finding, StageProblem};
+use crate::findings::runner_finding::RunnerFinding;
 use crate::merge::group::{groups_by_cluster, groups_by_script};
 use crate::merge::merged_result::MergedResult;
 use crate::merge::runner_row::{MeasuredByRunner, RunnerRow};
@@ -25,8 +26,9 @@ use crate::merge::test_load::TestLoad;
 use crate::run_metadata::{RunMetadata, unreachable_localhost};
 use crate::summary::counted::Counted;
 use crate::summary::measured::Measured;
-use crate::summary::{Numbers, State, Summary, findings_after_k6};
+use crate::summary::{Numbers, State, Summary};
 use crate::thresholds::judge_own_thresholds;
+use crate::verdict::Verdict;
 use crate::verdict::exit_reason::ExitReason;
 
 /// Evaluates a stage after `tminus` stopped following its runners.
@@ -48,6 +50,53 @@ pub fn judge(outcome: &Outcome, assessment: Assessment, context: &Context) -> Su
         conclusion: comparison.conclusion,
         ..alone
     }
+}
+
+/// What is known only after the scripts around k6 have got their verdict.
+#[derive(Default)]
+pub struct Aftermath {
+    /// What the runners' commands did after k6, as their agents have reported it.
+    pub after_k6: Vec<(RunnerName, AfterK6)>,
+    /// The same for the other runners, as their pods show it.
+    pub shown_by_pods: Vec<(RunnerName, AfterK6)>,
+    /// Whether an earlier command has delivered this result.
+    pub was_delivered: bool,
+    /// Whether the test belongs to a suite that goes on. Its result is then no old one, even if it had ended before this
+    /// command.
+    pub is_of_running_suite: bool,
+}
+
+/// The last step of judging a stage. It is apart from [`judge`], because the commands around k6 wait for that verdict.
+pub fn judge_aftermath(summary: &mut Summary, aftermath: &Aftermath) {
+    let findings = &mut summary.findings;
+    if summary.start_at.is_some() {
+        findings.extend(findings_after_k6(&aftermath.after_k6, findings));
+        findings.extend(findings_after_k6(&aftermath.shown_by_pods, findings));
+    }
+    // This comes last, because a result that fails for another reason keeps its exit code.
+    if aftermath.was_delivered && summary.kind == StageKind::Main {
+        findings.push(Finding::AlreadyDelivered);
+    }
+    if aftermath.is_of_running_suite {
+        summary.is_old = false;
+        findings.retain(|finding| !matches!(finding, Finding::OldResult(_)));
+    }
+}
+
+/// What the runners' commands did after k6, as far as the `known` findings do not say it.
+fn findings_after_k6(ends: &[(RunnerName, AfterK6)], known: &[Finding]) -> Vec<Finding> {
+    let verdict = Verdict::from_findings(known);
+    let mut news = Vec::new();
+    for (runner, after) in ends {
+        let Some(new) = RunnerFinding::after_k6(after, verdict) else {
+            continue;
+        };
+        let is_same = |old: &Finding| matches!(old, Finding::Runner(name, old) if name == runner && *old == new);
+        if !known.iter().chain(&news).any(is_same) {
+            news.push(Finding::Runner(runner.clone(), new));
+        }
+    }
+    news
 }
 
 /// The result without earlier runs, and without excuses. Each step returns its findings, and may read those before it.

@@ -49,8 +49,8 @@ pub use differences::compared_steps::{ComparedSteps, StepPair};
 pub use differences::comparison_finding::{ComparisonFinding, GateObstacle, LeftOut, Mismatch};
 pub use differences::conclusion::{Conclusion, Reservation, RunnerResource, Side};
 pub use differences::difference::{Difference, main_latency};
-pub use differences::earlier_run::EarlierRun;
-pub use differences::earlier_values::EarlierValues;
+pub use differences::earlier_run::{EarlierRun, RunId};
+pub use differences::earlier_values::{ENOUGH_RUNS, EarlierValues};
 pub use differences::value_kinds::{MIN_DIVISOR, Meaning, Quantity, Topic};
 pub use events::{Medians, TestEvent, Trouble, Unanswered, unanswered_times};
 pub use findings::failure_counts::{Attempted, Failures};
@@ -58,7 +58,7 @@ pub use findings::finding::{
     Demand, EarlierStage, EmptyThreshold, Finding, StageProblem, Unexcused,
 };
 pub use findings::runner_finding::{AbortingThreshold, Loss, RunnerFinding};
-pub use judging::{judge, summarize_not_started, summarize_so_far};
+pub use judging::{Aftermath, judge, judge_aftermath, summarize_not_started, summarize_so_far};
 pub use merge::dropped_iterations::DroppedIterations;
 pub use merge::group::RunnerGroup;
 pub use merge::load_over_time::{CountedRunner, LoadOverTime, Peak};

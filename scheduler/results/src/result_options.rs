@@ -111,6 +111,11 @@ impl ResultOptions {
             .collect()
     }
 
+    /// Whether the user has asked for the files of the result.
+    pub fn needs_files(&self) -> bool {
+        self.results.is_some() && !self.has_default_results
+    }
+
     pub fn history_directory(&self) -> Option<OutputDirectory> {
         Some(self.output_directory(self.history.clone()?))
     }

@@ -9,16 +9,15 @@ use std::ops::Range;
 use std::rc::Rc;
 
 use chrono::{DateTime, SubsecRound, Utc};
-use model::{AfterK6, Outcome, StageKind};
-use protocol::{RunnerName, StageName, Stop};
+use model::{Outcome, StageKind};
+use protocol::{StageName, Stop};
 
 use crate::differences::conclusion::Conclusion;
 use crate::differences::difference::Difference;
-use crate::differences::earlier_run::EarlierRun;
+use crate::differences::earlier_run::{EarlierRun, RunId};
 use crate::events::TestEvent;
 use crate::findings::deciding::deciding_finding;
 use crate::findings::finding::{EarlierStage, Finding};
-use crate::findings::runner_finding::RunnerFinding;
 use crate::merge::runner_row::RunnerRow;
 use crate::merge::start_spread::Spread;
 use crate::observed::target_activity::TargetActivity;
@@ -134,24 +133,14 @@ impl Summary {
         Verdict::from_findings(&self.findings)
     }
 
-    /// Adds what the runners' commands did after k6, as far as that is news.
-    pub fn add_ends_of_commands(&mut self, ends: &[(RunnerName, AfterK6)]) {
-        if self.start_at.is_some() {
-            self.findings
-                .extend(findings_after_k6(ends, &self.findings));
-        }
+    /// None until `tminus` has published a start time.
+    pub fn run_id(&self) -> Option<RunId> {
+        Some(RunId { start_at: self.start_at?, subject: self.test_name.clone() })
     }
 
     /// The whole result of a stage that one of this summary's findings is about.
     pub fn earlier_stage(&self, stage: &EarlierStage) -> &Self {
         &self.earlier_stages[stage.position]
-    }
-
-    /// For a test that had ended before this command, but belongs to a run that goes on.
-    pub fn mark_as_current(&mut self) {
-        self.is_old = false;
-        self.findings
-            .retain(|finding| !matches!(finding, Finding::OldResult(_)));
     }
 
     /// What happened during the test, in the order of time.
@@ -226,22 +215,6 @@ impl Summary {
     pub fn steps(&self) -> &[Step] {
         self.measured().map_or(&[], |measured| &measured.steps)
     }
-}
-
-/// What the runners' commands did after k6, as far as the `known` findings do not say it.
-pub(crate) fn findings_after_k6(ends: &[(RunnerName, AfterK6)], known: &[Finding]) -> Vec<Finding> {
-    let verdict = Verdict::from_findings(known);
-    let mut news = Vec::new();
-    for (runner, after) in ends {
-        let Some(new) = RunnerFinding::after_k6(after, verdict) else {
-            continue;
-        };
-        let is_same = |old: &Finding| matches!(old, Finding::Runner(name, old) if name == runner && *old == new);
-        if !known.iter().chain(&news).any(is_same) {
-            news.push(Finding::Runner(runner.clone(), new));
-        }
-    }
-    news
 }
 
 /// The time of a test that lasted this many seconds.

@@ -6,12 +6,13 @@
 //!
 //! `judge.rs` evaluates a trial, `bounds.rs` narrows down the limit, `next.rs` chooses the next step, and `answer.rs`
 //! gives the answer. These are pure functions of the trials so far. [`output`] shows them. The scheduler's
-//! `commands/find_limit.rs` runs the trials.
+//! `find_limit.rs` runs the trials.
 
 mod answer;
 mod bounds;
 #[cfg(test)]
 mod calculated_targets;
+mod earlier_searches;
 mod failures;
 mod judge;
 mod measured;
@@ -46,6 +47,8 @@ pub struct Search {
     /// How many runners generate the load.
     pub runners: usize,
     pub start_at: DateTime<Utc>,
+    /// Where its page is written. Those of its trials are in subdirectories.
+    pub directory: PathBuf,
     /// How much of each trial is not judged (`--skip-first`).
     pub skipped: Duration,
     pub unit: LoadUnit,
@@ -73,6 +76,7 @@ impl Search {
             test_name: String::new(),
             runners: 0,
             start_at,
+            directory: PathBuf::new(),
             skipped,
             unit: LoadUnit::RequestsPerSecond,
             most_vus: None,

@@ -1,6 +1,6 @@
 //! Shows the result of `--find-limit`: the highest load that the target sustains.
 //!
-//! In: a [`Search`]. Out: its table, its answer, and its files. Each output format has its own module.
+//! In: a [`Search`]. Out: its table, its answer, and the content of its files. Each output format has its own module.
 
 mod answer_text;
 mod chart;
@@ -9,38 +9,83 @@ pub mod search_json;
 mod search_junit;
 pub mod search_table;
 
-use std::path::Path;
+use std::convert::Infallible;
 
-use anyhow::Result;
-use report::ruled_out_text;
-use report::test_of_command::WordedResult;
-use results::{Mismatch, OutputDirectory};
+use program::Output;
+use report::document::Document;
+use report::junit::junit_file::Suite;
+use report::{Deliverable, Pages, Printed, TestOfCommand, ruled_out_text};
+use results::summary_file::SummaryFile;
+use results::{Mismatch, Verdict};
+use screen::{Line, Stream};
 
 use crate::Search;
-use search_document::document;
+use answer_text::answer_text;
 
-pub use answer_text::answer_text;
+/// During the search, its files contain what is known so far.
+impl Deliverable for Search {
+    type Error = Infallible;
 
-/// Writes the result files, which have the same names as those of a normal test. During the search, they contain what
-/// is known so far.
-pub fn write_files(search: &Search, directory: &OutputDirectory) -> Result<()> {
-    let document = document(search, &directory.path());
-    let junit = search_junit::render(search)?;
-    report::write_files(directory, &document, junit, &search_json::render(search))
+    fn verdict(&self) -> Verdict {
+        self.verdict()
+    }
+
+    fn last_line(&self) -> String {
+        answer_text(self)
+    }
+
+    fn document(&self) -> Document {
+        search_document::document(self)
+    }
+
+    fn junit(&self) -> Vec<Suite> {
+        vec![search_junit::suite(self)]
+    }
+
+    fn json(&self) -> SummaryFile {
+        search_json::summary_file(self)
+    }
+
+    fn log(&self, pages: &Pages, output: Output) -> Vec<Printed> {
+        let stream = stream_for_people(output);
+        let mut log = vec![Printed::Lines(stream, vec![Line::default()])];
+        log.extend(pages.paths());
+        log.push(if output == Output::Json {
+            Printed::json(self.json())
+        } else if self.trials.is_empty() {
+            // The first trial was interrupted or failed to run, so there is no table to finish.
+            Printed::Remark(format!("error: {}", answer_text(self)))
+        } else {
+            Printed::Lines(stream, search_table::last_lines(self, stream.window()))
+        });
+        log
+    }
+
+    fn fail_as_not_saved(&mut self, why: String) -> Result<(), Infallible> {
+        self.not_saved = Some(why);
+        Ok(())
+    }
+}
+
+/// With `--output json`, a program reads standard output.
+pub fn stream_for_people(output: Output) -> Stream {
+    match output {
+        Output::Text => Stream::Output,
+        Output::Json => Stream::Error,
+    }
 }
 
 /// What a search contributes to the result of a command with several tests.
-pub fn for_command(search: &Search) -> WordedResult {
+pub fn for_command(
+    number: usize,
+    script: String,
+    has_gates: bool,
+    search: &Search,
+) -> TestOfCommand {
     let mismatches = &search.history_ruled_out;
-    WordedResult {
-        verdict: search.verdict(),
-        sentence: answer_text(search),
-        has_run: search.metadata().is_some(),
-        lacks_baseline: mismatches.contains(&Mismatch::NewTest),
-        warnings: (!mismatches.is_empty()).then(|| ruled_out_text(mismatches)),
-        // Markdown has no links to the trials, so their directory does not matter.
-        document: document(search, Path::new("")),
-        suite: search_junit::suite(search),
-        json: search_json::summary_file(search),
-    }
+    let mut test = TestOfCommand::from_result(number, script, has_gates, search);
+    test.judged.has_run = search.metadata().is_some();
+    test.judged.lacks_baseline = mismatches.contains(&Mismatch::NewTest);
+    test.warnings = (!mismatches.is_empty()).then(|| ruled_out_text(mismatches));
+    test
 }

@@ -12,10 +12,10 @@ use protocol::{RunMessage, StageName};
 use results::ExitReason;
 use tokio::time::timeout;
 
-use super::status::complete_snapshot;
-use super::stored_run::StoredRun;
 use crate::cli::BackendOptions;
+use crate::jobs::stored_run::StoredRun;
 use crate::machine::Machine;
+use crate::snapshot::complete_snapshot;
 
 /// How long to look for other load tests in a cluster.
 const HINT_TIMEOUT: Duration = Duration::from_secs(5);

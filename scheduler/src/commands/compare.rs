@@ -1,16 +1,15 @@
 //! `tminus compare`: compares runs that are over. It only reads them.
 
-use std::fmt::Display;
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use compare::{Baseline, FinishedRuns, FinishedSuites, TestId, is_failed_run, tests_of_suite};
+use delivery::{Delivery, check_writable, deliver};
 use model::{Error, check};
 use protocol::clean::clean_text;
-use report::{Pages, comparison};
+use report::Deliverable;
 use results::{ComparisonFinding, ExitReason, OutputDirectory};
 
-use super::check_writable;
 use crate::cli::CompareOptions;
 
 pub fn compare(options: &CompareOptions) -> Result<ExitReason, Error> {
@@ -25,11 +24,9 @@ pub fn compare(options: &CompareOptions) -> Result<ExitReason, Error> {
     if is_failed_run(&options.after) && had_further_tests(&after, &before) {
         return compare_suites(before, &options.after, options);
     }
-    let runs = FinishedRuns::compare(before, after, options.baseline_fail);
+    let mut runs = FinishedRuns::compare(before, after, options.baseline_fail);
     check_that_runs_were_compared(&runs)?;
-    let pages = write_results(options, |directory| comparison::write(&runs, directory))?;
-    comparison::print(&runs, &pages, options.output);
-    Ok(runs.verdict().reason())
+    deliver_comparison(&mut runs, options)
 }
 
 /// None if the new run is a single test. A shell turns `old/test-* new/test-*` into paths of which only the last seems new.
@@ -72,28 +69,25 @@ fn compare_suites(
     }
     let name = clean_text(&path.to_string_lossy());
     let after = read_runs(path)?;
-    let suites =
+    let mut suites =
         FinishedSuites::compare(name, &before, &after, is_failed_run(path), options.baseline_fail);
     let checks = suites.tests.iter().map(check_that_runs_were_compared);
     // One test with a counterpart is enough.
     checks.reduce(Result::or).transpose()?;
-    let pages = write_results(options, |directory| comparison::suites::write(&suites, directory))?;
-    comparison::suites::print(&suites, &pages, options.output);
-    Ok(suites.verdict().reason())
+    deliver_comparison(&mut suites, options)
 }
 
-fn write_results<E: Display>(
+fn deliver_comparison(
+    result: &mut impl Deliverable<Error = Error>,
     options: &CompareOptions,
-    write: impl FnOnce(&OutputDirectory) -> Result<PathBuf, E>,
-) -> Result<Pages, Error> {
-    let Some(path) = &options.results else {
-        return Ok(Pages::default());
-    };
-    check_that_no_run_is_replaced(path, options)?;
-    let directory = OutputDirectory::named_by_user(path.clone());
-    check_writable(&directory, "--results")?;
-    let report = write(&directory).map_err(|error| Error::Usage(format!("{error:#}")))?;
-    Ok(Pages { report: Some(report), history: None })
+) -> Result<ExitReason, Error> {
+    let directory = options.results.clone().map(OutputDirectory::named_by_user);
+    if let Some(directory) = &directory {
+        check_that_no_run_is_replaced(&directory.path(), options)?;
+        check_writable(directory, "--results")?;
+    }
+    deliver(result, Delivery::new(directory, options.output))?;
+    Ok(result.verdict().reason())
 }
 
 /// `tminus compare runs/* runs/new` names the new run twice, which needs no remark unless there is no other.
@@ -140,7 +134,7 @@ fn check_that_runs_were_compared(runs: &FinishedRuns) -> Result<(), Error> {
     let mut findings = runs.comparison.findings.iter();
     let is_first_run = findings.any(|it| matches!(it, ComparisonFinding::OnlyItself { .. }));
     let why = if runs.before.is_empty() {
-        let notes = comparison::notes(runs);
+        let notes = runs.notes();
         if notes.is_empty() {
             "none ran the same script".to_owned()
         } else {
@@ -159,10 +153,10 @@ fn check_that_runs_were_compared(runs: &FinishedRuns) -> Result<(), Error> {
 /// for all its commands.
 fn check_that_no_run_is_replaced(results: &Path, options: &CompareOptions) -> Result<(), Error> {
     let results = resolved(results);
-    let mut has_run = comparison::has_files_of_run(&results);
+    let mut has_run = delivery::has_files_of_run(&results);
     for input in options.before.iter().chain([&options.after]) {
         let input = resolved(input);
-        let is_replaced = comparison::FILES
+        let is_replaced = delivery::RESULT_FILES
             .iter()
             .any(|name| results.join(name) == input);
         has_run |= is_replaced || input == results;

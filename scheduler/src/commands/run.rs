@@ -6,6 +6,7 @@ use std::{env, fs};
 
 use chrono::Utc;
 use coordinator::{Quorum, STOPPED_BY_SIGNAL, StageOptions};
+use delivery::end_with_error;
 use kube::Client;
 use kubernetes::manifest::{Manifest, Package, ScriptFile};
 use kubernetes::{ClusterOptions, JobAddress};
@@ -15,13 +16,15 @@ use program::terminal::{print, print_error_line};
 use program::units::{bytes_text, counted};
 use results::ExitReason;
 
-use super::before_load::{check_directories, check_directories_of_stages, check_target_thresholds};
-use super::build_row::{end_with_error, subject_of_jobs};
-use super::find_limit::{SearchOptions, find_limit};
-use super::job::{JobStart, accept_missing_cluster, end_unstarted_jobs, start_jobs};
-use super::stages::RunEnd;
 use crate::cli::{RunOptions, SharingOptions, TestOptions};
+use crate::find_limit::{SearchOptions, find_limit};
+use crate::jobs::subject_of_jobs;
+use crate::jobs::{JobStart, accept_missing_cluster, end_unstarted_jobs, start_jobs};
 use crate::machine::agent_program;
+use crate::stages::RunEnd;
+use crate::stages::before_load::{
+    check_directories, check_directories_of_stages, check_target_thresholds,
+};
 
 pub async fn run(options: RunOptions) -> Result<ExitReason, Error> {
     let scripts: Vec<_> = options

@@ -1,6 +1,7 @@
 //! `start`: waits for runners that this program did not create, and starts them.
 
 use coordinator::{Quorum, Run, RunSettings};
+use delivery::end_with_error;
 use model::{Error, Stage, check};
 use nix::unistd::gethostname;
 use observe::Observation;
@@ -9,15 +10,15 @@ use program::terminal::print_error_line;
 use protocol::StageName;
 use results::ExitReason;
 
-use super::agenda::Agenda;
-use super::before_load::{check_directories, check_directories_of_stages};
-use super::build_row::{end_with_error, subject_of_jobs};
-use super::job::{JobStart, end_unstarted_jobs, start_jobs};
-use super::stages::start_stages;
-use super::stored_run::StoredRun;
-use super::without_wait::check_without_wait;
 use crate::cli::StartOptions;
+use crate::jobs::stored_run::StoredRun;
+use crate::jobs::subject_of_jobs;
+use crate::jobs::without_wait::check_without_wait;
+use crate::jobs::{JobStart, end_unstarted_jobs, start_jobs};
 use crate::machine::Machine;
+use crate::stages::agenda::Agenda;
+use crate::stages::before_load::{check_directories, check_directories_of_stages};
+use crate::stages::start_stages;
 
 pub async fn start(options: StartOptions) -> Result<ExitReason, Error> {
     let subject = subject(&options)?;
@@ -130,17 +131,12 @@ async fn start_in_store(
     };
     // There is no Job that lists the runners' stages, so assume that they have none besides these.
     let stages = Stage::named(&stages);
-    let agenda = Agenda {
-        was_delivered,
-        ..Agenda::new(settings, &test.result, stages, options.wait)
-    };
+    let agenda = Agenda::new(settings, &test.result, stages, options.wait);
     let mut run = Run::new(machine, agenda.settings.clone(), signals);
     let no_target = Observation::default();
     let (mut ended, last_followed) = start_stages(&mut run, &agenda, &no_target).await?;
-    if agenda.was_delivered {
-        ended.fail_as_delivered();
-    }
-    let end = ended.show(&test.result);
+    ended.aftermath.was_delivered = was_delivered;
+    let end = ended.deliver(&agenda);
     if options.wait && end.is_saved() {
         run.mark_as_delivered(&last_followed.outcome).await;
     }

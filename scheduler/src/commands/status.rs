@@ -2,9 +2,8 @@
 //! `--watch`, it follows them. It never changes anything.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
-use coordinator::{Backend, Messages, Onlooker, Snapshot, WatchEnd, progress};
+use coordinator::{Backend, Messages, Onlooker, WatchEnd, progress};
 use futures_util::future::try_join_all;
 use kubernetes::jobs::{Jobs, Member};
 use kubernetes::{JobAddress, WatchedJob, job_objects};
@@ -13,15 +12,12 @@ use program::{Signals, terminal};
 use protocol::{StageName, StoreError};
 use report::live::{counted_status, cpu_warnings_so_far};
 use results::ExitReason;
-use tokio::time::sleep;
 
-use super::job::choose_stages;
 use crate::cli::{BackendOptions, StatusOptions};
+use crate::jobs::choose_stages;
 use crate::live_view;
 use crate::machine::Machine;
-
-/// The time allowed for reading the messages that were published for the runners, such as the start time.
-const TIME_TO_READ_MESSAGES: Duration = Duration::from_secs(1);
+use crate::snapshot::complete_snapshot;
 
 pub async fn status(options: &StatusOptions) -> Result<ExitReason, Error> {
     let StatusOptions { stages, backend, .. } = options;
@@ -161,15 +157,4 @@ async fn status_lines(
         }
     }
     Ok(lines)
-}
-
-/// Returns the current state of a stage: its runners, and the messages that were published for them.
-pub async fn complete_snapshot(
-    backend: &mut impl Backend,
-    stage: &StageName,
-) -> Result<Snapshot, Error> {
-    // The first snapshot of a stage contains no messages, because `poll` only starts reading them in the background.
-    backend.poll(stage).await?;
-    sleep(TIME_TO_READ_MESSAGES).await;
-    backend.poll(stage).await
 }

@@ -22,10 +22,18 @@ pub fn show(runners: Vec<RunnerState>, plan: protocol::StartPlan) {
     let since_start = TimeDelta::seconds(9);
     show_live(&outcome, since_start);
     let summary = fixtures::summary(&outcome);
-    let document = run_document::document(&summary);
+    let document = run_document::document(&summary, &report::TargetParts::default());
     check_page(&report::html::render(&document));
     let verdicts = usize::from(summary.verdict() == Verdict::Passed);
-    let text = plain_text(&report::text::render(&summary, MetricForm::Table, Window::LOG).lines());
+    let text = plain_text(
+        &report::text::render(
+            &summary,
+            &report::TargetParts::default(),
+            MetricForm::Table,
+            Window::LOG,
+        )
+        .lines(),
+    );
     check_lines(&text, usize::MAX);
     let looks_like_verdict = |line: &&str| line.starts_with("✓ passed");
     assert_eq!(text.lines().filter(looks_like_verdict).count(), verdicts, "{text}");
@@ -59,7 +67,10 @@ pub fn show(runners: Vec<RunnerState>, plan: protocol::StartPlan) {
         .cloned()
         .collect();
     let unfinished = summarize_so_far(&outcome, &results);
-    check_page(&report::html::render(&run_document::document(&unfinished)));
+    check_page(&report::html::render(&run_document::document(
+        &unfinished,
+        &report::TargetParts::default(),
+    )));
 }
 
 fn show_live(outcome: &Outcome, since_start: TimeDelta) {

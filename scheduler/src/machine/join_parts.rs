@@ -47,7 +47,7 @@ impl Parts {
     /// `directory`: a new one among those that the agents share. `logs` must exist, and have an absolute path.
     pub fn create(directory: PathBuf, logs: &OutputDirectory) -> io::Result<Self> {
         // With `--results` elsewhere, nothing else has removed them.
-        report::remove_earlier_results(&logs.join(KEPT_PARTS), &[]);
+        delivery::remove_earlier_results(&logs.join(KEPT_PARTS), &[]);
         fs::create_dir(&directory)?;
         let directory = PartsDirectory(directory);
         let written = TempDir::with_prefix_in(".parts-", logs.path())?;
@@ -203,7 +203,7 @@ impl Parts {
             name.insert(0, '_');
         }
         let kept = self.logs.join(KEPT_PARTS);
-        report::add_own_file(&kept, &name, || {
+        delivery::add_own_file(&kept, &name, || {
             if part.file == path {
                 return io::copy(&mut File::open(path)?, &mut kept.create_file(&name)?).map(drop);
             }

@@ -10,6 +10,7 @@ use std::rc::Rc;
 use std::thread;
 
 use coordinator::Backend;
+use delivery::check_writable;
 use model::{Error, Stage, on_file};
 use nix::sys::signal::Signal;
 use program::k6_command::NAMES_OF_ENV_FLAGS;
@@ -28,7 +29,6 @@ use super::local_agent::{LocalAgent, agent_program};
 use super::runner_logs::RunnerOutput;
 use super::script_lines::ScriptLines;
 use crate::cli::{LocalOptions, LocalScript, name_of_test};
-use crate::commands::check_writable;
 
 /// The run's ID, which is the name of its subdirectory in the directory that the agents share. It can be constant,
 /// because each `tminus local` creates its own shared directory.

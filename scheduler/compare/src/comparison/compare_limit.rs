@@ -1,20 +1,47 @@
 //! Compares the highest load that the target sustains (`--find-limit`) with earlier searches.
 
-use results::Difference;
+use results::{Comparison, ComparisonFinding, Difference};
 
 use super::classify::{Gate, classify};
 use super::compared_value::ComparedValue;
-use crate::runs::baseline::Baseline;
+use super::conclusion::conclude;
+use super::{earlier_runs, losses};
+use crate::runs::baseline::{Baseline, runs_needed};
 use crate::values::limit_values::limit_of_search;
 
-/// Compares this search's maximum load with the earlier ones. None if no earlier search found a load in the same unit.
+/// A search's metrics come from its best trial, whose load differs between searches. So only the limits are compared.
+/// There is no row if no earlier search found a load in the same unit.
 ///
-/// - `now`: the highest sustained load of this search.
+/// - `now`: the highest sustained load of this search, if any load held.
 /// - `unit`: the unit of the load, such as `requests/s`.
 /// - `baselines`: the results of earlier searches.
 /// - `allowed_change`: how much lower the load may be than before, as a share of the earlier load. None if a lower load
 ///   does not fail the search.
-pub fn compare_limit(
+pub fn compare_searches(
+    now: Option<f64>,
+    unit: &str,
+    baselines: &[Baseline],
+    allowed_change: Option<f64>,
+) -> Comparison {
+    let difference = now.and_then(|load| compare_limit(load, unit, baselines, allowed_change));
+    let differences: Vec<_> = difference.into_iter().collect();
+    let mut findings = losses(&differences, allowed_change);
+    let searches = differences.first().map(|limit| limit.before.all.len());
+    let too_few =
+        searches.filter(|count| allowed_change.is_some() && *count < runs_needed(baselines));
+    findings.extend(too_few.map(ComparisonFinding::TooFewRuns));
+    let is_of_totals = false;
+    let conclusion = conclude(&differences, Vec::new(), is_of_totals);
+    Comparison {
+        earlier_runs: earlier_runs(baselines),
+        differences,
+        steps: None,
+        conclusion,
+        findings,
+    }
+}
+
+fn compare_limit(
     now: f64,
     unit: &str,
     baselines: &[Baseline],

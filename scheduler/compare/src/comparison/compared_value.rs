@@ -2,8 +2,9 @@
 
 use results::{EarlierValues, Meaning, median};
 
-use crate::margin::{ENOUGH_RUNS, MIN_FACTOR, Margin, is_chance};
+use crate::margin::{MIN_FACTOR, Margin, is_chance};
 use crate::values::{Role, Value};
+use results::ENOUGH_RUNS;
 
 /// How much of a median's change its [average](Value::average) must follow.
 const SHARE_OF_AVERAGE: f64 = 0.5;

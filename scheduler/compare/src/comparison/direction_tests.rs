@@ -4,7 +4,8 @@ use protocol::measurements::percentiles;
 use results::{Context, fixtures};
 use serde_json::{Value, json};
 
-use crate::{Baseline, ENOUGH_RUNS, compare};
+use crate::{Baseline, compare};
+use results::ENOUGH_RUNS;
 
 /// Makes a metric whose compared number is the argument.
 type MetricWith = fn(f64) -> Value;

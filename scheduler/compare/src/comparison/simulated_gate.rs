@@ -8,7 +8,7 @@ use rand::{Rng, SeedableRng};
 use results::Quantity;
 
 use super::classify::tests::difference;
-use crate::margin::ENOUGH_RUNS;
+use results::ENOUGH_RUNS;
 
 const HISTORIES: usize = 200;
 const NIGHTS: usize = 60;

@@ -3,9 +3,8 @@
 use results::summary_file::SummaryFile;
 use results::{Comparison, ComparisonFinding, Verdict};
 
-use crate::comparison::compare_limit::compare_limit;
-use crate::comparison::conclusion::conclude;
-use crate::comparison::{compare_and_list_runs, earlier_runs, losses};
+use crate::comparison::compare_and_list_runs;
+use crate::comparison::compare_limit::compare_searches;
 use crate::runs::baseline::{Baseline, Baselines, NewRun};
 use crate::runs::usable_runs::{leave_out, usable_runs};
 use crate::test_id::TestId;
@@ -44,7 +43,9 @@ impl FinishedRuns {
             baselines.runs.iter_mut().for_each(|run| run.flaw = None);
         }
         let (mut comparison, before) = match &after.file.tminus.limit {
-            Some(limit) => compare_searches(&after.file, &limit.unit, &baselines, allowed_change),
+            Some(limit) => {
+                compare_with_searches(&after.file, &limit.unit, &baselines, allowed_change)
+            }
             None => compare_and_list_runs(&after.file, &baselines, allowed_change),
         };
         let exit_code = after.file.tminus.exit_code.unwrap_or(0);
@@ -68,8 +69,8 @@ impl FinishedRuns {
     }
 }
 
-/// A search's metrics come from its best trial, whose load differs between searches. So only the limits are compared.
-fn compare_searches(
+/// Also returns the earlier searches that could be used.
+fn compare_with_searches(
     now: &SummaryFile,
     unit: &str,
     baselines: &Baselines,
@@ -78,16 +79,7 @@ fn compare_searches(
     let (mut runs, mut findings) = usable_runs(now, baselines, allowed_change.is_some());
     let why = "it has no maximum load in the same unit";
     findings.extend(leave_out(&mut runs, |run| run.limit(unit).is_none().then(|| why.to_owned())));
-    let difference = now
-        .load_to_compare()
-        .and_then(|load| compare_limit(load, unit, &runs, allowed_change));
-    let differences: Vec<_> = difference.into_iter().collect();
-    findings.extend(losses(&differences, allowed_change));
-    let is_of_totals = false;
-    let conclusion = conclude(&differences, Vec::new(), is_of_totals);
-    let earlier_runs = earlier_runs(&runs);
-    (
-        Comparison { earlier_runs, differences, steps: None, conclusion, findings },
-        runs,
-    )
+    let mut comparison = compare_searches(now.load_to_compare(), unit, &runs, allowed_change);
+    comparison.findings.splice(..0, findings);
+    (comparison, runs)
 }

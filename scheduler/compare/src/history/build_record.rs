@@ -5,8 +5,7 @@ use std::path::Path;
 use std::{fs, io};
 
 use chrono::{DateTime, Utc};
-use results::summary_file::SummaryFile;
-use results::{OutputDirectory, Pipeline, ResultOptions, Verdict};
+use results::{OutputDirectory, Pipeline, ResultOptions, RunId, Verdict};
 use serde::{Deserialize, Serialize};
 
 /// The file is JSON, but must not pass for a result in `--baseline history/*.json`.
@@ -33,22 +32,6 @@ pub struct BuildRecord {
     pub pipeline: Pipeline,
     /// Those of its runs that the history has, in their order.
     pub runs: Vec<RunId>,
-}
-
-/// Finds a run's result, whatever its file is called.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub struct RunId {
-    pub start_at: DateTime<Utc>,
-    pub subject: String,
-}
-
-impl RunId {
-    /// None if the run never started.
-    pub fn from_file(file: &SummaryFile) -> Option<Self> {
-        let (start_at, subject) = file.identity()?;
-        Some(Self { start_at, subject })
-    }
 }
 
 impl BuildRecord {

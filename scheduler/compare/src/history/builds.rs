@@ -6,9 +6,9 @@ use std::io;
 
 use chrono::{DateTime, Utc};
 use protocol::exit;
-use results::{OutputDirectory, Pipeline, ResultOptions, RunMetadata};
+use results::{OutputDirectory, Pipeline, ResultOptions, RunId, RunMetadata};
 
-use super::build_record::{BuildRecord, RunId};
+use super::build_record::BuildRecord;
 use super::{History, PastRun, RunStatus};
 use crate::test_id::{TestId, owner_name, subject_of_owner, subject_with_name};
 

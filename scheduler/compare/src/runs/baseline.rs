@@ -10,8 +10,8 @@ use results::summary_file::{FoundRun, SummaryFile};
 use results::{EarlierRun, GateObstacle, LeftOut, Mismatch};
 
 use super::run_files::read_path;
-use crate::margin::ENOUGH_RUNS;
 use crate::test_id::{TestId, identify};
+use results::ENOUGH_RUNS;
 
 #[derive(Debug, Clone)]
 pub struct Baseline {

@@ -1,175 +1,33 @@
 //! The result of a command such as `make load`, in which each `k6 run` is a test.
-//!
-//! Each test writes its own files: the first in the directory of the results, and the others in `test-2` and so on.
-//! If that is not the whole story, the first test's files move to `test-1`, and the command's take their place.
-//!
-//! A suite in a cluster has the same result. There, the first test is known to have a successor when it is written.
+//! A suite in a cluster has the same result.
 
-use anyhow::Result;
-use compare::history::{BuildRecord, RunId};
+use std::convert::Infallible;
+
 use program::Output;
 use program::posing::{K6_IS_OUT_OF_REACH, UNSEEN_LOAD};
-use program::terminal::{print_error_line, print_json};
 use program::units::counted;
 use results::command::{
     CommandEnd, CommandFinding, SuiteEnd, judge_command, judge_list_of_tests, judge_suite,
 };
-use results::summary_file::{FileKind, SummaryFile, TestFields, TminusFields, to_json};
-use results::{OutputDirectory, ResultOptions, Severity, Verdict};
-use screen::Stream;
+use results::summary_file::{FileKind, SummaryFile, TestFields, TminusFields};
+use results::{RunId, Severity, Verdict};
+use screen::{Line, Stream};
 use serde_json::Map;
 
-use super::test_list::{Verdicts, date_and_build, link_back, list_of_tests};
-use crate::command::test_of_command::TestOfCommand;
+use super::test_list::{Verdicts, date_and_build, list_of_tests};
 use crate::document::{Document, Part};
-use crate::files::file_names::{HTML_REPORT_FILE, subdirectory};
-use crate::files::result_files::{move_result, write_rendered};
-use crate::junit::junit_file;
 use crate::junit::junit_file::{Case, CaseStatus, Suite};
 use crate::wording::judging::findings::ALREADY_DELIVERED;
 use crate::wording::runners::runner_text::runner_lines;
-use crate::{html, markdown, text, why_not_saved};
+use crate::{Deliverable, Pages, Printed, TestOfCommand, markdown, subdirectory, text};
 
 pub struct CommandResult {
     name: String,
     findings: Vec<CommandFinding>,
     /// In the order in which they began.
-    tests: Vec<TestOfCommand>,
-}
-
-/// The directory in which a test writes its files. Tests are numbered from 1.
-pub fn directory_of_test(directory: &OutputDirectory, number: usize) -> OutputDirectory {
-    // When the first test begins, nobody knows whether others will follow.
-    if number == 1 {
-        directory.clone()
-    } else {
-        directory.join(subdirectory(number))
-    }
-}
-
-/// Writes the files of a command that has ended, and prints the list of its tests.
-pub fn show(command: &mut CommandResult, directory: &OutputDirectory, options: &ResultOptions) {
-    let mut json_lines: Vec<_> = command
-        .tests
-        .iter()
-        .flat_map(|test| &test.json)
-        .map(to_json)
-        .collect();
-    if !command.is_told_by_only_test() {
-        let written = move_first_test(command, directory).and_then(|()| write(command, directory));
-        after_writing(written, command, directory, options);
-    }
-    keep_in_history(command, Some(directory), options);
-    if !command.is_told_by_only_test() {
-        if command.tests.len() == 1 {
-            // The command's JSON contains that of its only test.
-            json_lines.clear();
-        }
-        json_lines.push(to_json(&command.summary_file()));
-    }
-    if options.output == Output::Json {
-        for json in &json_lines {
-            print_json(json);
-        }
-    }
-
-    print_verdicts(command, Stream::Error);
-}
-
-/// The same for a suite, whose tests are already in their directories, and have printed their own JSON.
-pub fn show_suite(
-    suite: &mut CommandResult,
-    directory: Option<&OutputDirectory>,
-    options: &ResultOptions,
-) {
-    if let Some(directory) = directory {
-        after_writing(write(suite, directory), suite, directory, options);
-    }
-    keep_in_history(suite, directory, options);
-    match options.output {
-        Output::Json => print_json(&to_json(&suite.summary_file())),
-        Output::Text => print_verdicts(suite, Stream::Output),
-    }
-}
-
-/// Prints the page's path, or else fails the command.
-fn after_writing(
-    written: Result<()>,
-    command: &mut CommandResult,
-    directory: &OutputDirectory,
-    options: &ResultOptions,
-) {
-    let Err(error) = written else {
-        let page = directory.path().join(HTML_REPORT_FILE);
-        return print_error_line(format_args!("report: {}", page.display()));
-    };
-    if let Some(why) = why_not_saved(&error, options) {
-        command.findings.push(CommandFinding::NotSaved(why));
-        // The files that can be written must not say that it has passed.
-        let _ = write(command, directory);
-    }
-}
-
-/// Gives the command its row in the history, and prints the page's path. Or else it fails the command.
-fn keep_in_history(
-    command: &mut CommandResult,
-    directory: Option<&OutputDirectory>,
-    options: &ResultOptions,
-) {
-    match crate::end_build(|| command.build_record(options), options) {
-        Ok(history) => crate::Pages { report: None, history }.print(),
-        Err(why) => {
-            command.findings.push(CommandFinding::NotSaved(why));
-            if let Some(directory) = directory {
-                let _ = write(command, directory);
-            }
-        }
-    }
-}
-
-fn print_verdicts(command: &CommandResult, stream: Stream) {
-    let print = |verdict: Verdict, line: String| {
-        stream.print(&text::verdict_lines(verdict.into(), &line, stream.window()))
-    };
-    print_error_line("");
-    let table = list_of_tests(&command.tests, Verdicts::LeftOut);
-    if command.tests.len() > 1 && !table.columns.is_empty() {
-        stream.print(&text::table_section(&table, stream.window()));
-        stream.print(&[screen::Line::default()]);
-    }
-    for test in &command.tests {
-        print(test.judged.verdict, format!("{}: {}", test.heading(), test.sentence));
-    }
-    if !command.is_told_by_only_test() {
-        print(command.verdict(), format!("{}: {}", command.name, command.sentence()));
-    }
-}
-
-fn write(command: &CommandResult, directory: &OutputDirectory) -> Result<()> {
-    let document = command.document();
-    let mut markdown = markdown::render(&document);
-    for test in &command.tests {
-        markdown += &format!("\n{}", test.markdown);
-    }
-    let junit = junit_file::render(&command.name, &command.suites())?;
-    let json = to_json(&command.summary_file());
-    write_rendered(directory, &html::render(&document), markdown, junit, &json)?;
-    link_back(&command.tests, directory)
-}
-
-/// Moves the first test's result to `test-1`.
-fn move_first_test(command: &CommandResult, directory: &OutputDirectory) -> Result<()> {
-    // Otherwise, a `summary.json` there is an earlier run's, which `--baseline` has needed.
-    let has_result = command
-        .tests
-        .first()
-        .is_some_and(|test| test.json.is_some());
-    if !has_result {
-        return Ok(());
-    }
-    // The report of `--find-limit` has links to its trials.
-    let is_its_part = |name: &str| name.starts_with("trial-") || name == protocol::WARM_UP;
-    move_result(directory, &directory.join(subdirectory(1)), is_its_part)
+    pub tests: Vec<TestOfCommand>,
+    /// A suite's tests have printed their own JSON, and no command of the user's has its standard output.
+    pub is_suite: bool,
 }
 
 impl CommandResult {
@@ -184,44 +42,63 @@ impl CommandResult {
         let judged: Vec<_> = tests.iter().map(|test| test.judged).collect();
         let mut findings = judge_command(end, refusal, &judged);
         findings.extend(judge_list_of_tests(&judged, wanted_tests));
-        Self { name, findings, tests }
+        Self { name, findings, tests, is_suite: false }
     }
 
     pub fn for_suite(name: String, end: &SuiteEnd, tests: Vec<TestOfCommand>) -> Self {
         let judged: Vec<_> = tests.iter().map(|test| test.judged).collect();
-        Self { name, findings: judge_suite(end, &judged), tests }
+        Self { name, findings: judge_suite(end, &judged), tests, is_suite: true }
     }
 
-    pub fn verdict(&self) -> Verdict {
-        Verdict::for_command(&self.findings)
+    /// What the history calls it. A command without a name goes by that of its first script.
+    pub fn subject(&self) -> String {
+        let first = self.tests.first();
+        let of_first = first.and_then(|test| test.json.as_ref()?.tminus.subject.clone());
+        of_first.unwrap_or_else(|| self.name.clone())
     }
 
-    fn build_record(&self, options: &ResultOptions) -> BuildRecord {
+    /// Its tests and their warm-ups, as far as they have started.
+    pub fn runs(&self) -> Vec<RunId> {
         let mut runs = Vec::new();
         for test in &self.tests {
             runs.extend_from_slice(&test.earlier_runs);
             runs.extend(test.json.as_ref().and_then(RunId::from_file));
         }
-        let last_line = match &self.tests[..] {
-            [only] if self.is_told_by_only_test() => only.sentence.clone(),
-            _ => self.sentence(),
-        };
-        // A command without a name goes by that of its first script.
-        let first_subject = self
-            .tests
-            .first()
-            .and_then(|test| test.json.as_ref()?.tminus.subject.clone());
-        BuildRecord::new(
-            first_subject.unwrap_or_else(|| self.name.clone()),
-            self.verdict(),
-            last_line,
-            runs,
-            options,
-        )
+        runs
+    }
+
+    fn json_lines(&self) -> Vec<Printed> {
+        let mut files = Vec::new();
+        // The command's JSON contains that of its only test.
+        if !self.is_suite && (self.tests.len() > 1 || self.is_told_by_only_test()) {
+            files.extend(self.tests.iter().filter_map(|test| test.json.clone()));
+        }
+        if !self.is_told_by_only_test() {
+            files.push(self.json());
+        }
+        files.into_iter().map(Printed::json).collect()
+    }
+
+    fn verdicts(&self, stream: Stream) -> Vec<Printed> {
+        let mut log = vec![Printed::Remark(String::new())];
+        let table = list_of_tests(&self.tests, Verdicts::LeftOut);
+        if self.tests.len() > 1 && !table.columns.is_empty() {
+            log.push(Printed::Lines(stream, text::table_section(&table, stream.window())));
+            log.push(Printed::Lines(stream, vec![Line::default()]));
+        }
+        for test in &self.tests {
+            let line = format!("{}: {}", test.heading(), test.sentence);
+            log.push(Printed::verdict(stream, test.judged.verdict, &line));
+        }
+        if !self.is_told_by_only_test() {
+            let line = format!("{}: {}", self.name, self.sentence());
+            log.push(Printed::verdict(stream, self.verdict(), &line));
+        }
+        log
     }
 
     /// Whether the files of the only test already have the command's verdict.
-    fn is_told_by_only_test(&self) -> bool {
+    pub fn is_told_by_only_test(&self) -> bool {
         let [test] = &self.tests[..] else {
             return false;
         };
@@ -405,6 +282,47 @@ impl CommandResult {
             .count();
         (failed > 0).then(|| format!("{failed} of {} failed", counted(self.tests.len(), "test")))
     }
+}
+
+impl Deliverable for CommandResult {
+    type Error = Infallible;
+
+    fn verdict(&self) -> Verdict {
+        Verdict::for_command(&self.findings)
+    }
+
+    fn last_line(&self) -> String {
+        match &self.tests[..] {
+            [only] if self.is_told_by_only_test() => only.sentence.clone(),
+            _ => self.sentence(),
+        }
+    }
+
+    fn markdown(&self, document: &Document) -> String {
+        let mut markdown = markdown::render(document);
+        for test in &self.tests {
+            markdown += &format!("\n{}", test.markdown);
+        }
+        markdown
+    }
+
+    fn log(&self, pages: &Pages, output: Output) -> Vec<Printed> {
+        let mut log = pages.paths();
+        if output == Output::Json {
+            log.extend(self.json_lines());
+        }
+        if !self.is_suite {
+            log.extend(self.verdicts(Stream::Error));
+        } else if output == Output::Text {
+            log.extend(self.verdicts(Stream::Output));
+        }
+        log
+    }
+
+    fn fail_as_not_saved(&mut self, why: String) -> Result<(), Infallible> {
+        self.findings.push(CommandFinding::NotSaved(why));
+        Ok(())
+    }
 
     /// An index with a link to each test's own page.
     fn document(&self) -> Document {
@@ -412,16 +330,14 @@ impl CommandResult {
             name: self.name.clone(),
             verdict: self.sentence(),
             verdict_kind: self.verdict().into(),
-            events: Vec::new(),
-            lines: Vec::new(),
-            target: None,
             facts: date_and_build(&self.tests),
             parts: vec![Part::Table(list_of_tests(&self.tests, Verdicts::Shown))],
+            ..Document::default()
         }
     }
 
     /// The JSON of the only test, or else one without metrics, with the command's verdict and its list of tests.
-    pub(crate) fn summary_file(&self) -> SummaryFile {
+    fn json(&self) -> SummaryFile {
         let mut file = match &self.tests[..] {
             [TestOfCommand { json: Some(only), .. }] => only.clone(),
             _ => SummaryFile {
@@ -464,7 +380,7 @@ impl CommandResult {
     }
 
     /// The JUnit suites of all tests, and one for the command.
-    pub(crate) fn suites(&self) -> Vec<Suite> {
+    fn junit(&self) -> Vec<Suite> {
         let mut suites = Vec::new();
         for test in &self.tests {
             for mut suite in test.suites.iter().cloned() {
@@ -494,10 +410,9 @@ mod tests {
     use results::ExitReason;
 
     use super::*;
-    use crate::test_of_command::TestEnd;
 
     fn failed_test(number: usize, code: u8) -> TestOfCommand {
-        let mut test = TestOfCommand::new(number, "a.js".to_owned(), false, TestEnd::Killed);
+        let mut test = TestOfCommand::killed(number, "a.js".to_owned(), false);
         test.judged.verdict = Verdict::Failed(ExitReason::Runner(code));
         test
     }

@@ -1,19 +1,14 @@
-//! The list of a command's tests, and the links between its page and theirs.
+//! The list of a command's tests.
 
-use std::fs;
-
-use anyhow::Result;
-use results::{OutputDirectory, RunMetadata};
+use results::RunMetadata;
 use screen::Need::{Essential, Usual};
 
 use super::test_of_command::TestOfCommand;
 use crate::document::facts::{Fact, facts};
 use crate::document::table_builder::TableBuilder;
 use crate::document::{REMARK_COLUMN, Row, Table};
-use crate::files::file_names::subdirectory;
-use crate::files::result_files::write;
 use crate::wording::common::values::date_text;
-use crate::{HTML_REPORT_FILE, html};
+use crate::{HTML_REPORT_FILE, subdirectory};
 
 /// A terminal has no room for them, and prints them below.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -59,15 +54,4 @@ pub fn date_and_build(tests: &[TestOfCommand]) -> Vec<Fact> {
         }));
     }
     all
-}
-
-/// Adds a link to each test's page. When a test wrote that, nobody may have known that there would be a list.
-pub fn link_back(tests: &[TestOfCommand], directory: &OutputDirectory) -> Result<()> {
-    for test in tests {
-        let of_test = directory.join(subdirectory(test.number));
-        if let Ok(page) = fs::read_to_string(of_test.path().join(HTML_REPORT_FILE)) {
-            write(&of_test, HTML_REPORT_FILE, &html::with_link_to_list(&page))?;
-        }
-    }
-    Ok(())
 }

@@ -1,6 +1,5 @@
 //! What a test contributes to the result of its command. Each test is a process of its own, and hands this over.
 
-use compare::history::RunId;
 use model::{Error, UNNAMED_SCRIPT, test_label};
 use program::units::{counted, number_text, short_duration_text};
 use protocol::measurements::{Corners, LoadShape, Scenario};
@@ -8,19 +7,19 @@ use protocol::{Stop, exit};
 use results::command::JudgedTest;
 use results::summary_file::SummaryFile;
 use results::{
-    EarlierTest, ExitReason, Finding, Measured, Numbers, RunMetadata, ScenarioRow, Summary, Verdict,
+    EarlierTest, ExitReason, Finding, Measured, Numbers, RunId, RunMetadata, ScenarioRow, Summary,
+    Verdict,
 };
 use serde::{Deserialize, Serialize};
 
 use crate::document::start_only::p95_range_text;
-use crate::document::{Document, VerdictKind, run_document};
+use crate::document::{Document, VerdictKind};
 use crate::junit::junit_file::Suite;
-use crate::verdict;
 use crate::wording::judging::verdict::explanation;
 use crate::wording::judging::warnings::warnings_text;
 use crate::wording::load::step_text::held_load_text;
 use crate::wording::load::totals_text::count_text;
-use crate::{json, junit, markdown};
+use crate::{Deliverable, StageResult, markdown};
 
 /// What the list of a command's tests shows of one.
 #[derive(Default, Serialize, Deserialize)]
@@ -33,14 +32,14 @@ pub(crate) struct ListedNumbers {
 #[derive(Serialize, Deserialize)]
 pub struct TestOfCommand {
     /// Starts at 1.
-    pub(crate) number: usize,
+    pub number: usize,
     pub(crate) script: String,
-    pub(crate) judged: JudgedTest,
+    pub judged: JudgedTest,
     /// The verdict in words.
     pub(crate) sentence: String,
     /// The part of it that says why.
     pub(crate) explanation: Option<String>,
-    pub(crate) warnings: Option<String>,
+    pub warnings: Option<String>,
     pub(crate) numbers: ListedNumbers,
     /// None unless it has passed at its limit.
     pub(crate) held_load: Option<String>,
@@ -48,96 +47,93 @@ pub struct TestOfCommand {
     pub(crate) markdown: String,
     pub(crate) suites: Vec<Suite>,
     /// Its `summary.json`. None if it has no result.
-    pub(crate) json: Option<SummaryFile>,
+    pub json: Option<SummaryFile>,
     /// The warm-ups that ran before it.
     pub earlier_runs: Vec<RunId>,
 }
 
-/// A result that is no single run, such as that of a search. Its own crate has judged it, and put it into words.
-pub struct WordedResult {
-    pub verdict: Verdict,
-    pub sentence: String,
-    pub has_run: bool,
-    pub lacks_baseline: bool,
-    pub warnings: Option<String>,
-    pub document: Document,
-    pub suite: Suite,
-    pub json: SummaryFile,
+/// Where the test with this number has its files.
+pub fn subdirectory(number: usize) -> String {
+    format!("test-{number}")
 }
 
-/// How a test ended.
-pub enum TestEnd<'a> {
-    Run(&'a Summary),
-    Worded(Box<WordedResult>),
-    Error(&'a Error),
-    /// Its process was killed.
-    Killed,
-}
-
+/// `has_gates`: whether the user gave `--threshold`, `--min-load` or `--baseline-fail`.
 impl TestOfCommand {
-    /// `has_gates`: whether the user gave `--threshold`, `--min-load` or `--baseline-fail`.
-    pub fn new(number: usize, script: String, has_gates: bool, end: TestEnd) -> Self {
-        let verdict_of_end = match &end {
-            TestEnd::Run(summary) => summary.verdict(),
-            TestEnd::Worded(result) => result.verdict,
-            TestEnd::Error(error) => Verdict::Failed(ExitReason::from_error(error)),
-            TestEnd::Killed => Verdict::Failed(ExitReason::Runner(exit::SIGKILLED)),
+    pub fn from_stage(number: usize, script: String, has_gates: bool, stage: &StageResult) -> Self {
+        let summary = &stage.summary;
+        let judged = JudgedTest {
+            verdict: summary.verdict(),
+            has_run: summary.runners.iter().any(|runner| runner.has_sent_load),
+            has_passed_gates: (!has_gates || summary.has_passed_gates())
+                && summary.stop().is_none(),
+            has_excuse_at_limit: summary.has_excuse_at_limit(),
+            lacks_baseline: summary.findings.iter().any(Finding::is_gate_on_new_test),
         };
-        let has_passed_gates = match end {
-            TestEnd::Run(summary) => summary.has_passed_gates(),
-            _ => !verdict_of_end.has_failed(),
-        };
-        let mut test = Self {
+        Self {
+            judged,
+            explanation: explanation(summary),
+            warnings: warnings_text(summary),
+            numbers: numbers(summary),
+            held_load: held_load_text(summary.steps()).filter(|_| judged.has_excuse_at_limit),
+            ..Self::from_result(number, script, has_gates, stage)
+        }
+    }
+
+    /// With only what each kind of result tells.
+    pub fn from_result(
+        number: usize,
+        script: String,
+        has_gates: bool,
+        result: &impl Deliverable,
+    ) -> Self {
+        let test = Self::new(number, script, has_gates, result.verdict(), result.last_line());
+        Self {
+            markdown: markdown::render(&Document { name: test.heading(), ..result.document() }),
+            suites: result.junit(),
+            json: Some(result.json()),
+            ..test
+        }
+    }
+
+    pub fn from_error(number: usize, script: String, has_gates: bool, error: &Error) -> Self {
+        let verdict = Verdict::Failed(ExitReason::from_error(error));
+        let sentence = format!("failed with exit code {}: {error}", verdict.exit_code());
+        Self {
+            explanation: Some(error.to_string()),
+            ..Self::new(number, script, has_gates, verdict, sentence)
+        }
+    }
+
+    /// For a test whose process was killed.
+    pub fn killed(number: usize, script: String, has_gates: bool) -> Self {
+        let verdict = Verdict::Failed(ExitReason::Runner(exit::SIGKILLED));
+        Self::new(number, script, has_gates, verdict, "was killed, and has no result".to_owned())
+    }
+
+    fn new(
+        number: usize,
+        script: String,
+        has_gates: bool,
+        verdict: Verdict,
+        sentence: String,
+    ) -> Self {
+        Self {
             number,
             script,
             judged: JudgedTest {
-                has_passed_gates: !has_gates || has_passed_gates,
-                ..JudgedTest::new(verdict_of_end)
+                has_passed_gates: !has_gates || !verdict.has_failed(),
+                ..JudgedTest::new(verdict)
             },
-            sentence: String::new(),
+            sentence,
             explanation: None,
             warnings: None,
-            numbers: Default::default(),
+            numbers: ListedNumbers::default(),
             held_load: None,
             markdown: String::new(),
             suites: Vec::new(),
             json: None,
             earlier_runs: Vec::new(),
-        };
-        match end {
-            TestEnd::Run(summary) => {
-                test.sentence = verdict(summary);
-                test.explanation = explanation(summary);
-                test.judged.has_run = summary.runners.iter().any(|runner| runner.has_sent_load);
-                test.judged.has_excuse_at_limit = summary.has_excuse_at_limit();
-                test.judged.lacks_baseline =
-                    summary.findings.iter().any(Finding::is_gate_on_new_test);
-                test.numbers = numbers(summary);
-                test.held_load =
-                    held_load_text(summary.steps()).filter(|_| summary.has_excuse_at_limit());
-                test.judged.has_passed_gates &= summary.stop().is_none();
-                test.warnings = warnings_text(summary);
-                test.markdown = test.section(run_document::document(summary));
-                test.suites = junit::suites(summary);
-                test.json = Some(json::summary_file(summary));
-            }
-            TestEnd::Worded(result) => {
-                test.sentence = result.sentence;
-                test.judged.has_run = result.has_run;
-                test.judged.lacks_baseline = result.lacks_baseline;
-                test.warnings = result.warnings;
-                test.markdown = test.section(result.document);
-                test.suites = vec![result.suite];
-                test.json = Some(result.json);
-            }
-            TestEnd::Error(error) => {
-                let code = verdict_of_end.exit_code();
-                test.sentence = format!("failed with exit code {code}: {error}");
-                test.explanation = Some(error.to_string());
-            }
-            TestEnd::Killed => test.sentence = "was killed, and has no result".to_owned(),
         }
-        test
     }
 
     /// `test 2, load.js`
@@ -172,10 +168,6 @@ impl TestOfCommand {
 
     pub(crate) fn mark(&self) -> &'static str {
         VerdictKind::from(self.judged.verdict).symbol()
-    }
-
-    fn section(&self, document: Document) -> String {
-        markdown::render(&Document { name: self.heading(), ..document })
     }
 }
 

@@ -2,16 +2,15 @@
 
 use results::{Measured, Summary, TestEvent, Trouble};
 
-use crate::document::MarkedLine;
 use crate::document::requests_by_load::RequestsByLoad;
+use crate::document::{Change, MarkedLine};
 use crate::wording::common::marks::NOTE;
 use crate::wording::load::event_lines::event_sentence;
-use crate::wording::load::target_lines::{Change, timed_changes};
 
 const MAX_SENTENCES: usize = 5;
 
 /// The events and the target's changes, in the order of time. If there are too many, warnings and events stay.
-pub fn event_lines(summary: &Summary) -> Vec<MarkedLine> {
+pub fn event_lines(summary: &Summary, of_target: &[Change]) -> Vec<MarkedLine> {
     let Some(measured) = summary.measured() else {
         return Vec::new();
     };
@@ -22,7 +21,7 @@ pub fn event_lines(summary: &Summary) -> Vec<MarkedLine> {
             is_warning: event.is_warning(),
         })
         .collect();
-    let mut of_target = timed_changes(summary);
+    let mut of_target = of_target.to_vec();
     of_target.sort_by_key(|change| change.second);
     for change in of_target {
         changes.push(Change { text: format!("{}.", change.text), ..change });

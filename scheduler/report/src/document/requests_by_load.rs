@@ -258,7 +258,7 @@ mod tests {
             let trouble = Trouble::Slowing(Medians { usual: 30.0, raised: 300.0 });
             let event = TestEvent { trouble, time: 9..20, request: Some("b".to_owned()) };
             summary.findings.push(Finding::Event(event));
-            let document = document(&summary);
+            let document = document(&summary, &crate::TargetParts::default());
             for text in [crate::markdown::render(&document), crate::html::render(&document)] {
                 assert_eq!(text.contains("&lt;i"), has_table, "{text}");
                 assert_eq!(text.contains("grew slower"), !has_table, "{text}");

@@ -6,43 +6,40 @@ use crate::PAGE_RELOAD_INTERVAL;
 use crate::document::events::event_lines;
 use crate::document::facts::{Fact, facts};
 use crate::document::sections::sections;
-use crate::document::target_table::target_table;
-use crate::document::{Document, MarkedLine, Target, VerdictKind};
+use crate::document::{Document, MarkedLine, Target, TargetParts, VerdictKind};
 use crate::wording::common::marks::{FAILED, NOTE};
 use crate::wording::common::values::date_text;
 use crate::wording::judging::finding_lists::{notes, problems};
 use crate::wording::judging::verdict::{problem_in_verdict, verdict};
 use crate::wording::load::counted_text::counted_sentences;
-use crate::wording::load::target_lines::target_lines;
 use crate::wording::runners::health_text::health_lines;
 use crate::wording::runners::runners_line::{runners_line, runners_line_with_stage};
 
 /// How many characters of a table a comment on a merge request shows without scrolling.
 const MARKDOWN_WIDTH: usize = 100;
 
-pub fn document(summary: &Summary) -> Document {
-    let sections = sections(summary, MARKDOWN_WIDTH);
+pub fn document(summary: &Summary, target: &TargetParts) -> Document {
+    let sections = sections(summary, target, MARKDOWN_WIDTH);
     let parts = sections.into_iter().map(|section| section.part).collect();
-    Document { parts, ..without_sections(summary) }
+    Document { parts, ..without_sections(summary, target) }
 }
 
-pub(crate) fn without_sections(summary: &Summary) -> Document {
-    let events = event_lines(summary);
+pub(crate) fn without_sections(summary: &Summary, target: &TargetParts) -> Document {
+    let events = event_lines(summary, &target.changes);
     Document {
         name: summary.test_name.clone(),
         verdict: verdict(summary),
         verdict_kind: verdict_kind(summary),
         lines: lines(summary),
-        target: target(summary, &events),
+        target: target_section(target, &events),
         events,
         facts: facts_with_start(summary),
         parts: Vec::new(),
     }
 }
 
-fn target(summary: &Summary, events: &[MarkedLine]) -> Option<Target> {
-    let workloads = target_table(summary.target.as_ref()?);
-    let mut lines = target_lines(summary);
+fn target_section(target: &TargetParts, events: &[MarkedLine]) -> Option<Target> {
+    let Target { mut lines, workloads } = target.section.clone()?;
     lines.retain(|line| {
         !events
             .iter()

@@ -10,7 +10,7 @@ use crate::document::shown_metrics::ShownMetrics;
 use crate::document::start_only::counted_metrics;
 use crate::document::steps_table::steps_table;
 use crate::document::tables::{self, load_parts};
-use crate::document::{Part, Table, errors};
+use crate::document::{Part, Table, TargetParts, errors};
 use crate::html::charts::page_charts;
 use crate::wording::load::step_text::steps_sentence;
 
@@ -48,14 +48,14 @@ pub enum LogForm {
 }
 
 /// In the order of the HTML report and the Markdown summary. `width`: the room for a short table, in characters.
-pub fn sections(summary: &Summary, width: usize) -> Vec<Section> {
+pub fn sections(summary: &Summary, target: &TargetParts, width: usize) -> Vec<Section> {
     use LogForm::{BesideK6, WarmUp};
     use LogPlace::{Comparison, Failures, Requests, RunnerGroups, Runners, Steps, Thresholds};
 
     let nothing_measured = Measured::default();
     let measured = summary.measured().unwrap_or(&nothing_measured);
     let metrics = ShownMetrics::new(summary);
-    let charts = page_charts(summary);
+    let charts = page_charts(summary, target);
     let counted_metrics = summary.counted().map(counted_metrics).unwrap_or_default();
     let if_failed: &[_] = if summary.verdict().has_failed() { &[WarmUp] } else { &[] };
     let has_totals = summary

@@ -309,7 +309,12 @@ mod tests {
         ];
         let texts = tests.map(|(name, totals)| {
             let window = Window { columns: 80, ..Window::LOG };
-            let result = text::render(&summary(totals), MetricForm::Table, window);
+            let result = text::render(
+                &summary(totals),
+                &crate::TargetParts::default(),
+                MetricForm::Table,
+                window,
+            );
             format!("=== {name}{}", plain_text(&result.lines()))
         });
         insta::assert_snapshot!(texts.join("\n"));
@@ -338,7 +343,12 @@ mod tests {
         ];
         let texts = tests.map(|(name, other)| {
             let summary = summary_of(vec![pack("a"), other]);
-            let result = text::render(&summary, MetricForm::Table, Window::terminal(80, 24));
+            let result = text::render(
+                &summary,
+                &crate::TargetParts::default(),
+                MetricForm::Table,
+                Window::terminal(80, 24),
+            );
             let section = plain_text(&result.lines())
                 .split("\n\n")
                 .nth(1)

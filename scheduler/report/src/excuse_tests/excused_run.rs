@@ -15,11 +15,9 @@ use results::{
 use serde_json::{Value, json};
 
 use super::{Excuse, Failure, Missed};
-use crate::command_result::CommandResult;
 use crate::junit::junit_file::CaseStatus;
-use crate::test_of_command::{TestEnd, TestOfCommand};
 use crate::wording::judging::findings::line_of;
-use crate::{json, junit};
+use crate::{CommandResult, Deliverable, StageResult, TestOfCommand};
 
 /// A smoke scenario has the first 10 s. Then come 5, 10 and 20 iterations/s, and a recovery at 10.
 const CORNERS: [(f64, f64); 10] = [
@@ -49,10 +47,10 @@ pub struct Shown {
 
 impl Shown {
     pub fn new(excuse: Excuse, failure: Option<&Failure>) -> Self {
-        let summary = summary(excuse, failure);
-        let (verdict, file, suites) = match command(excuse, &summary) {
-            Some(command) => (command.verdict(), command.summary_file(), command.suites()),
-            None => (summary.verdict(), json::summary_file(&summary), junit::suites(&summary)),
+        let stage = StageResult::from(summary(excuse, failure));
+        let (verdict, file, suites) = match command(excuse, &stage) {
+            Some(command) => (command.verdict(), command.json(), command.junit()),
+            None => (stage.verdict(), stage.json(), stage.junit()),
         };
         let mut cases = suites.iter().flat_map(|suite| &suite.cases);
         Self {
@@ -60,7 +58,7 @@ impl Shown {
             json: file.tminus,
             has_failed_case: cases.any(|case| case.status == CaseStatus::Failed),
             cause: failure
-                .map(|failure| cause(failure, &summary))
+                .map(|failure| cause(failure, &stage.summary))
                 .unwrap_or_default(),
         }
     }
@@ -80,10 +78,9 @@ fn cause(failure: &Failure, summary: &Summary) -> String {
     }
 }
 
-fn command(excuse: Excuse, summary: &Summary) -> Option<CommandResult> {
+fn command(excuse: Excuse, stage: &StageResult) -> Option<CommandResult> {
     let has_gates = true;
-    let tests =
-        vec![TestOfCommand::new(1, "stress.js".to_owned(), has_gates, TestEnd::Run(summary))];
+    let tests = vec![TestOfCommand::from_stage(1, "stress.js".to_owned(), has_gates, stage)];
     match excuse {
         Excuse::CommandDropsCode => {
             Some(CommandResult::new(String::new(), CommandEnd::Exited(0), None, tests, None))
@@ -155,7 +152,7 @@ fn summary(excuse: Excuse, failure: Option<&Failure>) -> Summary {
         }
         _ => {}
     }
-    summary.add_ends_of_commands(&after_k6);
+    results::judge_aftermath(&mut summary, &results::Aftermath { after_k6, ..Default::default() });
     summary
 }
 

@@ -8,14 +8,14 @@ use program::units::{duration_text, number_text};
 use protocol::measurements::Corners;
 use protocol::{Interval, Timeline};
 use results::{
-    Counted, LimitedMetric, Measured, Numbers, RequestCourse, State, Summary, TargetActivity,
-    TestEvent, is_named, limit,
+    Counted, LimitedMetric, Measured, Numbers, RequestCourse, State, Summary, TestEvent, is_named,
+    limit,
 };
 
 use super::line_chart::{
     BLUE, COLOURS, Chart, ChartLine, GREY, LimitLine, Mark, RED, Shade, VIOLET, YELLOW,
 };
-use super::target_charts::{marks, target_charts};
+use crate::document::TargetParts;
 use crate::document::events::shown_events;
 use crate::document::requests_by_load::RequestsByLoad;
 use crate::document::tables::origin_of_requests;
@@ -44,16 +44,16 @@ pub struct PageCharts {
     pub others: Markup,
 }
 
-pub fn page_charts(summary: &Summary) -> PageCharts {
+pub fn page_charts(summary: &Summary, target: &TargetParts) -> PageCharts {
     match &summary.numbers {
-        Numbers::Measured(measured) => measured_charts(summary, measured),
+        Numbers::Measured(measured) => measured_charts(summary, measured, target),
         Numbers::Counted(counted) => {
             PageCharts { first: counted_charts(summary, counted), ..PageCharts::default() }
         }
     }
 }
 
-fn measured_charts(summary: &Summary, measured: &Measured) -> PageCharts {
+fn measured_charts(summary: &Summary, measured: &Measured, target: &TargetParts) -> PageCharts {
     let series = DrawnSeries::from_samples(&measured.merged, summary.state);
     let timeline = &series.timeline;
     let has_results = summary.state == State::Ended && summary.has_results();
@@ -61,13 +61,14 @@ fn measured_charts(summary: &Summary, measured: &Measured) -> PageCharts {
         let why = "There are no metrics over time: k6 generated no load.";
         return PageCharts { others: html! { p { (why) } }, ..PageCharts::default() };
     }
-    let no_target = TargetActivity::default();
-    let target = summary.target.as_ref().unwrap_or(&no_target);
-    let mut first = vec![latency_chart(summary, measured, timeline, marks(target))];
-    let mut others =
-        vec![Chart { marks: marks(target), clips_spikes: true, ..requests(&series, "") }];
+    let mut first = vec![latency_chart(summary, measured, timeline, target.marks.clone())];
+    let mut others = vec![Chart {
+        marks: target.marks.clone(),
+        clips_spikes: true,
+        ..requests(&series, "")
+    }];
     others.extend(messages(&series));
-    others.extend(target_charts(target, timeline));
+    others.extend_from_slice(&target.charts);
     others.extend(charts_by_script(summary, measured, timeline));
     let mut below_table = Vec::new();
     match RequestsByLoad::new(measured) {

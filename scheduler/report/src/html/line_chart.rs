@@ -28,6 +28,7 @@ pub const VIOLET: usize = 3;
 pub const RED: usize = 5;
 pub const GREY: usize = 6;
 
+#[derive(Clone)]
 pub struct Chart {
     pub title: String,
     /// How many seconds each value of a line covers.
@@ -47,6 +48,7 @@ pub struct Chart {
     pub label: fn(f64) -> String,
 }
 
+#[derive(Clone)]
 pub struct ChartLine {
     pub name: String,
     /// The number of a class such as `.c0` in report.css.
@@ -56,6 +58,7 @@ pub struct ChartLine {
 }
 
 /// A horizontal line at a threshold's value.
+#[derive(Clone)]
 pub struct LimitLine {
     /// Such as `p(95)<500`.
     pub name: String,
@@ -67,6 +70,7 @@ pub struct LimitLine {
 }
 
 /// A vertical line at the time of an event, such as a restart of the target.
+#[derive(Clone)]
 pub struct Mark {
     /// When the event happened, in seconds after the start time.
     pub second: f64,

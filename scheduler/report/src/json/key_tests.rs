@@ -13,7 +13,6 @@ use results::{Context, fixtures};
 use serde_json::{Value, json};
 
 use super::render;
-use crate::comparison;
 use crate::shop_fixture::Shop;
 
 /// The keys of these objects are the user's names.
@@ -122,7 +121,7 @@ fn comparison_of_steps() -> Value {
             fixtures::file(json!({"metrics": metrics, "tminus": {"steps": steps}})),
         )
     };
-    to_json(&comparison::summary_file(&FinishedRuns::compare(vec![run(1)], run(2), None)))
+    to_json(&FinishedRuns::compare(vec![run(1)], run(2), None).summary_file())
 }
 
 fn start_only() -> Value {

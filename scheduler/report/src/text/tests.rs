@@ -9,11 +9,11 @@ use super::*;
 use crate::shop_fixture::Shop;
 
 fn screen(summary: &Summary, window: Window) -> String {
-    plain_text(&render(summary, MetricForm::Table, window).lines())
+    plain_text(&render(summary, &crate::TargetParts::default(), MetricForm::Table, window).lines())
 }
 
 fn last_lines(summary: &Summary) -> Vec<String> {
-    let text = render(summary, MetricForm::Table, Window::LOG);
+    let text = render(summary, &crate::TargetParts::default(), MetricForm::Table, Window::LOG);
     let outcome = [text.outcome, text.verdict].concat();
     plain_text(&outcome).lines().map(str::to_owned).collect()
 }
@@ -62,7 +62,13 @@ fn a_warm_up_is_short_and_labelled() {
 fn at_any_width_each_line_fits_and_the_numbers_are_whole() {
     let summary = regression();
     for columns in 60..=200 {
-        let lines = render(&summary, MetricForm::Table, Window::terminal(columns, 24)).lines();
+        let lines = render(
+            &summary,
+            &crate::TargetParts::default(),
+            MetricForm::Table,
+            Window::terminal(columns, 24),
+        )
+        .lines();
         let text = plain_text(&lines);
         assert!(lines.iter().all(|line| line.width() <= columns), "{columns}:\n{text}");
         let row = text

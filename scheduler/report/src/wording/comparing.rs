@@ -1,4 +1,252 @@
-//! How a run compares with earlier ones.
+//! Says what a comparison with earlier runs has found.
 
-pub mod comparison_lines;
-pub mod history_text;
+mod conclusion_text;
+
+use program::units::{clock_text, counted, duration_text, number_text, percent_text};
+use protocol::clean::clean_text;
+use protocol::measurements::Scenario;
+use results::ENOUGH_RUNS;
+use results::{
+    ComparisonFinding, Difference, EarlierRun, GateObstacle, LeftOut, Quantity, ScenarioRow,
+    Severity, Topic,
+};
+
+use crate::wording::common::request_names::{public_metric, public_name};
+use crate::wording::common::values::{change_text, date_text};
+use crate::wording::judging::obstacle_text::{
+    mismatches_text, ruled_out_text, unused_history_text,
+};
+use conclusion_text::fact_text;
+pub use conclusion_text::{conclusion_text, load_unit, reservations_text};
+
+/// A plan with more is only counted.
+const MAX_SCENARIOS: usize = 3;
+
+/// The finding's line above the verdict. None if the verdict or the table says it.
+pub fn comparison_line(finding: &ComparisonFinding) -> Option<String> {
+    let has_own_place = matches!(finding, ComparisonFinding::Regression(_));
+    let is_said = has_own_place || finding.severity() == Severity::Warning;
+    (!is_said).then(|| finding_text(finding))
+}
+
+/// The finding's part of an amber verdict. None for a failure or a note.
+pub fn comparison_warning(finding: &ComparisonFinding) -> Option<String> {
+    (finding.severity() == Severity::Warning).then(|| finding_text(finding))
+}
+
+fn finding_text(finding: &ComparisonFinding) -> String {
+    match finding {
+        ComparisonFinding::Regression(difference) => regression_text(difference),
+        ComparisonFinding::PossibleRegression(difference) => {
+            let runs = counted(difference.before.all.len(), "earlier run");
+            format!("{} (only {runs})", regression_text(difference))
+        }
+        ComparisonFinding::WithinNoise(difference) => {
+            let excuse = if difference.rests_on_one_sample {
+                "from one slow sample"
+            } else {
+                "within noise"
+            };
+            let name = value_name(difference);
+            format!("{name} is over the limit: {} ({excuse})", change_text(difference))
+        }
+        ComparisonFinding::Loss { largest, .. } => fact_text(largest),
+        ComparisonFinding::NotEvaluated(obstacle) => {
+            format!("--baseline-fail was not evaluated: {}", obstacle_text(obstacle))
+        }
+        ComparisonFinding::Incomplete(obstacle) => {
+            format!("the comparison is incomplete: {}", obstacle_text(obstacle))
+        }
+        ComparisonFinding::NewTimes(metrics) => {
+            format!(
+                "--baseline-fail did not judge {}, which no earlier run has",
+                metrics.join(", ")
+            )
+        }
+        ComparisonFinding::UnknownUnits(metrics) => format!(
+            "--baseline-fail did not judge {}, because the files do not say which Trends are times",
+            metrics.join(", ")
+        ),
+        ComparisonFinding::OtherLoad { vus: None, before, now, .. } => format!(
+            "the baseline planned another load ({} before, {} now), so its rates were not judged",
+            plan_text(before),
+            plan_text(now)
+        ),
+        ComparisonFinding::OtherLoad { vus: Some([before, now]), .. } => format!(
+            "the baseline had another load (VUs: {} before, {} now), so its rates were not judged",
+            number_text(*before),
+            number_text(*now)
+        ),
+        ComparisonFinding::Outage(share) => format!(
+            "{} of the baseline's requests or checks failed, so its times and rates were not judged",
+            percent_text(*share)
+        ),
+        ComparisonFinding::EndedDown { second, .. } => {
+            format!("in the new run, the target was down from {} to the end", clock_text(*second))
+        }
+        ComparisonFinding::NoSteps { .. } => {
+            "both runs failed a threshold, and k6's files cannot show whether that was at another load".to_owned()
+        }
+        ComparisonFinding::OnlyItself { has_gate: false } => {
+            "both sides are the same run, because there is no earlier one".to_owned()
+        }
+        ComparisonFinding::OnlyItself { has_gate: true } => {
+            "nothing was compared, because the only earlier run is the new run itself".to_owned()
+        }
+        ComparisonFinding::OnlyPoorRuns { mismatches, has_gate: true } => {
+            format!("--baseline-fail judged nothing, because {}", mismatches_text(mismatches))
+        }
+        ComparisonFinding::OnlyPoorRuns { mismatches, has_gate: false } => {
+            format!("the comparison may set the bar too low, because {}", mismatches_text(mismatches))
+        }
+        ComparisonFinding::NothingCompared { mismatches, has_gate: true } => {
+            ruled_out_text(mismatches)
+        }
+        ComparisonFinding::NothingCompared { mismatches, has_gate: false } => {
+            unused_history_text(mismatches)
+        }
+        ComparisonFinding::LeftOut(runs) => left_out_text(runs),
+        ComparisonFinding::OtherInterleaving => {
+            "latencies may differ because only one of the runs interleaved its runners' arrivals"
+                .to_owned()
+        }
+        ComparisonFinding::TooFewRuns(runs) => format!(
+            "a change cannot be distinguished from noise with only {}, so --baseline-fail takes effect only with \
+             {ENOUGH_RUNS} or more",
+            counted(*runs, "earlier run")
+        ),
+        ComparisonFinding::Noisy { latency, .. } => format!(
+            "the earlier runs vary too much for a comparison: from {} to {} in {}",
+            duration_text(latency.before.lowest),
+            duration_text(latency.before.highest),
+            value_name(latency)
+        ),
+        ComparisonFinding::FailedItself { path, exit_code } => {
+            format!("{path} itself failed with exit code {exit_code}")
+        }
+    }
+}
+
+/// `the run of 2027-01-04 19:00:05 UTC, commit 4f2a9c1d`, or `the median of 5 runs, from … to …`. None without any.
+///
+/// `runs`: oldest first.
+pub fn earlier_runs_text(runs: &[EarlierRun]) -> Option<String> {
+    if let [only] = runs {
+        return Some(earlier_run_text(only));
+    }
+    let mut text = format!("the median of {} runs", runs.len());
+    if let (Some(oldest), Some(newest)) = (runs.first()?.start_at, runs.last()?.start_at) {
+        text += &format!(", from {} to {}", date_text(oldest), date_text(newest));
+    }
+    Some(text)
+}
+
+fn earlier_run_text(run: &EarlierRun) -> String {
+    let mut text = match (run.start_at, &run.path) {
+        (Some(time), _) => format!("the run of {}", date_text(time)),
+        (None, Some(path)) => format!("the run in {path}"),
+        (None, None) => "a summary of k6 in the history".to_owned(),
+    };
+    if let Some(commit) = run.pipeline.short_commit() {
+        text += &format!(", commit {}", clean_text(&commit));
+    }
+    if let Some(link) = run.pipeline.link() {
+        text += &format!(", build {}", clean_text(link));
+    }
+    text
+}
+
+/// `360 iterations over 6s + a ramp of 20 VUs over 30s`
+fn plan_text(scenarios: &[ScenarioRow]) -> String {
+    if scenarios.len() > MAX_SCENARIOS {
+        return counted(scenarios.len(), "scenario");
+    }
+    let texts: Vec<_> = scenarios
+        .iter()
+        .map(|row| scenario_text(&row.load))
+        .collect();
+    texts.join(" + ")
+}
+
+fn scenario_text(load: &Scenario) -> String {
+    let amounts = [(load.planned, "iteration"), (load.looping_vus, "VU")];
+    let known: Vec<_> = amounts
+        .into_iter()
+        .filter_map(|(amount, noun)| Some(counted(amount?.round() as usize, noun)))
+        .collect();
+    let is_ramp = load.average_of_peak.is_some_and(|share| share < 1.0);
+    let mut text = format!("{}{}", if is_ramp { "a ramp of " } else { "" }, known.join(" by "));
+    if let Some(seconds) = load.planned_seconds {
+        text += &format!(" over {}", duration_text(1e3 * seconds));
+    }
+    text
+}
+
+pub fn left_out_text(runs: &LeftOut) -> String {
+    format!("the baseline {} is left out, because {}", runs.path, runs.reason_and_count())
+}
+
+fn obstacle_text(obstacle: &GateObstacle) -> String {
+    match obstacle {
+        GateObstacle::NoUsableBaseline => "no baseline can be used".to_owned(),
+        GateObstacle::ForeignBaseline(path) => format!(
+            "no baseline can be used, and this test may not be new, because {path} is not a result of tminus"
+        ),
+        GateObstacle::NewestBaselineFailed(path) => format!(
+            "no baseline can be used, and this test may not be new, because the newest run failed ({path})"
+        ),
+        GateObstacle::NoTotals => "not every runner has reported its totals".to_owned(),
+        GateObstacle::NoCommonMetric => "the baseline has no metrics to compare with".to_owned(),
+        GateObstacle::NoCommonStatistic(metrics) => format!(
+            "the runs have no percentile of {} in common. Add p(95) to summaryTrendStats",
+            metrics.join(", ")
+        ),
+        GateObstacle::LostMetrics(metrics) => {
+            format!("unlike the earlier runs, this one has no samples of {}", metrics.join(", "))
+        }
+    }
+}
+
+/// `p(95) of http_req_duration`
+fn value_name(difference: &Difference) -> String {
+    let Difference { metric, statistic, topic, quantity, .. } = difference;
+    let request = difference.request.as_deref().map(public_name);
+    match (topic, request) {
+        (Topic::LightLoad, Some(request)) => format!("{statistic} of {request} at light load"),
+        (Topic::LightLoad, None) if *quantity == Quantity::Time => {
+            "the median at light load".to_owned()
+        }
+        (Topic::LightLoad | Topic::Outage, _) => format!("the share of {metric}"),
+        (Topic::HighestLoad, _) => "throughput at the highest load".to_owned(),
+        (Topic::TimeAtHighestLoad, _) => format!("{statistic} at the highest load"),
+        (Topic::Threshold, _) => format!("the threshold {}", public_metric(metric)),
+        (Topic::Hangs, _) => format!("the number of {metric}"),
+        (Topic::HeldLoad, _) => "the highest load that held".to_owned(),
+        (Topic::Downtime, _) => "the downtime at the end".to_owned(),
+        (Topic::Total | Topic::OwnFailures | Topic::Answers, request) => {
+            let whose = if difference.is_of_slowest_runner {
+                "the slowest runner's "
+            } else {
+                ""
+            };
+            format!("{whose}{statistic} of {}", request.unwrap_or_else(|| public_metric(metric)))
+        }
+    }
+}
+
+/// `p(95) of http_req_duration is worse than before: +40%`
+fn regression_text(difference: &Difference) -> String {
+    format!("{} is worse than before: {}", value_name(difference), change_text(difference))
+}
+
+/// `p(95) of http_req_duration is worse than before: +40% (and 2 more values)`. None if nothing failed.
+///
+/// `failed`: the largest change first.
+pub fn failed_gate_text(failed: &[&Difference]) -> Option<String> {
+    let (largest, others) = failed.split_first()?;
+    let mut text = regression_text(largest);
+    if !others.is_empty() {
+        text += &format!(" (and {})", counted(others.len(), "more value"));
+    }
+    Some(text)
+}

@@ -3,6 +3,5 @@
 pub mod counted_text;
 pub mod event_lines;
 pub mod step_text;
-pub mod target_lines;
 pub mod threshold_limits;
 pub mod totals_text;

@@ -1,11 +1,13 @@
-//! What a result keeps of each run that it was compared with.
+//! How a result or a history refers to a run.
 
 use chrono::{DateTime, Utc};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::run_metadata::pipeline::Pipeline;
+use crate::summary_file::SummaryFile;
 
+// What a result keeps of each run that it was compared with.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct EarlierRun {
@@ -15,4 +17,20 @@ pub struct EarlierRun {
     pub path: Option<String>,
     #[serde(flatten)]
     pub pipeline: Pipeline,
+}
+
+/// Finds a run's result, whatever its file is called.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct RunId {
+    pub start_at: DateTime<Utc>,
+    pub subject: String,
+}
+
+impl RunId {
+    /// None if the run never started.
+    pub fn from_file(file: &SummaryFile) -> Option<Self> {
+        let (start_at, subject) = file.identity()?;
+        Some(Self { start_at, subject })
+    }
 }

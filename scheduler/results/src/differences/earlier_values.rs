@@ -5,6 +5,9 @@ use serde::Serialize;
 
 use crate::merge::percentile::median;
 
+/// How many earlier runs it takes to know how much results usually vary.
+pub const ENOUGH_RUNS: usize = 3;
+
 /// Noise reaches this many median absolute deviations from the median. That is 2.7 standard deviations of a normal
 /// distribution. Unlike a standard deviation, the noise does not grow with one bad run among several.
 const DEVIATIONS: f64 = 4.0;

@@ -15,6 +15,8 @@ pub struct TargetActivity {
     /// Over how many seconds metrics-server says that it averages CPU values.
     pub window_seconds: i64,
     pub queries: Vec<Query>,
+    /// For the verdict: the first time that the target was restarted or redeployed, or lost a pod.
+    pub disruption: Option<String>,
     /// What could not be observed.
     pub notes: Vec<TargetNote>,
 }

@@ -2,10 +2,10 @@
 //!
 //! A trial runs the test with part of the script's load. A load *holds* if the target sustains it.
 
-use compare::ENOUGH_RUNS;
 use model::name_with_node;
 use program::units::{duration_text, number_text};
 use report::{line_of_finding, ruled_out_text};
+use results::ENOUGH_RUNS;
 
 use crate::{
     Answer, Bound, Failing, LoadUnit, MissingRunner, Search, SearchEnding, TargetShortage, Trial,
@@ -348,6 +348,7 @@ mod tests {
     /// A search whose whole load is 72,000 requests per second. Each trial has a percentage of that.
     fn search(trials: &[(f64, &TrialVerdict)], ending: Option<SearchEnding>) -> Search {
         let mut search = Search {
+            directory: Default::default(),
             test_name: "a test".to_owned(),
             runners: 6,
             start_at: chrono::DateTime::UNIX_EPOCH,
@@ -502,7 +503,9 @@ mod tests {
         insta::assert_snapshot!("trials", plain_text(&table));
 
         search.ending = Some(SearchEnding::Complete);
-        let junit = search_junit::render(&search).unwrap();
+        let junit =
+            report::junit::junit_file::render(&search.test_name, &[search_junit::suite(&search)])
+                .unwrap();
         insta::assert_snapshot!(junit);
     }
 }

@@ -1,8 +1,6 @@
 //! Builds the content of the report on a search for the highest load (`--find-limit`). A search consists of trials,
 //! each of which runs the test with part of the script's load.
 
-use std::path::Path;
-
 use program::units::{counted, duration_text, number_text};
 use report::document::facts::facts;
 use report::document::key_metrics::KeyMetric;
@@ -17,11 +15,9 @@ use super::answer_text::{
 use super::chart::{AxisScale, Chart, Point};
 use crate::{Search, Trial};
 
-/// `directory`: where the HTML report will be written. The trials' own reports are in its subdirectories.
-pub fn document(search: &Search, directory: &Path) -> Document {
+pub fn document(search: &Search) -> Document {
     let latency = chart(
         search,
-        directory,
         "95th percentile of latency over load",
         AxisScale::Logarithmic,
         duration_text,
@@ -29,7 +25,6 @@ pub fn document(search: &Search, directory: &Path) -> Document {
     );
     let failures = chart(
         search,
-        directory,
         "Failed requests, and dropped or interrupted iterations, in %",
         AxisScale::Linear,
         percent_text,
@@ -48,7 +43,7 @@ pub fn document(search: &Search, directory: &Path) -> Document {
             Part::Metrics(key_metrics(search)),
             Part::Charts(latency.draw()),
             Part::Charts(failures.draw()),
-            Part::Table(table_of_trials(search, directory)),
+            Part::Table(table_of_trials(search)),
         ],
     }
 }
@@ -121,11 +116,11 @@ fn key_metric(name: &'static str, text: String) -> KeyMetric {
     KeyMetric { name, text, has_failed: false, is_in_k6: false }
 }
 
-fn table_of_trials(search: &Search, directory: &Path) -> Table {
+fn table_of_trials(search: &Search) -> Table {
     let rows: Vec<_> = search
         .trials
         .iter()
-        .map(|trial| trial_row(search, trial, directory))
+        .map(|trial| trial_row(search, trial))
         .collect();
     // The first cell of each row is its name, which comes before these columns.
     let columns = ["part of the load", search.unit.name(), "served per second", "median", "p(95)"];
@@ -133,7 +128,7 @@ fn table_of_trials(search: &Search, directory: &Path) -> Table {
     Table::new("Trials", &columns, rows).with_rows_in_log(all_rows)
 }
 
-fn trial_row(search: &Search, trial: &Trial, directory: &Path) -> Row {
+fn trial_row(search: &Search, trial: &Trial) -> Row {
     // Such as `, when cart had no CPU left`, or empty.
     let target_shortages = target_text(search, trial);
     let cells = vec![
@@ -145,7 +140,7 @@ fn trial_row(search: &Search, trial: &Trial, directory: &Path) -> Row {
         trial.measured.p95.map(duration_text).unwrap_or_default(),
     ];
     let mark = trial_mark(trial).symbol();
-    Row { link: page_of_trial(trial, directory), ..Row::new(mark, cells) }
+    Row { link: page_of_trial(search, trial), ..Row::new(mark, cells) }
 }
 
 /// A chart with a point for each trial, and the load on the x axis.
@@ -154,7 +149,6 @@ fn trial_row(search: &Search, trial: &Trial, directory: &Path) -> Row {
 /// - `value`: a trial's value on the y axis, if it has one.
 fn chart(
     search: &Search,
-    directory: &Path,
     title: &'static str,
     scale: AxisScale,
     label: fn(f64) -> String,
@@ -169,7 +163,7 @@ fn chart(
             height,
             mark: trial_mark(trial),
             text: format!("{load_text}: {}, {}", label(height), trial_text(trial)),
-            link: page_of_trial(trial, directory),
+            link: page_of_trial(search, trial),
         })
     };
     let points: Vec<_> = search.trials.iter().filter_map(point).collect();
@@ -183,7 +177,11 @@ fn chart(
 }
 
 /// The path of a trial's page, relative to the search's page.
-fn page_of_trial(trial: &Trial, directory: &Path) -> Option<String> {
-    let relative = trial.directory.as_ref()?.strip_prefix(directory).ok()?;
+fn page_of_trial(search: &Search, trial: &Trial) -> Option<String> {
+    let relative = trial
+        .directory
+        .as_ref()?
+        .strip_prefix(&search.directory)
+        .ok()?;
     Some(relative.join(HTML_REPORT_FILE).display().to_string())
 }

@@ -6,17 +6,12 @@ use results::summary_file::Change;
 use results::summary_file::{
     FileKind, LimitFields, SummaryFile, TminusFields, TrialFields, to_json,
 };
-use serde_json::Value;
 
 use super::answer_text::{answer_text, note, trial_text};
 use crate::{Search, Trial, TrialVerdict};
 
 /// The stage name in a search's result. Results are compared by stage, so searches are compared only with each other.
 pub const STAGE: &str = "find-limit";
-
-pub fn render(search: &Search) -> Value {
-    to_json(&summary_file(search))
-}
 
 /// What decides which earlier searches it can be compared with. A search has no single load.
 pub fn identity(search: &Search) -> TminusFields {

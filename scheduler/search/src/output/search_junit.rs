@@ -2,18 +2,12 @@
 //!
 //! The names must never change, because build servers track tests by name.
 
-use quick_junit::SerializeError;
-use report::junit::junit_file;
 use report::junit::junit_file::{Case, CaseStatus, Suite};
 
 use super::answer_text::{Mark, answer_mark, answer_text, load_text};
 use crate::Search;
 
 const SUITE: &str = "limit";
-
-pub fn render(search: &Search) -> Result<String, SerializeError> {
-    junit_file::render(&search.test_name, &[suite(search)])
-}
 
 pub fn suite(search: &Search) -> Suite {
     let answer = search.answer();

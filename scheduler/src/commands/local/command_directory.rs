@@ -19,7 +19,7 @@ use std::path::{Path, PathBuf};
 
 use model::Error;
 use program::posing::K6_IS_OUT_OF_REACH;
-use report::test_of_command::TestOfCommand;
+use report::TestOfCommand;
 use serde::{Deserialize, Serialize};
 use tempfile::TempDir;
 

@@ -12,8 +12,7 @@ use nix::sys::signal::Signal;
 use program::posing::pose_as_k6_in;
 use program::{Output, Signals, signals};
 use protocol::exit;
-use report::command_result::{self, CommandResult};
-use report::test_of_command::{TestEnd, TestOfCommand};
+use report::{CommandResult, Deliverable, TestOfCommand};
 use results::ExitReason;
 use results::command::CommandEnd;
 use tokio::process::{Child, Command};
@@ -70,13 +69,8 @@ pub async fn run_command_once(
         tests,
         options.test.stage.tests,
     );
-    let results = options
-        .test
-        .result
-        .results
-        .as_ref()
-        .expect("`local` has set it");
-    command_result::show(&mut result, results, &options.test.result);
+    let options = &options.test.result;
+    delivery::deliver_command(&mut result, options.results.clone(), options);
     Ok(result.verdict().reason())
 }
 
@@ -140,7 +134,7 @@ pub(super) fn results_of_tests(records: Vec<TestRecord>, has_gates: bool) -> Vec
         .into_iter()
         .zip(1..)
         .map(|(TestRecord { script, end, .. }, number)| {
-            end.unwrap_or_else(|| TestOfCommand::new(number, script, has_gates, TestEnd::Killed))
+            end.unwrap_or_else(|| TestOfCommand::killed(number, script, has_gates))
         })
         .collect()
 }

@@ -11,6 +11,7 @@ use std::path::PathBuf;
 use std::process::{self, Command};
 use std::time::Duration;
 
+use delivery::directory_of_test;
 use model::{Error, name_in_suite, on_file};
 use nix::sys::signal::{Signal, raise};
 use program::find_k6::is_other_command_of_k6;
@@ -18,16 +19,15 @@ use program::posing::{self, find_real_program, mistake_with_container, program_p
 use program::terminal::print_error_line;
 use program::{Output, Signals};
 use protocol::exit;
-use report::command_result::directory_of_test;
-use report::test_of_command::{TestEnd, TestOfCommand};
+use report::TestOfCommand;
 use results::{ExitReason, OutputDirectory};
 use tokio::time::sleep;
 
 use super::command_directory::{CommandDirectory, Invocation, LOG_OUTPUT, TestRecord};
 use super::command_once::results_of_tests;
-use super::{TestResult, prepare_directories, run_test};
+use super::one_test::{TestResult, prepare_directories, run_test};
 use crate::cli::{InCommand, LocalOptions, name_in_command, name_of_test};
-use crate::commands::build_row::run_ids;
+use crate::stages::run_ids;
 
 /// How often to look whether `tminus local` was stopped.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
@@ -116,18 +116,19 @@ impl K6Call {
             result = run_test(options, &directory) => result,
             never = stop_with_tminus_local(&self.shared) => match never {},
         };
-        let end = match &result {
-            Ok(TestResult::Run(end)) => TestEnd::Run(&end.last),
-            Ok(TestResult::Search(search)) => {
-                TestEnd::Worded(Box::new(search::output::for_command(search)))
+        let script = self.script.clone();
+        record.end = Some(match &result {
+            Ok(TestResult::Run(end)) => {
+                let mut ended =
+                    TestOfCommand::from_stage(test.number, script, has_gates, &end.last);
+                ended.earlier_runs = run_ids(&end.earlier);
+                ended
             }
-            Err(error) => TestEnd::Error(error),
-        };
-        let mut ended = TestOfCommand::new(test.number, self.script.clone(), has_gates, end);
-        if let Ok(TestResult::Run(end)) = &result {
-            ended.earlier_runs = run_ids(&end.earlier);
-        }
-        record.end = Some(ended);
+            Ok(TestResult::Search(search)) => {
+                search::output::for_command(test.number, script, has_gates, search)
+            }
+            Err(error) => TestOfCommand::from_error(test.number, script, has_gates, error),
+        });
         test.write(&record).map_err(on_file(&self.shared.path))?;
         Ok(result?.verdict().reason())
     }

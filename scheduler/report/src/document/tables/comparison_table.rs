@@ -12,7 +12,7 @@ use crate::wording::common::request_names::{public_metric, shared_origin, withou
 use crate::wording::common::values::{
     compared_value_text, comparison_text, is_unmoved, quantity_text,
 };
-use crate::wording::comparing::comparison_lines::{conclusion_text, earlier_runs_text, load_unit};
+use crate::wording::comparing::{conclusion_text, earlier_runs_text, load_unit};
 
 /// Beyond this, the log only counts the values that changed.
 const CHANGES_IN_LOG: usize = 50;

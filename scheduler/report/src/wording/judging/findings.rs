@@ -6,7 +6,7 @@ use results::{DroppedIterations, Finding, RunnerFinding, Summary, Unexcused};
 
 use crate::wording::common::phrases::{options_not_applied_text, with_name};
 use crate::wording::common::request_names::public_metric;
-use crate::wording::comparing::comparison_lines::comparison_line;
+use crate::wording::comparing::comparison_line;
 use crate::wording::judging::obstacle_text::{not_evaluated_text, target_note_text};
 use crate::wording::judging::warnings::exceptions_text;
 use crate::wording::load::totals_text::{ADVICE_ON_DROPS, no_totals_text};

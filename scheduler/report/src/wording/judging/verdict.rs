@@ -13,7 +13,7 @@ use results::{
 
 use crate::wording::common::phrases::load_text;
 use crate::wording::common::request_names::public_metric;
-use crate::wording::comparing::comparison_lines::failed_gate_text;
+use crate::wording::comparing::failed_gate_text;
 use crate::wording::judging::findings::line_of;
 use crate::wording::judging::warnings::{is_stress_test, warnings_text};
 use crate::wording::load::step_text::held_load_text;
@@ -437,7 +437,10 @@ mod tests {
         )]);
         outcome.plan = None;
         let summary = fixtures::summary(&outcome);
-        let markdown = crate::markdown::render(&crate::document::run_document::document(&summary));
+        let markdown = crate::markdown::render(&crate::document::run_document::document(
+            &summary,
+            &crate::TargetParts::default(),
+        ));
         let heading = markdown.lines().next().unwrap_or_default();
         assert!(heading.contains("no login") && !markdown.contains("hidden"), "{markdown}");
     }

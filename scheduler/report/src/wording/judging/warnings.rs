@@ -13,10 +13,9 @@ use crate::wording::common::phrases::{
 };
 use crate::wording::common::request_names::{public_metric, public_name};
 use crate::wording::common::values::date_text;
-use crate::wording::comparing::comparison_lines::comparison_warning;
+use crate::wording::comparing::comparison_warning;
 use crate::wording::load::counted_text::silence_text;
 use crate::wording::load::event_lines::event_warning;
-use crate::wording::load::target_lines::target_warning;
 use crate::wording::load::totals_text::{count_text, many_dropped_text};
 use crate::wording::runners::health_text::near_cpu_limit_text;
 
@@ -168,7 +167,7 @@ pub fn warning_text(summary: &Summary, finding: &Finding) -> Option<String> {
             "no iteration and no request finished".to_owned()
         }
         Finding::Stalled(silence) => silence_text(silence),
-        Finding::TargetDisrupted => target_warning(summary)?,
+        Finding::TargetDisrupted => summary.target.as_ref()?.disruption.clone()?,
         // The sentence already has what the conditions above leave out.
         Finding::LoadIncomplete(_)
         | Finding::Stuck(_)

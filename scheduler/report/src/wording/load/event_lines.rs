@@ -189,7 +189,7 @@ mod tests {
                 "GET /search grew slower: its median rose from 131ms to 315ms.",
             ),
         ] {
-            let lines = event_lines(&summary(&[event]));
+            let lines = event_lines(&summary(&[event]), &[]);
             assert_eq!(format!("{}{}", lines[0].mark, lines[0].text), expected);
         }
     }
@@ -201,7 +201,7 @@ mod tests {
             .collect();
         events.extend([(STALL, 40, None), (STALL, 50, None)]);
         let summary = summary(&events);
-        let lines = event_lines(&summary);
+        let lines = event_lines(&summary, &[]);
         let marks: Vec<_> = lines.iter().map(|line| line.mark).collect();
         assert_eq!(marks, ["", "", "", "!", "!"]);
         assert_eq!(lines[4].text, "No response from 0:50 to 0:55. (2 more in summary.json)");

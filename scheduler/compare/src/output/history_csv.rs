@@ -1,0 +1,171 @@
+//! `history.csv`: a row for each build of a history, with plain numbers.
+
+use std::collections::BTreeMap;
+use std::io;
+
+use crate::history::{Build, BuildTable, Column, StoredBuilds};
+use crate::values::ValueName;
+use csv::Writer;
+use protocol::clean::clean_text;
+use results::ValueUnit;
+
+use crate::output::history_text::{build_verdict, test_labels, value_name, with_label};
+
+const FIRST_HEADINGS: [&str; 11] = [
+    "time (UTC)",
+    "name",
+    "Job or command",
+    "build",
+    "link",
+    "commit",
+    "verdict",
+    "exit code",
+    "last line",
+    "mode",
+    "runners",
+];
+/// A spreadsheet takes a cell that begins with one of these for a formula.
+const SIGNS_OF_FORMULAS: [char; 8] = ['=', '+', '-', '@', '＝', '＋', '－', '＠'];
+
+/// The headings of the values. Jobs and commands share the column of a value that both have.
+#[derive(Default)]
+struct Headings {
+    texts: Vec<String>,
+    positions: BTreeMap<(String, ValueName), usize>,
+}
+
+/// Oldest first, so that a spreadsheet's chart runs from left to right.
+pub fn render(stored: &StoredBuilds) -> io::Result<Vec<u8>> {
+    let by_owner = stored.by_owner();
+    let mut headings = Headings::default();
+    let mut rows = Vec::new();
+    for builds in &by_owner {
+        let table = BuildTable::new(builds);
+        let mut numbers = vec![Vec::new(); builds.len()];
+        for (test, label) in table.tests.iter().zip(test_labels(&table)) {
+            for column in &test.columns {
+                let position = headings.position(&label, column);
+                let factor = if column.unit == ValueUnit::Share { 100.0 } else { 1.0 };
+                for (build, cell) in &column.cells {
+                    numbers[*build].push((position, factor * cell.number));
+                }
+            }
+        }
+        let name = table.last_build().name();
+        rows.extend(
+            builds
+                .iter()
+                .zip(numbers)
+                .map(|(build, numbers)| (build, name.clone(), numbers)),
+        );
+    }
+    rows.sort_by_key(|(build, ..)| build.time());
+
+    let mut writer = Writer::from_writer(Vec::new());
+    writer.write_record(
+        FIRST_HEADINGS
+            .into_iter()
+            .chain(headings.texts.iter().map(String::as_str)),
+    )?;
+    for (build, name, numbers) in rows {
+        let mut cells = vec![String::new(); headings.texts.len()];
+        for (position, number) in numbers {
+            cells[position] = plain_number(number);
+        }
+        writer.write_record(first_cells(build, &name).iter().chain(&cells))?;
+    }
+    writer.into_inner().map_err(|error| error.into_error())
+}
+
+/// Whether a file begins as those of [`render`] do.
+pub fn is_rendered(content: &[u8]) -> bool {
+    content.starts_with(FIRST_HEADINGS.join(",").as_bytes())
+}
+
+impl Headings {
+    /// Adds the heading if it is new.
+    fn position(&mut self, label: &str, column: &Column) -> usize {
+        let unit = match column.unit {
+            ValueUnit::Milliseconds => " (ms)",
+            ValueUnit::Share => " (%)",
+            ValueUnit::Bytes => " (bytes)",
+            ValueUnit::BytesPerSecond => " (bytes/s)",
+            ValueUnit::PerSecond => " (per second)",
+            ValueUnit::Plain => "",
+        };
+        let text = as_text(&format!("{}{unit}", with_label(label, &value_name(&column.name))));
+        // Two names can look the same without their secrets.
+        *self
+            .positions
+            .entry((text.clone(), column.name.clone()))
+            .or_insert_with(|| {
+                self.texts.push(text);
+                self.texts.len() - 1
+            })
+    }
+}
+
+fn first_cells(build: &Build, name: &str) -> [String; FIRST_HEADINGS.len()] {
+    let pipeline = build.pipeline();
+    let last_run = build.runs.last();
+    let mode = last_run.map(|run| if run.file.is_start_only() { "start-only" } else { "default" });
+    let runners = last_run.and_then(|run| Some(run.runners?.started.to_string()));
+    [
+        build.time().format("%Y-%m-%d %H:%M:%S").to_string(),
+        as_text(name),
+        as_text(build.replaced_name().unwrap_or_default()),
+        pipeline
+            .build_number()
+            .map(|number| number.to_string())
+            .unwrap_or_default(),
+        as_text(pipeline.link().unwrap_or_default()),
+        as_text(pipeline.commit.as_deref().unwrap_or_default()),
+        build_verdict(build).text,
+        build.exit_code().to_string(),
+        as_text(build.last_line()),
+        mode.unwrap_or_default().to_owned(),
+        runners.unwrap_or_default(),
+    ]
+}
+
+/// Puts `'` before a text that a spreadsheet would take for a formula or a number. In many languages, it also begins a
+/// new cell at each `;`, in spite of any quotes.
+fn as_text(text: &str) -> String {
+    let guard = |part: &str| {
+        let is_formula = part
+            .trim_start_matches(|char: char| char.is_whitespace() || char == '"')
+            .starts_with(SIGNS_OF_FORMULAS);
+        if is_formula { format!("'{part}") } else { part.to_owned() }
+    };
+    let guarded: Vec<_> = clean_text(text).split(';').map(guard).collect();
+    let whole = guarded.join(";");
+    let is_number = whole.trim().parse::<f64>().is_ok();
+    if is_number { format!("'{whole}") } else { whole }
+}
+
+/// With up to six decimals, and no exponent.
+fn plain_number(number: f64) -> String {
+    ((1e6 * number).round() / 1e6).to_string()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_text_becomes_a_formula_or_a_number() {
+        for (text, cell) in [
+            ("Job load in shop", "Job load in shop"),
+            ("a-b=c; d", "a-b=c; d"),
+            ("=1+1", "'=1+1"),
+            ("\t\r +1+1", "'   +1+1"),
+            ("@SUM(A1)", "'@SUM(A1)"),
+            ("-2+3", "'-2+3"),
+            ("a;=1+1;\"=2", "a;'=1+1;'\"=2"),
+            ("12e45678", "'12e45678"),
+            ("", ""),
+        ] {
+            assert_eq!(as_text(text), cell);
+        }
+    }
+}

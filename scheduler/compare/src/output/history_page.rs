@@ -1,0 +1,177 @@
+//! The page of `--history`: the last builds of each Job or command, what has changed, and since which build.
+
+mod build_rows;
+#[cfg(test)]
+mod tests;
+mod value_chart;
+
+use std::cmp::Reverse;
+
+use crate::history::{Build, BuildTable, Change, Column, StoredBuilds, TestHistory};
+use maud::{Markup, html};
+use program::units::counted;
+use protocol::clean::clean_text;
+use results::Pipeline;
+
+use crate::output::history_text::{
+    build_text, build_verdict, change_text, last_line, shortage_sentence, test_labels, time_text,
+    unchanged_text, value_name, with_label,
+};
+use report::html::page;
+
+/// `history.csv` has all.
+const MAX_BUILDS: usize = 60;
+/// Older ones are folded, so that the table stays on the first screen.
+const OPEN_CHANGES: usize = 3;
+
+/// A test of a table, with what tells it from the others. That is empty for the only main test.
+type LabelledTest<'a> = (&'a TestHistory<'a>, &'a str);
+
+pub fn render(stored: &StoredBuilds) -> String {
+    let body = html! {
+        @for all in stored.by_owner() {
+            @let latest = &all[all.len().saturating_sub(MAX_BUILDS)..];
+            (draw_table(&BuildTable::new(latest).with_changes(), all.len()))
+        }
+    };
+    let is_unfinished = false;
+    page("Load tests over time", is_unfinished, &body)
+}
+
+/// `stored_builds`: how many the history has of this Job or command.
+fn draw_table(table: &BuildTable, stored_builds: usize) -> Markup {
+    let labels = test_labels(table);
+    let tests: Vec<LabelledTest> = table
+        .tests
+        .iter()
+        .zip(labels.iter().map(String::as_str))
+        .collect();
+    let (warm_ups, main_tests): (Vec<_>, Vec<_>) = tests
+        .iter()
+        .copied()
+        .partition(|(test, _label)| test.last_run().is_warm_up());
+    html! {
+        (draw_header(table, &main_tests))
+        section.builds {
+            div { (build_rows::draw(table, &tests)) }
+            p.legend {
+                @if stored_builds > table.builds.len() { "The last " (table.builds.len()) " of " }
+                (counted(stored_builds, "build")) ". "
+                "A value was " mark.worse { "worse" } " or " mark.better { "better" } " in its build's comparison, or "
+                mark.missed { "✗ missed" } " its threshold. "
+                @if table.builds.iter().flat_map(|build| &build.runs).any(|run| run.file.is_start_only()) {
+                    "With --start-only, each time is the slowest runner's. "
+                }
+                "history.csv has the numbers of all builds."
+            }
+        }
+        (draw_values(table, &main_tests))
+        @if !warm_ups.is_empty() {
+            details.warm-up { summary { "The warm-up over time" } (draw_values(table, &warm_ups)) }
+        }
+    }
+}
+
+fn draw_header(table: &BuildTable, tests: &[LabelledTest]) -> Markup {
+    let last = table.last_build();
+    let verdict = build_verdict(last);
+    let name = match tests {
+        [(only, _label)] => only.last_run().name_with_scripts(),
+        _ => last.name(),
+    };
+    let mut changes = Vec::new();
+    for test in tests {
+        changes.extend(test.0.changes.iter().map(|change| (*test, change)));
+    }
+    changes.sort_by_key(|(_test, change)| Reverse(change.build));
+    let (open, folded) = changes.split_at(changes.len().min(OPEN_CHANGES));
+    let list = |changes: &[(LabelledTest, &Change)]| {
+        html! {
+            ul { @for (test, change) in changes { (draw_change(table, *test, change)) } }
+        }
+    };
+    html! {
+        header {
+            h1 { (clean_text(&name)) " " b class=(verdict.class) { "last build " (verdict.text) } }
+            @if let Some(line) = last_line(last) { p { (line) } }
+            @if !open.is_empty() { (list(open)) }
+            @if !folded.is_empty() {
+                details { summary { (counted(folded.len(), "earlier change")) } (list(folded)) }
+            }
+        }
+    }
+}
+
+fn draw_change(table: &BuildTable, (test, label): LabelledTest, change: &Change) -> Markup {
+    let build = &table.builds[change.build];
+    let before = table.builds[change.previous_build].pipeline();
+    let after = build.pipeline();
+    html! {
+        li {
+            b {
+                "Since "
+                @if after.build_number().is_some() { (draw_build(build)) " of " }
+                (time_text(build.time()))
+            }
+            @if !label.is_empty() { ", in " (label) }
+            ": " (change_text(change, &test.columns))
+            @if after.commit.is_some() {
+                @if before.commit == after.commit {
+                    "; the commit stayed "
+                } @else if before.commit.is_some() {
+                    "; commit " (draw_commit(&before)) " → "
+                } @else {
+                    "; commit "
+                }
+                (draw_commit(&after))
+            }
+            "."
+            @if let Some(sentence) = shortage_sentence(test.runs[&change.previous_build], test.runs[&change.build]) {
+                " " b { (sentence) }
+            }
+        }
+    }
+}
+
+/// A chart for each value, or a line of text if it never changed.
+fn draw_values(table: &BuildTable, tests: &[LabelledTest]) -> Markup {
+    let mut columns = Vec::new();
+    for (test, label) in tests {
+        columns.extend(test.columns.iter().map(|column| (*test, *label, column)));
+    }
+    let (unchanged, changed): (Vec<_>, Vec<_>) = columns
+        .into_iter()
+        .partition(|(_test, _label, column)| column.has_never_changed());
+    let title = |label: &str, column: &Column| with_label(label, &value_name(&column.name));
+    html! {
+        section.values {
+            @for (test, label, column) in changed {
+                figure {
+                    h2 {
+                        (title(label, column))
+                        @for threshold in &column.thresholds { " " small { i.dashed.bad {} (clean_text(threshold)) } }
+                    }
+                    (value_chart::draw(table.builds, test, column))
+                }
+            }
+            @for (_test, label, column) in unchanged {
+                div.unchanged { h2 { (title(label, column)) } ": " (unchanged_text(column)) }
+            }
+        }
+    }
+}
+
+fn draw_commit(pipeline: &Pipeline) -> Markup {
+    html! {
+        @if let Some(commit) = &pipeline.commit {
+            code title=(clean_text(commit)) { (clean_text(&pipeline.short_commit().unwrap_or_default())) }
+        }
+    }
+}
+
+fn draw_build(build: &Build) -> Markup {
+    let pipeline = build.pipeline();
+    html! {
+        @if let Some(link) = pipeline.link() { a href=(link) { (build_text(&pipeline)) } }
+    }
+}

@@ -1,0 +1,278 @@
+//! The result of `tminus compare`, in each format.
+
+#[cfg(test)]
+mod law_tests;
+#[cfg(test)]
+mod start_only_tests;
+
+use crate::{Baseline, FinishedRuns};
+use model::Error;
+use program::Output;
+use program::units::number_text;
+use protocol::clean::clean_text;
+use results::summary_file::{Change, ComparedPaths, FileKind, SummaryFile, TminusFields, to_json};
+use results::{Comparison, ComparisonFinding, Conclusion, Severity, Topic, Verdict};
+use screen::Need::{Spare, Usual};
+use screen::{LongNames, Stream, Window};
+
+use crate::output::overlay_charts::overlay_charts;
+use report::document::compared_steps_table::compared_steps_table;
+use report::document::table_builder::TableBuilder;
+use report::document::tables::differences_table;
+use report::document::{Document, MarkedLine, Part, Row, Table, VerdictKind};
+use report::junit::junit_file::{Case, CaseStatus, Suite};
+use report::junit::{by_name, difference_case, name_earlier_runs};
+use report::text::{marked_sentence, table_section};
+use report::wording::common::marks::{FAILED, NOTE, PASSED};
+use report::wording::common::values::{date_text, quantity_text};
+use report::wording::comparing::{
+    comparison_line, comparison_warning, conclusion_text, failed_gate_text, reservations_text,
+};
+use report::{Deliverable, Pages, Printed};
+
+const EARLIER_RUNS_IN_LOG: usize = 5;
+
+impl Deliverable for FinishedRuns {
+    type Error = Error;
+
+    fn verdict(&self) -> Verdict {
+        self.verdict()
+    }
+
+    fn last_line(&self) -> String {
+        verdict(self)
+    }
+
+    fn document(&self) -> Document {
+        let (first_charts, other_charts) = overlay_charts(self);
+        let mut parts = vec![Part::Charts(first_charts)];
+        parts.extend(tables(self).map(Part::Table));
+        parts.push(Part::Charts(other_charts));
+        let notes = self.notes().into_iter();
+        Document {
+            name: title(self),
+            verdict: verdict(self),
+            verdict_kind: verdict_kind(self),
+            lines: notes.map(|text| MarkedLine { mark: NOTE, text }).collect(),
+            parts,
+            ..Document::default()
+        }
+    }
+
+    fn junit(&self) -> Vec<Suite> {
+        vec![suite(self)]
+    }
+
+    fn json(&self) -> SummaryFile {
+        self.summary_file()
+    }
+
+    fn log(&self, pages: &Pages, output: Output) -> Vec<Printed> {
+        if output == Output::Json {
+            let mut log = pages.paths();
+            log.push(Printed::json(self.json()));
+            return log;
+        }
+        let stream = Stream::Output;
+        let mut log = vec![Printed::Lines(stream, table_lines(self, stream.window()))];
+        log.extend(pages.paths());
+        for text in self.notes() {
+            log.push(Printed::Lines(stream, marked_sentence(NOTE, &text, stream.window())));
+        }
+        log.push(Printed::verdict(stream, verdict_kind(self), &verdict(self)));
+        log
+    }
+
+    /// Nothing is lost, because the user can compare again.
+    fn fail_as_not_saved(&mut self, why: String) -> Result<(), Error> {
+        Err(Error::Usage(why))
+    }
+}
+
+impl FinishedRuns {
+    /// What the user should know besides the verdict, such as why a run is left out.
+    pub fn notes(&self) -> Vec<String> {
+        lines(self, |severity| severity == Severity::Note)
+    }
+
+    pub fn summary_file(&self) -> SummaryFile {
+        let before = self.before.iter().map(|run| run.name().to_owned());
+        let tminus = TminusFields {
+            subject: Some(title(self)),
+            exit_code: Some(self.verdict().exit_code()),
+            verdict: verdict(self),
+            amber: verdict_kind(self) == VerdictKind::Doubtful,
+            problems: problems(self),
+            notes: self.notes(),
+            change: change(self),
+            baseline: to_json(&self.comparison.differences),
+            baseline_runs: to_json(&self.comparison.earlier_runs),
+            baseline_steps: to_json(&self.comparison.steps),
+            compared: Some(ComparedPaths {
+                before: before.collect(),
+                after: self.after.name().to_owned(),
+            }),
+            ..TminusFields::new(FileKind::Comparison)
+        };
+        SummaryFile { tminus, ..SummaryFile::default() }
+    }
+}
+
+pub(super) fn table_lines(runs: &FinishedRuns, window: Window) -> Vec<screen::Line> {
+    let mut lines = Vec::new();
+    for table in tables(runs).iter().filter(|table| !table.rows.is_empty()) {
+        lines.extend(table_section(table, window));
+        lines.push(screen::Line::default());
+    }
+    lines
+}
+
+pub(super) fn tables(runs: &FinishedRuns) -> [Table; 3] {
+    let differences = differences_table(
+        &runs.comparison.differences,
+        &runs.comparison.earlier_runs,
+        quantity_text,
+    );
+    let mut rows = runs.comparison.differences.iter();
+    let has_limits = rows.any(|row| row.topic == Topic::HighestLoad);
+    let conclusion =
+        has_limits.then(|| "An overload distorts the totals, so they are only shown.".to_owned());
+    [
+        runs_table(runs),
+        compared_steps_table(runs.comparison.steps.as_ref()),
+        Table { minor_rows: "without a clear change", conclusion, ..differences },
+    ]
+}
+
+fn title(runs: &FinishedRuns) -> String {
+    let after = runs.after.name();
+    match &runs.before[..] {
+        [] => after.to_owned(),
+        [only] => format!("{after} compared with {}", only.name()),
+        several => format!("{after} compared with {} runs", several.len()),
+    }
+}
+
+fn runs_table(runs: &FinishedRuns) -> Table {
+    let earlier = &runs.before;
+    let mut all: Vec<_> = earlier.iter().map(|run| ("before", run)).collect();
+    all.push(("now", &runs.after));
+    let mut columns = TableBuilder::new("Runs", &all, |(side, run)| run_row(side, run));
+    columns.column("test", Spare, |(_, run)| run.file.tminus.subject.as_deref().map(clean_text));
+    columns.column("started", Spare, |(_, run)| run.file.tminus.start_at.map(date_text));
+    columns.column("exit code", Usual, |(_, run)| Some(run.file.tminus.exit_code?.to_string()));
+    let mut table = columns.build().without_idle_columns();
+    for row in table.rows[..earlier.len()]
+        .iter_mut()
+        .skip(EARLIER_RUNS_IN_LOG)
+    {
+        row.is_minor = true;
+    }
+    Table {
+        rows_in_log: EARLIER_RUNS_IN_LOG + 1,
+        minor_rows: "more before",
+        long_names: LongNames::Wrap,
+        ..table
+    }
+}
+
+fn run_row(side: &str, run: &Baseline) -> Row {
+    let fields = &run.file.tminus;
+    let mark = match fields.exit_code {
+        None => "",
+        Some(0) if fields.amber => NOTE,
+        Some(0) => PASSED,
+        Some(_) => FAILED,
+    };
+    Row::named(mark, format!("{side}: {}", run.name()))
+}
+
+fn problems(runs: &FinishedRuns) -> Vec<String> {
+    lines(runs, |severity| matches!(severity, Severity::Failure(_)))
+}
+
+fn lines(runs: &FinishedRuns, is_wanted: fn(Severity) -> bool) -> Vec<String> {
+    let findings = runs.comparison.findings.iter();
+    let wanted = findings.filter(|finding| is_wanted(finding.severity()));
+    wanted.filter_map(comparison_line).collect()
+}
+
+/// A broken run is never green. Without a gate nothing fails, but a loss or a doubt is amber.
+pub(super) fn verdict_kind(runs: &FinishedRuns) -> VerdictKind {
+    if runs.verdict() != Verdict::Passed {
+        return runs.verdict().into();
+    }
+    let conclusion = runs.comparison.conclusion.as_ref();
+    let has_doubt = runs.comparison.findings.iter().any(|finding| {
+        use ComparisonFinding::{EndedDown, Incomplete, NoSteps};
+        matches!(finding, Incomplete(_) | EndedDown { .. } | NoSteps { .. })
+    });
+    let is_good = conclusion.is_some_and(Conclusion::is_reassuring);
+    if is_good && !has_doubt && !runs.after.file.is_outage() {
+        VerdictKind::Passed
+    } else {
+        VerdictKind::Doubtful
+    }
+}
+
+pub(super) fn change(runs: &FinishedRuns) -> Option<Change> {
+    Some(runs.comparison.conclusion.as_ref()?.change)
+}
+
+/// The conclusion, after what `--baseline-fail` says.
+pub(super) fn verdict(runs: &FinishedRuns) -> String {
+    let conclusion = runs.comparison.conclusion.as_ref();
+    let Some(allowed_change) = runs.allowed_change else {
+        return conclusion.map_or_else(|| "nothing was compared".to_owned(), conclusion_text);
+    };
+    let mut parts = vec![gate_text(runs, allowed_change)];
+    if runs.verdict().has_failed() {
+        parts.extend(conclusion.and_then(reservations_text));
+    } else {
+        parts.extend(conclusion.map(conclusion_text));
+    }
+    parts.join("; ")
+}
+
+fn gate_text(runs: &FinishedRuns, allowed_change: f64) -> String {
+    let Comparison { differences, findings, .. } = &runs.comparison;
+    let warnings: Vec<_> = findings.iter().filter_map(warning_text).collect();
+    match runs.verdict() {
+        Verdict::Passed | Verdict::Doubtful if warnings.is_empty() => {
+            format!("passed --baseline-fail {}%", number_text(100.0 * allowed_change))
+        }
+        Verdict::Passed | Verdict::Doubtful => format!("passed, but {}", warnings.join(", and ")),
+        Verdict::Failed(reason) => {
+            let failed: Vec<_> = differences.iter().filter(|value| value.fails).collect();
+            let mut reasons: Vec<_> = failed_gate_text(&failed).into_iter().collect();
+            reasons.extend(problems(runs));
+            format!("failed with exit code {}: {}", reason.exit_code(), reasons.join("; "))
+        }
+    }
+}
+
+/// The conclusion names a loss anyway, so this says only why it passes.
+fn warning_text(finding: &ComparisonFinding) -> Option<String> {
+    match finding {
+        ComparisonFinding::Loss { is_over_limit, .. } => {
+            is_over_limit.then(|| "with a loss that --baseline-fail does not judge".to_owned())
+        }
+        _ => comparison_warning(finding),
+    }
+}
+
+pub(super) fn suite(runs: &FinishedRuns) -> Suite {
+    let problems = problems(runs);
+    let status = if problems.is_empty() {
+        CaseStatus::Passed
+    } else {
+        CaseStatus::Failed
+    };
+    let mut cases = vec![Case::new("the runs could be compared", status, problems.join("\n"))];
+    for difference in by_name(&runs.comparison.differences) {
+        cases.push(difference_case(difference, |value| quantity_text(difference, value)));
+    }
+    let mut suite = Suite::new("compared with earlier runs", cases);
+    name_earlier_runs(&mut suite, &runs.comparison.earlier_runs);
+    suite
+}

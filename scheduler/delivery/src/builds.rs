@@ -1,0 +1,66 @@
+//! Gives each call of `tminus` its row in the history, however it ends. The errors are sentences for the verdict.
+
+use std::io;
+use std::path::PathBuf;
+
+use compare::history::{BuildRecord, History};
+use model::Error;
+use program::url_text::name_without_secrets;
+use protocol::clean::first_clean_line;
+use report::Pages;
+use results::summary_file::SummaryFile;
+use results::{ExitReason, OutputDirectory, ResultOptions, RunId, Verdict};
+
+use crate::files::history_files;
+
+/// What the history must know about a build, besides its verdict.
+pub struct BuildEnd<'a> {
+    /// What its results are called.
+    pub subject: String,
+    pub runs: Vec<RunId>,
+    pub options: &'a ResultOptions,
+}
+
+pub(crate) fn keep_run(summary: SummaryFile, directory: &OutputDirectory) -> Result<(), String> {
+    History::save(summary, directory).map_err(|error| not_in_history_text(directory, &error))
+}
+
+/// Call this after the build's runs have been saved. Returns the path of the updated `history.html`, if there is one.
+pub(crate) fn end_build(
+    build: BuildEnd,
+    verdict: Verdict,
+    last_line: String,
+) -> Result<Option<PathBuf>, String> {
+    let BuildEnd { subject, runs, options } = build;
+    // A `k6 run` in the user's command is only a part of that command's build.
+    let Some(directory) = options
+        .history_for_saving()
+        .filter(|_| !options.is_output_of_k6)
+    else {
+        return Ok(None);
+    };
+    let record = BuildRecord::new(subject, verdict, last_line, runs, options);
+    history_files::end_build(record, &directory, options)
+        .map_err(|error| not_in_history_text(&directory, &error))
+}
+
+/// For a build that ends without a result. `subject`: what its results are called.
+pub fn end_with_error(error: &Error, subject: String, options: &ResultOptions) {
+    let verdict = Verdict::Failed(ExitReason::from_error(error));
+    let why = match error.in_any_cluster() {
+        // It may quote the command line, which can hold a secret.
+        Error::Usage(_) | Error::InvalidObject(_) => {
+            "tminus refused to start the test, and the build's log says why".to_owned()
+        }
+        _ => name_without_secrets(&first_clean_line(&error.to_string())),
+    };
+    let last_line = format!("failed with exit code {}: {why}", verdict.exit_code());
+    let build = BuildEnd { subject, runs: Vec::new(), options };
+    // The build has failed anyway, perhaps because of this very directory.
+    let history = end_build(build, verdict, last_line).unwrap_or_default();
+    crate::print(Pages { report: None, history }.paths());
+}
+
+fn not_in_history_text(directory: &OutputDirectory, error: &io::Error) -> String {
+    format!("the result could not be saved in {}: {error}", directory.path().display())
+}

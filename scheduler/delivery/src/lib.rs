@@ -1,0 +1,146 @@
+//! Delivers a result: writes its files, updates the history, and prints it.
+//!
+//! [`deliver`] does that for each kind of result, in that order. What cannot be saved fails the result, so it is printed
+//! last.
+
+mod builds;
+mod command_files;
+mod files;
+
+use program::terminal::{print_error_line, print_json};
+use program::{Output, warn_once};
+use protocol::ScriptSummary;
+use report::{Deliverable, Pages, Printed};
+use results::summary_file::to_json;
+use results::{OutputDirectory, ResultOptions};
+
+use files::script_files::{has_script_files, show_script_summary};
+
+pub use builds::{BuildEnd, end_with_error};
+pub use command_files::deliver_command;
+pub use files::directories::{
+    check_writable, directory_of_stage, directory_of_test, new_directory, results_directory,
+};
+pub use files::earlier_results::{
+    has_files_of_run, remove_earlier_comparison, remove_earlier_results,
+};
+pub use files::file_names::RESULT_FILES;
+pub use files::own_files::add_own_file;
+pub use files::result_files::{remove_page, write_files, write_live, write_trial};
+
+/// Where a result goes.
+pub struct Delivery<'a> {
+    pub output: Output,
+    /// For its files.
+    pub directory: Option<OutputDirectory>,
+    /// Whether the user has asked for files. Otherwise, a file that cannot be written only gets a warning.
+    pub needs_files: bool,
+    /// Whether the files in `directory` already say what this result says.
+    pub is_written: bool,
+    /// What each script's handleSummary() returned. The only script of a test has no name.
+    pub script_summaries: Vec<(Option<String>, ScriptSummary)>,
+    /// The history that keeps it as a run.
+    pub history: Option<OutputDirectory>,
+    /// Set if its verdict is that of the whole build.
+    pub build: Option<BuildEnd<'a>>,
+}
+
+impl Delivery<'_> {
+    /// Only into this directory, and to the terminal.
+    pub fn new(directory: Option<OutputDirectory>, output: Output) -> Self {
+        Self {
+            output,
+            directory,
+            needs_files: true,
+            is_written: false,
+            script_summaries: Vec::new(),
+            history: None,
+            build: None,
+        }
+    }
+
+    /// The same with the options of a test.
+    pub fn for_test(directory: Option<OutputDirectory>, options: &ResultOptions) -> Self {
+        Self {
+            needs_files: options.needs_files(),
+            ..Self::new(directory, options.output)
+        }
+    }
+}
+
+pub fn deliver<Kind: Deliverable>(
+    result: &mut Kind,
+    delivery: Delivery,
+) -> Result<(), Kind::Error> {
+    let mut pages = Pages::default();
+    let mut errors = Vec::new();
+    if let Some(directory) = delivery.directory.as_ref().filter(|_| !delivery.is_written) {
+        match write_files(result, directory) {
+            Ok(page) => pages.report = Some(page),
+            Err(error) => errors.push(error),
+        }
+    }
+    errors.extend(show_script_summaries(&delivery));
+    let mut is_saved = true;
+    let mut fail_once = |result: &mut Kind, why: Option<String>| match why {
+        Some(why) if is_saved => {
+            is_saved = false;
+            result.fail_as_not_saved(why)
+        }
+        _ => Ok(()),
+    };
+    for error in &errors {
+        fail_once(result, why_not_saved(error, delivery.needs_files))?;
+    }
+    if let Some(history) = &delivery.history {
+        fail_once(result, builds::keep_run(result.json(), history).err())?;
+    }
+    if let Some(build) = delivery.build {
+        match builds::end_build(build, result.verdict(), result.last_line()) {
+            Ok(page) => pages.history = page,
+            Err(why) => fail_once(result, Some(why))?,
+        }
+    }
+    if !is_saved && let Some(directory) = &delivery.directory {
+        // The files that can be written must not say that it has passed.
+        pages.report = write_files(result, directory).ok();
+    }
+    print(result.log(&pages, delivery.output));
+    Ok(())
+}
+
+/// The sentence for the verdict if files could not be written. If the user has asked for none, that fails nothing, and
+/// this only warns.
+pub fn why_not_saved(error: &anyhow::Error, needs_files: bool) -> Option<String> {
+    let text = format!("the result could not be written: {error:#}");
+    if needs_files {
+        return Some(text);
+    }
+    warn_once(text);
+    None
+}
+
+/// Plain k6 would have written the script's files, so they need no `--results`. Returns what went wrong.
+fn show_script_summaries(delivery: &Delivery) -> Vec<anyhow::Error> {
+    let mut directory = delivery.directory.clone();
+    let mut errors = Vec::new();
+    for (script, returned) in &delivery.script_summaries {
+        if has_script_files(returned) {
+            directory.get_or_insert_with(|| OutputDirectory::named_by_user(new_directory()));
+        }
+        let shown =
+            show_script_summary(returned, script.as_deref(), delivery.output, directory.as_ref());
+        errors.extend(shown.err());
+    }
+    errors
+}
+
+fn print(log: Vec<Printed>) {
+    for printed in log {
+        match printed {
+            Printed::Lines(stream, lines) => stream.print(&lines),
+            Printed::Remark(text) => print_error_line(text),
+            Printed::Json(file) => print_json(&to_json(&file)),
+        }
+    }
+}
