@@ -26,6 +26,8 @@ struct Case {
     code: i32,
     /// A text in the output, or a file that is written.
     says: &'static str,
+    /// The files of plain k6 that `--start-only` does not write, because no k6 has a summary of the whole test.
+    unwritten_files: &'static [&'static str],
 }
 
 const fn case(
@@ -34,8 +36,17 @@ const fn case(
     code: i32,
     says: &'static str,
 ) -> Case {
-    Case { script, flags, code, says }
+    Case { script, flags, code, says, unwritten_files: &[] }
 }
+
+impl Case {
+    const fn start_only_lacks(self, unwritten_files: &'static [&'static str]) -> Self {
+        Self { unwritten_files, ..self }
+    }
+}
+
+/// What handleSummary() of `output-in-a-directory.js` writes.
+const REPORT: &str = "results/report.txt";
 
 const CASES: [Case; 49] = [
     case("orders-in-teardown", &["--setup=k6"], 99, "rate of orders"),
@@ -75,16 +86,20 @@ const CASES: [Case; 49] = [
     case("infinite-sample", &[], 99, "seconds_per_item"),
     case("metric-named-vus", &["-eCHECK=gauge"], 99, "vus_free"),
     case("metric-named-vus", &["-eCHECK=trend"], 0, "vus_wait"),
-    case("output-in-a-directory", &[], 0, "results/report.txt"),
+    case("output-in-a-directory", &[], 0, REPORT).start_only_lacks(&[REPORT]),
     case(
         "output-in-a-directory",
         &["--summary-export=results/sum.json"],
         0,
         "results/sum.json",
-    ),
-    case("output-in-a-directory", &["--out=csv=results/rows.csv"], 0, "results/rows.csv"),
-    case("output-in-a-directory", &["--out=csv=/proc/self/cwd/rows.csv"], 0, "rows.csv"),
-    case("output-in-a-directory", &["K6_OUT=csv=results/../rows.csv"], 0, "rows.csv"),
+    )
+    .start_only_lacks(&[REPORT, "results/sum.json"]),
+    case("output-in-a-directory", &["--out=csv=results/rows.csv"], 0, "results/rows.csv")
+        .start_only_lacks(&[REPORT]),
+    case("output-in-a-directory", &["--out=csv=/proc/self/cwd/rows.csv"], 0, "rows.csv")
+        .start_only_lacks(&[REPORT]),
+    case("output-in-a-directory", &["K6_OUT=csv=results/../rows.csv"], 0, "rows.csv")
+        .start_only_lacks(&[REPORT]),
     case("abort-before-the-start", &["-eCHECK=took"], 0, "avg<100"),
     case("abort-before-the-start", &["-eCHECK=vus"], 0, "value>0"),
     case("abort-before-the-start", &["-eCHECK=vus", "--setup=once"], 0, "value>0"),
@@ -123,7 +138,8 @@ const CASES: [Case; 49] = [
         "passed",
     ),
     case("empty-tag", &["--out=json=samples.json"], 0, "samples.json"),
-    case("handlesummary-lacks-own-percentile", &[], 0, "p(99.999)"),
+    case("handlesummary-lacks-own-percentile", &[], 0, "p(99.999)")
+        .start_only_lacks(&["report.txt"]),
     case("flags-of-the-summary", &["K6_NO_SUMMARY=true"], 0, "iterations"),
     case("metric-named-vus", &["-eCHECK=gauge", "K6_NO_THRESHOLDS=1"], 0, "passed"),
     case(
@@ -240,13 +256,13 @@ impl Answer {
     /// Without those of tminus.
     fn files(&self) -> BTreeSet<String> {
         let mut names = BTreeSet::new();
-        for place in [".", "results"] {
+        for place in ["", "results/"] {
             for entry in fs::read_dir(self.directory.path().join(place)).unwrap() {
-                let name = format!("{place}/{}", entry.unwrap().file_name().display());
+                let name = format!("{place}{}", entry.unwrap().file_name().display());
                 names.insert(name);
             }
         }
-        names.remove("./out");
+        names.remove("out");
         names
     }
 }
@@ -280,10 +296,10 @@ fn check(case: &Case, mode: Mode) {
         let plain = [0, 1].map(|index| Answer::from_plain_k6(case, index));
         assert_eq!(ours.code, plain[0].code.max(plain[1].code), "{seen}");
         let mut expected = plain[0].files();
-        // There is no summary of the whole test.
-        expected.retain(|name| {
-            !seen.contains(&format!("{} is not written", name.trim_start_matches("./")))
-        });
+        for name in case.unwritten_files {
+            assert!(expected.remove(*name), "plain k6 does not write {name} either: {seen}");
+            assert!(ours.output.contains(&format!("{name} is not written")), "{name}: {seen}");
+        }
         assert_eq!(ours.files(), expected, "{seen}");
         let runs_for_a_time = case.script.starts_with("abort-");
         for (log, plain) in logs.iter().zip(&plain).filter(|_| !runs_for_a_time) {
