@@ -2,7 +2,14 @@
 import { sleep } from 'k6';
 
 const executors = {
-  rate: { executor: 'constant-arrival-rate', rate: 200, duration: '1s', preAllocatedVUs: 1 },
+  // Exactly 200 iterations are due, and the last one before the end. With a constant rate, k6 would start more until it
+  // notices that the time is over, which a busy machine delays.
+  rate: {
+    executor: 'ramping-arrival-rate',
+    startRate: 200,
+    stages: [{ target: 200, duration: '1002ms' }],
+    preAllocatedVUs: 1,
+  },
   shared: { executor: 'shared-iterations', iterations: 200, maxDuration: '1s' },
 };
 const scenarios = { planned: { gracefulStop: '1s', ...executors[__ENV.EXECUTOR] } };

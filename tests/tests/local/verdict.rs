@@ -30,14 +30,14 @@ const CASES: &[Case] = &[
         options: TWO_RUNNERS,
         variables: &[("EXECUTOR", "rate")],
         code: 0,
-        says: &["% of ~400~\n", " of ~400~ planned iterations", "! passed, but completed "],
+        says: &["% of 400\n", " of 400 planned iterations", "! passed, but completed "],
     },
     Case {
         script: "asks-for-too-much",
         options: &["--runners=2", "--split", "--min-load=50%"],
         variables: &[("EXECUTOR", "rate")],
         code: 99,
-        says: &[" of ~200~ planned iterations", "% of the planned iterations, not 50%"],
+        says: &[" of 200 planned iterations", "% of the planned iterations, not 50%"],
     },
     Case {
         script: "asks-for-too-much",
@@ -212,18 +212,6 @@ fn target() -> Target {
     Target::start("127.0.0.1:0", latency).unwrap()
 }
 
-/// One more iteration of each runner may be due at the very end. A text's `~400~` then includes it.
-fn with_due_iterations(text: &str, directory: &Path) -> String {
-    let [before, planned, after] = text.split('~').collect::<Vec<_>>()[..] else {
-        return text.to_owned();
-    };
-    let summary = fs::read_to_string(directory.join("out/summary.json")).unwrap();
-    let summary: Value = serde_json::from_str(&summary).unwrap();
-    let count = |metric: &str| summary["metrics"][metric]["count"].as_f64().unwrap_or(0.0);
-    let due = count("iterations") + count("dropped_iterations");
-    format!("{before}{}{after}", due.max(planned.parse().unwrap()))
-}
-
 #[test]
 fn the_last_lines_say_what_the_result_is_worth() {
     let target = target();
@@ -238,8 +226,7 @@ fn the_last_lines_say_what_the_result_is_worth() {
         for (case, mut run, directory) in started {
             let code = run.code();
             let output = run.output();
-            let says = |text: &&str| output.contains(&with_due_iterations(text, directory.path()));
-            let says_all = case.says.iter().all(says);
+            let says_all = case.says.iter().all(|text| output.contains(text));
             if code != case.code || !says_all {
                 let Case { script, variables, says, .. } = case;
                 wrong.push(format!("{script} {variables:?}: {code}, and not {says:?}\n{output}"));
@@ -362,18 +349,14 @@ fn programs_read_how_much_of_the_load_was_made() {
     let summary = read("summary.json").unwrap();
     let summary: Value = serde_json::from_str(&summary).unwrap();
     let load = &summary["tminus"]["load"];
-    let count = |metric: &str| number(&summary["metrics"][metric]["count"]);
-    // Each runner may have one more due at the very end.
-    let planned = (count("iterations") + count("dropped_iterations")).max(400.0);
-    assert_eq!(load["planned"], planned, "{summary}");
-    assert_eq!(load["made"], count("iterations"));
+    assert_eq!(load["planned"], 400.0, "{summary}");
+    assert_eq!(load["made"], number(&summary["metrics"]["iterations"]["count"]));
 
     let junit = read("junit.xml").unwrap();
     let (_, test) = junit
         .split_once("the planned load was made")
         .expect("there is a test for it");
-    let message =
-        format!(r#"<skipped message="{} of {planned} planned iterations"/>"#, load["made"]);
+    let message = format!(r#"<skipped message="{} of 400 planned iterations"/>"#, load["made"]);
     let message = message.replace(".0 ", " ");
     assert!(test.contains(&message), "{junit}");
 }
