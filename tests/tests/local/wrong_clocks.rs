@@ -224,6 +224,11 @@ fn the_wrong_clock_of_a_late_runner_is_named() {
             assert!([71, 74].contains(&late_agent.code()), "{}", late_agent.output());
         }
         run.target.end_load();
+        if may_start {
+            // It returns the verdict, which comes only after the other runner's load.
+            let output = late_agent.ends_with(78);
+            assert!(!output.contains("sent no verdict"), "{output}");
+        }
 
         // A later `tminus start` cannot compare the clocks, but gives the same result.
         for output in [scheduler.ends_with(78), run.start(&words(&options)).ends_with(78)] {
