@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use crate::{ExitMeaning, Published, exit};
 
-/// How late a heartbeat may be. This leaves time for another `tminus` to take over.
-const HEARTBEAT_TOLERANCE: Duration = Duration::from_secs(50);
+/// How late a heartbeat may be. `tminus` may be killed just before one is due. Another one then has a minute to begin,
+/// and a few seconds to send its first.
+const HEARTBEAT_TOLERANCE: Duration = Duration::from_secs(65);
 /// The same in a cancelled run, whose Job the next build is about to delete.
 const TOLERANCE_IF_CANCELLED: Duration = Duration::from_secs(5);
 /// Once all runners have finished, `tminus` fetches the target's last metrics, and waits for handleSummary().
@@ -133,11 +134,11 @@ mod tests {
             (passed, "main.verdict=99", Now(99)),
             (with_code(99), "main.verdict=0", Now(0)),
             (with_code(107), "", Now(107)),
-            (passed, "", after(60, 78)),
-            (passed, "main.heartbeat-0 main.heartbeat-1", after(80, 78)),
+            (passed, "", after(75, 78)),
+            (passed, "main.heartbeat-0 main.heartbeat-1", after(95, 78)),
             (with_code(99), "main.over", after(300, 78)),
-            (with_code(99), "main.abort", after(60, 99)),
-            (passed, "main.abort", after(60, 76)),
+            (with_code(99), "main.abort", after(75, 99)),
+            (passed, "main.abort", after(75, 76)),
             (passed, "abort main.heartbeat-0 main.over", after(8, 76)),
             (passed, "abort main.verdict=0", Now(76)),
             (EndedK6 { has_got_signal: true, ..passed }, "main.verdict=0", Now(105)),

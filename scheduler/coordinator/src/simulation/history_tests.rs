@@ -10,6 +10,7 @@ use model::Status;
 use protocol::{LatePolicy, RunnerName, exit};
 
 use super::history::{EntrypointScript, Fault, History, Life, Scheduler};
+use super::invariants::MAX_TAKE_OVER_DELAY;
 use super::{Simulation, simulate};
 
 const HEALTHY: Life = Life::HEALTHY;
@@ -455,5 +456,25 @@ fn a_script_that_got_no_verdict_fails_the_run_that_takes_over() {
             ..History::with_options("", &[HEALTHY; 2])
         };
         assert_eq!(simulate(&history).endings[0].exit_code, code, "{begins_at}");
+    }
+}
+
+/// The first runner waits for the verdict from the 10th second on, so a scheduler can be killed just before a heartbeat.
+#[test]
+fn a_script_gets_its_verdict_from_a_scheduler_that_takes_over_within_a_minute() {
+    let long = Life { load_takes: seconds(120), ..HEALTHY };
+    let script = EntrypointScript { ends_at_failure: true, ..EntrypointScript::ONE_TEST };
+    for killed_at in (8..45).map(seconds) {
+        let schedulers = vec![
+            Scheduler { begins_at: Duration::ZERO, killed_at: Some(killed_at) },
+            Scheduler { begins_at: killed_at + MAX_TAKE_OVER_DELAY, killed_at: None },
+        ];
+        let simulation = simulate(&History {
+            schedulers,
+            script: Some(script),
+            latency: Duration::from_millis(410),
+            ..History::with_options("", &[HEALTHY, long])
+        });
+        assert_eq!(returned_codes(&simulation), "0 0", "{killed_at:?}");
     }
 }

@@ -9,6 +9,9 @@ use super::history::History;
 use super::modelled_agent::{ModelledAgent, SETUP_TIMEOUT, true_time};
 use super::modelled_cluster::{Proposal, STEP, Test};
 
+/// The manual promises that `k6` waits for the verdict while there is no scheduler for this long.
+pub const MAX_TAKE_OVER_DELAY: Duration = Duration::from_secs(60);
+
 /// Returns the first rule that is broken.
 pub fn check(history: &History, simulation: &Simulation) -> Result<(), &'static str> {
     let tests = &simulation.cluster.tests;
@@ -158,11 +161,10 @@ fn is_harmless(history: &History) -> bool {
             && !script.fails_at_end
             && script.pause < options.max_wait
     });
-    // `k6` gives up on the verdict after a minute without a scheduler.
     let is_taken_over_in_time = history.schedulers.windows(2).all(|pair| {
         pair[0]
             .killed_at
-            .is_none_or(|killed_at| pair[1].begins_at < killed_at + Duration::from_secs(45))
+            .is_none_or(|killed_at| pair[1].begins_at <= killed_at + MAX_TAKE_OVER_DELAY)
     });
     is_script_healthy
         && is_taken_over_in_time
