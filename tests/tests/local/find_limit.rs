@@ -166,8 +166,8 @@ fn a_runner_that_can_open_no_more_connections_says_nothing_about_the_target() {
         .env("DURATION", "1s")
         .env("NOTICED_BY", "requests")
         .current_dir(&directory);
-    let output = Process::start(&mut command).ends_with(78);
-    let answer = summary(&output)["tminus"]["limit"]["answer"].to_string();
+    let mut search = Search { process: Process::start(&mut command), _directory: directory };
+    let answer = search.ends_with(78)["tminus"]["limit"]["answer"].to_string();
     let expected = "a runner reached its limit of open files";
     assert!(answer.contains("holds at least") && answer.contains(expected), "{answer}");
 }
