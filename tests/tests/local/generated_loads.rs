@@ -167,11 +167,13 @@ impl Finished {
                 }
                 if let Some(planned) = planned {
                     // Each runner may start one more at the very end.
-                    let most = planned + self.plan.runners as f64;
+                    let at_end = self.plan.runners as f64;
+                    let overrun = (number(&row["end"]) - scenario.planned_end).clamp(0.0, LEEWAY);
+                    let most = planned + at_end + scenario.due_after_end(overrun) * copies as f64;
                     let dropped = number(&row["dropped"]);
                     let due = completed + hanging + dropped;
                     assert!(due <= most, "{row}");
-                    // That one makes up for no dropped iteration.
+                    // Those make up for no dropped iteration.
                     let least = if dropped > 0.0 { completed + dropped } else { 0.0 };
                     // What the target has left hanging is no load.
                     script_completed += completed.min(planned.max(least));

@@ -248,6 +248,13 @@ impl Scenario {
         }
     }
 
+    /// How many iterations become due in one k6 in so many seconds after the planned end. A constant rate goes on until
+    /// k6 notices that its time is over, which a busy machine delays.
+    pub fn due_after_end(&self, seconds: f64) -> f64 {
+        let constant_rate = self.options["rate"].as_f64().unwrap_or(0.0);
+        (constant_rate * seconds).floor()
+    }
+
     pub fn is_ramping_rate(&self) -> bool {
         self.options["executor"] == "ramping-arrival-rate"
     }
