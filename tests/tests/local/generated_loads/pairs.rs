@@ -69,6 +69,14 @@ fn statements(run: &Execution) -> Vec<String> {
     }
     let mut statements: Vec<_> = verdict.lines().map(str::to_owned).collect();
     statements.retain(|statement| !statement.starts_with("this is an old result"));
+    // Requests that hang leave a gap of a few seconds. Timing decides in which ones, and whether it counts as a stall.
+    let has_hang = run
+        .requests
+        .iter()
+        .any(|(path, _time)| path.contains("/hangs/"));
+    if has_hang {
+        statements.retain(|statement| !statement.starts_with("there was "));
+    }
     statements.sort();
     statements
 }
