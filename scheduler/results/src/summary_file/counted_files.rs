@@ -3,17 +3,15 @@
 
 use std::collections::BTreeMap;
 
-use protocol::{Condition, Kind, TotalCounts, built_in_kind, is_same_statistic};
+use protocol::{Kind, TotalCounts, built_in_kind, is_same_statistic};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use super::{Metrics, RunFields, SeriesFields, SummaryFile};
+use super::{Metrics, RunFields, SeriesFields, SummaryFile, migrate};
 use crate::merge::load_over_time::Peak;
 use crate::merge::runner_metrics::{RunnerMetric, RunnerMetrics};
 use crate::merge::stage_totals::StageTotals;
-use crate::merge::unit::Unit;
 use crate::thresholds::runner_thresholds::RunnerThreshold;
-use crate::thresholds::runner_values::ValueUnit;
 
 impl SummaryFile {
     pub fn is_start_only(&self) -> bool {
@@ -54,6 +52,7 @@ impl SummaryFile {
             self.metrics = metrics_of(add_up(&series));
         }
         self.add_runner_metrics();
+        migrate::add_times_from_thresholds(&mut self);
         self.add_runner_thresholds();
         self
     }
@@ -73,24 +72,12 @@ impl SummaryFile {
         }
     }
 
-    /// Up to 0.21, a file has the statistics of other Trends than `http_req_duration` only in its thresholds.
+    pub(super) fn runner_thresholds(&self) -> Vec<RunnerThreshold> {
+        read(self.tminus.run.runner_thresholds.as_ref()).unwrap_or_default()
+    }
+
     fn add_runner_thresholds(&mut self) {
-        let run = &mut self.tminus.run;
-        let all: Vec<RunnerThreshold> = read(run.runner_thresholds.as_ref()).unwrap_or_default();
-        for RunnerThreshold { metric, expression, missed_in, values, .. } in all {
-            if let Some(times) = values.filter(|values| {
-                values.unit == ValueUnit::Milliseconds && values.range.highest > 0.0
-            }) && let Some(Condition { statistic, .. }) = Condition::parse(&expression)
-                && run.totals.is_some()
-            {
-                // Several scripts may have the same threshold.
-                let so_far = self.metrics.value(&metric, statistic).unwrap_or(0.0);
-                self.metrics
-                    .set(&metric, statistic, so_far.max(times.range.highest));
-                if built_in_kind(&metric).is_none() {
-                    run.units.insert(metric.clone(), Unit::Time);
-                }
-            }
+        for RunnerThreshold { metric, expression, missed_in, .. } in self.runner_thresholds() {
             let fields = self.metrics.0.entry(metric).or_default();
             *fields.thresholds.entry(expression).or_default() |= missed_in > 0;
         }

@@ -4,14 +4,17 @@
 //! stored stays unknown.
 
 use program::url_text::file_name_of_segment;
-use protocol::{Attempts, exit};
+use protocol::{Attempts, Condition, built_in_kind, exit};
 use serde::Deserialize;
 use serde_json::Value;
 
 use super::SummaryFile;
 use crate::merge::scenario_rows::CompletedIterations;
+use crate::merge::unit::Unit;
 use crate::steps::step::{MAX_DROPPED_SHARE, Step, StepDoubt, are_too_many_failed};
 use crate::thresholds::allowed_failures::FailureAllowance;
+use crate::thresholds::runner_thresholds::RunnerThreshold;
+use crate::thresholds::runner_values::ValueUnit;
 
 impl SummaryFile {
     /// `json`: the content of a `summary.json` of any release.
@@ -127,6 +130,29 @@ fn add_shortages(file: &mut SummaryFile) {
         let names_shortage = |note: &String| words.iter().any(|words| note.contains(words));
         if shortage.is_none() && notes.iter().any(names_shortage) {
             *shortage = Some(true);
+        }
+    }
+}
+
+/// Up to 0.21, a file of `--start-only` has the statistics of other Trends than `http_req_duration` only in its
+/// thresholds. This is a step of [`SummaryFile::for_comparison`], because such a file has no metrics before that.
+pub(super) fn add_times_from_thresholds(file: &mut SummaryFile) {
+    if file.tminus.run.totals.is_none() {
+        return;
+    }
+    for RunnerThreshold { metric, expression, values, .. } in file.runner_thresholds() {
+        if let Some(values) = values
+            && values.unit == ValueUnit::Milliseconds
+            && values.range.highest > 0.0
+            && let Some(Condition { statistic, .. }) = Condition::parse(&expression)
+        {
+            // Several scripts may have the same threshold.
+            let so_far = file.metrics.value(&metric, statistic).unwrap_or(0.0);
+            file.metrics
+                .set(&metric, statistic, so_far.max(values.range.highest));
+            if built_in_kind(&metric).is_none() {
+                file.tminus.run.units.insert(metric, Unit::Time);
+            }
         }
     }
 }
