@@ -80,15 +80,18 @@ pub struct ResultOptions {
     pub wanted_tests: Option<usize>,
 }
 
-/// The names under which a history may have the tests of a command. They may be secrets.
+/// The words of a command under which a history may have its tests. They may be secrets.
 #[derive(Debug, Clone, Default)]
 pub struct OtherNames {
     /// The command's name today.
     pub current: String,
-    /// Each of these may have named it, for example while it was the first script in the command.
-    pub words: Vec<String>,
-    /// Set if the command may have had no name. Its first test then has the name of its script, and the others this one.
+    /// Each of these may have named it while it was the first script in the command.
+    pub scripts: Vec<String>,
     pub program: Option<String>,
+    /// None if it is a line for a shell, or a value such as `TOKEN=abc`.
+    pub last_word: Option<String>,
+    /// Whether the last word is the program, a file, or a plain word that follows no flag.
+    pub ends_with_name: bool,
 }
 
 impl ResultOptions {

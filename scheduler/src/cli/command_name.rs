@@ -64,22 +64,14 @@ pub fn other_names(command: &[OsString]) -> OtherNames {
     let scripts = command
         .iter()
         .filter(|word| is_script(word) && can_be_name(word));
-    let mut names = OtherNames {
+    let last_word = command.last().filter(|word| can_be_name(word));
+    OtherNames {
         current: name_of_test(command),
-        words: scripts.map(file_name).collect(),
-        program: None,
-    };
-    if names.words.is_empty() && !ends_with_name(command) {
-        names.program = command.first().map(file_name);
-        // Up to 0.12, any last word was a name.
-        names.words.extend(
-            command
-                .last()
-                .filter(|word| can_be_name(word))
-                .map(file_name),
-        );
+        scripts: scripts.map(file_name).collect(),
+        program: command.first().map(file_name),
+        last_word: last_word.map(file_name),
+        ends_with_name: ends_with_name(command),
     }
-    names
 }
 
 /// Such as `load` or `test:soak`. Tokens have digits or capitals, or are long.

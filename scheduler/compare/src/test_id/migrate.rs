@@ -15,19 +15,36 @@ impl TestId {
 
     /// Lets a test that is stored under one of a command's other names count as that command's.
     pub fn rename(&mut self, names: &OtherNames) {
-        let is_named_after_script = self.owner.names == self.scripts;
-        let has_name = |name: &String| self.owner.names.iter().eq([name]);
-        let has_fallback_name = names
-            .program
-            .iter()
-            .any(|program| is_named_after_script || has_name(program));
-        let was_nameless =
-            self.may_have_old_name() || names.program.as_ref() == Some(&names.current);
-        if !self.owner.is_job
-            && (names.words.iter().any(has_name) || (was_nameless && has_fallback_name))
-        {
+        let is_named_after_a_script = names.scripts.iter().any(|script| self.has_name(script));
+        if !self.owner.is_job && (is_named_after_a_script || self.has_fallback_name(names)) {
             self.owner.names = BTreeSet::from([names.current.clone()]);
         }
+    }
+
+    /// Whether it has a name that some release gives a command that has no script and does not end with a name.
+    fn has_fallback_name(&self, names: &OtherNames) -> bool {
+        let Some(program) = &names.program else {
+            return false;
+        };
+        if !names.scripts.is_empty() || names.ends_with_name {
+            return false;
+        }
+        // Up to 0.12, any last word was a name.
+        if names
+            .last_word
+            .as_ref()
+            .is_some_and(|word| self.has_name(word))
+        {
+            return true;
+        }
+        // Before 0.14, a task such as `k6:dev` was no name.
+        let was_nameless = self.may_have_old_name() || *program == names.current;
+        // The first test of a nameless command has the name of its script, and the others that of the program.
+        was_nameless && (self.owner.names == self.scripts || self.has_name(program))
+    }
+
+    fn has_name(&self, name: &str) -> bool {
+        self.owner.names.iter().eq([name])
     }
 }
 
@@ -55,4 +72,50 @@ fn order_after(older: &[&mut TestId], test: &TestId) -> Option<Order> {
         order.by_name += usize::from(earlier.scripts == test.scripts);
     }
     Some(order)
+}
+
+#[cfg(test)]
+mod tests {
+    use results::RunMetadata;
+
+    use super::*;
+
+    #[test]
+    fn a_test_gets_the_name_of_the_command_that_may_have_stored_it() {
+        let task = OtherNames {
+            current: "k6:dev".to_owned(),
+            program: Some("npm".to_owned()),
+            last_word: Some("k6:dev".to_owned()),
+            ..OtherNames::default()
+        };
+        let nameless = OtherNames {
+            current: "npm".to_owned(),
+            last_word: Some("build42".to_owned()),
+            ..task.clone()
+        };
+        let named = OtherNames { ends_with_name: true, ..task.clone() };
+        let with_script = OtherNames { scripts: vec!["b.js".to_owned()], ..nameless.clone() };
+        // The stored name of a test of `a.js`, whether it is from before 0.14, and its name afterwards.
+        for (names, stored, is_old, expected) in [
+            (&task, "npm", true, "k6:dev"),
+            (&task, "a.js", true, "k6:dev"),
+            (&task, "npm", false, "npm"),
+            (&task, "other", true, "other"),
+            (&nameless, "build42", true, "npm"),
+            (&nameless, "a.js", false, "npm"),
+            (&named, "npm", true, "npm"),
+            (&with_script, "b.js", false, "npm"),
+            (&with_script, "build42", true, "build42"),
+            (&OtherNames::default(), "a.js", true, "a.js"),
+        ] {
+            let tested = RunMetadata {
+                scripts: BTreeSet::from(["a.js".to_owned()]),
+                order: (!is_old).then(Order::default),
+                ..RunMetadata::default()
+            };
+            let mut test = TestId::new(stored, &tested);
+            test.rename(names);
+            assert!(test.has_name(expected), "{stored}, {names:?}: {test:?}");
+        }
+    }
 }
