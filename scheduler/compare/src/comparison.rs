@@ -1,9 +1,12 @@
 //! Compares a run with earlier runs. Each value is better, worse or unchanged by its own margin, and none outranks
 //! another.
 //!
-//! `compared_runs` holds each value against its earlier numbers, `classify` makes a row of it and applies the gate,
+//! `compared_runs` holds each value against its earlier numbers and against `chance`, `classify` makes a row of it and applies the gate,
 //! `latest_run` holds the rows against the latest run, and `conclusion` sums them up.
 
+pub(crate) mod chance;
+#[cfg(test)]
+mod chance_tests;
 mod classify;
 pub mod compare_limit;
 mod compare_steps;
@@ -30,13 +33,15 @@ use results::{
     Comparison, ComparisonFinding, Difference, EarlierRun, GateObstacle, Meaning, Quantity,
     main_latency,
 };
+use serde::Deserialize;
 
 use crate::ending::RunEnding;
 use crate::runs::baseline::{Baseline, Baselines};
 use crate::runs::usable_runs::usable_runs;
 use crate::same_plan::other_vus;
-use classify::{Gate, classify};
+use classify::{Gate, classify, mark_leading_part};
 use compared_runs::ComparedRuns;
+use compared_value::ComparedValue;
 
 /// A comparison says little if the latency's noise is more than this share of the earlier runs' median latency.
 const MAX_NOISE: f64 = 0.5;
@@ -81,6 +86,7 @@ pub fn compare_and_list_runs(
 
     let values = compared.values();
     let mut differences: Vec<_> = values.iter().map(|value| classify(value, gate)).collect();
+    mark_leading_part(&mut differences, &values, allowed_change);
     latest_run::hold_against_latest(&mut differences, &values, &compared);
     for row in &mut differences {
         row.is_of_slowest_runner = now.is_start_only() && row.quantity == Quantity::Time;
@@ -103,6 +109,46 @@ pub fn compare_and_list_runs(
     let steps = compare_steps::compare_steps(now, &before).filter(|_| compared.have_same_plan());
     let earlier_runs = earlier_runs(&runs);
     (Comparison { earlier_runs, differences, steps, conclusion, findings }, runs)
+}
+
+/// Whether two runs are within the allowed change of each other: neither fails the gate against the other, and no value
+/// that made one of them worse than its own earlier runs differs by more.
+pub(crate) fn are_within(one: &SummaryFile, other: &SummaryFile, allowed_change: f64) -> bool {
+    let mut stored = stored_rows(one);
+    stored.extend(stored_rows(other));
+    stored.retain(|row| row.meaning == Meaning::Worse);
+    let is_apart = |value: &ComparedValue| {
+        let row = classify(value, Some(Gate { allowed_change, runs_needed: 1 }));
+        let was_worse = stored
+            .iter()
+            .any(|old| old.metric == row.metric && old.method == row.statistic);
+        row.fails || (was_worse && value.is_loss() && row.size() > allowed_change)
+    };
+    [(one, other), (other, one)]
+        .into_iter()
+        .all(|(now, before)| {
+            let values = ComparedRuns::new(now, &[before], &[], Some(allowed_change)).values();
+            !values.iter().any(is_apart)
+        })
+}
+
+/// What a result has kept of a row of its own comparison.
+#[derive(Deserialize)]
+pub(crate) struct StoredRow {
+    pub metric: String,
+    pub method: String,
+    pub meaning: Meaning,
+}
+
+pub(crate) fn stored_rows(run: &SummaryFile) -> Vec<StoredRow> {
+    let stored = &run.tminus.baseline;
+    // A search has a single row.
+    let rows = stored
+        .as_array()
+        .map_or(std::slice::from_ref(stored), Vec::as_slice);
+    rows.iter()
+        .filter_map(|row| StoredRow::deserialize(row).ok())
+        .collect()
 }
 
 /// Oldest first.

@@ -10,8 +10,8 @@ mod plans;
 mod shifts;
 
 use std::collections::BTreeSet;
-use std::io;
 use std::sync::Arc;
+use std::{io, ptr};
 
 use program::warn_once;
 use protocol::WARM_UP;
@@ -28,6 +28,7 @@ pub use columns::{Cell, Column};
 pub use past_run::{PastRun, RunStatus, RunnerCount};
 pub use shifts::Shift;
 
+use crate::comparison::are_within;
 use crate::runs::baseline::{Baseline, Baselines, NewRun, left_out};
 use crate::runs::chosen_runs::{chosen_runs, is_in_suite};
 use crate::runs::run_files::read_collection;
@@ -156,10 +157,8 @@ impl History {
                 .chain([&mut test]),
         );
 
-        let mut good = Vec::new();
-        let mut poor = Vec::new();
+        let mut same_test = Vec::new();
         let mut mismatches = BTreeSet::new();
-        let mut weaknesses = BTreeSet::new();
         let mut of_other_tests = Vec::new();
         for run in earlier
             .iter()
@@ -170,7 +169,19 @@ impl History {
                 of_other_tests.push(run);
             } else if let Some(mismatch) = run.mismatch(now) {
                 mismatches.insert(mismatch);
-            } else if let Some(weakness) = run.weakness(now) {
+            } else {
+                same_test.push(run);
+            }
+        }
+        let excused = cut_at_accepted(&mut same_test);
+
+        let mut good = Vec::new();
+        let mut poor = Vec::new();
+        let mut weaknesses = BTreeSet::new();
+        for run in same_test.iter().copied().chain(excused.iter().copied()) {
+            let is_excused = excused.iter().any(|red| ptr::eq(*red, run));
+            let failure = (run.has_failed() && !is_excused).then_some(Mismatch::Failed);
+            if let Some(weakness) = failure.or_else(|| run.weakness(now)) {
                 weaknesses.insert(weakness);
                 poor.push(run);
             } else {
@@ -214,6 +225,26 @@ impl History {
         }
         identify(self.runs.iter_mut().map(|run| &mut run.test));
     }
+}
+
+/// Removes the runs before the last one that `--accept` has let pass. Returns those of them that show the same target: the
+/// failed runs directly before it that failed only the gate, and are within its percentage. `runs`: newest first.
+fn cut_at_accepted<'a>(runs: &mut Vec<&'a PastRun>) -> Vec<&'a PastRun> {
+    let accepted = runs
+        .iter()
+        .enumerate()
+        .find_map(|(position, run)| Some((position, run.file.tminus.accepted_change?)));
+    let Some((position, allowed_change)) = accepted else {
+        return Vec::new();
+    };
+    let older = runs.split_off(position + 1).into_iter();
+    let red = older
+        .take_while(|run| run.has_failed())
+        .take(RUNS_IN_BASELINE);
+    red.filter(|run| {
+        run.has_failed_only_gate() && are_within(&run.file, &runs[position].file, allowed_change)
+    })
+    .collect()
 }
 
 /// The ten runs that say what is usual, and those of the last ten that were short of CPU. `runs`: newest first.
@@ -415,7 +446,48 @@ mod tests {
             changes["exitCode"] = 99.into();
             changes["steps"] = to_json(&fixtures::steps(marks));
             let now = new_run(json!({"load": {"planned": 100, "made": 100}}));
-            assert_eq!(run(changes.clone()).weakness(&now).is_none(), is_used, "{changes}");
+            let earlier = run(changes.clone());
+            assert_eq!(
+                !earlier.has_failed() && earlier.weakness(&now).is_none(),
+                is_used,
+                "{changes}"
+            );
+        }
+    }
+
+    /// Each run has its p(95). `!` marks one that failed the gate, `x` one that failed otherwise, and `a` an accepted one.
+    #[test]
+    fn an_accepted_run_begins_the_baseline_with_the_red_runs_that_were_like_it() {
+        for (nights, expected) in [
+            ("100 100 100 200!", &[100, 100, 100][..]),
+            ("100 100 100 200a", &[200]),
+            ("100 100 100 195! 400! 205! 200a 210", &[210, 200, 205, 195]),
+            ("100 195! 100 205x 200a", &[200]),
+            ("100 200a 300a 500!", &[300]),
+        ] {
+            let night = |(day, word): (usize, &str)| {
+                let (p95, mark) = word.split_at(3);
+                let tminus = json!({
+                    "subject": "Job shop in old", "stage": "main", "startAt": format!("2026-12-1{day}T19:00:00Z"),
+                    "exitCode": if ["!", "x"].contains(&mark) { 99 } else { 0 }, "baseline": [{"fails": mark == "!"}],
+                    "acceptedChange": (mark == "a").then_some(0.1),
+                });
+                let metrics = json!({"http_req_duration": {"p(95)": p95.parse::<u64>().unwrap()}});
+                PastRun::read(fixtures::file(json!({"metrics": metrics, "tminus": tminus})))
+                    .unwrap()
+            };
+            let history = History {
+                runs: nights.split(' ').enumerate().map(night).collect(),
+                ..History::default()
+            };
+            let baselines = history.comparable_runs(&new_run(json!({}))).runs;
+            let p95 = |run: &Baseline| {
+                run.file
+                    .metrics
+                    .value("http_req_duration", "p(95)")
+                    .unwrap() as u64
+            };
+            assert_eq!(baselines.iter().map(p95).collect::<Vec<_>>(), expected, "{nights}");
         }
     }
 

@@ -6,6 +6,7 @@
 //! The modules are layers. Each builds on those before it:
 //!
 //! - `margin`: how much a value must move
+//! - `percentiles`: how far sampling moves a time
 //! - `same_plan`: whether two runs planned the same load
 //! - `limits`, `ending`: where a stress test's target gave way, and whether it stayed down
 //! - `values`: the one list of a run's values
@@ -23,6 +24,7 @@ pub mod history;
 mod limits;
 mod margin;
 pub mod output;
+mod percentiles;
 mod runs;
 mod same_plan;
 mod test_id;

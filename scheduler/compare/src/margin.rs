@@ -14,6 +14,9 @@ pub const PERCENTILE_FACTOR: f64 = 1.3;
 /// For a median at light load, or of fewer samples than [`SAMPLES_FOR_MEDIAN`].
 pub const ROUGH_MEDIAN_FACTOR: f64 = 1.5;
 
+/// In ms. A part, and a main time with fewer samples than [`SAMPLES_FOR_MEDIAN`], must move this far.
+pub const MIN_TIME_STEP: f64 = 5.0;
+
 /// Fewer samples, such as those of a login, show no change.
 pub const MIN_SAMPLES: f64 = 5.0;
 pub const SAMPLES_FOR_MEDIAN: f64 = 50.0;
@@ -33,14 +36,17 @@ const LARGE_SHARE: f64 = 0.05;
 pub struct Margin {
     pub factor: f64,
     pub distance: f64,
-    /// Whether `MIN_FACTOR` is enough once the noise is known. Among many small parts, one would always meet that.
+    /// Whether `MIN_FACTOR` is enough once the noise is known.
     pub can_shrink: bool,
 }
 
 impl Margin {
-    /// For the time of a part of the test, such as one request, one tag or a script's own Trend.
-    pub const PART: Self = Self { factor: 1.5, distance: 20.0, can_shrink: false };
-    /// For a part with few samples, or under an overload.
+    /// The least that the time of a part must move. Beyond that, `comparison/chance.rs` decides.
+    pub const MIN_OF_PART: Self =
+        Self { factor: MIN_FACTOR, distance: MIN_TIME_STEP, can_shrink: false };
+    /// For any other statistic that only a threshold is about.
+    pub const LIMITED: Self = Self { factor: 1.5, distance: 20.0, can_shrink: false };
+    /// For a time with few samples, or under an overload.
     pub const JUMP: Self = Self { factor: 2.0, distance: 100.0, can_shrink: false };
 
     pub fn new(factor: f64) -> Self {

@@ -20,6 +20,7 @@ use results::{Quantity, Topic};
 pub use basis::Basis;
 
 use crate::margin::{MIN_FACTOR, Margin};
+use crate::percentiles::Percentiles;
 
 #[derive(Debug, Clone)]
 pub struct Value {
@@ -33,13 +34,16 @@ pub struct Value {
     pub samples: f64,
     /// None if the value varies too much to show a change, for example because it has few samples.
     pub margin: Option<Margin>,
-    /// Whether `--baseline-fail` applies to it. A stress test is judged by its losses instead.
+    /// Whether `--baseline-fail` applies to it even within its margin. A stress test is judged by its losses instead.
     pub is_judged: bool,
     /// Whether most of these requests failed, so that their time says only how quickly.
     pub is_time_of_failures: bool,
-    /// Only for the median of a time with pauses, which changes only if its average does too. With pauses of 1 or 2 s,
-    /// that median jumps between the two by chance.
-    pub average: Option<f64>,
+    pub time_kind: TimeKind,
+    /// Those of the time that `number` is a statistic of. Empty for any other value.
+    pub percentiles: Percentiles,
+    /// Whether it is the median of a time with pauses, beside a main time. That changes only if its average does too,
+    /// because with pauses of 1 or 2 s, it jumps between the two by chance.
+    pub is_median_of_pauses: bool,
     /// Only for a percentile in which the slowest sample has a part.
     pub second_slowest: Option<f64>,
     /// The run's thresholds on this value, by expression. As in k6, `true` means that it was missed.
@@ -55,6 +59,17 @@ pub struct ValueName {
     pub statistic: String,
     /// The name of the request, if the value is about only one.
     pub request: Option<String>,
+}
+
+/// Which rule says whether a time has changed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum TimeKind {
+    /// That of a protocol's requests, of the iterations, or of what a test does instead of requests.
+    Main,
+    /// The median or a counting percentile of a tag, a request, a group or a script's own Trend.
+    Part,
+    /// Only its margin decides, as for any value that is no time.
+    Other,
 }
 
 /// How a change of a value counts.
@@ -107,7 +122,9 @@ impl Value {
             margin: Some(Margin::new(MIN_FACTOR)),
             is_judged: false,
             is_time_of_failures: false,
-            average: None,
+            time_kind: TimeKind::Other,
+            percentiles: Percentiles::default(),
+            is_median_of_pauses: false,
             second_slowest: None,
             thresholds: BTreeMap::new(),
         }

@@ -347,7 +347,7 @@ pub fn by_name(differences: &[Difference]) -> Vec<&Difference> {
 pub fn difference_case(difference: &Difference, with_unit: impl Fn(f64) -> String) -> Case {
     let now = with_unit(difference.now);
     // `before` describes one or more earlier runs.
-    let before = with_unit(difference.before.median);
+    let before = with_unit(difference.reference());
     Case {
         name: format!("{} {}", difference.metric, difference.statistic),
         status: if difference.fails { Failed } else { Passed },

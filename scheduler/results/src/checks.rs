@@ -2,6 +2,7 @@
 //!
 //! In: the runners' states, the merged result and the options. Out: findings, and the courses and steps of a summary.
 
+pub(crate) mod accept;
 mod at_limit;
 pub mod command;
 pub mod context;

@@ -6,6 +6,7 @@ use chrono::Utc;
 use model::{AfterK6, Error, Outcome, RunnerState, StageKind};
 use protocol::{RunnerName, RunnerResult};
 
+use crate::checks::accept::accept_regressions;
 use crate::checks::context::Context;
 use crate::checks::courses::add_courses;
 use crate::checks::doubts::{doubts, old_result, target_doubts};
@@ -42,14 +43,21 @@ pub fn judge(outcome: &Outcome, assessment: Assessment, context: &Context) -> Su
     if let Numbers::Measured(measured) = &mut numbers {
         measured.compared_steps = comparison.steps;
     }
-    Summary {
+    let mut summary = Summary {
         findings: apply_excuses(findings, outcome, &numbers, context),
         numbers,
         earlier_runs: comparison.earlier_runs,
         differences: comparison.differences,
         conclusion: comparison.conclusion,
         ..alone
+    };
+    if let Some(allowed_change) = context
+        .allowed_change
+        .filter(|_| context.accepts_regression)
+    {
+        accept_regressions(&mut summary, allowed_change);
     }
+    summary
 }
 
 /// What is known only after the scripts around k6 have got their verdict.

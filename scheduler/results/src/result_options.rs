@@ -4,7 +4,9 @@ use std::io::ErrorKind;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::builder::{NonEmptyStringValueParser, PathBufValueParser, TypedValueParser};
+use clap::builder::{
+    FalseyValueParser, NonEmptyStringValueParser, PathBufValueParser, TypedValueParser,
+};
 use clap::{ArgGroup, Args};
 use program::{Output, warn_once};
 use protocol::{AddedThreshold, Condition, built_in_kind};
@@ -46,10 +48,15 @@ pub struct ResultOptions {
     /// with each build
     #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
     pub history_name: Option<String>,
-    /// Exit with 99 if failures, throughput or the p(95) of a time got worse by more than PERCENT, and by more than
-    /// the earlier runs vary. A stress test is judged by its steps instead
+    /// Exit with 99 if failures, throughput or a time got worse by more than PERCENT, and by more than chance. A stress
+    /// test is judged by its steps instead
     #[arg(long, value_name = "PERCENT", requires = EARLIER_RUNS, value_parser = parse_percent)]
     pub baseline_fail: Option<f64>,
+    /// Pass a test that fails only --baseline-fail, and make it the first run that later ones are compared with. It needs
+    /// --history
+    // A pipeline's parameter is empty or `false` in most builds.
+    #[arg(long, value_parser = FalseyValueParser::new())]
+    pub accept: bool,
     /// Pass a stress test if a lighter load held, and it misses its thresholds only once the target is overloaded.
     /// Other failures still fail the test
     #[arg(long)]

@@ -95,6 +95,9 @@ pub struct TminusFields {
         skip_serializing_if = "Option::is_none"
     )]
     pub stop: Option<Stop>,
+    /// Only if `--accept` has let it pass `--baseline-fail`: the change that this option allowed, such as 0.1.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub accepted_change: Option<f64>,
     /// Why it failed, as the log says it.
     pub problems: Vec<String>,
     /// The warnings and remarks of the log.

@@ -52,6 +52,7 @@ impl Summary {
             amber: self.verdict() == Verdict::Doubtful,
             failed_at_limit: Some(self.has_failed_only_at_limit()),
             stop: self.stop().cloned(),
+            accepted_change: self.accepted_change(),
             change: self.conclusion.as_ref().map(|conclusion| conclusion.change),
             baseline: to_json(&self.differences),
             baseline_runs: to_json(&(!self.earlier_runs.is_empty()).then_some(&self.earlier_runs)),
@@ -336,8 +337,9 @@ fn request_fields(row: &RequestRow) -> RequestFields {
     }
 }
 
-fn latency_fields(Latency { median, p90, p95, p99, max }: Latency) -> LatencyFields {
+fn latency_fields(Latency { average, median, p90, p95, p99, max }: Latency) -> LatencyFields {
     LatencyFields {
+        avg: average,
         med: Some(median),
         p90: Some(p90),
         p95: Some(p95),

@@ -25,7 +25,11 @@ impl Search {
         self.has_short_history =
             findings.any(|finding| matches!(finding, ComparisonFinding::TooFewRuns(_)));
         self.difference = comparison.differences.pop();
-        if self.difference.is_some() {
+        if let Some(difference) = &mut self.difference {
+            if options.accept && difference.fails {
+                difference.fails = false;
+                self.accepted_change = options.baseline_fail;
+            }
             return None;
         }
         let has_gate = options.baseline_fail.is_some();

@@ -65,6 +65,8 @@ pub struct Search {
     pub has_short_history: bool,
     /// Why `--baseline-fail` could use none of the earlier searches in the history. Empty if it could.
     pub history_ruled_out: Vec<Mismatch>,
+    /// Only if `--accept` has let it pass `--baseline-fail`: the change that this option allowed.
+    pub accepted_change: Option<f64>,
     /// The error that has kept a part of the result from being written.
     pub not_saved: Option<String>,
 }
@@ -86,6 +88,7 @@ impl Search {
             lacks_baseline: false,
             has_short_history: false,
             history_ruled_out: Vec::new(),
+            accepted_change: None,
             not_saved: None,
         }
     }

@@ -8,7 +8,7 @@ impl Search {
     pub fn verdict(&self) -> Verdict {
         let mut severities = vec![Severity::Failure(self.exit_reason())];
         let is_excused = self.difference.as_ref().is_some_and(Difference::is_excused);
-        if is_excused || !self.history_ruled_out.is_empty() {
+        if is_excused || self.accepted_change.is_some() || !self.history_ruled_out.is_empty() {
             severities.push(Severity::Warning);
         }
         Verdict::from_severities(severities)

@@ -180,7 +180,7 @@ impl FromArgMatches for GivenOptions {
                 let values: Vec<_> = values.map(OsString::from).collect();
                 if option.get_action().takes_values() {
                     given.insert(name.to_owned(), values);
-                } else if values == ["true"] {
+                } else if matches.get_flag(id) {
                     given.insert(name.to_owned(), Vec::new());
                 }
             }

@@ -132,6 +132,7 @@ fn context<'a>(
     // The user's requirements apply only to the main test.
     if outcome.is_main_test() {
         context.allowed_change = options.baseline_fail;
+        context.accepts_regression = options.accept;
         context.passes_at_limit = options.pass_at_limit;
         context.min_load = options.min_load;
         context.skip_first = options.skip_first;

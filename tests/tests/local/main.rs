@@ -49,6 +49,7 @@ mod metric_types;
 mod old_container;
 mod once_per_test;
 mod over_time;
+mod pack_gate;
 mod plain_k6_answers;
 mod published_time;
 mod random_scripts;

@@ -1,11 +1,11 @@
 //! Makes a row of a compared value, and decides whether it fails `--baseline-fail`.
 
 use protocol::clean::clean_text;
-use results::{Difference, MIN_DIVISOR, Meaning};
+use results::{Difference, MIN_DIVISOR, Meaning, Quantity};
 
 use super::compared_value::ComparedValue;
 use crate::runs::baseline::{Baseline, runs_needed};
-use crate::values::{Role, Value};
+use crate::values::{Role, TimeKind, Value};
 
 /// `--baseline-fail`
 #[derive(Debug, Clone, Copy)]
@@ -22,10 +22,11 @@ impl Gate {
     }
 }
 
-/// Decides whether a value fails `--baseline-fail`. The gate must judge the value, and enough earlier runs must have
-/// it. The value must be worse than the earlier runs' median by more than the allowed change. The value must also lie
-/// beyond their noise, or be that much worse than the worst of them. Failures that chance explains, and a percentile or
-/// a rate that rests on one slow sample, never fail the run.
+/// Decides whether a value fails `--baseline-fail`. It must be worse than the earlier runs' median by more than the
+/// allowed change, and enough earlier runs must have it. That is enough for a time that is clearly worse.
+///
+/// A value that the gate always judges must also lie beyond the earlier runs' noise, or be that much worse than the worst
+/// of them. Failures that chance explains, and a percentile or a rate that rests on one slow sample, never fail the run.
 pub fn classify(value: &ComparedValue, gate: Option<Gate>) -> Difference {
     let Value { ref name, number: now, quantity, is_judged, .. } = value.now;
     let before = &value.before;
@@ -36,10 +37,13 @@ pub fn classify(value: &ComparedValue, gate: Option<Gate>) -> Difference {
     let is_stray = quantity
         .attempts()
         .is_some_and(|all| value.is_chance_among(all));
-    let is_over_limit = is_judged && value.is_loss() && exceeds_limit(before.median) && !is_stray;
+    let is_clear_loss = value.is_loss_judged && value.meaning() == Meaning::Worse;
+    let is_judged_loss = is_judged && value.is_loss() && !is_stray && !value.is_slight();
+    let is_over_limit = (is_clear_loss || is_judged_loss) && exceeds_limit(before.median);
     // No noise excuses a value that the worst earlier run would fail by itself.
     let is_beyond_noise = before.is_beyond_noise(now) || exceeds_limit(before.nearest(now));
-    let is_regression = is_over_limit && is_beyond_noise && !value.rests_on_one_sample;
+    let is_regression =
+        is_over_limit && (is_clear_loss || is_beyond_noise) && !value.rests_on_one_sample;
     let fails = is_regression && gate.is_some_and(|gate| before.all.len() >= gate.runs_needed);
     Difference {
         metric: clean_text(&name.metric),
@@ -61,7 +65,33 @@ pub fn classify(value: &ComparedValue, gate: Option<Gate>) -> Difference {
         is_judged,
         is_about_failures: value.now.role == Role::Failures,
         is_of_slowest_runner: false,
+        is_part: value.now.time_kind == TimeKind::Part,
+        is_leading_part: false,
         rests_on_one_sample: value.rests_on_one_sample,
+    }
+}
+
+/// Marks the part that a failed gate names beside a total: the one that fails by most. If only a total time fails, it is
+/// the one that most clearly rose by more than the allowed change. `rows`: one for each of the `values`.
+pub fn mark_leading_part(
+    rows: &mut [Difference],
+    values: &[ComparedValue],
+    allowed_change: Option<f64>,
+) {
+    let has_failed_time = rows
+        .iter()
+        .any(|row| row.fails && row.quantity == Quantity::Time);
+    let candidates = rows.iter_mut().zip(values).filter_map(|(row, value)| {
+        let part = value
+            .part
+            .filter(|_| has_failed_time && value.is_loss_judged)?;
+        let rank = (row.fails, if row.fails { row.factor() } else { part.times_chance });
+        (row.change > allowed_change?).then_some((row, rank))
+    });
+    let leading = candidates
+        .max_by(|(_, one), (_, other)| one.0.cmp(&other.0).then(one.1.total_cmp(&other.1)));
+    if let Some((row, _rank)) = leading {
+        row.is_leading_part = true;
     }
 }
 
@@ -84,7 +114,7 @@ pub mod tests {
             ..Value::new("a", "b", quantity, *number)
         };
         let earlier: Vec<_> = before.iter().map(value).collect();
-        let compared = ComparedValue::new(&value(&now), &earlier.iter().collect::<Vec<_>>());
+        let compared = ComparedValue::new(&value(&now), &earlier.iter().collect::<Vec<_>>(), None);
         classify(&compared.unwrap(), Some(Gate { allowed_change: limit, runs_needed: 1 }))
     }
 

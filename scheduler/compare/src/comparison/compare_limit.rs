@@ -50,7 +50,7 @@ fn compare_limit(
     let loads = baselines.iter().filter_map(|baseline| baseline.limit(unit));
     let earlier: Vec<_> = loads.map(|load| limit_of_search(load, unit)).collect();
     let before: Vec<_> = earlier.iter().collect();
-    let limit = ComparedValue::new(&limit_of_search(now, unit), &before)?;
+    let limit = ComparedValue::new(&limit_of_search(now, unit), &before, None)?;
     Some(classify(&limit, Gate::new(allowed_change, baselines)))
 }
 

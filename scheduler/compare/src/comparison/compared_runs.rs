@@ -3,15 +3,17 @@
 use std::collections::BTreeMap;
 use std::iter;
 
+use protocol::tags_of_metric;
 use results::summary_file::SummaryFile;
 use results::summary_file::outage::are_far_more;
 use results::{Meaning, Quantity, Topic};
 
+use super::chance::{AllParts, PartNoise};
 use super::compared_value::ComparedValue;
 use super::overload::weigh_overload;
 use crate::limits::{StressTest, comparable_by_limit};
 use crate::same_plan::{is_lighter, is_plan_in_doubt, may_have_same_load};
-use crate::values::{Basis, Role, Value, ValueName, values};
+use crate::values::{Basis, Role, TimeKind, Value, ValueName, values};
 
 pub struct ComparedRuns<'a> {
     pub now: &'a SummaryFile,
@@ -21,6 +23,8 @@ pub struct ComparedRuns<'a> {
     pub recent: Vec<&'a SummaryFile>,
     pub basis: Basis<'a>,
     pub allowed_change: Option<f64>,
+    /// How far chance can move each part that has enough samples. That is the same against any of the earlier runs.
+    reaches: BTreeMap<ValueName, f64>,
 }
 
 impl<'a> ComparedRuns<'a> {
@@ -42,13 +46,31 @@ impl<'a> ComparedRuns<'a> {
             recent = comparable_by_limit(now, &recent);
         }
         let all: Vec<_> = iter::once(now).chain(before.iter().copied()).collect();
-        Self {
-            now,
-            before,
-            recent,
-            basis: Basis::new(&all, lowest_limit),
-            allowed_change,
-        }
+        let basis = Basis::new(&all, lowest_limit);
+        let mut runs =
+            Self { now, before, recent, basis, allowed_change, reaches: BTreeMap::new() };
+        runs.reaches = runs.reaches_of_parts();
+        runs
+    }
+
+    fn reaches_of_parts(&self) -> BTreeMap<ValueName, f64> {
+        let earlier: Vec<_> = self
+            .before
+            .iter()
+            .map(|run| self.values_by_name(run))
+            .collect();
+        let (names, noises): (Vec<_>, Vec<_>) = values(self.now, &self.basis)
+            .into_iter()
+            .filter_map(|now| {
+                let noise = PartNoise::new(&now, &same_value(&now, &earlier))?;
+                Some((now.name, noise))
+            })
+            .unzip();
+        let all = AllParts::new(&noises);
+        names
+            .into_iter()
+            .zip(noises.into_iter().map(|noise| all.reach(noise)))
+            .collect()
     }
 
     /// All runs, the new run first.
@@ -79,11 +101,10 @@ impl<'a> ComparedRuns<'a> {
         let earlier: Vec<_> = before.iter().map(|run| self.values_by_name(run)).collect();
         let mut compared = Vec::new();
         for now in values(self.now, &self.basis) {
-            let same: Vec<_> = earlier
-                .iter()
-                .filter_map(|run| run.get(&now.name))
-                .collect();
-            compared.extend(ComparedValue::new(&now, &same).filter(is_worth_a_row));
+            let reach = self.reaches.get(&now.name).copied();
+            compared.extend(
+                ComparedValue::new(&now, &same_value(&now, &earlier), reach).filter(is_worth_a_row),
+            );
         }
         if let Some(allowed_change) = self.allowed_change {
             mark_single_slow_samples(&mut compared, allowed_change);
@@ -100,6 +121,10 @@ impl<'a> ComparedRuns<'a> {
         let all = values(run, &self.basis).into_iter();
         all.map(|value| (value.name.clone(), value)).collect()
     }
+}
+
+fn same_value<'a>(value: &Value, runs: &'a [BTreeMap<ValueName, Value>]) -> Vec<&'a Value> {
+    runs.iter().filter_map(|run| run.get(&value.name)).collect()
 }
 
 fn is_worth_a_row(value: &ComparedValue) -> bool {
@@ -150,6 +175,34 @@ fn weigh_totals(values: &mut [ComparedValue], now: &SummaryFile, before: &[&Summ
         }
     }
     deny_gains_beside_failures(values);
+    choose_judged_losses(values);
+}
+
+/// The gate judges each time that is worse, except those that may rise because the target has got better: the times of
+/// failures, and any part while fewer fail. A repaired endpoint is slower than one that fails at once.
+fn choose_judged_losses(values: &mut [ComparedValue]) {
+    let have_failures_fallen = values
+        .iter()
+        .any(|value| value.now.role == Role::Failures && value.has_changed() && !value.is_loss());
+    for value in values {
+        let Value { name, quantity, time_kind, .. } = &value.now;
+        let is_excused = *time_kind != TimeKind::Main
+            && (have_failures_fallen || selects_failures(&name.metric));
+        value.is_loss_judged = *quantity == Quantity::Time && !is_excused;
+    }
+}
+
+fn selects_failures(metric: &str) -> bool {
+    let is_grpc = metric.starts_with("grpc_");
+    tags_of_metric(metric)
+        .iter()
+        .any(|(tag, value)| match tag.as_str() {
+            "expected_response" => value == "false",
+            "error" | "error_code" => true,
+            "status" if is_grpc => value != "0",
+            "status" => matches!(value.parse(), Ok(0 | 400..=599)),
+            _ => false,
+        })
 }
 
 /// Failures are quick, and a request that is never answered has no time.

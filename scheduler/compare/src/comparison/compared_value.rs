@@ -1,13 +1,16 @@
 //! One value of the new run, beside its numbers in the earlier runs.
 
-use results::{EarlierValues, Meaning, median};
+use results::{ENOUGH_RUNS, EarlierValues, Meaning, Quantity, median};
 
-use crate::margin::{MIN_FACTOR, Margin, is_chance};
-use crate::values::{Role, Value};
-use results::ENOUGH_RUNS;
+use super::chance::{has_jumped, have_others_followed, is_beyond_sampling, times_chance};
+use crate::margin::{MIN_FACTOR, MIN_TIME_STEP, Margin, SAMPLES_FOR_MEDIAN, is_chance};
+use crate::percentiles::counted_or_assumed;
+use crate::values::{Role, TimeKind, Value};
 
-/// How much of a median's change its [average](Value::average) must follow.
+/// How much of the change of a [median of pauses](Value::is_median_of_pauses) its average must follow.
 const SHARE_OF_AVERAGE: f64 = 0.5;
+/// Chance puts two medians of n samples up to about this × (p(95) − median) / √n apart, which is three standard errors.
+const CHANCE_OF_MEDIAN: f64 = 3.0;
 
 #[derive(Debug, Clone)]
 pub struct ComparedValue {
@@ -17,36 +20,56 @@ pub struct ComparedValue {
     /// False if a gain would say nothing about the target.
     pub can_gain: bool,
     pub can_lose: bool,
+    /// Whether `--baseline-fail` applies to it if it is worse.
+    pub is_loss_judged: bool,
     /// Whether a single slow sample takes it over the limit of `--baseline-fail`.
     pub rests_on_one_sample: bool,
+    /// Only for a part that has enough samples.
+    pub part: Option<PartMove>,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub struct PartMove {
+    /// How far it has moved, as a multiple of what chance explains.
+    pub times_chance: f64,
+    has_changed: bool,
 }
 
 impl ComparedValue {
-    /// None without earlier values.
-    pub fn new(now: &Value, earlier: &[&Value]) -> Option<Self> {
+    /// None without earlier values. `reach`: how far chance can move it, if it is a part with enough samples.
+    pub fn new(now: &Value, earlier: &[&Value], reach: Option<f64>) -> Option<Self> {
         let before = EarlierValues::new(earlier.iter().map(|value| value.number).collect())?;
         let all = || earlier.iter().copied().chain([now]);
         let smallest = all().min_by(|one, other| one.samples.total_cmp(&other.samples))?;
-        let margin = if now.quantity == results::Quantity::Throughput {
+        let mut margin = if now.quantity == Quantity::Throughput {
             // A rate that has collapsed has few samples.
             all().find_map(|value| value.margin)
+        } else if now.time_kind == TimeKind::Part {
+            now.margin
         } else {
             smallest.margin
         };
-        let averages: Option<Vec<_>> = earlier.iter().map(|value| value.average).collect();
-        let has_only_jumped = now
-            .average
-            .zip(averages)
-            .is_some_and(|(average, averages)| {
-                (average - median(&averages)) / (now.number - before.median) < SHARE_OF_AVERAGE
-            });
-        let margin = margin.filter(|_| !has_only_jumped);
+        if let Some(margin) = &mut margin {
+            margin.distance = margin.distance.max(min_distance(smallest));
+        }
+        margin = margin.filter(|_| !has_only_jumped_between_pauses(now, earlier, before.median));
+        let part = reach.map(|reach| {
+            let times_chance = times_chance(now, earlier, reach);
+            let is_clear = times_chance > 1.0
+                && margin.is_some_and(|margin| margin.separates(now.number, before.median));
+            let has_changed =
+                (is_clear && have_others_followed(now, earlier)) || has_jumped(now, earlier);
+            PartMove { times_chance, has_changed }
+        });
         let counts = all().all(|value| value.role != Role::Shown);
+        let may_be_luck = now.time_kind == TimeKind::Main && !is_beyond_sampling(now, earlier);
         Some(Self {
             before,
-            can_gain: counts && !now.is_time_of_failures && now.role != Role::Alarm,
+            can_gain: counts && !now.is_time_of_failures && now.role != Role::Alarm && !may_be_luck,
             can_lose: counts && !earlier.iter().all(|value| value.is_time_of_failures),
+            is_loss_judged: false,
             rests_on_one_sample: false,
+            part,
             now: Value { margin, samples: smallest.samples, ..now.clone() },
         })
     }
@@ -75,6 +98,11 @@ impl ComparedValue {
             .is_loss(self.before.median, self.now.number)
     }
 
+    /// Whether it is a main time with few samples that has moved by only a few ms.
+    pub fn is_slight(&self) -> bool {
+        (self.now.number - self.before.median).abs() < min_step_of_main_time(&self.now)
+    }
+
     /// Whether the number is 0 in all runs of one side, and in no run of the other side.
     pub fn is_zero_on_one_side(&self) -> bool {
         let has_begun = self.now.number > 0.0 && self.before.highest == 0.0;
@@ -86,6 +114,9 @@ impl ComparedValue {
     /// difference can be enough if it lies beyond their noise. For example, a median of 112 ms is a change after 99,
     /// 100 and 101 ms, but not after 101 ms alone.
     pub fn has_changed(&self) -> bool {
+        if self.now.time_kind == TimeKind::Part {
+            return self.part.is_some_and(|part| part.has_changed);
+        }
         let Some(margin) = self.now.margin.filter(|_| !self.is_chance()) else {
             return false;
         };
@@ -115,4 +146,38 @@ impl ComparedValue {
         let earlier: Vec<_> = self.before.all.iter().copied().map(failures).collect();
         is_chance(failures(self.now.number), &earlier, attempts)
     }
+}
+
+/// How far a time must move because it has few samples, whatever its margin says.
+fn min_distance(time: &Value) -> f64 {
+    let mut distance = min_step_of_main_time(time);
+    if time.is_median_of_pauses
+        && let Some(p95) = time.percentiles.p95
+    {
+        let samples = if time.time_kind == TimeKind::Main {
+            time.samples
+        } else {
+            counted_or_assumed(time.samples)
+        };
+        distance = distance.max(CHANCE_OF_MEDIAN * (p95 - time.number) / samples.sqrt());
+    }
+    distance
+}
+
+fn min_step_of_main_time(time: &Value) -> f64 {
+    let has_few_samples = time.time_kind == TimeKind::Main && time.samples < SAMPLES_FOR_MEDIAN;
+    if has_few_samples { MIN_TIME_STEP } else { 0.0 }
+}
+
+/// `before`: the median of the earlier numbers.
+fn has_only_jumped_between_pauses(now: &Value, earlier: &[&Value], before: f64) -> bool {
+    let averages: Option<Vec<_>> = earlier
+        .iter()
+        .map(|value| value.percentiles.average)
+        .collect();
+    let (Some(average), Some(averages)) = (now.percentiles.average, averages) else {
+        return false;
+    };
+    now.is_median_of_pauses
+        && (average - median(&averages)) / (now.number - before) < SHARE_OF_AVERAGE
 }

@@ -443,8 +443,8 @@ fn a_thresholds_statistic_counts_if_enough_samples_lie_above_it() {
             json!({"count": count, "med": 50, "p(99)": p99, "thresholds": {"p(99)<900": false}});
         with(totals(100, 200, 0), "http_req_duration{scenario:pay}", time)
     };
-    check(&run(1000, 100), &run(1000, 300), Worse, "http_req_duration{scenario:pay} p(99)");
-    check(&run(999, 100), &run(999, 300), Same, "");
+    check(&run(500, 100), &run(500, 300), Worse, "http_req_duration{scenario:pay} p(99)");
+    check(&run(498, 100), &run(498, 300), Same, "");
 }
 
 #[test]
@@ -516,6 +516,31 @@ fn a_value_is_held_against_the_latest_run_too() {
             .collect();
         let comparison = compare(&night(9, now), &runs.into(), Some(0.1));
         assert_eq!(comparison.conclusion.unwrap().change, change, "{earlier:?} {now}");
-        assert!(comparison.differences.iter().all(|row| !row.fails));
+        assert!(
+            comparison
+                .differences
+                .iter()
+                .all(|row| !row.fails || row.latest.is_none())
+        );
     }
+}
+
+#[test]
+fn a_main_time_with_few_samples_must_move_by_5_ms_and_gain_beyond_sampling() {
+    let logins = |median: u64, p95: u64| json!({"metrics": {"http_req_duration": {"count": 10, "med": median, "p(95)": p95}}});
+    check(&logins(2, 2), &logins(4, 4), Same, "");
+    check(&logins(2, 2), &logins(8, 8), Worse, "http_req_duration med");
+    check(&logins(200, 210), &logins(100, 105), Better, "http_req_duration med");
+    check(&logins(200, 800), &logins(100, 400), Same, "");
+}
+
+#[test]
+fn a_part_without_a_count_has_that_of_another_run_or_else_twenty() {
+    let run = |count: Option<u64>, p95: u64| {
+        let time =
+            json!({"count": count, "med": 50, "p(95)": p95, "thresholds": {"p(95)<900": false}});
+        with(totals(100, 200, 0), "http_req_duration{name:pay}", time)
+    };
+    check(&run(None, 60), &run(None, 300), Same, "");
+    check(&run(None, 60), &run(Some(900), 300), Worse, "http_req_duration{name:pay} p(95)");
 }

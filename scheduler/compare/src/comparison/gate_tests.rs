@@ -40,7 +40,8 @@ fn a_history_says_how_much_it_can_tell() {
         (200, &[100, 100], gate, AMBER, "PossibleRegression"),
         (100, &[100, 100], gate, GREEN, "TooFewRuns"),
         (200, &[100, 100, 100], gate, RED, "Regression"),
-        (160, &[80, 100, 120], gate, AMBER, "WithinNoise"),
+        (160, &[80, 100, 120], gate, RED, "Regression"),
+        (160, &[70, 100, 130], gate, AMBER, "WithinNoise"),
         (650, &[150, 800], gate, AMBER, "TooFewRuns"),
         (650, &[150, 800, 800, 150], gate, AMBER, "Noisy"),
         (160, &[150, 800, 800, 150], gate, GREEN, "Noisy"),
@@ -144,7 +145,7 @@ fn a_small_script_does_not_hide_in_the_sum() {
 }
 
 #[test]
-fn a_slower_endpoint_is_amber() {
+fn a_slower_endpoint_fails_the_gate() {
     let by_name = |requests: u64, failed: u64, median: u64| {
         let pay = json!({"requests": requests, "failed": failed, "med": median, "p(95)": median});
         let names = json!({"GET pay": pay, "GET report": {"requests": 900, "med": 1200}});
@@ -157,12 +158,12 @@ fn a_slower_endpoint_is_amber() {
         file
     };
     for (before, now, verdict, finding) in [
-        (by_name(5, 0, 100), by_name(5, 0, 200), AMBER, "Loss"),
-        (by_tag(100), by_tag(700), AMBER, "Loss"),
+        (by_name(5, 0, 100), by_name(5, 0, 200), RED, "Regression"),
+        (by_tag(100), by_tag(700), RED, "Regression"),
+        (by_name(50, 0, 100), by_name(50, 0, 140), AMBER, "Loss"),
+        (by_name(50, 0, 100), by_name(50, 0, 120), GREEN, ""),
         (by_name(4, 0, 100), by_name(5, 0, 700), GREEN, ""),
-        (by_name(19, 0, 200), by_name(19, 0, 390), GREEN, ""),
-        (by_name(20, 0, 80), by_name(20, 0, 145), AMBER, "Loss"),
-        (by_name(50, 0, 10), by_name(50, 0, 29), GREEN, ""),
+        (by_name(50, 0, 2), by_name(50, 0, 6), GREEN, ""),
         (by_name(50, 40, 2), by_name(50, 0, 700), GREEN, ""),
     ] {
         check(now, vec![chosen(before)].into(), Some(0.5), verdict, finding);
@@ -283,5 +284,50 @@ fn a_comparison_that_lacks_a_side_does_not_pass() {
     ] {
         let outcome = fixtures::outcome(vec![fixtures::finished("a", 0, metrics)]);
         assert_eq!(fixtures::summary_in(&context, &outcome).verdict().reason(), reason);
+    }
+}
+
+#[test]
+fn no_part_fails_the_gate_for_failures_or_for_their_repair() {
+    let run = |tag: &str, median: u64, failed: u64| {
+        let mut file = latency(1200);
+        file["metrics"][format!("http_req_duration{{{tag}}}")] = json!({"count": 100, "med": median, "p(95)": median, "thresholds": {"p(95)<3000": false}});
+        file["metrics"]["http_req_failed"] =
+            json!({"passes": failed, "fails": 1000 - failed, "value": failed as f64 / 1e3});
+        file
+    };
+    for (tag, failed_before, verdict, finding) in [
+        ("name:pay", 0, RED, "Regression"),
+        ("status:200", 0, RED, "Regression"),
+        ("name:pay", 100, AMBER, "Loss"),
+        ("status:503", 0, AMBER, "Loss"),
+        ("expected_response:false", 0, AMBER, "Loss"),
+    ] {
+        check(
+            run(tag, 300, 0),
+            vec![chosen(run(tag, 10, failed_before))].into(),
+            Some(0.1),
+            verdict,
+            finding,
+        );
+    }
+}
+
+#[test]
+fn the_tail_of_iterations_is_judged_only_without_many_requests() {
+    let run = |requests: u64, p95: u64| {
+        let mut file = latency(100);
+        file["metrics"]["http_reqs"] = json!({"count": requests, "rate": 5});
+        file["metrics"]["iteration_duration"] = json!({"count": 300, "med": 500, "p(95)": p95});
+        file
+    };
+    for (requests, verdict, finding) in [(49, RED, "Regression"), (50, GREEN, "")] {
+        check(
+            run(requests, 1200),
+            vec![chosen(run(requests, 1000))].into(),
+            Some(0.1),
+            verdict,
+            finding,
+        );
     }
 }

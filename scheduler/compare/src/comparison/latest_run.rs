@@ -49,7 +49,8 @@ pub fn hold_against_latest(rows: &mut [Difference], values: &[ComparedValue], ru
             continue;
         };
         let step = (latest.now.number - latest.before.median).abs();
-        let is_unusual = step > USUAL_STEPS * usual_step(name, &earlier);
+        // The rule for parts knows their variation.
+        let is_unusual = value.part.is_some() || step > USUAL_STEPS * usual_step(name, &earlier);
         let meaning = if is_unusual { latest.meaning() } else { Meaning::Usual };
         if meaning == Meaning::Worse && row.meaning != Meaning::Worse {
             row.meaning = Meaning::Worse;

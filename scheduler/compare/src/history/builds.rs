@@ -190,6 +190,13 @@ impl<'a> Build<'a> {
             return self.runs[0].status();
         };
         match record.exit_code {
+            0 if self
+                .runs
+                .iter()
+                .any(|run| run.status() == RunStatus::Accepted) =>
+            {
+                RunStatus::Accepted
+            }
             0 if record.amber => RunStatus::PassedWithWarnings,
             0 => RunStatus::Passed,
             exit::THRESHOLDS => {

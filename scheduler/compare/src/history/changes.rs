@@ -64,7 +64,7 @@ fn shifts_of_plan(plan: &Plan) -> Vec<Shift> {
                 .push((build, value));
         }
     }
-    by_name.values().flat_map(|runs| shifts(runs)).collect()
+    shifts(&by_name.into_values().collect::<Vec<_>>())
 }
 
 /// One slow scenario moves many values. This keeps one for each metric that has a column, and the largest loss in any

@@ -6,9 +6,9 @@ use protocol::clean::clean_text;
 use protocol::{Condition, Protocol, without_tags};
 use results::summary_file::SummaryFile;
 use results::{Meaning, Quantity, Topic, Unit, ValueUnit};
-use serde::Deserialize;
 
 use super::plans::Plan;
+use crate::comparison::stored_rows;
 use crate::margin::{MIN_FACTOR, Margin};
 use crate::values::{Value, ValueName};
 
@@ -219,19 +219,7 @@ fn unit(value: &Value, run: &SummaryFile) -> ValueUnit {
 
 /// What a run's comparison said, by metric and statistic.
 fn stored_meanings(run: &SummaryFile) -> BTreeMap<(String, String), Meaning> {
-    #[derive(Deserialize)]
-    struct StoredRow {
-        metric: String,
-        method: String,
-        meaning: Meaning,
-    }
-    let stored = &run.tminus.baseline;
-    // A search has a single row.
-    let rows = stored
-        .as_array()
-        .map_or(std::slice::from_ref(stored), Vec::as_slice);
-    rows.iter()
-        .filter_map(|row| StoredRow::deserialize(row).ok())
-        .map(|row| ((row.metric, row.method), row.meaning))
+    let rows = stored_rows(run).into_iter();
+    rows.map(|row| ((row.metric, row.method), row.meaning))
         .collect()
 }

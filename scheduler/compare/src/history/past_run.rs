@@ -41,6 +41,8 @@ pub struct PastRun {
 pub enum RunStatus {
     Passed,
     PassedWithWarnings,
+    /// It would have failed the gate, but for `--accept`.
+    Accepted,
     /// Only thresholds failed, above a load that held.
     FailedAtLimit,
     /// A value was worse than `--baseline-fail` allows.
@@ -181,11 +183,21 @@ impl PastRun {
         }
     }
 
-    /// Why this run would set the bar too low for a later one. None if a gate can rely on it.
+    /// A stress test is meant to fail at its limit.
+    pub(super) fn has_failed(&self) -> bool {
+        self.exit_code != 0 && !has_failed_at_limit(&self.file)
+    }
+
+    pub(super) fn has_failed_only_gate(&self) -> bool {
+        let mut metrics = self.file.metrics.0.values();
+        let has_missed_threshold =
+            metrics.any(|fields| fields.thresholds.values().any(|is_missed| *is_missed));
+        self.status() == RunStatus::Regressed && (!has_missed_threshold || has_limit(&self.file))
+    }
+
+    /// Why this run would set the bar too low for a later one, even if it has passed. None if a gate can rely on it.
     pub(super) fn weakness(&self, now: &SummaryFile) -> Option<Mismatch> {
-        if self.exit_code != 0 && !has_failed_at_limit(&self.file) {
-            Some(Mismatch::Failed)
-        } else if has_limit(&self.file) && !self.file.threw_throughout() {
+        if has_limit(&self.file) && !self.file.threw_throughout() {
             // Its failures and its missing iterations are what it has measured.
             None
         } else if self.has_too_many_exceptions(now) {
@@ -238,7 +250,9 @@ impl PastRun {
 
     pub fn status(&self) -> RunStatus {
         if self.exit_code == 0 {
-            if self.file.tminus.amber {
+            if self.file.tminus.accepted_change.is_some() {
+                RunStatus::Accepted
+            } else if self.file.tminus.amber {
                 RunStatus::PassedWithWarnings
             } else {
                 RunStatus::Passed

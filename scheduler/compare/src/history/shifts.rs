@@ -3,11 +3,14 @@
 //! A value's runs are read from the oldest on, and each is compared with the first runs since the last shift. So later
 //! runs cannot take a shift back, and a value that creeps is noticed once it is far enough from where it began.
 
+use std::collections::BTreeMap;
+
 use results::{Meaning, median};
 
+use crate::comparison::chance::{AllParts, PartNoise};
 use crate::comparison::compared_value::ComparedValue;
 use crate::margin::{MIN_FACTOR, Margin};
-use crate::values::Value;
+use crate::values::{TimeKind, Value};
 
 /// A shift lasts if this many runs in a row show it.
 pub const LASTING_RUNS: usize = 3;
@@ -41,8 +44,39 @@ impl Shift {
     }
 }
 
-/// `runs`: one value in the runs of one plan, oldest first, each with the position of its build.
-pub fn shifts(runs: &[(usize, Value)]) -> Vec<Shift> {
+/// One value in the runs of one plan, oldest first, each with the position of its build.
+pub type Series = Vec<(usize, Value)>;
+
+/// `all`: each value of one plan.
+pub fn shifts(all: &[Series]) -> Vec<Shift> {
+    // Most values ask about the same builds.
+    let mut known = BTreeMap::new();
+    let mut parts_in = |first: usize, last: usize| {
+        *known
+            .entry((first, last))
+            .or_insert_with(|| all_parts(all, first, last))
+    };
+    all.iter()
+        .flat_map(|runs| shifts_of_value(runs, &mut parts_in))
+        .collect()
+}
+
+/// What the parts say together in the builds from `first` to `last`.
+fn all_parts(all: &[Series], first: usize, last: usize) -> AllParts {
+    let noise = |runs: &Series| {
+        let within = runs
+            .iter()
+            .filter(|(build, _value)| (first..=last).contains(build));
+        let values: Vec<_> = within.map(|(_build, value)| value).collect();
+        PartNoise::new(values.last()?, &values)
+    };
+    AllParts::new(&all.iter().filter_map(noise).collect::<Vec<_>>())
+}
+
+fn shifts_of_value(
+    runs: &Series,
+    parts_in: &mut impl FnMut(usize, usize) -> AllParts,
+) -> Vec<Shift> {
     let mut shifts = Vec::new();
     let mut level_start = 0;
     let mut position = MIN_RUNS_BEFORE;
@@ -56,7 +90,10 @@ pub fn shifts(runs: &[(usize, Value)]) -> Vec<Shift> {
             .take(LASTING_RUNS)
             .map(|(_build, value)| value)
             .collect();
-        let Some(meaning) = shared_meaning(&before, &after) else {
+        let is_part = after[0].time_kind == TimeKind::Part;
+        let parts =
+            is_part.then(|| parts_in(runs[level_start].0, runs[level_start + before.len() - 1].0));
+        let Some(meaning) = shared_meaning(&before, &after, parts) else {
             position += 1;
             continue;
         };
@@ -80,15 +117,15 @@ pub fn shifts(runs: &[(usize, Value)]) -> Vec<Shift> {
 }
 
 /// None unless each of the values `after` is worse than those `before`, or each is better.
-fn shared_meaning(before: &[&Value], after: &[&Value]) -> Option<Meaning> {
-    let mut meanings = after.iter().map(|now| meaning(now, before));
+fn shared_meaning(before: &[&Value], after: &[&Value], parts: Option<AllParts>) -> Option<Meaning> {
+    let mut meanings = after.iter().map(|now| meaning(now, before, parts));
     let first = meanings
         .next()
         .filter(|first| matches!(first, Meaning::Better | Meaning::Worse))?;
     meanings.all(|other| other == first).then_some(first)
 }
 
-fn meaning(now: &Value, before: &[&Value]) -> Meaning {
+fn meaning(now: &Value, before: &[&Value], parts: Option<AllParts>) -> Meaning {
     // The load that held moves by one step by chance.
     let lies_above = |one: &Value, other: &Value| {
         other
@@ -100,7 +137,8 @@ fn meaning(now: &Value, before: &[&Value]) -> Meaning {
     if now.name.metric == "held_load" && before.iter().any(is_within_a_step) {
         return Meaning::Usual;
     }
-    let Some(compared) = ComparedValue::new(now, before) else {
+    let reach = parts.and_then(|parts| Some(parts.reach(PartNoise::new(now, before)?)));
+    let Some(compared) = ComparedValue::new(now, before, reach) else {
         return Meaning::Usual;
     };
     // What was usual must have lasted too. Otherwise the return from two bad nights would be a shift.
@@ -141,7 +179,11 @@ mod tests {
                 if shift.has_lasted { "" } else { "?" }
             )
         };
-        shifts(&runs).iter().map(text).collect::<Vec<_>>().join(" ")
+        shifts(&[runs])
+            .iter()
+            .map(text)
+            .collect::<Vec<_>>()
+            .join(" ")
     }
 
     #[test]
@@ -179,7 +221,7 @@ mod tests {
     #[test]
     fn a_shift_begins_at_the_value_of_the_runs_right_before_it() {
         let medians = [&[100.0, 110.0].repeat(5)[..], &[112.0; 10], &[200.0; 3]].concat();
-        let [shift] = &shifts(&nights(&medians))[..] else { panic!() };
+        let [shift] = &shifts(&[nights(&medians)])[..] else { panic!() };
         assert_eq!((shift.before, shift.after), (112.0, 200.0));
     }
 

@@ -176,6 +176,7 @@ pub fn build_verdict(build: &Build) -> BuildVerdict {
         _ if build.has_only_warmed_up() => ("only warmed up", "unfinished"),
         RunStatus::Passed => ("passed", "passed"),
         RunStatus::PassedWithWarnings => ("passed with warnings", "doubtful"),
+        RunStatus::Accepted => ("accepted", "doubtful"),
         RunStatus::FailedAtLimit => ("failed at its limit", "failed"),
         RunStatus::Regressed => ("failed the gate", "failed"),
         RunStatus::ThresholdFailed => ("failed", "failed"),

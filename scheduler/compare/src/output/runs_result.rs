@@ -243,8 +243,7 @@ fn gate_text(runs: &FinishedRuns, allowed_change: f64) -> String {
         }
         Verdict::Passed | Verdict::Doubtful => format!("passed, but {}", warnings.join(", and ")),
         Verdict::Failed(reason) => {
-            let failed: Vec<_> = differences.iter().filter(|value| value.fails).collect();
-            let mut reasons: Vec<_> = failed_gate_text(&failed).into_iter().collect();
+            let mut reasons: Vec<_> = failed_gate_text(differences).into_iter().collect();
             reasons.extend(problems(runs));
             format!("failed with exit code {}: {}", reason.exit_code(), reasons.join("; "))
         }

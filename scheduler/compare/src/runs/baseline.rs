@@ -157,9 +157,11 @@ pub fn with_identities(runs: &[Baseline]) -> Vec<(&Baseline, TestId)> {
 }
 
 /// How many of these runs must have a number before that number can fail a new run. Two runs can differ by chance, so
-/// several are needed, unless the user explicitly chose what to compare with.
+/// several are needed, unless the user has chosen what to compare with, by its path or with `--accept`.
 pub fn runs_needed(baselines: &[Baseline]) -> usize {
-    let has_user_chosen = baselines.iter().any(|baseline| baseline.path.is_some());
+    let has_user_chosen = baselines
+        .iter()
+        .any(|baseline| baseline.path.is_some() || baseline.file.tminus.accepted_change.is_some());
     if has_user_chosen { 1 } else { ENOUGH_RUNS }
 }
 

@@ -5,6 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::TestId;
 
+/// A test's value changes with each build if it was new in this many builds in a row.
+const BUILDS_OF_CHANGE: usize = 3;
+
 #[derive(Debug, Clone)]
 pub struct Variant {
     /// One for each key that tells the tests apart.
@@ -35,7 +38,56 @@ pub fn add_variants(tests: &mut [&mut TestId]) {
             let has_twin = counts[&(test.suite_start, digests.clone())] > 1;
             test.variant = (!keys.is_empty()).then_some(Variant { digests, has_twin });
         }
+        for positions in changing_tests(&namesakes) {
+            let variant = namesakes[positions[0]].variant.clone();
+            for position in positions {
+                namesakes[position].variant.clone_from(&variant);
+            }
+        }
     }
+}
+
+/// The positions of each test whose digests are new in each build, such as one with `-e TENANT=t-$BUILD`.
+///
+/// By order, it takes an earlier test of that kind, which no sibling can claim. A test that was added at the front takes
+/// none, because it comes before them.
+fn changing_tests(tests: &[&mut TestId]) -> Vec<Vec<usize>> {
+    let digests = |position: usize| {
+        tests[position]
+            .variant
+            .as_ref()
+            .map(|variant| &variant.digests)
+    };
+    let order = |position: usize| tests[position].order.map(|order| order.by_name);
+    let mut counts: BTreeMap<_, usize> = BTreeMap::new();
+    let mut suites: BTreeMap<_, Vec<usize>> = BTreeMap::new();
+    for (position, test) in tests.iter().enumerate() {
+        *counts.entry(digests(position)).or_default() += 1;
+        suites.entry(test.suite_start).or_default().push(position);
+    }
+    // Each with the number of the last suite that had it.
+    let mut found: Vec<(usize, Vec<usize>)> = Vec::new();
+    for (suite, positions) in suites.into_values().enumerate() {
+        for position in positions
+            .into_iter()
+            .filter(|position| counts[&digests(*position)] == 1)
+        {
+            // One build in between may have ended before it came to this test.
+            let earlier = found.iter_mut().find(|(last_suite, runs)| {
+                (1..=2).contains(&(suite - last_suite))
+                    && order(runs[runs.len() - 1]) <= order(position)
+            });
+            match earlier {
+                Some((last_suite, runs)) => {
+                    *last_suite = suite;
+                    runs.push(position);
+                }
+                None => found.push((suite, vec![position])),
+            }
+        }
+    }
+    let all = found.into_iter().map(|(_last_suite, runs)| runs);
+    all.filter(|runs| runs.len() >= BUILDS_OF_CHANGE).collect()
 }
 
 fn telling_keys(tests: &[&mut TestId]) -> BTreeSet<String> {
@@ -101,6 +153,13 @@ mod tests {
             (&["a1 b2", "b3 a4"], &[2, 1]),
             (&["a1 a2", "a3 a4", "a5 a6"], &[1, 2]),
             (&["a1 a1", "a2 a2"], &[1, 2]),
+            // Only one test's variable changes with each build.
+            (&["a b1", "a b2", "a b3"], &[1, 2]),
+            (&["a x", "a y", "a z"], &[1, 2]),
+            (&["a x", "a y", "c a z"], &[0, 1, 2]),
+            (&["a x", "a y", "c a z", "c a w"], &[1, 2, 3]),
+            (&["a b", "c a b", "d c a b"], &[0, 1, 2, 3]),
+            (&["a b", "a b", "a c"], &[1, 0]),
             (&["a a b", "a a b"], &[1, 2, 3]),
             (&["a", "b"], &[1]),
             (&["? ?", "b a"], &[1, 2]),

@@ -3,15 +3,18 @@
 use std::collections::BTreeSet;
 
 use protocol::clean::clean_text;
-use protocol::{Protocol, duration_metric, percent_of, tags_of_metric, without_tags};
+use protocol::{
+    Protocol, built_in_kind, duration_metric, percent_of, tags_of_metric, without_tags,
+};
 use results::summary_file::{Metrics, RequestFields, SummaryFile};
 use results::{Quantity, Topic, Unit, are_most};
 
-use super::{Basis, Role, Value};
+use super::{Basis, Role, TimeKind, Value};
 use crate::margin::{
     MEDIAN_FACTOR, MIN_SAMPLES, Margin, PERCENTILE_FACTOR, ROUGH_MEDIAN_FACTOR, SAMPLES_FOR_MEDIAN,
     SAMPLES_FOR_PERCENTILE,
 };
+use crate::percentiles::{Percentiles, counted_or_assumed, share_below};
 
 const HTTP_TIME: &str = "http_req_duration";
 const ITERATION_TIME: &str = "iteration_duration";
@@ -24,12 +27,10 @@ const COUNTERS_OF_TRENDS: [(&str, &str); 3] = [
     ("ws_session_duration", "ws_sessions"),
 ];
 
-/// With fewer samples, the median of a part must jump.
-const SAMPLES_FOR_PART: f64 = 20.0;
+/// A test with more Trends of its own has one for each of its parts.
+const MAX_MAIN_TRENDS: usize = 3;
 /// A threshold's percentile shows a change only if this many samples lie above it, as with a p(95) of 200.
 const SAMPLES_ABOVE_PERCENTILE: f64 = 10.0;
-/// Chance puts two medians of n samples up to about this × (p(95) − median) / √n apart, which is three standard errors.
-const CHANCE_OF_MEDIAN: f64 = 3.0;
 
 /// What a Trend says about the test.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -51,6 +52,9 @@ struct Trend<'a> {
     samples: f64,
     /// Whether it has too few samples to be more than a login.
     is_rare: bool,
+    /// Whether `--baseline-fail` applies to its main statistic even within the margin.
+    is_judged: bool,
+    percentiles: Percentiles,
 }
 
 pub fn time_values(run: &SummaryFile, basis: &Basis) -> Vec<Value> {
@@ -85,13 +89,27 @@ impl<'a> Trend<'a> {
         let runners = if run.is_start_only() { run.tminus.run.started.max(1) } else { 1 };
         let in_one_runner = |count: f64| (count / runners as f64).floor();
         let iterations = metrics.samples("iterations").map(in_one_runner);
+        let scope = scope(name, run, basis);
         let samples = metrics
             .samples(name)
             .or_else(|| counted_elsewhere(name, run).map(in_one_runner))
-            .or(iterations)
+            // Only some iterations may have a part.
+            .or(iterations.filter(|_| scope != Scope::Part))
             .unwrap_or(f64::INFINITY);
-        let is_rare = samples < MIN_SAMPLES.min(iterations.unwrap_or(0.0));
-        Self { name, metrics, scope: scope(name, run, basis), samples, is_rare }
+        let is_judged = if name == ITERATION_TIME {
+            !has_many_requests(run)
+        } else {
+            scope == Scope::Main
+        };
+        Self {
+            name,
+            metrics,
+            scope,
+            samples,
+            is_rare: samples < MIN_SAMPLES.min(iterations.unwrap_or(0.0)),
+            is_judged,
+            percentiles: Percentiles::from_trend(metrics, name),
+        }
     }
 
     /// Its main statistic, its median, the statistic of each threshold, and its p(99), which varies too much to count.
@@ -127,11 +145,14 @@ impl<'a> Trend<'a> {
             self.any_median(basis)?
         } else if self.scope == Scope::Main {
             self.counting(self.value(statistic)?, basis)
+        } else if self.scope == Scope::Part && is_whole_trend(self.name) && !has_pauses(self.name) {
+            // A script has a Trend of its own because it cares about that time.
+            self.of_threshold(self.value(statistic)?, basis)
         } else {
             self.value(statistic)?
         };
         Some(Value {
-            is_judged: self.scope != Scope::NoTime && is_whole_trend(self.name),
+            is_judged: self.is_judged,
             second_slowest: self.second_slowest(statistic),
             ..value
         })
@@ -146,17 +167,9 @@ impl<'a> Trend<'a> {
     fn any_median(&self, basis: &Basis) -> Option<Value> {
         let mut median = self.value("med")?;
         if self.scope == Scope::Part {
-            median.margin = margin_of_part(self.samples, basis);
+            median = median_of_part(median, basis);
         }
-        if self.scope != Scope::Main && has_pauses(self.name) {
-            median.average = self.metrics.value(self.name, "avg");
-            if let Some(margin) = &mut median.margin
-                && let Some(p95) = self.metrics.value(self.name, "p(95)")
-            {
-                let chance = CHANCE_OF_MEDIAN * (p95 - median.number) / self.samples.sqrt();
-                margin.distance = margin.distance.max(chance);
-            }
-        }
+        median.is_median_of_pauses = self.scope != Scope::Main && has_pauses(self.name);
         Some(self.counting(median, basis))
     }
 
@@ -165,17 +178,25 @@ impl<'a> Trend<'a> {
             return value;
         }
         let statistic = value.name.statistic.as_str();
+        let has_median = self.percentiles.median.is_some();
+        if self.scope == Scope::Part && has_median && share_below(statistic).is_some() {
+            return self.counting(as_part(value), basis);
+        }
         let samples_needed = match percent_of(statistic) {
             Some(percent) => 100.0 * SAMPLES_ABOVE_PERCENTILE / (100.0 - percent),
             None if statistic == "avg" => SAMPLES_FOR_PERCENTILE,
             // A minimum or a maximum is a single sample.
             None => return Value { margin: None, ..value },
         };
-        let has_median = self.metrics.value(self.name, "med").is_some();
-        let margin = if self.samples >= samples_needed {
-            Some(Margin::PART)
+        let samples = if self.scope == Scope::Part {
+            counted_or_assumed(self.samples)
         } else {
-            (!has_median && self.samples >= MIN_SAMPLES).then_some(Margin::JUMP)
+            self.samples
+        };
+        let margin = if samples >= samples_needed {
+            Some(Margin::LIMITED)
+        } else {
+            (!has_median && samples >= MIN_SAMPLES).then_some(Margin::JUMP)
         };
         self.counting(Value { margin, ..value }, basis)
     }
@@ -209,7 +230,17 @@ impl<'a> Trend<'a> {
         };
         let number = self.metrics.value(self.name, statistic)?;
         let value = Value::new(self.name, statistic, quantity, number);
-        Some(Value { samples: self.samples, margin, ..value })
+        let time_kind = match self.scope {
+            Scope::Main | Scope::Iterations => TimeKind::Main,
+            Scope::Part | Scope::NoTime => TimeKind::Other,
+        };
+        Some(Value {
+            samples: self.samples,
+            margin,
+            time_kind,
+            percentiles: self.percentiles,
+            ..value
+        })
     }
 
     /// k6 interpolates the p(95) of up to 20 samples between the two slowest, so the p(95) and the maximum give the
@@ -233,6 +264,12 @@ fn scope(trend: &str, run: &SummaryFile, basis: &Basis) -> Scope {
     let is_main = if has_pauses(trend) {
         let mut times = run.metrics.trends().filter(|other| is_time(other));
         times.all(|other| has_pauses(other) || !is_whole_trend(other))
+    } else if is_own(trend) {
+        let own_times = run
+            .metrics
+            .trends()
+            .filter(|other| is_own(other) && is_time(other));
+        !has_many_requests(run) && own_times.take(MAX_MAIN_TRENDS + 1).count() <= MAX_MAIN_TRENDS
     } else {
         Protocol::from_duration_metric(trend).is_some() || !has_many_requests(run)
     };
@@ -249,6 +286,11 @@ fn scope(trend: &str, run: &SummaryFile, basis: &Basis) -> Scope {
 fn has_many_requests(run: &SummaryFile) -> bool {
     let http_requests = run.metrics.samples("http_reqs").unwrap_or(0.0);
     http_requests >= SAMPLES_FOR_MEDIAN || run.metrics.has_samples("grpc_req_duration")
+}
+
+/// Whether the script has created it. k6's browser names its own Trends after itself.
+fn is_own(trend: &str) -> bool {
+    is_whole_trend(trend) && built_in_kind(trend).is_none() && !trend.starts_with("browser_")
 }
 
 fn has_pauses(trend: &str) -> bool {
@@ -271,12 +313,19 @@ fn counted_elsewhere(trend: &str, run: &SummaryFile) -> Option<f64> {
     scenario.row.load.planned
 }
 
-fn margin_of_part(samples: f64, basis: &Basis) -> Option<Margin> {
-    if samples >= SAMPLES_FOR_PART && !basis.is_of_stress_tests() {
-        Some(Margin::PART)
+fn median_of_part(median: Value, basis: &Basis) -> Value {
+    if basis.is_of_stress_tests() {
+        Value {
+            margin: (median.samples >= MIN_SAMPLES).then_some(Margin::JUMP),
+            ..median
+        }
     } else {
-        (samples >= MIN_SAMPLES).then_some(Margin::JUMP)
+        as_part(median)
     }
+}
+
+fn as_part(time: Value) -> Value {
+    Value { time_kind: TimeKind::Part, margin: Some(Margin::MIN_OF_PART), ..time }
 }
 
 /// A quick or rare request hides in the totals.
@@ -302,20 +351,21 @@ pub(super) fn request_times(
     basis: &Basis,
 ) -> Vec<Value> {
     let samples = requests.requests as f64;
-    let for_tail = (samples >= SAMPLES_FOR_PERCENTILE).then_some(Margin::JUMP);
-    let mut values = Vec::new();
-    for (statistic, time, role, margin) in [
-        ("med", requests.latency.med, Role::Time, margin_of_part(samples, basis)),
-        ("p(95)", requests.latency.p95, Role::Shown, for_tail),
-    ] {
-        let Some(time) = time else {
-            continue;
-        };
-        let metric = format!("{metric}{{name:{name}}}");
-        let mut value = Value::new(&metric, statistic, Quantity::Time, time).about(topic);
+    let metric = format!("{metric}{{name:{name}}}");
+    let time = |statistic: &str, number: Option<f64>| {
+        let mut value = Value::new(&metric, statistic, Quantity::Time, number?).about(topic);
         value.name.request = Some(clean_text(name));
         let is_time_of_failures = are_most(requests.failed as f64 / samples);
-        values.push(Value { role, samples, margin, is_time_of_failures, ..value });
-    }
-    values
+        Some(Value {
+            samples,
+            is_time_of_failures,
+            percentiles: (&requests.latency).into(),
+            ..value
+        })
+    };
+    let median = time("med", requests.latency.med)
+        .map(|median| Value { role: Role::Time, ..median_of_part(median, basis) });
+    let for_tail = (samples >= SAMPLES_FOR_PERCENTILE).then_some(Margin::JUMP);
+    let tail = time("p(95)", requests.latency.p95).map(|tail| Value { margin: for_tail, ..tail });
+    median.into_iter().chain(tail).collect()
 }

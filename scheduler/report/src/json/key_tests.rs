@@ -89,7 +89,7 @@ fn other_kinds_of_metrics() -> Value {
 
 /// What only some runs, a search or a command have. Writing it again adds each key that is always written.
 fn optional_parts() -> Value {
-    let latency = json!({"med": 1, "p(90)": 1, "p(95)": 1, "p(99)": 1, "max": 1});
+    let latency = json!({"avg": 1, "med": 1, "p(90)": 1, "p(95)": 1, "p(99)": 1, "max": 1});
     let mut requests = latency.clone();
     requests["script"] = "a".into();
     requests["partial"] = true.into();
@@ -104,7 +104,7 @@ fn optional_parts() -> Value {
     let step = json!({"byRequest": {"a": {}}});
     let script = json!({"metrics": run()["metrics"], "overTime": [{}]});
     to_json(&fixtures::file(json!({"tminus": {
-        "version": protocol::VERSION, "wanted": 1, "oldResult": true, "units": {"a": "time"}, "steps": [step], "coarserSteps": [step],
+        "version": protocol::VERSION, "wanted": 1, "oldResult": true, "acceptedChange": 0.1, "units": {"a": "time"}, "steps": [step], "coarserSteps": [step],
         "load": {"planned": 1, "made": 1}, "scenarios": [scenario], "scenarioTags": [requests], "groups": [group],
         "byRequest": {"a": requests}, "clusters": [{}], "scripts": [script],
         "stop": {"threshold": "a", "missedFrom": 1, "at": 2},

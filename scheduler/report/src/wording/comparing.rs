@@ -37,6 +37,10 @@ pub fn comparison_warning(finding: &ComparisonFinding) -> Option<String> {
 fn finding_text(finding: &ComparisonFinding) -> String {
     match finding {
         ComparisonFinding::Regression(difference) => regression_text(difference),
+        ComparisonFinding::Accepted { failures, .. } => {
+            let text = failures.first().map(finding_text).unwrap_or_default();
+            format!("{}, which --accept makes the new normal", with_more_values(text, failures.len().saturating_sub(1)))
+        }
         ComparisonFinding::PossibleRegression(difference) => {
             let runs = counted(difference.before.all.len(), "earlier run");
             format!("{} (only {runs})", regression_text(difference))
@@ -239,14 +243,27 @@ fn regression_text(difference: &Difference) -> String {
     format!("{} is worse than before: {}", value_name(difference), change_text(difference))
 }
 
-/// `p(95) of http_req_duration is worse than before: +40% (and 2 more values)`. None if nothing failed.
+/// `p(95) of http_req_duration is worse than before: +40%, and med of pay rose by 60% (and 2 more values)`. None if nothing
+/// failed.
 ///
-/// `failed`: the largest change first.
-pub fn failed_gate_text(failed: &[&Difference]) -> Option<String> {
-    let (largest, others) = failed.split_first()?;
-    let mut text = regression_text(largest);
-    if !others.is_empty() {
-        text += &format!(" (and {})", counted(others.len(), "more value"));
+/// `rows`: the largest change first.
+pub fn failed_gate_text(rows: &[Difference]) -> Option<String> {
+    let mut failed: Vec<_> = rows.iter().filter(|row| row.fails).collect();
+    let total = failed.iter().find(|row| !row.is_part).copied();
+    let part = rows.iter().find(|row| row.is_leading_part);
+    let mut text = regression_text(total.or(part)?);
+    if let (Some(_total), Some(part)) = (total, part) {
+        let percent = (100.0 * part.change).round();
+        text += &format!(", and {} rose by {}%", value_name(part), percent);
     }
-    Some(text)
+    failed.retain(|row| !row.is_leading_part);
+    Some(with_more_values(text, failed.len() - usize::from(total.is_some())))
+}
+
+fn with_more_values(text: String, more: usize) -> String {
+    if more == 0 {
+        text
+    } else {
+        format!("{text} (and {})", counted(more, "more value"))
+    }
 }

@@ -31,6 +31,8 @@ pub struct Context<'a> {
     pub compare: Option<Compare<'a>>,
     /// How much worse a number may be than in earlier runs, as a share of the earlier value (`--baseline-fail`).
     pub allowed_change: Option<f64>,
+    /// `--accept`
+    pub accepts_regression: bool,
     /// The pipeline that started tminus. The result names its commit and its address.
     pub pipeline: Pipeline,
     /// Whether the runners share the script's load (`--split`).

@@ -15,6 +15,11 @@ pub enum ComparisonFinding {
     /// A number is worse than `--baseline-fail` allows, but the earlier runs vary as much, or one slow sample is the
     /// cause.
     WithinNoise(Difference),
+    /// `--accept` has excused these findings, each of which would fail the gate.
+    Accepted {
+        failures: Vec<Self>,
+        allowed_change: f64,
+    },
     /// A value got worse, and `--baseline-fail`, if given, lets it pass.
     Loss {
         largest: Difference,
@@ -144,7 +149,8 @@ impl ComparisonFinding {
             Self::Regression(_) | Self::NotEvaluated(_) => {
                 return Severity::Failure(ExitReason::ThresholdFailed);
             }
-            Self::PossibleRegression(_)
+            Self::Accepted { .. }
+            | Self::PossibleRegression(_)
             | Self::WithinNoise(_)
             | Self::Loss { .. }
             | Self::Outage(_)

@@ -46,13 +46,19 @@ pub struct Difference {
     pub topic: Topic,
     #[serde(skip)]
     pub quantity: Quantity,
-    /// Whether `--baseline-fail` applies to it.
+    /// Whether `--baseline-fail` applies to it even within its margin.
     #[serde(skip)]
     pub is_judged: bool,
     #[serde(skip)]
     pub is_about_failures: bool,
     #[serde(skip)]
     pub is_of_slowest_runner: bool,
+    /// Whether it is the time of a tag, a request or a group, or a script's own.
+    #[serde(skip)]
+    pub is_part: bool,
+    /// Whether it is the part that moved most, in a run that fails the gate.
+    #[serde(skip)]
+    pub is_leading_part: bool,
     /// Whether a single slow sample takes it over the limit of `--baseline-fail`.
     #[serde(skip)]
     pub rests_on_one_sample: bool,

@@ -152,6 +152,9 @@ impl EventFields {
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 pub struct LatencyFields {
+    /// Missing before 0.23, and if a runner has reported only a histogram.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub avg: Option<f64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub med: Option<f64>,
     #[serde(rename = "p(90)", skip_serializing_if = "Option::is_none")]

@@ -93,6 +93,9 @@ fn finding_text(search: &Search) -> String {
         if difference.is_within_noise {
             text += " (over --baseline-fail, but within the earlier searches' noise)";
         }
+        if search.accepted_change.is_some() {
+            text += ", which --accept makes the new normal";
+        }
         if search.has_short_history {
             let earlier = difference.before.all.len();
             text += &format!(
@@ -348,20 +351,10 @@ mod tests {
     /// A search whose whole load is 72,000 requests per second. Each trial has a percentage of that.
     fn search(trials: &[(f64, &TrialVerdict)], ending: Option<SearchEnding>) -> Search {
         let mut search = Search {
-            directory: Default::default(),
             test_name: "a test".to_owned(),
             runners: 6,
-            start_at: chrono::DateTime::UNIX_EPOCH,
-            unit: LoadUnit::RequestsPerSecond,
-            skipped: std::time::Duration::ZERO,
-            most_vus: None,
-            lacks_baseline: false,
-            has_short_history: false,
-            history_ruled_out: Vec::new(),
-            not_saved: None,
-            trials: Vec::new(),
             ending,
-            difference: None,
+            ..Search::new(chrono::DateTime::UNIX_EPOCH, std::time::Duration::ZERO)
         };
         for (percent, verdict) in trials {
             let part = LoadPart::near(percent / 100.0, 1e-4);

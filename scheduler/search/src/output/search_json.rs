@@ -36,6 +36,9 @@ pub fn summary_file(search: &Search) -> SummaryFile {
         exit_code: Some(search.exit_reason().exit_code()),
         verdict: answer_text(search),
         amber: search.verdict() == Verdict::Doubtful,
+        accepted_change: search
+            .accepted_change
+            .filter(|_| !search.verdict().has_failed()),
         change: search.difference.as_ref().map(Change::from_difference),
         baseline: to_json(&search.difference),
         limit: Some(limit_fields(search)),

@@ -41,7 +41,7 @@ pub fn differences_table(
             row.fails,
             row.meaning == Meaning::Worse,
             row.meaning == Meaning::Better,
-            row.is_excused(),
+            row.is_excused() || row.is_leading_part,
             is_main(row, all),
             is_news(row),
         ];
@@ -76,7 +76,7 @@ pub fn differences_table(
         let highest = text(row, row.before.highest);
         (lowest != highest).then(|| format!("{lowest} to {highest}"))
     });
-    table.column("before", Usual, |row| text(row, row.before.median));
+    table.column("before", Usual, |row| text(row, row.reference()));
     table.column("now", Essential, |row| text(row, row.now));
     table.column("change", Essential, |row| comparison_text(row));
     let mut caption = earlier_runs_text(earlier_runs).map(|runs| format!("before: {runs}"));
@@ -102,7 +102,7 @@ fn is_main(row: &Difference, all: &[Difference]) -> bool {
 }
 
 fn is_news(difference: &Difference) -> bool {
-    difference.is_excused() || difference.meaning != Meaning::Usual
+    difference.is_excused() || difference.is_leading_part || difference.meaning != Meaning::Usual
 }
 
 /// A request is not written as a submetric, because its name in tables is not the tag that a threshold would need.

@@ -4,7 +4,8 @@ use chrono::{DateTime, Utc};
 use program::units::{counted, duration_text, number_text, percent_text};
 use protocol::RunnerName;
 use results::{
-    Difference, Meaning, Measured, Quantity, Summary, Threshold, ThresholdVerdict, is_about_target,
+    Difference, MIN_DIVISOR, Meaning, Measured, Quantity, Summary, Threshold, ThresholdVerdict,
+    is_about_target,
 };
 
 /// k6's metric with the durations of the requests that did not fail.
@@ -110,18 +111,19 @@ pub fn compared_value_text(measured: &Measured, difference: &Difference, value: 
     }
 }
 
-/// How a number differs from the median of the earlier runs, such as `+12%`. If it is itself a share, such as the
+/// How a number differs from the earlier one that it is held against, such as `+12%`. If it is itself a share, such as the
 /// share of failed requests, the change is in percentage points: from 1% to 3% is `+2 points`.
 pub fn change_text(difference: &Difference) -> String {
-    if let Some(points) = difference.points {
-        let text = format!("{points:+.1} points");
+    let step = difference.now - difference.reference();
+    if difference.points.is_some() {
+        let text = format!("{:+.1} points", 100.0 * step);
         // `+2.0 points` becomes `+2 points`.
         return text.replace(".0 ", " ");
     }
-    if difference.now > 0.0 && difference.before.median == 0.0 {
+    if difference.now > 0.0 && difference.reference() == 0.0 {
         return "from none".to_owned();
     }
-    let percent = (100.0 * difference.change).round();
+    let percent = (100.0 * step / difference.reference().max(MIN_DIVISOR)).round();
     // A tiny decrease is rounded to -0.0, which equals 0.0, but would be shown as `-0%`.
     let shown_percent = if percent == 0.0 { 0.0 } else { percent };
     format!("{shown_percent:+.0}%")

@@ -7,8 +7,7 @@ use model::Status;
 use program::units::{counted, number_text};
 use protocol::exit;
 use results::{
-    ComparisonFinding, ExitReason, Finding, Measured, RunnerFinding, State, Summary, Threshold,
-    ThresholdVerdict,
+    ExitReason, Finding, Measured, RunnerFinding, State, Summary, Threshold, ThresholdVerdict,
 };
 
 use crate::wording::common::phrases::load_text;
@@ -226,16 +225,12 @@ fn passed_thresholds_text(summary: &Summary) -> Option<String> {
 /// all passed, for instance if a threshold failed for one runner but not for all together.
 fn failed_metric_text(summary: &Summary) -> Option<String> {
     let mut thresholds = Vec::new();
-    let mut regressions = Vec::new();
     let mut loads = Vec::new();
     let mut reasons = Vec::new();
     for finding in &summary.findings {
         match finding {
             Finding::Stopped(stop) => reasons.push(stop.to_string()),
             Finding::ThresholdFailed(threshold) => thresholds.push(threshold),
-            Finding::Comparison(ComparisonFinding::Regression(difference)) => {
-                regressions.push(difference)
-            }
             Finding::LoadTooSmall(part) => loads.push(part),
             _ => {}
         }
@@ -245,7 +240,7 @@ fn failed_metric_text(summary: &Summary) -> Option<String> {
         (Some(measured), [only]) => reasons.push(failed_threshold_text(measured, only)),
         (Some(measured), _) => reasons.push(failed_thresholds_text(measured, &thresholds)),
     }
-    reasons.extend(failed_gate_text(&regressions));
+    reasons.extend(failed_gate_text(&summary.differences));
     if let Some(part) = loads.first()
         && let Some(required_share) = part.iterations.required_share
     {

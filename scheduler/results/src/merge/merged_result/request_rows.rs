@@ -32,6 +32,8 @@ pub struct RequestRow {
 /// All times are in ms.
 #[derive(Debug, Clone, Copy)]
 pub struct Latency {
+    /// None if only a histogram is known.
+    pub average: Option<f64>,
     pub median: f64,
     pub p90: f64,
     pub p95: f64,
@@ -40,8 +42,9 @@ pub struct Latency {
 }
 
 impl Latency {
-    fn new(percentile: impl Fn(f64) -> Option<f64>) -> Option<Self> {
+    fn new(average: Option<f64>, percentile: impl Fn(f64) -> Option<f64>) -> Option<Self> {
         Some(Self {
+            average,
             median: percentile(50.0)?,
             p90: percentile(90.0)?,
             p95: percentile(95.0)?,
@@ -57,8 +60,9 @@ impl Latency {
         if with_samples.is_empty() {
             return None;
         }
+        let average = trend_value(&with_samples, "avg").map(|average| average.value);
         if with_samples.iter().any(|trend| trend.samples.is_empty()) {
-            return Self::new(|percent| {
+            return Self::new(average, |percent| {
                 Some(trend_value(&with_samples, &format!("p({percent})"))?.value)
             });
         }
@@ -69,7 +73,7 @@ impl Latency {
             .copied()
             .collect();
         samples.sort_by(f64::total_cmp);
-        Self::new(|percent| Some(exact_percentile(samples.clone(), percent)))
+        Self::new(average, |percent| Some(exact_percentile(samples.clone(), percent)))
     }
 }
 
@@ -159,7 +163,7 @@ fn named_row(name: &str, totals: &Interval, runners: &[&RunnerResult]) -> Reques
     let latency = if count_samples(&durations) == totals.requests {
         Latency::from_trends(&durations)
     } else {
-        Latency::new(|percent| totals.percentile(percent))
+        Latency::new(None, |percent| totals.percentile(percent))
     };
     let attempts = Attempts { requests: totals.requests, failed: totals.failed };
     let is_partial = runners.iter().any(|runner| {

@@ -1,0 +1,49 @@
+//! `--accept`: a test that fails only the gate passes, and becomes the start of its history's baseline.
+
+use crate::differences::comparison_finding::{ComparisonFinding, GateObstacle};
+use crate::findings::finding::Finding;
+use crate::summary::Summary;
+
+/// Does nothing unless the gate is the only reason why the test fails. Call this after all other excuses.
+pub(crate) fn accept_regressions(summary: &mut Summary, allowed_change: f64) {
+    let failures = summary
+        .findings
+        .iter()
+        .filter(|finding| finding.is_failure());
+    let acceptable: Option<Vec<_>> = failures.map(as_acceptable).collect();
+    let Some(failures) = acceptable.filter(|failures| !failures.is_empty()) else {
+        return;
+    };
+    summary.findings.retain(|finding| !finding.is_failure());
+    summary
+        .findings
+        .push(Finding::Comparison(ComparisonFinding::Accepted { failures, allowed_change }));
+    for row in &mut summary.differences {
+        row.fails = false;
+    }
+}
+
+/// A script that no longer has a metric would fail the gate for good too. A run that lacks its own numbers is no baseline.
+fn as_acceptable(finding: &Finding) -> Option<ComparisonFinding> {
+    use ComparisonFinding::{NotEvaluated, Regression};
+    use GateObstacle::{LostMetrics, NoCommonStatistic};
+    match finding {
+        Finding::Comparison(
+            failure @ (Regression(_) | NotEvaluated(LostMetrics(_) | NoCommonStatistic(_))),
+        ) => Some(failure.clone()),
+        _ => None,
+    }
+}
+
+impl Summary {
+    /// What `--baseline-fail` allowed, if `--accept` has excused it, and nothing else has failed the test since.
+    pub(crate) fn accepted_change(&self) -> Option<f64> {
+        let allowed_change = self.findings.iter().find_map(|finding| match finding {
+            Finding::Comparison(ComparisonFinding::Accepted { allowed_change, .. }) => {
+                Some(*allowed_change)
+            }
+            _ => None,
+        });
+        allowed_change.filter(|_| !self.verdict().has_failed())
+    }
+}
