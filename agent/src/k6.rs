@@ -1,5 +1,6 @@
 //! Starts k6 paused, and waits for it to exit. In between, the agent talks to k6 through its REST API.
 
+mod added_stats;
 pub mod api;
 pub mod arguments;
 mod control;

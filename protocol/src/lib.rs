@@ -49,7 +49,9 @@ pub use measurements::{Check, Kind, Metric, RunnerResult, checks, keep_worst_che
 pub use names::{RunnerName, StageName};
 pub use report::clean;
 pub use report::clock_steps::ClockSteps;
-pub use report::exported_metric::{Emptiness, ExportedMetric, is_same_statistic};
+pub use report::exported_metric::{
+    COMPARED_STATS, Emptiness, ExportedMetric, MAX_STATISTICS, is_same_statistic,
+};
 pub use report::k6_counters::{Work, WorkOverTime};
 pub use report::k6_totals::{FailureThreshold, MissingTotals, RunnerTotals, TotalCounts};
 pub use report::load_details::{ExportedThreshold, LoadDetails, MAX_EXPORTED_METRICS};

@@ -29,6 +29,9 @@ pub struct StageSettings {
     /// Measure nothing. Set by `tminus --start-only`
     #[arg(long, hide = true)]
     pub start_only: bool,
+    /// Make k6 export the statistics of Trends that a comparison needs. Set by `tminus --start-only --history`
+    #[arg(long, hide = true)]
+    pub adds_trend_stats: bool,
     /// Total number of runners [default: as set by tminus]
     #[arg(value_name = "N", long, value_parser = clap::value_parser!(u32).range(1..))]
     pub runners: Option<u32>,
@@ -142,6 +145,9 @@ impl StageSettings {
         if self.start_only {
             variables.push((START_ONLY_VARIABLE, "true".to_owned()));
         }
+        if self.adds_trend_stats {
+            variables.push(("TMINUS_ADDS_TREND_STATS", "true".to_owned()));
+        }
         if let Some(runners) = self.runners {
             variables.push((RUNNERS_VARIABLE, runners.to_string()));
         }
@@ -198,6 +204,7 @@ impl StageSettings {
         Ok(Self {
             split: self.split || handed.split,
             start_only: self.start_only || handed.start_only,
+            adds_trend_stats: self.adds_trend_stats || handed.adds_trend_stats,
             runners: self.runners.or(handed.runners),
             first_index: self.first_index.or(handed.first_index),
             setup: self.setup.or(handed.setup),
@@ -300,6 +307,7 @@ mod tests {
         let settings = StageSettings {
             split: true,
             start_only: true,
+            adds_trend_stats: true,
             runners: Some(6),
             first_index: Some(2),
             setup: Some(Setup::Once),
@@ -326,6 +334,7 @@ mod tests {
         for (own, handed, expected) in [
             ("", "RUNNERS=2 SPLIT=true FROM_THE_FUTURE=1", Ok("RUNNERS=2 SPLIT=true")),
             ("SPLIT=true SETUP=k6", "RUNNERS=2", Ok("RUNNERS=2 SPLIT=true SETUP=k6")),
+            ("", "ADDS_TREND_STATS=true", Ok("ADDS_TREND_STATS=true")),
             ("SKIP_FIRST=60s", "SKIP_FIRST=1m", Ok("SKIP_FIRST=1m")),
             (
                 "THRESHOLD=a:max<1",

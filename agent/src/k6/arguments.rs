@@ -14,6 +14,7 @@ use protocol::measurements::USUAL_STATS;
 use protocol::{LoadPart, Setup};
 use serde_json::Value;
 
+use super::added_stats::trend_stats_flag;
 use super::own_parts::OwnParts;
 use super::script::script_facts::is_older_than;
 use super::script::script_thresholds::selections;
@@ -90,6 +91,8 @@ pub struct AddedArguments<'a> {
     pub has_no_summary: bool,
     /// Where k6 exports its summary, if not at the user's path.
     pub export: Option<&'a Path>,
+    /// Whether k6's summary gets the statistics that a comparison needs.
+    pub adds_trend_stats: bool,
     /// Such as `2.2.0`. Empty if it is unknown.
     pub k6_version: &'a str,
     pub parts: Option<&'a OwnParts>,
@@ -128,6 +131,9 @@ impl AddedArguments<'_> {
         if let Some(path) = self.export {
             // Not as a variable, because scripts take `__ENV.K6_SUMMARY_EXPORT` for the path of their own report.
             arguments.extend(["--summary-export".into(), path.into()]);
+        }
+        if self.adds_trend_stats {
+            arguments.extend(trend_stats_flag(self.k6, self.options));
         }
         let k6_runs_setup = self.setup == Setup::K6;
         if !k6_runs_setup {
@@ -330,6 +336,7 @@ mod tests {
                 has_no_thresholds: false,
                 has_no_summary: false,
                 export: None,
+                adds_trend_stats: false,
                 k6_version: "2.2.0",
                 parts: None,
             };

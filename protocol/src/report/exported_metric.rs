@@ -8,8 +8,11 @@ use serde::{Deserialize, Serialize};
 use super::clean::{clean_number, is_statistic_of_trend};
 use crate::{Kind, percent_of};
 
-/// k6 exports six statistics of a Trend by default.
-const MAX_STATISTICS: usize = 20;
+/// What a comparison needs of each Trend, besides the statistics of its thresholds. The last six are k6's defaults.
+pub const COMPARED_STATS: [&str; 8] =
+    ["count", "p(99)", "avg", "min", "med", "max", "p(90)", "p(95)"];
+/// A report has room for this many statistics of one metric.
+pub const MAX_STATISTICS: usize = 20;
 /// The most that a number and its punctuation take up in a report.
 const NUMBER_BYTES: usize = 28;
 
@@ -76,6 +79,17 @@ impl ExportedMetric {
             .map(|(statistic, value)| (statistic, clean_number(value)))
             .take(MAX_STATISTICS)
             .collect();
+    }
+
+    /// `judged`: the statistics of its thresholds.
+    pub(super) fn keep_compared_statistics(&mut self, judged: &[&str]) {
+        if self.kind() != Kind::Trend {
+            return;
+        }
+        self.statistics.retain(|statistic, _value| {
+            let mut needed = COMPARED_STATS.iter().chain(judged);
+            needed.any(|name| is_same_statistic(name, statistic))
+        });
     }
 
     pub(super) fn bytes(&self) -> usize {

@@ -6,10 +6,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::clean::{clean_count, clean_number, is_statistic_of_trend};
+use super::exported_metric::MAX_STATISTICS;
 use super::k6_counters::Work;
-
-/// k6 has six by default.
-const MAX_STATISTICS: usize = 20;
 
 /// What one k6 has counted by itself, including setup() and teardown().
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]

@@ -1,28 +1,30 @@
 //! What a runner's last report says besides its totals, with `--start-only`.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
 use super::clean::{
     clean_count, clean_map, clean_metric_name, clean_names, clean_number, clean_text,
 };
-use super::exported_metric::ExportedMetric;
+use super::exported_metric::{COMPARED_STATS, ExportedMetric};
 use crate::measurements::{Scenario, Scenarios};
 use crate::{Check, Condition, MAX_THRESHOLDS, built_in_kind};
 
 /// Enough for [`MAX_THRESHOLDS`] of 400 characters each.
 const MAX_THRESHOLD_BYTES: usize = 512 << 10;
-/// Compressed, these take up about a third of a Lease.
-const MAX_METRIC_BYTES: usize = 352 << 10;
+/// Compressed, these take up about half of a Lease.
+const MAX_METRIC_BYTES: usize = 456 << 10;
 const MAX_CHECK_BYTES: usize = 24 << 10;
 /// About what a threshold, a metric or a check takes up besides its texts and statistics.
 const OVERHEAD: usize = 48;
-/// A report has room for this many metrics, with k6's usual statistics and names of up to 80 bytes.
+/// A report has room for this many metrics, with [`MAX_NUMBERS`] and names of up to 80 bytes.
 pub const MAX_EXPORTED_METRICS: usize = MAX_THRESHOLDS + 100;
 /// The same for checks, with names of up to 70 bytes.
 const MAX_CHECKS: usize = 200;
+/// How many statistics all metrics together may have. Unlike names, numbers hardly compress.
+const MAX_NUMBERS: usize = MAX_EXPORTED_METRICS * COMPARED_STATS.len() + MAX_THRESHOLDS;
 /// The path of the sum of the checks that a report has no room for.
 const OTHER_CHECKS: &str = "::(other checks)";
 /// The plan of a script with more scenarios is unknown.
@@ -91,18 +93,24 @@ impl LoadDetails {
     /// the same.
     fn clean_metrics(&mut self) {
         clean_names(&mut self.metrics, clean_metric_name);
-        let judged: BTreeSet<_> = self
-            .thresholds
-            .iter()
-            .map(|threshold| &threshold.metric)
-            .collect();
+        let judged = statistics_by_metric(&self.thresholds);
         let mut all: Vec<_> = std::mem::take(&mut self.metrics).into_iter().collect();
         all.sort_by_key(|(name, _metric)| {
             let is_of_k6 = built_in_kind(name).is_some() && !name.contains('{');
-            (!is_of_k6, !judged.contains(name))
+            (!is_of_k6, !judged.contains_key(name.as_str()))
         });
+        let numbers: usize = all
+            .iter()
+            .take(MAX_EXPORTED_METRICS)
+            .map(|(_name, metric)| metric.statistics.len())
+            .sum();
         let mut bytes = 0;
         for (name, mut metric) in all {
+            if numbers > MAX_NUMBERS {
+                // k6 exports each statistic for all Trends, even if only one has a threshold on it.
+                metric
+                    .keep_compared_statistics(judged.get(name.as_str()).map_or(&[], Vec::as_slice));
+            }
             metric.clean();
             bytes += OVERHEAD + name.len() + metric.bytes();
             if bytes <= MAX_METRIC_BYTES && self.metrics.len() < MAX_EXPORTED_METRICS {
@@ -168,6 +176,17 @@ impl ExportedThreshold {
     }
 }
 
+fn statistics_by_metric(thresholds: &[ExportedThreshold]) -> BTreeMap<&str, Vec<&str>> {
+    let mut by_metric: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for threshold in thresholds {
+        if let Some(condition) = Condition::parse(&threshold.expression) {
+            let statistics = by_metric.entry(threshold.metric.as_str()).or_default();
+            statistics.push(condition.statistic);
+        }
+    }
+    by_metric
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -223,6 +242,35 @@ mod tests {
                 .len(),
             1100
         );
+    }
+
+    #[test]
+    fn each_of_the_most_thresholds_keeps_its_value_and_its_count() {
+        let percentiles: Vec<_> = (1..=9).map(|digit| format!("p(99.{digit})")).collect();
+        let mut names = COMPARED_STATS.map(str::to_owned).to_vec();
+        names.extend(percentiles.clone());
+        let mut values = (0..).map(|seed| f64::from(seed).sqrt());
+        let mut details = LoadDetails::default();
+        for number in 0..MAX_EXPORTED_METRICS {
+            let metric = format!("a{number:079}");
+            let statistics = names.iter().cloned().zip(&mut values).collect();
+            let trend = ExportedMetric { statistics, is_time: true };
+            details.metrics.insert(metric.clone(), trend);
+            if number < MAX_THRESHOLDS {
+                let expression = format!("{}<1", percentiles[number % 9]);
+                let threshold = ExportedThreshold { metric, expression, is_missed: false };
+                details.thresholds.push(threshold);
+            }
+        }
+        details.clean();
+        assert_eq!(details.omitted_metrics, 0);
+        for threshold in &details.thresholds {
+            let statistics = &details.metrics[&threshold.metric].statistics;
+            assert!(statistics.contains_key(threshold.expression.trim_end_matches("<1")));
+            assert!(statistics.contains_key("count"));
+        }
+        let sent = serde_json::to_string(&details).unwrap();
+        assert!(sent.len() < crate::store::LEASE_CAPACITY * 2 / 3, "{}", sent.len());
     }
 
     #[test]

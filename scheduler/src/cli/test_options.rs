@@ -21,6 +21,9 @@ const NEED_MEASUREMENTS: [&str; 7] = [
     "prometheus",
 ];
 
+/// With these options, a result is compared, now or later.
+const FOR_COMPARISON: [&str; 3] = ["history", "baseline", "results"];
+
 #[derive(Debug, Clone, Args)]
 pub struct TestOptions {
     #[command(flatten)]
@@ -66,6 +69,7 @@ impl TestOptions {
         StageSettings {
             load: self.part_of_load,
             start_only: self.stage.start_only,
+            adds_trend_stats: self.adds_trend_stats(),
             skip_first: self.result.skip_first,
             thresholds,
             ..StageSettings::default()
@@ -87,7 +91,13 @@ impl TestOptions {
         StageSettings {
             thresholds: self.settings().thresholds,
             start_only: self.stage.start_only,
+            adds_trend_stats: self.adds_trend_stats(),
             ..warm_up.clone()
         }
+    }
+
+    /// Further statistics also show in k6's own summary, so only a user who keeps or compares results gets them.
+    fn adds_trend_stats(&self) -> bool {
+        self.stage.start_only && FOR_COMPARISON.iter().any(|name| self.given.has(name))
     }
 }

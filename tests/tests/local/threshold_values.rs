@@ -145,11 +145,11 @@ const OWN_METRICS: &str = "import http from 'k6/http'; import { check, group } f
         group('cart', () => { check(__ITER, { 'order is paid': (number) => number > 0, 'is number': () => true }); });
     };";
 
-fn run_own_metrics(mode: Mode) -> (Local, String) {
+fn run_own_metrics(mode: Mode, options: &str) -> (Local, String) {
     let local = Local::default();
     fs::write(local.directory.path().join("a.js"), OWN_METRICS).unwrap();
     let log = local
-        .start(&[], &mode.with("a.js --runners 2 --results out"))
+        .start(&[], &mode.with(&format!("a.js --runners 2 {options}")))
         .ends_with(0);
     (local, log)
 }
@@ -167,7 +167,7 @@ fn has_row(log: &str, words: &str) -> bool {
 }
 
 fn the_scripts_own_metrics_and_its_failed_checks_are_shown(mode: Mode) {
-    let (local, log) = run_own_metrics(mode);
+    let (local, log) = run_own_metrics(mode, "--results out");
     for row in ["orders 10 ", "ship 777ms", "✗ cart › order is paid 80.00% 2 10"] {
         assert!(has_row(&log, row), "{row}: {log}");
     }
@@ -178,7 +178,7 @@ fn the_scripts_own_metrics_and_its_failed_checks_are_shown(mode: Mode) {
 
 #[test]
 fn with_start_only_a_row_has_the_range_of_the_runners_and_their_sum() {
-    let (_local, log) = run_own_metrics(Mode::StartOnly);
+    let (_local, log) = run_own_metrics(Mode::StartOnly, "");
     for row in [
         "THRESHOLDS each runner all runners",
         "✓ orders count>0 5 10",
@@ -194,4 +194,30 @@ fn with_start_only_a_row_has_the_range_of_the_runners_and_their_sum() {
         1,
         "{log}"
     );
+}
+
+#[test]
+fn with_start_only_a_result_that_is_kept_has_the_count_of_each_trend() {
+    let script = "export const options = {
+            iterations: 3, summaryTrendStats: ['max'], thresholds: { iteration_duration: ['p(75)<60000'] },
+        };
+        export default () => {};
+        export const handleSummary = (data) => ({ stdout: `columns: ${data.options.summaryTrendStats}.\n` });";
+    let added = "count,p(99),avg,min,med,p(90),p(95),p(75)";
+    for (options, columns) in [
+        ("", "max".to_owned()),
+        ("--results out", format!("max,{added}")),
+        ("--history all K6_SUMMARY_TREND_STATS=p(1),max", format!("p(1),max,{added}")),
+    ] {
+        let local = Local::default();
+        fs::write(local.directory.path().join("a.js"), script).unwrap();
+        let log = local
+            .start(&[], &format!("a.js --start-only {options}"))
+            .ends_with(0);
+        assert!(log.contains(&format!("columns: {columns}.")), "{options}: {log}");
+        let result: Value = serde_json::from_str(&read(&local, "out/summary.json")).unwrap();
+        let ranges = &result["tminus"]["runnerMetrics"]["iteration_duration"]["ranges"];
+        let count = columns.contains("count").then_some(3.0);
+        assert_eq!(ranges["count"]["lowest"].as_f64(), count, "{options}");
+    }
 }

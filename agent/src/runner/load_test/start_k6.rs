@@ -59,6 +59,7 @@ impl LoadTest {
             has_no_thresholds: changes.has_no_thresholds,
             has_no_summary: changes.has_no_summary || is_warm_up_without_totals,
             export: private_export.or(self.part_of_export()),
+            adds_trend_stats: options.settings.adds_trend_stats && self.export.is_ok(),
             k6_version: &self.script.k6_version,
             parts,
         };
