@@ -41,4 +41,4 @@ LIMIT=1 record failed 99 failing.js
 record start-only 0 counted.js --start-only
 
 # No later release reads the pages or the logs. The result of a trial is that of any run.
-find results history -name '*.json' ! -path '*/trial-*' -exec cp --parents -t "$recorded" {} +
+find results history \( -name '*.json' -o -name '*.build' \) ! -path '*/trial-*' -exec cp --parents -t "$recorded" {} +

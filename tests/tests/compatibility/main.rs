@@ -4,7 +4,7 @@
 mod manual_lines;
 #[path = "../both/manual_reader.rs"]
 mod manual_reader;
-mod other_format;
+mod mixed_programs;
 mod released_manual;
 mod result_names;
 

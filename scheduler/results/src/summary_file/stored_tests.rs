@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::{SummaryFile, to_json};
 
 /// Those with a result of each kind. The others have one measured run.
-const RELEASES: [&str; 3] = ["0.13.0", "0.18.0", "0.21.0"];
+const RELEASES: [&str; 4] = ["0.13.0", "0.18.0", "0.21.0", "0.22.0"];
 
 /// `or_default` drops a part that it cannot read, which would show here as a missing value.
 #[test]
@@ -74,7 +74,7 @@ fn json_files(directory: &Path) -> Vec<PathBuf> {
         let path = entry.unwrap().path();
         if path.is_dir() {
             files.extend(json_files(&path));
-        } else {
+        } else if path.extension() == Some("json".as_ref()) {
             files.push(path);
         }
     }
