@@ -21,27 +21,55 @@ pub struct BuildEnd<'a> {
     pub options: &'a ResultOptions,
 }
 
-pub(crate) fn keep_run(summary: SummaryFile, directory: &OutputDirectory) -> Result<(), String> {
-    History::save(summary, directory).map_err(|error| not_in_history_text(directory, &error))
+/// What one delivery has written to the history so far.
+#[derive(Default)]
+pub(crate) struct HistoryUpdate {
+    written: Vec<(OutputDirectory, String)>,
 }
 
-/// Call this after the build's runs have been saved. Returns the path of the updated `history.html`, if there is one.
-pub(crate) fn end_build(
-    build: BuildEnd,
-    verdict: Verdict,
-    last_line: String,
-) -> Result<Option<PathBuf>, String> {
-    let BuildEnd { subject, runs, options } = build;
-    // A `k6 run` in the user's command is only a part of that command's build.
-    let Some(directory) = options
-        .history_for_saving()
-        .filter(|_| !options.is_output_of_k6)
-    else {
-        return Ok(None);
-    };
-    let record = BuildRecord::new(subject, verdict, last_line, runs, options);
-    history_files::end_build(record, &directory, options)
-        .map_err(|error| not_in_history_text(&directory, &error))
+impl HistoryUpdate {
+    pub fn keep_run(
+        &mut self,
+        summary: SummaryFile,
+        directory: &OutputDirectory,
+    ) -> Result<(), String> {
+        let name = History::save(summary, directory)
+            .map_err(|error| not_in_history_text(directory, &error))?;
+        self.written
+            .extend(name.map(|name| (directory.clone(), name)));
+        Ok(())
+    }
+
+    /// Call this after the build's runs have been saved. Returns the path of the updated `history.html`, if there is one.
+    pub fn end_build(
+        &mut self,
+        build: &BuildEnd,
+        verdict: Verdict,
+        last_line: String,
+    ) -> Result<Option<PathBuf>, String> {
+        let BuildEnd { subject, runs, options } = build;
+        // A `k6 run` in the user's command is only a part of that command's build.
+        let Some(directory) = options
+            .history_for_saving()
+            .filter(|_| !options.is_output_of_k6)
+        else {
+            return Ok(None);
+        };
+        let record = BuildRecord::new(subject.clone(), verdict, last_line, runs.clone(), options);
+        let mut names = Vec::new();
+        let page = history_files::end_build(record, &directory, options, &mut names);
+        self.written
+            .extend(names.into_iter().map(|name| (directory.clone(), name)));
+        page.map_err(|error| not_in_history_text(&directory, &error))
+    }
+
+    /// Removes the files, whose verdict is no longer true. On a full disk, that also makes room for the true ones.
+    pub fn take_back(&mut self) {
+        for (directory, name) in self.written.drain(..) {
+            // The result has failed anyway.
+            let _ = directory.remove(name);
+        }
+    }
 }
 
 /// For a build that ends without a result. `subject`: what its results are called.
@@ -57,7 +85,9 @@ pub fn end_with_error(error: &Error, subject: String, options: &ResultOptions) {
     let last_line = format!("failed with exit code {}: {why}", verdict.exit_code());
     let build = BuildEnd { subject, runs: Vec::new(), options };
     // The build has failed anyway, perhaps because of this very directory.
-    let history = end_build(build, verdict, last_line).unwrap_or_default();
+    let history = HistoryUpdate::default()
+        .end_build(&build, verdict, last_line)
+        .unwrap_or_default();
     crate::print(Pages { report: None, history }.paths());
 }
 

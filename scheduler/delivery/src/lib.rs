@@ -14,6 +14,7 @@ use report::{Deliverable, Pages, Printed};
 use results::summary_file::to_json;
 use results::{OutputDirectory, ResultOptions};
 
+use builds::HistoryUpdate;
 use files::script_files::{has_script_files, show_script_summary};
 
 pub use builds::{BuildEnd, end_with_error};
@@ -81,32 +82,43 @@ pub fn deliver<Kind: Deliverable>(
         }
     }
     errors.extend(show_script_summaries(&delivery));
-    let mut is_saved = true;
-    let mut fail_once = |result: &mut Kind, why: Option<String>| match why {
-        Some(why) if is_saved => {
-            is_saved = false;
-            result.fail_as_not_saved(why)
+    let mut why = errors
+        .iter()
+        .find_map(|error| why_not_saved(error, delivery.needs_files));
+    let mut history = HistoryUpdate::default();
+    if why.is_none() {
+        why = update_history(&mut history, result, &delivery, &mut pages);
+    }
+    if let Some(why) = why {
+        result.fail_as_not_saved(why)?;
+        // Nothing that is left may say that it has passed.
+        history.take_back();
+        update_history(&mut history, result, &delivery, &mut pages);
+        if let Some(directory) = &delivery.directory {
+            pages.report = write_files(result, directory).ok();
         }
-        _ => Ok(()),
-    };
-    for error in &errors {
-        fail_once(result, why_not_saved(error, delivery.needs_files))?;
-    }
-    if let Some(history) = &delivery.history {
-        fail_once(result, builds::keep_run(result.json(), history).err())?;
-    }
-    if let Some(build) = delivery.build {
-        match builds::end_build(build, result.verdict(), result.last_line()) {
-            Ok(page) => pages.history = page,
-            Err(why) => fail_once(result, Some(why))?,
-        }
-    }
-    if !is_saved && let Some(directory) = &delivery.directory {
-        // The files that can be written must not say that it has passed.
-        pages.report = write_files(result, directory).ok();
     }
     print(result.log(&pages, delivery.output));
     Ok(())
+}
+
+/// Returns why that has failed, if it has. A build whose run cannot be saved may still get its row.
+fn update_history(
+    history: &mut HistoryUpdate,
+    result: &impl Deliverable,
+    delivery: &Delivery,
+    pages: &mut Pages,
+) -> Option<String> {
+    let kept = delivery
+        .history
+        .as_ref()
+        .map(|directory| history.keep_run(result.json(), directory));
+    let page = delivery
+        .build
+        .as_ref()
+        .map(|build| history.end_build(build, result.verdict(), result.last_line()));
+    pages.history = page.clone().and_then(Result::ok).flatten();
+    kept.and_then(Result::err).or(page.and_then(Result::err))
 }
 
 /// The sentence for the verdict if files could not be written. If the user has asked for none, that fails nothing, and

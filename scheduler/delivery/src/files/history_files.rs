@@ -16,18 +16,21 @@ use super::own_files;
 const CSV: &str = "history.csv";
 
 /// Records a build whose runs are saved, and writes the page and the CSV about all builds. Returns the page's path, or
-/// None if the history is still empty.
+/// None if the history is still empty. `written` gets the name of each file that has this build's verdict, even after an error.
 pub fn end_build(
     record: BuildRecord,
     directory: &OutputDirectory,
     options: &ResultOptions,
+    written: &mut Vec<String>,
 ) -> io::Result<Option<PathBuf>> {
     let mut unsaved = Some(record);
     loop {
         let mut known = count_builds(directory);
         let mut stored = StoredBuilds::load(directory, options)?;
         if let Some(record) = unsaved.take() {
-            known += usize::from(stored.add(record, directory)?);
+            let name = stored.add(record, directory)?;
+            known += usize::from(name.is_some());
+            written.extend(name);
         }
         if stored.runs.is_empty() && stored.records.is_empty() {
             return Ok(None);
@@ -35,7 +38,9 @@ pub fn end_build(
         keep_foreign_files(directory)?;
         directory.write(STYLES_FILE, STYLES.as_bytes())?;
         directory.write(HISTORY_PAGE, history_page::render(&stored).as_bytes())?;
+        written.push(HISTORY_PAGE.to_owned());
         directory.write(CSV, &history_csv::render(&stored)?)?;
+        written.push(CSV.to_owned());
         // Otherwise another build has ended meanwhile, and these files may have replaced those that had its row.
         if count_builds(directory) == known {
             return Ok(Some(directory.path().join(HISTORY_PAGE)));

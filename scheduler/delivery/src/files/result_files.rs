@@ -55,11 +55,12 @@ fn json_text(file: &SummaryFile) -> Result<String> {
     Ok(serde_json::to_string_pretty(&to_json(file))?)
 }
 
-/// Writes as many of these files as possible. Returns the last error.
+/// Writes as many of these files as possible, and leaves no earlier version of the others. Returns the last error.
 fn write_each(directory: &OutputDirectory, files: &[(&str, String)]) -> Result<()> {
     let mut written = Ok(());
     for (name, content) in files {
         if let Err(error) = write(directory, name, content) {
+            let _ = own_files::remove(directory, |path| path == *name);
             written = Err(error);
         }
     }
