@@ -33,7 +33,6 @@ use results::{
     Comparison, ComparisonFinding, Difference, EarlierRun, GateObstacle, Meaning, Quantity,
     main_latency,
 };
-use serde::Deserialize;
 
 use crate::ending::RunEnding;
 use crate::runs::baseline::{Baseline, Baselines};
@@ -41,7 +40,6 @@ use crate::runs::usable_runs::usable_runs;
 use crate::same_plan::other_vus;
 use classify::{Gate, classify, mark_leading_part};
 use compared_runs::ComparedRuns;
-use compared_value::ComparedValue;
 
 /// A comparison says little if the latency's noise is more than this share of the earlier runs' median latency.
 const MAX_NOISE: f64 = 0.5;
@@ -111,44 +109,19 @@ pub fn compare_and_list_runs(
     (Comparison { earlier_runs, differences, steps, conclusion, findings }, runs)
 }
 
-/// Whether two runs are within the allowed change of each other: neither fails the gate against the other, and no value
-/// that made one of them worse than its own earlier runs differs by more.
-pub(crate) fn are_within(one: &SummaryFile, other: &SummaryFile, allowed_change: f64) -> bool {
-    let mut stored = stored_rows(one);
-    stored.extend(stored_rows(other));
-    stored.retain(|row| row.meaning == Meaning::Worse);
-    let is_apart = |value: &ComparedValue| {
+/// Whether a run is no worse than another by more than the allowed change: it passes the gate, and no row that `is_watched`
+/// is over the limit either.
+pub(crate) fn is_within(
+    now: &SummaryFile,
+    before: &SummaryFile,
+    allowed_change: f64,
+    is_watched: impl Fn(&Difference) -> bool,
+) -> bool {
+    let values = ComparedRuns::new(now, &[before], &[], Some(allowed_change)).values();
+    !values.iter().any(|value| {
         let row = classify(value, Some(Gate { allowed_change, runs_needed: 1 }));
-        let was_worse = stored
-            .iter()
-            .any(|old| old.metric == row.metric && old.method == row.statistic);
-        row.fails || (was_worse && value.is_loss() && row.size() > allowed_change)
-    };
-    [(one, other), (other, one)]
-        .into_iter()
-        .all(|(now, before)| {
-            let values = ComparedRuns::new(now, &[before], &[], Some(allowed_change)).values();
-            !values.iter().any(is_apart)
-        })
-}
-
-/// What a result has kept of a row of its own comparison.
-#[derive(Deserialize)]
-pub(crate) struct StoredRow {
-    pub metric: String,
-    pub method: String,
-    pub meaning: Meaning,
-}
-
-pub(crate) fn stored_rows(run: &SummaryFile) -> Vec<StoredRow> {
-    let stored = &run.tminus.baseline;
-    // A search has a single row.
-    let rows = stored
-        .as_array()
-        .map_or(std::slice::from_ref(stored), Vec::as_slice);
-    rows.iter()
-        .filter_map(|row| StoredRow::deserialize(row).ok())
-        .collect()
+        row.fails || (is_watched(&row) && value.is_loss() && row.size() > allowed_change)
+    })
 }
 
 /// Oldest first.

@@ -3,35 +3,37 @@
 mod build_record;
 mod build_table;
 mod builds;
+mod capacity;
 mod changes;
 mod columns;
+mod judged_numbers;
 mod past_run;
 mod plans;
 mod shifts;
+mod stored_runs;
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 use std::{io, ptr};
 
 use program::warn_once;
 use protocol::WARM_UP;
 use protocol::clean::clean_text;
-use results::summary_file::{FoundRun, SummaryFile, to_json};
+use results::summary_file::{SummaryFile, to_json};
 use results::{Mismatch, OtherNames, OutputDirectory, ResultOptions};
 use tracing::warn;
 
 pub use build_record::{BUILD_EXTENSION, BuildRecord};
 pub use build_table::{BuildTable, TestHistory};
 pub use builds::{Build, StoredBuilds};
+pub use capacity::PlannedLoad;
 pub use changes::Change;
 pub use columns::{Cell, Column};
 pub use past_run::{PastRun, RunStatus, RunnerCount};
-pub use shifts::Shift;
+pub use shifts::{SHORTEST_LASTING_HISTORY, Shift};
+use stored_runs::{StoredRun, stored_runs};
 
-use crate::comparison::are_within;
 use crate::runs::baseline::{Baseline, Baselines, NewRun, left_out};
 use crate::runs::chosen_runs::{chosen_runs, is_in_suite};
-use crate::runs::run_files::read_collection;
 use crate::test_id::{TestId, identify};
 use results::ENOUGH_RUNS;
 
@@ -96,29 +98,18 @@ impl History {
         directory.create()?;
         let own = results.and_then(|results| results.path().canonicalize().ok());
         let mut history = Self::default();
-        for found in read_collection(&directory.path())? {
-            let is_own = found.path.is_dir() && found.path.canonicalize().ok() == own;
-            if !is_own {
-                history.sort_in(found);
+        for StoredRun { found, run } in stored_runs(&directory.path())? {
+            if found.path.is_dir() && found.path.canonicalize().ok() == own {
+                continue;
+            }
+            match run {
+                Some(run) if run.file.is_of_k6() => history.runs_of_k6.push(run),
+                Some(run) => history.runs.push(run),
+                None => history.skipped.push(Baseline::found(found)),
             }
         }
         history.runs.sort_by_key(|run| run.start_at);
         Ok(history)
-    }
-
-    fn sort_in(&mut self, FoundRun { path, file, .. }: FoundRun) {
-        let flaw = match file.map(Arc::unwrap_or_clone) {
-            Ok(file) if file.is_of_k6() && file.metrics.has_any_samples() => {
-                return self.runs_of_k6.push(PastRun::from_k6_file(file));
-            }
-            Ok(file) => match PastRun::read(file) {
-                Some(run) => return self.runs.push(run),
-                None => "it has no metrics".to_owned(),
-            },
-            Err(flaw) => flaw,
-        };
-        self.skipped
-            .push(Baseline::found(FoundRun::new(path, Err(flaw))));
     }
 
     /// The runs to compare a new run with: those from `--baseline`, or else the latest suitable ones in the history.
@@ -199,19 +190,19 @@ impl History {
         Baselines { ruled_out, ..latest_runs(poor, &test, now).into() }
     }
 
-    /// Saves a `summary.json`, unless the test never started and so measured nothing.
-    pub fn save(summary: SummaryFile, directory: &OutputDirectory) -> io::Result<()> {
+    /// Saves a `summary.json`, and returns the file's name. None if the test never started, and so measured nothing.
+    pub fn save(summary: SummaryFile, directory: &OutputDirectory) -> io::Result<Option<String>> {
         let json = serde_json::to_vec_pretty(&to_json(&summary))?;
         let Some(run) = PastRun::read(summary.for_comparison()) else {
-            // The test never started.
-            return Ok(());
+            return Ok(None);
         };
         // The file name, such as `2026-12-21T06-53-27.189Z-4f2a-main.json`, contains a random number, because tests
         // that share the directory may start at the same time.
         let time = run.start_at.format("%Y-%m-%dT%H-%M-%S%.3fZ");
         let number = rand::random::<u16>();
         let name = format!("{time}-{number:04x}-{}.json", run.stage);
-        directory.write(name, &json)
+        directory.write(&name, &json)?;
+        Ok(Some(name))
     }
 
     /// Gives each run the identity that it would have today.
@@ -241,10 +232,8 @@ fn cut_at_accepted<'a>(runs: &mut Vec<&'a PastRun>) -> Vec<&'a PastRun> {
     let red = older
         .take_while(|run| run.has_failed())
         .take(RUNS_IN_BASELINE);
-    red.filter(|run| {
-        run.has_failed_only_gate() && are_within(&run.file, &runs[position].file, allowed_change)
-    })
-    .collect()
+    red.filter(|run| run.has_failed_only_gate() && run.is_like(runs[position], allowed_change))
+        .collect()
 }
 
 /// The ten runs that say what is usual, and those of the last ten that were short of CPU. `runs`: newest first.

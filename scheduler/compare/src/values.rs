@@ -3,7 +3,7 @@
 //! In: a `summary.json` of any mode, and the [`Basis`] that it shares with the runs beside it. Out: its [`Value`]s. What
 //! a run does not know is not in its list.
 
-mod basis;
+pub(crate) mod basis;
 pub(crate) mod failure_values;
 pub(crate) mod limit_values;
 mod threshold_values;
@@ -131,7 +131,7 @@ impl Value {
     }
 
     #[must_use]
-    fn about(mut self, topic: Topic) -> Self {
+    pub(crate) fn about(mut self, topic: Topic) -> Self {
         self.name.topic = topic;
         self
     }

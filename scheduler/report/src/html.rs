@@ -54,7 +54,7 @@ pub fn render(document: &Document) -> String {
             section {
                 h2 { (TARGET_TITLE) }
                 ul { @for line in &target.lines { li { (line) } } }
-                @if !target.workloads.rows.is_empty() { (draw_rows(&target.workloads)) }
+                @if !target.workloads.rows.is_empty() { (scrolling(TARGET_TITLE, draw_rows(&target.workloads))) }
             }
         }
         @for part in other_parts { (draw_part(part)) }
@@ -130,22 +130,27 @@ fn draw_table(table: &Table) -> Markup {
         @if !table.rows.is_empty() {
             section {
                 h2 { (table.title) }
-                (draw_rows(table))
+                (scrolling(&table.title, draw_rows(table)))
                 @for sentence in table.sentences() { p { (sentence) } }
             }
         }
     }
 }
 
-/// Its columns scroll, while the names stay in view.
+/// It has a column for each step.
 fn draw_wide_table(table: &Table) -> Markup {
     html! {
-        section {
+        section.wide {
             h2 { (table.title) }
-            div.wide tabindex="0" { (draw_rows(table)) }
+            (scrolling(&table.title, draw_rows(table)))
             @for sentence in table.sentences() { p { (sentence) } }
         }
     }
+}
+
+/// Lets a table scroll if it does not fit, also by keyboard. Its headings and the names of its rows stay in view.
+pub fn scrolling(title: &str, table: Markup) -> Markup {
+    html! { div.scroll tabindex="0" role="region" aria-label=(title) { (table) } }
 }
 
 fn draw_rows(table: &Table) -> Markup {

@@ -28,7 +28,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
 
-pub use metric_fields::{MetricFields, Metrics};
+pub use metric_fields::{MetricFields, Metrics, SharedNames};
 pub use read_file::FoundRun;
 pub use run_fields::{
     ClusterFields, EventFields, GroupFields, IntervalFields, LatencyFields, NamedRequests,
@@ -213,7 +213,7 @@ impl SummaryFile {
     }
 
     /// Whether one of its values was worse than `--baseline-fail` allowed.
-    pub fn has_regression(&self) -> bool {
+    pub(super) fn has_regression(&self) -> bool {
         let fails = |difference: &Value| difference["fails"] == true;
         match &self.tminus.baseline {
             Value::Array(differences) => differences.iter().any(fails),

@@ -163,8 +163,7 @@ fn metrics(merged: &MergedResult, thresholds: &[&Threshold]) -> Metrics {
     for threshold in thresholds {
         let metric = metrics.entry(threshold.metric.clone()).or_default();
         // Several scripts may have the same threshold.
-        let has_failed = metric.thresholds.entry(threshold.expression.clone());
-        *has_failed.or_default() |= threshold.has_failed();
+        metric.add_threshold(threshold.expression.clone(), threshold.has_failed());
     }
     Metrics(metrics)
 }

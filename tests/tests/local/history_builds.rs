@@ -3,10 +3,12 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
+use std::process::Command;
 
-use tminus_tests::{Local, Mode, project, test_in_both_modes};
+use tminus_tests::{Local, Mode, Process, project, test_in_both_modes};
 
 test_in_both_modes!(each_build_has_a_row_with_its_own_verdict);
+test_in_both_modes!(nothing_says_passed_if_the_history_cannot_be_written);
 test_in_both_modes!(a_slow_scenario_is_named_with_the_build_in_which_it_began);
 
 /// The scenario `pay` takes `PAY` ms, whatever this machine does.
@@ -48,10 +50,10 @@ fn each_build_has_a_row_with_its_own_verdict(mode: Mode) {
     fs::write(local.directory.path().join("load.sh"), "k6 run shop.js && exit $CODE").unwrap();
     for (number, options, code, verdict) in [
         (1, "CODE=0 --warm-up 50%", 0, "passed"),
-        (2, "CODE=0 BROKEN=yes", 107, "failed"),
-        (3, "CODE=0 BROKEN=yes --warm-up 50%", 107, "failed"),
+        (2, "CODE=0 BROKEN=yes", 107, "never started"),
+        (3, "CODE=0 BROKEN=yes --warm-up 50%", 107, "never started"),
         (4, "CODE=3", 3, "failed"),
-        (5, "CODE=0 --min-runners 3", 64, "failed"),
+        (5, "CODE=0 --min-runners 3", 64, "never started"),
     ] {
         build(&local, number, &format!("{} -- sh load.sh", mode.with(options)), code);
         let page = page(&local);
@@ -78,7 +80,7 @@ fn a_slow_scenario_is_named_with_the_build_in_which_it_began(mode: Mode) {
     }
     build(&local, 7, &mode.with("shop.js BROKEN=yes"), 107);
     let page = page(&local);
-    assert!(page.contains(">last build failed"), "{page}");
+    assert!(page.contains(">last build never started"), "{page}");
     let since = page
         .split("<li>")
         .find(|item| item.contains("median of wait{scenario:pay} rose from 100ms to 200ms"));
@@ -92,6 +94,45 @@ fn a_slow_scenario_is_named_with_the_build_in_which_it_began(mode: Mode) {
         page.contains(">300ms</mark>") && !page.contains("scenario:browse} rose"),
         "{page}"
     );
+}
+
+/// No file may grow beyond 128 kB. The results fit into that, but the CSV of this history does not.
+fn nothing_says_passed_if_the_history_cannot_be_written(mode: Mode) {
+    let local = shop();
+    let directory = local.directory.path();
+    build(&local, 1, &mode.with("shop.js BROKEN=yes"), 107);
+    let mut files = fs::read_dir(directory.join("history"))
+        .unwrap()
+        .map(|file| file.unwrap().path());
+    let record = files
+        .find(|path| path.extension() == Some("build".as_ref()))
+        .unwrap();
+    for copy in 0..2000 {
+        fs::copy(&record, directory.join(format!("history/{copy}.build"))).unwrap();
+    }
+
+    let tminus =
+        local.command(&[], &mode.with("shop.js --runners 2 --history history --results results"));
+    let mut limited = Command::new("sh");
+    limited
+        .args(["-c", "trap '' XFSZ; ulimit -f 256; exec \"$@\"", "sh"])
+        .arg(tminus.get_program())
+        .args(tminus.get_args())
+        .envs(
+            tminus
+                .get_envs()
+                .filter_map(|(name, value)| Some((name, value?))),
+        )
+        .current_dir(directory);
+    Process::start(&mut limited).ends_with(78);
+    let summary = fs::read(directory.join("results/summary.json")).unwrap();
+    let summary: serde_json::Value = serde_json::from_slice(&summary).unwrap();
+    assert_eq!(summary["tminus"]["exitCode"], 78);
+    assert!(!page(&local).contains("verdict passed"), "{}", page(&local));
+
+    build(&local, 3, &mode.with("shop.js BROKEN=yes"), 107);
+    let rows = rows(&directory.join("history"));
+    assert!(rows.iter().all(|row| row["exit code"] != "0"), "{:?}", rows.last());
 }
 
 #[test]
@@ -108,15 +149,23 @@ fn the_recorded_histories_show_all_their_runs_and_no_zero_for_what_they_lack() {
         let local = shop();
         let history = local.directory.path().join("history");
         fs::create_dir(&history).unwrap();
-        let mut runs = 0;
+        let mut builds = 0;
         for file in fs::read_dir(&recorded).unwrap().flatten() {
+            let text = fs::read_to_string(file.path()).unwrap();
+            let name = file.file_name().into_string().unwrap();
+            // A warm-up, or a suite's second test, has no row of its own.
+            let is_first_test = name.ends_with("-main.json") && !text.contains(", test 2, ");
+            builds += usize::from(is_first_test || name.ends_with("-find-limit.json"));
             fs::copy(file.path(), history.join(file.file_name())).unwrap();
-            runs += usize::from(file.path().extension() == Some("json".as_ref()));
         }
         build(&local, 1, "shop.js BROKEN=yes", 107);
         let rows = rows(&history);
-        assert_eq!(rows.len(), runs + 1, "{recorded:?}");
-        assert_eq!(page(&local).matches("<td class=\"build\">").count(), runs + 1, "{recorded:?}");
+        assert_eq!(rows.len(), builds + 1, "{recorded:?}");
+        assert_eq!(
+            page(&local).matches("<td class=\"build\">").count(),
+            builds + 1,
+            "{recorded:?}"
+        );
         let times: Vec<_> = rows
             .iter()
             .flatten()

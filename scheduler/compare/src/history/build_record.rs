@@ -5,6 +5,7 @@ use std::path::Path;
 use std::{fs, io};
 
 use chrono::{DateTime, Utc};
+use protocol::exit;
 use results::{OutputDirectory, Pipeline, ResultOptions, RunId, Verdict};
 use serde::{Deserialize, Serialize};
 
@@ -32,6 +33,9 @@ pub struct BuildRecord {
     pub pipeline: Pipeline,
     /// Those of its runs that the history has, in their order.
     pub runs: Vec<RunId>,
+    /// Whether any of its runs may have got a start time. None before 0.23.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub has_started: Option<bool>,
 }
 
 impl BuildRecord {
@@ -52,14 +56,25 @@ impl BuildRecord {
             amber: verdict == Verdict::Doubtful,
             verdict: last_line,
             pipeline: Pipeline::from_environment(),
+            // A test whose process was killed has left no word of its start.
+            has_started: Some(!runs.is_empty() || verdict.exit_code() == exit::SIGKILLED),
             runs,
         }
     }
 
-    pub(super) fn save(&self, directory: &OutputDirectory) -> io::Result<()> {
+    pub(super) fn has_never_started(&self) -> bool {
+        let is_code_before_start =
+            self.runs.is_empty() && [exit::USAGE, exit::NO_PLAN].contains(&self.exit_code);
+        self.has_started
+            .map_or(is_code_before_start, |has_started| !has_started)
+    }
+
+    /// Returns the file's name.
+    pub(super) fn save(&self, directory: &OutputDirectory) -> io::Result<String> {
         let time = self.ended_at.format("%Y-%m-%dT%H-%M-%S%.3fZ");
         let name = format!("{time}-{:04x}.{BUILD_EXTENSION}", rand::random::<u16>());
-        directory.write(name, &serde_json::to_vec_pretty(self)?)
+        directory.write(&name, &serde_json::to_vec_pretty(self)?)?;
+        Ok(name)
     }
 
     /// Oldest first. The runs of a damaged record count as builds of their own.

@@ -7,6 +7,10 @@ use super::builds::Build;
 use super::changes::{Change, changes};
 use super::columns::{Column, columns};
 use super::plans::Plan;
+use crate::values::ValueName;
+
+/// `history.csv` has all.
+const BUILDS_ON_PAGE: usize = 60;
 
 pub struct BuildTable<'a> {
     /// Oldest first, and not empty. Elsewhere, a build is its position in here.
@@ -19,25 +23,27 @@ pub struct TestHistory<'a> {
     /// By build. It is not empty.
     pub runs: BTreeMap<usize, &'a PastRun>,
     pub columns: Vec<Column>,
-    /// Newest first. Empty for a warm-up, and unless [`BuildTable::with_changes`] was called.
+    /// Newest first. Empty for a warm-up, and unless the table is for the page.
     pub changes: Vec<Change>,
     plans: Vec<Plan<'a>>,
 }
 
 impl<'a> BuildTable<'a> {
-    pub fn new(builds: &'a [Build<'a>]) -> Self {
+    /// `shifted`: further values that get a column in each test that has them.
+    pub fn new(builds: &'a [Build<'a>], shifted: &BTreeSet<&ValueName>) -> Self {
         let mut tests: Vec<_> = runs_by_test(builds)
             .into_iter()
-            .map(TestHistory::new)
+            .map(|runs| TestHistory::new(runs, shifted))
             .collect();
         tests.sort_by_key(|test| test.last_run().is_warm_up());
         Self { builds, tests }
     }
 
-    /// Finds what has changed. Each value that a change names gets a column.
-    #[must_use]
-    pub fn with_changes(mut self) -> Self {
-        for test in self
+    /// The last builds, with what has changed in them. Each value that a change names gets a column.
+    pub fn for_page(all: &'a [Build<'a>]) -> Self {
+        let mut table =
+            Self::new(&all[all.len().saturating_sub(BUILDS_ON_PAGE)..], &BTreeSet::new());
+        for test in table
             .tests
             .iter_mut()
             .filter(|test| !test.last_run().is_warm_up())
@@ -46,7 +52,7 @@ impl<'a> BuildTable<'a> {
             let shifts = test.changes.iter().flat_map(|change| &change.shifts);
             test.columns = columns(&test.plans, &shifts.map(|shift| &shift.value.name).collect());
         }
-        self
+        table
     }
 
     pub fn last_build(&self) -> &'a Build<'a> {
@@ -55,19 +61,32 @@ impl<'a> BuildTable<'a> {
 }
 
 impl<'a> TestHistory<'a> {
-    fn new(runs: BTreeMap<usize, &'a PastRun>) -> Self {
-        let plans = Plan::for_all_runs(runs.iter().map(|(build, run)| (*build, &*run.file)));
-        Self {
-            columns: columns(&plans, &BTreeSet::new()),
-            changes: Vec::new(),
-            runs,
-            plans,
-        }
+    fn new(runs: BTreeMap<usize, &'a PastRun>, shifted: &BTreeSet<&ValueName>) -> Self {
+        let plans = Plan::for_all_runs(runs.iter().map(|(build, run)| (*build, *run)));
+        Self { columns: columns(&plans, shifted), changes: Vec::new(), runs, plans }
     }
 
     pub fn last_run(&self) -> &'a PastRun {
         let (_build, run) = self.runs.last_key_value().expect("a test has a run");
         run
+    }
+
+    /// Those that the page has, in its order: the values of thresholds come first.
+    pub fn columns_on_page(&self) -> Vec<&Column> {
+        let mut columns: Vec<_> = self
+            .columns
+            .iter()
+            .filter(|column| column.is_on_page())
+            .collect();
+        columns.sort_by_key(|column| !column.has_threshold);
+        columns
+    }
+
+    /// The same for the page's table, which has no warm-ups.
+    pub fn columns_in_table(&self) -> Vec<&Column> {
+        let mut columns = self.columns_on_page();
+        columns.retain(|column| column.is_in_table() && !self.last_run().is_warm_up());
+        columns
     }
 
     /// Whether its run in this build has another plan than the run before it.
@@ -159,7 +178,7 @@ mod tests {
                 records: Vec::new(),
             };
             let builds = &stored.by_owner()[0];
-            let test = &BuildTable::new(builds).with_changes().tests[0];
+            let test = &BuildTable::for_page(builds).tests[0];
             let mut texts = Vec::new();
             for Change { build, previous_build, has_lasted, shifts } in &test.changes {
                 let lasting = if *has_lasted { "lasting" } else { "recent" };

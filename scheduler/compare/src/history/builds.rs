@@ -20,7 +20,7 @@ pub struct StoredBuilds {
     pub records: Vec<BuildRecord>,
 }
 
-/// It has a record, or a single run, or both.
+/// It has a record, or runs, or both.
 pub struct Build<'a> {
     /// None before 0.22, and if `tminus` was killed.
     record: Option<&'a BuildRecord>,
@@ -34,14 +34,18 @@ impl StoredBuilds {
         Ok(Self { runs, records: BuildRecord::read_all(&directory.path())? })
     }
 
-    /// Saves the record of a build whose runs are saved, and returns whether it was news.
-    pub fn add(&mut self, record: BuildRecord, directory: &OutputDirectory) -> io::Result<bool> {
+    /// Saves the record of a build whose runs are saved, and returns its file's name. None if it was no news.
+    pub fn add(
+        &mut self,
+        record: BuildRecord,
+        directory: &OutputDirectory,
+    ) -> io::Result<Option<String>> {
         let Some(record) = self.as_news(record) else {
-            return Ok(false);
+            return Ok(None);
         };
-        record.save(directory)?;
+        let name = record.save(directory)?;
         self.records.push(record);
-        Ok(true)
+        Ok(Some(name))
     }
 
     /// None if its command only started a test, or only showed a result that an earlier command has recorded.
@@ -113,14 +117,43 @@ impl StoredBuilds {
             }
         }
         builds.reverse();
-        let single_runs = unlisted.into_values().flatten();
-        builds.extend(single_runs.map(|run| Build { record: None, runs: vec![run] }));
+        builds.extend(builds_without_records(unlisted.into_values().flatten()));
         builds.sort_by_key(Build::time);
         builds
     }
 }
 
+/// `runs`: oldest first.
+fn builds_without_records<'a>(runs: impl Iterator<Item = &'a PastRun>) -> Vec<Build<'a>> {
+    let mut by_owner: BTreeMap<_, Vec<Build>> = BTreeMap::new();
+    for run in runs {
+        let builds = by_owner
+            .entry((run.test.clone().into_owner(), run.pipeline().link().map(str::to_owned)))
+            .or_default();
+        match builds.last_mut() {
+            Some(build) if build.goes_on_with(run) => build.runs.push(run),
+            _ => builds.push(Build { record: None, runs: vec![run] }),
+        }
+    }
+    by_owner.into_values().flatten().collect()
+}
+
 impl<'a> Build<'a> {
+    /// Whether the next run of its Job or command is a later stage or a further test of this build.
+    fn goes_on_with(&self, next: &PastRun) -> bool {
+        let last = self.runs[self.runs.len() - 1];
+        let is_new_stage = self.runs.iter().all(|run| run.stage != next.stage);
+        let is_next_stage = last.is_warm_up() && last.exit_code == 0 && is_new_stage;
+        let is_next_test = next.test.number > last.test.number && !last.is_warm_up();
+        is_next_stage || is_next_test || next.test.is_sibling(&last.test)
+    }
+
+    /// Without a record, the first test that failed speaks for the build, or else the last run.
+    fn deciding_run(&self) -> &'a PastRun {
+        let failed = self.runs.iter().find(|run| run.exit_code != 0);
+        failed.unwrap_or(&self.runs[self.runs.len() - 1])
+    }
+
     /// The start of its first run, or else its end.
     pub fn time(&self) -> DateTime<Utc> {
         let start = self.runs.first().map(|run| run.start_at);
@@ -174,20 +207,20 @@ impl<'a> Build<'a> {
 
     pub fn exit_code(&self) -> u8 {
         self.record
-            .map_or_else(|| self.runs[0].exit_code, |record| record.exit_code)
+            .map_or_else(|| self.deciding_run().exit_code, |record| record.exit_code)
     }
 
     /// The last line of its log. Empty if an old result lacks it.
     pub fn last_line(&self) -> &'a str {
         match self.record {
             Some(record) => &record.verdict,
-            None => &self.runs[0].file.tminus.verdict,
+            None => &self.deciding_run().file.tminus.verdict,
         }
     }
 
     pub fn status(&self) -> RunStatus {
         let Some(record) = self.record else {
-            return self.runs[0].status();
+            return self.deciding_run().status();
         };
         match record.exit_code {
             0 if self
@@ -208,6 +241,10 @@ impl<'a> Build<'a> {
             }
             code => RunStatus::FailedWith(code),
         }
+    }
+
+    pub fn has_never_started(&self) -> bool {
+        self.record.is_some_and(BuildRecord::has_never_started)
     }
 
     /// Whether its verdict is about nothing but a warm-up.

@@ -49,13 +49,13 @@ fn shifts_of_plan(plan: &Plan) -> Vec<Shift> {
     let mut by_name: BTreeMap<ValueName, Vec<_>> = BTreeMap::new();
     for (build, run, values) in plan
         .values()
-        .filter(|(_build, run, _values)| run.has_finished())
+        .filter(|(_build, run, _values)| run.file.has_finished())
     {
         // These only repeat what other values say, or say how quickly everything failed.
         let is_telling = |value: &Value| {
             let is_repeated =
                 matches!(value.name.topic, Topic::Threshold | Topic::Answers | Topic::Outage);
-            !is_repeated && (value.role != Role::Time || !run.is_outage())
+            !is_repeated && (value.role != Role::Time || !run.file.is_outage())
         };
         for value in values.into_iter().filter(is_telling) {
             by_name

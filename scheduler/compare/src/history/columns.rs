@@ -1,16 +1,21 @@
 //! The values of a test that a history follows from build to build.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::mem;
 
 use protocol::clean::clean_text;
 use protocol::{Condition, Protocol, without_tags};
 use results::summary_file::SummaryFile;
 use results::{Meaning, Quantity, Topic, Unit, ValueUnit};
 
+use super::PastRun;
+use super::past_run::StoredRow;
 use super::plans::Plan;
-use crate::comparison::stored_rows;
 use crate::margin::{MIN_FACTOR, Margin};
 use crate::values::{Value, ValueName};
+
+/// Two numbers that differ by less than this share look the same on the page.
+const SAME_NUMBER: f64 = 1e-3;
 
 pub struct Column {
     pub name: ValueName,
@@ -19,80 +24,189 @@ pub struct Column {
     pub cells: BTreeMap<usize, Cell>,
     /// The thresholds of the last build that has a cell.
     pub thresholds: Vec<String>,
+    /// Whether any build has a threshold on it.
+    pub has_threshold: bool,
     kind: ColumnKind,
 }
 
+#[derive(Clone)]
 pub struct Cell {
     pub number: f64,
     /// The load at which the target gave way, if `number` is one that held.
     pub up_to: Option<f64>,
-    /// What the build's comparison made of it. None if there was none, and before 0.22.
+    /// Only if the build's comparison called it better or worse, which is stored since 0.22.
     pub meaning: Option<Meaning>,
     pub is_missed: bool,
     /// Those of its thresholds, except of one that is there only to show the value.
     pub limits: Vec<f64>,
 }
 
-/// In the order of the columns.
+/// In the order of the CSV's columns. Spreadsheets refer to these by position, so a new kind goes at the end.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum ColumnKind {
-    Capacity,
+    HighestLoad,
     HeldLoad,
     LightLoad,
     Failures,
     Rate,
     Time,
-    /// A change names it, so it should be in view.
-    Shifted,
     Threshold,
+    /// With its place among the figures of capacity.
+    Capacity(usize),
+    /// What a threshold saw, if that is not the value itself.
+    Judged,
+    FailedGate,
+    /// A change names it.
+    Shifted,
 }
 
-/// The main values and those with a threshold, and also those with the names in `shifted`.
+/// In the order of the CSV. `shifted`: further values that get a column.
 pub fn columns(plans: &[Plan], shifted: &BTreeSet<&ValueName>) -> Vec<Column> {
-    // A value that only some builds limit has its cell in the others too.
-    let mut kinds = BTreeMap::new();
-    for (_build, run, values) in plans.iter().flat_map(Plan::values) {
-        let main = MainValues::new(&values);
-        for value in &values {
-            let other_kind = shifted.contains(&value.name).then_some(ColumnKind::Shifted);
-            if let Some(kind) = main.kind(value).into_iter().chain(other_kind).min() {
-                let (known_kind, _unit) = kinds
-                    .entry(value.name.clone())
-                    .or_insert((kind, unit(value, run)));
-                *known_kind = kind.min(*known_kind);
-            }
-        }
-    }
-    let new_column = |(name, (kind, unit)): (ValueName, _)| {
-        (
-            name.clone(),
-            Column { name, unit, cells: BTreeMap::new(), thresholds: Vec::new(), kind },
-        )
-    };
-    let mut by_name: BTreeMap<_, _> = kinds.into_iter().map(new_column).collect();
+    let mut by_name = choose_columns(plans, shifted);
+    let mut judged: BTreeMap<ValueName, Vec<_>> = BTreeMap::new();
     // The last plan is the one that was used last.
     for (build, run, values) in plans.iter().flat_map(Plan::values) {
-        let meanings = stored_meanings(run);
         for value in values {
-            if let Some(column) = by_name.get_mut(&value.name) {
-                let key = (clean_text(&value.name.metric), clean_text(&value.name.statistic));
-                column
-                    .cells
-                    .insert(build, Cell::new(&value, meanings.get(&key).copied()));
-                column.thresholds = value
-                    .thresholds
-                    .into_keys()
-                    .filter(|text| limit(text).is_some())
-                    .collect();
+            let Some(column) = by_name.get_mut(&value.name) else {
+                continue;
+            };
+            column.cells.insert(build, Cell::new(&value, run));
+            column.has_threshold |= !value.thresholds.is_empty();
+            if let Some(number) = other_judged_number(&value, run) {
+                judged.entry(value.name).or_default().push((build, number));
             }
+            column.thresholds = value
+                .thresholds
+                .into_keys()
+                .filter(|text| limit(text).is_some())
+                .collect();
         }
     }
-    let mut columns: Vec<_> = by_name.into_values().collect();
+    let mut columns = capacity_columns(plans);
+    for (name, mut column) in by_name {
+        if let Some(numbers) = judged.get(&name) {
+            columns.push(column.split_off_thresholds(numbers));
+        }
+        columns.push(column);
+    }
     columns.sort_by_key(|column| column.kind);
     columns
 }
 
+/// They have no cells yet, because a value that only some builds limit has its cell in the others too.
+fn choose_columns(plans: &[Plan], shifted: &BTreeSet<&ValueName>) -> BTreeMap<ValueName, Column> {
+    let mut columns: BTreeMap<ValueName, Column> = BTreeMap::new();
+    for (_build, run, values) in plans.iter().flat_map(Plan::values) {
+        let main = MainValues::new(&values);
+        for value in &values {
+            let kind = main
+                .kind(value)
+                .or_else(|| {
+                    stored_row(value, run)
+                        .filter(|row| row.fails)
+                        .map(|_| ColumnKind::FailedGate)
+                })
+                .or_else(|| shifted.contains(&value.name).then_some(ColumnKind::Shifted));
+            match (kind, columns.get_mut(&value.name)) {
+                (None, _) => {}
+                (Some(kind), Some(column)) => column.kind = kind.min(column.kind),
+                (Some(kind), None) => {
+                    columns.insert(
+                        value.name.clone(),
+                        Column::new(value.name.clone(), unit(value, &run.file), kind),
+                    );
+                }
+            }
+        }
+    }
+    columns
+}
+
+fn capacity_columns(plans: &[Plan]) -> Vec<Column> {
+    let mut columns = BTreeMap::new();
+    for (build, run) in plans.iter().flat_map(|plan| &plan.runs) {
+        for (place, (name, unit, number)) in run.capacity.figures(&run.file).into_iter().enumerate()
+        {
+            if let Some(number) = number {
+                let value = Value::new(name, "", Quantity::Other, number).about(Topic::Capacity);
+                let cell = Cell::new(&value, run);
+                let column = columns
+                    .entry(place)
+                    .or_insert_with(|| Column::new(value.name, unit, ColumnKind::Capacity(place)));
+                column.cells.insert(*build, cell);
+            }
+        }
+    }
+    columns.into_values().collect()
+}
+
+/// None unless the value has a threshold, and that saw another number.
+fn other_judged_number(value: &Value, run: &PastRun) -> Option<f64> {
+    if value.thresholds.is_empty() {
+        return None;
+    }
+    let judged = run
+        .judged_numbers
+        .get(&run.file, &value.name.metric, &value.name.statistic)?;
+    ((judged - value.number).abs() > SAME_NUMBER * value.number.abs()).then_some(judged)
+}
+
+fn stored_row<'a>(value: &Value, run: &'a PastRun) -> Option<&'a StoredRow> {
+    let ValueName { metric, statistic, .. } = &value.name;
+    run.changed_rows.iter().find(|row| {
+        row.method == *statistic && (row.metric == *metric || row.metric == clean_text(metric))
+    })
+}
+
 impl Column {
+    fn new(name: ValueName, unit: ValueUnit, kind: ColumnKind) -> Self {
+        Self {
+            name,
+            unit,
+            cells: BTreeMap::new(),
+            thresholds: Vec::new(),
+            has_threshold: false,
+            kind,
+        }
+    }
+
+    /// Moves its thresholds to a column of their own. `judged`: the builds in which they saw another number, with that number.
+    fn split_off_thresholds(&mut self, judged: &[(usize, f64)]) -> Self {
+        let mut cells = self.cells.clone();
+        for (build, number) in judged {
+            cells.entry(*build).and_modify(|cell| cell.number = *number);
+        }
+        for cell in self.cells.values_mut() {
+            cell.is_missed = false;
+            cell.limits.clear();
+        }
+        Self {
+            cells,
+            thresholds: mem::take(&mut self.thresholds),
+            has_threshold: mem::take(&mut self.has_threshold),
+            ..Self::new(
+                ValueName { topic: Topic::Judged, ..self.name.clone() },
+                self.unit,
+                ColumnKind::Judged,
+            )
+        }
+    }
+
+    /// Whether it follows the main values and the thresholds of all tests in the CSV.
+    pub fn is_at_end_of_csv(&self) -> bool {
+        self.kind > ColumnKind::Threshold
+    }
+
+    /// False if only its threshold made it a column, and that has one of its own.
+    pub fn is_on_page(&self) -> bool {
+        self.has_threshold || self.kind != ColumnKind::Threshold
+    }
+
+    /// A median that has merely moved has only a chart.
+    pub fn is_in_table(&self) -> bool {
+        self.is_on_page() && !(self.kind == ColumnKind::Shifted && self.name.statistic == "med")
+    }
+
     /// The lowest and the highest number.
     pub fn range(&self) -> (f64, f64) {
         let numbers = || self.cells.values().map(|cell| cell.number);
@@ -111,8 +225,7 @@ impl Column {
             }
             _ => Margin::new(MIN_FACTOR).separates(lowest, highest),
         };
-        let has_moved =
-            |cell: &Cell| matches!(cell.meaning, Some(Meaning::Better | Meaning::Worse));
+        let has_moved = |cell: &Cell| cell.meaning.is_some();
         let misses: BTreeSet<_> = self.cells.values().map(|cell| cell.is_missed).collect();
         self.cells.len() == 1
             || !(is_apart || misses.len() > 1 || self.cells.values().any(has_moved))
@@ -120,11 +233,11 @@ impl Column {
 }
 
 impl Cell {
-    fn new(value: &Value, meaning: Option<Meaning>) -> Self {
+    fn new(value: &Value, run: &PastRun) -> Self {
         Self {
             number: value.number,
             up_to: value.up_to,
-            meaning,
+            meaning: stored_row(value, run).and_then(|row| row.meaning),
             is_missed: value.thresholds.values().any(|is_missed| *is_missed),
             limits: value
                 .thresholds
@@ -178,7 +291,7 @@ impl<'a> MainValues<'a> {
             && value.quantity.attempts().is_some()
             && !name.metric.contains('{');
         if name.topic == Topic::HighestLoad {
-            Some(ColumnKind::Capacity)
+            Some(ColumnKind::HighestLoad)
         } else if name.topic == Topic::HeldLoad {
             Some(ColumnKind::HeldLoad)
         } else if name.topic == Topic::LightLoad
@@ -215,11 +328,4 @@ fn unit(value: &Value, run: &SummaryFile) -> ValueUnit {
         _ if statistic == "rate" => ValueUnit::PerSecond,
         _ => ValueUnit::Plain,
     }
-}
-
-/// What a run's comparison said, by metric and statistic.
-fn stored_meanings(run: &SummaryFile) -> BTreeMap<(String, String), Meaning> {
-    let rows = stored_rows(run).into_iter();
-    rows.map(|row| ((row.metric, row.method), row.meaning))
-        .collect()
 }

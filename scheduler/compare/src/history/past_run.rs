@@ -6,14 +6,17 @@ use chrono::{DateTime, Utc};
 use model::is_named_as_warm_up;
 use protocol::{ExitMeaning, exit};
 use results::summary_file::outage::are_far_more;
-use results::summary_file::{RunFields, SummaryFile};
+use results::summary_file::{RunFields, SummaryFile, TminusFields};
 use results::{
-    COMPLETE_SHARE, CompletedIterations, EarlierRun, Mismatch, Pipeline, RunMetadata,
-    RunnerResource,
+    COMPLETE_SHARE, CompletedIterations, Difference, EarlierRun, Meaning, Mismatch, Pipeline,
+    RunMetadata, RunnerResource,
 };
 use serde::Deserialize;
 use serde_json::Value;
 
+use super::capacity::Capacity;
+use super::judged_numbers::JudgedNumbers;
+use crate::comparison::is_within;
 use crate::limits::{has_failed_at_limit, has_limit};
 use crate::same_plan::{is_same_plan, is_similar_or_unknown};
 use crate::test_id::{TestId, owner_name, subject_with_name, subject_with_scripts};
@@ -32,7 +35,13 @@ pub struct PastRun {
     pub exit_code: u8,
     /// None for a search, and for k6's own files.
     pub runners: Option<RunnerCount>,
-    /// The `summary.json`. Its largest fields are removed to save memory, because there may be thousands of runs.
+    pub(super) capacity: Capacity,
+    pub(super) judged_numbers: JudgedNumbers,
+    /// The rows of its own comparison that were worse or better.
+    pub(crate) changed_rows: Arc<[StoredRow]>,
+    /// The runs that it was compared with, oldest first.
+    pub compared_with: Arc<[EarlierRun]>,
+    /// Only what its values and its plan come from, because there may be thousands of runs.
     pub file: Arc<SummaryFile>,
 }
 
@@ -51,6 +60,19 @@ pub enum RunStatus {
     ThresholdFailed,
     /// It has any other exit code.
     FailedWith(u8),
+}
+
+/// What a result has kept of a row of its own comparison.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct StoredRow {
+    pub metric: String,
+    pub method: String,
+    /// None before 0.22.
+    pub meaning: Option<Meaning>,
+    pub fails: bool,
+    /// Only if it was worse than in the latest run alone: its number in that run.
+    pub latest: Option<f64>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -76,22 +98,63 @@ fn was_lost(row: &Value) -> bool {
     has_started && exit_code.is_none_or(|code| ExitMeaning::from_code(code).was_stopped())
 }
 
+fn changed_rows(stored: &Value) -> Vec<StoredRow> {
+    // A search has a single row.
+    let rows = stored
+        .as_array()
+        .map_or(std::slice::from_ref(stored), Vec::as_slice);
+    let rows = rows
+        .iter()
+        .filter_map(|row| StoredRow::deserialize(row).ok());
+    rows.filter(|row| row.fails || row.meaning.is_some_and(Meaning::is_gain_or_loss))
+        .collect()
+}
+
+/// Removes the large parts that no comparison reads.
+fn without_details(file: SummaryFile) -> SummaryFile {
+    let mut run = RunFields {
+        runners: Value::Null,
+        spread: Value::Null,
+        thresholds: Value::Null,
+        errors: Value::Null,
+        runner_metrics: None,
+        runner_thresholds: None,
+        figures: Default::default(),
+        groups: Vec::new(),
+        target: None,
+        ..file.tminus.run
+    };
+    // The metrics have their numbers. What is left only says that the run had them.
+    for kept in [&mut run.totals, &mut run.series, &mut run.plan]
+        .into_iter()
+        .flatten()
+    {
+        *kept = Value::Null;
+    }
+    if let Some(requests) = &mut run.requests {
+        requests.counts = Vec::new();
+    }
+    // With steps, the intervals show whether the target stayed down.
+    if run.steps.is_empty() {
+        run.over_time = Vec::new();
+    }
+    for script in &mut run.scripts {
+        script.over_time = Vec::new();
+    }
+    let tminus = TminusFields {
+        baseline: Value::Null,
+        baseline_runs: Value::Null,
+        baseline_steps: Value::Null,
+        trials: None,
+        run,
+        ..file.tminus
+    };
+    SummaryFile { root_group: Value::Null, metrics: file.metrics, tminus }
+}
+
 impl PastRun {
     /// `None` if this is not the `summary.json` of a test that started.
-    pub fn read(mut file: SummaryFile) -> Option<Self> {
-        let runners = RunnerCount::from_fields(&file.tminus.run);
-        // No comparison needs these.
-        file.root_group = Value::Null;
-        file.tminus.run.runners = Value::Null;
-        file.tminus.run.runner_metrics = None;
-        file.tminus.run.runner_thresholds = None;
-        if let Some(requests) = &mut file.tminus.run.requests {
-            requests.counts = Vec::new();
-        }
-        // With steps, the intervals show whether the target stayed down.
-        if file.tminus.run.steps.is_empty() {
-            file.tminus.run.over_time = Vec::new();
-        }
+    pub fn read(file: SummaryFile) -> Option<Self> {
         let subject = file.tminus.subject.as_deref()?;
         let test_name = match file.history_name() {
             Some(name) => subject_with_name(subject, name),
@@ -99,26 +162,29 @@ impl PastRun {
         };
         Some(Self {
             start_at: file.tminus.start_at?,
-            test: TestId::from_file(&file),
             test_name,
             stage: file.tminus.stage.clone()?,
             exit_code: file.tminus.exit_code?,
-            runners,
-            file: Arc::new(file),
+            ..Self::from_k6_file(file)
         })
     }
 
     /// One of k6's own summaries, which counts as an old run of the main stage.
-    pub(super) fn from_k6_file(mut file: SummaryFile) -> Self {
-        file.root_group = Value::Null;
+    pub(super) fn from_k6_file(file: SummaryFile) -> Self {
         Self {
             start_at: DateTime::UNIX_EPOCH,
             test_name: String::new(),
             test: TestId::from_file(&file),
             stage: protocol::MAIN.to_owned(),
             exit_code: file.tminus.exit_code.unwrap_or(0),
-            runners: None,
-            file: Arc::new(file),
+            runners: RunnerCount::from_fields(&file.tminus.run),
+            capacity: Capacity::new(&file),
+            judged_numbers: JudgedNumbers::new(&file),
+            changed_rows: changed_rows(&file.tminus.baseline).into(),
+            compared_with: Vec::deserialize(&file.tminus.baseline_runs)
+                .unwrap_or_default()
+                .into(),
+            file: Arc::new(without_details(file)),
         }
     }
 
@@ -145,11 +211,6 @@ impl PastRun {
         let is_replaced = self.file.history_name().is_some();
         let is_of_script = self.file.scripts().contains(own_name);
         (is_replaced && !is_of_script).then_some(own_name)
-    }
-
-    /// The runs that it was compared with. Empty if there were none.
-    pub fn compared_with(&self) -> Vec<EarlierRun> {
-        Vec::deserialize(&self.file.tminus.baseline_runs).unwrap_or_default()
     }
 
     /// The build that it ran in. Empty outside a known build server.
@@ -193,6 +254,20 @@ impl PastRun {
         let has_missed_threshold =
             metrics.any(|fields| fields.thresholds.values().any(|is_missed| *is_missed));
         self.status() == RunStatus::Regressed && (!has_missed_threshold || has_limit(&self.file))
+    }
+
+    /// Whether each is within the allowed change of the other, also in each value that made one of them worse than before.
+    pub(super) fn is_like(&self, other: &Self, allowed_change: f64) -> bool {
+        let was_worse = |row: &Difference| {
+            let mut stored = self.changed_rows.iter().chain(&*other.changed_rows);
+            stored.any(|old| {
+                old.meaning == Some(Meaning::Worse)
+                    && old.metric == row.metric
+                    && old.method == row.statistic
+            })
+        };
+        is_within(&self.file, &other.file, allowed_change, was_worse)
+            && is_within(&other.file, &self.file, allowed_change, was_worse)
     }
 
     /// Why this run would set the bar too low for a later one, even if it has passed. None if a gate can rely on it.
@@ -259,7 +334,7 @@ impl PastRun {
             }
         } else if self.exit_code != exit::THRESHOLDS {
             RunStatus::FailedWith(self.exit_code)
-        } else if self.file.has_regression() {
+        } else if self.changed_rows.iter().any(|row| row.fails) {
             RunStatus::Regressed
         } else if has_failed_at_limit(&self.file) {
             RunStatus::FailedAtLimit

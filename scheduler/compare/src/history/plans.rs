@@ -2,6 +2,7 @@
 
 use results::summary_file::{LimitFields, SummaryFile};
 
+use super::PastRun;
 use crate::limits::{StressTest, has_limit};
 use crate::margin::{MIN_FACTOR, Margin};
 use crate::same_plan::may_have_same_load;
@@ -12,17 +13,17 @@ const MAX_LOOK_BACK: usize = 10;
 
 /// The runs of one test that have one plan, oldest first. Each has the position of its build.
 pub struct Plan<'a> {
-    pub runs: Vec<(usize, &'a SummaryFile)>,
+    pub runs: Vec<(usize, &'a PastRun)>,
 }
 
 impl<'a> Plan<'a> {
     /// `runs`: oldest first.
-    pub fn for_all_runs(runs: impl Iterator<Item = (usize, &'a SummaryFile)>) -> Vec<Self> {
+    pub fn for_all_runs(runs: impl Iterator<Item = (usize, &'a PastRun)>) -> Vec<Self> {
         // The one that was used last is the last.
         let mut plans: Vec<Self> = Vec::new();
         for (build, run) in runs {
             let mut latest = (0..plans.len()).rev().take(MAX_LOOK_BACK);
-            let fitting = latest.find(|position| plans[*position].fits(run));
+            let fitting = latest.find(|position| plans[*position].fits(&run.file));
             let mut plan =
                 fitting.map_or(Self { runs: Vec::new() }, |position| plans.remove(position));
             plan.runs.push((build, run));
@@ -36,16 +37,21 @@ impl<'a> Plan<'a> {
         let latest = self.runs.iter().rev().take(MAX_LOOK_BACK);
         latest
             .chain(self.runs.first())
-            .all(|(_build, earlier)| have_same_plan(earlier, run))
+            .all(|(_build, earlier)| have_same_plan(&earlier.file, run))
     }
 
-    /// The values of each run, with its build and its file.
-    pub fn values(&self) -> impl Iterator<Item = (usize, &'a SummaryFile, Vec<Value>)> {
-        let newest_first: Vec<_> = self.runs.iter().rev().map(|(_build, run)| *run).collect();
+    /// The values of each run, with its build.
+    pub fn values(&self) -> impl Iterator<Item = (usize, &'a PastRun, Vec<Value>)> {
+        let newest_first: Vec<_> = self
+            .runs
+            .iter()
+            .rev()
+            .map(|(_build, run)| &*run.file)
+            .collect();
         let basis = Basis::new(&newest_first, lowest_limit(&newest_first));
         self.runs
             .iter()
-            .map(move |(build, run)| (*build, *run, values(run, &basis)))
+            .map(move |(build, run)| (*build, *run, values(&run.file, &basis)))
     }
 }
 

@@ -17,6 +17,8 @@ pub const LASTING_RUNS: usize = 3;
 /// The first run of a test may have met a cold target, so it is not enough to say what was usual.
 const MIN_RUNS_BEFORE: usize = 2;
 const MAX_RUNS_BEFORE: usize = 10;
+/// How many runs it takes to show a lasting shift.
+pub const SHORTEST_LASTING_HISTORY: usize = MIN_RUNS_BEFORE + LASTING_RUNS;
 
 #[derive(Debug, Clone)]
 pub struct Shift {
@@ -26,9 +28,9 @@ pub struct Shift {
     pub build: usize,
     /// That of the last run before it.
     pub previous_build: usize,
-    /// The median of the last runs before it.
+    /// The median of the last runs before it. If the value has crept up to it, that of the first.
     pub before: f64,
-    /// The median of its first runs.
+    /// The median of its first runs. If the value has crept on since, the latest number.
     pub after: f64,
     pub is_loss: bool,
     /// False if the latest runs show it, but are too few.
@@ -77,14 +79,16 @@ fn shifts_of_value(
     runs: &Series,
     parts_in: &mut impl FnMut(usize, usize) -> AllParts,
 ) -> Vec<Shift> {
-    let mut shifts = Vec::new();
+    let mut shifts: Vec<Shift> = Vec::new();
     let mut level_start = 0;
     let mut position = MIN_RUNS_BEFORE;
+    let mut is_creeping = false;
     while position < runs.len() {
         let level = runs[level_start..position]
             .iter()
             .map(|(_build, value)| value);
-        let before: Vec<_> = level.clone().take(MAX_RUNS_BEFORE).collect();
+        let so_far = &runs[level_start..runs.len().min(position + LASTING_RUNS)];
+        let before: Vec<_> = level.clone().take(usual_runs(so_far)).collect();
         let after: Vec<_> = runs[position..]
             .iter()
             .take(LASTING_RUNS)
@@ -97,23 +101,59 @@ fn shifts_of_value(
             position += 1;
             continue;
         };
-        let middle = |values: &[&Value]| {
-            median(&values.iter().map(|value| value.number).collect::<Vec<_>>())
+        let numbers: Vec<_> = level.map(|value| value.number).collect();
+        let first_after = median(&after.iter().map(|value| value.number).collect::<Vec<_>>());
+        let is_loss = meaning == Meaning::Worse;
+        let has_crept = has_crept_to(&numbers, after[0].number);
+        let start = if has_crept {
+            numbers[0]
+        } else {
+            median(&numbers[numbers.len().saturating_sub(MAX_RUNS_BEFORE)..])
         };
-        shifts.push(Shift {
-            value: after[0].clone(),
-            build: runs[position].0,
-            previous_build: runs[position - 1].0,
-            before: middle(&level.rev().take(MAX_RUNS_BEFORE).collect::<Vec<_>>()),
-            after: middle(&after),
-            is_loss: meaning == Meaning::Worse,
-            has_lasted: after.len() == LASTING_RUNS,
-        });
+        match shifts.last_mut() {
+            Some(last) if has_crept && last.is_loss == is_loss => last.after = first_after,
+            _ => shifts.push(Shift {
+                value: after[0].clone(),
+                build: runs[position].0,
+                previous_build: runs[position - 1].0,
+                before: start,
+                after: first_after,
+                is_loss,
+                has_lasted: after.len() == LASTING_RUNS,
+            }),
+        }
+        is_creeping = has_crept;
         level_start = position;
         // The third of these runs may already begin the next shift.
         position += MIN_RUNS_BEFORE;
     }
+    if is_creeping && let (Some(last), Some((_build, latest))) = (shifts.last_mut(), runs.last()) {
+        let has_gone_on = (latest.number > last.after) == (last.after > last.before);
+        if has_gone_on {
+            last.after = latest.number;
+        }
+    }
     shifts
+}
+
+/// How many of these runs, from the first on, say what was usual. A steady climb or fall is no usual variation.
+fn usual_runs(runs: &[(usize, Value)]) -> usize {
+    // Noise can swap two neighbours.
+    let rises = || {
+        runs.windows(3)
+            .map(|three| three[2].1.number - three[0].1.number)
+    };
+    let is_steady = rises().all(|rise| rise > 0.0) || rises().all(|rise| rise < 0.0);
+    if is_steady { LASTING_RUNS } else { MAX_RUNS_BEFORE }
+}
+
+/// Whether these numbers had already covered a third of the way to the `next` one. A step has its whole way at once.
+fn has_crept_to(numbers: &[f64], next: f64) -> bool {
+    // One odd night at either end is no creep.
+    let ends = (numbers.len() / 2).clamp(1, LASTING_RUNS);
+    let first = median(&numbers[..ends]);
+    let last = median(&numbers[numbers.len() - ends..]);
+    (last - first) / (next - first) > 1.0 / 3.0
 }
 
 /// None unless each of the values `after` is worse than those `before`, or each is better.
@@ -207,7 +247,7 @@ mod tests {
             ("100 100 100 300 300 150 150 150", "3+ 5-"),
             (
                 "100 102 104 106 108 110 112 114 116 118 120 122 124 126 128 130 132 134 136",
-                "15+",
+                "8+",
             ),
         ] {
             let medians: Vec<f64> = nights
@@ -223,6 +263,20 @@ mod tests {
         let medians = [&[100.0, 110.0].repeat(5)[..], &[112.0; 10], &[200.0; 3]].concat();
         let [shift] = &shifts(&[nights(&medians)])[..] else { panic!() };
         assert_eq!((shift.before, shift.after), (112.0, 200.0));
+    }
+
+    #[test]
+    fn a_creep_is_one_shift_from_its_first_to_its_latest_value() {
+        for count in [8, 10, 12, 15, 36] {
+            let medians: Vec<_> = (0..count)
+                .map(|night| 60.0 + 70.0 * f64::from(night) / f64::from(count - 1))
+                .collect();
+            let found: Vec<_> = shifts(&[nights(&medians)])
+                .iter()
+                .map(|shift| (shift.before, shift.after))
+                .collect();
+            assert_eq!(found, [(60.0, 130.0)], "{count}");
+        }
     }
 
     #[test]

@@ -37,23 +37,32 @@ struct Headings {
 /// Oldest first, so that a spreadsheet's chart runs from left to right.
 pub fn render(stored: &StoredBuilds) -> io::Result<Vec<u8>> {
     let by_owner = stored.by_owner();
+    let tables: Vec<_> = by_owner
+        .iter()
+        .map(|builds| table_with_values_of_page(builds))
+        .collect();
     let mut headings = Headings::default();
+    for is_at_end in [false, true] {
+        for (label, column) in tables.iter().flat_map(labelled_columns) {
+            if column.is_at_end_of_csv() == is_at_end {
+                headings.position(&label, column);
+            }
+        }
+    }
     let mut rows = Vec::new();
-    for builds in &by_owner {
-        let table = BuildTable::new(builds);
-        let mut numbers = vec![Vec::new(); builds.len()];
-        for (test, label) in table.tests.iter().zip(test_labels(&table)) {
-            for column in &test.columns {
-                let position = headings.position(&label, column);
-                let factor = if column.unit == ValueUnit::Share { 100.0 } else { 1.0 };
-                for (build, cell) in &column.cells {
-                    numbers[*build].push((position, factor * cell.number));
-                }
+    for table in &tables {
+        let mut numbers = vec![Vec::new(); table.builds.len()];
+        for (label, column) in labelled_columns(table) {
+            let position = headings.position(&label, column);
+            let factor = if column.unit == ValueUnit::Share { 100.0 } else { 1.0 };
+            for (build, cell) in &column.cells {
+                numbers[*build].push((position, factor * cell.number));
             }
         }
         let name = table.last_build().name();
         rows.extend(
-            builds
+            table
+                .builds
                 .iter()
                 .zip(numbers)
                 .map(|(build, numbers)| (build, name.clone(), numbers)),
@@ -75,6 +84,22 @@ pub fn render(stored: &StoredBuilds) -> io::Result<Vec<u8>> {
         writer.write_record(first_cells(build, &name).iter().chain(&cells))?;
     }
     writer.into_inner().map_err(|error| error.into_error())
+}
+
+fn table_with_values_of_page<'a>(builds: &'a [Build<'a>]) -> BuildTable<'a> {
+    let page = BuildTable::for_page(builds);
+    let changes = page.tests.iter().flat_map(|test| &test.changes);
+    let shifts = changes.flat_map(|change| &change.shifts);
+    BuildTable::new(builds, &shifts.map(|shift| &shift.value.name).collect())
+}
+
+/// Each with the label of its test.
+fn labelled_columns<'a>(table: &'a BuildTable) -> Vec<(String, &'a Column)> {
+    let mut columns = Vec::new();
+    for (test, label) in table.tests.iter().zip(test_labels(table)) {
+        columns.extend(test.columns.iter().map(|column| (label.clone(), column)));
+    }
+    columns
 }
 
 /// Whether a file begins as those of [`render`] do.

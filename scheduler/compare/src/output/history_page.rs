@@ -14,13 +14,11 @@ use protocol::clean::clean_text;
 use results::Pipeline;
 
 use crate::output::history_text::{
-    build_text, build_verdict, change_text, last_line, shortage_sentence, test_labels, time_text,
-    unchanged_text, value_name, with_label,
+    build_text, build_verdict, change_text, last_line, no_change_sentence, shortage_sentence,
+    test_labels, time_text, unchanged_text, value_name, with_label,
 };
-use report::html::page;
+use report::html::{page, scrolling};
 
-/// `history.csv` has all.
-const MAX_BUILDS: usize = 60;
 /// Older ones are folded, so that the table stays on the first screen.
 const OPEN_CHANGES: usize = 3;
 
@@ -30,8 +28,7 @@ type LabelledTest<'a> = (&'a TestHistory<'a>, &'a str);
 pub fn render(stored: &StoredBuilds) -> String {
     let body = html! {
         @for all in stored.by_owner() {
-            @let latest = &all[all.len().saturating_sub(MAX_BUILDS)..];
-            (draw_table(&BuildTable::new(latest).with_changes(), all.len()))
+            (draw_table(&BuildTable::for_page(&all), all.len()))
         }
     };
     let is_unfinished = false;
@@ -53,7 +50,7 @@ fn draw_table(table: &BuildTable, stored_builds: usize) -> Markup {
     html! {
         (draw_header(table, &main_tests))
         section.builds {
-            div { (build_rows::draw(table, &tests)) }
+            (scrolling("Builds", build_rows::draw(table, &tests)))
             p.legend {
                 @if stored_builds > table.builds.len() { "The last " (table.builds.len()) " of " }
                 (counted(stored_builds, "build")) ". "
@@ -94,6 +91,7 @@ fn draw_header(table: &BuildTable, tests: &[LabelledTest]) -> Markup {
         header {
             h1 { (clean_text(&name)) " " b class=(verdict.class) { "last build " (verdict.text) } }
             @if let Some(line) = last_line(last) { p { (line) } }
+            @if let Some(sentence) = no_change_sentence(tests.iter().map(|(test, _label)| *test)) { p { (sentence) } }
             @if !open.is_empty() { (list(open)) }
             @if !folded.is_empty() {
                 details { summary { (counted(folded.len(), "earlier change")) } (list(folded)) }
@@ -114,7 +112,7 @@ fn draw_change(table: &BuildTable, (test, label): LabelledTest, change: &Change)
                 (time_text(build.time()))
             }
             @if !label.is_empty() { ", in " (label) }
-            ": " (change_text(change, &test.columns))
+            ": " (change_text(change, test))
             @if after.commit.is_some() {
                 @if before.commit == after.commit {
                     "; the commit stayed "
@@ -137,7 +135,11 @@ fn draw_change(table: &BuildTable, (test, label): LabelledTest, change: &Change)
 fn draw_values(table: &BuildTable, tests: &[LabelledTest]) -> Markup {
     let mut columns = Vec::new();
     for (test, label) in tests {
-        columns.extend(test.columns.iter().map(|column| (*test, *label, column)));
+        columns.extend(
+            test.columns_on_page()
+                .into_iter()
+                .map(|column| (*test, *label, column)),
+        );
     }
     let (unchanged, changed): (Vec<_>, Vec<_>) = columns
         .into_iter()
@@ -146,13 +148,7 @@ fn draw_values(table: &BuildTable, tests: &[LabelledTest]) -> Markup {
     html! {
         section.values {
             @for (test, label, column) in changed {
-                figure {
-                    h2 {
-                        (title(label, column))
-                        @for threshold in &column.thresholds { " " small { i.dashed.bad {} (clean_text(threshold)) } }
-                    }
-                    (value_chart::draw(table.builds, test, column))
-                }
+                (value_chart::draw(&title(label, column), table.builds, test, column))
             }
             @for (_test, label, column) in unchanged {
                 div.unchanged { h2 { (title(label, column)) } ": " (unchanged_text(column)) }

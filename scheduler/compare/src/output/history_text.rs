@@ -1,13 +1,17 @@
 //! The words of `history.html` and `history.csv`.
 
-use crate::history::{Build, BuildTable, Cell, Column, PastRun, RunStatus, RunnerCount, Shift};
+use crate::history::{
+    Build, BuildTable, Cell, Column, PastRun, PlannedLoad, RunStatus, RunnerCount,
+    SHORTEST_LASTING_HISTORY, Shift, TestHistory,
+};
 use crate::values::ValueName;
 use chrono::{DateTime, Utc};
-use program::units::{self, counted};
+use program::units::{self, counted, duration_text};
 use protocol::clean::clean_text;
 use protocol::{MAIN, exit};
-use results::summary_file::Change;
-use results::{EarlierRun, Pipeline, RunnerResource, Topic, ValueUnit};
+use report::wording::common::values::rounded_text;
+use results::summary_file::{Change, SummaryFile};
+use results::{EarlierRun, Meaning, Pipeline, RunnerResource, Topic, ValueUnit};
 
 use report::wording::common::request_names::{public_metric, public_name};
 use report::wording::load::totals_text::value_text;
@@ -55,15 +59,39 @@ pub fn with_label(label: &str, text: &str) -> String {
 
 /// `p(95) of http_req_duration{scenario:pay}`, or `failed requests`
 pub fn value_name(name: &ValueName) -> String {
-    match &heading_lines(name)[..] {
+    match &name_parts(name)[..] {
         [metric, tags, statistic] => format!("{statistic} of {metric}{tags}"),
         [subject, statistic] => format!("{statistic} of {subject}"),
-        lines => lines.concat(),
+        parts => parts.concat(),
     }
 }
 
+/// `pay p(95)` for the p(95) of `http_req_duration{scenario:pay}`
+pub fn short_value_name(name: &ValueName) -> String {
+    let parts = name_parts(name);
+    let [metric, tags @ .., statistic] = &parts[..] else {
+        return parts.concat();
+    };
+    let mut words: Vec<&str> = tags
+        .iter()
+        .flat_map(|tags| {
+            tags.trim_start_matches('{')
+                .trim_end_matches('}')
+                .split(',')
+        })
+        .map(|tag| tag.split_once(':').map_or(tag, |(_name, value)| value))
+        .collect();
+    match (metric.as_str(), statistic.as_str()) {
+        ("http_req_duration", _) => words.push(statistic),
+        ("http_req_failed", "rate") => words.push("failed"),
+        ("checks", "rate") => words.push("checks"),
+        _ => words.extend([metric.as_str(), statistic]),
+    }
+    words.join(" ")
+}
+
 /// A whole name. Or else a metric, its tags if it has any, and the statistic.
-pub fn heading_lines(name: &ValueName) -> Vec<String> {
+fn name_parts(name: &ValueName) -> Vec<String> {
     let metric = public_metric(&clean_text(&name.metric));
     let statistic = match name.statistic.as_str() {
         "med" => "median".to_owned(),
@@ -71,6 +99,8 @@ pub fn heading_lines(name: &ValueName) -> Vec<String> {
     };
     let request = name.request.as_deref().map(public_name);
     let whole_name = match (name.topic, metric.as_str(), statistic.as_str()) {
+        (Topic::Judged, ..) => format!("judged {statistic} of {metric}"),
+        (Topic::Capacity, ..) => metric,
         (Topic::HighestLoad, ..) => "throughput at the highest load".to_owned(),
         (Topic::HeldLoad, _, unit) => format!("highest load that held, in {unit}"),
         (Topic::TimeAtHighestLoad, ..) => format!("{statistic} at the highest load"),
@@ -87,10 +117,10 @@ pub fn heading_lines(name: &ValueName) -> Vec<String> {
         _ => {
             let subject = request.unwrap_or(metric);
             let (base_name, tags) = subject.split_at(subject.find('{').unwrap_or(subject.len()));
-            let lines = [base_name, tags, &statistic]
+            let parts = [base_name, tags, &statistic]
                 .into_iter()
-                .filter(|line| !line.is_empty());
-            return lines.map(str::to_owned).collect();
+                .filter(|part| !part.is_empty());
+            return parts.map(str::to_owned).collect();
         }
     };
     vec![whole_name]
@@ -130,13 +160,21 @@ pub fn unchanged_text(column: &Column) -> String {
 }
 
 /// `throughput at the highest load fell from 40/s to 32/s (-20%)`
-pub fn change_text(change: &crate::history::Change, columns: &[Column]) -> String {
+pub fn change_text(change: &crate::history::Change, test: &TestHistory) -> String {
     if change.shifts.is_empty() {
-        return "the plan changed to another load, mode or thresholds, so a jump says nothing about the target".to_owned();
+        let what = other_plan_text(test.runs[&change.previous_build], test.runs[&change.build]);
+        // A comparison is with runs of the same plan, unless `--baseline` has named others.
+        return match comparison_text(test, change.build) {
+            Some(comparison) => format!("the plan changed ({what}), and the run was {comparison}"),
+            None if test.runs[&change.build].compared_with.is_empty() => {
+                format!("the plan changed ({what}), so a jump says nothing about the target")
+            }
+            None => format!("the plan changed ({what})"),
+        };
     }
     let named = change.shifts.iter().take(SHIFTS_IN_SENTENCE);
     let mut clauses: Vec<_> = named
-        .filter_map(|shift| shift_text(shift, columns))
+        .filter_map(|shift| shift_text(shift, &test.columns))
         .collect();
     let others = change.shifts.len() - clauses.len();
     if others > 0 {
@@ -146,6 +184,59 @@ pub fn change_text(change: &crate::history::Change, columns: &[Column]) -> Strin
         clauses.join(", and ")
     } else {
         format!("{}, but it is too early to tell whether that lasts", clauses.join(", and "))
+    }
+}
+
+/// `38 → 57 iterations/s`
+fn other_plan_text(before: &PastRun, after: &PastRun) -> String {
+    let files = [&*before.file, &*after.file];
+    let mut changes = Vec::new();
+    let mut add = |unit: &str, text: fn(&SummaryFile) -> String| {
+        let [old, new] = files.map(text);
+        if old != new {
+            changes.push(format!("{old} → {new}{unit}"));
+        }
+    };
+    add(" iterations/s", |run| rounded_text(PlannedLoad::new(run).rate));
+    add(" VUs", |run| rounded_text(PlannedLoad::new(run).vus));
+    add(" iterations", |run| rounded_text(PlannedLoad::new(run).iterations));
+    add("", |run| {
+        if run.is_start_only() { "--start-only" } else { "default mode" }.to_owned()
+    });
+    add(" of --skip-first", |run| duration_text(1e3 * run.skipped().as_secs_f64()));
+    if changes.is_empty() {
+        let [old, new] = files;
+        let what = if old.metrics.thresholds() != new.metrics.thresholds() {
+            "other thresholds"
+        } else if old.is_interleaved() != new.is_interleaved() {
+            "other turns of the runners"
+        } else {
+            "other scenarios, durations or ramps"
+        };
+        return what.to_owned();
+    }
+    changes.join(", ")
+}
+
+/// None if a value has changed for good.
+pub fn no_change_sentence<'a>(
+    tests: impl Iterator<Item = &'a TestHistory<'a>> + Clone,
+) -> Option<&'static str> {
+    let has_enough_runs = tests
+        .clone()
+        .any(|test| test.runs.len() >= SHORTEST_LASTING_HISTORY);
+    let lasting: Vec<_> = tests
+        .flat_map(|test| &test.changes)
+        .filter(|change| change.has_lasted)
+        .collect();
+    if lasting.iter().any(|change| !change.shifts.is_empty()) {
+        None
+    } else if !lasting.is_empty() {
+        Some("Apart from the plan, nothing has changed for good.")
+    } else if has_enough_runs {
+        Some("Nothing has changed for good.")
+    } else {
+        Some("Nothing has changed for good so far, but that takes more builds to tell.")
     }
 }
 
@@ -173,6 +264,7 @@ pub struct BuildVerdict {
 
 pub fn build_verdict(build: &Build) -> BuildVerdict {
     let (text, class) = match build.status() {
+        _ if build.has_never_started() => ("never started", "failed"),
         _ if build.has_only_warmed_up() => ("only warmed up", "unfinished"),
         RunStatus::Passed => ("passed", "passed"),
         RunStatus::PassedWithWarnings => ("passed with warnings", "doubtful"),
@@ -237,20 +329,46 @@ pub fn shortage_sentence(before: &PastRun, after: &PastRun) -> Option<String> {
     Some(format!("A runner was {what}, so the cause may not be the target."))
 }
 
-/// `worse than build 41`. None unless the run's comparison saw a change. `run_before`: the test's run before it.
-pub fn comparison_text(run: &PastRun, run_before: Option<&PastRun>) -> Option<String> {
-    let words = match run.file.tminus.change? {
-        Change::Better => "better than",
-        Change::Worse => "worse than",
-        Change::Mixed => "better and worse than",
-        Change::Same => return None,
-    };
-    let baseline = match &run.compared_with()[..] {
+/// `worse than build 41`. None unless the comparison of the test's run in this build saw a change.
+pub fn comparison_text(test: &TestHistory, build: usize) -> Option<String> {
+    let run = test.runs[&build];
+    let earlier = || test.runs.range(..build).rev().map(|(_build, run)| *run);
+    let name = |other: &EarlierRun| earlier_run_text(other, run, earlier().next());
+    let usual = match &run.compared_with[..] {
         [] => "earlier runs".to_owned(),
-        [only] => earlier_run_text(only, run, run_before),
+        [only] => name(only),
         several => format!("the median of {} runs", several.len()),
     };
-    Some(format!("{words} {baseline}"))
+    let latest = only_run_that_beat(run, earlier()).map(|latest| name(&latest));
+    Some(match (run.file.tminus.change?, latest) {
+        (Change::Same, _) => return None,
+        (Change::Better, _) => format!("better than {usual}"),
+        (Change::Worse, latest) => format!("worse than {}", latest.unwrap_or(usual)),
+        (Change::Mixed, None) => format!("better and worse than {usual}"),
+        (Change::Mixed, Some(latest)) => format!("better than {usual}, and worse than {latest}"),
+    })
+}
+
+/// None unless the run was worse than the latest run alone. `earlier`: newest first.
+fn only_run_that_beat<'a>(
+    run: &PastRun,
+    mut earlier: impl Iterator<Item = &'a PastRun>,
+) -> Option<EarlierRun> {
+    let losses = run
+        .changed_rows
+        .iter()
+        .filter(|row| row.meaning == Some(Meaning::Worse));
+    let numbers: Option<Vec<_>> = losses.map(|row| Some((row, row.latest?))).collect();
+    let (row, number) = *numbers?.first()?;
+    // A run that was short of CPU can be the latest, although it is not among those that say what is usual.
+    let same =
+        earlier.find(|other| other.file.metrics.value(&row.metric, &row.method) == Some(number));
+    let found = same.map(|other| EarlierRun {
+        start_at: Some(other.start_at),
+        path: None,
+        pipeline: other.pipeline(),
+    });
+    found.or_else(|| run.compared_with.last().cloned())
 }
 
 fn earlier_run_text(earlier: &EarlierRun, run: &PastRun, run_before: Option<&PastRun>) -> String {
@@ -285,6 +403,13 @@ pub fn short_build_text(build: &Build) -> String {
     } else {
         time_text(build.time())
     }
+}
+
+/// `build 41, 3 Dec 02:00`, or only its time.
+pub fn long_build_text(build: &Build) -> String {
+    let mut parts = vec![short_build_text(build), time_text(build.time())];
+    parts.dedup();
+    parts.join(", ")
 }
 
 pub fn time_text(time: DateTime<Utc>) -> String {

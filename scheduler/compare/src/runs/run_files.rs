@@ -25,26 +25,28 @@ pub fn read_path(path: &Path) -> io::Result<Vec<FoundRun>> {
     if !is_collection(path) {
         return Ok(with_tests_of_suite(read_run(path.to_owned())));
     }
-    let runs: Vec<_> = read_collection(path)?.collect();
+    let runs = read_collection(path, read_entry, |run| run)?;
     if runs.is_empty() {
         return Ok(vec![FoundRun::new(path.to_owned(), Err(NO_SUMMARY.to_owned()))]);
     }
     Ok(runs)
 }
 
-/// Reads one run at a time, because a history may have thousands.
-pub fn read_collection(directory: &Path) -> io::Result<impl Iterator<Item = FoundRun> + use<>> {
+/// `read`: gives the runs of one entry, as [`read_entry`] does. `found`: what that has found of such a run.
+pub fn read_collection<Run>(
+    directory: &Path,
+    read: impl FnMut(PathBuf) -> Vec<Run>,
+    found: fn(&Run) -> &FoundRun,
+) -> io::Result<Vec<Run>> {
     let mut seen = BTreeSet::new();
-    let runs = entries_of(directory)?
-        .into_iter()
-        .map(read_entry)
-        .flat_map(with_tests_of_suite);
+    let mut runs: Vec<_> = entries_of(directory)?.into_iter().flat_map(read).collect();
     // A pipeline may keep `--results` inside `--history`, so that the history has the run twice.
-    Ok(runs.filter(move |run| {
-        let identity = run.file.as_ref().ok().and_then(|file| file.identity());
-        let is_new = identity.is_none_or(|identity| seen.insert(identity));
-        is_new || !run.path.is_dir()
-    }))
+    runs.retain(|run| {
+        let FoundRun { path, file, .. } = found(run);
+        let identity = file.as_ref().ok().and_then(|file| file.identity());
+        identity.is_none_or(|identity| seen.insert(identity)) || !path.is_dir()
+    });
+    Ok(runs)
 }
 
 /// The files that are read for this path.
@@ -131,11 +133,12 @@ fn has_extension(path: &Path, extension: &str) -> bool {
     path.extension().is_some_and(|own| own == extension)
 }
 
-fn read_entry(path: PathBuf) -> FoundRun {
+/// One entry of a collection.
+pub fn read_entry(path: PathBuf) -> Vec<FoundRun> {
     if path.is_dir() || has_extension(&path, "json") {
-        read_run(path)
+        with_tests_of_suite(read_run(path))
     } else {
-        FoundRun::new(path, Err("its name does not end in .json".to_owned()))
+        vec![FoundRun::new(path, Err("its name does not end in .json".to_owned()))]
     }
 }
 

@@ -92,7 +92,7 @@ impl<'a> Basis<'a> {
 }
 
 /// `p(95)` for `p(95)<500`
-pub(super) fn limited_statistic(expression: &str) -> Option<&str> {
+pub(crate) fn limited_statistic(expression: &str) -> Option<&str> {
     match Condition::parse(expression)?.statistic {
         "p(50)" => Some("med"),
         statistic => Some(statistic),

@@ -1,5 +1,7 @@
 //! The values that thresholds are about, and whether those on counts, rates and Gauges were missed.
 
+use std::collections::HashMap;
+
 use protocol::{built_in_kind, without_tags};
 use results::summary_file::SummaryFile;
 use results::{Quantity, Topic};
@@ -12,22 +14,32 @@ const COUNTING_STATISTICS: [&str; 3] = ["count", "rate", "value"];
 
 /// Gives each value its thresholds, and adds the values that only a threshold is about.
 pub fn add_thresholds(values: &mut Vec<Value>, run: &SummaryFile, basis: &Basis) {
+    let name = |value: &Value| (value.name.metric.clone(), value.name.statistic.clone());
+    let limitable = values
+        .iter()
+        .enumerate()
+        .filter(|(_position, value)| value.name.topic != Topic::Answers);
+    // Of two values with one name, the first counts.
+    let mut positions: HashMap<_, _> = limitable
+        .rev()
+        .map(|(position, value)| (name(value), position))
+        .collect();
     for (metric, fields) in &run.metrics.0 {
-        for (expression, is_missed) in &fields.thresholds {
+        for (expression, is_missed) in fields.thresholds.iter() {
             let Some(statistic) = limited_statistic(expression) else {
                 continue;
             };
-            let is_limited = |value: &Value| {
-                let name = &value.name;
-                name.topic != Topic::Answers
-                    && name.metric == *metric
-                    && name.statistic == statistic
-            };
-            if !values.iter().any(is_limited) {
-                values.extend(plain_value(run, metric, statistic));
+            let limited = (metric.clone(), statistic.to_owned());
+            if !positions.contains_key(&limited)
+                && let Some(value) = plain_value(run, metric, statistic)
+            {
+                positions.insert(limited.clone(), values.len());
+                values.push(value);
             }
-            if let Some(value) = values.iter_mut().find(|value| is_limited(value)) {
-                value.thresholds.insert(expression.clone(), *is_missed);
+            if let Some(position) = positions.get(&limited) {
+                values[*position]
+                    .thresholds
+                    .insert(expression.clone(), *is_missed);
             }
             if COUNTING_STATISTICS.contains(&statistic) && !basis.is_of_stress_tests() {
                 values.push(miss(metric, expression, *is_missed, basis));

@@ -18,10 +18,22 @@ use crate::wording::runners::runners_line::{runners_line, runners_line_with_stag
 /// How many characters of a table a comment on a merge request shows without scrolling.
 const MARKDOWN_WIDTH: usize = 100;
 
+const NO_TIMES_OF_REQUESTS: &str = "--start-only has no times for single requests: leave it out, or give a request a \
+    threshold, as on http_req_duration{name:pay}.";
+
 pub fn document(summary: &Summary, target: &TargetParts) -> Document {
     let sections = sections(summary, target, MARKDOWN_WIDTH);
     let parts = sections.into_iter().map(|section| section.part).collect();
-    Document { parts, ..without_sections(summary, target) }
+    let mut document = Document { parts, ..without_sections(summary, target) };
+    if summary
+        .counted()
+        .is_some_and(|counted| counted.totals.is_some())
+    {
+        document
+            .lines
+            .push(MarkedLine { mark: "", text: NO_TIMES_OF_REQUESTS.to_owned() });
+    }
+    document
 }
 
 pub(crate) fn without_sections(summary: &Summary, target: &TargetParts) -> Document {

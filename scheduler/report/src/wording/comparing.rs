@@ -227,7 +227,10 @@ fn value_name(difference: &Difference) -> String {
         (Topic::Hangs, _) => format!("the number of {metric}"),
         (Topic::HeldLoad, _) => "the highest load that held".to_owned(),
         (Topic::Downtime, _) => "the downtime at the end".to_owned(),
-        (Topic::Total | Topic::OwnFailures | Topic::Answers, request) => {
+        (
+            Topic::Total | Topic::OwnFailures | Topic::Answers | Topic::Judged | Topic::Capacity,
+            request,
+        ) => {
             let whose = if difference.is_of_slowest_runner {
                 "the slowest runner's "
             } else {

@@ -28,6 +28,10 @@ pub enum Topic {
     Threshold,
     /// The failed requests or checks of an outage.
     Outage,
+    /// Only in a history: what a threshold saw, where that is not the metric's value in the whole test.
+    Judged,
+    /// Only in a history: how much load was planned and sent, and what that cost the runners.
+    Capacity,
 }
 
 /// What a value measures, which decides what is worse.

@@ -74,10 +74,15 @@ impl LoadOverTime {
         (!load.timeline.intervals.is_empty()).then_some(load)
     }
 
-    /// The highest rate of requests, or the first of several equal peaks. None if the test is too short, or has no
-    /// requests.
     pub fn peak(&self) -> Option<Peak> {
-        let Timeline { step, intervals, .. } = &self.timeline;
+        Peak::new(&self.timeline)
+    }
+}
+
+impl Peak {
+    /// The first of several equal peaks. None if the test is too short, or has no requests.
+    pub fn new(timeline: &Timeline) -> Option<Self> {
+        let Timeline { step, intervals, .. } = timeline;
         let width = ((PEAK_SECONDS + step / 2) / step).max(1);
         // The time before the first counted request may have had load that was left out with setup().
         let idle = intervals
@@ -85,16 +90,14 @@ impl LoadOverTime {
             .position(|interval| interval.requests > 0)?;
         let rates = intervals
             .windows(width)
-            .map(|window| self.timeline.rate(window, |interval| interval.requests));
+            .map(|window| timeline.rate(window, |interval| interval.requests));
         let (first, rate) = rates
             .enumerate()
             .skip(idle)
             .rev()
             .max_by(|(_, a), (_, b)| a.total_cmp(b))?;
-        let failed = self
-            .timeline
-            .rate(&intervals[first..first + width], |interval| interval.failed);
-        Some(Peak {
+        let failed = timeline.rate(&intervals[first..first + width], |interval| interval.failed);
+        Some(Self {
             requests_per_second: rate,
             failed_share: (failed / rate).min(1.0),
             from: first * step,

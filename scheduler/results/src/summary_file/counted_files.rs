@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use protocol::{Kind, TotalCounts, built_in_kind, is_same_statistic};
+use protocol::{Interval, Kind, Timeline, TotalCounts, built_in_kind, is_same_statistic};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
@@ -24,8 +24,21 @@ impl SummaryFile {
         self.metrics.has_any_samples() || run.totals.is_some() || run.series.is_some()
     }
 
+    /// In requests per second. None if the test is too short, or has no requests.
     pub fn peak_rate(&self) -> Option<f64> {
-        read::<Peak>(self.tminus.run.peak.as_ref()).map(|peak| peak.requests_per_second)
+        let run = &self.tminus.run;
+        let peak = if self.is_start_only() {
+            read(run.peak.as_ref())
+        } else {
+            // A test ends within its last interval.
+            let (_last, whole) = run.over_time.split_last()?;
+            let intervals = whole
+                .iter()
+                .map(|interval| Interval { requests: interval.requests, ..Interval::default() });
+            let step = run.seconds_per_interval().clamp(1, u32::MAX as usize);
+            Peak::new(&Timeline { step, intervals: intervals.collect(), ..Timeline::default() })
+        };
+        Some(peak?.requests_per_second)
     }
 
     /// Leaves a measured result as it is.
@@ -79,7 +92,7 @@ impl SummaryFile {
     fn add_runner_thresholds(&mut self) {
         for RunnerThreshold { metric, expression, missed_in, .. } in self.runner_thresholds() {
             let fields = self.metrics.0.entry(metric).or_default();
-            *fields.thresholds.entry(expression).or_default() |= missed_in > 0;
+            fields.add_threshold(expression, missed_in > 0);
         }
     }
 }

@@ -1,15 +1,18 @@
 //! The table with a row for each build, newest first.
 
-use crate::history::{Build, BuildTable, Cell, Column};
+use crate::history::{Build, BuildTable, Cell, Column, TestHistory};
 use maud::{Markup, html};
 use protocol::clean::clean_text;
 use results::Meaning;
 
 use super::{LabelledTest, draw_build, draw_commit};
 use crate::output::history_text::{
-    build_verdict, cell_text, comparison_text, heading_lines, last_line, runner_count_text,
-    shortage_text, time_text, with_label,
+    build_verdict, cell_text, comparison_text, last_line, runner_count_text, short_value_name,
+    shortage_text, time_text, value_name, with_label,
 };
+
+/// A remark with more characters than a line has is folded.
+const MAX_UNFOLDED_REMARK: usize = 150;
 
 pub fn draw(table: &BuildTable, tests: &[LabelledTest]) -> Markup {
     let has_runners = table
@@ -25,36 +28,53 @@ pub fn draw(table: &BuildTable, tests: &[LabelledTest]) -> Markup {
             tr {
                 th.build { "build, UTC" }
                 th.verdict { "verdict" }
-                @for (test, label) in tests {
-                    @for column in &test.columns {
-                        th {
-                            @if !label.is_empty() { b { (label) } " " }
-                            @for line in heading_lines(&column.name) { span { (line) } " " }
-                        }
-                    }
-                }
+                @for (test, label) in tests { (draw_headings(label, &test.columns_in_table())) }
                 @if has_runners { th { "runners" } }
                 @if has_names { th { @if table.last_build().is_of_job() { "Job" } @else { "command" } } }
             }
             @for (position, build) in table.builds.iter().enumerate().rev() {
                 @let verdict = build_verdict(build);
-                @let remarks = remarks(build, position, tests);
+                @let remarks = remarks(build, position, tests).join(" · ");
                 tr {
                     td.build {
                         (draw_build(build)) " "
-                        time { (time_text(build.time())) } " "
-                        (draw_commit(&build.pipeline()))
+                        (draw_commit(&build.pipeline())) " "
+                        time { (time_text(build.time())) }
                     }
                     td.verdict.(verdict.class) { (verdict.text) }
-                    @for column in tests.iter().flat_map(|(test, _label)| &test.columns) {
+                    @for column in tests.iter().flat_map(|(test, _label)| test.columns_in_table()) {
                         td { @if let Some(cell) = column.cells.get(&position) { (draw_cell(column, cell)) } }
                     }
                     @if has_runners { td { (runners_text(build).unwrap_or_default()) } }
                     @if has_names { td { (clean_text(build.replaced_name().unwrap_or_default())) } }
-                    @if !remarks.is_empty() { td.remarks { span tabindex="0" { (remarks.join(" · ")) } } }
+                    @if !remarks.is_empty() { td.remarks { (draw_remarks(&remarks)) } }
                 }
             }
         }
+    }
+}
+
+/// Each is short, unless that would make two of them alike.
+fn draw_headings(label: &str, columns: &[&Column]) -> Markup {
+    let short_names: Vec<_> = columns
+        .iter()
+        .map(|column| short_value_name(&column.name))
+        .collect();
+    html! {
+        @for (column, short) in columns.iter().zip(&short_names) {
+            @let whole = value_name(&column.name);
+            @let is_unique = short_names.iter().filter(|other| *other == short).count() == 1;
+            th title=(whole) {
+                @if !label.is_empty() { b { (label) } " " }
+                span { @if is_unique { (short) } @else { (whole) } }
+            }
+        }
+    }
+}
+
+fn draw_remarks(text: &str) -> Markup {
+    html! {
+        @if text.chars().count() > MAX_UNFOLDED_REMARK { details { summary { (text) } } } @else { span { (text) } }
     }
 }
 
@@ -82,30 +102,48 @@ fn draw_cell(column: &Column, cell: &Cell) -> Markup {
     }
 }
 
-/// What the line below a build's numbers says.
+/// What the line below a build's numbers says. It says each thing once, with the tests of which that is true.
 fn remarks(build: &Build, position: usize, tests: &[LabelledTest]) -> Vec<String> {
-    let mut remarks = Vec::new();
+    let last_line = last_line(build);
+    let mut labels_by_remark: Vec<(String, Vec<&str>)> = Vec::new();
     for (test, label) in tests {
-        let Some(run) = test.runs.get(&position) else {
-            continue;
-        };
-        let mut of_run: Vec<_> = shortage_text(run).into_iter().collect();
-        if !run.is_warm_up() {
-            let run_before = test
-                .runs
-                .range(..position)
-                .next_back()
-                .map(|(_build, run)| *run);
-            of_run.extend(comparison_text(run, run_before));
-            of_run.extend(
-                test.has_other_plan(position)
-                    .then(|| "plan changed".to_owned()),
-            );
-        }
-        if !of_run.is_empty() {
-            remarks.push(with_label(label, &of_run.join(", ")));
+        for remark in remarks_on_run(test, position) {
+            if last_line
+                .as_ref()
+                .is_some_and(|line| line.contains(&remark))
+            {
+                continue;
+            }
+            match labels_by_remark
+                .iter_mut()
+                .find(|(known, _labels)| *known == remark)
+            {
+                Some((_remark, labels)) => labels.push(label),
+                None => labels_by_remark.push((remark, vec![label])),
+            }
         }
     }
-    remarks.extend(last_line(build));
+    labels_by_remark
+        .iter()
+        .map(|(remark, labels)| {
+            // The only main test has no label, and a remark on it stands for the build.
+            let is_about_build = labels.contains(&"");
+            with_label(&if is_about_build { String::new() } else { labels.join(" and ") }, remark)
+        })
+        .chain(last_line)
+        .collect()
+}
+
+fn remarks_on_run(test: &TestHistory, position: usize) -> Vec<String> {
+    let Some(run) = test.runs.get(&position) else {
+        return Vec::new();
+    };
+    let mut remarks = Vec::from_iter(shortage_text(run));
+    if !run.is_warm_up() {
+        remarks.extend(comparison_text(test, position));
+        if test.has_other_plan(position) {
+            remarks.push("plan changed".to_owned());
+        }
+    }
     remarks
 }

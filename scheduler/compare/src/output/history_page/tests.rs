@@ -111,8 +111,43 @@ fn only_a_value_that_changed_has_a_chart_with_its_threshold() {
 #[test]
 fn what_a_chart_cuts_off_shows_its_value() {
     let page = page_of(nights(&[9, 9, 9, 9, 3170, 1090, 9, 9]));
-    for label in ["↑ 3.18s", "↑ 1.1s", "↑ 900ms"] {
+    for label in ["↑ 3.18s", "↑ 1.1s"] {
         assert!(page.contains(&format!(">{label}</text>")), "{label}: {page}");
+    }
+    assert!(page.contains("p(95)&lt;900, beyond the scale"), "{page}");
+    assert!(page.contains(r#"<g class="limit bad"></g>"#), "{page}");
+    assert!(page.contains("<title>build 5, 6 Dec 02:00: 3.18s</title>"), "{page}");
+}
+
+#[test]
+fn a_heading_is_short_and_has_the_whole_name_as_its_title() {
+    let page = page_of(nights(&[9]));
+    let heading = format!(r#"<th title="p(95) of {PAY}"><span>pay p(95)</span></th>"#);
+    assert!(page.contains(&heading), "{page}");
+}
+
+#[test]
+fn a_remark_says_each_thing_once_and_a_long_one_is_folded() {
+    let short_of_cpu = |subject: &str, script: &str| {
+        night(
+            1,
+            90,
+            &json!({"subject": subject, "tested": {"scripts": [script]}, "shortOfCpu": true}),
+        )
+    };
+    let runs = vec![
+        short_of_cpu("Job load in shop", "shop.js"),
+        short_of_cpu("Job load, test 2, cart.js in shop", "cart.js"),
+    ];
+    let long = "a reason ".repeat(20);
+    for (verdict, remarks) in [
+        ("late", "<span>shop.js and cart.js: short of CPU · late</span>"),
+        ("a runner was short of CPU", "<span>a runner was short of CPU</span>"),
+        (&long, "<details><summary>shop.js and cart.js: short of CPU · a reason"),
+    ] {
+        let records = vec![record(2, 78, verdict, &runs)];
+        let page = render(&StoredBuilds { runs: runs.clone(), records });
+        assert!(page.contains(&format!(r#"<td class="remarks">{remarks}"#)), "{page}");
     }
 }
 
@@ -156,10 +191,8 @@ fn a_row_says_what_the_build_said() {
     ] {
         let page = page_of(vec![night(1, 90, &fields)]);
         let table = text_in(&page, "table");
-        assert!(
-            table.ends_with(&format!("|{verdict}|0%|150/s|80ms|100ms|{end}|\n")),
-            "{fields}: {table}"
-        );
+        let numbers = if verdict == "only warmed up" { "" } else { "100ms|0%|150/s|80ms|" };
+        assert!(table.ends_with(&format!("|{verdict}|{numbers}{end}|\n")), "{fields}: {table}");
         assert!(text_in(&page, "h1").ends_with(&format!("last build {verdict}")), "{fields}");
     }
 }
@@ -177,20 +210,17 @@ fn a_suite_is_one_row_with_its_own_verdict_and_columns_for_each_test() {
     ];
     let records = vec![record(2, 78, "ran only 2 of 3 tests", &runs)];
     let page = render(&StoredBuilds { runs, records });
-    assert_eq!(
-        text_in(&page, "header"),
-        "Job load in shop last build failed (incomplete)ran only 2 of 3 tests"
+    let header = text_in(&page, "header");
+    assert!(
+        header.starts_with("Job load in shop last build failed (incomplete)ran only 2 of 3 tests"),
+        "{header}"
     );
     let table = text_in(&page, "table");
     let failures: Vec<_> = table
         .split('|')
-        .filter_map(|heading| heading.strip_suffix(" failed requests "))
+        .filter_map(|heading| heading.strip_suffix(" failed requests"))
         .collect();
-    assert_eq!(
-        (table.lines().count(), failures),
-        (2, vec!["shop.js", "cart.js", "warm-up"]),
-        "{table}"
-    );
+    assert_eq!((table.lines().count(), failures), (2, vec!["shop.js", "cart.js"]), "{table}");
 }
 
 #[test]
@@ -258,5 +288,114 @@ fn hostile_texts_stay_text() {
             csv.contains("\"'=1+1") && !csv.contains("\"=1+1") && csv.lines().count() == 2,
             "{csv}"
         );
+    }
+}
+
+#[test]
+fn a_build_of_an_old_release_has_one_row_for_its_warm_up_and_its_tests() {
+    let run = |number: u32, minute: u32, subject: &str, stage: &str| {
+        let start = format!("2026-12-0{number}T02:0{minute}:00Z");
+        night(
+            number,
+            90,
+            &json!({"subject": subject, "stage": stage, "startAt": start, "tested": {}}),
+        )
+    };
+    let mut runs = Vec::new();
+    for number in 1..=2 {
+        runs.push(run(number, 0, "Job load in shop", "warmup"));
+        runs.push(run(number, 1, "Job load in shop", "main"));
+        runs.push(run(number, 2, "Job load, test 2, cart.js in shop", "main"));
+    }
+    runs.push(run(3, 0, "Job load in shop", "main"));
+    let csv = csv_of(&stored(runs));
+    assert!(csv.lines().count() == 1 + 3 && !csv.contains("only warmed up"), "{csv}");
+}
+
+#[test]
+fn a_loss_against_the_latest_run_names_that_build() {
+    let mut runs = nights(&[400, 400, 400, 200]);
+    let loss = json!([{"metric": PAY, "method": "med", "meaning": "worse", "latest": 200}]);
+    runs.push(night(
+        5,
+        390,
+        &json!({"change": "worse", "baseline": loss, "baselineRuns": [{}, {}, {}, {}]}),
+    ));
+    let table = text_in(&page_of(runs), "table");
+    assert!(
+        table.contains("worse than build 4") && !table.contains("median of 4"),
+        "{table}"
+    );
+}
+
+#[test]
+fn a_changed_plan_says_what_changed_and_excuses_no_loss_at_its_own_load() {
+    let plan = |rate: u32| json!([{"name": "a", "planned": 10 * rate, "plannedSeconds": 10}]);
+    let light = |number| night(number, 90, &json!({"scenarios": plan(38)}));
+    let mut runs =
+        vec![light(1), light(2), light(3), night(4, 90, &json!({"scenarios": plan(57)}))];
+    let head = text_in(&page_of(runs.clone()), "header");
+    assert!(head.contains("(38 → 57 iterations/s), so a jump says nothing"), "{head}");
+    assert!(head.contains("Apart from the plan, nothing has changed for good"), "{head}");
+
+    let earlier = json!([{"startAt": "2026-12-05T02:00:00Z", "pipeline": "https://ci/4/"}]);
+    runs.extend([
+        light(5),
+        night(
+            6,
+            180,
+            &json!({"scenarios": plan(57), "change": "worse", "baselineRuns": earlier}),
+        ),
+    ]);
+    let head = text_in(&page_of(runs), "header");
+    assert!(
+        head.contains("the run was worse than build 4") && !head.contains("says nothing"),
+        "{head}"
+    );
+}
+
+#[test]
+fn the_csv_keeps_its_columns_and_ends_with_capacity_and_with_what_thresholds_saw() {
+    let runner =
+        |share: f64, bytes: u64| json!({"cpu": {"share": share}, "memory": {"bytes": bytes}});
+    let threshold = json!({
+        "metric": "http_reqs", "expression": "rate>5", "missedIn": 0, "judgedIn": 2, "runners": 2,
+        "values": {"lowest": 10.45, "highest": 10.55, "unit": "perSecond"},
+    });
+    let file = fixtures::file(json!({"tminus": {
+        "subject": "a.js", "stage": "main", "startAt": "2026-12-01T02:00:00Z", "exitCode": 0, "startOnly": true,
+        "totals": {"requests": 210, "requestsPerSecond": 21, "requestDuration": {}}, "runnerThresholds": [threshold],
+        "peak": {"requestsPerSecond": 50, "failedShare": 0, "from": 0, "to": 10}, "load": {"planned": 200, "made": 190},
+        "plan": [{"name": "a", "planned": 200, "plannedSeconds": 10}], "runners": [runner(0.2, 900), runner(0.4, 700)],
+    }}));
+    let stored = stored(vec![PastRun::read(file.for_comparison()).unwrap()]);
+    let csv = csv_of(&stored);
+    let expected = [
+        "runners,requests (per second),peak requests (per second),planned rate (per second),plan completed (%),\
+         peak CPU (%),peak memory (bytes),judged rate of http_reqs (per second)",
+        ",21,50,20,95,40,900,10.45",
+    ];
+    assert!(
+        csv.lines()
+            .zip(expected)
+            .all(|(line, end)| line.ends_with(end)),
+        "{csv}"
+    );
+    assert!(
+        text_in(&render(&stored), "table").contains("passed|10.5/s|21/s|50/s|"),
+        "{}",
+        render(&stored)
+    );
+}
+
+#[test]
+fn a_value_that_failed_the_gate_has_a_column_and_a_median_that_only_moved_has_none() {
+    let failed = json!([{"metric": PAY, "method": "med", "meaning": "worse", "fails": true}]);
+    for (fields, has_column) in
+        [(json!({}), false), (json!({"exitCode": 99, "baseline": failed}), true)]
+    {
+        let mut runs = nights(&[100, 100, 100, 300, 300]);
+        runs.push(night(6, 300, &fields));
+        assert_eq!(text_in(&page_of(runs), "table").contains("|100ms|"), has_column);
     }
 }

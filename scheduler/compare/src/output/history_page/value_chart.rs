@@ -2,9 +2,11 @@
 
 use crate::history::{Build, Cell, Column, TestHistory};
 use maud::{Markup, html};
+use protocol::Condition;
+use protocol::clean::clean_text;
 use results::Meaning;
 
-use crate::output::history_text::{cell_text, number_text, short_build_text, time_text};
+use crate::output::history_text::{cell_text, long_build_text, number_text, short_build_text};
 use report::html::axes::{Axes, LABEL_ROW_HEIGHT, percent, ticks};
 use report::html::chart_labels::{Label, draw_labels, stack};
 
@@ -16,7 +18,7 @@ const LASTING_BUILDS: usize = 3;
 /// The vertical axis is this many times as long as needed, to leave some room above the highest point.
 const HEADROOM_FACTOR: f64 = 1.05;
 
-pub fn draw(builds: &[Build], test: &TestHistory, column: &Column) -> Markup {
+pub fn draw(title: &str, builds: &[Build], test: &TestHistory, column: &Column) -> Markup {
     let scale = Scale::new(builds.len(), column);
     let label_rows = stack(labels(column, &scale));
     let content = html! {
@@ -39,7 +41,7 @@ pub fn draw(builds: &[Build], test: &TestHistory, column: &Column) -> Markup {
             @if let Some(high) = cell.up_to { line.range x1=(x) x2=(x) y1=(y) y2=(scale.y(high)) {} }
             circle.(class_of_point(cell)).hollow[!has_finished] cx=(x) cy=(y) r="3" {
                 title {
-                    (time_text(builds[*position].time())) ": " (cell_text(column, cell))
+                    (long_build_text(&builds[*position])) ": " (cell_text(column, cell))
                     @if !has_finished { ", in a run that ended with an error, or lacks a runner's numbers" }
                 }
             }
@@ -50,7 +52,23 @@ pub fn draw(builds: &[Build], test: &TestHistory, column: &Column) -> Markup {
     let added_rows = (label_rows.len() - 1) as f64;
     let lowered =
         html! { g transform={ "translate(0 " (added_rows * LABEL_ROW_HEIGHT) ")" } { (content) } };
-    AXES.svg(1.0 + added_rows, lowered)
+    html! {
+        figure {
+            h2 { (title) @for threshold in &column.thresholds { " " (name_threshold(threshold, &scale)) } }
+            (AXES.svg(1.0 + added_rows, lowered))
+        }
+    }
+}
+
+fn name_threshold(threshold: &str, scale: &Scale) -> Markup {
+    let is_drawn = Condition::parse(threshold).is_some_and(|condition| scale.has(condition.limit));
+    html! {
+        small {
+            @if is_drawn { i.dashed.bad {} }
+            (clean_text(threshold))
+            @if !is_drawn { ", beyond the scale" }
+        }
+    }
 }
 
 fn class_of_point(cell: &Cell) -> &'static str {
@@ -70,7 +88,7 @@ fn draw_limits(column: &Column, scale: &Scale) -> Markup {
             @for period in cells.chunk_by(|(_, one), (_, next)| one.limits == next.limits) {
                 @let (first, cell) = period[0];
                 @let (last, _cell) = period[period.len() - 1];
-                @for limit in &cell.limits {
+                @for limit in cell.limits.iter().filter(|limit| scale.has(**limit)) {
                     line x1=(scale.x(*first as f64)) x2=(scale.x(*last as f64 + 1.0)) y1=(scale.y(*limit)) y2=(scale.y(*limit)) {}
                 }
             }
@@ -78,26 +96,16 @@ fn draw_limits(column: &Column, scale: &Scale) -> Markup {
     }
 }
 
-/// The numbers of what is cut off: the last build's limits, and each point.
+/// The numbers of the points that are cut off.
 fn labels(column: &Column, scale: &Scale) -> Vec<Label> {
-    let last_limits = column
-        .cells
-        .values()
-        .last()
-        .into_iter()
-        .flat_map(|cell| &cell.limits);
-    let limits = last_limits.map(|limit| (*limit, 0.0, "bad"));
-    let points = column
+    column
         .cells
         .iter()
-        .map(|(position, cell)| (cell.number, *position as f64 + 0.5, "other"));
-    limits
-        .chain(points)
-        .filter(|(number, ..)| *number > scale.cutoff)
-        .map(|(number, position, class)| Label {
-            text: format!("↑ {}", number_text(column, number)),
-            at: position / scale.builds as f64,
-            class,
+        .filter(|(_position, cell)| cell.number > scale.cutoff)
+        .map(|(position, cell)| Label {
+            text: format!("↑ {}", number_text(column, cell.number)),
+            at: (*position as f64 + 0.5) / scale.builds as f64,
+            class: "other",
             details: None,
         })
         .collect()
@@ -135,6 +143,10 @@ impl Scale {
         let bottom = lowest.min(0.0);
         let cutoff = within_reach.fold(0.0, f64::max);
         Self { builds, bottom, cutoff: if cutoff > bottom { cutoff } else { 1.0 } }
+    }
+
+    fn has(&self, number: f64) -> bool {
+        (self.bottom..=self.cutoff).contains(&number)
     }
 
     /// At most three, because the chart is low.
