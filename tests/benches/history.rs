@@ -1,16 +1,18 @@
 //! How the time and the memory that `--history` needs grow with the history.
 
-use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::thread::sleep;
 use std::time::Duration;
+use std::{env, fs};
 
 use chrono::{DateTime, TimeDelta, Utc};
 use serde_json::Value;
-use tminus_tests::{Local, percentile, program};
+use tminus_tests::{Local, program, project};
 
-const ROUNDS: usize = 3;
+const STORED_RUNS: i64 = 3000;
+/// A run is compared with this many, and stores that comparison.
+const EARLIER_RUNS: i64 = 10;
 
 struct Figures {
     seconds: f64,
@@ -18,21 +20,18 @@ struct Figures {
 }
 
 fn main() {
-    println!(
-        "| mode | thresholds | runs | added CPU time | peak memory of `tminus` |\n|---|---:|---:|---:|---:|"
-    );
+    let mut programs = vec![("this build", program("tminus"))];
+    if let Some(directory) = env::var_os("TMINUS_LAST_RELEASE") {
+        programs.push(("the last release", project().join(directory).join("tminus")));
+    }
+    println!("{STORED_RUNS} stored runs:\n");
+    println!("| mode | thresholds | program | CPU time | peak memory |\n|---|---:|---|---:|---:|");
     for mode in ["default", "--start-only"] {
-        for thresholds in [5, 50] {
-            let local = Local::default();
-            let directory = local.directory.path();
-            fs::write(directory.join("pack.js"), script(thresholds)).unwrap();
-            build(&local, mode, "first");
-            let empty = measure(&local, mode, 0);
-            for runs in [300, 3000] {
-                let Figures { seconds, megabytes } = measure(&local, mode, runs);
+        for thresholds in [20, 200] {
+            for (name, tminus) in &programs {
+                let Figures { seconds, megabytes } = measure(tminus, mode, thresholds);
                 println!(
-                    "| {mode} | {thresholds} | {runs} | {:.2} s | {megabytes:.0} MiB |",
-                    seconds - empty.seconds
+                    "| {mode} | {thresholds} | {name} | {seconds:.1} s | {megabytes:.0} MiB |"
                 );
             }
         }
@@ -51,35 +50,47 @@ fn script(thresholds: usize) -> String {
     )
 }
 
-/// The median of several builds, each with a history of this many.
-fn measure(local: &Local, mode: &str, runs: i64) -> Figures {
-    let directory = local.directory.path();
-    let mut seconds = Vec::new();
-    let mut megabytes = Vec::new();
-    for _round in 0..ROUNDS {
-        let history = directory.join("history");
-        repeat_build(&directory.join("first"), &history, runs);
-        let figures = build(local, mode, "history");
-        let rows = fs::read_to_string(history.join("history.csv"))
-            .unwrap()
-            .lines()
-            .count();
-        assert_eq!(rows as i64, runs + 2, "the headings, the earlier builds, and the new one");
-        seconds.push(figures.seconds);
-        megabytes.push(figures.megabytes);
-        fs::remove_dir_all(history).unwrap();
-    }
-    Figures {
-        seconds: percentile(&seconds, 50.0),
-        megabytes: percentile(&megabytes, 50.0),
-    }
+/// One build with a long history, in which each run was compared with those before it.
+fn measure(tminus: &Path, mode: &str, thresholds: usize) -> Figures {
+    let local = Local::default();
+    let path = |name: &str| local.directory.path().join(name);
+    fs::write(path("pack.js"), script(thresholds)).unwrap();
+    build(tminus, &local, mode, "first");
+    repeat_build(&files_in(&path("first")), &path("short"), EARLIER_RUNS);
+
+    let earlier = files_in(&path("short"));
+    build(tminus, &local, mode, "short");
+    let mut compared = files_in(&path("short"));
+    compared.retain(|file| !earlier.contains(file));
+    repeat_build(&compared, &path("long"), STORED_RUNS);
+
+    let figures = build(tminus, &local, mode, "long");
+    let rows = fs::read_to_string(path("long/history.csv"))
+        .unwrap()
+        .lines()
+        .count();
+    assert_eq!(
+        rows as i64,
+        STORED_RUNS + 2,
+        "the headings, the earlier builds, and the new one"
+    );
+    // The harness would check each of these files against the schema.
+    fs::remove_dir_all(path("long")).unwrap();
+    figures
 }
 
-/// Stores the only build of `first` for each of this many earlier days.
-fn repeat_build(first: &Path, history: &Path, days: i64) {
+fn files_in(directory: &Path) -> Vec<PathBuf> {
+    fs::read_dir(directory)
+        .unwrap()
+        .map(|file| file.unwrap().path())
+        .collect()
+}
+
+/// Stores the files of one build for each of this many earlier days.
+fn repeat_build(files: &[PathBuf], history: &Path, days: i64) {
     fs::create_dir(history).unwrap();
-    for file in fs::read_dir(first).unwrap().flatten() {
-        let Ok(mut json) = serde_json::from_slice::<Value>(&fs::read(file.path()).unwrap()) else {
+    for file in files {
+        let Ok(mut json) = serde_json::from_slice::<Value>(&fs::read(file).unwrap()) else {
             continue;
         };
         for day in 0..days {
@@ -89,15 +100,15 @@ fn repeat_build(first: &Path, history: &Path, days: i64) {
                     *time = (later - TimeDelta::days(1)).to_rfc3339().into();
                 }
             }
-            let name = format!("{day}-{}", file.file_name().display());
+            let name = format!("{day}-{}", file.file_name().unwrap().display());
             fs::write(history.join(name), serde_json::to_vec_pretty(&json).unwrap()).unwrap();
         }
     }
 }
 
 /// The time is the CPU time of `tminus` itself, without that of its runners, and without any waiting.
-fn build(local: &Local, mode: &str, history: &str) -> Figures {
-    let mut child = Command::new(program("tminus"))
+fn build(tminus: &Path, local: &Local, mode: &str, history: &str) -> Figures {
+    let mut child = Command::new(tminus)
         .args([
             "local",
             "pack.js",
