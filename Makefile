@@ -55,7 +55,7 @@ quick: ## Answers within two minutes: formatting, the unit tests, and a few runs
 
 .PHONY: test
 test: ## Runs the unit tests, and both programs with the real k6 and chronyd; with another k6: K6=/path/to/k6
-	@tools/get.sh chronyd tmux >/dev/null
+	@tools/get.sh chronyd tmux chromium >/dev/null
 	@k6=$$(tools/get.sh k6) && "$$k6" version
 	cargo build $(LOCKED) --workspace --bins --tests
 	tests/local-suites.sh all
@@ -66,7 +66,7 @@ test-programs: ## Runs the black-box tests of `make test` on programs that are a
 	@for program in tminus tminus-agent; do \
 		"$${TMINUS_PROGRAMS:?name the directory of the programs}/$$program" --version || exit; \
 	done
-	@tools/get.sh chronyd tmux >/dev/null
+	@tools/get.sh chronyd tmux chromium >/dev/null
 	@k6=$$(tools/get.sh k6) && "$$k6" version
 	cargo build $(LOCKED) --workspace --bins --test local
 	tests/local-suites.sh black_box
@@ -178,7 +178,8 @@ bench: build ## Measures on a real Kubernetes, as root: starts of six pods, test
 	TMINUS_LAST_RELEASE=$$(tools/get.sh last-release-optimized) tests/cluster.sh $(CARGO_BENCH) --offline --bench start
 	tests/clusters.sh $(CARGO_BENCH) --offline --bench clusters
 	tests/cluster.sh $(CARGO_BENCH) --offline --bench long_test --bench scale
-	$(CARGO_BENCH) --bench tallies --bench percentiles --bench interleaving --bench limit --bench history
+	$(CARGO_BENCH) --bench tallies --bench percentiles --bench interleaving --bench limit
+	TMINUS_LAST_RELEASE=$$(tools/get.sh last-release-optimized) $(CARGO_BENCH) --bench history
 
 .PHONY: check
 check: ## Checks formatting, lints of the code, the scripts and the workflows, and the licences and sources of the dependencies

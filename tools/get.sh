@@ -4,7 +4,7 @@
 #
 # usage: tools/get.sh k6|last-release|last-release-commit|last-release-optimized|chronyd|tmux|kubernetes|metrics-server|
 #                     prometheus|etcd|containerd|node|arm64|linting-cargo|linters|python-linters|cargo-deny|cargo-bolero|
-#                     ntpsec|pipeline-runners
+#                     ntpsec|pipeline-runners|chromium
 #
 # K6=/path/to/k6 replaces k6, and KUBERNETES=1.29.4 chooses another of conda-forge's versions of Kubernetes.
 set -euo pipefail
@@ -105,6 +105,21 @@ prometheus() { unpack "$1" prometheus; }
 etcd() { unpack "$1" etcd-server; }
 node() { unpack "$1" runc containernetworking-plugins buildah busybox-static iproute2; }
 cargo_bolero() { cargo install --quiet --locked --root "$1" --version "$CARGO_BOLERO" cargo-bolero; }
+
+# It has only DejaVu Sans, so that a page has the same widths on each machine.
+browser() {
+    unpack "$1" chromium-headless-shell chromium-common fonts-dejavu-core
+    echo '<fontconfig><dir prefix="relative">usr/share/fonts/truetype/dejavu</dir>
+        <alias><family>system-ui</family><prefer><family>DejaVu Sans</family></prefer></alias></fontconfig>' >"$1/fonts.conf"
+    cat >"$1/chromium" <<'SCRIPT'
+#!/bin/sh
+root=$(dirname "$(readlink -f "$0")")
+libraries=$root/usr/lib/$(uname -m)-linux-gnu
+export FONTCONFIG_FILE="$root/fonts.conf" LD_LIBRARY_PATH="$libraries:$libraries/pulseaudio"
+exec "$root/usr/lib/chromium/chromium-headless-shell" "$@"
+SCRIPT
+    chmod +x "$1/chromium"
+}
 
 # Prints the command for the cargo that lints. rustup gets it only if this machine's own Rust has another version.
 get_linting_cargo() {
@@ -260,6 +275,7 @@ for tool in "$@"; do
         ntpsec) get ntpsec ntpsec && echo .tools/ntpsec ;;
         pipeline-runners) get pipeline-runners pipeline_runners && echo .tools/pipeline-runners ;;
         tmux) get tmux terminal && echo .tools/tmux/usr/bin/tmux ;;
+        chromium) get chromium browser && echo .tools/chromium/chromium ;;
         kubernetes) get "kubernetes-$KUBERNETES" kubernetes && echo ".tools/kubernetes-$KUBERNETES/bin" ;;
         metrics-server) get "metrics-server-$METRICS_SERVER" metrics_server && echo ".tools/metrics-server-$METRICS_SERVER/metrics-server" ;;
         prometheus) get prometheus prometheus && echo .tools/prometheus/usr/bin/prometheus ;;

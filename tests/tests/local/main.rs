@@ -3,6 +3,7 @@
 mod added_thresholds;
 mod agent;
 mod alone;
+mod browser;
 mod bundle;
 mod clock;
 mod command_once;

@@ -1,0 +1,51 @@
+// Runs in a page of tminus. Scrolls through each table, and logs what a reader would hold against it.
+
+const frame = () => new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done)));
+const isShown = (element) => element.checkVisibility({ opacityProperty: true });
+
+function textBox(cell) {
+    const range = document.createRange();
+    range.selectNodeContents(cell);
+    return range.getBoundingClientRect();
+}
+
+function faultsInView(area) {
+    const faults = [];
+    const view = area.getBoundingClientRect();
+    const [headings, ...rows] = area.querySelectorAll('tr');
+    if (Math.abs(headings.getBoundingClientRect().top - view.top) > 1) faults.push('the headings are out of view');
+    for (const row of rows) {
+        const name = row.querySelector('.build') ?? row.cells[1];
+        const nameBox = name.getBoundingClientRect();
+        if (nameBox.left < view.left - 1) faults.push(`the name ${name.textContent} is out of view`);
+        const numbers = [...row.cells].filter((cell) => cell.cellIndex > 1 && !cell.matches('.text, .remarks') && /\d/.test(cell.textContent));
+        for (const cell of numbers.filter(isShown)) {
+            const text = textBox(cell);
+            const isBesideName = text.top < nameBox.bottom - 2;
+            const edges = [isBesideName ? nameBox.right : view.left, view.left + area.clientWidth];
+            if (edges.some((edge) => text.left < edge - 2 && edge + 2 < text.right)) faults.push(`${cell.textContent} is cut`);
+        }
+    }
+    return faults;
+}
+
+async function inspect(area) {
+    const faults = area.tabIndex === 0 ? [] : ['the keyboard cannot reach it'];
+    const unseen = new Set(area.querySelectorAll('td'));
+    const hiddenWidth = area.scrollWidth - area.clientWidth;
+    for (let left = 0; left < hiddenWidth + 17; left += 17) {
+        area.scrollTo(left, left);
+        await frame();
+        faults.push(...faultsInView(area));
+        [...unseen].filter(isShown).forEach((cell) => unseen.delete(cell));
+    }
+    faults.push(...[...unseen].map((cell) => `${cell.textContent} is never shown`));
+    return { title: area.ariaLabel, scrolls: hiddenWidth > 0, faults: [...new Set(faults)] };
+}
+
+addEventListener('load', async () => {
+    const tables = [];
+    for (const table of document.querySelectorAll('table')) tables.push(await inspect(table.parentElement));
+    const pageScrolls = document.documentElement.scrollWidth > innerWidth;
+    console.log(`BEGIN${JSON.stringify({ pageScrolls, tables })}END`);
+});
