@@ -36,7 +36,7 @@ impl Response {
 
     /// Prometheus can send data together with an error or warnings. `query`: what to call the query.
     pub fn into_answer(self, query: &str) -> QueryAnswer {
-        let series = self.data.map(|data| data.result).unwrap_or_default();
+        let series = self.data.and_then(|data| data.result).unwrap_or_default();
         let mut problems = Vec::new();
         if let Some(error) = self.error {
             problems.push(match self.error_type.as_deref() {
@@ -70,8 +70,8 @@ pub fn too_slow_text(query: &str) -> String {
 
 #[derive(Deserialize)]
 pub struct Matrix {
-    #[serde(default)]
-    pub result: Vec<TimeSeries>,
+    /// Google's Managed Service for Prometheus sends `null` for an empty list.
+    pub result: Option<Vec<TimeSeries>>,
 }
 
 #[derive(Deserialize)]
@@ -149,6 +149,7 @@ mod tests {
         for (response, series, problems) in [
             (json!({"data": data}), 1, &[][..]),
             (json!({"data": {"result": []}}), 0, &["has no data for up"]),
+            (json!({"data": {"result": null}}), 0, &["has no data for up"]),
             (
                 json!({"data": data, "errorType": "execution", "error": "a", "warnings": ["b", "c"]}),
                 1,
