@@ -321,12 +321,27 @@ pub fn warn_of_surprises(job: &Job) {
             late"
         );
     }
+    if fails_before_last_index(job) {
+        warn_once(
+            "this Job's `backoffLimit` applies in addition to `backoffLimitPerIndex`: if the test fails, Kubernetes \
+            deletes the other runners with their logs, and cuts off their commands after k6. Remove `backoffLimit`",
+        );
+    }
     if succeeds_before_last_pod(job) {
         warn_once(
             "this Job's `successPolicy` deletes the other runners as soon as some have succeeded, which can cut off \
             their load or the commands after k6: remove it",
         );
     }
+}
+
+/// Whether a Job with a limit for each index also has one for all pods, which a failed test exceeds.
+fn fails_before_last_index(job: &Job) -> bool {
+    let Some(spec) = &job.spec else {
+        return false;
+    };
+    let is_below_pods = |limit: i32| i64::from(limit) < pods_at_once(job) as i64;
+    spec.backoff_limit_per_index.is_some() && spec.backoff_limit.is_some_and(is_below_pods)
 }
 
 fn succeeds_before_last_pod(job: &Job) -> bool {
@@ -394,6 +409,23 @@ mod tests {
             (json!({"template": {}, "backoffLimit": 0, "podFailurePolicy": ignores}), true),
         ] {
             assert_eq!(replaces_failed_pods(&job(spec.clone())), replaces, "{spec}");
+        }
+    }
+
+    #[test]
+    fn a_backoff_limit_beside_that_of_each_index_must_let_all_pods_fail() {
+        for (limit, per_index, fails_early) in [
+            (0, Some(0), true),
+            (2, Some(0), true),
+            (3, Some(0), false),
+            // The API server's default, if there is a limit for each index.
+            (i32::MAX, Some(0), false),
+            (0, None, false),
+        ] {
+            let spec = json!({
+                "template": {}, "parallelism": 3, "backoffLimit": limit, "backoffLimitPerIndex": per_index,
+            });
+            assert_eq!(fails_before_last_index(&job(spec)), fails_early, "{limit} {per_index:?}");
         }
     }
 
