@@ -135,6 +135,11 @@ pub fn is_over(job: &Job) -> bool {
     true_condition(job, ["Complete", "Failed"]).is_some()
 }
 
+/// Whether the Job is over, or has failed and only waits for its pods to end.
+pub(crate) fn creates_no_more_pods(job: &Job) -> bool {
+    is_over(job) || failure_condition(job).is_some()
+}
+
 /// In Unix seconds. `None` unless the Job is over.
 pub(crate) fn finished_at(job: &Job) -> Option<i64> {
     let condition = true_condition(job, ["Complete", "Failed"])?;

@@ -250,9 +250,9 @@ impl WatchedJob {
     pub(crate) fn may_replace(&self, runner: &RunnerName) -> bool {
         // A runner has the name of its pod.
         let pod_name: &str = runner;
-        if self
-            .current_job()
-            .is_ok_and(|job| job_objects::has_index_failed(&job, pod_name))
+        if let Ok(job) = self.current_job()
+            && (job_objects::creates_no_more_pods(&job)
+                || job_objects::has_index_failed(&job, pod_name))
         {
             return false;
         }

@@ -450,6 +450,26 @@ fn a_job_that_would_give_a_wrong_result_gets_no_load() {
 }
 
 #[test]
+fn start_awaits_no_pods_of_a_failed_job_and_warns_of_its_backoff_limit() {
+    let reader = Reader::new("failed-job");
+    let limits = "activeDeadlineSeconds: 2\n  backoffLimit: 0\n  completionMode:";
+    reader.deploy(&reader.job(2, "").replace("completionMode:", limits));
+    kubectl(&[
+        "-n",
+        &reader.name,
+        "wait",
+        "job",
+        &reader.name,
+        "--for=condition=Failed",
+        "--timeout=2m",
+    ]);
+    // The wait for new pods is longer than this, and would end as a timeout.
+    let output = reader.start("--wait --max-wait 40s").ends_with(75);
+    assert!(output.contains("deadline") && !output.contains("within 40s"), "{output}");
+    assert!(output.contains("Remove `backoffLimit`"), "{output}");
+}
+
+#[test]
 fn a_job_ends_as_its_test_does_and_passes_only_once() {
     let reader = Reader::new("job-verdict");
     // With the default backoffLimit, the Job would replace the pods that fail.
