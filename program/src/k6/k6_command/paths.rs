@@ -39,6 +39,9 @@ const PATH_PREFIXES: [&str; 14] = [
     "report=",
 ];
 
+/// How a value of `--secret-source` begins if the secrets are in a file.
+const FILE_SOURCE: &str = "file=";
+
 /// The separators between the settings in a value: `&` for `web-dashboard`, and a comma for all others.
 const SEPARATORS: [char; 2] = [',', '&'];
 
@@ -97,6 +100,11 @@ pub fn pieces<'a>(flag: &str, value: &'a str) -> Vec<Piece<'a>> {
     if PATH_ONLY_FLAGS.contains(&flag) {
         return vec![Piece::Path(value)];
     }
+    if flag == "secret-source"
+        && let Some(settings) = value.strip_prefix(FILE_SOURCE)
+    {
+        return pieces_of_file_source(settings);
+    }
     let mut pieces = Vec::new();
     for setting_and_separator in value.split_inclusive(SEPARATORS) {
         let setting = setting_and_separator.trim_end_matches(SEPARATORS);
@@ -107,6 +115,24 @@ pub fn pieces<'a>(flag: &str, value: &'a str) -> Vec<Piece<'a>> {
             pieces.push(Piece::Path(path));
         }
         pieces.push(Piece::Other(separator));
+    }
+    pieces
+}
+
+/// `settings`: what follows `--secret-source file=`. k6 takes any word without a `=` for the file, except `default`.
+fn pieces_of_file_source(settings: &str) -> Vec<Piece<'_>> {
+    let mut pieces = vec![Piece::Other(FILE_SOURCE)];
+    for (position, setting) in settings.split(',').enumerate() {
+        if position > 0 {
+            pieces.push(Piece::Other(","));
+        }
+        if let Some(path) = setting.strip_prefix("filename=") {
+            pieces.extend([Piece::Other("filename="), Piece::Path(path)]);
+        } else if setting.contains('=') || matches!(setting, "" | "default") {
+            pieces.push(Piece::Other(setting));
+        } else {
+            pieces.push(Piece::Path(setting));
+        }
     }
     pieces
 }
@@ -166,6 +192,13 @@ mod tests {
                 "file=name=shop,default,filename=keys.txt",
                 Some("file=name=shop,default,filename=/keys.txt"),
             ),
+            ("secret-source", "file=name=shop,keys.txt", Some("file=name=shop,/keys.txt")),
+            (
+                "secret-source",
+                "file=default,a&b,name=shop",
+                Some("file=default,/a&b,name=shop"),
+            ),
+            ("secret-source", "mock=default,key=a", None),
             ("secret-source", "url=config=keys.json", Some("url=config=/keys.json")),
             ("out", "cloud", None),
             ("out", "web-dashboard=open", None),
