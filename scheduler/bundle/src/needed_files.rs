@@ -15,7 +15,8 @@ use crate::advised_command::{archive_command, inspect_command};
 use crate::code::ScriptCode;
 use crate::flag_files::{paths_of_flags, secret_source_files};
 use crate::packed_by_k6::{NotListed, variables_of_first_runner};
-use crate::project::{Project, real_path};
+use crate::project::{Project, Refusal, real_path};
+use crate::secret::{has_private_key, has_private_key_in_archive};
 use crate::{absolute_without_dots, packed_by_k6};
 
 /// The stack size of the thread that searches the script's code. Only the part that is used takes up memory.
@@ -85,7 +86,7 @@ pub async fn find_files(
         // It contains all that its script needs.
         let mut files = files_named_by_user;
         files.insert(script);
-        check_files(&files, &project)?;
+        check_files(&files, &project, &allowed_files)?;
         return Ok(Bundle { files, secret_files, variables: BTreeSet::new(), load_problem: None });
     }
 
@@ -148,7 +149,7 @@ pub async fn find_files(
         )?;
     }
     files.extend(files_named_by_user);
-    check_files(&files, &project)?;
+    check_files(&files, &project, &allowed_files)?;
     Ok(Bundle { files, secret_files, variables: facts.variables, load_problem })
 }
 
@@ -177,10 +178,25 @@ fn warn_of_guessed_files(k6: &K6Command, imports_urls: bool) {
 }
 
 /// Fails if one of the files must not be copied to the cluster, and warns of those from outside the project.
-fn check_files(files: &BTreeSet<PathBuf>, project: &Project) -> Result<(), Error> {
+///
+/// `allowed_files`: those of `--allow-file`. No other file is sent with a private key, not even that of `--config`.
+fn check_files(
+    files: &BTreeSet<PathBuf>,
+    project: &Project,
+    allowed_files: &BTreeSet<PathBuf>,
+) -> Result<(), Error> {
     let mut outside_project = Vec::new();
     for file in files {
         check_file(file, project)?;
+        let has_key = if is_archive(file) {
+            // k6 says what is wrong with a damaged archive.
+            has_private_key_in_archive(file).unwrap_or(false)
+        } else {
+            has_private_key(file)
+        };
+        if has_key && !allowed_files.contains(&real_path(file)) {
+            return Err(refusal_error(file, &Refusal::HasPrivateKey));
+        }
         if !project.contains(file) {
             outside_project.push(file.display().to_string());
         }
@@ -220,17 +236,23 @@ fn with_large_stack<T: Send>(work: impl FnOnce() -> Result<T, Error> + Send) -> 
 
 /// Fails if a file must not be copied to the cluster, where all runners could read it.
 fn check_file(file: &Path, project: &Project) -> Result<(), Error> {
-    let Some(why) = project.refusal(file) else {
-        return Ok(());
-    };
+    match project.refusal(file) {
+        Some(why) => Err(refusal_error(file, &why)),
+        None => Ok(()),
+    }
+}
+
+fn refusal_error(file: &Path, why: &Refusal) -> Error {
     // Suggest the path without links, because `--allow-file` does not cover a link's target.
     let real_file = real_path(file);
     let working_directory = env::current_dir().unwrap_or_default();
     let short_path = real_file.strip_prefix(working_directory);
-    Err(Error::Usage(format!(
-        "the script reads {}, {why}. It was not sent, because all runners could read it: copy test data next to the \
-         script, and pass secrets as a Secret, with --pod. To send it anyway: --allow-file {}",
+    Error::Usage(format!(
+        "the script reads {}, {why}. It was not sent: put a secret into a Secret that --pod mounts, and open it by its \
+         path in the pod. Copy test data next to the script.\n\
+         To send it anyway: --allow-file {} (all runners in the namespace can then read it, and so can anyone who may \
+         read ConfigMaps there)",
         file.display(),
         short_path.unwrap_or(&real_file).display()
-    )))
+    ))
 }

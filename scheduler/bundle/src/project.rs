@@ -39,6 +39,8 @@ pub enum Refusal {
     Hidden(PathBuf),
     #[error("which contains a password, key or token ({0})")]
     HasSecret(String),
+    #[error("which contains a private key")]
+    HasPrivateKey,
 }
 
 /// A script's repository, or the script's directory if there is no repository.

@@ -1,6 +1,8 @@
 //! Recognises passwords, keys and tokens in files. `project.rs` decides which files are searched. Test data may contain
 //! the passwords of virtual users, which should not count as secrets.
 
+use std::fs::File;
+use std::io::{self, Read};
 use std::path::Path;
 
 use program::read_text;
@@ -9,9 +11,11 @@ use serde_json::Value;
 
 use crate::module::has_code;
 
+/// The end of the first line of any private key in PEM format.
+const PRIVATE_KEY: &str = "PRIVATE KEY-----";
 /// A file that contains one of these texts holds credentials.
 const SIGNS_OF_CREDENTIALS: [&str; 5] = [
-    "PRIVATE KEY-----",
+    PRIVATE_KEY,
     // In a kubeconfig
     "client-key-data",
     "current-context",
@@ -44,6 +48,29 @@ pub fn secret_in_file(file: &Path) -> Option<String> {
         // This is not JSON, but may be YAML, or lines such as `DB_PASSWORD=…`.
         Err(_) => text.lines().find_map(secret_in_line),
     }
+}
+
+/// Code is not searched, because each library that parses keys contains their first line.
+pub fn has_private_key(file: &Path) -> bool {
+    !has_code(file) && read_text(file).is_ok_and(|text| text.contains(PRIVATE_KEY))
+}
+
+/// The same for the data files and the options in an archive from `k6 archive`.
+pub fn has_private_key_in_archive(archive: &Path) -> io::Result<bool> {
+    for entry in tar::Archive::new(File::open(archive)?).entries()? {
+        let mut entry = entry?;
+        let path = entry.path()?;
+        // `data` is a copy of the script, and `https` has the modules from URLs.
+        if has_code(&path) || path.starts_with("data") || path.starts_with("https") {
+            continue;
+        }
+        let mut content = Vec::new();
+        entry.read_to_end(&mut content)?;
+        if String::from_utf8_lossy(&content).contains(PRIVATE_KEY) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 /// Whether a text looks like a bearer token (RFC 6750). A URL does not, because of its `:`, nor does JSON, because of

@@ -197,6 +197,59 @@ fn a_file_with_secrets_comes_along_if_the_user_names_it() {
 }
 
 #[test]
+fn a_private_key_is_sent_only_if_the_user_allows_its_file() {
+    let with_k6 = directory_with_k6();
+    let directory = tempfile::tempdir().unwrap();
+    let key = "-----BEGIN EC PRIVATE KEY-----";
+    for (name, content) in [
+        ("main.js", "open('./client.pem'); export default () => {}".to_owned()),
+        ("parser.js", format!("const first = '{key}'; export default () => first")),
+        ("client.pem", key.to_owned()),
+        ("k6.json", format!(r#"{{"tlsAuth": [{{"key": "{key}"}}]}}"#)),
+        ("keys.txt", format!("key={key}")),
+    ] {
+        fs::write(directory.path().join(name), content).unwrap();
+    }
+    for name in ["main", "parser"] {
+        let mut archive = Command::new(k6());
+        archive.args(["archive", &format!("{name}.js"), "-O", &format!("{name}.tar")]);
+        Process::start(archive.current_dir(&directory)).ends_with(0);
+    }
+    for (script, flags, refused_file) in [
+        ("main.js", "", Some("client.pem")),
+        ("main.tar", "", Some("main.tar")),
+        ("parser.js", "--config k6.json", Some("k6.json")),
+        ("parser.tar", "", None),
+        // This file goes into the Secret.
+        ("parser.js", "--secret-source file=name=shop,keys.txt", None),
+    ] {
+        let server = ApiServer::start(Trouble::None, None);
+        let run = |options: &[&str]| {
+            let mut command = scheduler(script, directory.path(), Some(&with_k6), &server);
+            Process::start(
+                command
+                    .args(options)
+                    .arg("--")
+                    .args(flags.split_whitespace()),
+            )
+        };
+        let mut options = Vec::new();
+        if let Some(file) = refused_file {
+            let output = run(&[]).ends_with(64);
+            let (_, after_secret) = output.split_once("a Secret that --pod mounts").unwrap();
+            assert!(
+                after_secret.contains(&format!("--allow-file {file} (all runners")),
+                "{output}"
+            );
+            assert!(server.job().is_none() && server.config_maps().is_empty());
+            options = vec!["--allow-file", file];
+        }
+        let output = run(&options).ends_with(69);
+        assert!(output.contains("created the Job"), "{output}");
+    }
+}
+
+#[test]
 fn extensions_from_the_internet_are_named_and_can_be_forbidden() {
     let with_k6 = directory_with_k6();
     let directory = tempfile::tempdir().unwrap();
