@@ -3,7 +3,7 @@
 //! If k6 is installed on this machine, `k6 archive` lists the files that the first runner opens. This module then only
 //! adds those that other runners may open instead, such as `users-1.csv`. Without k6, this module finds all files.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::path::{Path, PathBuf};
 
 use model::{Error, on_file};
@@ -12,7 +12,7 @@ use program::{K6Command, read_text};
 
 use crate::code_path::{CodePath, matching_files};
 use crate::directory_of;
-use crate::env_names::variables_of;
+use crate::env_names::{Effect, variables_of};
 use crate::module::{Module, is_proto, is_url};
 use crate::path_finder::PathFinder;
 use crate::project::Project;
@@ -37,7 +37,7 @@ pub struct CodeFacts {
     /// or it hands `open` or a path to code that cannot be followed.
     pub may_open_other_files: bool,
     /// The environment variables that the script may read.
-    pub variables: BTreeSet<String>,
+    pub variables: BTreeMap<String, Effect>,
     /// Why k6 will probably not be able to load the script.
     pub mistake: Option<String>,
 }
@@ -390,7 +390,7 @@ mod tests {
             let project = Project::for_script(&script, &[]);
             let facts = ScriptCode::new(&script, &project, &k6).facts(&[script.clone()].into());
             let variables = facts.unwrap().variables;
-            let names: Vec<_> = variables.into_iter().collect();
+            let names: Vec<_> = variables.into_keys().collect();
             assert_eq!(names.join(" "), expected, "{code}");
         }
     }

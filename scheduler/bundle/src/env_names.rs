@@ -1,6 +1,6 @@
 //! Finds the environment variables that a module reads through k6's `__ENV`.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use oxc_ast::ast::*;
 use oxc_ast_visit::{Visit, walk};
@@ -26,14 +26,25 @@ impl EnvNames {
     }
 }
 
+/// Whether a variable makes a difference to a test.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Effect {
+    Certain,
+    Possible,
+}
+
 /// The variables that a script with these modules may read.
-pub fn variables_of(modules: &[&EnvNames]) -> BTreeSet<String> {
+pub fn variables_of(modules: &[&EnvNames]) -> BTreeMap<String, Effect> {
     let has_other_use = modules.iter().any(|names| names.has_other_use);
-    let mut variables = BTreeSet::new();
+    let mut variables = BTreeMap::new();
     for names in modules {
-        variables.extend(names.certain.iter().cloned());
+        for name in &names.certain {
+            variables.insert(name.clone(), Effect::Certain);
+        }
         if has_other_use {
-            variables.extend(names.possible.iter().cloned());
+            for name in &names.possible {
+                variables.entry(name.clone()).or_insert(Effect::Possible);
+            }
         }
     }
     variables

@@ -14,5 +14,6 @@ mod secret;
 mod value;
 
 pub use code_path::{absolute_without_dots, directory_of};
+pub use env_names::Effect;
 pub use flag_files::{rewrite_paths, secret_source_files, with_file_of_variable};
 pub use needed_files::{Bundle, BundleOptions, find_files};

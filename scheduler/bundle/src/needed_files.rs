@@ -1,6 +1,6 @@
 //! Finds the files that are sent to the pods with a script.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
@@ -13,6 +13,7 @@ use tracing::info;
 
 use crate::advised_command::{archive_command, inspect_command};
 use crate::code::ScriptCode;
+use crate::env_names::Effect;
 use crate::flag_files::{paths_of_flags, secret_source_files};
 use crate::packed_by_k6::{NotListed, variables_of_first_runner};
 use crate::project::{Project, Refusal, real_path};
@@ -43,7 +44,7 @@ pub struct Bundle {
     /// Those of the files of `--secret-source`.
     pub secret_files: Vec<PathBuf>,
     /// The environment variables that the script may read.
-    pub variables: BTreeSet<String>,
+    pub variables: BTreeMap<String, Effect>,
     /// Why the runners will probably not be able to load the script, and the command that shows more.
     pub load_problem: Option<String>,
 }
@@ -87,7 +88,7 @@ pub async fn find_files(
         let mut files = files_named_by_user;
         files.insert(script);
         check_files(&files, &project, &allowed_files)?;
-        return Ok(Bundle { files, secret_files, variables: BTreeSet::new(), load_problem: None });
+        return Ok(Bundle { files, secret_files, variables: BTreeMap::new(), load_problem: None });
     }
 
     let code = ScriptCode::new(&script, &project, k6);
@@ -135,7 +136,7 @@ pub async fn find_files(
         load_problem = Some("k6 rejects it here, with only the variables of -e".to_owned());
     }
     let mut set_by_runner = variables_of_first_runner(runners).to_vec();
-    set_by_runner.retain(|(name, _value)| facts.variables.contains(*name));
+    set_by_runner.retain(|(name, _value)| facts.variables.contains_key(*name));
     let load_problem = load_problem
         .map(|problem| format!("{problem}: try `{}`", inspect_command(k6, &set_by_runner)));
     for file in &secret_files {

@@ -14,6 +14,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::PathBuf;
 
+use bundle::Effect;
 use k8s_openapi::api::batch::v1::Job;
 use program::units::bytes_text;
 use protocol::StageName;
@@ -45,7 +46,7 @@ pub struct Manifest {
     /// user provides a manifest.
     script_files: Vec<ScriptFile>,
     /// The environment variables of this process that the script or k6 would read, and that `-e` does not set.
-    variables_set_here: Vec<String>,
+    variables_set_here: BTreeMap<String, Effect>,
     /// The data of the Job's Secret: the values of `-e NAME`, and the files of `--secret-source`.
     passed_values: BTreeMap<String, Vec<u8>>,
 }
@@ -76,7 +77,7 @@ impl Manifest {
             if let Some(changes) = &options.pod {
                 manifest.change_pods(changes);
             }
-            manifest.warn_of_variables_left_here();
+            manifest.check_variables_left_here(options.dry_run)?;
             if !options.dry_run {
                 manifest.check_passed_values()?;
             }

@@ -141,7 +141,9 @@ impl Reader {
             "run" if !has("--dry-run") => {
                 ends_with(self.shell(command).env("TMINUS_DRY_RUN", "true"), 0)?;
                 // A dry run ends before it turns the pods into runners. No pod will run the agent, so any file will do.
-                ends_with(shell.env("TMINUS_AGENT", "Makefile"), NO_CLUSTER)
+                shell.env("TMINUS_AGENT", "Makefile");
+                // The manual sets no such variable. It only leads a test on this machine to the target.
+                ends_with(shell.env_remove("TARGET"), NO_CLUSTER)
             }
             "start" if has("--store") => ends_with(shell.env("TMINUS_MAX_WAIT", "1s"), NO_RUNNERS),
             "start" | "status" | "abort" => ends_with(&mut shell, NO_CLUSTER),

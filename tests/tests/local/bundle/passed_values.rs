@@ -133,3 +133,28 @@ fn a_secret_source_that_the_script_opens_too_must_be_allowed() {
         .ends_with(69);
     assert_eq!(packed_files(&shop.server), ["keys.txt", "main.js"]);
 }
+
+#[test]
+fn a_variable_of_the_shell_that_the_script_reads_must_reach_the_runners() {
+    let own_value =
+        r#"--pod={"spec":{"containers":[{"name":"k6","env":[{"name":"PASSWORD","value":"a"}]}]}}"#;
+    let own_secret =
+        r#"--pod={"spec":{"containers":[{"name":"k6","envFrom":[{"secretRef":{"name":"a"}}]}]}}"#;
+    for (code, option, exit_code, is_named) in [
+        ("__ENV.PASSWORD", "", 64, true),
+        ("__ENV.PASSWORD", "--start-only", 64, true),
+        ("__ENV.PASSWORD", "--env=PASSWORD", 69, false),
+        ("__ENV.PASSWORD", "--env=PASSWORD=a", 69, false),
+        ("__ENV.PASSWORD", own_value, 69, false),
+        ("__ENV.PASSWORD", own_secret, 69, true),
+        ("__ENV.PASSWORD", "--dry-run", 0, true),
+        ("const name = 'PASSWORD'; __ENV[name]", "", 69, true),
+    ] {
+        let shop = Shop::new();
+        shop.write("main.js", &format!("{code}; export default () => {{}}"));
+        let output = shop.run(&format!("main.js {option}")).ends_with(exit_code);
+        assert_eq!(output.contains("-e PASSWORD"), is_named, "{code} {option}: {output}");
+        assert_eq!(output.contains("env -u PASSWORD"), exit_code == 64, "{output}");
+        assert_eq!(shop.server.job().is_some(), exit_code == 69, "{output}");
+    }
+}

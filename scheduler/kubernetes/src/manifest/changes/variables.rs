@@ -1,21 +1,29 @@
-//! The runners do not get this machine's environment, which may contain secrets. `-e NAME` passes one variable on, and
-//! a warning names those that would have made a difference to plain k6.
+//! The runners do not get this machine's environment, which may contain secrets. `-e NAME` passes one variable on. If
+//! another would have made a difference to plain k6, `run` refuses or warns.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::env;
 use std::ffi::OsString;
 
-use bundle::with_file_of_variable;
+use bundle::{Effect, with_file_of_variable};
+use model::{Error, check};
 use program::guessed_k6::read_command;
 use program::{K6Command, warn_once};
 
 use crate::JobOptions;
+use crate::manifest::lists::items;
 use crate::manifest::{Manifest, pod_spec};
 
 /// k6 reads its options from variables that begin with this.
 const PREFIX_OF_OPTIONS: &str = "K6_";
 /// These are often set for a whole machine or pipeline, and do not change the test.
 const HARMLESS_OPTIONS: [&str; 3] = ["K6_NO_COLOR", "K6_NO_USAGE_REPORT", "K6_VERSION"];
+/// These set the load.
+const LOAD_OPTIONS: [&str; 5] =
+    ["K6_CONFIG", "K6_DURATION", "K6_ITERATIONS", "K6_STAGES", "K6_VUS"];
+/// Each shell or pipeline has these, so a script that reads one may not be meant to get it.
+const SYSTEM_VARIABLES: [&str; 6] = ["CI", "HOME", "HOSTNAME", "PATH", "PWD", "USER"];
+const PREFIXES_OF_PIPELINES: [&str; 3] = ["BUILD_", "CI_", "GITHUB_"];
 
 /// k6's flags for `-e NAME=VALUE`.
 pub fn env_flags(options: &JobOptions) -> Vec<String> {
@@ -57,47 +65,85 @@ pub fn with_users_flags(mut words: Vec<OsString>, options: &JobOptions) -> K6Com
 }
 
 /// The variables of this process that the script or k6 would read, and that the command does not set.
-pub fn variables_set_here(read_by_script: &BTreeSet<String>, k6: &K6Command) -> Vec<String> {
+pub fn variables_set_here(
+    read_by_script: &BTreeMap<String, Effect>,
+    k6: &K6Command,
+) -> BTreeMap<String, Effect> {
     let flags = k6.values("env");
     let has_flag = |name: &str| {
         flags
             .iter()
             .any(|flag| flag.split('=').next() == Some(name))
     };
-    let mut names: Vec<_> = env::vars_os()
+    env::vars_os()
         .map(|(name, _value)| name.to_string_lossy().into_owned())
-        .filter(|name| {
-            let is_option =
-                name.starts_with(PREFIX_OF_OPTIONS) && !HARMLESS_OPTIONS.contains(&name.as_str());
-            // The agent sets `TMINUS_…` itself.
-            let is_for_script = read_by_script.contains(name) && !name.starts_with("TMINUS_");
-            (is_option || is_for_script) && !has_flag(name)
-        })
-        .collect();
-    names.sort();
-    names
+        .filter(|name| !has_flag(name))
+        .filter_map(|name| Some((name.clone(), effect_of(&name, read_by_script)?)))
+        .collect()
+}
+
+/// `None` if the test is the same without this variable.
+fn effect_of(name: &str, read_by_script: &BTreeMap<String, Effect>) -> Option<Effect> {
+    let is_set_everywhere = SYSTEM_VARIABLES.contains(&name)
+        || PREFIXES_OF_PIPELINES
+            .iter()
+            .any(|prefix| name.starts_with(prefix));
+    let is_option = name.starts_with(PREFIX_OF_OPTIONS) && !HARMLESS_OPTIONS.contains(&name);
+    let on_script = read_by_script.get(name).copied();
+    if name.starts_with("TMINUS_") {
+        // The agent sets these itself.
+        None
+    } else if LOAD_OPTIONS.contains(&name) {
+        Some(Effect::Certain)
+    } else if is_set_everywhere {
+        on_script.map(|_| Effect::Possible)
+    } else {
+        on_script.or(is_option.then_some(Effect::Possible))
+    }
 }
 
 impl Manifest {
-    /// Call this after `--pod` has had its chance to set variables.
-    pub fn warn_of_variables_left_here(&self) {
+    /// Fails if the runners would run another test than plain k6 does here, and warns if they might. Call this after
+    /// `--pod` has had its chance to set variables.
+    pub fn check_variables_left_here(&self, is_dry_run: bool) -> Result<(), Error> {
         let container = &pod_spec(&self.job)["containers"][0];
-        let in_container = container["env"].as_array().map_or(&[][..], Vec::as_slice);
-        let mut names = self.variables_set_here.clone();
-        names.retain(|name| {
-            !in_container
+        // The user may edit a printed manifest, and only the cluster knows the variables of `envFrom`.
+        let may_get_more = is_dry_run || !items(&container["envFrom"]).is_empty();
+        let mut refused = Vec::new();
+        let mut doubtful = Vec::new();
+        for (name, effect) in &self.variables_set_here {
+            if items(&container["env"])
                 .iter()
                 .any(|variable| variable["name"] == **name)
-        });
-        if !names.is_empty() {
-            warn_once(format!(
-                "the runners do not get these variables, which are set here, and which the test reads: {}. To pass them \
-                 on: -e {}",
-                names.join(", "),
-                names.join(" -e ")
-            ));
+            {
+                continue;
+            }
+            if *effect == Effect::Certain && !may_get_more {
+                refused.push(name.as_str());
+            } else {
+                doubtful.push(name.as_str());
+            }
         }
+        if !doubtful.is_empty() {
+            warn_once(advice_to_pass(&doubtful));
+        }
+        check(
+            refused.is_empty(),
+            format!(
+                "{}\nTo run the test without them: env -u {} tminus run …",
+                advice_to_pass(&refused),
+                refused.join(" -u ")
+            ),
+        )
     }
+}
+
+fn advice_to_pass(names: &[&str]) -> String {
+    format!(
+        "the runners do not get these variables, which are set here, and which the test reads: {}. To pass them on: -e {}",
+        names.join(", "),
+        names.join(" -e ")
+    )
 }
 
 /// Escapes a text for a container's arguments and variables, where Kubernetes replaces `$(NAME)` with a variable, and
@@ -112,3 +158,33 @@ pub fn escape(text: &str) -> String {
 
 /// Stands for the pod's name in the user's flags for k6, so that each runner can write a file of its own.
 pub const POD_NAME: &str = "$(HOSTNAME)";
+
+#[cfg(test)]
+mod tests {
+    use super::Effect::{Certain, Possible};
+    use super::*;
+
+    #[test]
+    fn only_a_variable_that_someone_has_set_for_the_test_has_a_certain_effect() {
+        for (name, on_script, expected) in [
+            ("LIMIT", Some(Certain), Some(Certain)),
+            ("LIMIT", Some(Possible), Some(Possible)),
+            ("LIMIT", None, None),
+            ("K6_VUS", None, Some(Certain)),
+            ("K6_OUT", None, Some(Possible)),
+            ("K6_SHOP", Some(Certain), Some(Certain)),
+            ("K6_NO_COLOR", None, None),
+            ("USER", Some(Certain), Some(Possible)),
+            ("CI_COMMIT_SHA", Some(Certain), Some(Possible)),
+            ("CI_COMMIT_SHA", None, None),
+            ("CITY", Some(Certain), Some(Certain)),
+            ("TMINUS_RUNNERS", Some(Certain), None),
+        ] {
+            let read_by_script = on_script
+                .map(|effect| (name.to_owned(), effect))
+                .into_iter()
+                .collect();
+            assert_eq!(effect_of(name, &read_by_script), expected, "{name} {on_script:?}");
+        }
+    }
+}

@@ -64,7 +64,7 @@ pub fn read_manifests(options: &JobOptions) -> Result<Vec<Manifest>, Error> {
             // `set_runners` fills this in later.
             runners_in_clusters: Vec::new(),
             script_files: Vec::new(),
-            variables_set_here: Vec::new(),
+            variables_set_here: BTreeMap::new(),
             passed_values: BTreeMap::new(),
         });
     }
