@@ -60,17 +60,22 @@ fn word_for_shell(word: &str) -> String {
 }
 
 fn shown_value(name: &str, value: &str) -> String {
+    if may_be_secret(name, value) {
+        HIDDEN.to_owned()
+    } else {
+        shell_quoted(value)
+    }
+}
+
+/// Whether a variable or a flag looks like a secret, by its name or its value.
+pub fn may_be_secret(name: &str, value: &str) -> bool {
     // A value may have names of its own, as in `--tag token=abc` and `https://shop/?key=abc`.
     let inner_names = value.rsplit_once('=').map_or("", |(names, _value)| names);
     let has_login = value.contains('@');
     let has_token = value
         .split(|char: char| !char.is_alphanumeric() && char != '-')
         .any(is_token);
-    if may_be_name_of_secret(name) || may_be_name_of_secret(inner_names) || has_login || has_token {
-        HIDDEN.to_owned()
-    } else {
-        shell_quoted(value)
-    }
+    may_be_name_of_secret(name) || may_be_name_of_secret(inner_names) || has_login || has_token
 }
 
 fn is_token(word: &str) -> bool {

@@ -13,6 +13,7 @@ mod project;
 mod secret;
 mod value;
 
+pub use advised_command::may_be_secret;
 pub use code_path::{absolute_without_dots, directory_of};
 pub use env_names::Effect;
 pub use flag_files::{rewrite_paths, secret_source_files, with_file_of_variable};

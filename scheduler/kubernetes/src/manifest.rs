@@ -30,6 +30,7 @@ use model::{Error, check};
 
 use crate::parse_errors::describe_type_error;
 use crate::{JobOptions, job_objects};
+use changes::passed_values::SecretData;
 use changes::resources;
 use input::read;
 
@@ -47,8 +48,10 @@ pub struct Manifest {
     script_files: Vec<ScriptFile>,
     /// The environment variables of this process that the script or k6 would read, and that `-e` does not set.
     variables_set_here: BTreeMap<String, Effect>,
-    /// The data of the Job's Secret: the values of `-e NAME`, and the files of `--secret-source`.
-    passed_values: BTreeMap<String, Vec<u8>>,
+    /// For the Job's Secret: the values of `-e NAME`, and the files of `--secret-source`.
+    passed_values: SecretData,
+    /// Each `NAME=VALUE` of `-e` whose value goes into that Secret too.
+    typed_variables: Vec<String>,
 }
 
 /// A file on this machine that the pods get.

@@ -287,7 +287,7 @@ impl LoadTest {
         let replace = self.options.job.replace;
         let mut position = 0;
         while position < self.jobs.len() {
-            let JobInCluster { cluster_options, client, manifest, .. } = &self.jobs[position];
+            let JobInCluster { cluster_options, client, manifest, .. } = &mut self.jobs[position];
             match manifest
                 .delete_old_job(client, cluster_options, replace)
                 .await

@@ -3,20 +3,28 @@
 use std::fs;
 use std::process::Command;
 
+use tempfile::NamedTempFile;
 use tminus_tests::job::{kubectl, try_kubectl};
 use tminus_tests::{Job, Mode, Process, program, script, test_in_both_modes, until};
 
 test_in_both_modes!(a_password_and_a_token_are_only_in_the_secret);
+test_in_both_modes!(typed_values_reach_the_script_unchanged_through_the_secret);
 
 /// Plain words, which no mask takes for a token.
 const MARK: &str = "canarybird";
 
 /// `tminus run` in a pipeline. The `job` only provides the namespace, the rights and the target.
 fn run(job: &Job, file: &str) -> Command {
+    let mut command = run_nothing(job);
+    command.arg(script(file));
+    command
+}
+
+/// The same, still without a script or a manifest.
+fn run_nothing(job: &Job) -> Command {
     let mut command = Command::new(program("tminus"));
     command
         .arg("run")
-        .arg(script(file))
         .args(["-n", &job.name, "--ntp", "10.89.0.1", "--lead", "2s", "--requests", "cpu=50m"])
         .args(["-e", &format!("TARGET={}", job.target.url)])
         .env("KUBECONFIG", &job.kubeconfig_path);
@@ -83,6 +91,43 @@ fn a_password_and_a_token_are_only_in_the_secret(mode: Mode) {
     until("the Secret's end", || {
         job.get(&["secrets", "-o", "name"]).is_empty().then_some(())
     });
+}
+
+fn typed_values_reach_the_script_unchanged_through_the_secret(mode: Mode) {
+    let job = Job::new(mode.choose("typed", "typed-start-only"), 1);
+    // Behind a shell, k6 gets its flags in a variable.
+    let shell = "{spec: {containers: [{name: k6, command: [sh, -c, 'k6 run /scripts/posts-its-variables.js'], args: null}]}}";
+    let mut printing = run(&job, "posts-its-variables.js");
+    printing.args(["--dry-run", "--name", "shell", "--pod", shell]);
+    let manifest = NamedTempFile::new().unwrap();
+    fs::write(&manifest, printing.output().unwrap().stdout).unwrap();
+    let mut behind_shell = run_nothing(&job);
+    behind_shell.arg("-f").arg(manifest.path());
+
+    let password = format!("{MARK} \"a\" \\ $$ $(HOME)\n'b'");
+    for (path, mut command) in
+        [("/plain", run(&job, "posts-its-variables.js")), ("/shell", behind_shell)]
+    {
+        command
+            .args(mode.option())
+            .args(["-e", &format!("PASSWORD={password}"), "-e", &format!("CASE={path}")])
+            // As a variable of k6's process, this one would end it.
+            .args(["-e", "GOMEMLIMIT=invalid", "--", "-e", &format!("POD={MARK}-$(HOSTNAME)")]);
+        Process::start(&mut command).ends_with(0);
+        assert_eq!(job.target.bodies(&format!("{path}/password")), [password.clone()].into());
+        let pod = job
+            .target
+            .bodies(&format!("{path}/pod"))
+            .pop_first()
+            .unwrap();
+        assert!(
+            job.pods()
+                .iter()
+                .any(|name| pod == format!("{MARK}-{name}")),
+            "{pod}"
+        );
+        assert_no_object_is_marked(&job);
+    }
 }
 
 #[test]

@@ -12,4 +12,5 @@ pub mod prepare;
 pub mod pull_secrets;
 pub mod resources;
 pub mod token;
+pub mod typed_values;
 pub mod variables;

@@ -1,4 +1,4 @@
-//! The values of `-e NAME` and the files of `--secret-source` are in a Secret, and nowhere else.
+//! The values of `-e` and the files of `--secret-source` are in a Secret, and nowhere else.
 
 use std::fs;
 use std::process::Command;
@@ -112,15 +112,54 @@ fn a_printed_manifest_has_no_value_and_runs_only_with_all_of_them() {
 fn only_a_run_with_such_values_needs_the_right_to_create_a_secret() {
     let shop = Shop::new();
     shop.server.forbid_secrets();
-    let output = shop.run("main.js -e PASSWORD").ends_with(69);
-    assert!(
-        output.contains("tminus setup -n test --rights-only | kubectl apply -f -"),
-        "{output}"
-    );
-    assert!(shop.server.job().is_none() && shop.server.config_maps().is_empty());
+    for options in ["-e PASSWORD", "-e USER=guest -e PASSWORD=marked", "-- -e DB=pg://me:marked@db"]
+    {
+        let output = shop.run(&format!("main.js {options}")).ends_with(69);
+        assert!(
+            output.contains("tminus setup -n test --rights-only | kubectl apply -f -"),
+            "{output}"
+        );
+        assert!(!output.contains("marked"), "{output}");
+        assert!(shop.server.job().is_none() && shop.server.config_maps().is_empty());
+    }
 
-    let output = shop.run("main.js -e USER=guest").ends_with(69);
-    assert!(output.contains("created the Job main"), "{output}");
+    let output = shop.run("main.js -e USER=guest -e PASSWORD=").ends_with(69);
+    assert!(output.contains("anyone who can read the Job sees the values of -e"), "{output}");
+    assert!(
+        shop.server
+            .job()
+            .unwrap()
+            .to_string()
+            .contains("--env=USER=guest")
+    );
+}
+
+#[test]
+fn typed_values_are_only_in_the_secret_however_k6_is_started() {
+    let typed = "--warm-up 25% -e A=marked -- -e B=marked --env=C=marked -qeD=marked";
+    for start in ["main.js", "main.js --start-only", "-f plain.json", "-f shell.json"] {
+        let shop = Shop::new();
+        shop.write("plain.json", &job_with_command(&["k6", "run", "a.js"]));
+        shop.write("shell.json", &job_with_command(&["sh", "-c", "k6 run a.js"]));
+        let printed = shop.run(&format!("{start} --dry-run {typed}")).ends_with(0);
+        assert!(printed.contains("--env=A=marked") && printed.contains("B=marked"), "{printed}");
+
+        let output = shop.run(&format!("{start} {typed}")).ends_with(69);
+        let job = shop.server.job().expect(&output).to_string();
+        assert!(!job.contains("marked"), "{job}");
+        assert_eq!(shop.server.secrets().len(), 1, "{output}");
+
+        if start.starts_with("-f") {
+            shop.write("exported.json", &job);
+            let output = shop.run("-f exported.json").ends_with(64);
+            assert!(output.contains("run the original manifest"), "{output}");
+        }
+    }
+}
+
+fn job_with_command(command: &[&str]) -> String {
+    let pod = json!({"spec": {"containers": [{"name": "k6", "image": "k6", "command": command}]}});
+    json!({"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "a"}, "spec": {"template": pod}}).to_string()
 }
 
 #[test]

@@ -21,6 +21,8 @@ use tokio::time::timeout;
 
 use super::field_owners::{OWNER, take_over_fields};
 use super::old_job::still_runs;
+use super::passed_secret::create_secret;
+use crate::manifest::changes::passed_values::SecretData;
 use crate::manifest::changes::pull_secrets::add_pull_secrets;
 use crate::manifest::{Manifest, Package, check_namespace};
 use crate::parse_errors::describe_type_error;
@@ -74,10 +76,10 @@ impl Manifest {
         // Create the permissions of the runners' service account, if they are missing.
         self.apply_rbac(client).await?;
         let secret = self.new_secret_name();
-        let mut job = self.job_with_secret(&secret);
+        let (mut job, data) = self.job_with_secret(&secret);
         // The runners use their own service account, so they would lack the pull secrets of the account `default`.
         add_pull_secrets(client, &mut job).await;
-        if package.is_none() && self.passed_values.is_empty() {
+        if package.is_none() && data.is_empty() {
             return self.create_job(client, cluster, &job).await;
         }
 
@@ -90,13 +92,14 @@ impl Manifest {
                 None => self.create_job(client, cluster, &job).await?,
             }
             // If a queue starts the Job at once, its pods wait for the Secret.
-            self.complete_suspended_job(client, &secret).await
+            self.complete_suspended_job(client, &secret, data).await
         } else {
             // Create the Job first, because the Secret and the package's ConfigMaps need its UID to name it as their
             // owner. Keep it suspended until they exist, so that no pod starts without them.
             job["spec"]["suspend"] = json!(true);
             self.create_job(client, cluster, &job).await?;
-            self.complete_and_resume(client, &secret, package).await
+            self.complete_and_resume(client, &secret, data, package)
+                .await
         };
         if completed.is_err() {
             self.delete_job(client).await;
@@ -161,10 +164,15 @@ impl Manifest {
     }
 
     /// Creates the Secret for a Job that this program does not resume.
-    async fn complete_suspended_job(&self, client: &Client, secret: &str) -> kube::Result<()> {
+    async fn complete_suspended_job(
+        &self,
+        client: &Client,
+        secret: &str,
+        data: SecretData,
+    ) -> kube::Result<()> {
         let jobs = Api::<Job>::default_namespaced(client.clone());
         let job = retry_while_busy(|| jobs.get(self.name())).await?;
-        self.create_secret(client, secret, &job).await
+        create_secret(client, secret, data, &job).await
     }
 
     /// Creates the Secret and stores the package for the suspended Job, and then lets the Job create its pods.
@@ -172,11 +180,12 @@ impl Manifest {
         &self,
         client: &Client,
         secret: &str,
+        data: SecretData,
         package: Option<&Package>,
     ) -> kube::Result<()> {
         let jobs = Api::<Job>::default_namespaced(client.clone());
         let job = retry_while_busy(|| jobs.get(self.name())).await?;
-        self.create_secret(client, secret, &job).await?;
+        create_secret(client, secret, data, &job).await?;
         if let Some(package) = package {
             package.store(client, &job).await?;
         }

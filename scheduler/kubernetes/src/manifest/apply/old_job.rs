@@ -38,16 +38,16 @@ impl Manifest {
     /// - `cluster`: the options that select the cluster, for the error message.
     /// - `replace`: delete the old Job even if it is still running.
     pub async fn delete_old_job(
-        &self,
+        &mut self,
         client: &Client,
         cluster: &ClusterOptions,
         replace: bool,
     ) -> Result<(), Error> {
-        let name = self.name();
+        let name = self.name().to_owned();
         let jobs = Api::<Job>::default_namespaced(client.clone());
         let search = async {
             self.check_right_to_create_secret(client).await?;
-            Ok::<_, Error>(retry_while_busy(|| jobs.get_opt(name)).await?)
+            Ok::<_, Error>(retry_while_busy(|| jobs.get_opt(&name)).await?)
         };
         let waiting_for_cluster = || "still waiting for the cluster to respond".to_owned();
         let Some(job) = with_signs_of_life(search, waiting_for_cluster).await? else {

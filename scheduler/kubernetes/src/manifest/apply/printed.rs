@@ -20,7 +20,7 @@ impl Manifest {
     /// The manifest in YAML, with the files of the script.
     pub fn to_yaml(&self) -> Result<String, Error> {
         let mut objects = self.other_objects.clone();
-        let mut job = self.job_with_secret(PRINTED_NAME);
+        let mut job = self.job_without_passed_values(PRINTED_NAME);
         if !self.script_files.is_empty() {
             let config_map = self.mount_script_files(&mut job)?;
             objects.push(config_map);

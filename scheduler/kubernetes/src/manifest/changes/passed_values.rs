@@ -1,19 +1,22 @@
-//! The variables of `-e NAME` and the files of `--secret-source` may be secrets. They reach the pods in a Secret, and
+//! The values of `-e` and the files of `--secret-source` may be secrets. They reach the pods in a Secret, and
 //! are in no other object.
 //!
 //! The [`Manifest`]'s own copy of the Job has the variables' values, because some checks read k6's options. Only
-//! [`Manifest::job_with_secret`] may leave this program.
+//! [`Manifest::job_with_secret`] may go to a cluster.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::PathBuf;
 
 use model::{Error, check, on_file};
 use serde_json::{Value, json};
 
+use super::typed_values::{PREFIX_OF_VALUES, hide_typed_values};
 use super::variables::escape;
 use crate::manifest::lists::{append, items, items_mut};
 use crate::manifest::{Manifest, pod_spec, pod_spec_mut, random_suffix};
+
+pub type SecretData = BTreeMap<String, Vec<u8>>;
 
 /// How the name of each such Secret begins. A manifest that refers to one needs its values again.
 const NAME_PREFIX: &str = "tminus-passed-";
@@ -80,6 +83,12 @@ impl Manifest {
             .filter_map(referred_key)
             .filter(is_missing)
             .collect();
+        check(
+            !missing_variables
+                .iter()
+                .any(|key| key.starts_with(PREFIX_OF_VALUES)),
+            "this Job was exported from a run with -e, whose values are not in it: run the original manifest",
+        )?;
         let mut options: Vec<_> = missing_variables
             .iter()
             .map(|name| format!("-e {name}"))
@@ -103,16 +112,28 @@ impl Manifest {
         format!("{NAME_PREFIX}{}-{}", self.name(), random_suffix())
     }
 
-    /// The Job without the passed values. It takes them from the Secret with this name.
-    pub fn job_with_secret(&self, secret: &str) -> Value {
+    /// The Job without any value of `-e`, and the data of the Secret with this name, from which it takes them.
+    pub fn job_with_secret(&self, secret: &str) -> (Value, SecretData) {
+        let mut job = self.job_without_passed_values(secret);
+        let mut data = self.passed_values.clone();
+        for list in CONTAINER_LISTS {
+            for container in items_mut(pod_spec_mut(&mut job), list) {
+                hide_typed_values(container, &self.typed_variables, secret, &mut data);
+            }
+        }
+        (job, data)
+    }
+
+    /// The Job with what the user has typed, and with references to the Secret for all else.
+    pub fn job_without_passed_values(&self, secret: &str) -> Value {
         let mut job = self.job.clone();
         let pod = pod_spec_mut(&mut job);
         for list in CONTAINER_LISTS {
             for container in items_mut(pod, list) {
                 for variable in items_mut(container, "env") {
                     if let Some(key) = referred_key(variable).or(self.key_of_value(variable)) {
-                        let source = json!({"secretKeyRef": {"name": secret, "key": key}});
-                        *variable = json!({"name": variable["name"], "valueFrom": source});
+                        let name = variable["name"].as_str().unwrap_or_default();
+                        *variable = variable_from_secret(name, secret, key);
                     }
                 }
             }
@@ -131,6 +152,10 @@ impl Manifest {
         let passed = String::from_utf8_lossy(self.passed_values.get(name)?);
         (variable["value"] == escape(&passed)).then_some(name)
     }
+}
+
+pub fn variable_from_secret(name: &str, secret: &str, key: &str) -> Value {
+    json!({"name": name, "valueFrom": {"secretKeyRef": {"name": secret, "key": key}}})
 }
 
 /// None unless a container's variable comes from the Secret.

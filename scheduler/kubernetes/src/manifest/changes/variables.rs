@@ -33,6 +33,23 @@ pub fn env_flags(options: &JobOptions) -> Vec<String> {
         .collect()
 }
 
+/// Each `NAME=VALUE` of `-e`, before or after `--`. Those with an empty value have nothing to hide, and are left out.
+pub fn typed_variables(options: &JobOptions) -> Vec<String> {
+    let mut words = vec!["k6".to_owned(), "run".to_owned()];
+    words.extend(env_flags(options));
+    words.extend_from_slice(&options.k6);
+    let k6 = read_command(words.into_iter().map(OsString::from).collect());
+    k6.values("env")
+        .into_iter()
+        .filter(|variable| {
+            variable
+                .split_once('=')
+                .is_some_and(|(_name, value)| !value.is_empty())
+        })
+        .map(str::to_owned)
+        .collect()
+}
+
 /// The variables of `-e NAME`, with their values on this machine.
 pub fn passed_variables(options: &JobOptions) -> Vec<(&str, String)> {
     let mut passed = BTreeMap::new();

@@ -16,7 +16,7 @@ use crate::manifest::changes::agent_in_pods::FILES_DIRECTORY;
 use crate::manifest::changes::passed_values::path_of_secret_file;
 use crate::manifest::changes::resources;
 use crate::manifest::changes::variables::{
-    escape, passed_variables, variables_set_here, with_users_flags,
+    escape, passed_variables, typed_variables, variables_set_here, with_users_flags,
 };
 use crate::manifest::{Manifest, ScriptFile};
 
@@ -98,6 +98,7 @@ async fn make_manifest(
         script_files,
         variables_set_here: variables_set_here(&variables, &k6_here),
         passed_values: BTreeMap::new(),
+        typed_variables: typed_variables(options),
     };
     manifest.add_secret_files(&secret_files)?;
     manifest.mount_secret_files(secret_files.len());
