@@ -11,12 +11,12 @@ metadata:
   name: load-test
   labels: {pod-security.kubernetes.io/enforce: restricted}
 ---
-# The runners may create Leases. There is room for two load tests of 100 runners with a warm-up, which need 2 for each
-# runner, and for what setup() and handleSummary() return.
+# The runners may create Leases. There is room for two load tests of 100 runners with a warm-up, which need 3 for each
+# runner with its files, and for what setup() and handleSummary() return.
 apiVersion: v1
 kind: ResourceQuota
 metadata: {name: tminus, namespace: load-test}
-spec: {hard: {count/leases.coordination.k8s.io: "640"}}
+spec: {hard: {count/leases.coordination.k8s.io: "840"}}
 ---
 # Nothing has to reach the pods of a load test. Other pods of the namespace, such as a target, are not concerned.
 apiVersion: networking.k8s.io/v1

@@ -25,6 +25,7 @@ mod stage_settings;
 mod start_plan;
 pub mod store;
 mod thresholds;
+mod written_file;
 
 use chrono::{DateTime, Datelike, Utc};
 
@@ -57,6 +58,7 @@ pub use report::k6_totals::{FailureThreshold, MissingTotals, RunnerTotals, Total
 pub use report::load_details::{ExportedThreshold, LoadDetails, MAX_EXPORTED_METRICS};
 pub use report::repeated_number::RepeatedNumber;
 pub use report::reported_end::ReportedEnd;
+pub use report::returned_files::{RETURN_VARIABLE, ReturnedFiles};
 pub use report::runner_health::{CpuSpike, CpuUse, Health, MemoryUse, SPIKE_DURATION};
 pub use report::script_plan::{LoadTimes, RampFoot, ScaledLoad, ScriptPlan};
 pub use report::script_summary::{Content, ScriptSummary};
@@ -84,6 +86,7 @@ pub use thresholds::condition::{Condition, has_failed};
 pub use thresholds::stop::Stop;
 pub use thresholds::tallies::{Tallies, TalliesByThreshold};
 pub use thresholds::tally::{Tally, TallyRule};
+pub use written_file::WrittenFile;
 
 /// The version of both programs.
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");

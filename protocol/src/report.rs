@@ -10,6 +10,7 @@ pub mod load_details;
 mod packed_list;
 pub mod repeated_number;
 pub mod reported_end;
+pub mod returned_files;
 pub mod runner_health;
 pub mod script_plan;
 pub mod script_summary;

@@ -33,13 +33,15 @@ pub const LEASE_CAPACITY: usize = 240_000;
 /// setup() that returns 10,000 login tokens.
 pub(crate) const MAX_PARTS: usize = 60;
 
-/// Which of the script's functions returned the data that a runner stores for others.
+/// What a runner stores for others.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DataOf {
     /// With `--setup once`, the other runners need what setup() returned.
     Setup,
     /// The scheduler needs what handleSummary() returned for the whole test.
     Summary,
+    /// See [`ReturnedFiles`](crate::ReturnedFiles).
+    Files,
 }
 
 impl DataOf {
@@ -48,15 +50,17 @@ impl DataOf {
         match self {
             Self::Setup => "setup",
             Self::Summary => "summary",
+            Self::Files => "files",
         }
     }
 
     /// The maximum size of the unpacked data in bytes.
-    fn most_bytes(self) -> u64 {
+    pub fn most_bytes(self) -> u64 {
         match self {
             Self::Setup => 100 << 20,
             // Smaller, because the scheduler reads it, and often runs in a container with little memory.
             Self::Summary => 20 << 20,
+            Self::Files => 4 << 20,
         }
     }
 }

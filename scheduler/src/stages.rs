@@ -19,7 +19,7 @@ use observe::output::target_parts;
 use protocol::ScriptSummary;
 use report::StageResult;
 use results::{
-    Aftermath, ResultOptions, Summary, Verdict, judge_aftermath, metrics_for_script,
+    Aftermath, Finding, ResultOptions, Summary, Verdict, judge_aftermath, metrics_for_script,
     summarize_not_started,
 };
 
@@ -189,7 +189,13 @@ async fn run_stage(
     let mut history = History::from_options(options);
     // An earlier command may have saved this very result, which must not be compared with itself, or count twice.
     let is_in_history = remove_from_history(&mut history, stage.outcome());
-    let summary = judge_stage(&mut stage, options, start, earlier, target, &history).await;
+    let mut summary = judge_stage(&mut stage, options, start, earlier, target, &history).await;
+    let files = stage.fetch_files().await;
+    if !files.lost.is_empty() {
+        summary
+            .findings
+            .push(Finding::LostFiles(files.lost.into_iter().collect()));
+    }
     let script_summaries = call_handle_summaries(&mut stage, &summary).await;
     let mut has_further_test = false;
     match start.wait_for {
@@ -208,6 +214,7 @@ async fn run_stage(
         is_last: false,
         is_output_of_k6: options.is_output_of_k6,
         script_summaries,
+        returned_files: files.by_runner,
         logs: if is_shown { run.backend_mut().finish_output() } else { None },
         history: history_for_saving.filter(|_| summary.has_numbers() && !is_in_history),
         summary,

@@ -3,24 +3,10 @@
 use std::path::Path;
 
 use program::K6Command;
-use program::k6_command::{
-    Piece, WRITING_SETTINGS_WITHOUT_FLAG, outputs_without_flag, pieces, with_default_path,
-};
-use protocol::parts::Format;
+use program::k6_command::{WRITING_SETTINGS_WITHOUT_FLAG, outputs_without_flag, with_default_path};
+pub use protocol::WrittenFile;
 
 use super::arguments::default_config;
-
-pub struct WrittenFile {
-    /// As the user has spelt it. It may be a stream, such as `-`.
-    pub path: String,
-    pub format: Format,
-}
-
-impl WrittenFile {
-    pub fn has_samples(&self) -> bool {
-        matches!(self.format, Format::JsonLines | Format::Csv)
-    }
-}
 
 /// Those other than `--out`. `--console-output` is not among them, because k6 appends each line
 /// at once, so that runners can share that file.
@@ -36,31 +22,18 @@ pub fn written_files(k6: &K6Command, k6_version: &str) -> Vec<WrittenFile> {
     outputs.extend(k6.values("out").into_iter().map(str::to_owned));
     let mut files = Vec::new();
     for output in outputs {
-        files.extend(files_in("out", &with_default_path("out", &output)));
+        files.extend(WrittenFile::all_in("out", &with_default_path("out", &output)));
     }
     for setting in settings_with_files() {
-        files.extend(files_in(setting, &k6.setting(setting).unwrap_or_default()));
-    }
-    files
-}
-
-fn files_in(setting: &str, value: &str) -> Vec<WrittenFile> {
-    let mut files = Vec::new();
-    let mut format = if setting == "log-output" { Format::Log } else { Format::Report };
-    for piece in pieces(setting, value) {
-        match piece {
-            Piece::Other(text) if text.starts_with("json=") => format = Format::JsonLines,
-            Piece::Other(text) if text.starts_with("csv=") => format = Format::Csv,
-            Piece::Other(text) if text.starts_with("web-dashboard") => format = Format::Report,
-            Piece::Other(_) | Piece::Path("") => {}
-            Piece::Path(path) => files.push(WrittenFile { path: path.to_owned(), format }),
-        }
+        files.extend(WrittenFile::all_in(setting, &k6.setting(setting).unwrap_or_default()));
     }
     files
 }
 
 #[cfg(test)]
 mod tests {
+    use protocol::parts::Format;
+
     use super::*;
 
     #[test]

@@ -5,5 +5,6 @@
 pub mod end_of_load;
 pub mod last_report;
 pub mod run_teardown;
+mod send_files;
 pub mod wait_for_files;
 pub mod wait_for_verdict;

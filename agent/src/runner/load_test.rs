@@ -1,6 +1,7 @@
 //! The test that k6 should run, as the agent reads it from the user's command and script.
 
 mod choose_export;
+mod files_to_return;
 mod function_timeouts;
 mod own_files;
 mod own_load;
@@ -28,7 +29,8 @@ use crate::k6::script::script_facts::with_variables;
 use crate::k6::script::script_thresholds::{
     ScriptThreshold, keep_only_aborting_thresholds, thresholds,
 };
-use crate::k6::summary_export::SummaryExport;
+use crate::k6::summary_export::{SummaryExport, users_export};
+use files_to_return::FilesToReturn;
 pub use function_timeouts::TOLERANCE;
 pub use read_totals::CountedEnd;
 use setup_and_teardown::when_setup_runs;
@@ -58,6 +60,8 @@ pub struct LoadTest {
     directory: PathBuf,
     /// None if k6 writes to the user's paths.
     pub parts: Option<OwnParts>,
+    /// None unless `tminus run` wants the files of this pod's summary.
+    pub files_to_return: Option<FilesToReturn>,
     /// See [`LoadTest::lock_samples`].
     sample_locks: Mutex<Vec<File>>,
     /// Where k6 exports its summary, or why it does not.
@@ -101,6 +105,8 @@ impl LoadTest {
             thresholds: thresholds(&script.options),
             is_start_only: options.settings.start_only,
             parts: None,
+            files_to_return: FilesToReturn::new(options, users_export(&command))
+                .map_err(cannot_run)?,
             sample_locks: Mutex::default(),
             export: Err(MissingTotals::ExportOff),
             directory: directory.to_owned(),
@@ -128,7 +134,9 @@ impl LoadTest {
         }
         self.write_summary_as_parts(options)
             .map_err(|error| self.cannot_run(error))?;
-        if self.is_start_only && self.parts.is_none() {
+        let has_module = self.parts.is_some()
+            || (self.files_to_return.is_some() && self.script.has_handle_summary);
+        if self.is_start_only && !has_module {
             // Nothing needs it any more, and in a pod it takes up memory.
             self.script.archive = None;
         }

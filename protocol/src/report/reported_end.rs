@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::clean::first_clean_line;
+use super::clean::{clean_texts, first_clean_line};
 use super::is_false;
 use crate::{LoggedErrors, Refusal};
 
@@ -52,12 +52,23 @@ pub struct ReportedEnd {
     /// How many parts this runner has stored of what handleSummary() returned. None if it has stored nothing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub summary_parts: Option<usize>,
+    /// Whether this runner has stored [`ReturnedFiles`](crate::ReturnedFiles).
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub has_stored_files: bool,
+    /// The paths of the files that it could not store.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub lost_files: Vec<String>,
 }
 
 impl ReportedEnd {
+    pub const MAX_LOST_FILES: usize = 20;
+
     pub(super) fn clean(&mut self) {
         self.note_on_teardown = self.note_on_teardown.as_deref().map(first_clean_line);
         self.error_of_script = self.error_of_script.as_deref().map(first_clean_line);
         self.logged_errors.clean();
+        self.lost_files.truncate(Self::MAX_LOST_FILES);
+        self.lost_files.shrink_to_fit();
+        clean_texts(&mut self.lost_files);
     }
 }

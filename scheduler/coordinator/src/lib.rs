@@ -16,6 +16,7 @@ mod backend;
 mod brake;
 mod clocks;
 mod early_warnings;
+mod fetch_files;
 mod follow;
 mod handle_summary;
 mod onlooker;

@@ -8,5 +8,6 @@ pub mod file_names;
 pub mod history_files;
 pub mod own_files;
 pub mod part_marker;
+pub mod pod_files;
 pub mod result_files;
 pub mod script_files;

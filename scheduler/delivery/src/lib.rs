@@ -9,12 +9,13 @@ mod files;
 
 use program::terminal::{print_error_line, print_json};
 use program::{Output, warn_once};
-use protocol::ScriptSummary;
+use protocol::{ReturnedFiles, RunnerName, ScriptSummary};
 use report::{Deliverable, Pages, Printed};
 use results::summary_file::to_json;
 use results::{OutputDirectory, ResultOptions};
 
 use builds::HistoryUpdate;
+use files::pod_files::{write_export, write_parts};
 use files::script_files::{has_script_files, show_script_summary};
 
 pub use builds::{BuildEnd, end_with_error};
@@ -40,6 +41,8 @@ pub struct Delivery<'a> {
     pub is_written: bool,
     /// What each script's handleSummary() returned. The only script of a test has no name.
     pub script_summaries: Vec<(Option<String>, ScriptSummary)>,
+    /// What each runner has sent from its pod.
+    pub returned_files: Vec<(RunnerName, ReturnedFiles)>,
     /// The history that keeps it as a run.
     pub history: Option<OutputDirectory>,
     /// Set if its verdict is that of the whole build.
@@ -55,6 +58,7 @@ impl Delivery<'_> {
             needs_files: true,
             is_written: false,
             script_summaries: Vec::new(),
+            returned_files: Vec::new(),
             history: None,
             build: None,
         }
@@ -75,16 +79,19 @@ pub fn deliver<Kind: Deliverable>(
 ) -> Result<(), Kind::Error> {
     let mut pages = Pages::default();
     let mut errors = Vec::new();
+    // This comes first, so that it is moved aside if it has the path of one of the result's own files.
+    let why_no_export = export_summary(result, &delivery);
     if let Some(directory) = delivery.directory.as_ref().filter(|_| !delivery.is_written) {
         match write_files(result, directory) {
             Ok(page) => pages.report = Some(page),
             Err(error) => errors.push(error),
         }
     }
-    errors.extend(show_script_summaries(&delivery));
+    errors.extend(deliver_files_of_k6(&delivery));
     let mut why = errors
         .iter()
-        .find_map(|error| why_not_saved(error, delivery.needs_files));
+        .find_map(|error| why_not_saved(error, delivery.needs_files))
+        .or(why_no_export);
     let mut history = HistoryUpdate::default();
     if why.is_none() {
         why = update_history(&mut history, result, &delivery, &mut pages);
@@ -132,10 +139,22 @@ pub fn why_not_saved(error: &anyhow::Error, needs_files: bool) -> Option<String>
     None
 }
 
-/// Plain k6 would have written the script's files, so they need no `--results`. Returns what went wrong.
-fn show_script_summaries(delivery: &Delivery) -> Vec<anyhow::Error> {
+/// Writes the user's `--summary-export`, if that is left to `tminus`. Returns why it has failed, if it has.
+fn export_summary(result: &impl Deliverable, delivery: &Delivery) -> Option<String> {
+    let path = delivery.build.as_ref()?.options.summary_export.as_ref()?;
+    let error = write_export(&result.json(), path).err()?;
+    Some(format!("{} could not be written: {error}", path.display()))
+}
+
+/// Plain k6 would have written these files, so they need no `--results`. Returns what went wrong.
+fn deliver_files_of_k6(delivery: &Delivery) -> Vec<anyhow::Error> {
     let mut directory = delivery.directory.clone();
     let mut errors = Vec::new();
+    if !delivery.returned_files.is_empty() {
+        let directory =
+            directory.get_or_insert_with(|| OutputDirectory::named_by_user(new_directory()));
+        errors.extend(write_parts(&delivery.returned_files, directory).err());
+    }
     for (script, returned) in &delivery.script_summaries {
         if has_script_files(returned) {
             directory.get_or_insert_with(|| OutputDirectory::named_by_user(new_directory()));

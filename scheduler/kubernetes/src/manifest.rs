@@ -24,6 +24,7 @@ use serde_json::{Value, json};
 pub use apply::rbac::{AGENT_ACCOUNT, is_rbac, namespace_with_rbac};
 pub use changes::pod_changes::PodChanges;
 pub use input::script;
+pub use k6_outputs::written_files::Summaries;
 pub use shipping::package::Package;
 
 use model::{Error, check};
@@ -94,7 +95,6 @@ impl Manifest {
             // if the host name of the last runner would be too long.
             let valid_name = job_objects::name_of_run(manifest.name(), manifest.runners()?);
             manifest.job["metadata"]["name"] = json!(valid_name);
-            manifest.check_written_files(options)?;
         }
         Ok(manifests)
     }

@@ -137,6 +137,7 @@ fn covers_finding(finding: &Finding) -> Vec<Excuse> {
         }
         Finding::OldResult(_)
         | Finding::Progress(_)
+        | Finding::LostFiles(_)
         | Finding::TooManyRunners(_)
         | Finding::SetupFailedInSome { .. }
         | Finding::SetupAfterStart

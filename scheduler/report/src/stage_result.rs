@@ -4,7 +4,7 @@ use std::convert::Infallible;
 
 use model::StageKind;
 use program::{Output, warn_once};
-use protocol::ScriptSummary;
+use protocol::{ReturnedFiles, RunnerName, ScriptSummary};
 use results::summary_file::SummaryFile;
 use results::{Finding, OutputDirectory, Summary, Verdict};
 use screen::Stream;
@@ -28,6 +28,8 @@ pub struct StageResult {
     pub is_output_of_k6: bool,
     /// What each script's handleSummary() returned. The only script of a test has no name.
     pub script_summaries: Vec<(Option<String>, ScriptSummary)>,
+    /// What each runner has sent from its pod.
+    pub returned_files: Vec<(RunnerName, ReturnedFiles)>,
     /// Names the logs that contain more than the terminal has shown.
     pub logs: Option<String>,
     /// The history that is to keep it. None if it has no place there, or is already there.
@@ -44,6 +46,7 @@ impl From<Summary> for StageResult {
             is_last: false,
             is_output_of_k6: false,
             script_summaries: Vec::new(),
+            returned_files: Vec::new(),
             logs: None,
             history: None,
         }

@@ -74,6 +74,9 @@ pub struct ResultOptions {
     /// Whether the user's command takes standard output for that of k6, and may pass it on to a program.
     #[arg(skip)]
     pub is_output_of_k6: bool,
+    /// The path of k6's `--summary-export`, if `tminus` writes that file in place of the pods.
+    #[arg(skip)]
+    pub summary_export: Option<PathBuf>,
     /// Whether `results` is a directory that the user has not asked for.
     #[arg(skip)]
     pub has_default_results: bool,

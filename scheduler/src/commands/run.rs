@@ -8,7 +8,7 @@ use chrono::Utc;
 use coordinator::{Quorum, STOPPED_BY_SIGNAL, StageOptions};
 use delivery::end_with_error;
 use kube::Client;
-use kubernetes::manifest::{Manifest, Package, ScriptFile};
+use kubernetes::manifest::{Manifest, Package, ScriptFile, Summaries};
 use kubernetes::{ClusterOptions, JobAddress};
 use model::{Error, check};
 use program::Signals;
@@ -42,11 +42,14 @@ pub async fn run(options: RunOptions) -> Result<ExitReason, Error> {
     }
 }
 
-async fn run_in_cluster(options: RunOptions) -> Result<ExitReason, Error> {
+async fn run_in_cluster(mut options: RunOptions) -> Result<ExitReason, Error> {
     // There is one manifest per script.
     let mut manifests = Manifest::from_options(&options.job).await?;
-    if options.test.stage.start_only {
-        manifests.iter().for_each(Manifest::warn_of_summary_files);
+    let summaries = summaries(&options);
+    for manifest in &mut manifests {
+        if let Some(path) = manifest.keep_written_files(&options.job, summaries)? {
+            options.test.result.summary_export = Some(path);
+        }
     }
     if options.job.dry_run {
         let mut yaml = Vec::new();
@@ -71,6 +74,18 @@ async fn run_in_cluster(options: RunOptions) -> Result<ExitReason, Error> {
     run_manifests(options, manifests, subject.clone())
         .await
         .inspect_err(|error| end_with_error(error, subject, &result_options))
+}
+
+fn summaries(options: &RunOptions) -> Summaries {
+    if options.test.stage.start_only {
+        Summaries::ByRunner
+    } else if options.limit.find_limit.is_some() {
+        Summaries::OfSearch
+    } else if options.job.scripts.len() > 1 {
+        Summaries::ByScript
+    } else {
+        Summaries::Merged
+    }
 }
 
 /// What the results are going to be called.

@@ -144,8 +144,8 @@ fn is_of_namespace(object: &Value, namespace: &str) -> bool {
 
 /// Limits the Leases to the number that the load tests need.
 fn set_quota_of_leases(objects: &mut [Value], namespace: &str, runners: u32) {
-    // Each runner has a Lease for the warm-up and one for the main test.
-    let leases_of_runners = 2 * u64::from(runners);
+    // Each runner has a Lease for the warm-up, one for the main test, and one for the files of its summary.
+    let leases_of_runners = 3 * u64::from(runners);
     // The return values of setup() and handleSummary() are stored in Leases too. Each can take up to 60 Leases.
     let leases_of_script = 2 * 60;
     let leases = CONCURRENT_LOAD_TESTS * (leases_of_runners + leases_of_script);

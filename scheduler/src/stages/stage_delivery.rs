@@ -1,5 +1,6 @@
 //! Where the result of a stage goes.
 
+use std::mem;
 use std::rc::Rc;
 
 use delivery::{BuildEnd, Delivery, deliver, results_directory};
@@ -29,6 +30,7 @@ pub fn deliver_stage(stage: &mut StageResult, place: Place, agenda: &Agenda) {
     let directory = results_directory(options, &summary.stage, summary.shows_stage);
     let mut delivery = Delivery {
         script_summaries: stage.script_summaries.clone(),
+        returned_files: mem::take(&mut stage.returned_files),
         history: stage.history.clone(),
         ..Delivery::for_test(directory, options)
     };

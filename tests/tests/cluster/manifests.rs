@@ -2,6 +2,7 @@
 
 mod archive;
 mod edges;
+mod returned_files;
 
 use std::fs;
 use std::process::Command;

@@ -4,7 +4,7 @@ use std::fs;
 use std::process::Command;
 
 use serde_json::Value;
-use tminus_tests::{Local, Mode, Process, Run, k6, test_in_both_modes};
+use tminus_tests::{Local, Mode, Process, Run, k6, program, script, test_in_both_modes};
 
 test_in_both_modes!(
     the_users_directory_has_only_files_of_the_whole_test,
@@ -179,5 +179,36 @@ fn runners_that_cannot_join_their_samples_refuse_to_share_a_file(mode: Mode) {
             .ends_with(code);
         assert_eq!(output.contains("a.json"), code != 0, "{output}");
         assert_eq!(read(&local, "a.json").matches(ITERATION).count(), iterations, "{output}");
+    }
+}
+
+#[test]
+fn run_refuses_samples_that_would_be_deleted_with_their_pods() {
+    let sidecar = "spec: {containers: [{name: upload, image: upload}]}";
+    let volume = tminus_tests::project().join("examples/volume.yaml");
+    for (options, is_refused) in [
+        (&["--", "--out", "json=samples.json"][..], true),
+        (&["--start-only", "-e", "K6_OUT=csv"], true),
+        (&["--pod", sidecar, "--", "--out", "json=samples.json"], false),
+        (
+            &["--pod", &volume.to_string_lossy(), "--", "--out=csv=/samples/$(HOSTNAME)"],
+            false,
+        ),
+        (&["--", "--out", "json"], false),
+    ] {
+        let mut command = Command::new(program("tminus"));
+        command
+            .arg("run")
+            .arg(script("three-requests.js"))
+            // This ends any command that is not refused.
+            .args(["--agent", "missing"])
+            .args(options)
+            .env("KUBECONFIG", "/dev/null")
+            .env_remove("KUBERNETES_SERVICE_HOST");
+        let mut tminus = Process::start(&mut command);
+        let (code, output) = (tminus.code(), tminus.output());
+        let names_cure =
+            output.contains("too large to bring back. Write it to a persistent volume");
+        assert_eq!(code == 64 && names_cure, is_refused, "{options:?}: {output}");
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use measure::SteadyTime;
 use nix::sys::signal::Signal;
 use program::Signals;
-use protocol::{EndedK6, ExitMeaning, LoggedErrors, Report, RunnerResult, exit};
+use protocol::{EndedK6, ExitMeaning, LoggedErrors, Report, ReturnedFiles, RunnerResult, exit};
 use tokio::time::sleep;
 use tracing::{info, warn};
 
@@ -54,10 +54,11 @@ impl Runner<'_> {
         let meaning = ExitMeaning::from_code(exit_code);
         end.log_reason(&k6_error, &self.options.termination_log);
         info!("exit code {exit_code}");
+        let files = self.collect_files();
         let signal = match &end {
             // The pod is about to be killed, so the result comes first.
             EndReason::Signal(signal) => Some(*signal),
-            _ => self.summarize_before_report(&end, signals).await,
+            _ => self.summarize_before_report(&end, files, signals).await,
         };
         let ended = EndedK6 {
             own_code: exit_code,
@@ -142,17 +143,21 @@ impl Runner<'_> {
             .finish(self.test, self.options, load.as_ref(), messages.plan.as_ref())
     }
 
-    /// Writes this runner's own summary before its last report, as k6 does in a short test, because a pipeline may fetch
-    /// the files as soon as it has the result. Returns a signal that has cut this short.
+    /// Writes this runner's own summary before its last report, as k6 does in a short test, and sends its `files`, because
+    /// both may be fetched as soon as the result is there. Returns a signal that has cut this short.
     async fn summarize_before_report(
         &self,
         end: &EndReason,
+        files: ReturnedFiles,
         signals: &mut Signals,
     ) -> Option<Signal> {
-        let setup_data = self.setup.data();
+        let summarizing = async {
+            self.numbers.summarize_own_metrics(&self.setup.data()).await;
+            self.send_files(files).await;
+        };
         tokio::select! {
             biased;
-            () = self.numbers.summarize_own_metrics(&setup_data) => None,
+            () = summarizing => None,
             never = self.keep_reporting() => match never {},
             () = sleep(self.options.grace), if matches!(end, EndReason::Aborted(_)) => None,
             () = self.wait_until(|messages| messages.kill) => None,

@@ -12,7 +12,7 @@ use nix::unistd::geteuid;
 use program::k6_command::is_file;
 use program::k6_log::BEFORE_HANDLE_SUMMARY;
 use protocol::parts::Format;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::LoadTest;
 use crate::agent_options::RunOptions;
@@ -41,7 +41,7 @@ impl LoadTest {
 
     /// Wraps the script in [`OWN_SUMMARY_MODULE`]. k6 then gets both as an archive on its standard input.
     pub(super) fn write_summary_as_parts(&mut self, options: &RunOptions) -> io::Result<()> {
-        if let Some(parts) = &self.parts
+        if let Some(parts) = self.parts_of_own_summary()
             && let Some(archive) = &self.script.archive
             && self.script.has_handle_summary
         {
@@ -49,10 +49,8 @@ impl LoadTest {
             let console_output = self.command.setting("console-output").unwrap_or_default();
             let needs_marker = console_output.is_empty() && self.reads_log() && !self.is_start_only;
             let marker = format!("{BEFORE_HANDLE_SUMMARY} only {}", options.runner);
-            let is_whole = false;
-            let keeps_paths = false;
             let placeholders = [
-                ("'PARTS'", parts.for_summary(is_whole, keeps_paths).to_string()),
+                ("'PARTS'", parts.to_string()),
                 ("'LOG_MARKER'", json!(needs_marker.then_some(marker)).to_string()),
             ];
             self.standard_input = archive.with_module(OWN_SUMMARY_MODULE, &placeholders)?;
@@ -61,8 +59,22 @@ impl LoadTest {
         Ok(())
     }
 
+    /// The value that `as_parts.js` describes. None if k6 writes the files of handleSummary() to the user's paths.
+    fn parts_of_own_summary(&self) -> Option<Value> {
+        // In the default mode, the call for the whole test brings them back.
+        if let Some(files) = self.files_to_return.as_ref().filter(|_| self.is_start_only) {
+            return Some(files.for_summary());
+        }
+        let is_whole = false;
+        let keeps_paths = false;
+        Some(self.parts.as_ref()?.for_summary(is_whole, keeps_paths))
+    }
+
     /// None if k6 writes the user's `--summary-export` to the user's path, or not at all.
     pub(super) fn part_of_export(&self) -> Option<&Path> {
+        if let Some(files) = &self.files_to_return {
+            return files.part_of_export();
+        }
         self.parts
             .as_ref()?
             .part(users_export(&self.command)?.as_ref())

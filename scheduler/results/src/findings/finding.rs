@@ -34,6 +34,8 @@ pub enum Finding {
     Progress(String),
     /// This error has kept a part of the result from being written.
     NotSaved(String),
+    /// The paths of summary files that are deleted with their pods, because they could not be sent.
+    LostFiles(Vec<String>),
 
     // The runners.
     Runner(RunnerName, RunnerFinding),
@@ -236,6 +238,7 @@ impl Finding {
 
             Self::OptionsNotApplied { .. }
             | Self::OldResult(_)
+            | Self::LostFiles(_)
             | Self::DecidedBySum(_)
             | Self::TooManyRunners(_)
             | Self::IgnoredThreshold(_)

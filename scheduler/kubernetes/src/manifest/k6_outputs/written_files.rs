@@ -1,25 +1,26 @@
-//! The files that k6 writes in a pod, such as that of `--out json=samples.json`. `tminus` does not bring them back, so
-//! they last only on a volume, and only if each runner has its own.
+//! The files that k6 writes in a pod, such as that of `--out json=samples.json`. They last only on a volume, and only if
+//! each runner has its own. In a Job that was made for a script, the summaries come back to this machine instead.
 
 use std::ffi::OsString;
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use k8s_openapi::api::core::v1::{PodSpec, VolumeMount};
 use model::Error;
 use program::guessed_k6::{read_command, starts_k6_in_shell};
 use program::k6_command::{
-    ADDED_FLAGS, Piece, WRITING_FLAGS, WRITING_SETTINGS_WITHOUT_FLAG, is_file, outputs_in_config,
-    pieces, variable_for_flag, with_default_path,
+    ADDED_FLAGS, WRITING_FLAGS, WRITING_SETTINGS_WITHOUT_FLAG, is_file, outputs_in_config,
+    variable_for_flag, with_default_path,
 };
 use program::{K6Command, read_text, warn_once};
+use protocol::{RETURN_VARIABLE, WrittenFile};
 use serde_json::{Value, json};
 
 use crate::JobOptions;
 use crate::job_objects::{self, PodContainer};
-use crate::manifest::changes::variables::POD_NAME;
+use crate::manifest::changes::variables::{POD_NAME, escape};
 use crate::manifest::input::stage_containers::find_stages;
-use crate::manifest::lists::{insert, items, remove_items};
+use crate::manifest::lists::{append, insert, items, remove_items};
 use crate::manifest::{Manifest, ScriptFile, pod_spec_mut};
 
 /// What happens to a file that k6 writes.
@@ -31,9 +32,85 @@ enum Fate {
     Overwritten,
 }
 
+/// What the result of a run can replace.
+#[derive(Clone, Copy, PartialEq)]
+pub enum Summaries {
+    /// It has the metrics for `--summary-export`, and the files of handleSummary().
+    Merged,
+    /// The same for `--find-limit`, which takes no files from its trials.
+    OfSearch,
+    /// There are several scripts, so no export is for the whole test.
+    ByScript,
+    /// `--start-only`
+    ByRunner,
+}
+
+/// What `run` does about a file of a script's k6 that would be deleted with its pod.
+#[derive(Debug, PartialEq)]
+enum Rescue {
+    /// `tminus` writes it, from the result.
+    FromResult,
+    /// Each agent sends its own.
+    FromRunners,
+    Refuse,
+    Warn,
+}
+
 impl Manifest {
-    /// For `--start-only`, which brings no files of handleSummary() back. Only a script from this machine can be read.
-    pub fn warn_of_summary_files(&self) {
+    /// Makes `$(HOSTNAME)` work in the containers that run k6, and sees to the files that would be lost.
+    ///
+    /// Returns the path of `--summary-export`, if the caller has to write that file.
+    pub fn keep_written_files(
+        &mut self,
+        options: &JobOptions,
+        summaries: Summaries,
+    ) -> Result<Option<PathBuf>, Error> {
+        let runners = self.runners()?;
+        let job = self.typed_job()?;
+        let Some(pod) = job_objects::pod_spec(&job) else {
+            return Ok(None);
+        };
+        // A manifest's pods may upload their own files, and `--dry-run` prints a manifest.
+        let is_own_job = !options.scripts.is_empty() && !options.dry_run;
+        if summaries == Summaries::ByRunner && !is_own_job {
+            self.warn_of_summary_files();
+        }
+        let may_upload = has_second_container(pod);
+        let mut whole_export = None;
+        for stage in find_stages(job_objects::containers(pod), &options.stages)? {
+            let container = pod_spec_mut(&mut self.job)
+                .pointer_mut(&stage.container.json_pointer())
+                .expect("the typed Job has the same containers");
+            define_pod_name(container);
+            let mut returns_files = is_own_job && summaries == Summaries::ByRunner;
+            for (setting, file) in written_files(&stage.container, &self.script_files) {
+                let fate = fate(&file.path, &stage.container, pod, runners);
+                // In a manifest, `$$` stands for `$`.
+                let path = file.path.replace("$$", "$");
+                if !is_own_job || fate != Fate::DeletedWithPod {
+                    warn_if_lost(&path, fate);
+                    continue;
+                }
+                match rescue(setting, &file, summaries, may_upload) {
+                    Rescue::FromResult => whole_export = Some(path.into()),
+                    Rescue::FromRunners => returns_files = true,
+                    Rescue::Refuse => return Err(Error::Usage(refusal_of_samples(&path))),
+                    Rescue::Warn => warn_if_lost(&path, fate),
+                }
+            }
+            if whole_export.is_some() && !may_upload {
+                // k6 would keep every sample for it. The last flag counts, and beats the variable too.
+                append(&mut container["args"], json!("--summary-export="));
+            }
+            if returns_files {
+                append(&mut container["env"], variable_for_return(&stage.container, pod));
+            }
+        }
+        Ok(whole_export)
+    }
+
+    /// Only a script from this machine can be read.
+    fn warn_of_summary_files(&self) {
         let mut contents = self
             .script_files
             .iter()
@@ -45,30 +122,50 @@ impl Manifest {
             );
         }
     }
+}
 
-    /// Makes `$(HOSTNAME)` work in the containers that run k6, and warns of the files that will be lost.
-    pub fn check_written_files(&mut self, options: &JobOptions) -> Result<(), Error> {
-        let runners = self.runners()?;
-        let job = self.typed_job()?;
-        let Some(pod) = job_objects::pod_spec(&job) else {
-            return Ok(());
-        };
-        for stage in find_stages(job_objects::containers(pod), &options.stages)? {
-            let container = pod_spec_mut(&mut self.job)
-                .pointer_mut(&stage.container.json_pointer())
-                .expect("the typed Job has the same containers");
-            define_pod_name(container);
-            for path in written_files(&stage.container, &self.script_files) {
-                warn_if_lost(&path, fate(&path, &stage.container, pod, runners));
+/// `may_upload`: whether another container could take the file out of the pod.
+fn rescue(setting: &str, file: &WrittenFile, summaries: Summaries, may_upload: bool) -> Rescue {
+    if setting == "summary-export" {
+        let is_for_each_runner = file.path.contains(POD_NAME);
+        match (summaries, is_for_each_runner) {
+            (Summaries::Merged | Summaries::OfSearch, false) => Rescue::FromResult,
+            (Summaries::OfSearch, true) => Rescue::Warn,
+            (Summaries::Merged, true) | (Summaries::ByScript | Summaries::ByRunner, _) => {
+                Rescue::FromRunners
             }
         }
-        Ok(())
+    } else if file.has_samples() && !may_upload {
+        Rescue::Refuse
+    } else {
+        Rescue::Warn
     }
 }
 
+/// An ordinary init container has ended before k6 writes anything.
+fn has_second_container(pod: &PodSpec) -> bool {
+    let containers = job_objects::containers(pod);
+    pod.containers.len() > 1 || containers.iter().any(PodContainer::is_sidecar)
+}
+
+fn variable_for_return(container: &PodContainer, pod: &PodSpec) -> Value {
+    let mounts = container.spec.volume_mounts.iter().flatten();
+    let lasting: Vec<_> = mounts
+        .filter(|mount| outlives_pod(mount, pod))
+        .map(|mount| &mount.mount_path)
+        .collect();
+    json!({"name": RETURN_VARIABLE, "value": escape(&json!(lasting).to_string())})
+}
+
+fn refusal_of_samples(path: &str) -> String {
+    format!(
+        "{path} would be deleted with the pod in which k6 writes it, and samples are too large to bring back. Write it \
+         to a persistent volume (--pod), with {POD_NAME} in its name: see docs/kubernetes.md. Or leave out that \
+         output: --results keeps the result of all runners"
+    )
+}
+
 fn warn_if_lost(path: &str, fate: Fate) {
-    // In a manifest, `$$` stands for `$`.
-    let path = path.replace("$$", "$");
     match fate {
         Fate::Kept => {}
         Fate::DeletedWithPod => warn_once(format!(
@@ -99,12 +196,15 @@ fn define_pod_name(container: &mut Value) {
     insert(&mut container["env"], 0, [variable]);
 }
 
-/// The paths that a container's k6 writes to because of its flags, variables and config file, as they spell them.
-fn written_files(container: &PodContainer, script_files: &[ScriptFile]) -> Vec<String> {
+/// The files that a container's k6 writes because of its flags, variables and config file, each with its setting.
+fn written_files(
+    container: &PodContainer,
+    script_files: &[ScriptFile],
+) -> Vec<(&'static str, WrittenFile)> {
     let k6 = k6_command(container);
     let config = sent_config(&k6, container, script_files).unwrap_or_default();
     let outputs_of_config = outputs_in_config(&config);
-    let mut paths = Vec::new();
+    let mut files = Vec::new();
     for setting in WRITING_FLAGS
         .into_iter()
         .chain(WRITING_SETTINGS_WITHOUT_FLAG)
@@ -113,17 +213,17 @@ fn written_files(container: &PodContainer, script_files: &[ScriptFile]) -> Vec<S
         if setting == "out" && values.is_empty() {
             values.extend(outputs_of_config.iter().map(String::as_str));
         }
+        if setting != "out" {
+            // k6 takes the last one.
+            values = values.pop().into_iter().collect();
+        }
         for value in values {
-            for piece in pieces(setting, &with_default_path(setting, value)) {
-                if let Piece::Path(path) = piece
-                    && is_file(path)
-                {
-                    paths.push(path.to_owned());
-                }
-            }
+            let named = WrittenFile::all_in(setting, &with_default_path(setting, value));
+            files.extend(named.into_iter().map(|file| (setting, file)));
         }
     }
-    paths
+    files.retain(|(_setting, file)| is_file(&file.path));
+    files
 }
 
 /// The content of k6's config file, if it is one of the files that the pods get from this machine.
@@ -240,6 +340,7 @@ mod tests {
                 "",
             ),
             (json!({"args": ["run", "-o", "json=a.json", "-o", "csv"]}), "a.json file.csv"),
+            (json!({"args": ["run", "--summary-export=a.json", "--summary-export="]}), ""),
             (json!({"args": ["run", "--log-output=file=a.log", "a.js"]}), "a.log"),
             (json!({"args": ["run", "a.js", "--env=K6_OUT=json=a.json"]}), "a.json"),
             (json!({"env": variable("K6_OUT", "json=a.json,csv=b.csv")}), "a.json b.csv"),
@@ -254,7 +355,32 @@ mod tests {
         ] {
             let pod = pod(container.clone());
             let files = written_files(&job_objects::containers(&pod)[0], &[]);
-            assert_eq!(files.join(" "), expected, "{container}");
+            let paths: Vec<_> = files
+                .into_iter()
+                .map(|(_setting, file)| file.path)
+                .collect();
+            assert_eq!(paths.join(" "), expected, "{container}");
+        }
+    }
+
+    #[test]
+    fn summaries_come_back_and_samples_are_refused() {
+        use Summaries::{ByRunner, ByScript, Merged, OfSearch};
+        for (setting, value, summaries, may_upload, expected) in [
+            ("summary-export", "a.json", Merged, false, Rescue::FromResult),
+            ("summary-export", "$(HOSTNAME).json", Merged, false, Rescue::FromRunners),
+            ("summary-export", "a.json", OfSearch, false, Rescue::FromResult),
+            ("summary-export", "$(HOSTNAME).json", OfSearch, false, Rescue::Warn),
+            ("summary-export", "a.json", ByScript, false, Rescue::FromRunners),
+            ("summary-export", "a.json", ByRunner, true, Rescue::FromRunners),
+            ("out", "json=a.json", Merged, false, Rescue::Refuse),
+            ("out", "csv=saveInterval=1s,fileName=a.csv", ByRunner, false, Rescue::Refuse),
+            ("out", "json=a.json", Merged, true, Rescue::Warn),
+            ("out", "web-dashboard=export=a.html", Merged, false, Rescue::Warn),
+            ("console-output", "a.log", Merged, false, Rescue::Warn),
+        ] {
+            let file = &WrittenFile::all_in(setting, value)[0];
+            assert_eq!(rescue(setting, file, summaries, may_upload), expected, "{value}");
         }
     }
 

@@ -9,7 +9,7 @@ use results::{
 };
 
 use crate::wording::common::phrases::{
-    first_and_count, load_text, options_not_applied_text, with_name,
+    first_and_count, load_text, options_not_applied_text, shown_count, with_name,
 };
 use crate::wording::common::request_names::{public_metric, public_name};
 use crate::wording::common::values::date_text;
@@ -22,6 +22,8 @@ use crate::wording::runners::health_text::near_cpu_limit_text;
 const SHORT_OF_CPU: &str = "a runner was short of CPU";
 /// Two counts are of the same failures if they differ by at most one in this many.
 const SAME_WITHIN_ONE_IN: u64 = 10;
+/// The verdict only counts those beyond these.
+const MAX_LOST_FILES: usize = 5;
 
 /// Such as `6 of 6 checks failed, and refused has no samples`. None if there is nothing to say.
 pub fn warnings_text(summary: &Summary) -> Option<String> {
@@ -122,6 +124,7 @@ pub fn warning_text(summary: &Summary, finding: &Finding) -> Option<String> {
             }
         }
         Finding::OldResult(start_at) => old_result_text(*start_at),
+        Finding::LostFiles(paths) => lost_files_text(paths),
         Finding::TooManyRunners(count) => {
             format!("{count} runners sent load instead of {}", summary.wanted)
         }
@@ -204,6 +207,15 @@ pub fn warning_text(summary: &Summary, finding: &Finding) -> Option<String> {
         | Finding::AlreadyDelivered
         | Finding::TargetNotObserved(_) => return None,
     })
+}
+
+fn lost_files_text(paths: &[String]) -> String {
+    let (named, others) = paths.split_at(shown_count(paths.len(), MAX_LOST_FILES));
+    let mut names = named.join(", ");
+    if !others.is_empty() {
+        names += &format!(" and {} more files", others.len());
+    }
+    format!("{names} did not come back from the pods")
 }
 
 fn missed_after_peak_text(thresholds: &[String]) -> String {
