@@ -74,6 +74,22 @@ fn tminus_says_before_the_start_what_becomes_of_the_runners_own_summaries() {
     }
 }
 
+#[test]
+fn in_a_pod_an_output_that_goes_to_a_file_has_the_summary_of_k6() {
+    let run = Run::default();
+    let path = run.directory.path().join("long.js");
+    let code = "export const options = { scenarios: { a: { executor: 'shared-iterations', maxDuration: '240h' } } };
+        export default function () {}";
+    fs::write(&path, code).unwrap();
+    let mut scheduler = run.start(&["--runners", "1", "--lead", "1s", "--wait"]);
+    // The output of each process of a test goes to a file.
+    let mut agent = run.agent_with(&path, "a", &["KUBERNETES_SERVICE_HOST=127.0.0.1"]);
+    let output = agent.ends_with(0);
+    assert!(output.contains("iteration_duration"), "{output}");
+    let log = scheduler.ends_with(0);
+    assert!(log.contains("may run out of memory"), "{log}");
+}
+
 /// On busy CPUs, k6 makes too few samples to fill the pipe.
 mod alone {
     use super::*;

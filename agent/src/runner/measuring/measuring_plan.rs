@@ -1,5 +1,7 @@
 //! Decides before k6 starts whether it keeps its samples, and who evaluates the thresholds.
 
+use std::path::Path;
+
 use measure::health::{available_cpus, usable_memory};
 use tracing::info;
 
@@ -7,6 +9,7 @@ use super::kept_samples::{Resources, samples_fit};
 use crate::agent_options::RunOptions;
 use crate::end::EndReason;
 use crate::k6::known_metrics::KnownMetrics;
+use crate::pod;
 use crate::runner::load_test::LoadTest;
 
 /// If one of these is set, the user wants k6's own summary.
@@ -34,7 +37,9 @@ impl MeasuringPlan {
         // A single runner of `tminus local` leaves the summary and the thresholds to k6, as without tminus.
         if !options.is_only_runner() {
             plan.samples_may_not_fit = plan.may_have_too_many_samples(test, options.runners_here());
-            let saves_memory = plan.samples_may_not_fit && !user_wants_k6_summary(test);
+            let saves_memory = plan.samples_may_not_fit
+                && !user_wants_k6_summary(test)
+                && !is_output_kept(options);
             if saves_memory {
                 info!(
                     "k6 keeps no samples and writes no summary of its own, because they may not fit into memory: \
@@ -79,4 +84,12 @@ fn user_wants_k6_summary(test: &LoadTest) -> bool {
         }
     }
     false
+}
+
+/// Whether a pod's command writes k6's output to a file, which a later step may upload or search. `tminus local` makes
+/// such files by itself.
+fn is_output_kept(options: &RunOptions) -> bool {
+    pod::is_in_pod()
+        && !options.is_started_by_tminus_local()
+        && Path::new("/proc/self/fd/1").is_file()
 }

@@ -13,7 +13,7 @@ pub fn warnings_of_kept_samples(runners: &[RunnerState]) -> Vec<String> {
             && !report.has_no_summary
         {
             let text = "may run out of memory at a high request rate, because k6 keeps every sample for \
-                --summary-export or --summary-mode: use the result of tminus instead, or more memory";
+                --summary-export, --summary-mode, or an output that goes to a file: use the result of tminus instead, or more memory";
             grouped.add(runner, text);
         }
     }
