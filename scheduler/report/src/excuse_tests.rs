@@ -127,6 +127,8 @@ fn covers_finding(finding: &Finding) -> Vec<Excuse> {
         | Finding::NeverAppeared { .. }
         | Finding::AlreadyDelivered
         | Finding::AbortedFor(_) => vec![Excuse::CommandDropsCode],
+        // No k6 has returned this to its command.
+        Finding::MissedBySum { .. } => vec![Excuse::WarmUpMayMissThresholds],
         // The user has asked tminus for these, and not k6.
         Finding::LoadTooSmall(_)
         | Finding::NotEvaluated(..)

@@ -220,26 +220,31 @@ fn problems_case(summary: &Summary) -> Case {
 }
 
 fn is_only_missed_threshold(summary: &Summary, finding: &Finding) -> bool {
-    let (Some(counted), Finding::Runner(runner, RunnerFinding::Failed(_))) =
-        (summary.counted(), finding)
-    else {
-        return false;
-    };
-    counted.with_only_missed_thresholds.contains(runner)
+    summary.counted().is_some_and(|counted| match finding {
+        Finding::Runner(runner, RunnerFinding::Failed(_)) => {
+            counted.with_only_missed_thresholds.contains(runner)
+        }
+        Finding::MissedBySum { .. } => true,
+        _ => false,
+    })
 }
 
 /// Tests keep their order from run to run.
 fn counted_threshold_cases(summary: &Summary, counted: &Counted) -> Vec<Case> {
     let is_ignored = |finding: &Finding| {
-        matches!(finding, Finding::Runner(_, RunnerFinding::IgnoredThresholds(_)))
+        matches!(
+            finding,
+            Finding::Runner(_, RunnerFinding::IgnoredThresholds(_))
+                | Finding::MissedBySum { is_ignored: true, .. }
+        )
     };
     let are_misses_excused =
         !summary.verdict().has_failed() || summary.findings.iter().any(is_ignored);
     let case = |threshold: &RunnerThreshold| {
         let is_in_doubt = threshold.doubt.is_some() || threshold.judged_in < threshold.runners;
-        let status = if threshold.missed_in > 0 && !are_misses_excused {
+        let status = if threshold.is_missed() && !are_misses_excused {
             Failed
-        } else if threshold.missed_in > 0 || is_in_doubt {
+        } else if threshold.is_missed() || is_in_doubt {
             Warning
         } else {
             Passed

@@ -5,7 +5,29 @@ use std::process::Command;
 
 use serde_json::Value;
 use tminus_tests::run::summary;
-use tminus_tests::{Process, k6, program, script};
+use tminus_tests::{Local, Mode, Process, k6, program, script, test_in_both_modes};
+
+test_in_both_modes!(an_upper_limit_on_a_counter_is_for_the_whole_load);
+
+fn an_upper_limit_on_a_counter_is_for_the_whole_load(mode: Mode) {
+    let code = "export const options = { vus: 2, iterations: 12, thresholds: { iterations: [__ENV.LIMIT] } };
+        export default function () {}";
+    for (options, exit_code) in [
+        ("--split a.js LIMIT=count<10", 99),
+        ("--split LIMIT=count<10 -- k6 run a.js", 99),
+        ("--split a.js LIMIT=count<13", 0),
+        // Each k6 judges the whole load of the script.
+        ("a.js LIMIT=count<13", mode.choose(99, 0)),
+        ("--split a.js LIMIT=count>10", mode.choose(0, 99)),
+    ] {
+        let local = Local::default();
+        fs::write(local.directory.path().join("a.js"), code).unwrap();
+        let output = local
+            .start(&[], &mode.with(&format!("--runners 2 {options}")))
+            .ends_with(exit_code);
+        assert_eq!(output.contains("✗ iterations"), exit_code == 99, "{options}: {output}");
+    }
+}
 
 #[test]
 fn several_runners_make_the_load_of_one() {

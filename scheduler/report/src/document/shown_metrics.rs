@@ -100,7 +100,7 @@ impl<'a> ShownMetrics<'a> {
             Self::Counted(counted) => counted
                 .thresholds
                 .iter()
-                .any(|threshold| threshold.metric == metric && threshold.missed_in > 0),
+                .any(|threshold| threshold.metric == metric && threshold.is_missed()),
         }
     }
 

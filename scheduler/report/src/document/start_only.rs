@@ -72,7 +72,7 @@ pub fn thresholds_table(counted: &Counted) -> Table {
 }
 
 fn threshold_row(threshold: &RunnerThreshold) -> Row {
-    let mark = if threshold.missed_in > 0 {
+    let mark = if threshold.is_missed() {
         FAILED
     } else if threshold.doubt.is_some() {
         UNDECIDED
@@ -91,7 +91,7 @@ fn threshold_row(threshold: &RunnerThreshold) -> Row {
 
 /// Whether it had samples, and held in all runners of its script.
 fn has_simply_held(threshold: &RunnerThreshold) -> bool {
-    threshold.missed_in == 0
+    !threshold.is_missed()
         && threshold.emptiness.is_none()
         && threshold.judged_in == threshold.runners
 }
@@ -140,6 +140,8 @@ pub fn threshold_text(threshold: &RunnerThreshold) -> String {
     let runners = units::counted(judged_in, "runner");
     let known = if missed_in > 0 {
         format!("missed in {missed_in} of {runners}")
+    } else if threshold.missed_by_sum {
+        format!("missed by the sum of {runners}")
     } else {
         match (threshold.emptiness, threshold.doubt) {
             (Some(Emptiness::RateWithoutSamples), _) => format!("no samples in {runners}"),

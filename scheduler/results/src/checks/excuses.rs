@@ -43,6 +43,9 @@ fn excuse_allowed_failures(
                 Finding::ThresholdFailed(threshold) => {
                     finding = Finding::IgnoredThreshold(threshold)
                 }
+                Finding::MissedBySum { threshold, .. } => {
+                    finding = Finding::MissedBySum { threshold, is_ignored: true }
+                }
                 // This repeats a threshold with abortOnFail for each runner.
                 Finding::Runner(_, RunnerFinding::EndedByThreshold { .. }) => continue,
                 // Without measurements, only k6's own error names the threshold.

@@ -46,8 +46,19 @@ pub(crate) fn check_demands(
             }
         }
     }
-    let Numbers::Measured(measured) = numbers else {
-        return findings;
+    let measured = match numbers {
+        Numbers::Measured(measured) => measured,
+        Numbers::Counted(counted) => {
+            let missed = counted
+                .thresholds
+                .iter()
+                .filter(|threshold| threshold.missed_by_sum);
+            findings.extend(missed.map(|threshold| Finding::MissedBySum {
+                threshold: threshold.name(),
+                is_ignored: false,
+            }));
+            return findings;
+        }
     };
     let results: Vec<_> = results.iter().collect();
     let has_all_results = measured.complete_results() >= outcome.wanted;

@@ -74,6 +74,12 @@ pub enum Finding {
     AbortedByOneRunner(Threshold),
     /// Each runner has the whole load, and alone would judge this threshold on a Counter otherwise than their sum does.
     DecidedBySum(Threshold),
+    /// With `--split --start-only`, the runners together exceed the limit of the threshold with this name.
+    MissedBySum {
+        threshold: String,
+        /// As for an [`IgnoredThreshold`](Self::IgnoredThreshold).
+        is_ignored: bool,
+    },
     /// These thresholds passed without any samples, as in k6.
     NoSamples(Vec<EmptyThreshold>),
     /// Fewer iterations completed than `--min-load` requires.
@@ -226,6 +232,7 @@ impl Finding {
             | Self::AbortedFor(_) => Severity::Failure(ExitReason::Incomplete),
 
             Self::ThresholdFailed(_)
+            | Self::MissedBySum { is_ignored: false, .. }
             | Self::Stopped(_)
             | Self::LoadTooSmall(_)
             | Self::NotEvaluated(..) => Severity::Failure(ExitReason::ThresholdFailed),
@@ -242,6 +249,7 @@ impl Finding {
             | Self::DecidedBySum(_)
             | Self::TooManyRunners(_)
             | Self::IgnoredThreshold(_)
+            | Self::MissedBySum { is_ignored: true, .. }
             | Self::MissedAfterPeak(_)
             | Self::NoSamples(_)
             | Self::LoadIncomplete(_)
@@ -300,12 +308,12 @@ impl Finding {
         *has_gate && mismatches.contains(&Mismatch::NewTest)
     }
 
-    /// Whether this is a failure of `--threshold`, `--min-load` or `--baseline-fail`.
+    /// Whether this is a failure of `--threshold`, `--min-load` or `--baseline-fail`, or another that k6 does not return.
     pub fn fails_gate(&self) -> bool {
         match self {
             Self::ThresholdFailed(threshold) => threshold.is_added,
             Self::LoadTooSmall(_) => true,
-            Self::Comparison(_) => self.is_failure(),
+            Self::Comparison(_) | Self::MissedBySum { .. } => self.is_failure(),
             Self::NotEvaluated(demand, _) => !matches!(demand, Demand::Threshold(_)),
             _ => false,
         }

@@ -26,6 +26,14 @@ impl Sender {
         self.export().map_or(&[], |export| &export.thresholds)
     }
 
+    /// Whether it has only a share of its script's load.
+    pub fn is_split(&self) -> bool {
+        self.runner
+            .report
+            .as_ref()
+            .is_some_and(|report| report.script.is_split)
+    }
+
     fn details(&self) -> Option<&LoadDetails> {
         self.runner.report.as_ref()?.load_details.as_ref()
     }

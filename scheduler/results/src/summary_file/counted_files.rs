@@ -90,9 +90,10 @@ impl SummaryFile {
     }
 
     fn add_runner_thresholds(&mut self) {
-        for RunnerThreshold { metric, expression, missed_in, .. } in self.runner_thresholds() {
-            let fields = self.metrics.0.entry(metric).or_default();
-            fields.add_threshold(expression, missed_in > 0);
+        for threshold in self.runner_thresholds() {
+            let is_missed = threshold.is_missed();
+            let fields = self.metrics.0.entry(threshold.metric).or_default();
+            fields.add_threshold(threshold.expression, is_missed);
         }
     }
 }

@@ -6,7 +6,7 @@ use protocol::{Attempts, Condition, Emptiness, ExportedThreshold, Kind};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::merge::runner_metrics::RunnerMetrics;
+use crate::merge::runner_metrics::{RunnerMetric, RunnerMetrics};
 use crate::merge::sender::Sender;
 use crate::thresholds::runner_values::{RunnerValues, limited_failures};
 use crate::thresholds::{may_record_only_errors, threshold_name, watches_for_errors};
@@ -25,6 +25,9 @@ pub struct RunnerThreshold {
     pub expression: String,
     /// How many runners missed it.
     pub missed_in: usize,
+    /// Whether it is an upper limit on a Counter that held in each runner, but not for their sum. Only with `--split`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub missed_by_sum: bool,
     /// How many runners have reported whether it held.
     pub judged_in: usize,
     /// How many runners of its script may have sent load.
@@ -70,7 +73,7 @@ impl RunnerThreshold {
             .values()
             .flat_map(|senders| Self::for_one_script(senders))
             .collect();
-        all.sort_by_key(|threshold| threshold.missed_in == 0);
+        all.sort_by_key(|threshold| !threshold.is_missed());
         all.truncate(MAX_THRESHOLDS);
         all
     }
@@ -82,6 +85,7 @@ impl RunnerThreshold {
             .filter_map(|sender| sender.exported().iterations)
             .map(|count| count as f64)
             .sum();
+        let is_split = senders.iter().any(|sender| sender.is_split());
         let mut verdicts: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for threshold in senders.iter().flat_map(|sender| sender.thresholds()) {
             verdicts
@@ -109,6 +113,9 @@ impl RunnerThreshold {
                 metric: name.clone(),
                 expression: expression.clone(),
                 missed_in,
+                missed_by_sum: is_split
+                    && missed_in == 0
+                    && shown.is_some_and(|metric| exceeds_upper_limit(metric, &condition)),
                 judged_in: of_runners.len(),
                 runners: senders.len(),
                 doubt: emptiness
@@ -126,9 +133,20 @@ impl RunnerThreshold {
         all
     }
 
+    pub fn is_missed(&self) -> bool {
+        self.missed_in > 0 || self.missed_by_sum
+    }
+
     pub fn name(&self) -> String {
         threshold_name(self.script.as_deref(), &self.metric, &self.expression)
     }
+}
+
+/// Whether the runners' sum of a Counter is too high.
+fn exceeds_upper_limit(metric: &RunnerMetric, condition: &Condition) -> bool {
+    let is_upper_limit = condition.holds(0.0) && !condition.holds(f64::INFINITY);
+    let sum = metric.sum(condition.statistic);
+    metric.kind == Kind::Counter && is_upper_limit && sum.is_some_and(|sum| !condition.holds(sum))
 }
 
 /// None unless the metric seems empty in all runners that have it: one runner with samples is enough.

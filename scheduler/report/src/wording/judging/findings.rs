@@ -83,6 +83,9 @@ pub(super) fn line(summary: &Summary, finding: &Finding, names_stage: bool) -> O
             public_metric(&threshold.name()),
             if threshold.has_failed() { "fails" } else { "holds" }
         ),
+        Finding::MissedBySum { threshold, .. } => {
+            format!("{} is missed by the sum of the runners, which share one load", public_metric(threshold))
+        }
         Finding::ScriptWithoutPlan(script) => {
             format!("--min-load does not apply to {script}, which plans no number of iterations")
         }

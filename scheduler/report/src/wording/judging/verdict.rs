@@ -246,12 +246,14 @@ fn failed_metric_text(summary: &Summary) -> Option<String> {
     {
         reasons.push(format!("{}, not {}%", load_text(part), number_text(100.0 * required_share)));
     }
-    let unevaluated = summary
-        .findings
-        .iter()
-        .find(|finding| matches!(finding, Finding::NotEvaluated(..)));
+    let without_value = summary.findings.iter().find(|finding| {
+        matches!(
+            finding,
+            Finding::NotEvaluated(..) | Finding::MissedBySum { is_ignored: false, .. }
+        )
+    });
     reasons.extend(
-        unevaluated
+        without_value
             .and_then(|finding| line_of(summary, finding, None))
             .map(shortened),
     );

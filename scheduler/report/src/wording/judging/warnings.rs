@@ -133,6 +133,9 @@ pub fn warning_text(summary: &Summary, finding: &Finding) -> Option<String> {
             let name = threshold.with_script(&format!("{metric} {}", threshold.expression));
             format!("{name} failed, which the command ignores")
         }
+        Finding::MissedBySum { threshold, .. } => {
+            format!("{} failed, which the command ignores", public_metric(threshold))
+        }
         Finding::MissedAfterPeak(names) => missed_after_peak_text(names),
         Finding::DecidedBySum(threshold) => {
             format!("each runner alone missed {}", public_metric(&threshold.name()))
