@@ -65,7 +65,7 @@ pub struct ResultOptions {
     /// together, and can be repeated. 'script_exceptions: count==0' fails the test if the script throws
     #[arg(long = "threshold", value_name = "METRIC: CONDITION", value_delimiter = '\n', value_parser = parse_workable_threshold)]
     pub thresholds: Vec<AddedThreshold>,
-    /// Exit with 99 if a script's runners together complete less than this percentage of its planned iterations
+    /// Exit with 99 if a script's runners together run less than this percentage of its planned iterations
     #[arg(long, value_name = "PERCENT", value_parser = parse_share)]
     pub min_load: Option<f64>,
     /// Leave the beginning of the test out of thresholds, totals and comparisons, such as 30s

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use protocol::measurements::FEW_SAMPLES;
 use serde_json::Value;
+use tminus_tests::run::summary;
 use tminus_tests::{Local, Process, number, percentile, script};
 
 const PERCENTILES: [(&str, f64); 3] = [("med", 50.0), ("p(90)", 90.0), ("p(95)", 95.0)];
@@ -173,5 +174,26 @@ fn a_group_for_each_iteration_does_not_cost_the_result() {
             .map(|group| number(&group["count"]))
             .sum::<f64>(),
         30_000.0
+    );
+}
+
+#[test]
+fn iterations_that_were_cut_off_count_as_load_but_are_not_called_completed() {
+    let code = "import { sleep } from 'k6';
+        const journey = { executor: 'constant-arrival-rate', rate: 5, duration: '6s', preAllocatedVUs: 40, gracefulStop: '0s' };
+        export const options = { scenarios: { journey } };
+        export default () => sleep(3);";
+    let local = Local::default();
+    fs::write(local.directory.path().join("a.js"), code).unwrap();
+    let output = local
+        .start(&[], "a.js --output json --min-load 90%")
+        .ends_with(0);
+    let result = &summary(&output)["tminus"];
+    let share = number(&result["scenarios"][0]["completed"]) / number(&result["load"]["planned"]);
+    let text = result["figures"]["Iterations completed"].as_str().unwrap();
+    let percent: f64 = text.split('%').next().unwrap().parse().unwrap();
+    assert!(
+        (percent - 100.0 * share).abs() <= 1.0 && text.contains("cut them off"),
+        "{result}"
     );
 }

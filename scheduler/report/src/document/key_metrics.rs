@@ -60,18 +60,19 @@ pub fn key_metrics(summary: &Summary) -> Vec<KeyMetric> {
     }
     // If the script plans a fixed number of iterations, show how many of them completed.
     if let Some(load) = measured.completed_iterations {
+        let completed: f64 = measured
+            .scenarios
+            .iter()
+            .map(ScenarioRow::completed_of_plan)
+            .sum();
         // Round down, because 99.6% must not look like 100%.
-        let percent = (100.0 * load.made_share()).floor();
+        let percent = (100.0 * completed / load.planned).floor();
         let mut findings = summary.findings.iter();
         let misses_min_load = findings.any(|finding| matches!(finding, Finding::LoadTooSmall(_)));
         let mut text = format!("{percent}% of {}", number_text(load.planned));
-        let cuts = measured
-            .scenarios
-            .iter()
-            .map(|row| row.load.cut_by_planned_end());
-        let cut_off = cuts.fold(0, u64::saturating_add);
-        if cut_off > 0 {
-            text += &format!(", counting {cut_off} cut off");
+        let cut_off = load.made - completed;
+        if cut_off >= 1.0 {
+            text += &format!(", and {} more ran until the end cut them off", number_text(cut_off));
         }
         // k6 may start one more in each runner, just as the time ends.
         let surplus: f64 = measured

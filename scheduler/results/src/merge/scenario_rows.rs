@@ -38,6 +38,14 @@ impl ScenarioRow {
         Self { load: Scenario { planned_seconds, ..self.load }, ..self.clone() }
     }
 
+    /// How many of its planned iterations ran to their end.
+    pub fn completed_of_plan(&self) -> f64 {
+        self.load
+            .judged_plan()
+            .unwrap_or(0.0)
+            .min(self.load.completed as f64)
+    }
+
     /// How many more iterations completed than the scenario plans. None if the scenario plans no number of iterations.
     pub fn unplanned_iterations(&self) -> Option<f64> {
         Some((self.load.completed as f64 - self.load.judged_plan()?).max(0.0))

@@ -33,11 +33,11 @@ pub fn with_name(name: Option<&str>, text: String) -> String {
     }
 }
 
-/// `completed 29.7% of the planned iterations`, after the name of the script or scenario if it is about one.
+/// `ran 29.7% of the planned iterations`, after the name of the script or scenario if it is about one.
 pub fn load_text(part: &PartOfLoad) -> String {
     // Round down to one decimal, because 94.99% must not look like 95%.
     let percent = (1000.0 * part.iterations.made_share()).floor() / 10.0;
-    let text = format!("completed {}% of the planned iterations", number_text(percent));
+    let text = format!("ran {}% of the planned iterations", number_text(percent));
     with_name(part.name.as_deref(), text)
 }
 

@@ -99,7 +99,7 @@ pub(super) fn line(summary: &Summary, finding: &Finding, names_stage: bool) -> O
         Finding::Comparison(finding) => comparison_line(finding)?,
         Finding::LoadIncomplete(part) => {
             let load = part.iterations;
-            let text = format!("completed {} of {} planned iterations", load.made, load.planned);
+            let text = format!("ran {} of {} planned iterations", load.made, load.planned);
             with_name(part.name.as_deref(), text + &dropped_text(part.dropped))
         }
         Finding::Stuck(count) => format!(

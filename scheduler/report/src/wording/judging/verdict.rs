@@ -33,7 +33,7 @@ pub fn verdict(summary: &Summary) -> String {
     }
 }
 
-/// Returns a text such as `passed: 3 of 3 thresholds hold, but completed 30% of the planned iterations`.
+/// Returns a text such as `passed: 3 of 3 thresholds hold, but ran 30% of the planned iterations`.
 fn final_verdict(summary: &Summary) -> String {
     let mut verdict = outcome_text(summary);
     if let Some(explanation) = explanation(summary) {
