@@ -60,6 +60,9 @@ pub struct RunnerResult {
     /// The load that its scenarios plan over time. None if that is unknown.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub load_shape: Option<LoadShape>,
+    /// What each scenario runs, unless that is the script's default function.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub functions: BTreeMap<String, String>,
     /// The thresholds on Trends and Rates over time.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub tallies: TalliesByThreshold,

@@ -28,6 +28,8 @@ pub struct ScriptLoad {
 #[derive(Debug, Clone)]
 pub struct ScenarioLoad {
     pub name: String,
+    /// Its `exec`. None for the script's default function.
+    pub function: Option<String>,
     /// Its `startTime`.
     pub start_seconds: f64,
     /// Whether the test's own tag `scenario` has its name. The samples of setup() and teardown() then have it too.
@@ -82,6 +84,10 @@ impl ScriptLoad {
             scenarios.push(ScenarioLoad::new(DEFAULT_SCENARIO, Timing::default(), executor));
         }
         for scenario in &mut scenarios {
+            let function = written_scenarios[&scenario.name]["exec"].as_str();
+            scenario.function = function
+                .filter(|name| *name != "default")
+                .map(str::to_owned);
             scenario.is_named_by_test_tag = test_tags["scenario"] == scenario.name;
             for tags in [test_tags, &written_scenarios[&scenario.name]["tags"]] {
                 scenario
@@ -221,6 +227,7 @@ impl ScenarioLoad {
     fn new(name: &str, timing: Timing, executor: Executor) -> Self {
         Self {
             name: name.to_owned(),
+            function: None,
             start_seconds: timing.start_time.map_or(0.0, |start| start.0),
             is_named_by_test_tag: false,
             tags: BTreeMap::new(),

@@ -62,6 +62,7 @@ impl RunnerResult {
         while self.scenarios.len() > MAX_SCENARIOS {
             self.scenarios.pop_last();
         }
+        clean_map(&mut self.functions, |function| clean_texts([function]));
         self.load_shape.take_if(|shape| !shape.is_sound());
         clean_names(&mut self.tallies, clean_metric_name);
         for by_expression in self.tallies.values_mut() {
@@ -257,6 +258,7 @@ impl RunnerResult {
             + texts_memory(&self.teardown_metrics)
             + map_memory(&self.skipped_failures, |texts| texts_memory(texts))
             + map_memory(&self.units, String::len)
+            + map_memory(&self.functions, String::len)
             + map_memory(&self.aborting_thresholds, |texts| texts_memory(texts))
             + texts_memory(&self.missing_metrics);
         if let Some(breakdown) = &self.breakdown {

@@ -56,19 +56,21 @@ fn the_limit_of_an_aborted_ramp_excuses_no_failure_in_teardown() {
 }
 
 #[test]
-fn the_end_of_a_test_in_a_pack_says_nothing_about_capacity() {
+fn the_start_or_end_of_a_test_in_a_pack_says_nothing_about_capacity() {
     let script = "import http from 'k6/http';
         const test = (exec, duration) => ({ executor: 'constant-arrival-rate', exec, rate: 10, duration, preAllocatedVUs: 20 });
         export const options = {
-            scenarios: { browse: test('browse', '8s'), pay: test('pay', '4s') },
+            scenarios: { browse: test('browse', '8s'), pay: { ...test('pay', '4s'), startTime: __ENV.PAY_AT } },
             thresholds: { http_req_failed: ['rate<0.01'] },
         };
         export const browse = () => http.get(`${__ENV.TARGET}/load`);
         export const pay = () => http.get(`${__ENV.TARGET}/refused/pay`);";
-    let local = Local::default();
-    fs::write(local.directory.path().join("a.js"), script).unwrap();
-    let log = local
-        .start(&[], "a.js --runners 2 --pass-at-limit")
-        .ends_with(99);
-    assert!(!log.contains(" held"), "{log}");
+    for start in ["0s", "4s"] {
+        let local = Local::default();
+        fs::write(local.directory.path().join("a.js"), script).unwrap();
+        let log = local
+            .start(&[], &format!("a.js --runners 2 --pass-at-limit PAY_AT={start}"))
+            .ends_with(99);
+        assert!(!log.contains(" held"), "{log}");
+    }
 }

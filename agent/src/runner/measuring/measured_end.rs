@@ -85,6 +85,10 @@ impl Measuring<'_> {
             scenario.planned = scenario.planned.map(|planned| planned * load.share_of_time);
         }
         result.load_shape = self.test.load_shape(self.options, &result.scenarios);
+        let scenarios = self.test.script.load.scenarios.iter();
+        result.functions = scenarios
+            .filter_map(|scenario| Some((scenario.name.clone(), scenario.function.clone()?)))
+            .collect();
         result.repeated_thresholds = self.test.repeated_thresholds(self.options);
         result.time_unit = script_options["summaryTimeUnit"]
             .as_str()

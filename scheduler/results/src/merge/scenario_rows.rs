@@ -28,6 +28,9 @@ pub struct ScenarioRow {
     /// For how long one runner is to start iterations. The time in `load` also has the gap between the runners' starts.
     #[serde(skip)]
     pub(crate) seconds_of_one_runner: Option<f64>,
+    /// The name of the function that it runs. None for the default one.
+    #[serde(skip)]
+    pub(crate) function: Option<String>,
 }
 
 impl ScenarioRow {
@@ -99,6 +102,10 @@ pub fn scenario_rows(
         let seconds_of_one_runner = durations.reduce(f64::min);
         rows.push(ScenarioRow {
             script: script.map(str::to_owned),
+            function: complete
+                .iter()
+                .find_map(|runner| runner.functions.get(&name))
+                .cloned(),
             name,
             load,
             seconds_of_one_runner,
@@ -361,6 +368,7 @@ mod tests {
                 name: "visits".to_owned(),
                 load,
                 seconds_of_one_runner: None,
+                function: None,
             };
             let iterations = CompletedIterations::from_scenarios([&row], None);
             assert_eq!(iterations.map(|iterations| iterations.made), Some(made), "{what}");
