@@ -12,6 +12,7 @@ use tminus_tests::{Local, Mode, Process, program, test_in_both_modes, until, wri
 test_in_both_modes!(
     a_test_counts_only_if_it_got_past_its_setup,
     a_command_cannot_ignore_a_test_that_never_started,
+    a_retry_makes_up_for_a_test_that_never_started,
     a_command_can_search_what_k6_prints,
     no_command_reads_the_summary_of_an_earlier_run,
     the_exit_code_and_the_files_are_those_of_the_command,
@@ -443,6 +444,39 @@ fn a_command_cannot_ignore_a_test_that_never_started(mode: Mode) {
         let output = Process::start(&mut shell(&local, &mode.with(options), line)).ends_with(78);
         assert!(output.contains("the command exited with 0, but test 1"), "{output}");
     }
+}
+
+fn a_retry_makes_up_for_a_test_that_never_started(mode: Mode) {
+    for (options, line, code) in [
+        (
+            mode.choose("--threshold iterations:count>0", ""),
+            "k6 run a.js || (cd bin; k6 run -e UP=1 ../a.js)",
+            0,
+        ),
+        ("", "cp a.js bin; k6 run a.js || k6 run -e UP=1 bin/a.js", 78),
+        ("", "k6 run - <a.js || k6 run -e UP=1 - <a.js", 0),
+        ("", "cat a.js | k6 run - || cat orders.js | k6 run -", 78),
+    ] {
+        let local = project();
+        let script = "export function setup() { if (!__ENV.UP) throw new Error('down'); }
+            export default function () {}";
+        fs::write(local.directory.path().join("a.js"), script).unwrap();
+        let output = Process::start(&mut shell(&local, &mode.with(options), line)).ends_with(code);
+        assert_eq!(output.contains("ignored that 1 of 2 tests failed"), code == 0, "{output}");
+    }
+}
+
+#[test]
+fn a_retry_has_the_baseline_of_its_first_attempt() {
+    let local = project();
+    let line = "cp orders.js a.js; k6 run a.js";
+    Process::start(&mut shell(&local, "--results before", line)).ends_with(0);
+    let retry = format!("cp no-login.js a.js; k6 run a.js || {{ {line}; }}");
+    let output = Process::start(&mut shell(&local, "--baseline before", &retry)).ends_with(0);
+    assert!(
+        json(&local, "out/test-2/summary.json")["tminus"]["change"].is_string(),
+        "{output}"
+    );
 }
 
 fn a_test_counts_only_if_it_got_past_its_setup(mode: Mode) {

@@ -64,6 +64,7 @@ impl TestOfCommand {
         let judged = JudgedTest {
             verdict: summary.verdict(),
             has_run: summary.runners.iter().any(|runner| runner.has_sent_load),
+            script_id: None,
             has_passed_gates: (!has_gates || summary.has_passed_gates())
                 && summary.stop().is_none(),
             has_excuse_at_limit: summary.has_excuse_at_limit(),

@@ -28,6 +28,8 @@ pub struct JudgedTest {
     pub verdict: Verdict,
     /// Whether any runner has sent its load.
     pub has_run: bool,
+    /// A hash of the script's path. None if that is unknown, and in a suite.
+    pub script_id: Option<u64>,
     /// Whether `--threshold`, `--min-load`, `--baseline-fail` and `--stop-if-missed` were evaluated and passed, if given.
     pub has_passed_gates: bool,
     pub has_excuse_at_limit: bool,
@@ -40,10 +42,16 @@ impl JudgedTest {
         Self {
             verdict,
             has_run: false,
+            script_id: None,
             has_passed_gates: true,
             has_excuse_at_limit: false,
             lacks_baseline: false,
         }
+    }
+
+    /// Whether it was to run this script, and never started.
+    pub fn is_vain_attempt_at(&self, script_id: Option<u64>) -> bool {
+        !self.has_run && script_id.is_some() && self.script_id == script_id
     }
 }
 
@@ -96,7 +104,7 @@ pub enum CommandFinding {
         test: usize,
         reason: ExitReason,
     },
-    /// It exited with 0, although a test never sent its load.
+    /// It exited with 0, although a test never sent its load, and its script did not run later either.
     IgnoredMissingTest {
         test: usize,
     },
@@ -251,6 +259,9 @@ fn hidden_by_success(tests: &[JudgedTest]) -> Vec<CommandFinding> {
             Verdict::Failed(reason) if reason.exit_code() == exit::USAGE => {
                 findings.push(CommandFinding::RefusedTest { test });
             }
+            Verdict::Failed(_) if is_made_up_for(judged, &tests[test + 1..]) => {
+                findings.push(CommandFinding::IgnoredFailure { test });
+            }
             Verdict::Failed(reason) => findings.push(if !judged.has_passed_gates {
                 CommandFinding::IgnoredGate { test, reason }
             } else if !judged.has_run {
@@ -261,6 +272,12 @@ fn hidden_by_success(tests: &[JudgedTest]) -> Vec<CommandFinding> {
         }
     }
     findings
+}
+
+/// Whether a test never started, but a retry did. That one is judged in its place.
+fn is_made_up_for(test: &JudgedTest, later_tests: &[JudgedTest]) -> bool {
+    let is_retry = |later: &JudgedTest| later.has_run && test.is_vain_attempt_at(later.script_id);
+    later_tests.iter().any(is_retry)
 }
 
 #[cfg(test)]
@@ -292,6 +309,29 @@ mod tests {
         ] {
             let findings = judge_command(CommandEnd::Exited(code), None, &tests);
             assert_eq!(Verdict::for_command(&findings), expected, "{code} {tests:?}");
+        }
+    }
+
+    #[test]
+    fn only_a_later_run_of_its_script_makes_up_for_a_test_that_never_started() {
+        use Verdict::{Doubtful, Failed, Passed};
+        let crash = Failed(ExitReason::Runner(107));
+        let unstarted = |script_id| JudgedTest { script_id, ..JudgedTest::new(crash) };
+        let passed = |script_id| JudgedTest { has_run: true, script_id, ..JudgedTest::new(Passed) };
+        let gated = |test| JudgedTest { has_passed_gates: false, ..test };
+        let (a, b) = (Some(1), Some(2));
+        let missing = Failed(ExitReason::Incomplete);
+        for (tests, expected) in [
+            (vec![unstarted(a), unstarted(a), passed(b), passed(a)], Doubtful),
+            (vec![gated(unstarted(a)), passed(a)], Doubtful),
+            (vec![gated(JudgedTest { has_run: true, ..unstarted(a) }), passed(a)], crash),
+            (vec![unstarted(a), unstarted(a)], missing),
+            (vec![unstarted(a), passed(b)], missing),
+            (vec![passed(a), unstarted(a)], missing),
+            (vec![unstarted(None), passed(None)], missing),
+        ] {
+            let findings = judge_command(CommandEnd::Exited(0), None, &tests);
+            assert_eq!(Verdict::for_command(&findings), expected, "{tests:?}");
         }
     }
 

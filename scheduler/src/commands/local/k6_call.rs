@@ -2,14 +2,15 @@
 //! test is over, with the exit code of its result.
 
 use std::convert::Infallible;
-use std::env;
 use std::ffi::OsString;
 use std::future::pending;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::io::{self, ErrorKind};
 use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
 use std::process::{self, Command};
 use std::time::Duration;
+use std::{env, fs};
 
 use delivery::directory_of_test;
 use model::{Error, name_in_suite, on_file};
@@ -17,8 +18,9 @@ use nix::sys::signal::{Signal, raise};
 use program::find_k6::is_other_command_of_k6;
 use program::posing::{self, find_real_program, mistake_with_container, program_posed_as};
 use program::terminal::print_error_line;
-use program::{Output, Signals};
+use program::{K6Command, Output, Signals};
 use protocol::exit;
+use protocol::parts::resolve;
 use report::TestOfCommand;
 use results::{ExitReason, OutputDirectory};
 use tokio::time::sleep;
@@ -117,7 +119,7 @@ impl K6Call {
             never = stop_with_tminus_local(&self.shared) => match never {},
         };
         let script = self.script.clone();
-        record.end = Some(match &result {
+        let mut end = match &result {
             Ok(TestResult::Run(end)) => {
                 let mut ended =
                     TestOfCommand::from_stage(test.number, script, has_gates, &end.last);
@@ -128,9 +130,22 @@ impl K6Call {
                 search::output::for_command(test.number, script, has_gates, search)
             }
             Err(error) => TestOfCommand::from_error(test.number, script, has_gates, error),
-        });
+        };
+        end.judged.script_id = self.script_id();
+        record.end = Some(end);
         test.write(&record).map_err(on_file(&self.shared.path))?;
         Ok(result?.verdict().reason())
+    }
+
+    /// The same for all paths to one script. None if the script comes through a pipe.
+    fn script_id(&self) -> Option<u64> {
+        let position_of_k6 = 0;
+        let command = K6Command::with_program(self.words.clone(), position_of_k6);
+        let path = match &*command.script()?.to_string_lossy() {
+            "-" | "/dev/stdin" => fs::canonicalize("/dev/stdin").ok()?,
+            script => resolve(&self.working_directory, script),
+        };
+        Some(BuildHasherDefault::<DefaultHasher>::new().hash_one(path))
     }
 
     /// Turns the options for the whole command into those for its test with this number. Returns the directory for
@@ -151,6 +166,8 @@ impl K6Call {
         options.test.result.earlier_tests = tests
             .iter()
             .take(number - 1)
+            // Otherwise, a retry would be a new test, which has no baseline.
+            .filter(|test| !test.judged.is_vain_attempt_at(self.script_id()))
             .map(TestOfCommand::earlier_test)
             .collect();
         options.in_command =
