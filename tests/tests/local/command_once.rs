@@ -552,3 +552,17 @@ fn a_k6_that_crashes_at_once_is_still_k6(mode: Mode) {
     let markdown = read(&local, "out/summary.md");
     assert!(markdown.contains("panic: no license"), "{markdown}");
 }
+
+#[test]
+fn the_steps_of_a_command_belong_to_the_main_stage() {
+    let local = project();
+    let script = "export default () => console.log(`k6 is in ${__ENV.TMINUS_STAGE}`);";
+    fs::write(local.directory.path().join("a.js"), script).unwrap();
+    let line = "k6 run a.js && echo $TMINUS_STAGE >>stages";
+    let output = Process::start(&mut shell(&local, "--warm-up 100%", line)).ends_with(0);
+    assert_eq!(read(&local, "stages"), "main\n", "{output}");
+    assert!(
+        read(&local, "out/warm-up/runner-1.log").contains("k6 is in warm-up"),
+        "{output}"
+    );
+}

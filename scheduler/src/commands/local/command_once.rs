@@ -11,7 +11,7 @@ use model::{Error, on_file};
 use nix::sys::signal::Signal;
 use program::posing::pose_as_k6_in;
 use program::{Output, Signals, signals};
-use protocol::exit;
+use protocol::{StageName, exit};
 use report::{CommandResult, Deliverable, TestOfCommand};
 use results::ExitReason;
 use results::command::CommandEnd;
@@ -37,6 +37,8 @@ pub async fn run_command_once(
     let mut command = Command::new(&options.command[0]);
     command
         .args(&options.command[1..])
+        // A warm-up happens within `k6 run`, so the command's own steps always belong to the main test.
+        .env("TMINUS_STAGE", StageName::main().to_string())
         .envs(options.env.iter().cloned());
     let has_own_log_output =
         env::var_os(LOG_OUTPUT).is_some() || options.env.iter().any(|(name, _)| name == LOG_OUTPUT);
