@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep};
 use crate::follow::MAX_SILENCE;
 use crate::{Backend, ConditionTimer, Event, POLL_INTERVAL, StageRun, WaitFor, progress};
 
-/// How long the commands after k6 may take, such as an upload.
+/// How long the commands after k6 may take, such as an upload. Only a longer `--max-wait` changes that.
 pub const CONTAINER_EXIT_TIMEOUT: Duration = Duration::from_secs(120);
 const SAY_WAIT_AFTER: Duration = Duration::from_secs(5);
 const SAY_WAIT_INTERVAL: Duration = Duration::from_secs(60);
@@ -151,7 +151,7 @@ impl<P: Backend> StageRun<'_, P> {
             let is_open = !self.published.is_closed && !self.published.is_cancelled();
             let may_run_test = is_open && !self.containers_that_may_run_test().is_empty();
             let limit = if self.outcome.expects_further_test || may_run_test {
-                self.run.settings.options.max_wait
+                CONTAINER_EXIT_TIMEOUT.max(self.run.settings.options.max_wait)
             } else if self.accepts_further_tests() {
                 longest_pause
             } else {

@@ -26,7 +26,7 @@ pub struct StageOptions {
     /// After the last one, a container no longer has to end
     #[arg(value_name = "N", long, value_parser = RangedU64ValueParser::<usize>::new().range(1..))]
     pub tests: Option<usize>,
-    /// How long to wait for the runners before each test, and for their commands after k6. If enough runners are in
+    /// How long to wait for the runners before each test, and for their commands after k6 (at least 2m). If enough runners are in
     /// setup() by then, they get the time to finish it. If you set it, it also extends the waits for a missing Job (30s),
     /// and for a Job's containers after the last test of --tests (2m)
     #[arg(value_name = "TIME", long, value_parser = humantime::parse_duration, default_value = "15m")]

@@ -7,7 +7,7 @@ use std::process::Command;
 
 use nix::sys::signal::Signal;
 use tempfile::TempDir;
-use tminus_tests::{Local, Mode, Process, Run, program, script, test_in_both_modes};
+use tminus_tests::{Local, Mode, Process, Run, program, script, test_in_both_modes, until};
 
 test_in_both_modes!(k6_needs_no_temporary_file_of_the_agent);
 test_in_both_modes!(the_end_of_a_command_counts, a_delivered_result_does_not_pass_again);
@@ -136,7 +136,24 @@ fn the_end_of_a_command_counts(mode: Mode) {
 }
 
 #[test]
-fn a_command_that_outlasts_max_wait_fails_the_run_and_gets_signals() {
+fn a_command_may_outlast_a_short_max_wait_and_gets_signals() {
+    let (run, machine) = (Run::default(), Local::default());
+    let line = "trap 'exit 5' TERM; k6 run $0; sleep 8; touch late; while :; do sleep 0.2; done";
+    let mut agent = agent_before_line(&run, &machine, line);
+    // The second command takes over, so that its short limit does not apply to the start.
+    let first = start_one_runner(&run, "");
+    run.wait_for("a", "armed");
+    first.signal(Signal::SIGKILL);
+    let mut second = start_one_runner(&run, "--max-wait 3s");
+    until("the last step", || machine.directory.path().join("late").exists().then_some(()));
+    agent.signal(Signal::SIGTERM);
+    agent.ends_with(5);
+    second.ends_with(5);
+}
+
+#[test]
+#[ignore = "slow: the command has two minutes"]
+fn a_command_that_never_ends_fails_the_run() {
     let (run, machine) = (Run::default(), Local::default());
     let line = "trap 'exit 5' TERM; k6 run $0; while :; do sleep 0.2; done";
     let mut agent = agent_before_line(&run, &machine, line);
@@ -144,7 +161,9 @@ fn a_command_that_outlasts_max_wait_fails_the_run_and_gets_signals() {
     let first = start_one_runner(&run, "");
     run.wait_for("a", "armed");
     first.signal(Signal::SIGKILL);
-    let output = start_one_runner(&run, "--max-wait 10s").ends_with(78);
+    let mut second = start_one_runner(&run, "--max-wait 10s");
+    second.wait_however_long_it_takes();
+    let output = second.ends_with(78);
     assert!(
         output.contains("a test may be missing") && output.contains("--tests N"),
         "{output}"

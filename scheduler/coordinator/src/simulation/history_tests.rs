@@ -431,6 +431,9 @@ fn a_container_that_may_run_another_test_is_awaited_until_max_wait() {
         ("--max-wait 5m", 1, 3000, (exit::INCOMPLETE, 1, 5)),
         ("--max-wait 5m", 2, 400, (exit::INCOMPLETE, 1, 5)),
         ("--tests 1", 1, 3000, (0, 1, 2)),
+        ("--max-wait 30s", 1, 100, (0, 1, 1)),
+        ("--max-wait 30s --tests 2", 2, 70, (0, 2, 2)),
+        ("--max-wait 30s", 1, 3000, (exit::INCOMPLETE, 1, 2)),
     ] {
         let script =
             EntrypointScript { tests, pause: seconds(pause), ..EntrypointScript::ONE_TEST };

@@ -8,6 +8,7 @@ use super::Simulation;
 use super::history::History;
 use super::modelled_agent::{ModelledAgent, SETUP_TIMEOUT, true_time};
 use super::modelled_cluster::{Proposal, STEP, Test};
+use crate::CONTAINER_EXIT_TIMEOUT;
 
 /// The manual promises that `k6` waits for the verdict while there is no scheduler for this long.
 pub const MAX_TAKE_OVER_DELAY: Duration = Duration::from_secs(60);
@@ -159,7 +160,7 @@ fn is_harmless(history: &History) -> bool {
         script.failing_test.is_none()
             && options.tests.is_none_or(|wanted| wanted <= script.tests)
             && !script.fails_at_end
-            && script.pause < options.max_wait
+            && script.pause < options.max_wait.max(CONTAINER_EXIT_TIMEOUT)
     });
     let is_taken_over_in_time = history.schedulers.windows(2).all(|pair| {
         pair[0]

@@ -134,6 +134,8 @@ fn a_container_that_may_run_another_test_must_end() {
     // This short limit must not apply to the pods' start.
     let mut second = reader.start("--wait --max-wait 15s");
     reader.target.end_load();
+    // The commands after k6 still get two minutes.
+    second.wait_however_long_it_takes();
     let output = second.ends_with(78);
     assert!(output.contains("a test may be missing"), "{output}");
 }
