@@ -72,8 +72,8 @@ async fn end_job(member: &Member, stage: &EndedStage, has_announced_wait: &Cell<
     }
     let reporting_pods = &reporting_pods(outcome, member);
     // A running step has had its time before the result was made, and a final sleep gets none.
-    let has_had_its_time =
-        error.is_none() && (member.has_running_steps(outcome) || member.sleeps_after(outcome));
+    let has_had_its_time = error.is_none()
+        && (member.has_running_steps(outcome) || member.sleep_after(outcome).is_some());
     let waited_before = if has_had_its_time { CONTAINER_EXIT_TIMEOUT } else { Duration::ZERO };
     let began = Instant::now();
     loop {

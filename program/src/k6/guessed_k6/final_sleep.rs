@@ -1,6 +1,7 @@
 //! Recognizes a shell line such as `k6 run a.js; sleep 600`, which keeps its pod alive while a pipeline copies files.
 
 use std::ffi::OsString;
+use std::time::Duration;
 
 use super::shell_line::{is_k6_run, line_of_shell, program_of};
 use super::shell_words::{ShellCommand, split_commands};
@@ -8,14 +9,16 @@ use crate::k6::k6_command::to_strings;
 
 /// A shorter sleep leaves no time to copy files. It is a step like any other, in which a sidecar may send its last data.
 const MIN_SECONDS: f64 = 20.0;
+/// How long the steps before the sleep may take. Nothing shows when they end, and the pipeline wants to copy files.
+const MAX_SECONDS_OF_STEPS: f64 = 60.0;
 /// These run a command once for each file or line.
 const LOOPING_WORDS: [&str; 4] = ["xargs", "parallel", "-exec", "-execdir"];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FinalSleep {
     RightAfterK6,
-    /// Steps that may fail come between, such as an upload.
-    AfterSteps,
+    /// Steps that may fail come between, such as an upload. Waiting this long for them leaves half of the sleep.
+    AfterSteps(Duration),
 }
 
 /// None if the command does not end with such a sleep, or if that cannot be seen, as with a script in a file.
@@ -26,7 +29,12 @@ pub fn final_sleep(command: &[OsString]) -> Option<FinalSleep> {
     steps.retain(is_step);
     let last = steps.pop()?;
     let mut words = last.words.iter().skip_while(|word| *word == "exec");
-    if words.next()? != "sleep" || is_short(words.next()?) {
+    if words.next()? != "sleep" {
+        return None;
+    }
+    // A variable counts as a long time.
+    let seconds = seconds_in(words.next()?).unwrap_or(f64::INFINITY);
+    if seconds < MIN_SECONDS {
         return None;
     }
     let is_k6_last = steps
@@ -36,7 +44,7 @@ pub fn final_sleep(command: &[OsString]) -> Option<FinalSleep> {
     Some(if is_k6_last && has_one_test {
         FinalSleep::RightAfterK6
     } else {
-        FinalSleep::AfterSteps
+        FinalSleep::AfterSteps(Duration::from_secs_f64(MAX_SECONDS_OF_STEPS.min(seconds / 2.0)))
     })
 }
 
@@ -79,15 +87,21 @@ fn is_step(command: &ShellCommand) -> bool {
     )
 }
 
-fn is_short(time: &str) -> bool {
-    let seconds = time.trim_end_matches('s').parse::<f64>();
-    seconds.is_ok_and(|seconds| seconds < MIN_SECONDS)
+fn seconds_in(time: &str) -> Option<f64> {
+    match time.strip_suffix('m') {
+        Some(minutes) => Some(60.0 * minutes.parse::<f64>().ok()?),
+        None => time.trim_end_matches('s').parse().ok(),
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::FinalSleep::{AfterSteps, RightAfterK6};
     use super::*;
+
+    fn steps_get(seconds: u64) -> Option<FinalSleep> {
+        Some(AfterSteps(Duration::from_secs(seconds)))
+    }
 
     #[test]
     fn a_pause_between_tests_is_not_the_final_sleep() {
@@ -117,9 +131,12 @@ mod tests {
                 Some(RightAfterK6),
             ),
             ("k6 run a.js || true; touch /tmp/done; sleep 5m", Some(RightAfterK6)),
-            ("k6 run a.js && ./check.sh && sleep 60s", Some(AfterSteps)),
-            ("k6 run a.js; k6 run b.js; sleep 600", Some(AfterSteps)),
-            ("./run.sh; sleep 600", Some(AfterSteps)),
+            ("k6 run a.js && ./check.sh && sleep 60s", steps_get(30)),
+            ("k6 run a.js && ./check.sh && sleep 1.5m", steps_get(45)),
+            ("k6 run a.js && ./check.sh && sleep 1h", steps_get(60)),
+            ("k6 run a.js && ./check.sh && sleep $KEEP", steps_get(60)),
+            ("k6 run a.js; k6 run b.js; sleep 600", steps_get(60)),
+            ("./run.sh; sleep 600", steps_get(60)),
             ("k6 run a.js && sleep 15", None),
             ("sleep 50; k6 run a.js", None),
             ("k6 run a.js; sleep 50; ./check.sh", None),
@@ -140,7 +157,7 @@ mod tests {
         ] {
             let command = ["sh", "-c", &format!("{line}; sleep 600")].map(OsString::from);
             assert_eq!(shows_more_tests_than(5, &command), is_loop, "{line}");
-            assert_eq!(final_sleep(&command) == Some(FinalSleep::AfterSteps), is_loop, "{line}");
+            assert_eq!(final_sleep(&command) == steps_get(60), is_loop, "{line}");
         }
     }
 }

@@ -3,15 +3,11 @@
 use std::time::Duration;
 
 use model::{AfterK6, Outcome, RunnerState};
-use program::guessed_k6::shows_more_tests_than;
+use program::guessed_k6::{FinalSleep, shows_more_tests_than};
 use protocol::RunnerName;
 
 use super::Member;
 use crate::runner_status::{after_k6, after_k6_without_pod};
-
-/// How long the commands before a final `sleep` may take. Nothing shows when that begins, and the pipeline wants to copy
-/// files meanwhile.
-const STEPS_BEFORE_SLEEP_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Member {
     /// See [`coordinator::Backend::awaited_containers`].
@@ -20,7 +16,9 @@ impl Member {
         outcome: &Outcome,
         waited: Duration,
     ) -> Vec<(RunnerName, String)> {
-        if waited > STEPS_BEFORE_SLEEP_TIMEOUT && self.sleeps_after(outcome) {
+        if let Some(FinalSleep::AfterSteps(limit)) = self.sleep_after(outcome)
+            && waited > limit
+        {
             return Vec::new();
         }
         self.after_k6(outcome)
@@ -33,17 +31,13 @@ impl Member {
         !self.awaited_containers(outcome, Duration::ZERO).is_empty()
     }
 
-    /// Whether this Job's shell line keeps its pods alive after this test.
-    pub fn sleeps_after(&self, outcome: &Outcome) -> bool {
-        let Some(container) = self
-            .stage_containers()
-            .pop()
-            .filter(|_| outcome.is_main_test() && !outcome.expects_further_test)
-        else {
-            return false;
-        };
-        container.final_sleep().is_some()
-            && !shows_more_tests_than(outcome.stage.test_number(), &container.users_words())
+    /// The sleep with which this Job's shell line keeps its pods alive after this test.
+    pub fn sleep_after(&self, outcome: &Outcome) -> Option<FinalSleep> {
+        let container = self.stage_containers().pop()?;
+        let is_last_test = outcome.is_main_test()
+            && !outcome.expects_further_test
+            && !shows_more_tests_than(outcome.stage.test_number(), &container.users_words());
+        container.final_sleep().filter(|_| is_last_test)
     }
 
     /// This Job's runners whose containers had not ended as their k6 did at the last poll.

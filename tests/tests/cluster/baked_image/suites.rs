@@ -118,11 +118,19 @@ fn the_number_of_tests_outweighs_a_final_sleep_and_an_early_exit() {
     let reader = Reader::new("counted-tests");
     // Nothing in this line shows a second test, and the pause is longer than the wait before a final sleep.
     let output = reader
-        .start_line("t one; sleep 12; t two b.js; exit 0; sleep 600", "--tests 3")
+        .start_line("t one; sleep 12; t two b.js; exit 0; sleep 20", "--tests 3")
         .ends_with(78);
     assert!(output.contains("2 of 3 tests ran"), "{output}");
     assert!(output.contains("2 VUs"), "the list has each test's load: {output}");
     reader.assert_whole_load("two", 2);
+}
+
+#[test]
+fn a_slow_step_before_a_final_sleep_can_fail_the_run() {
+    let reader = Reader::new("slow-upload");
+    let line = "t one && sh -c 'sleep 15; exit 28' && sleep 600";
+    let output = reader.start_line(line, "").ends_with(28);
+    assert!(output.contains("failed after k6 had finished"), "{output}");
 }
 
 #[test]
