@@ -4,7 +4,7 @@
 // Null unless runners of `tminus local` could write the same files.
 const parts = 'PARTS';
 
-const isFile = (path) => path !== 'stdout' && path !== 'stderr' && !/^\/dev\/(?!shm\/)/.test(path);
+const isFile = (path) => !['', 'stdout', 'stderr'].includes(path) && !/^\/dev\/(?!shm\/)/.test(path);
 
 function asParts(files) {
   if (parts === null || files === undefined || files === null) {

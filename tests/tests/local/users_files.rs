@@ -9,6 +9,7 @@ use tminus_tests::{Local, Mode, Process, Run, k6, program, script, test_in_both_
 test_in_both_modes!(
     the_users_directory_has_only_files_of_the_whole_test,
     a_path_that_differs_between_the_runners_stays,
+    an_empty_path_fails_nothing,
     runners_that_cannot_join_their_samples_refuse_to_share_a_file,
 );
 
@@ -95,6 +96,17 @@ fn a_name_with_the_time_in_it_is_that_of_one_file() {
     let line = "k6 run shop.js; cat files/* >seen";
     let output = run_line(&local, "--runners 2", line);
     assert_eq!(read(&local, "seen"), "10 orders", "{output}");
+}
+
+fn an_empty_path_fails_nothing(mode: Mode) {
+    let local = project();
+    let script = SHOP.replace("return {", "return { '': 'unwanted',");
+    fs::write(local.directory.path().join("shop.js"), script).unwrap();
+    let output = local
+        .start(&[], &mode.with("shop.js --runners 2"))
+        .ends_with(0);
+    assert_eq!(read(&local, "files/report.txt"), mode.choose("10 orders", ""), "{output}");
+    assert!(!output.contains("cannot write"), "{output}");
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use std::path::{Component, Path, PathBuf};
 
-use anyhow::{Context, Result};
+use anyhow::Result;
 use program::terminal::{print, print_error_line, printable, write_error_text};
 use program::{Output, without_commands};
 use protocol::{Content, ScriptSummary};
@@ -41,8 +41,8 @@ pub fn show_script_summary(
     for (path, content) in files {
         if is_stream(path) {
             print_to_stream(path, content, output);
-        } else if let Some(directory) = directory {
-            match write(directory, script, path, content) {
+        } else if let (Some(directory), Some(inside)) = (directory, path_inside(path)) {
+            match write(directory, script, &inside, content) {
                 Ok(full_path) => written.push(full_path.display().to_string()),
                 Err(error) => {
                     outcome =
@@ -59,7 +59,8 @@ pub fn show_script_summary(
 
 /// Whether handleSummary() has returned anything that needs a directory.
 pub fn has_script_files(summary: &ScriptSummary) -> bool {
-    matches!(summary, ScriptSummary::Files(files) if !files.keys().all(|path| is_stream(path)))
+    let is_file = |path: &String| !is_stream(path) && path_inside(path).is_some();
+    matches!(summary, ScriptSummary::Files(files) if files.keys().any(is_file))
 }
 
 fn is_stream(path: &str) -> bool {
@@ -89,12 +90,12 @@ fn print_to_stream(stream: &str, content: &Content, output: Output) {
 fn write(
     directory: &OutputDirectory,
     script: Option<&str>,
-    path: &str,
+    inside: &Path,
     content: &Content,
 ) -> Result<PathBuf> {
     let safe_path = Path::new(DIRECTORY)
         .join(script.unwrap_or_default())
-        .join(path_inside(path).context("this is not a file path")?);
+        .join(inside);
     own_files::write(directory, &safe_path, &content.bytes()?)?;
     Ok(directory.path().join(safe_path))
 }
