@@ -163,6 +163,20 @@ fn a_summary_that_cannot_be_written_is_named_with_its_parts() {
 }
 
 #[test]
+fn git_ignores_the_logs_unless_the_user_has_changed_that() {
+    let local = project();
+    for expected in ["*\n", "*.log\n"] {
+        let mut tminus = Command::new(program("tminus"));
+        tminus
+            .args(["local", "--", "true"])
+            .current_dir(&local.directory);
+        Process::start(&mut tminus).ends_with(64);
+        assert_eq!(read(&local, "tminus-local/.gitignore"), expected);
+        fs::write(local.directory.path().join("tminus-local/.gitignore"), "*.log\n").unwrap();
+    }
+}
+
+#[test]
 fn each_script_has_the_files_that_only_it_writes() {
     let local = project();
     fs::write(local.directory.path().join("pay.js"), "export default () => {};").unwrap();

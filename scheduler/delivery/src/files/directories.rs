@@ -1,8 +1,9 @@
 //! Which directory a result goes to.
 
-use std::io::ErrorKind;
+use std::env;
+use std::fs::{self, File};
+use std::io::{ErrorKind, Write};
 use std::path::PathBuf;
-use std::{env, fs};
 
 use chrono::Local;
 use model::Error;
@@ -46,7 +47,12 @@ pub fn directory_of_test(directory: &OutputDirectory, number: usize) -> OutputDi
 /// Creates a directory for a run, named after the time, and returns its path.
 pub fn new_directory() -> PathBuf {
     let prefix = match fs::create_dir_all("tminus-local") {
-        Ok(()) => "tminus-local/".to_owned(),
+        Ok(()) => {
+            // The runners' logs may have secrets. A file that exists is left as it is.
+            let _ = File::create_new("tminus-local/.gitignore")
+                .and_then(|mut file| file.write_all(b"*\n"));
+            "tminus-local/".to_owned()
+        }
         // The working directory may be read-only.
         Err(_) => format!("{}/tminus-local-", env::temp_dir().display()),
     };
