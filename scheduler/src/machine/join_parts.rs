@@ -32,7 +32,7 @@ struct Part {
     runner: String,
     script: Option<String>,
     format: Format,
-    /// It may be the user's path itself.
+    /// It may be the user's path itself. If k6 has written a whole summary there, this is the list that names it.
     file: PathBuf,
     is_written: bool,
     /// Whether it has the metrics of all runners of its script.
@@ -125,7 +125,7 @@ impl Parts {
                 let path = resolve(list.working_directory.as_ref(), path);
                 let part = summary_list.with_added_extension(number.to_string());
                 if is_whole && agent.script.is_none() {
-                    add(path.clone(), Format::Report, path, true, is_whole);
+                    add(path, Format::Report, summary_list.clone(), true, is_whole);
                 } else if owner(&part) == owner(&summary_list) {
                     // Whoever has chosen the path must be the user who then writes there.
                     add(path, Format::Report, part, true, is_whole);
@@ -171,14 +171,19 @@ impl Parts {
             return Ok(Some(format!("the {what} of all runners: {}", shown(path))));
         }
         let written = match chosen {
-            // k6 has written it, unless its directory is missing, for example.
-            Some(part) if part.file == path => fs::metadata(path).map(drop),
+            // k6 has written it if it could. Otherwise, this fails for the same reason.
+            Some(part) if part.is_whole && part.script.is_none() => {
+                run_as_owner(r#"test -w "$1" || true >>"$1""#, &part.file, path)
+            }
             Some(part) => run_as_owner(r#"cat "$0" >"$1""#, &part.file, path),
             // An earlier run's file goes only if plain k6 could have replaced it.
             None => run_as_owner(r#"true >"$1" && rm "$1""#, &first.file, path),
         };
         let (path, kept) = (shown(path), keep_all()?.join(", "));
         Ok(match (written, chosen) {
+            (Err(error), _) if kept.is_empty() => {
+                Some(format!("warning: cannot write {path}: {error}"))
+            }
             (Err(error), _) => {
                 Some(format!("warning: cannot write {path}: {error}. Each runner's own: {kept}"))
             }

@@ -1,15 +1,17 @@
 //! A path that the user names for k6 has the whole test or nothing, however many runners there are.
 
-use std::fs;
+use std::fs::{self, Permissions};
+use std::os::unix::fs::PermissionsExt;
 use std::process::Command;
 
 use serde_json::Value;
-use tminus_tests::{Local, Mode, Process, Run, k6, program, script, test_in_both_modes};
+use tminus_tests::{Local, Mode, Process, Run, is_root, k6, program, script, test_in_both_modes};
 
 test_in_both_modes!(
     the_users_directory_has_only_files_of_the_whole_test,
     a_path_that_differs_between_the_runners_stays,
     an_empty_path_fails_nothing,
+    a_file_that_k6_may_not_write_is_not_missing,
     runners_that_cannot_join_their_samples_refuse_to_share_a_file,
 );
 
@@ -159,6 +161,30 @@ fn a_summary_that_cannot_be_written_is_named_with_its_parts() {
         let output = project().start(&[], &options).ends_with(0);
         assert!(output.contains("cannot write missing/export.json"), "{output}");
         assert!(output.contains("parts/export.runner-2.json"), "{output}");
+    }
+}
+
+fn a_file_that_k6_may_not_write_is_not_missing(mode: Mode) {
+    let local = project();
+    let directory = local.directory.path();
+    fs::write(directory.join("files/report.txt"), "yesterday").unwrap();
+    // Another user may be unable to reach the original.
+    fs::copy(k6(), directory.join("k6")).unwrap();
+    let set_mode =
+        |path, bits| fs::set_permissions(directory.join(path), Permissions::from_mode(bits));
+    for (path, bits) in [(".", 0o755), ("files/report.txt", 0o444), ("files", 0o555)] {
+        set_mode(path, bits).unwrap();
+    }
+    let mut tminus = local.command(&[], &mode.with("--runners 2"));
+    tminus.env("HOME", directory).arg("--");
+    if is_root() {
+        tminus.args(["setpriv", "--reuid=12345", "--regid=12345", "--clear-groups"]);
+    }
+    tminus.args(["./k6", "run", "--summary-export=files/export.json", "shop.js"]);
+    let output = Process::start(&mut tminus).ends_with(0);
+    set_mode("files", 0o755).unwrap();
+    for file in ["export.json", "report.txt"] {
+        assert!(output.contains(&format!("files/{file}: Permission denied")), "{output}");
     }
 }
 
