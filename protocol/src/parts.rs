@@ -53,6 +53,9 @@ pub struct RunnerFiles {
     pub prints_samples: bool,
     /// The names of the files that the script opens, without their directories.
     pub opened_names: Vec<OsString>,
+    /// Whether a path that no other runner names is meant for this one.
+    #[serde(default)]
+    pub has_own_paths: bool,
 }
 
 /// A file that a flag, a variable or k6's config file names.
@@ -83,6 +86,12 @@ impl PartsDirectory {
     /// Exists once the runner writes nothing more.
     pub fn end_mark(&self, runner: &str) -> PathBuf {
         self.0.join(format!("{runner}.end"))
+    }
+
+    /// Exists once handleSummary() has returned for all runners of a script.
+    pub fn summary_mark(&self, script: Option<&str>) -> PathBuf {
+        self.0
+            .join(format!("{}.summary", script.unwrap_or_default()))
     }
 
     /// Only handleSummary() knows its files. So k6 lists their paths here, and writes the parts `LIST.0`, `LIST.1` and

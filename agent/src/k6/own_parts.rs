@@ -32,6 +32,7 @@ impl OwnParts {
         runner: &str,
         written: &[WrittenFile],
         opened: &[PathBuf],
+        has_own_paths: bool,
     ) -> io::Result<Option<Self>> {
         let Some(directory) = env::var_os(PARTS_VARIABLE) else {
             return Ok(None);
@@ -65,6 +66,7 @@ impl OwnParts {
             files,
             prints_samples,
             opened_names: opened_names.map(Into::into).collect(),
+            has_own_paths,
         };
         fs::write(own.directory.list(runner), serde_json::to_vec(&list)?)?;
         Ok(Some(own))
@@ -116,6 +118,11 @@ impl OwnParts {
     pub fn for_summary(&self, is_whole: bool, keeps_paths: bool) -> Value {
         let list = self.directory.summary_list(&self.runner, is_whole);
         json!({"list": list.to_string_lossy(), "keepsPaths": keeps_paths})
+    }
+
+    /// Tells `tminus` that handleSummary() has returned the files of the whole test.
+    pub fn mark_summary(&self, script: Option<&str>) -> io::Result<()> {
+        File::create(self.directory.summary_mark(script)).map(drop)
     }
 
     /// Tells `tminus` that this runner writes nothing more.

@@ -39,6 +39,10 @@ struct Part {
     is_whole: bool,
     /// Whether the script opens the user's path, as one does that keeps the numbers of earlier nights there.
     is_opened: bool,
+    /// Whether the path is meant for this runner, if no other names it.
+    may_be_own: bool,
+    /// Whether it is a runner's file of handleSummary(), and the call for the whole test has returned its own.
+    is_overruled: bool,
 }
 
 type PartsByPath = BTreeMap<PathBuf, Vec<Part>>;
@@ -61,7 +65,6 @@ impl Parts {
         for agent in agents {
             self.add_parts(agent, &mut by_path);
         }
-        gather_dated_parts(&mut by_path);
         let listed: Vec<_> = agents
             .iter()
             .filter(|agent| self.list(agent).is_some())
@@ -72,8 +75,9 @@ impl Parts {
         let mut lines = Vec::new();
         let mut taken_names = BTreeSet::new();
         for (path, parts) in &by_path {
-            let chosen = choose_report(parts, &by_path, &listed, may_use_only_part);
+            let chosen = choose_report(path, parts, &by_path, &listed, may_use_only_part);
             match self.write(path, parts, chosen, &mut taken_names) {
+                Ok(_line) if chosen.is_none() && is_whole_elsewhere(parts, &by_path) => {}
                 Ok(line) => lines.extend(line),
                 Err(error) => {
                     self.written.disable_cleanup(true);
@@ -98,7 +102,7 @@ impl Parts {
 
     fn add_parts(&self, agent: &LocalAgent, by_path: &mut PartsByPath) {
         let Some(list) = self.list(agent) else { return };
-        let mut add = |path: PathBuf, format, file, is_written, is_whole| {
+        let mut add = |path: PathBuf, format, file, is_written, is_whole, is_overruled| {
             let (runner, script) = (agent.runner.to_string(), agent.script.clone());
             let is_opened = list.opened_names.iter().any(|name| path.ends_with(name));
             let parts = by_path.entry(path).or_default();
@@ -107,7 +111,17 @@ impl Parts {
                 .iter()
                 .any(|part| part.runner == runner && part.is_whole == is_whole)
             {
-                parts.push(Part { runner, script, format, file, is_written, is_whole, is_opened });
+                parts.push(Part {
+                    runner,
+                    script,
+                    format,
+                    file,
+                    is_written,
+                    is_whole,
+                    is_opened,
+                    may_be_own: list.has_own_paths,
+                    is_overruled,
+                });
             }
         };
         for named in list.files {
@@ -116,19 +130,24 @@ impl Parts {
                 Some(part) => part.exists(),
                 None => modified(&path) != named.modified_before,
             };
-            add(path.clone(), named.format, named.part.unwrap_or(path), is_written, false);
+            add(path.clone(), named.format, named.part.unwrap_or(path), is_written, false, false);
         }
+        let has_whole_summary = self
+            .directory
+            .summary_mark(agent.script.as_deref())
+            .exists();
         for is_whole in [false, true] {
             let summary_list = self.directory.summary_list(&agent.runner, is_whole);
             let paths: Vec<String> = read_json(&summary_list).unwrap_or_default();
+            let is_overruled = has_whole_summary && !is_whole;
             for (number, path) in paths.iter().enumerate() {
                 let path = resolve(list.working_directory.as_ref(), path);
                 let part = summary_list.with_added_extension(number.to_string());
                 if is_whole && agent.script.is_none() {
-                    add(path, Format::Report, summary_list.clone(), true, is_whole);
+                    add(path, Format::Report, summary_list.clone(), true, is_whole, is_overruled);
                 } else if owner(&part) == owner(&summary_list) {
                     // Whoever has chosen the path must be the user who then writes there.
-                    add(path, Format::Report, part, true, is_whole);
+                    add(path, Format::Report, part, true, is_whole, is_overruled);
                 }
             }
         }
@@ -176,6 +195,8 @@ impl Parts {
                 run_as_owner(r#"test -w "$1" || true >>"$1""#, &part.file, path)
             }
             Some(part) => run_as_owner(r#"cat "$0" >"$1""#, &part.file, path),
+            // Plain k6 would not have touched it either.
+            None if parts.iter().all(|part| part.is_overruled) => Ok(()),
             // An earlier run's file goes only if plain k6 could have replaced it.
             None => run_as_owner(r#"true >"$1" && rm "$1""#, &first.file, path),
         };
@@ -226,30 +247,11 @@ impl Drop for Parts {
     }
 }
 
-/// A name such as `report-${Date.now()}.html` is a new one in each call of `handleSummary()`, also in the call for the
-/// whole test. The runners' files whose paths differ from that file's only in their digits are its parts.
-fn gather_dated_parts(by_path: &mut PartsByPath) {
-    let without_digits = |path: &Path| path.to_string_lossy().replace(char::is_numeric, "");
-    let lacks_parts = |parts: &[Part]| parts.iter().all(|part| part.is_whole);
-    let wholes = by_path.iter().filter(|(_path, parts)| lacks_parts(parts));
-    let wholes: Vec<_> = wholes.map(|(path, _parts)| path.clone()).collect();
-    for whole in wholes {
-        let script = by_path[&whole][0].script.clone();
-        let is_its_part = |path: &PathBuf, parts: &mut Vec<Part>| {
-            let is_report = |part: &Part| part.format == Format::Report && part.script == script;
-            without_digits(path) == without_digits(&whole)
-                && parts.iter().all(|part| is_report(part) && !part.is_whole)
-        };
-        let found = by_path.extract_if(.., is_its_part);
-        let found: Vec<_> = found.flat_map(|(_path, parts)| parts).collect();
-        by_path.entry(whole).or_default().extend(found);
-    }
-}
-
 /// The part that belongs at a path whose parts cannot be joined. None if none has the whole content of that path.
 ///
 /// `runners`: those that have come to their k6, with their scripts.
 fn choose_report<'a>(
+    path: &Path,
     parts: &'a [Part],
     by_path: &PartsByPath,
     runners: &[(&str, Option<&str>)],
@@ -269,14 +271,44 @@ fn choose_report<'a>(
         of_script.len() > 1 && of_script.iter().all(|(runner, _)| has_own_path(runner));
     let is_of_one_script = parts.iter().all(|part| part.script.as_deref() == script);
     let whole = parts.iter().find(|part| part.is_whole && is_of_one_script);
-    let only = only_part(parts).filter(|part| part.is_written);
-    let chosen = if do_paths_differ {
-        only.or(whole)
-    } else {
-        whole.or(only.filter(|_| may_use_only_part))
+    let is_meant = |part: &&Part| {
+        let is_only_by_design = part.may_be_own && (do_paths_differ || may_use_only_part);
+        part.is_written && (is_only_by_design || has_name(path, &part.runner))
     };
+    let own = only_part(parts).filter(is_meant);
+    let chosen = if do_paths_differ { own.or(whole) } else { whole.or(own) };
     // The script's next run needs its data.
-    chosen.or(parts.iter().find(|part| part.is_opened && part.is_written))
+    let is_needed = |part: &&Part| part.is_opened && part.is_written && !part.is_overruled;
+    chosen.or(parts.iter().find(is_needed))
+}
+
+/// Neither a workspace such as `/actions-runner-1` counts, nor `shop-2` in `shop-2030-01-31.html`.
+fn has_name(path: &Path, runner: &str) -> bool {
+    let here = env::current_dir().unwrap_or_default();
+    let shared = path
+        .iter()
+        .zip(&here)
+        .take_while(|(one, other)| one == other)
+        .count();
+    let below: PathBuf = path.iter().skip(shared).collect();
+    let text = below.to_string_lossy();
+    text.split(runner)
+        .skip(1)
+        .any(|after| !after.starts_with(char::is_numeric))
+}
+
+/// Whether handleSummary() has given the whole test's file another name than this runner's, as with the time in it.
+fn is_whole_elsewhere(parts: &[Part], by_path: &PartsByPath) -> bool {
+    let Part { runner, script, .. } = &parts[0];
+    let is_new_name = |others: &Vec<Part>| {
+        others
+            .iter()
+            .any(|other| other.is_whole && other.script == *script)
+            && !others
+                .iter()
+                .any(|other| !other.is_whole && other.runner == *runner)
+    };
+    parts.iter().all(|part| part.is_overruled) && by_path.values().any(is_new_name)
 }
 
 /// None unless exactly one runner has this path.
@@ -336,8 +368,8 @@ mod tests {
     use super::*;
 
     /// Each word is a path, and its writer: `a1` is a runner of the script `a`, and `a*` has the metrics of all those.
-    /// Returns the writer whose part goes to the path `x`.
-    fn chosen(files: &str, runners: &str, may_use_only_part: bool) -> Option<String> {
+    /// Returns the writer whose part goes to the first path.
+    fn chosen(files: &str, runners: &str, may_be_own: bool, is_complete: bool) -> Option<String> {
         let mut by_path = PartsByPath::new();
         for (path, writer) in files.split(' ').filter_map(|word| word.split_once('=')) {
             by_path.entry(path.into()).or_default().push(Part {
@@ -348,19 +380,22 @@ mod tests {
                 is_written: true,
                 is_whole: writer.ends_with('*'),
                 is_opened: false,
+                may_be_own,
+                is_overruled: false,
             });
         }
         let runners: Vec<_> = runners
             .split(' ')
             .map(|name| (name, Some(&name[..1])))
             .collect();
-        let part = choose_report(&by_path[Path::new("x")], &by_path, &runners, may_use_only_part);
+        let path = Path::new(files.split_once('=').unwrap().0);
+        let part = choose_report(path, &by_path[path], &by_path, &runners, is_complete);
         part.map(|part| part.runner.clone())
     }
 
     #[test]
     fn a_path_gets_the_whole_test_unless_each_runner_has_its_own() {
-        for (files, runners, may_use_only_part, expected) in [
+        for (files, runners, is_complete, expected) in [
             ("x=a1 x=a2 x=a*", "a1 a2", true, Some("a*")),
             ("x=a1 x=a2", "a1 a2", true, None),
             ("x=a1 y=a2 x=a*", "a1 a2", true, Some("a1")),
@@ -375,7 +410,30 @@ mod tests {
             ("x=a1 x=a2 x=a* y=b1 y=b*", "a1 a2 b1", true, Some("a*")),
             ("x=a1 x=a* x=b1 x=b*", "a1 b1", true, None),
         ] {
-            assert_eq!(chosen(files, runners, may_use_only_part).as_deref(), expected, "{files}");
+            assert_eq!(chosen(files, runners, true, is_complete).as_deref(), expected, "{files}");
         }
+    }
+
+    #[test]
+    fn a_path_is_a_runners_only_by_design() {
+        for (files, expected) in [
+            ("x=a1 y=a2", None),
+            ("x=a2", None),
+            ("x=a2 x=a* y=a1", Some("a*")),
+            ("of-a1/x=a1 of-a1/x=a* of-a2/x=a2", Some("a1")),
+            ("a1.txt=a1", Some("a1")),
+            ("a1.txt=a1 a1.txt=a2", None),
+            ("a1900.txt=a1 a1901.txt=a2", None),
+        ] {
+            assert_eq!(chosen(files, "a1 a2", false, true).as_deref(), expected, "{files}");
+        }
+    }
+
+    #[test]
+    fn the_name_of_the_workspace_is_not_that_of_a_runner() {
+        let here = env::current_dir().unwrap();
+        let workspace = here.file_name().unwrap().to_str().unwrap();
+        assert!(!has_name(&here.join("x"), workspace));
+        assert!(has_name(&here.join(workspace).join("x"), workspace));
     }
 }

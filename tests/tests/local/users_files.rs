@@ -10,6 +10,9 @@ use tminus_tests::{Local, Mode, Process, Run, is_root, k6, program, script, test
 test_in_both_modes!(
     the_users_directory_has_only_files_of_the_whole_test,
     a_path_that_differs_between_the_runners_stays,
+    a_name_with_the_time_in_it_is_that_of_one_file,
+    a_name_with_the_runner_in_it_stays,
+    a_file_that_only_some_runners_return_is_only_a_part,
     an_empty_path_fails_nothing,
     a_file_that_k6_may_not_write_is_not_missing,
     runners_that_cannot_join_their_samples_refuse_to_share_a_file,
@@ -90,14 +93,55 @@ fn a_path_that_differs_between_the_runners_stays(mode: Mode) {
     }
 }
 
-#[test]
-fn a_name_with_the_time_in_it_is_that_of_one_file() {
+fn a_name_with_the_time_in_it_is_that_of_one_file(mode: Mode) {
     let local = project();
-    let dated = SHOP.replace("'files/report.txt'", "`files/${Date.now()}.txt`");
+    let dated = SHOP
+        .replace("'files/report.txt'", "`files/${Date.now()}-${Math.random().toString(36)}.txt`")
+        .replace("'ordered'", "__ENV.TMINUS_INDEX");
     fs::write(local.directory.path().join("shop.js"), dated).unwrap();
-    let line = "k6 run shop.js; cat files/* >seen";
-    let output = run_line(&local, "--runners 2", line);
-    assert_eq!(read(&local, "seen"), "10 orders", "{output}");
+    let line = "k6 run shop.js; find files -type f -exec cat {} + >seen";
+    let output = run_line(&local, &mode.with("--runners 2"), line);
+    assert_eq!(read(&local, "seen"), mode.choose("10 orders", ""), "{output}");
+    assert_eq!(output.matches("is not written").count(), mode.choose(0, 2), "{output}");
+    let parts = fs::read_dir(local.directory.path().join("out/parts")).unwrap();
+    let is_report = |name: &str| name.ends_with(".txt");
+    let reports = parts
+        .flatten()
+        .filter(|part| is_report(&part.file_name().to_string_lossy()));
+    assert_eq!(reports.count(), 2, "{output}");
+}
+
+fn a_name_with_the_runner_in_it_stays(mode: Mode) {
+    for (variable, names) in
+        [("TMINUS_INDEX", ["0", "1"]), ("TMINUS_RUNNER", ["runner-1", "runner-2"])]
+    {
+        let local = project();
+        let named =
+            SHOP.replace("'files/report.txt'", &format!("`files/${{__ENV.{variable}}}.txt`"));
+        fs::write(local.directory.path().join("shop.js"), named).unwrap();
+        let output = local
+            .start(&[], &mode.with("shop.js --runners 2"))
+            .ends_with(0);
+        for name in names {
+            assert_eq!(read(&local, &format!("files/{name}.txt")), "5 orders", "{output}");
+        }
+    }
+}
+
+fn a_file_that_only_some_runners_return_is_only_a_part(mode: Mode) {
+    let local = project();
+    let script = "import { check } from 'k6';
+        export default () => { check(1, { paid: () => __ENV.TMINUS_INDEX === '0' }); };
+        export const handleSummary = (data) => (data.metrics.checks.values.fails ? {} : { 'good.txt': 'today' });";
+    fs::write(local.directory.path().join("a.js"), script).unwrap();
+    fs::write(local.directory.path().join("good.txt"), "yesterday").unwrap();
+    let output = local
+        .start(&[], &mode.with("a.js --runners 2"))
+        .ends_with(0);
+    // Only the call for the whole test can tell that plain k6 would have left the file.
+    assert_eq!(read(&local, "good.txt"), mode.choose("yesterday", ""), "{output}");
+    assert_eq!(read(&local, "out/parts/good.runner-1.txt"), "today", "{output}");
+    assert!(output.contains("good.txt is not written"), "{output}");
 }
 
 fn an_empty_path_fails_nothing(mode: Mode) {
@@ -212,6 +256,14 @@ fn each_script_has_the_files_that_only_it_writes() {
     assert_eq!(read(&local, "files/report.txt"), "10 orders", "{output}");
     assert!(!local.directory.path().join("export.json").exists(), "{output}");
     assert!(output.contains("parts/export.pay-2.json"), "{output}");
+}
+
+#[test]
+fn the_only_runner_of_a_script_has_its_whole_summary() {
+    let local = project();
+    fs::write(local.directory.path().join("pay.js"), "export default () => {};").unwrap();
+    let output = local.start(&[], "shop.js pay.js --start-only").ends_with(0);
+    assert_eq!(read(&local, "files/report.txt"), "5 orders", "{output}");
 }
 
 fn runners_that_cannot_join_their_samples_refuse_to_share_a_file(mode: Mode) {

@@ -1,5 +1,7 @@
 //! Parses a script's modules, and records which names they use, and which names get their values from which.
 
+use std::mem;
+
 use oxc_allocator::Allocator;
 use oxc_ast::AstKind;
 use oxc_ast::ast::*;
@@ -39,7 +41,16 @@ pub struct Code {
     pub evaluated: Vec<String>,
     /// The paths that `open()` gets as a plain string.
     pub opened: Vec<String>,
+    pub statements: Vec<TopLevelStatement>,
     modules: usize,
+}
+
+#[derive(Default)]
+pub struct TopLevelStatement {
+    /// Its functions and variables.
+    pub declared: Vec<String>,
+    /// Without local variables.
+    pub words: FxHashSet<String>,
 }
 
 /// `data.metrics[name] = value`, or `delete data.metrics[name]`
@@ -78,8 +89,15 @@ impl Code {
             scoping: semantic.scoping(),
             functions: Vec::new(),
             next_function: None,
+            statement: TopLevelStatement::default(),
         };
-        reader.visit_program(&program);
+        for statement in &program.body {
+            reader.visit_statement(statement);
+            reader
+                .code
+                .statements
+                .push(mem::take(&mut reader.statement));
+        }
         true
     }
 }
@@ -109,18 +127,20 @@ struct ModuleReader<'r> {
     functions: Vec<Name>,
     /// The name of the function that comes next, as in `const pick = () => …`.
     next_function: Option<Name>,
+    statement: TopLevelStatement,
 }
 
 impl<'a> VisitJs<'a> for ModuleReader<'_> {
     // The visitor calls this in a hundred places.
     #[inline(never)]
     fn enter_node(&mut self, node: AstKind<'a>) {
-        if let Some(word) = word_of(node)
-            && !self.code.words.contains(word)
-        {
-            self.code.words.insert(word.into());
+        if let Some(word) = word_of(node) {
+            self.add_word(word, node);
         }
         match node {
+            AstKind::ExportDefaultDeclaration(export) if is_function(&export.declaration) => {
+                self.statement.declared.push("default".to_owned());
+            }
             AstKind::VariableDeclarator(VariableDeclarator { id, init: Some(value), .. }) => {
                 self.declare(id, value);
             }
@@ -180,6 +200,24 @@ impl<'a> VisitJs<'a> for ModuleReader<'_> {
 }
 
 impl ModuleReader<'_> {
+    fn add_word(&mut self, word: &str, node: AstKind<'_>) {
+        if !self.code.words.contains(word) {
+            self.code.words.insert(word.into());
+        }
+        let variable = match node {
+            AstKind::BindingIdentifier(id) => self.variable(id.symbol_id()),
+            AstKind::IdentifierReference(id) => self.reference(id),
+            _ => Name::Unknown,
+        };
+        if matches!(variable, Name::Local { .. }) {
+            return;
+        }
+        self.statement.words.insert(word.into());
+        if matches!(node, AstKind::BindingIdentifier(_)) {
+            self.statement.declared.push(word.into());
+        }
+    }
+
     fn declare(&mut self, pattern: &BindingPattern, value: &Expression) {
         if let BindingPattern::ObjectPattern(object) = pattern {
             for field in &object.properties {
@@ -461,6 +499,11 @@ fn word_of(node: AstKind<'_>) -> Option<&str> {
         AstKind::TemplateLiteral(template) => template.single_quasi().map(|text| text.as_str()),
         _ => None,
     }
+}
+
+fn is_function(export: &ExportDefaultDeclarationKind) -> bool {
+    matches!(export, ExportDefaultDeclarationKind::FunctionDeclaration(_))
+        || export.as_expression().is_some_and(Expression::is_function)
 }
 
 /// Whether an expression is written so that it can be `undefined` or `null`. Variables and calls are not followed.

@@ -39,6 +39,27 @@ impl Code {
         words.any(|word| self.members.contains(&Name::field(Some(word), Some(key))))
     }
 
+    /// Whether handleSummary() mentions a word, or a function or a variable that depends on it.
+    pub fn reaches_summary(&self, word: &str) -> bool {
+        let mut reached = HashSet::from([word]);
+        let mut pending = vec![word];
+        while let Some(next) = pending.pop() {
+            for statement in self
+                .statements
+                .iter()
+                .filter(|statement| statement.words.contains(next))
+            {
+                // A statement that declares nothing may change anything.
+                if statement.declared.is_empty() || statement.words.contains("handleSummary") {
+                    return true;
+                }
+                let declared = statement.declared.iter().map(String::as_str);
+                pending.extend(declared.filter(|name| reached.insert(name)));
+            }
+        }
+        false
+    }
+
     /// Whether the code may replace a metric of the summary, or remove more than single metrics.
     ///
     /// k6 makes its export from the very object that handleSummary() got. After such a change, the export may fail, and

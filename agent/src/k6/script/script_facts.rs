@@ -90,6 +90,10 @@ impl ScriptFacts {
         repeated.filter(|_| !(self.data_uses.reads_runner_index && has_index))
     }
 
+    pub fn summary_reads_index(&self) -> bool {
+        self.data_uses.summary_reads_index
+    }
+
     /// What goes wrong if this many runners split the load. None if nothing does.
     pub fn uneven_split(&self, runners: u32) -> Option<UnevenSplit> {
         uneven_split(&self.load, runners.into(), &self.data_uses.numbers_over_runners)

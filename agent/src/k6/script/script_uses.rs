@@ -56,6 +56,8 @@ pub struct DataUses {
     pub reads_runner_index: bool,
     /// Whether it picks data by that index, or combines it with `TMINUS_RUNNERS`, as the manual's recipe does.
     pub needs_runner_index: bool,
+    /// Whether the names of handleSummary()'s files may depend on that index.
+    pub summary_reads_index: bool,
 }
 
 impl ScriptUses {
@@ -116,6 +118,8 @@ impl<'a> Script<'a> {
             reads_runner_index,
             needs_runner_index: reads_runner_index
                 && (self.has_word("TMINUS_RUNNERS") || self.picks_by("TMINUS_INDEX")),
+            summary_reads_index: self.code.reaches_summary("TMINUS_INDEX")
+                || self.may_hide("TMINUS_INDEX"),
             ..DataUses::default()
         };
         for number in RepeatedNumber::ALL {
@@ -276,6 +280,24 @@ mod tests {
         let others =
             ["console.log(__ENV.TMINUS_INDEX);", "const rate = 600 / __ENV.TMINUS_RUNNERS;"];
         assert_answers(|uses| uses.data.needs_runner_index, false, &others);
+    }
+
+    #[test]
+    fn the_summary_reads_the_index_through_any_name_that_it_uses() {
+        let reading = [
+            "export function handleSummary() { return { [__ENV.TMINUS_INDEX]: '' } }",
+            "const { TMINUS_INDEX: i } = __ENV; const a = () => `${i}.txt`; export const handleSummary = () => a()",
+            "export const a = __ENV.TMINUS_INDEX --- import { a as b } from './a.js'; export const handleSummary = () => b",
+            "export default { a: __ENV.TMINUS_INDEX }",
+            "let file; if (__ENV.TMINUS_INDEX === '0') file = 'a'",
+            "does not parse // TMINUS_INDEX",
+        ];
+        assert_answers(|uses| uses.data.summary_reads_index, true, &reading);
+        let others = [
+            "export default function () { sleep(__ENV.TMINUS_INDEX) } export function handleSummary() {}",
+            "const data = rows[__ENV.TMINUS_INDEX]; export default () => data; export const handleSummary = (data) => data",
+        ];
+        assert_answers(|uses| uses.data.summary_reads_index, false, &others);
     }
 
     /// `code`: the body of `handleSummary(data)`, and any other modules.

@@ -20,6 +20,7 @@ use crate::end::EndReason;
 use crate::k6::own_parts::OwnParts;
 use crate::k6::summary_export::users_export;
 use crate::k6::written_files::{WrittenFile, written_files};
+use crate::runner::after_load::wait_for_verdict::is_behind_script;
 
 /// A JavaScript module that wraps the user's script, and turns the files of its handleSummary() into parts.
 const OWN_SUMMARY_MODULE: &str =
@@ -30,7 +31,11 @@ impl LoadTest {
         let mut files = written_files(&self.command, &self.script.k6_version);
         let export = users_export(&self.command).filter(|_| !options.settings.is_warm_up);
         files.extend(export.map(|path| WrittenFile { path, format: Format::Report }));
-        let parts = OwnParts::announce(&options.runner, &files, &self.script.opened)?;
+        let is_whole_script = self.is_start_only && options.settings.runners == Some(1);
+        let has_own_paths =
+            is_behind_script(options) || self.script.summary_reads_index() || is_whole_script;
+        let parts =
+            OwnParts::announce(&options.runner, &files, &self.script.opened, has_own_paths)?;
         // As in `sudo -u load k6 run`.
         let may_change_user = geteuid().is_root() && self.command.program > 0;
         if may_change_user && let Some(parts) = &parts {

@@ -74,13 +74,14 @@ impl Measuring<'_> {
     ) -> Result<ScriptSummary> {
         let metrics_bytes = inflate(compressed_metrics, MAX_METRICS_BYTES)?;
         let metrics_json = String::from_utf8(metrics_bytes)?;
-        self.call_handle_summary(
-            setup_data,
-            SummaryOf::AllRunners,
-            &metrics_json,
-            self.writes_files_of_whole_test(),
-        )
-        .await
+        let writes_files = self.writes_files_of_whole_test();
+        let summary = self
+            .call_handle_summary(setup_data, SummaryOf::AllRunners, &metrics_json, writes_files)
+            .await?;
+        if let (ScriptSummary::Files(_), Some(parts)) = (&summary, &self.test.parts) {
+            parts.mark_summary(self.options.settings.script.as_deref())?;
+        }
+        Ok(summary)
     }
 
     /// Starts k6 again, only to call the script's handleSummary() with these metrics.
