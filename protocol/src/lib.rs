@@ -81,7 +81,7 @@ pub use thresholds::MAX_THRESHOLDS;
 pub use thresholds::added_threshold::{
     AddedThreshold, SCRIPT_EXCEPTIONS, tag_list, tags_of_metric, without_tags,
 };
-pub use thresholds::built_in_metrics::{BUILT_IN_METRICS, built_in_kind};
+pub use thresholds::built_in_metrics::{BUILT_IN_METRICS, built_in_kind, built_in_metric};
 pub use thresholds::condition::{Condition, has_failed};
 pub use thresholds::stop::Stop;
 pub use thresholds::tallies::{Tallies, TalliesByThreshold};

@@ -1,5 +1,8 @@
 //! The metrics that each k6 has.
 
+use std::collections::BTreeMap;
+use std::sync::LazyLock;
+
 use crate::{Kind, without_tags};
 
 /// k6's built-in metrics. Each row lists a type, what its values are, and names separated by spaces.
@@ -28,11 +31,21 @@ pub const BUILT_IN_METRICS: [(Kind, &str, &str); 5] = [
 
 /// The type of one of k6's own metrics, which may have tags. None for any other metric.
 pub fn built_in_kind(metric: &str) -> Option<Kind> {
-    let base_name = without_tags(metric);
-    for (kind, _contains, names) in BUILT_IN_METRICS {
-        if names.split_whitespace().any(|name| name == base_name) {
-            return Some(kind);
+    built_in_metric(without_tags(metric)).map(|(kind, _contains)| kind)
+}
+
+/// The type of the metric with exactly this name, and what its values are.
+pub fn built_in_metric(name: &str) -> Option<(Kind, &'static str)> {
+    static BY_NAME: LazyLock<BTreeMap<&str, (Kind, &str)>> = LazyLock::new(|| {
+        let mut by_name = BTreeMap::new();
+        for (kind, contains, names) in BUILT_IN_METRICS {
+            by_name.extend(
+                names
+                    .split_whitespace()
+                    .map(|name| (name, (kind, contains))),
+            );
         }
-    }
-    None
+        by_name
+    });
+    BY_NAME.get(name).copied()
 }

@@ -51,11 +51,12 @@ fn shifts_of_plan(plan: &Plan) -> Vec<Shift> {
         .values()
         .filter(|(_build, run, _values)| run.file.has_finished())
     {
+        let is_outage = run.file.is_outage();
         // These only repeat what other values say, or say how quickly everything failed.
         let is_telling = |value: &Value| {
             let is_repeated =
                 matches!(value.name.topic, Topic::Threshold | Topic::Answers | Topic::Outage);
-            !is_repeated && (value.role != Role::Time || !run.file.is_outage())
+            !is_repeated && (value.role != Role::Time || !is_outage)
         };
         for value in values.into_iter().filter(is_telling) {
             by_name

@@ -1,6 +1,6 @@
 //! Whether the values of a metric are times, sizes or plain numbers.
 
-use protocol::{BUILT_IN_METRICS, RunnerResult, without_tags};
+use protocol::{RunnerResult, built_in_metric, without_tags};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -26,12 +26,7 @@ pub fn metric_unit(runners: &[&RunnerResult], metric: &str) -> Unit {
 
 /// The unit of one of k6's own metrics. None for any other metric.
 pub fn built_in_unit(metric: &str) -> Option<Unit> {
-    for (_kind, unit, names) in BUILT_IN_METRICS {
-        if names.split_whitespace().any(|name| name == metric) {
-            return Some(unit_named(unit));
-        }
-    }
-    None
+    built_in_metric(metric).map(|(_kind, unit)| unit_named(unit))
 }
 
 fn unit_named(name: &str) -> Unit {
