@@ -179,7 +179,8 @@ fn weigh_totals(values: &mut [ComparedValue], now: &SummaryFile, before: &[&Summ
 }
 
 /// The gate judges each time that is worse, except those that may rise because the target has got better: the times of
-/// failures, and any part while fewer fail. A repaired endpoint is slower than one that fails at once.
+/// failures, and any part while fewer fail. A repaired endpoint is slower than one that fails at once. Nor does
+/// it judge a median that chance has moved from one cluster of times to another.
 fn choose_judged_losses(values: &mut [ComparedValue]) {
     let have_failures_fallen = values
         .iter()
@@ -188,7 +189,7 @@ fn choose_judged_losses(values: &mut [ComparedValue]) {
         let Value { name, quantity, time_kind, .. } = &value.now;
         let is_excused = *time_kind != TimeKind::Main
             && (have_failures_fallen || selects_failures(&name.metric));
-        value.is_loss_judged = *quantity == Quantity::Time && !is_excused;
+        value.is_loss_judged = *quantity == Quantity::Time && !is_excused && !value.has_moved_alone;
     }
 }
 

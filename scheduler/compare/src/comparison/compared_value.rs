@@ -24,6 +24,8 @@ pub struct ComparedValue {
     pub is_loss_judged: bool,
     /// Whether a single slow sample takes it over the limit of `--baseline-fail`.
     pub rests_on_one_sample: bool,
+    /// Whether it is a main median that has moved without its average and its p(90).
+    pub has_moved_alone: bool,
     /// Only for a part that has enough samples.
     pub part: Option<PartMove>,
 }
@@ -69,6 +71,7 @@ impl ComparedValue {
             can_lose: counts && !earlier.iter().all(|value| value.is_time_of_failures),
             is_loss_judged: false,
             rests_on_one_sample: false,
+            has_moved_alone: now.time_kind == TimeKind::Main && !have_others_followed(now, earlier),
             part,
             now: Value { margin, samples: smallest.samples, ..now.clone() },
         })

@@ -331,3 +331,35 @@ fn the_tail_of_iterations_is_judged_only_without_many_requests() {
         );
     }
 }
+
+#[test]
+fn a_main_median_fails_the_gate_only_if_its_average_or_its_tail_has_followed() {
+    let run = |median: u64, average: u64| {
+        let times =
+            json!({"count": 200, "med": median, "avg": average, "p(90)": 305, "p(95)": 310});
+        json!({"metrics": {"http_req_duration": times}})
+    };
+    for (average, verdict, finding) in [(208, AMBER, "Loss"), (300, RED, "Regression")] {
+        check(
+            run(302, average),
+            vec![chosen(run(110, 200))].into(),
+            Some(0.1),
+            verdict,
+            finding,
+        );
+    }
+}
+
+#[test]
+fn a_trend_that_triples_fails_the_gate_if_only_the_new_run_has_its_median() {
+    let run = |login: Value| {
+        let mut file = latency(900);
+        file["metrics"]["http_reqs"] = json!({"count": 600, "rate": 5});
+        file["metrics"]["login_time"] = login;
+        file["tminus"] = json!({"units": {"login_time": "time"}});
+        file
+    };
+    let before = run(json!({"avg": 100, "p(95)": 105, "max": 110}));
+    let now = run(json!({"count": 60, "avg": 300, "med": 300, "p(95)": 305, "max": 310}));
+    check(now, vec![chosen(before)].into(), Some(0.1), RED, "Regression");
+}

@@ -27,6 +27,7 @@ pub struct Basis<'a> {
     /// By metric: the statistics that have a threshold in any run.
     pub(super) limited_statistics: BTreeMap<&'a str, BTreeSet<&'a str>>,
     main_statistics: BTreeMap<&'a str, Option<&'static str>>,
+    has_median: BTreeMap<&'a str, bool>,
     units: BTreeMap<&'a str, Unit>,
 }
 
@@ -46,6 +47,7 @@ impl<'a> Basis<'a> {
             failure_metrics: BTreeMap::new(),
             limited_statistics: BTreeMap::new(),
             main_statistics: BTreeMap::new(),
+            has_median: BTreeMap::new(),
             units: BTreeMap::new(),
         };
         for (position, run) in runs.iter().enumerate() {
@@ -59,10 +61,16 @@ impl<'a> Basis<'a> {
 
     fn add_metrics(&mut self, run: &'a SummaryFile, older: &[&SummaryFile]) {
         for trend in run.metrics.trends() {
-            let statistic = self.main_statistics.entry(trend);
-            statistic.or_insert_with(|| common_statistic(trend, run, older));
-            if let Some(unit) = run.unit(without_tags(trend)).or(run.unit(trend)) {
-                self.units.entry(trend).or_insert(unit);
+            if !self.main_statistics.contains_key(trend) {
+                let is_common = |statistic: &&str| is_common(statistic, trend, run, older);
+                self.main_statistics
+                    .insert(trend, MAIN_STATISTICS.into_iter().find(is_common));
+                self.has_median.insert(trend, is_common(&"med"));
+            }
+            if !self.units.contains_key(trend)
+                && let Some(unit) = run.unit(without_tags(trend)).or(run.unit(trend))
+            {
+                self.units.insert(trend, unit);
             }
         }
         for metric in failure_metrics(run) {
@@ -85,6 +93,11 @@ impl<'a> Basis<'a> {
         *self.main_statistics.get(trend)?
     }
 
+    /// Whether both sides have a median of this Trend.
+    pub(super) fn has_median(&self, trend: &str) -> bool {
+        self.has_median.get(trend) == Some(&true)
+    }
+
     /// None if no file says what the Trend measures.
     pub(crate) fn unit(&self, trend: &str) -> Option<Unit> {
         self.units.get(trend).copied()
@@ -99,14 +112,9 @@ pub(crate) fn limited_statistic(expression: &str) -> Option<&str> {
     }
 }
 
-fn common_statistic(
-    trend: &str,
-    run: &SummaryFile,
-    older: &[&SummaryFile],
-) -> Option<&'static str> {
+/// Whether the run has it, and so does an older run, if any of those has the Trend.
+fn is_common(statistic: &str, trend: &str, run: &SummaryFile, older: &[&SummaryFile]) -> bool {
     let is_new = !older.iter().any(|run| run.metrics.has_samples(trend));
-    MAIN_STATISTICS.into_iter().find(|statistic| {
-        let has_it = |run: &&SummaryFile| run.metrics.value(trend, statistic).is_some();
-        has_it(&run) && (is_new || older.iter().any(has_it))
-    })
+    let has_it = |run: &&SummaryFile| run.metrics.value(trend, statistic).is_some();
+    has_it(&run) && (is_new || older.iter().any(has_it))
 }

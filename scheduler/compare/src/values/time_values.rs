@@ -178,7 +178,7 @@ impl<'a> Trend<'a> {
             return value;
         }
         let statistic = value.name.statistic.as_str();
-        let has_median = self.percentiles.median.is_some();
+        let has_median = self.percentiles.median.is_some() && basis.has_median(self.name);
         if self.scope == Scope::Part && has_median && share_below(statistic).is_some() {
             return self.counting(as_part(value), basis);
         }
