@@ -98,7 +98,9 @@ impl Manifest {
                     Rescue::Warn => warn_if_lost(&path, fate),
                 }
             }
-            if whole_export.is_some() && !may_upload {
+            // An entrypoint script may go on to read the file.
+            let may_have_script = options.image.is_some() || stage.container.spec.command.is_some();
+            if whole_export.is_some() && !may_upload && !may_have_script {
                 // k6 would keep every sample for it. The last flag counts, and beats the variable too.
                 append(&mut container["args"], json!("--summary-export="));
             }
@@ -127,8 +129,10 @@ impl Manifest {
 /// `may_upload`: whether another container could take the file out of the pod.
 fn rescue(setting: &str, file: &WrittenFile, summaries: Summaries, may_upload: bool) -> Rescue {
     if setting == "summary-export" {
-        let is_for_each_runner = file.path.contains(POD_NAME);
-        match (summaries, is_for_each_runner) {
+        let path = Path::new(&file.path);
+        let is_elsewhere = path.is_absolute() && !path.parent().is_some_and(Path::is_dir);
+        let is_meant_for_pod = file.path.contains(POD_NAME) || is_elsewhere;
+        match (summaries, is_meant_for_pod) {
             (Summaries::Merged | Summaries::OfSearch, false) => Rescue::FromResult,
             (Summaries::OfSearch, true) => Rescue::Warn,
             (Summaries::Merged, true) | (Summaries::ByScript | Summaries::ByRunner, _) => {
@@ -369,6 +373,8 @@ mod tests {
         for (setting, value, summaries, may_upload, expected) in [
             ("summary-export", "a.json", Merged, false, Rescue::FromResult),
             ("summary-export", "$(HOSTNAME).json", Merged, false, Rescue::FromRunners),
+            ("summary-export", "/tmp/a.json", Merged, false, Rescue::FromResult),
+            ("summary-export", "/only-in-pods/a.json", Merged, false, Rescue::FromRunners),
             ("summary-export", "a.json", OfSearch, false, Rescue::FromResult),
             ("summary-export", "$(HOSTNAME).json", OfSearch, false, Rescue::Warn),
             ("summary-export", "a.json", ByScript, false, Rescue::FromRunners),
