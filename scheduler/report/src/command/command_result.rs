@@ -149,8 +149,11 @@ impl CommandResult {
                 _ => None,
             })
             .collect();
-        // Name a test whose warnings can be put into the sentence, if there is one.
-        if let Some(first) = doubtful.iter().min_by_key(|test| test.warnings.is_none()) {
+        // Name an accepted test, or else one whose warnings can be put into the sentence, if there is one.
+        if let Some(first) = doubtful
+            .iter()
+            .min_by_key(|test| (!test.is_accepted, test.warnings.is_none()))
+        {
             sentence += &match &first.warnings {
                 Some(warnings) => format!(", but in {}, {warnings}", first.heading()),
                 None => format!(", but {} has warnings", first.heading()),

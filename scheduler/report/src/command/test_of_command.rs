@@ -40,6 +40,8 @@ pub struct TestOfCommand {
     /// The part of it that says why.
     pub(crate) explanation: Option<String>,
     pub warnings: Option<String>,
+    /// Whether `--accept` has let it pass.
+    pub(crate) is_accepted: bool,
     pub(crate) numbers: ListedNumbers,
     /// None unless it has passed at its limit.
     pub(crate) held_load: Option<String>,
@@ -74,6 +76,7 @@ impl TestOfCommand {
             judged,
             explanation: explanation(summary),
             warnings: warnings_text(summary),
+            is_accepted: summary.accepted_change().is_some(),
             numbers: numbers(summary),
             held_load: held_load_text(summary.steps()).filter(|_| judged.has_excuse_at_limit),
             ..Self::from_result(number, script, has_gates, stage)
@@ -128,6 +131,7 @@ impl TestOfCommand {
             sentence,
             explanation: None,
             warnings: None,
+            is_accepted: false,
             numbers: ListedNumbers::default(),
             held_load: None,
             markdown: String::new(),

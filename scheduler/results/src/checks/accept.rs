@@ -37,7 +37,7 @@ fn as_acceptable(finding: &Finding) -> Option<ComparisonFinding> {
 
 impl Summary {
     /// What `--baseline-fail` allowed, if `--accept` has excused it, and nothing else has failed the test since.
-    pub(crate) fn accepted_change(&self) -> Option<f64> {
+    pub fn accepted_change(&self) -> Option<f64> {
         let allowed_change = self.findings.iter().find_map(|finding| match finding {
             Finding::Comparison(ComparisonFinding::Accepted { allowed_change, .. }) => {
                 Some(*allowed_change)
