@@ -85,9 +85,22 @@ pub fn short_value_name(name: &ValueName) -> String {
         ("http_req_duration", _) => words.push(statistic),
         ("http_req_failed", "rate") => words.push("failed"),
         ("checks", "rate") => words.push("checks"),
-        _ => words.extend([metric.as_str(), statistic]),
+        _ => words.extend(
+            metric
+                .split(' ')
+                .map(without_origin)
+                .chain([statistic.as_str()]),
+        ),
     }
     words.join(" ")
+}
+
+/// `/orders` for `https://shop/orders`. Any other word stays as it is.
+fn without_origin(word: &str) -> &str {
+    let path = word
+        .split_once("://")
+        .and_then(|(_scheme, rest)| rest.get(rest.find('/')?..));
+    path.unwrap_or(word)
 }
 
 /// A whole name. Or else a metric, its tags if it has any, and the statistic.
