@@ -2,9 +2,10 @@
 
 use std::fs;
 use std::process::Command;
+use std::time::Duration;
 
 use serde_json::{Value, json};
-use tminus_tests::{Local, Process, Run, program, script, until};
+use tminus_tests::{Local, Process, Run, Target, program, script, until};
 
 /// `options`: those of k6.
 fn project(options: &Value) -> Local {
@@ -112,7 +113,9 @@ fn a_test_is_new_only_if_tminus_wrote_every_baseline_and_the_newest_passed() {
 
 #[test]
 fn a_baseline_from_powershell_is_compared_even_in_the_directory_of_the_results() {
-    let local = project(&json!({}));
+    let mut local = project(&json!({}));
+    // A single request must be at least 5 ms slower.
+    local.target = Target::start("127.0.0.1:0", |_path| Duration::from_millis(10)).unwrap();
     let earlier = json!({"metrics": {"http_req_duration": {"p(95)": 0}}, "tminus": {}});
     let text = format!("\u{feff}{earlier}");
     fs::create_dir(local.directory.path().join("out")).unwrap();

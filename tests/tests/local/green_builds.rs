@@ -99,7 +99,8 @@ fn a_new_test_leaves_the_others_their_earlier_runs() {
             read(&local, "compared/junit.xml")
                 .matches("<failure")
                 .count(),
-            1
+            2,
+            "the median and the p(95) of b.js"
         );
     }
 }

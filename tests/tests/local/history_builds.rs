@@ -154,7 +154,8 @@ fn the_recorded_histories_show_all_their_runs_and_no_zero_for_what_they_lack() {
             let text = fs::read_to_string(file.path()).unwrap();
             let name = file.file_name().into_string().unwrap();
             // A warm-up, or a suite's second test, has no row of its own.
-            let is_first_test = name.ends_with("-main.json") && !text.contains(", test 2, ");
+            let is_first_test =
+                name.ends_with("-main.json") && !text.contains(r#""subject": "suite.sh, test 2"#);
             builds += usize::from(is_first_test || name.ends_with("-find-limit.json"));
             fs::copy(file.path(), history.join(file.file_name())).unwrap();
         }

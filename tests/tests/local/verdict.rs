@@ -30,7 +30,7 @@ const CASES: &[Case] = &[
         options: TWO_RUNNERS,
         variables: &[("EXECUTOR", "rate")],
         code: 0,
-        says: &["% of 400\n", " of 400 planned iterations", "! passed, but completed "],
+        says: &["% of 400\n", " of 400 planned iterations", "! passed, but ran "],
     },
     Case {
         script: "asks-for-too-much",
@@ -44,7 +44,7 @@ const CASES: &[Case] = &[
         options: &["--runners=2", "--min-load=1%"],
         variables: &[("EXECUTOR", "shared")],
         code: 0,
-        says: &[" of 400 planned iterations", "! passed, but completed "],
+        says: &[" of 400 planned iterations", "! passed, but ran "],
     },
     Case {
         script: "asks-for-too-much",

@@ -531,7 +531,9 @@ fn a_main_time_with_few_samples_must_move_by_5_ms_and_gain_beyond_sampling() {
     check(&logins(2, 2), &logins(4, 4), Same, "");
     check(&logins(2, 2), &logins(8, 8), Worse, "http_req_duration med");
     check(&logins(200, 210), &logins(100, 105), Better, "http_req_duration med");
-    check(&logins(200, 800), &logins(100, 400), Same, "");
+    // The other way round, it is a loss.
+    let of_wide_times = compared(&logins(200, 800), &logins(100, 400), None);
+    assert_eq!(of_wide_times.conclusion.unwrap().change, Same);
 }
 
 #[test]

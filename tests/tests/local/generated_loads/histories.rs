@@ -130,9 +130,13 @@ fn judgement(summary: &Value) -> (u64, Option<Vec<&str>>) {
     let failed = compared
         .iter()
         .filter(|difference| difference["fails"] == true);
-    let metrics = failed.filter_map(|difference| difference["metric"].as_str());
+    let mut metrics: Vec<_> = failed
+        .filter_map(|difference| difference["metric"].as_str())
+        .collect();
+    // A time's median fails beside its p(95).
+    metrics.dedup();
     let code = result["exitCode"].as_u64().unwrap();
-    (code, (!compared.is_empty()).then(|| metrics.collect()))
+    (code, (!compared.is_empty()).then_some(metrics))
 }
 
 fn check_history(seed: u64) {

@@ -161,20 +161,15 @@ fn large_damage_at_every_load_is_worse_and_fails_the_gate() {
         let before = Target::healthy(random);
         let factor = random.random_range(2.5..10.0);
         let share = random.random_range(0.2..=1.0);
-        let has_limit = plan.iter().any(|rate| *rate > before.capacity);
-        for (now, fails) in [
-            (
-                Target { page: factor * before.page, order: factor * before.order, ..before },
-                true,
-            ),
-            (Target { failing: share, page: 2.0, order: 2.0, ..before }, true),
-            (Target { wrong: share, page: 2.0, order: 2.0, ..before }, true),
-            // Among totals, the gate only warns of a request that is too rare for the p(95).
-            (Target { order: factor * before.order, ..before }, has_limit),
+        for now in [
+            Target { page: factor * before.page, order: factor * before.order, ..before },
+            Target { failing: share, page: 2.0, order: 2.0, ..before },
+            Target { wrong: share, page: 2.0, order: 2.0, ..before },
+            Target { order: factor * before.order, ..before },
         ] {
             assert_eq!(change(&compared(before, now, plan, None)), Some(Change::Worse), "{now:?}");
             let gate = compared(before, now, plan, Some(0.25)).verdict();
-            assert!(gate != Verdict::Passed && gate.has_failed() == fails, "{plan:?} {now:?}");
+            assert!(gate.has_failed(), "{plan:?} {now:?}");
         }
     }
 }
