@@ -99,7 +99,7 @@ fn the_account_of_the_pipeline_is_out_of_reach_and_an_existing_namespace_is_left
     let quota = || kubectl(&["-n", "old", "get", "quota", "-o", "jsonpath={.items[*].spec.hard}"]);
     assert!(quota().contains(r#""10k""#));
     set_up("old", &["--runners", "10"]);
-    assert!(quota().contains(r#""280""#) && level("old") == "baseline", "{}", quota());
+    assert!(quota().contains(r#""300""#) && level("old") == "baseline", "{}", quota());
     let pipeline = kubeconfig("old-pipeline", "tminus-scheduler");
     let pipeline = format!("--kubeconfig={}", pipeline.path().display());
     for what in [["create", "jobs"], ["update", "configmaps"], ["list", "leases"]] {
