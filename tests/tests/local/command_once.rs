@@ -573,7 +573,7 @@ fn an_installed_k6_may_choose_its_version_in_a_branch() {
     let installed = local.directory.path().join("bin/k6");
     fs::rename(&installed, local.directory.path().join("bin/k6-new")).unwrap();
     let shim = "case $VERSION in\n  old) k6-old \"$@\" ;;\n  *) k6-new \"$@\" ;;\nesac";
-    write_program(&installed, &format!("#!/bin/sh\n{shim}\n"));
+    write_program(&installed, format!("#!/bin/sh\n{shim}\n"));
     let output = local
         .start(&[], "orders.js --runners 2 LIMIT=13")
         .ends_with(0);
