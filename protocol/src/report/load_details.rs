@@ -19,7 +19,7 @@ const MAX_METRIC_BYTES: usize = 456 << 10;
 const MAX_CHECK_BYTES: usize = 24 << 10;
 /// About what a threshold, a metric or a check takes up besides its texts and statistics.
 const OVERHEAD: usize = 48;
-/// A report has room for this many metrics, with [`MAX_NUMBERS`] and names of up to 80 bytes.
+/// A report has room for this many metrics, with `MAX_NUMBERS` and names of up to 80 bytes.
 pub const MAX_EXPORTED_METRICS: usize = MAX_THRESHOLDS + 100;
 /// The same for checks, with names of up to 70 bytes.
 const MAX_CHECKS: usize = 200;
