@@ -92,8 +92,8 @@ pub fn scenario_rows(
         load.planned = load.planned.map(f64::round);
         // A partial result does not say which scenario its counts are from.
         for runner in partial.iter().filter(|_| is_only_scenario) {
-            load.completed += runner.count_of("iterations");
-            load.requests += runner.count_of("http_reqs");
+            load.completed = load.completed.saturating_add(runner.count_of("iterations"));
+            load.requests = load.requests.saturating_add(runner.count_of("http_reqs"));
         }
         let durations = complete
             .iter()
