@@ -178,8 +178,14 @@ fn releases() -> Vec<String> {
 }
 
 fn assert_can_be_compared(before: &str, after: &str) {
-    let output = compare(&project().join("tests/released"), &format!("{before} {after}"), 0);
-    assert!(output.contains("http_req_duration p(95)"), "{before} {after}: {output}");
+    let results = TempDir::new().unwrap();
+    let arguments = format!("{before} {after} --results {}", results.path().display());
+    let output = compare(&project().join("tests/released"), &arguments, 0);
+    // The terminal leaves out a value that has hardly moved.
+    let values = result(results.path(), ".")["baseline"].take();
+    let is_p95 =
+        |value: &Value| value["metric"] == "http_req_duration" && value["method"] == "p(95)";
+    assert!(values.as_array().unwrap().iter().any(is_p95), "{before} {after}: {output}");
 }
 
 #[test]

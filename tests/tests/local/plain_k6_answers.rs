@@ -163,20 +163,20 @@ const CASES: [Case; 49] = [
         "reason-in-a-json-log",
         &["--log-format=json"],
         107,
-        "did not start: Error: no such shop at",
+        "error: runner-1, runner-2: Error: no such shop at",
     ),
     case("message-with-a-colour", &[], 0, "Error: no stock left  "),
     case(
         "summary-into-a-missing-directory",
         &[],
         0,
-        "open missing/report.….txt: no such file or directory",
+        "open missing/report.txt: no such file or directory",
     ),
     case(
         "missing-file-in-a-function",
         &["--log-format=raw"],
         107,
-        "exit code 107: GoError: stat ",
+        "error: runner-1, runner-2: GoError: stat ",
     ),
 ];
 
