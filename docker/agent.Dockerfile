@@ -5,7 +5,7 @@
 # from the project's directory, or the same with any other builder of OCI images.
 
 # Alpine, because a program built there is linked statically against musl and so runs on any base below.
-ARG RUST_IMAGE=rust:1.95-alpine@sha256:606fd313a0f49743ee2a7bd49a0914bab7deedb12791f3a846a34a4711db7ed2
+ARG RUST_IMAGE=rust:1.100-alpine@sha256:8d0e82abfdf9a38071e07cabc5afba4ddbe077631a80e4e742a760c38beadc33
 # Any image with `k6` on its PATH, such as one of your own with extensions.
 ARG K6_IMAGE=grafana/k6:2.2.0@sha256:9bd01d6941fca969cb61bb57d2da5ee9b385fe2aa8881df3798c196564d6ace6
 

@@ -5,7 +5,7 @@
 # from the project's directory, or the same with any other builder of OCI images.
 
 # Alpine, because a program built there is linked statically against musl and so runs on any base below.
-ARG RUST_IMAGE=rust:1.95-alpine@sha256:606fd313a0f49743ee2a7bd49a0914bab7deedb12791f3a846a34a4711db7ed2
+ARG RUST_IMAGE=rust:1.100-alpine@sha256:8d0e82abfdf9a38071e07cabc5afba4ddbe077631a80e4e742a760c38beadc33
 ARG ALPINE_IMAGE=alpine:3.22@sha256:5291449c3df73caf6ed85e649dec1b9e818b39a5d8c871e97afc13e9cd5e8fa8
 # Pipelines run their lines in a shell of the image, and a kubeconfig may call a cloud's program for its credentials:
 # give an image that has it. The program itself needs nothing, not even a file system (`scratch`).

@@ -19,7 +19,6 @@ mod pacing;
 #[cfg(test)]
 mod simulated_starts;
 
-use std::convert::Infallible;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
@@ -139,7 +138,7 @@ impl<H: Host + Clone> Clock<H> {
     }
 
     /// Keeps the clock accurate enough to start, with as few requests as possible.
-    pub async fn keep_measuring(&self, resumed_at: &ResumedAt) -> Infallible {
+    pub async fn keep_measuring(&self, resumed_at: &ResumedAt) -> ! {
         let mut is_fresh = self.measurement().is_ok();
         loop {
             let pause = if resumed_at.get().is_some() {

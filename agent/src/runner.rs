@@ -16,7 +16,6 @@ mod numbers;
 mod read_messages;
 mod stop;
 
-use std::convert::Infallible;
 use std::future::pending;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -291,7 +290,7 @@ impl Runner<'_> {
 
     /// Gets k6 ready, resumes it at the start time, and tells it to exit after the test. Returns only if something goes
     /// wrong.
-    async fn run_load(&self) -> Result<Infallible, EndReason> {
+    async fn run_load(&self) -> Result<!, EndReason> {
         tokio::select! {
             resumed = self.get_ready_and_resume() => resumed?,
             end = self.wait_for_abort_while_paused() => return Err(end),
@@ -342,7 +341,7 @@ impl Runner<'_> {
     }
 
     /// Keeps reporting while the runner ends, because a silent runner counts as lost.
-    async fn keep_reporting(&self) -> Infallible {
+    async fn keep_reporting(&self) -> ! {
         // This returns only after an error, which the last report will meet too.
         self.reporter.keep_publishing(self.messages.clone()).await;
         pending().await

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 
 use chrono::{DateTime, TimeDelta, Utc};
 use program::check_threads;
-use rand::Rng;
+use rand::RngExt;
 use tokio::net::{UdpSocket, lookup_host};
 
 use super::measurement::read_both_clocks;
@@ -18,7 +18,7 @@ pub trait Host {
     /// What the raw clock and the machine's own clock show at the same moment.
     fn read_both_clocks(&self) -> (TimeDelta, DateTime<Utc>);
 
-    fn random(&self) -> impl Rng;
+    fn random(&self) -> impl RngExt;
 
     async fn resolve(&self, server: &str) -> io::Result<Vec<SocketAddr>>;
 
@@ -39,7 +39,7 @@ impl Host for RealHost {
         read_both_clocks()
     }
 
-    fn random(&self) -> impl Rng {
+    fn random(&self) -> impl RngExt {
         rand::rng()
     }
 

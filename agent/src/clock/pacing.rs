@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use chrono::TimeDelta;
-use rand::Rng;
+use rand::RngExt;
 use tokio::time::Instant;
 
 use super::measurement::DRIFT_PPM;
@@ -74,7 +74,7 @@ impl Pace {
         if is_denied || must_wait { Err(why.clone()) } else { Ok(()) }
     }
 
-    pub fn note_failure(&mut self, why: &NoTime, now: Instant, random: &mut impl Rng) {
+    pub fn note_failure(&mut self, why: &NoTime, now: Instant, random: &mut impl RngExt) {
         self.has_limited_rate |= *why == NoTime::RateLimited;
         self.backoff = if !why.may_be_busy() {
             Duration::ZERO
@@ -103,7 +103,7 @@ impl Pace {
 }
 
 /// How long a measurement will do whose error may still grow by `headroom`.
-pub fn time_until_stale(headroom: Duration, random: &mut impl Rng) -> Duration {
+pub fn time_until_stale(headroom: Duration, random: &mut impl RngExt) -> Duration {
     let lasts = headroom.saturating_mul(1_000_000 / DRIFT_PPM.unsigned_abs());
     lasts
         .clamp(2 * MIN_INTERVAL, MAX_INTERVAL)

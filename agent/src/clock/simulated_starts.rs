@@ -12,7 +12,7 @@ use chrono::{DateTime, TimeDelta, Utc};
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use tokio::time::{Instant, sleep_until};
 
 use super::error_parts::ErrorParts;
@@ -181,7 +181,7 @@ impl Host for SimulatedHost<'_> {
         (seconds(self.world.now() * self.speed), DateTime::<Utc>::MIN_UTC)
     }
 
-    fn random(&self) -> impl Rng {
+    fn random(&self) -> impl RngExt {
         SmallRng::seed_from_u64(self.world.random.borrow_mut().random())
     }
 

@@ -1,7 +1,6 @@
 //! Controls the k6 process and tracks its state.
 
 use std::cell::{Cell, OnceCell};
-use std::convert::Infallible;
 use std::time::Duration;
 
 use nix::sys::signal::Signal;
@@ -135,7 +134,7 @@ impl K6 {
     }
 
     /// Reports whether k6 is in its own teardown() while it shuts down.
-    pub async fn follow_teardown(&self, report: impl Fn(K6News)) -> Infallible {
+    pub async fn follow_teardown(&self, report: impl Fn(K6News)) -> ! {
         loop {
             if let Some(status) = self.api.status().await {
                 report(K6News::InTeardown(status == ExecutionStatus::Teardown));

@@ -5,7 +5,6 @@
 mod readings;
 
 use std::cell::{Cell, OnceCell, RefCell};
-use std::convert::Infallible;
 use std::future::pending;
 use std::time::Duration;
 
@@ -89,10 +88,8 @@ impl K6Counters {
     }
 
     /// Call this when the test begins.
-    pub async fn keep_reading(&self, api: &Api) -> Infallible {
-        let Some(schedule) = self.schedule.get() else {
-            return pending().await;
-        };
+    pub async fn keep_reading(&self, api: &Api) -> ! {
+        let Some(schedule) = self.schedule.get() else { pending().await };
         let mut is_in_load = true;
         loop {
             sleep(schedule.time_until_reading()).await;

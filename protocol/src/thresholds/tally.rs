@@ -143,7 +143,7 @@ fn percentile(condition: &Condition, percent: f64) -> Option<Statistic> {
 #[cfg(test)]
 mod tests {
     use rand::rngs::StdRng;
-    use rand::{Rng, SeedableRng};
+    use rand::{RngExt, SeedableRng};
 
     use super::*;
     use crate::Tallies;

@@ -52,7 +52,9 @@ pub fn variables_of(modules: &[&EnvNames]) -> BTreeMap<String, Effect> {
 
 impl<'a> Visit<'a> for EnvNames {
     fn visit_member_expression(&mut self, field: &MemberExpression<'a>) {
-        let name = field.static_property_name().map(str::to_owned);
+        let name = field
+            .static_property_name()
+            .map(|name| name.display().to_string());
         if name.is_some() && field.object().is_specific_id(ENVIRONMENT) {
             self.certain.extend(name);
             return;
@@ -67,7 +69,7 @@ impl<'a> Visit<'a> for EnvNames {
                 .properties
                 .iter()
                 .filter_map(|field| field.key.static_name());
-            let names = names.map(String::from);
+            let names = names.map(|name| name.display().to_string());
             if variable
                 .init
                 .as_ref()
@@ -88,6 +90,6 @@ impl<'a> Visit<'a> for EnvNames {
     }
 
     fn visit_string_literal(&mut self, text: &StringLiteral<'a>) {
-        self.possible.insert(text.value.to_string());
+        self.possible.insert(text.value.display().to_string());
     }
 }

@@ -64,7 +64,7 @@ impl Module {
         let module = Self {
             directory: directory_of(file).to_owned(),
             env_names: EnvNames::from_program(&program),
-            has_syntax_error: parsed.panicked,
+            has_syntax_error: parsed.fatal_error,
             ..Self::default()
         };
         let mut reader = ModuleReader { names, module, names_from_urls: HashSet::new() };
@@ -182,19 +182,19 @@ impl ModuleReader<'_> {
     /// In `const { users: path } = files`, records that the variable `path` has the value of the field `users`.
     fn add_variables_of_fields(&mut self, object: &ObjectPattern) {
         for field in &object.properties {
-            let field_name = field.key.static_name().unwrap_or_default();
+            let field_name = name_of(&field.key).unwrap_or_default();
             for variable in field.value.get_binding_identifiers() {
                 let variable_name = self.names.for_variable(variable);
                 // In `const { users } = files`, the variable and the field have the same name, and so the same values.
                 if variable_name != field_name {
-                    self.add_value(&variable_name, Value::Named(field_name.to_string()));
+                    self.add_value(&variable_name, Value::Named(field_name.clone()));
                 }
             }
         }
     }
 
     fn add_import(&mut self, path: &StringLiteral) {
-        let text = path.value.to_string();
+        let text = path.value.display().to_string();
         if !is_built_in(&text) {
             self.module.used_paths.push(Value::Text(text.clone()));
         }
@@ -204,9 +204,10 @@ impl ModuleReader<'_> {
     /// Records `require('https://…')` and `require('k6/x/…')`, which bundlers write for such imports.
     fn add_required_download(&mut self, call: &CallExpression) {
         if let Some(module) = call.common_js_require()
-            && (is_url(&module.value) || module.value.starts_with("k6/x/"))
+            && let Some(module) = module.value.as_str()
+            && (is_url(module) || module.starts_with("k6/x/"))
         {
-            self.module.imports.push(module.value.to_string());
+            self.module.imports.push(module.to_owned());
         }
     }
 
@@ -280,7 +281,7 @@ impl<'a> Visit<'a> for ModuleReader<'_> {
                 _ => "default".into(),
             };
             let local_name = specifier.name();
-            if is_url(&import.source.value) {
+            if import.source.value.as_str().is_some_and(is_url) {
                 self.names_from_urls.insert(local_name.to_string());
             }
             if local_name != exported_name {
@@ -390,7 +391,7 @@ impl<'a> Visit<'a> for ModuleReader<'_> {
         } else if let Some(field) = assignment.left.as_member_expression()
             && let Some(name) = field.static_property_name()
         {
-            self.add_expression(name, &assignment.right);
+            self.add_expression(&name.display().to_string(), &assignment.right);
         }
         walk::walk_assignment_expression(self, assignment);
     }
@@ -411,7 +412,7 @@ impl<'a> Visit<'a> for ModuleReader<'_> {
 
     /// `path = 'users.csv'` in a class
     fn visit_property_definition(&mut self, field: &PropertyDefinition<'a>) {
-        if let (Some(name), Some(value)) = (field.key.static_name(), &field.value) {
+        if let (Some(name), Some(value)) = (name_of(&field.key), &field.value) {
             self.add_expression(&name, value);
         }
         walk::walk_property_definition(self, field);
@@ -419,7 +420,7 @@ impl<'a> Visit<'a> for ModuleReader<'_> {
 
     /// `path: 'users.csv'` in an object
     fn visit_object_property(&mut self, field: &ObjectProperty<'a>) {
-        if let Some(name) = field.key.static_name() {
+        if let Some(name) = name_of(&field.key) {
             self.add_expression(&name, &field.value);
         }
         walk::walk_object_property(self, field);
@@ -437,11 +438,16 @@ impl<'a> Visit<'a> for ModuleReader<'_> {
 
     /// `read(path) { … }` in a class
     fn visit_method_definition(&mut self, method: &MethodDefinition<'a>) {
-        if let Some(name) = method.key.static_name() {
+        if let Some(name) = name_of(&method.key) {
             self.add_function(&name, &method.value);
         }
         walk::walk_method_definition(self, method);
     }
+}
+
+/// None if it is computed.
+fn name_of(key: &PropertyKey) -> Option<String> {
+    Some(key.static_name()?.display().to_string())
 }
 
 /// The parameters of an expression that is a function. `None` for any other expression.

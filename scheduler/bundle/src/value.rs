@@ -103,7 +103,8 @@ struct ValueCollector<'n> {
 
 impl<'a> Visit<'a> for ValueCollector<'_> {
     fn visit_string_literal(&mut self, text: &StringLiteral<'a>) {
-        self.values.push(Value::Text(text.value.to_string()));
+        self.values
+            .push(Value::Text(text.value.display().to_string()));
     }
 
     fn visit_template_literal(&mut self, template: &TemplateLiteral<'a>) {
@@ -112,8 +113,8 @@ impl<'a> Visit<'a> for ValueCollector<'_> {
         // except the last.
         for (position, quasi) in template.quasis.iter().enumerate() {
             // In `cooked`, escapes such as `\n` are replaced by their characters.
-            let text = quasi.value.cooked.unwrap_or(quasi.value.raw);
-            parts.push(Value::Text(text.to_string()));
+            let text = quasi.value.cooked.unwrap_or(quasi.value.raw.into());
+            parts.push(Value::Text(text.display().to_string()));
             if let Some(expression) = template.expressions.get(position) {
                 parts.push(self.names.value_of(expression));
             }
@@ -145,7 +146,8 @@ impl<'a> Visit<'a> for ValueCollector<'_> {
     fn visit_computed_member_expression(&mut self, member: &ComputedMemberExpression<'a>) {
         if let Expression::StringLiteral(field) = &member.expression {
             // `__ENV['USERS']` is `__ENV.USERS`.
-            self.values.push(Value::Named(field.value.to_string()));
+            self.values
+                .push(Value::Named(field.value.display().to_string()));
         } else {
             // `files[0]` can be anything in `files`.
             self.visit_expression(&member.object);

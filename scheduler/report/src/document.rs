@@ -18,7 +18,7 @@ pub mod tables;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use maud::Markup;
+use maud::Html;
 use results::summary_file::TargetFields;
 use results::{RequestRow, Verdict};
 use screen::{Column, LongNames, Need};
@@ -114,7 +114,7 @@ pub enum Part {
     /// The conclusion of a table, which the HTML report repeats below the verdict.
     Lead(Option<String>),
     /// Charts as ready-made HTML, which only the HTML report shows.
-    Charts(Markup),
+    Charts(Html),
 }
 
 /// The heading of a table's last column if it contains remarks. The log puts them below the rows' names.

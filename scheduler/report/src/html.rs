@@ -7,7 +7,7 @@ mod frame;
 pub mod line_chart;
 mod spikes;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 pub use frame::{PAGE_RELOAD_INTERVAL, STYLES, STYLES_FILE, page};
 
@@ -63,19 +63,19 @@ pub fn render(document: &Document) -> String {
     page(&format!("{name}: {verdict}"), reloads_itself, &body)
 }
 
-fn draw_lines<'a>(lines: impl IntoIterator<Item = &'a MarkedLine>) -> Markup {
+fn draw_lines<'a>(lines: impl IntoIterator<Item = &'a MarkedLine>) -> Html {
     // report.css chooses the colour by `data-mark`.
     html! { @for line in lines { p data-mark=(line.mark) { (line.text) } } }
 }
 
-fn draw_part(part: &Part) -> Markup {
+fn draw_part(part: &Part) -> Html {
     match part {
         Part::Metrics(key_metrics) => draw_metrics(key_metrics),
         Part::Table(table) => draw_table(table),
         Part::WideTable { whole, .. } => draw_wide_table(whole),
         Part::Charts(charts) => charts.clone(),
         // The header has it.
-        Part::Lead(_) => Markup::default(),
+        Part::Lead(_) => Html::default(),
     }
 }
 
@@ -96,7 +96,7 @@ pub fn with_link_to_list(page: &str) -> String {
 }
 
 /// Draws details such as the tested hosts and the k6 version on one line.
-fn draw_facts(facts: &[Fact]) -> Markup {
+fn draw_facts(facts: &[Fact]) -> Html {
     html! {
         @if !facts.is_empty() {
             p {
@@ -111,7 +111,7 @@ fn draw_facts(facts: &[Fact]) -> Markup {
 }
 
 /// Draws the key numbers in large type, red if their threshold failed.
-fn draw_metrics(key_metrics: &[KeyMetric]) -> Markup {
+fn draw_metrics(key_metrics: &[KeyMetric]) -> Html {
     html! {
         @if !key_metrics.is_empty() {
             section.tiles {
@@ -125,7 +125,7 @@ fn draw_metrics(key_metrics: &[KeyMetric]) -> Markup {
 }
 
 /// Draws nothing if the table has no rows.
-fn draw_table(table: &Table) -> Markup {
+fn draw_table(table: &Table) -> Html {
     html! {
         @if !table.rows.is_empty() {
             section {
@@ -138,7 +138,7 @@ fn draw_table(table: &Table) -> Markup {
 }
 
 /// It has a column for each step.
-fn draw_wide_table(table: &Table) -> Markup {
+fn draw_wide_table(table: &Table) -> Html {
     html! {
         section.wide {
             h2 { (table.title) }
@@ -149,11 +149,11 @@ fn draw_wide_table(table: &Table) -> Markup {
 }
 
 /// Lets a table scroll if it does not fit, also by keyboard. Its headings and the names of its rows stay in view.
-pub fn scrolling(title: &str, table: Markup) -> Markup {
+pub fn scrolling(title: &str, table: Html) -> Html {
     html! { div.scroll tabindex="0" role="region" aria-label=(title) { (table) } }
 }
 
-fn draw_rows(table: &Table) -> Markup {
+fn draw_rows(table: &Table) -> Html {
     html! {
         table {
             // The first two columns are for the marks and the names.
@@ -166,7 +166,7 @@ fn draw_rows(table: &Table) -> Markup {
     }
 }
 
-fn draw_row(row: &Row) -> Markup {
+fn draw_row(row: &Row) -> Html {
     html! {
         tr data-mark=(row.mark) {
             td { (row.mark) }

@@ -1,7 +1,5 @@
 //! The result of a stage that is over: a warm-up, or a test.
 
-use std::convert::Infallible;
-
 use model::StageKind;
 use program::{Output, warn_once};
 use protocol::{ReturnedFiles, RunnerName, ScriptSummary};
@@ -54,7 +52,7 @@ impl From<Summary> for StageResult {
 }
 
 impl Deliverable for StageResult {
-    type Error = Infallible;
+    type Error = !;
 
     fn verdict(&self) -> Verdict {
         self.summary.verdict()
@@ -106,7 +104,7 @@ impl Deliverable for StageResult {
         log
     }
 
-    fn fail_as_not_saved(&mut self, why: String) -> Result<(), Infallible> {
+    fn fail_as_not_saved(&mut self, why: String) -> Result<(), !> {
         if self.was_followed {
             self.summary.findings.push(Finding::NotSaved(why));
         } else {

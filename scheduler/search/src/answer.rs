@@ -118,7 +118,7 @@ impl Search {
         let is_conclusive =
             fails.is_none_or(|fails| matches!(fails.verdict, TrialVerdict::Fails(_)));
         let is_complete = self.ending == Some(SearchEnding::Complete);
-        Some(holds?.load).filter(|_| is_complete && is_conclusive && !self.holds_unchecked())
+        (is_complete && is_conclusive && !self.holds_unchecked()).then_some(holds?.load)
     }
 
     /// Whether `--baseline-fail` fails the search.

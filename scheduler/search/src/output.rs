@@ -9,8 +9,6 @@ pub mod search_json;
 mod search_junit;
 pub mod search_table;
 
-use std::convert::Infallible;
-
 use program::Output;
 use report::document::Document;
 use report::junit::junit_file::Suite;
@@ -24,7 +22,7 @@ use answer_text::answer_text;
 
 /// During the search, its files contain what is known so far.
 impl Deliverable for Search {
-    type Error = Infallible;
+    type Error = !;
 
     fn verdict(&self) -> Verdict {
         self.verdict()
@@ -61,7 +59,7 @@ impl Deliverable for Search {
         log
     }
 
-    fn fail_as_not_saved(&mut self, why: String) -> Result<(), Infallible> {
+    fn fail_as_not_saved(&mut self, why: String) -> Result<(), !> {
         self.not_saved = Some(why);
         Ok(())
     }

@@ -1,7 +1,6 @@
 //! A pseudo-terminal that k6 writes to and the agent reads from. It is used when `tminus local` starts a single runner
 //! on the user's terminal, so that k6 prints its colours and its progress bar, as it does without tminus.
 
-use std::convert::Infallible;
 use std::ffi::OsStr;
 use std::fs::File;
 use std::io;
@@ -75,7 +74,7 @@ pub fn open() -> io::Result<(Terminal, OwnedFd)> {
 impl SizeCopier {
     /// Runs forever. Copies the size whenever it changes, and then calls `notify_k6`. The kernel does not send k6 the
     /// usual SIGWINCH, because this is not k6's controlling terminal.
-    pub async fn follow(&self, notify_k6: impl Fn()) -> Infallible {
+    pub async fn follow(&self, notify_k6: impl Fn()) -> ! {
         loop {
             sleep(SIZE_CHECK_INTERVAL).await;
             let has_changed = self.copy_size().unwrap_or(false);

@@ -116,7 +116,7 @@ fn parse<'a>(text: &'a str, allocator: &'a Allocator) -> Option<Program<'a>> {
                 .with_options(options)
                 .parse()
         })
-        .find(|parsed| !parsed.panicked && !parsed.diagnostics.has_errors())
+        .find(|parsed| !parsed.fatal_error && !parsed.diagnostics.has_errors())
         .map(|parsed| parsed.program)
 }
 
@@ -171,15 +171,15 @@ impl<'a> VisitJs<'a> for ModuleReader<'_> {
                 self.add_result(function.get_expression());
             }
             AstKind::MethodDefinition(method) => {
-                self.next_function = method.key.name().map(|key| Name::from(&*key));
+                self.next_function = name_of(&method.key).map(Name::from);
             }
             AstKind::ObjectProperty(field) if field.value.is_function() => {
-                self.next_function = field.key.name().map(|key| Name::from(&*key));
+                self.next_function = name_of(&field.key).map(Name::from);
             }
             AstKind::PropertyDefinition(PropertyDefinition { key, value: Some(value), .. }) => {
-                let key = key.name().unwrap_or_default();
+                let key = name_of(key).unwrap_or_default();
                 self.assign(Name::field(Some("this"), Some(&key)), value);
-                self.assign(Name::from(&*key), value);
+                self.assign(Name::from(key), value);
             }
             AstKind::ImportDeclaration(import) => self.read_import(import),
             AstKind::ExportSpecifier(export) => {
@@ -221,7 +221,7 @@ impl ModuleReader<'_> {
     fn declare(&mut self, pattern: &BindingPattern, value: &Expression) {
         if let BindingPattern::ObjectPattern(object) = pattern {
             for field in &object.properties {
-                let key = field.key.name().unwrap_or_default();
+                let key = name_of(&field.key).unwrap_or_default();
                 self.code.members.insert(field_of(value, Some(&key)));
                 self.bind(&field.value, &member_names(value, Some(&key)));
             }
@@ -235,7 +235,7 @@ impl ModuleReader<'_> {
                 .iter()
                 .filter_map(ObjectPropertyKind::as_property)
             {
-                let key = field.key.name().unwrap_or_default();
+                let key = name_of(&field.key).unwrap_or_default();
                 let name = Name::field(Some(id.name.as_str()), Some(&key));
                 self.add_sources(name, self.names_in(&field.value));
             }
@@ -255,14 +255,14 @@ impl ModuleReader<'_> {
 
     /// `import { a as b } from 'module'` reads `module.a`. `import b from 'module'` gets `module`.
     fn read_import(&mut self, import: &ImportDeclaration) {
-        let module = import.source.value;
+        let module = import.source.value.as_str().unwrap_or_default();
         for specifier in import.specifiers.iter().flatten() {
-            let mut source = module.to_string();
+            let mut source = module.to_owned();
             if let ImportDeclarationSpecifier::ImportSpecifier(named) = specifier {
                 source = named.imported.name().to_string();
                 self.code
                     .members
-                    .insert(Name::field(Some(module.as_str()), Some(&source)));
+                    .insert(Name::field(Some(module), Some(&source)));
             }
             self.add_sources(specifier.name().to_string().into(), vec![source.into()]);
         }
@@ -495,8 +495,8 @@ fn word_of(node: AstKind<'_>) -> Option<&str> {
         AstKind::IdentifierName(key) => Some(&key.name),
         AstKind::IdentifierReference(variable) => Some(&variable.name),
         AstKind::BindingIdentifier(variable) => Some(&variable.name),
-        AstKind::StringLiteral(text) => Some(&text.value),
-        AstKind::TemplateLiteral(template) => template.single_quasi().map(|text| text.as_str()),
+        AstKind::StringLiteral(text) => text.value.as_str(),
+        AstKind::TemplateLiteral(template) => template.single_quasi()?.as_str(),
         _ => None,
     }
 }
@@ -528,8 +528,8 @@ fn can_be_nullish(expression: &Expression) -> bool {
 /// `a` for the arguments `('a')`, and for `(trust('a'))`, which webpack writes for Trusted Types.
 fn first_text(arguments: &[Argument]) -> Option<String> {
     match arguments.first()? {
-        Argument::StringLiteral(text) => Some(text.value.to_string()),
-        Argument::TemplateLiteral(template) => template.single_quasi().map(|text| text.to_string()),
+        Argument::StringLiteral(text) => Some(text.value.display().to_string()),
+        Argument::TemplateLiteral(template) => Some(template.single_quasi()?.display().to_string()),
         Argument::CallExpression(call) => first_text(&call.arguments),
         _ => None,
     }
@@ -561,7 +561,7 @@ fn declared_trend(call: &NewExpression) -> Option<DeclaredTrend> {
 
 fn fixed_parts(text: &Expression) -> Vec<String> {
     match text.get_inner_expression() {
-        Expression::StringLiteral(literal) => vec![literal.value.to_string()],
+        Expression::StringLiteral(literal) => vec![literal.value.display().to_string()],
         Expression::TemplateLiteral(template) => template
             .quasis
             .iter()
@@ -585,10 +585,15 @@ fn member_in<'e, 'a>(expression: &'e Expression<'a>) -> Option<&'e MemberExpress
 }
 
 /// None if it is computed.
+fn name_of(key: &PropertyKey) -> Option<String> {
+    Some(key.name()?.display().to_string())
+}
+
+/// None if it is computed.
 fn key_of<'a>(member: &MemberExpression<'a>) -> Option<&'a str> {
     match member {
         MemberExpression::PrivateFieldExpression(private) => Some(private.field.name.as_str()),
-        _ => member.static_property_name(),
+        _ => member.static_property_name()?.as_str(),
     }
 }
 

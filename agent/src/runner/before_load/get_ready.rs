@@ -1,6 +1,5 @@
 //! Gets a runner ready for the start: k6 has its VUs, the clock is accurate enough, and setup() has run.
 
-use std::convert::Infallible;
 use std::future::pending;
 
 use protocol::{Phase, Setup, StartPlan};
@@ -22,7 +21,7 @@ impl Runner<'_> {
     }
 
     /// Run this beside the wait for the start, which must not depend on it.
-    pub async fn leave_setup_uncounted(&self) -> Infallible {
+    pub async fn leave_setup_uncounted(&self) -> ! {
         if self.test.setup != Setup::K6 {
             self.numbers.leave_out_setup(self.k6.api()).await;
         }

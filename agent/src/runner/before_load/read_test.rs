@@ -3,7 +3,6 @@
 //! k6 does not see the script before that. Its init code may need the number of runners, and a runner that is about to
 //! get a share of the VUs may not have the memory for all of them.
 
-use std::convert::Infallible;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -156,7 +155,7 @@ fn ends_the_wait(published: &Published) -> bool {
         || published.is_closed
 }
 
-async fn keep_reporting_wait(options: &RunOptions, store: &Store) -> Infallible {
+async fn keep_reporting_wait(options: &RunOptions, store: &Store) -> ! {
     sleep(REPORT_WAIT_AFTER).await;
     info!("{WAITING}");
     loop {

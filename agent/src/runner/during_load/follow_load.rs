@@ -1,6 +1,5 @@
 //! Follows k6 from the request to resume until its load has ended.
 
-use std::convert::Infallible;
 use std::future::pending;
 use std::time::Duration;
 
@@ -43,7 +42,7 @@ impl Runner<'_> {
         }
     }
 
-    async fn watch_resources(&self) -> Infallible {
+    async fn watch_resources(&self) -> ! {
         sleep(QUIET_TIME).await;
         self.resources.start(QUIET_TIME);
         pending().await

@@ -1,6 +1,5 @@
 //! Finds the type of each metric in the test, such as Counter or Trend, because k6 does not write it with its samples.
 
-use std::convert::Infallible;
 use std::io;
 use std::time::Duration;
 
@@ -18,7 +17,7 @@ const POLL_INTERVAL_FOR_LAST_SAMPLES: Duration = Duration::from_millis(5);
 
 impl Measuring<'_> {
     /// Asks k6 for its metrics' types whenever there are samples of a new metric. Runs for as long as the test does.
-    pub(super) async fn keep_learning_metric_types(&self, api: &Api) -> Infallible {
+    pub(super) async fn keep_learning_metric_types(&self, api: &Api) -> ! {
         let mut unknown_after_last_request = Vec::new();
         loop {
             let unknown = self.unknown_metrics();

@@ -1,6 +1,5 @@
 //! Publishes messages to an API server that has one ConfigMap in memory.
 
-use std::convert::Infallible;
 use std::sync::{Arc, Mutex};
 
 use http::{Method, Request, Response};
@@ -9,10 +8,7 @@ use kube::client::Body;
 
 use super::{Entries, Store};
 
-async fn respond(
-    request: Request<Body>,
-    map: Arc<Mutex<Vec<u8>>>,
-) -> Result<Response<Body>, Infallible> {
+async fn respond(request: Request<Body>, map: Arc<Mutex<Vec<u8>>>) -> Result<Response<Body>, !> {
     let is_write = request.method() == Method::PUT;
     let body = request.into_body().collect_bytes().await.unwrap();
     let mut stored = map.lock().unwrap();

@@ -3,7 +3,7 @@
 use std::f64::consts::TAU;
 
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use results::summary_file::SummaryFile;
 use results::{Comparison, Meaning, fixtures};
 use serde_json::{Map, Value, json};

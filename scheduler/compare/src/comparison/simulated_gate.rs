@@ -4,7 +4,7 @@
 use std::f64::consts::TAU;
 
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use results::Quantity;
 
 use super::classify::tests::difference;

@@ -8,7 +8,7 @@ mod value_chart;
 use std::cmp::Reverse;
 
 use crate::history::{Build, BuildTable, Change, Column, StoredBuilds, TestHistory};
-use maud::{Markup, html};
+use maud::{Html, html};
 use program::units::counted;
 use protocol::clean::clean_text;
 use results::Pipeline;
@@ -36,7 +36,7 @@ pub fn render(stored: &StoredBuilds) -> String {
 }
 
 /// `stored_builds`: how many the history has of this Job or command.
-fn draw_table(table: &BuildTable, stored_builds: usize) -> Markup {
+fn draw_table(table: &BuildTable, stored_builds: usize) -> Html {
     let labels = test_labels(table);
     let tests: Vec<LabelledTest> = table
         .tests
@@ -69,7 +69,7 @@ fn draw_table(table: &BuildTable, stored_builds: usize) -> Markup {
     }
 }
 
-fn draw_header(table: &BuildTable, tests: &[LabelledTest]) -> Markup {
+fn draw_header(table: &BuildTable, tests: &[LabelledTest]) -> Html {
     let last = table.last_build();
     let verdict = build_verdict(last);
     let name = match tests {
@@ -100,7 +100,7 @@ fn draw_header(table: &BuildTable, tests: &[LabelledTest]) -> Markup {
     }
 }
 
-fn draw_change(table: &BuildTable, (test, label): LabelledTest, change: &Change) -> Markup {
+fn draw_change(table: &BuildTable, (test, label): LabelledTest, change: &Change) -> Html {
     let build = &table.builds[change.build];
     let before = table.builds[change.previous_build].pipeline();
     let after = build.pipeline();
@@ -132,7 +132,7 @@ fn draw_change(table: &BuildTable, (test, label): LabelledTest, change: &Change)
 }
 
 /// A chart for each value, or a line of text if it never changed.
-fn draw_values(table: &BuildTable, tests: &[LabelledTest]) -> Markup {
+fn draw_values(table: &BuildTable, tests: &[LabelledTest]) -> Html {
     let mut columns = Vec::new();
     for (test, label) in tests {
         columns.extend(
@@ -157,7 +157,7 @@ fn draw_values(table: &BuildTable, tests: &[LabelledTest]) -> Markup {
     }
 }
 
-fn draw_commit(pipeline: &Pipeline) -> Markup {
+fn draw_commit(pipeline: &Pipeline) -> Html {
     html! {
         @if let Some(commit) = &pipeline.commit {
             code title=(clean_text(commit)) { (clean_text(&pipeline.short_commit().unwrap_or_default())) }
@@ -165,7 +165,7 @@ fn draw_commit(pipeline: &Pipeline) -> Markup {
     }
 }
 
-fn draw_build(build: &Build) -> Markup {
+fn draw_build(build: &Build) -> Html {
     let pipeline = build.pipeline();
     html! {
         @if let Some(link) = pipeline.link() { a href=(link) { (build_text(&pipeline)) } }

@@ -1,7 +1,7 @@
 //! Charts with a line for each of several finished runs, all from their own start.
 
 use crate::{Baseline, FinishedRuns};
-use maud::{Markup, html};
+use maud::{Html, html};
 use program::units::duration_text;
 use protocol::Timeline;
 use protocol::clean::clean_number;
@@ -19,7 +19,7 @@ const COLOURS_OF_EARLIER_RUNS: [usize; 3] = [YELLOW, VIOLET, GREY];
 type ValueOf = fn(&IntervalFields, f64) -> Option<f64>;
 
 /// The latency and the throughput, and then the charts that matter less.
-pub fn overlay_charts(runs: &FinishedRuns) -> (Markup, Markup) {
+pub fn overlay_charts(runs: &FinishedRuns) -> (Html, Html) {
     let latency = |title, value| chart(runs, title, value, duration_text);
     let rate = |title, value| chart(runs, title, value, short_number_text);
     let first = [
@@ -37,7 +37,7 @@ pub fn overlay_charts(runs: &FinishedRuns) -> (Markup, Markup) {
     (section(first), section(others))
 }
 
-fn section(charts: [Option<Markup>; 2]) -> Markup {
+fn section(charts: [Option<Html>; 2]) -> Html {
     let drawn: Vec<_> = charts.into_iter().flatten().collect();
     html! { @if !drawn.is_empty() { section.charts { @for chart in drawn { (chart) } } } }
 }
@@ -48,7 +48,7 @@ fn chart(
     title: &str,
     value: ValueOf,
     label: fn(f64) -> String,
-) -> Option<Markup> {
+) -> Option<Html> {
     let drawn = drawn_runs(runs);
     let timelines = drawn
         .iter()

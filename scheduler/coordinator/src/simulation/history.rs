@@ -8,7 +8,7 @@ use clap::Parser;
 use model::Stage;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use super::Options;
 use crate::{CONTAINER_EXIT_TIMEOUT, StageOptions};

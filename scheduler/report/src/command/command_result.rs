@@ -1,8 +1,6 @@
 //! The result of a command such as `make load`, in which each `k6 run` is a test.
 //! A suite in a cluster has the same result.
 
-use std::convert::Infallible;
-
 use program::Output;
 use program::posing::{K6_IS_OUT_OF_REACH, UNSEEN_LOAD};
 use program::units::counted;
@@ -288,7 +286,7 @@ impl CommandResult {
 }
 
 impl Deliverable for CommandResult {
-    type Error = Infallible;
+    type Error = !;
 
     fn verdict(&self) -> Verdict {
         Verdict::for_command(&self.findings)
@@ -322,7 +320,7 @@ impl Deliverable for CommandResult {
         log
     }
 
-    fn fail_as_not_saved(&mut self, why: String) -> Result<(), Infallible> {
+    fn fail_as_not_saved(&mut self, why: String) -> Result<(), !> {
         self.findings.push(CommandFinding::NotSaved(why));
         Ok(())
     }

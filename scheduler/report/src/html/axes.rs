@@ -1,6 +1,6 @@
 //! Draws the axes of an SVG chart. Their colours come from `report.css`, because build servers may block inline styles.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The room that `report.css` leaves on the left of the plot area.
 const LEFT_MARGIN: f64 = 52.0;
@@ -28,7 +28,7 @@ pub fn percent(value: f64, whole: f64) -> String {
 
 impl Axes {
     /// The drawing. `rows_below`: how many rows of labels there are below the plot area.
-    pub fn svg(&self, rows_below: f64, content: Markup) -> Markup {
+    pub fn svg(&self, rows_below: f64, content: Html) -> Html {
         let height = self.bottom + rows_below * LABEL_ROW_HEIGHT + HALF_LETTER_HEIGHT;
         html! { svg width="100%" height=(height) role="img" { (content) } }
     }
@@ -39,7 +39,7 @@ impl Axes {
     }
 
     /// A horizontal grid line, with its label on the left.
-    pub fn line(&self, y: f64, label: &str) -> Markup {
+    pub fn line(&self, y: f64, label: &str) -> Html {
         html! {
             line.grid x2="100%" y1=(y) y2=(y) {}
             text x=(-LABEL_GAP) y=(y + HALF_LETTER_HEIGHT) text-anchor="end" { (label) }
@@ -47,28 +47,28 @@ impl Axes {
     }
 
     /// A label below the horizontal axis.
-    pub fn label_below(&self, x: &str, label: &str) -> Markup {
+    pub fn label_below(&self, x: &str, label: &str) -> Html {
         html! {
             text x=(x) y=(self.bottom + LABEL_ROW_HEIGHT) text-anchor="middle" { (label) }
         }
     }
 
     /// A label in the second row below the horizontal axis.
-    pub fn second_label_below(&self, x: &str, label: &str) -> Markup {
+    pub fn second_label_below(&self, x: &str, label: &str) -> Html {
         html! {
             text.second x=(x) y=(self.bottom + 2.0 * LABEL_ROW_HEIGHT) text-anchor="middle" { (label) }
         }
     }
 
     /// What the second row of labels shows, in the margin before them.
-    pub fn name_of_second_labels(&self, name: &str) -> Markup {
+    pub fn name_of_second_labels(&self, name: &str) -> Html {
         html! {
             text.second x=(-LEFT_MARGIN) y=(self.bottom + 2.0 * LABEL_ROW_HEIGHT) { (name) }
         }
     }
 
     /// The centred title of the horizontal axis, such as `requests/s`, in the second row of labels.
-    pub fn title_below(&self, title: &str) -> Markup {
+    pub fn title_below(&self, title: &str) -> Html {
         html! {
             text x="50%" y=(self.bottom + 2.0 * LABEL_ROW_HEIGHT) text-anchor="middle" { (title) }
         }

@@ -4,7 +4,7 @@
 
 use std::ops::Range;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::axes::{Axes, LABEL_ROW_HEIGHT, percent};
 
@@ -66,7 +66,7 @@ pub fn stack(labels: Vec<Label>) -> Vec<Vec<Label>> {
 }
 
 /// Draws the rows above the plot area.
-pub fn draw_labels(rows: &[Vec<Label>], axes: Axes) -> Markup {
+pub fn draw_labels(rows: &[Vec<Label>], axes: Axes) -> Html {
     html! {
         @for (number, row) in rows.iter().enumerate() {
             @let y = axes.top - 3.0 - number as f64 * LABEL_ROW_HEIGHT;

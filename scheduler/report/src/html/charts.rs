@@ -3,7 +3,7 @@
 //!
 //! A runner reports metrics for each interval of a few seconds. A [`Timeline`] is the list of these intervals.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use program::units::{duration_text, number_text};
 use protocol::measurements::Corners;
 use protocol::{Interval, Timeline};
@@ -39,9 +39,9 @@ enum Placement {
 #[derive(Default)]
 pub struct PageCharts {
     /// The latency and the load.
-    pub first: Markup,
-    pub below_requests_by_load: Markup,
-    pub others: Markup,
+    pub first: Html,
+    pub below_requests_by_load: Html,
+    pub others: Html,
 }
 
 pub fn page_charts(summary: &Summary, target: &TargetParts) -> PageCharts {
@@ -97,9 +97,9 @@ fn measured_charts(summary: &Summary, measured: &Measured, target: &TargetParts)
 }
 
 /// The rates from k6's own counters, with `--start-only`.
-fn counted_charts(summary: &Summary, counted: &Counted) -> Markup {
+fn counted_charts(summary: &Summary, counted: &Counted) -> Html {
     let Some(load) = &counted.load else {
-        return Markup::default();
+        return Html::default();
     };
     let series = DrawnSeries::from_counters(load);
     let remark = format!("{}, smoothed", partial_suffix(load.coverage));
@@ -117,7 +117,7 @@ fn counted_charts(summary: &Summary, counted: &Counted) -> Markup {
     draw_section(summary, charts, &[])
 }
 
-fn draw_section(summary: &Summary, charts: Vec<Chart>, shades: &[Shade]) -> Markup {
+fn draw_section(summary: &Summary, charts: Vec<Chart>, shades: &[Shade]) -> Html {
     let drawn: Vec<_> = charts
         .into_iter()
         .map(|chart| Chart { shades: shades.to_vec(), ..chart })

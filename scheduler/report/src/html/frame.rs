@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use maud::{DOCTYPE, Markup, PreEscaped, html};
+use maud::{DOCTYPE, Html, html};
 
 /// How often a browser reloads the HTML report during the test.
 pub const PAGE_RELOAD_INTERVAL: Duration = Duration::from_secs(2);
@@ -15,7 +15,7 @@ pub const STYLES_FILE: &str = "report.css";
 pub const STYLES: &str = include_str!("report.css");
 
 /// Returns a page with this title. `is_unfinished`: whether a newer version will follow.
-pub fn page(title: &str, is_unfinished: bool, body: &Markup) -> String {
+pub fn page(title: &str, is_unfinished: bool, body: &Html) -> String {
     let page = html! {
         (DOCTYPE)
         html lang="en" {
@@ -27,7 +27,7 @@ pub fn page(title: &str, is_unfinished: bool, body: &Markup) -> String {
                 }
                 title { (title) }
                 link rel="stylesheet" href=(STYLES_FILE);
-                style { (PreEscaped(STYLES)) }
+                style { (Html::from_already_escaped_const(STYLES)) }
             }
             body { (body) }
         }

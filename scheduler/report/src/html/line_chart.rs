@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 
 use chrono::{DateTime, TimeDelta, Utc};
-use maud::{Markup, html};
+use maud::{Html, html};
 use program::units::clock_text;
 use protocol::Timeline;
 
@@ -147,7 +147,7 @@ impl Chart {
     }
 
     /// None if all values are 0 or there are none. `start_at`: the time of day at which the time axis begins.
-    pub fn draw(&self, start_at: Option<DateTime<Utc>>) -> Option<Markup> {
+    pub fn draw(&self, start_at: Option<DateTime<Utc>>) -> Option<Html> {
         let highest_values = self.highest_values();
         let mut peak = if self.clips_spikes {
             highest_to_scale(&highest_values)
@@ -245,7 +245,7 @@ impl Chart {
         labels
     }
 
-    fn legend_of_lines(&self) -> Markup {
+    fn legend_of_lines(&self) -> Html {
         let mut entries: Vec<_> = self
             .lines
             .iter()
@@ -278,7 +278,7 @@ impl Chart {
     }
 
     /// Invisible columns. When the mouse is over one, the browser shows its title: the time and each line's value.
-    fn values_on_hover(&self, scale: &TimeScale) -> Markup {
+    fn values_on_hover(&self, scale: &TimeScale) -> Html {
         let texts: Vec<_> = (0..self.number_of_values)
             .map(|index| self.values_text(index))
             .collect();
@@ -312,7 +312,7 @@ impl Chart {
 }
 
 /// A dashed line, which the legend names.
-fn draw_limit(limit: &LimitLine, scale: &TimeScale) -> Markup {
+fn draw_limit(limit: &LimitLine, scale: &TimeScale) -> Html {
     let y = scale.y(limit.value);
     html! {
         g.limit.{ "c" (limit.colour) } {
@@ -322,7 +322,7 @@ fn draw_limit(limit: &LimitLine, scale: &TimeScale) -> Markup {
 }
 
 /// A column. Nothing if it is in the last, incomplete interval, which the axis leaves out.
-fn draw_shade(Shade { seconds, class, .. }: &Shade, scale: &TimeScale) -> Markup {
+fn draw_shade(Shade { seconds, class, .. }: &Shade, scale: &TimeScale) -> Html {
     let start = seconds.start as f64;
     html! {
         @if start < scale.seconds {
@@ -333,7 +333,7 @@ fn draw_shade(Shade { seconds, class, .. }: &Shade, scale: &TimeScale) -> Markup
     }
 }
 
-fn draw_mark(mark: &Mark, scale: &TimeScale) -> Markup {
+fn draw_mark(mark: &Mark, scale: &TimeScale) -> Html {
     // The axis leaves out the last, incomplete interval of a test. An event in it is drawn at the end of the axis.
     let x = scale.x(mark.second.min(scale.seconds));
     html! {
@@ -345,7 +345,7 @@ fn draw_mark(mark: &Mark, scale: &TimeScale) -> Markup {
 }
 
 /// Explains each symbol once.
-fn legend_of_marks(marks: &[Mark]) -> Markup {
+fn legend_of_marks(marks: &[Mark]) -> Html {
     let symbols: BTreeSet<_> = marks
         .iter()
         .map(|mark| (&mark.name, mark.symbol, mark.class))
@@ -379,7 +379,7 @@ impl TimeScale {
     }
 
     /// A rectangle of the chart's full height that covers these seconds. `class`: its class in report.css.
-    fn column(&self, class: &str, seconds: Range<f64>, content: Markup) -> Markup {
+    fn column(&self, class: &str, seconds: Range<f64>, content: Html) -> Html {
         let width = self.x(seconds.end.min(self.seconds) - seconds.start);
         let Axes { top, bottom } = AXES;
         html! { rect.(class) x=(self.x(seconds.start)) y=(top) width=(width) height=(bottom - top) { (content) } }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use protocol::LatencyHistogram;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use super::simulated_test::Effect::{AddedMs, AddedMsPerSecond, FailedShare, Freeze};
 use super::simulated_test::{Effect, Endpoint, Fault, Load, SimulatedTest};

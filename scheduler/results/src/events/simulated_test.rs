@@ -6,7 +6,7 @@ use std::ops::Range;
 use protocol::measurements::{Corners, LoadShape, Scenario};
 use protocol::{Interval, LatencyHistogram, LiveMetrics};
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use crate::merge::test_load::TestLoad;
 

@@ -397,7 +397,7 @@ mod tests {
     use std::collections::BTreeMap;
 
     use protocol::RunnerResult;
-    use rand::{Rng, SeedableRng, rngs::StdRng};
+    use rand::{RngExt, SeedableRng, rngs::StdRng};
 
     use super::*;
     use crate::merge::merge_metrics::merged_value;

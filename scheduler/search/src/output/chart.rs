@@ -1,7 +1,7 @@
 //! Draws an SVG chart for `--find-limit`, which runs the test several times with different loads. Each such trial is a
 //! point, with its load on the horizontal axis and a measured value, such as its latency, as its height.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use report::html::axes::{Axes, percent, ticks};
 
 use super::answer_text::{Mark, amount_text};
@@ -46,7 +46,7 @@ pub struct Point {
 
 impl Chart {
     /// Draws nothing if all heights are 0 or there are none.
-    pub fn draw(&self) -> Markup {
+    pub fn draw(&self) -> Html {
         let mut max_height = 0.0;
         let mut max_load = 0.0;
         for point in &self.points {
@@ -146,7 +146,7 @@ fn y_of_share(share: f64) -> f64 {
 }
 
 /// A sample of a colour, followed by what it means. `report.css` draws the empty `i` element as the sample.
-fn legend_entry(mark: Mark, meaning: &str) -> Markup {
+fn legend_entry(mark: Mark, meaning: &str) -> Html {
     html! {
         small { i.(colour_class(mark)) {} (meaning) }
     }

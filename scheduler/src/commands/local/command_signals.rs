@@ -1,7 +1,6 @@
 //! Signals for the user's command and its tests. They are in this process's group, so they get the terminal's signals
 //! themselves, but not those that are sent to tminus alone.
 
-use std::convert::Infallible;
 use std::future::pending;
 use std::time::Duration;
 
@@ -56,9 +55,9 @@ fn signal_all_but_tests(process: Pid, signal: Signal, tests: &[Pid]) {
 
 /// After Ctrl-Z, pauses this process only when the tests have paused. The shell accepts `fg` from then on, and a test
 /// that paused after that would never be resumed.
-pub async fn pause_after_tests(shared: &CommandDirectory) -> Infallible {
+pub async fn pause_after_tests(shared: &CommandDirectory) -> ! {
     let Ok(mut ctrl_z_presses) = signal(SignalKind::from_raw(Signal::SIGTSTP as i32)) else {
-        return pending().await;
+        pending().await
     };
     loop {
         ctrl_z_presses.recv().await;

@@ -1,7 +1,6 @@
 //! What tminus does when the user's command starts it as `k6`. It runs one test, and returns as k6 would: when the
 //! test is over, with the exit code of its result.
 
-use std::convert::Infallible;
 use std::ffi::OsString;
 use std::future::pending;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
@@ -227,7 +226,7 @@ fn exit_as_shell_would(program: &str, error: &io::Error) -> ! {
 }
 
 /// Stops the test when `tminus local` is stopped or killed.
-async fn stop_with_tminus_local(shared: &CommandDirectory) -> Infallible {
+async fn stop_with_tminus_local(shared: &CommandDirectory) -> ! {
     let mut signals = Signals::listen();
     let tminus_local_stops = async {
         while shared.allows_tests() {

@@ -1,7 +1,7 @@
 //! The table with a row for each build, newest first.
 
 use crate::history::{Build, BuildTable, Cell, Column, TestHistory};
-use maud::{Markup, html};
+use maud::{Html, html};
 use protocol::clean::clean_text;
 use results::Meaning;
 
@@ -14,7 +14,7 @@ use crate::output::history_text::{
 /// A remark with more characters than a line has is folded.
 const MAX_UNFOLDED_REMARK: usize = 150;
 
-pub fn draw(table: &BuildTable, tests: &[LabelledTest]) -> Markup {
+pub fn draw(table: &BuildTable, tests: &[LabelledTest]) -> Html {
     let has_runners = table
         .builds
         .iter()
@@ -55,7 +55,7 @@ pub fn draw(table: &BuildTable, tests: &[LabelledTest]) -> Markup {
 }
 
 /// Each is short, unless that would make two of them alike.
-fn draw_headings(label: &str, columns: &[&Column]) -> Markup {
+fn draw_headings(label: &str, columns: &[&Column]) -> Html {
     let short_names: Vec<_> = columns
         .iter()
         .map(|column| short_value_name(&column.name))
@@ -72,7 +72,7 @@ fn draw_headings(label: &str, columns: &[&Column]) -> Markup {
     }
 }
 
-fn draw_remarks(text: &str) -> Markup {
+fn draw_remarks(text: &str) -> Html {
     html! {
         @if text.chars().count() > MAX_UNFOLDED_REMARK { details { summary { (text) } } } @else { span { (text) } }
     }
@@ -84,7 +84,7 @@ fn runners_text(build: &Build) -> Option<String> {
 }
 
 /// A colour is never the only sign.
-fn draw_cell(column: &Column, cell: &Cell) -> Markup {
+fn draw_cell(column: &Column, cell: &Cell) -> Html {
     let text = cell_text(column, cell);
     let meaning = match cell.meaning {
         Some(Meaning::Better) => Some("better"),

@@ -1,7 +1,7 @@
 //! Draws one value over the builds: a point for each, its thresholds, and where a change began.
 
 use crate::history::{Build, Cell, Column, TestHistory};
-use maud::{Markup, html};
+use maud::{Html, html};
 use protocol::Condition;
 use protocol::clean::clean_text;
 use results::Meaning;
@@ -18,7 +18,7 @@ const LASTING_BUILDS: usize = 3;
 /// The vertical axis is this many times as long as needed, to leave some room above the highest point.
 const HEADROOM_FACTOR: f64 = 1.05;
 
-pub fn draw(title: &str, builds: &[Build], test: &TestHistory, column: &Column) -> Markup {
+pub fn draw(title: &str, builds: &[Build], test: &TestHistory, column: &Column) -> Html {
     let scale = Scale::new(builds.len(), column);
     let label_rows = stack(labels(column, &scale));
     let content = html! {
@@ -60,7 +60,7 @@ pub fn draw(title: &str, builds: &[Build], test: &TestHistory, column: &Column) 
     }
 }
 
-fn name_threshold(threshold: &str, scale: &Scale) -> Markup {
+fn name_threshold(threshold: &str, scale: &Scale) -> Html {
     let is_drawn = Condition::parse(threshold).is_some_and(|condition| scale.has(condition.limit));
     html! {
         small {
@@ -81,7 +81,7 @@ fn class_of_point(cell: &Cell) -> &'static str {
 }
 
 /// A threshold's line spans the builds that had it.
-fn draw_limits(column: &Column, scale: &Scale) -> Markup {
+fn draw_limits(column: &Column, scale: &Scale) -> Html {
     let cells: Vec<_> = column.cells.iter().collect();
     html! {
         g.limit.bad {
