@@ -192,8 +192,8 @@ check: ## Checks formatting, lints of the code, the scripts and the workflows, a
 		$$linters/shellcheck .ci/run .github/scripts/*.sh tests/*.sh tools/*.sh examples/*.sh scheduler/kubernetes/src/*/*.sh && \
 		$$linters/actionlint -shellcheck $$linters/shellcheck .github/workflows/*.yaml
 	linters=$$(tools/get.sh python-linters) && \
-		$$linters/ruff check --no-cache --select E4,E7,E9,F,B,UP --target-version py310 $(PYTHON_FILES) && \
-		$$linters/python -m mypy --strict --python-version 3.11 --cache-dir target/mypy $(PYTHON_FILES)
+		$$linters/ruff check --no-cache --select E4,E7,E9,F,B,UP --target-version py315 $(PYTHON_FILES) && \
+		$$linters/python -m mypy --strict --python-version 3.15 --cache-dir target/mypy $(PYTHON_FILES)
 	tools/check-recipes.sh
 	$$(tools/get.sh cargo-deny) $(LOCKED) check bans licenses sources
 

@@ -16,6 +16,6 @@ jobs:
         with:
           path: .tools
           key: nightly-tools-${{ hashFiles('tools/**') }}
-      # Ubuntu has no rustc-web, and its usual mirrors have no arm64. The packages are only unpacked, so Debian can get them.
-      - run: docker run --rm --volume "$PWD:$PWD" --workdir "$PWD" python:3.13-bookworm tools/get.sh arm64
+      # Ubuntu's usual mirrors have no arm64. The packages are only unpacked, so Debian can get them.
+      - run: docker run --rm --volume "$PWD:$PWD" --workdir "$PWD" python:3.15-bookworm tools/get.sh arm64
       - run: .github/scripts/as-root.sh make --keep-going nightly

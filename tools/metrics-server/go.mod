@@ -1,7 +1,7 @@
-// metrics-server as the tests run it. It does not start if it is built with the newer libraries in tools/kubernetes.
+// metrics-server as the tests run it.
 module tminus/tools/metrics-server
 
-go 1.26.0
+go 1.27.0
 
 tool sigs.k8s.io/metrics-server/cmd/metrics-server
 
