@@ -426,6 +426,14 @@ impl<'a> Visit<'a> for ModuleReader<'_> {
         walk::walk_object_property(self, field);
     }
 
+    /// `read(path) { … }` in an object
+    fn visit_object_method_property(&mut self, method: &ObjectMethodProperty<'a>) {
+        if let Some(name) = name_of(&method.key) {
+            self.add_function(&name, &method.value);
+        }
+        walk::walk_object_method_property(self, method);
+    }
+
     /// `function read(path) { … }`
     fn visit_declaration(&mut self, declaration: &Declaration<'a>) {
         if let Declaration::FunctionDeclaration(function) = declaration

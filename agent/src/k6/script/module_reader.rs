@@ -173,6 +173,9 @@ impl<'a> VisitJs<'a> for ModuleReader<'_> {
             AstKind::MethodDefinition(method) => {
                 self.next_function = name_of(&method.key).map(Name::from);
             }
+            AstKind::ObjectMethodProperty(method) => {
+                self.next_function = name_of(&method.key).map(Name::from);
+            }
             AstKind::ObjectProperty(field) if field.value.is_function() => {
                 self.next_function = name_of(&field.key).map(Name::from);
             }

@@ -249,6 +249,7 @@ mod tests {
             "for (const i of rows) users[i] = {}; get(users[__VU])",
             "const own = { row: __VU }; users[own.row]",
             "class A { constructor() { this.row = __VU } } users[new A().row]",
+            "const a = { row() { return __VU } }; users[a.row()]",
             "export const at = (n) => users[n] --- import { at as pick } from './a.js'; pick(__VU)",
             "let next = __VU * 10; users[next++]",
             "exports.row = __VU --- const { row } = require('./a.js'); users[row]",
