@@ -97,7 +97,7 @@ impl EndedK6 {
 fn patience(messages: &Published) -> Duration {
     if messages.is_cancelled() {
         messages.heartbeat_interval() + TOLERANCE_IF_CANCELLED
-    } else if messages.is_over {
+    } else if messages.is_over && !messages.is_delivered {
         VERDICT_TIMEOUT
     } else {
         messages.heartbeat_interval() + HEARTBEAT_TOLERANCE
@@ -137,6 +137,8 @@ mod tests {
             (passed, "", after(75, 78)),
             (passed, "main.heartbeat-0 main.heartbeat-1", after(95, 78)),
             (with_code(99), "main.over", after(300, 78)),
+            // A full disk has room for these empty files, but not for the verdict.
+            (passed, "main.over main.delivered", after(75, 78)),
             (with_code(99), "main.abort", after(75, 99)),
             (passed, "main.abort", after(75, 76)),
             (passed, "abort main.heartbeat-0 main.over", after(8, 76)),
