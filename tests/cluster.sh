@@ -143,6 +143,8 @@ build_images() {
         # The shared libraries, of which a static program has none.
         ldd "$programs/$name" | grep -o '/[^ ]*' | xargs -r cp --parents --dereference -t busybox || true
     done
+    # The loader needs it for libraries outside its usual directories, such as those of a newer GCC.
+    cp --parents /etc/ld.so.cache busybox
     # Its command is for the container that keeps a pod's namespaces.
     build busybox:1 busybox - <<'DOCKERFILE'
 FROM scratch
