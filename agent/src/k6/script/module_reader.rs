@@ -170,17 +170,15 @@ impl<'a> VisitJs<'a> for ModuleReader<'_> {
                 self.enter_function(None, &function.params);
                 self.add_result(function.get_expression());
             }
-            AstKind::MethodDefinition(method) => {
-                self.next_function = name_of(&method.key).map(Name::from);
-            }
-            AstKind::ObjectMethodProperty(method) => {
-                self.next_function = name_of(&method.key).map(Name::from);
+            AstKind::MethodDefinition(MethodDefinition { key, .. })
+            | AstKind::ObjectMethodProperty(ObjectMethodProperty { key, .. }) => {
+                self.next_function = key_text(key).map(Name::from);
             }
             AstKind::ObjectProperty(field) if field.value.is_function() => {
-                self.next_function = name_of(&field.key).map(Name::from);
+                self.next_function = key_text(&field.key).map(Name::from);
             }
             AstKind::PropertyDefinition(PropertyDefinition { key, value: Some(value), .. }) => {
-                let key = name_of(key).unwrap_or_default();
+                let key = key_text(key).unwrap_or_default();
                 self.assign(Name::field(Some("this"), Some(&key)), value);
                 self.assign(Name::from(key), value);
             }
@@ -224,7 +222,7 @@ impl ModuleReader<'_> {
     fn declare(&mut self, pattern: &BindingPattern, value: &Expression) {
         if let BindingPattern::ObjectPattern(object) = pattern {
             for field in &object.properties {
-                let key = name_of(&field.key).unwrap_or_default();
+                let key = key_text(&field.key).unwrap_or_default();
                 self.code.members.insert(field_of(value, Some(&key)));
                 self.bind(&field.value, &member_names(value, Some(&key)));
             }
@@ -238,7 +236,7 @@ impl ModuleReader<'_> {
                 .iter()
                 .filter_map(ObjectPropertyKind::as_property)
             {
-                let key = name_of(&field.key).unwrap_or_default();
+                let key = key_text(&field.key).unwrap_or_default();
                 let name = Name::field(Some(id.name.as_str()), Some(&key));
                 self.add_sources(name, self.names_in(&field.value));
             }
@@ -588,7 +586,7 @@ fn member_in<'e, 'a>(expression: &'e Expression<'a>) -> Option<&'e MemberExpress
 }
 
 /// None if it is computed.
-fn name_of(key: &PropertyKey) -> Option<String> {
+fn key_text(key: &PropertyKey) -> Option<String> {
     Some(key.name()?.display().to_string())
 }
 
