@@ -143,6 +143,8 @@ fn covers_finding(finding: &Finding) -> Vec<Excuse> {
         | Finding::TooManyRunners(_)
         | Finding::SetupFailedInSome { .. }
         | Finding::SetupAfterStart
+        | Finding::ClocksCorrected(_)
+        | Finding::ClocksApart(_)
         | Finding::AbortedBeforeLoad
         | Finding::IgnoredThreshold(_)
         | Finding::AtLimit(_)

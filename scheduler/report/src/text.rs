@@ -118,18 +118,18 @@ fn load_and_health(summary: &Summary, window: Window) -> Vec<Line> {
         Numbers::Measured(measured) => {
             over_time::measured_lines(&measured.merged, summary.state, window.columns)
         }
-        Numbers::Counted(counted) => load_section(counted, window),
+        Numbers::Counted(counted) => load_section(summary, counted, window),
     };
     [load, health_section(summary, window)].concat()
 }
 
-fn load_section(counted: &Counted, window: Window) -> Vec<Line> {
+fn load_section(summary: &Summary, counted: &Counted, window: Window) -> Vec<Line> {
     let chart = counted
         .load
         .as_ref()
         .map(|load| over_time::counted_lines(load, window.columns));
     let mut lines = chart.unwrap_or_default();
-    for text in counted_sentences(counted) {
+    for text in counted_sentences(summary) {
         lines.extend(sentence(&Line::default(), Tone::Plain, &text, window.sentence_columns()));
     }
     lines

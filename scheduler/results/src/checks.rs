@@ -4,6 +4,7 @@
 
 pub(crate) mod accept;
 mod at_limit;
+pub mod clock_checks;
 pub mod command;
 pub mod context;
 pub mod courses;

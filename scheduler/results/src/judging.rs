@@ -7,6 +7,7 @@ use model::{AfterK6, Error, Outcome, RunnerState, StageKind};
 use protocol::{RunnerName, RunnerResult};
 
 use crate::checks::accept::accept_regressions;
+use crate::checks::clock_checks::findings_about_clocks;
 use crate::checks::context::Context;
 use crate::checks::courses::add_courses;
 use crate::checks::doubts::{doubts, old_result, target_doubts};
@@ -22,7 +23,7 @@ use crate::merge::group::{groups_by_cluster, groups_by_script};
 use crate::merge::merged_result::MergedResult;
 use crate::merge::runner_row::{MeasuredByRunner, RunnerRow};
 use crate::merge::scenario_rows::{CompletedIterations, ScenarioRow};
-use crate::merge::start_spread::spread;
+use crate::merge::start_spread::{ClockAgreement, spread};
 use crate::merge::test_load::TestLoad;
 use crate::run_metadata::{RunMetadata, unreachable_localhost};
 use crate::summary::counted::Counted;
@@ -161,6 +162,7 @@ fn judge_alone(outcome: &Outcome, assessment: Assessment, context: &Context) -> 
         context,
     ));
     findings.extend(unreachable.map(Finding::UnreachableLocalhost));
+    findings.extend(findings_about_clocks(outcome, &runners));
     findings.extend(old_result(outcome));
     findings.extend(target.iter().flat_map(target_doubts));
     findings.extend(doubts(&numbers, &runners, &findings, outcome.kind));
@@ -333,7 +335,7 @@ fn summary_without_findings(
         start_at: outcome.plan.as_ref().map(|plan| plan.start_at),
         wanted: outcome.wanted,
         started: outcome.count_started(),
-        spread: spread(&runners, outcome.share_a_clock),
+        spread: spread(&runners, ClockAgreement::new(outcome)),
         is_interleaved: outcome.is_interleaved(),
         runners,
         findings: Vec::new(),

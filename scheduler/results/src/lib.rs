@@ -55,7 +55,7 @@ pub use differences::value_kinds::{MIN_DIVISOR, Meaning, Quantity, Topic};
 pub use events::{Medians, TestEvent, Trouble, Unanswered, unanswered_times};
 pub use findings::failure_counts::{Attempted, Failures};
 pub use findings::finding::{
-    Demand, EarlierStage, EmptyThreshold, Finding, StageProblem, Unexcused,
+    CorrectedClock, Demand, EarlierStage, EmptyThreshold, Finding, StageProblem, Unexcused,
 };
 pub use findings::runner_finding::{AbortingThreshold, Loss, RunnerFinding};
 pub use judging::{Aftermath, judge, judge_aftermath, summarize_not_started, summarize_so_far};

@@ -1,5 +1,7 @@
 //! Runners whose system clocks are really wrong, or are set during the test, judged by what the target saw.
 
+use std::fs;
+use std::process::Command;
 use std::time::Duration;
 
 use serde_json::Value;
@@ -156,6 +158,83 @@ fn a_clock_that_is_set_while_its_runner_waits_does_not_move_the_start() {
     // A shared directory does not prove that the clocks agree.
     let spread = &summary(&output)["tminus"]["spread"];
     assert!(spread["atMost"].is_null() && spread["answered"].is_null(), "{output}");
+    assert!(!output.contains("corrected"), "{output}");
+}
+
+/// Runs a test in one mode on machines whose clocks are ahead by these seconds. Returns the log and the result.
+fn run_with_clocks(mode: &str, ntp: &str, runners: [(&str, f64); 3]) -> (String, Value) {
+    let run = Run::default();
+    let results = run.directory.path().join("results");
+    let options = format!("--runners 3 --lead 3s --wait --results {} {mode}", results.display());
+    let mut scheduler = run.start(&words(&options));
+    let clocks = runners.map(|(_name, ahead)| SkewedClock::ahead_by(ahead));
+    let mut agents = Vec::new();
+    for ((name, _ahead), clock) in runners.iter().zip(&clocks) {
+        agents.push(run.agent_with_clock(clock, &script("load.js"), name, &["--ntp", ntp]));
+    }
+    let output = scheduler.ends_with(0);
+    let json = fs::read_to_string(results.join("main/summary.json")).unwrap();
+    let result: Value = serde_json::from_str(&json).unwrap();
+    (output, result["tminus"].clone())
+}
+
+#[test]
+#[cfg_attr(not(target_arch = "x86_64"), ignore = "tests/skew.c needs x86-64")]
+fn unchecked_clocks_that_are_far_apart_make_the_verdict_amber() {
+    for mode in ["", "--start-only"] {
+        let runners = [("behind", -0.9), ("right", 0.0), ("ahead", 0.9)];
+        let (output, result) = run_with_clocks(mode, "none", runners);
+        let last_line = output.trim_end().lines().last().unwrap();
+        assert!(last_line.contains("passed"), "{output}");
+        assert!(last_line.contains("the clock of ahead was at least "), "{output}");
+        assert!(last_line.contains(" ahead of behind"), "{output}");
+        assert!(output.contains("NTP servers in TMINUS_NTP"), "{output}");
+        assert!(output.contains("of its start time by its own clock"), "{output}");
+        assert!(!output.contains("had responses within"), "{output}");
+        assert!(result["spread"]["atMost"].is_null(), "{result}");
+        assert_eq!(result["runners"][0].get("clockReference"), Some(&Value::Null), "{result}");
+    }
+}
+
+#[test]
+#[cfg_attr(not(target_arch = "x86_64"), ignore = "tests/skew.c needs x86-64")]
+fn the_result_names_the_clocks_that_ntp_has_corrected() {
+    let chronyd = Chronyd::start("local stratum 1");
+    for mode in ["", "--start-only"] {
+        let runners = [("a", -120.0), ("b", 0.0), ("c", HOUR)];
+        let (output, result) = run_with_clocks(mode, &chronyd.address, runners);
+        let note = "corrected for 2 wrong clocks: c is 1h0m0s ahead, a is 2m0s behind";
+        assert!(output.contains(note), "{output}");
+        assert!(!output.contains("the clock of"), "{output}");
+        assert!(result["spread"]["atMost"].is_number(), "{result}");
+        for (row, (_name, ahead)) in result["runners"].as_array().unwrap().iter().zip(runners) {
+            assert_eq!(row["clockReference"], "utc", "{row}");
+            let miss = number(&row["clockCorrection"]) + 1e3 * ahead;
+            assert!(miss.abs() < 100.0, "{row}");
+        }
+    }
+}
+
+#[test]
+fn the_api_server_is_refused_as_a_clock_where_it_cannot_work() {
+    let with_store = Run::default();
+    let output = with_store
+        .agent("a", &["--ntp", "api-server"])
+        .ends_with(64);
+    assert!(output.contains("api-server needs Kubernetes"), "{output}");
+
+    for (arguments, says) in [
+        ("--run a --require-ntp -- k6 run test.js", "never refuses a clock"),
+        ("--run a --max-clock-error 100ms -- k6 run test.js", "never refuses a clock"),
+        ("clock", "only compares the clocks"),
+    ] {
+        let mut command = Command::new(program("tminus-agent"));
+        command
+            .env("TMINUS_NTP", "api-server")
+            .args(words(arguments));
+        let output = Process::start(&mut command).ends_with(64);
+        assert!(output.contains(says), "{output}");
+    }
 }
 
 #[test]

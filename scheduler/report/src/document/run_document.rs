@@ -91,10 +91,8 @@ fn lines(summary: &Summary) -> Vec<MarkedLine> {
         };
         lines.push(MarkedLine { mark: "", text });
     }
-    if let Some(counted) = summary.counted() {
-        let sentences = counted_sentences(counted).into_iter();
-        lines.extend(sentences.map(|text| MarkedLine { mark: "", text }));
-    }
+    let sentences = counted_sentences(summary).into_iter();
+    lines.extend(sentences.map(|text| MarkedLine { mark: "", text }));
     let about_health = health_lines(&summary.runners).into_iter();
     lines.extend(about_health.map(|text| MarkedLine { mark: "", text }));
     if summary.state != State::Ended {

@@ -1,7 +1,8 @@
 //! Whole results, as people see them.
 
-use model::{Error, StageKind};
-use results::{Context, Finding, fixtures};
+use chrono::TimeDelta;
+use model::{ClocksApart, Error, StageKind};
+use results::{Context, CorrectedClock, Finding, fixtures};
 use screen::plain_text;
 use serde_json::json;
 
@@ -49,6 +50,27 @@ fn a_healthy_result_in_a_log() {
 #[test]
 fn a_comparison_begins_with_its_worst_regression() {
     insta::assert_snapshot!(screen(&regression(), Window::terminal(80, 24)));
+}
+
+#[test]
+fn wrong_clocks_on_a_terminal() {
+    let mut outcome = Shop::Healthy.finished();
+    outcome.clocks_apart = Some(ClocksApart {
+        ahead: outcome.runners[2].name.clone(),
+        behind: outcome.runners[0].name.clone(),
+        at_least: TimeDelta::milliseconds(1749),
+    });
+    let mut summary = fixtures::summary(&outcome);
+    let corrected =
+        [("worker-3", -450.21), ("worker-2", 349.87)].map(|(node, milliseconds_ahead)| {
+            CorrectedClock { machine: node.to_owned(), milliseconds_ahead }
+        });
+    summary
+        .findings
+        .push(Finding::ClocksCorrected(corrected.into()));
+    let window = Window::terminal(80, 24);
+    let text = render(&summary, &crate::TargetParts::default(), MetricForm::Table, window);
+    insta::assert_snapshot!(plain_text(&[text.outcome, text.verdict].concat()));
 }
 
 #[test]

@@ -2,7 +2,7 @@
 //! findings alone, and the crate `report` puts them into words.
 
 use chrono::{DateTime, Utc};
-use model::StageKind;
+use model::{ClocksApart, StageKind};
 use protocol::{MissingTotals, RunnerName, StageName, Stop, Work};
 
 use crate::differences::comparison_finding::{ComparisonFinding, Mismatch};
@@ -54,6 +54,10 @@ pub enum Finding {
     AbortedBeforeLoad,
     /// One runner's end aborted the others. Contains its name, and what happened to it.
     AbortedFor(String),
+    /// These machines' clocks are wrong, and their runners have made up for that.
+    ClocksCorrected(Vec<CorrectedClock>),
+    /// The runners did not start together, because each started by its own clock.
+    ClocksApart(ClocksApart),
 
     // What the script and the user demand.
     ThresholdFailed(Threshold),
@@ -153,6 +157,15 @@ pub enum Finding {
     TargetNotObserved(TargetNote),
 }
 
+/// A machine's clock that was far off at the start.
+#[derive(Debug, Clone)]
+pub struct CorrectedClock {
+    /// The node's name, or else the runner's.
+    pub machine: String,
+    /// Negative if it was behind.
+    pub milliseconds_ahead: f64,
+}
+
 /// A threshold whose metric has no samples.
 #[derive(Debug, Clone)]
 pub struct EmptyThreshold {
@@ -248,6 +261,7 @@ impl Finding {
             | Self::LostFiles(_)
             | Self::DecidedBySum(_)
             | Self::TooManyRunners(_)
+            | Self::ClocksApart(_)
             | Self::IgnoredThreshold(_)
             | Self::MissedBySum { is_ignored: true, .. }
             | Self::MissedAfterPeak(_)
@@ -271,6 +285,7 @@ impl Finding {
             | Self::NeedsWait(_)
             | Self::SetupFailedInSome { .. }
             | Self::SetupAfterStart
+            | Self::ClocksCorrected(_)
             | Self::AbortedBeforeLoad
             | Self::UnlistedStatus(_)
             | Self::PartialRows(_)

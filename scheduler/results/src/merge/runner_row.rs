@@ -5,8 +5,8 @@ use std::cmp::Ordering;
 use chrono::{DateTime, TimeDelta, Utc};
 use model::{Outcome, RunnerState, Status};
 use protocol::{
-    Attempts, CpuSpike, CpuUse, ExitMeaning, FailureCause, Health, MemoryUse, RunnerName,
-    RunnerResult, RunnerTotals, Shortage, StartPlan, Work,
+    Attempts, ClockReference, CpuSpike, CpuUse, ExitMeaning, FailureCause, Health, MemoryUse,
+    RunnerName, RunnerResult, RunnerTotals, Shortage, StartPlan, Work,
 };
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -59,6 +59,12 @@ pub struct RunnerRow {
     pub first_answer: Option<f64>,
     /// The maximum error of the runner's clock. None if it is unknown.
     pub clock_error: Option<f64>,
+    /// What `clockError` is counted from. None if the runner started by its own, unchecked clock, or did not report its
+    /// start.
+    pub clock_reference: Option<ClockReference>,
+    /// How much the runner added to its machine's clock at the start. None if it did not report its start. Agents
+    /// before 0.24 always report 0.
+    pub clock_correction: Option<f64>,
     /// None if the runner has not ended.
     pub exit_code: Option<u8>,
     /// The runner's status as a text for the user, such as `running`.
@@ -179,6 +185,8 @@ impl RunnerRow {
         };
         if let Some(start) = runner.reported_start() {
             row.clock_error = start.clock_error.map(|error| error.as_secs_f64() * 1e3);
+            row.clock_reference = start.clock_error.map(|_| start.clock_reference);
+            row.clock_correction = Some(start.clock_correction_microseconds as f64 / 1e3);
         }
         if let Some(start) = runner.reported_start()
             && let Some(plan) = &outcome.plan

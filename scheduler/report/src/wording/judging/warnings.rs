@@ -17,6 +17,7 @@ use crate::wording::comparing::comparison_warning;
 use crate::wording::load::counted_text::silence_text;
 use crate::wording::load::event_lines::event_warning;
 use crate::wording::load::totals_text::{count_text, many_dropped_text};
+use crate::wording::runners::clock_text::clocks_apart_text;
 use crate::wording::runners::health_text::near_cpu_limit_text;
 
 const SHORT_OF_CPU: &str = "a runner was short of CPU";
@@ -128,6 +129,7 @@ pub fn warning_text(summary: &Summary, finding: &Finding) -> Option<String> {
         Finding::TooManyRunners(count) => {
             format!("{count} runners sent load instead of {}", summary.wanted)
         }
+        Finding::ClocksApart(apart) => clocks_apart_text(apart, &summary.runners),
         Finding::IgnoredThreshold(threshold) => {
             let metric = public_metric(&threshold.metric);
             let name = threshold.with_script(&format!("{metric} {}", threshold.expression));
@@ -188,6 +190,7 @@ pub fn warning_text(summary: &Summary, finding: &Finding) -> Option<String> {
         | Finding::NeverAppeared { .. }
         | Finding::SetupFailedInSome { .. }
         | Finding::SetupAfterStart
+        | Finding::ClocksCorrected(_)
         | Finding::AbortedBeforeLoad
         | Finding::AbortedFor(_)
         | Finding::Stopped(_)

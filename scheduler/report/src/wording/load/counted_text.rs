@@ -4,16 +4,23 @@ use model::Coverage;
 use program::units::{clock_text, number_text, percent_text};
 use protocol::RunnerName;
 use results::{
-    Afterwards, Counted, CountedRunner, LoadOverTime, MANY_FAILED_REQUESTS, Peak, Silence,
+    Afterwards, Counted, CountedRunner, LoadOverTime, MANY_FAILED_REQUESTS, Peak, Silence, Summary,
 };
 
 use crate::wording::load::totals_text::{count_text, names_text};
 
-pub fn counted_sentences(counted: &Counted) -> Vec<String> {
+/// Empty in the default mode.
+pub fn counted_sentences(summary: &Summary) -> Vec<String> {
+    let Some(counted) = summary.counted() else {
+        return Vec::new();
+    };
+    let do_clocks_agree = summary
+        .spread
+        .is_some_and(|spread| spread.at_most.is_some());
     let mut sentences = counted
         .load
         .as_ref()
-        .map(load_sentences)
+        .map(|load| load_sentences(load, do_clocks_agree))
         .unwrap_or_default();
     sentences.extend(plan_sentence(counted));
     sentences
@@ -57,10 +64,14 @@ fn missing_text(missing: u64, counted: &Counted) -> String {
 }
 
 /// The peak, what it lacks, the longest silence, and how soon the runners had responses.
-fn load_sentences(load: &LoadOverTime) -> Vec<String> {
+fn load_sentences(load: &LoadOverTime, do_clocks_agree: bool) -> Vec<String> {
     let silence = load.silence.as_ref().map(silence_text);
-    let sentences =
-        [peak_sentence(load), cut_short_sentence(load), silence, responses_sentence(load)];
+    let sentences = [
+        peak_sentence(load),
+        cut_short_sentence(load),
+        silence,
+        responses_sentence(load, do_clocks_agree),
+    ];
     sentences.into_iter().flatten().collect()
 }
 
@@ -123,7 +134,9 @@ fn cut_short_sentence(load: &LoadOverTime) -> Option<String> {
 }
 
 /// `all 4 runners had responses within 1 s of the start`. None if no runner had any, or if that is unknown of one.
-fn responses_sentence(load: &LoadOverTime) -> Option<String> {
+///
+/// Each runner counts from the start time by its own clock. So they have a common start only if their clocks agree.
+fn responses_sentence(load: &LoadOverTime, do_clocks_agree: bool) -> Option<String> {
     let is_known = load.coverage.is_whole() && load.runners.iter().all(|runner| runner.seconds > 0);
     if !is_known {
         return None;
@@ -140,10 +153,19 @@ fn responses_sentence(load: &LoadOverTime) -> Option<String> {
         all if all == times.len() => format!("all {all} runners"),
         all => format!("{} of {all} runners", times.len()),
     };
-    let mut text = format!("{who} had responses within {last} s of the start");
+    let has_common_start = do_clocks_agree || load.runners.len() == 1;
+    let mut text = format!("{who} had responses");
+    if has_common_start {
+        text += &format!(" within {last} s of the start");
+    }
     if last > first {
         let slowest = names_where(load, |runner| runner.responded_within == Some(last));
-        text += &format!(", {} last", names_text(&slowest));
+        let names = names_text(&slowest);
+        if has_common_start {
+            text += &format!(", {names} last");
+        } else {
+            text += &format!(", but {names} took up to {last} s");
+        }
     }
     let without = names_where(load, |runner| runner.responded_within.is_none());
     if !without.is_empty() {

@@ -32,7 +32,7 @@ pub fn runners_line(summary: &Summary) -> String {
             }
             // Clock errors add nothing, for example if all runners are on one machine.
             Some(_) => {}
-            None => line += " (clock error unknown)",
+            None => line += " by its own clock",
         }
     }
     if summary.is_interleaved {
