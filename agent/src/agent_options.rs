@@ -10,7 +10,10 @@ use std::time::Duration;
 use clap::{Args, Parser, Subcommand};
 use program::{Output, warn_once};
 use protocol::store::directory;
-use protocol::{LatePolicy, RunnerName, SettingsError, StageName, StageSettings, StartPlan};
+use protocol::{
+    API_SERVER_SOURCE, ApiServerClock, LatePolicy, RunnerName, SettingsError, StageName,
+    StageSettings, StartPlan,
+};
 
 /// Starts k6 paused, and resumes it at the start time set by tminus
 // `args_conflicts_with_subcommands` keeps the subcommand `clock` from accepting a runner's options.
@@ -159,6 +162,22 @@ impl RunOptions {
         })
     }
 
+    /// Why `--ntp api-server` cannot work with the other options.
+    pub fn mistake_with_api_server(&self) -> Option<&'static str> {
+        if self.clock.ntp != TimeSource::ApiServer {
+            None
+        } else if self.is_local() {
+            Some("--ntp api-server needs Kubernetes: with --store, name NTP servers, or use `none`")
+        } else if self.clock.require_ntp || self.clock.max_clock_error.is_some() {
+            Some(
+                "TMINUS_NTP=api-server never refuses a clock: name NTP servers, or remove TMINUS_REQUIRE_NTP and \
+                 TMINUS_MAX_CLOCK_ERROR",
+            )
+        } else {
+            None
+        }
+    }
+
     /// The options for the test with this number in its container.
     pub fn for_test(&self, number: usize) -> Self {
         Self { stage: self.stage.for_test(number), ..self.clone() }
@@ -264,23 +283,29 @@ fn text_or_empty(number: Option<u32>) -> String {
 
 #[derive(Debug, Clone, Args)]
 pub struct ClockSource {
-    /// Time source: `HOST[:PORT],…` = these NTP servers; `none` = this machine's clock, unchecked; `auto` = the cloud's
-    /// NTP server, or else this machine's clock, with the kernel's estimate of its error if there is one
+    /// Time source: `HOST[:PORT],…` = these NTP servers; `none` = this machine's clock, unchecked; `api-server` = the
+    /// time of most nodes, through the API server; `auto` = the cloud's NTP server, or else `api-server`, or else this
+    /// machine's clock
     #[arg(value_name = "SOURCE", long, default_value = "auto")]
     pub ntp: TimeSource,
     /// Do not start if the clock could be off by more than this [default: 50ms, but with `--ntp auto` the agent
-    /// starts anyway, by the node's clock]
+    /// starts anyway]
     #[arg(value_name = "TIME", long, value_parser = humantime::parse_duration)]
     pub max_clock_error: Option<Duration>,
     /// Do not start if the clock's error is unknown or too large, even with `--ntp auto`
     #[arg(long)]
     pub require_ntp: bool,
+    /// What `tminus` has published.
+    #[arg(skip)]
+    pub api_server: Option<ApiServerClock>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum TimeSource {
-    /// The cloud's own NTP server, or else this machine's clock, whose error the kernel may know.
+    /// The cloud's own NTP server, or else the same as `ApiServer`.
     Auto,
+    /// The time of most nodes. Failing that, this machine's clock, whose error the kernel may know.
+    ApiServer,
     /// This machine's clock, whatever its error.
     None,
     /// These NTP servers, `HOST:PORT`.
@@ -293,13 +318,14 @@ impl FromStr for TimeSource {
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         match text {
             "auto" => return Ok(Self::Auto),
+            API_SERVER_SOURCE => return Ok(Self::ApiServer),
             "none" => return Ok(Self::None),
             _ => {}
         }
         let mut servers = Vec::new();
         for server in text.split(',') {
             if server.is_empty() {
-                return Err("list NTP servers, or use `auto` or `none`");
+                return Err("list NTP servers, or use `auto`, `api-server` or `none`");
             }
             servers.push(with_port(server));
         }

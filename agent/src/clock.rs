@@ -6,8 +6,13 @@
 //!
 //! If chronyd or a PTP daemon sets this machine's own clock, that clock is more exact than any NTP server's answer.
 //! Runners then use it unless the servers contradict it, so all pods on a node use the same clock.
+//!
+//! If no NTP server is named or found, the runners of a cluster agree on a time through its [API server](api_server).
+//! That time is never combined with these measurements. It takes their place once the start plan is there.
 
 mod addresses;
+mod api_server;
+mod common_time;
 mod error_parts;
 mod host;
 mod kernel;
@@ -17,17 +22,23 @@ mod ntp;
 mod ntp_answer;
 mod pacing;
 #[cfg(test)]
+mod simulated_nodes;
+#[cfg(test)]
 mod simulated_starts;
+mod ticks;
 
+use std::future::pending;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use chrono::TimeDelta;
+use futures_util::future::join;
 use program::lock;
 use program::steady_clock::sum_of_steps;
 use program::warn_once;
 use protocol::store::jitter::with_jitter_from;
-use tokio::time::{Instant, sleep};
+use protocol::{NodeClock, StartPlan};
+use tokio::time::{Instant, sleep, timeout};
 use tracing::debug;
 
 use crate::agent_options::{ClockSource, TimeSource};
@@ -75,6 +86,8 @@ const MAX_PLAN_DELAY: Duration = Duration::from_secs(1);
 pub struct Clock<H = RealHost> {
     host: H,
     ntp: Arc<ntp::Client<H>>,
+    /// None if this runner is not to ask the API server.
+    api_server: Option<Arc<api_server::Client<H>>>,
     source: TimeSource,
     /// The largest error with which a runner may start.
     pub max_error: Duration,
@@ -111,14 +124,22 @@ impl<H: Host + Clone> Clock<H> {
             ErrorBound::Required
         } else if options.ntp == TimeSource::None {
             ErrorBound::NotNeeded
-        } else if options.ntp == TimeSource::Auto && options.max_clock_error.is_none() {
+        } else if matches!(options.ntp, TimeSource::Auto | TimeSource::ApiServer)
+            && options.max_clock_error.is_none()
+        {
             ErrorBound::Preferred
         } else {
             // The user set NTP servers or `--max-clock-error`, and so expects the clock to be checked.
             ErrorBound::Required
         };
+        let api_server = options
+            .api_server
+            .as_ref()
+            .filter(|server| server.runners > 1 && error_bound == ErrorBound::Preferred)
+            .map(|server| api_server::Client::new(host.clone(), server.server_name.clone()));
         Self {
             ntp: Arc::new(ntp::Client::new(host.clone())),
+            api_server: api_server.map(Arc::new),
             host,
             source: options.ntp.clone(),
             max_error: options.max_clock_error.unwrap_or(DEFAULT_MAX_ERROR),
@@ -139,6 +160,20 @@ impl<H: Host + Clone> Clock<H> {
 
     /// Keeps the clock accurate enough to start, with as few requests as possible.
     pub async fn keep_measuring(&self, resumed_at: &ResumedAt) -> ! {
+        tokio::select! {
+            never = self.keep_asking_source(resumed_at) => never,
+            never = self.keep_asking_api_server() => never,
+        }
+    }
+
+    async fn keep_asking_api_server(&self) -> ! {
+        match &self.api_server {
+            Some(api_server) => api_server.keep_measuring().await,
+            None => pending().await,
+        }
+    }
+
+    async fn keep_asking_source(&self, resumed_at: &ResumedAt) -> ! {
         let mut is_fresh = self.measurement().is_ok();
         loop {
             let pause = if resumed_at.get().is_some() {
@@ -192,6 +227,53 @@ impl<H: Host + Clone> Clock<H> {
         Ok(())
     }
 
+    /// Waits for some seconds at most, until the scheduler can compare this runner's clock with the others. A latecomer
+    /// has no time for that: once `plan_arrival` is complete, it goes on with a rough time, which then improves.
+    pub async fn wait_for_api_server(&self, plan_arrival: impl Future<Output = ()>) {
+        let Some(api_server) = &self.api_server else {
+            return;
+        };
+        tokio::select! {
+            () = api_server.finish_measuring() => {}
+            ((), ()) = join(plan_arrival, api_server.wait_for_first_answer()) => {}
+        }
+    }
+
+    /// Whether this clock may be about to turn out wrong by any amount.
+    pub fn awaits_api_server(&self) -> bool {
+        self.api_server
+            .as_ref()
+            .is_some_and(|api_server| !api_server.has_first_answer())
+    }
+
+    /// What the API server has shown about this machine's clock, until this clock has [adopted](Self::adopt) a plan.
+    pub fn node_clock(&self) -> Option<NodeClock> {
+        self.api_server.as_ref()?.node_clock()
+    }
+
+    /// Makes this clock show the time that the start plan is meant by.
+    pub fn adopt(&self, plan: &StartPlan) {
+        if let Some(api_server) = &self.api_server {
+            api_server.adopt(plan.common_offset);
+        }
+    }
+
+    /// Measures the clock once more, within `time_left`. From then on, the start does not need the API server.
+    pub async fn measure_before_start(&self, time_left: Duration) {
+        let by_api_server = async {
+            if let Some(api_server) = &self.api_server {
+                let _ = timeout(time_left, api_server.renew_exactly()).await;
+            }
+        };
+        if !time_left.is_zero() {
+            // If no server responds in time, the earlier measurements still count.
+            join(self.measure_exactly(time_left), by_api_server).await;
+        }
+        if let Some(api_server) = &self.api_server {
+            api_server.stop();
+        }
+    }
+
     /// Replaces a measurement whose error is too large.
     async fn make_accurate(&self) -> Result<Bounds, ClockError> {
         if matches!(self.check(), Err(ClockError::TooUncertain { .. })) {
@@ -201,7 +283,7 @@ impl<H: Host + Clone> Clock<H> {
     }
 
     /// Measures the clock as exactly as the start needs it. That takes at most a second, and at most `time_left`.
-    pub async fn measure_exactly(&self, time_left: Duration) {
+    async fn measure_exactly(&self, time_left: Duration) {
         let effort = Effort {
             occasion: Occasion::LastBeforeStart,
             useful_gain: USEFUL_GAIN_AT_START,
@@ -257,9 +339,15 @@ impl<H: Host + Clone> Clock<H> {
             TimeSource::Servers(servers) => self.ntp.measure(servers, effort).await,
             // Ask the cloud provider's NTP server. Without one, ask the kernel how exact this machine's clock is.
             TimeSource::Auto => match self.ntp.measure_by_cloud(effort).await {
-                Some(measurement) => Ok(measurement),
+                Some(measurement) => {
+                    if let Some(api_server) = &self.api_server {
+                        api_server.abandon();
+                    }
+                    Ok(measurement)
+                }
                 None => kernel::measure(),
             },
+            TimeSource::ApiServer => kernel::measure(),
             TimeSource::None => {
                 let measurement = self.unchecked_clock()?;
                 if self.error_bound == ErrorBound::Required {
@@ -284,7 +372,7 @@ impl<H: Host + Clone> Clock<H> {
         let combined = match (latest, previous) {
             (Ok(latest), Ok(previous)) => Ok(latest.combined_with(previous)),
             // Keep the previous measurement if no server answers this time.
-            (Err(_), Ok(previous)) if previous.is_error_known => Ok(previous.clone()),
+            (Err(_), Ok(previous)) if previous.reference.is_some() => Ok(previous.clone()),
             // There is no previous measurement, or its error is unknown, so it is not worth keeping.
             (latest, _) => latest,
         };
@@ -300,10 +388,21 @@ impl<H: Host + Clone> Clock<H> {
                 }
                 Err(error) => error.to_string(),
             };
-            warn_once(format!("this machine's clock is not measured: {reason}"));
+            if !self.relies_on_api_server() {
+                warn_once(format!("this machine's clock is not measured: {reason}"));
+            }
             return self.unchecked_clock();
         }
         combined
+    }
+
+    pub fn relies_on_api_server(&self) -> bool {
+        self.awaits_api_server() || self.node_clock().is_some() || self.run_time().is_some()
+    }
+
+    /// The time that the API server has carried here.
+    fn run_time(&self) -> Option<Measurement> {
+        self.api_server.as_ref()?.run_time()
     }
 
     /// This machine's clock, without the steps since the last call of [`follow_steps`](Self::follow_steps).
@@ -319,7 +418,9 @@ impl<H: Host + Clone> Clock<H> {
     pub fn follow_steps(&self) {
         *lock(&self.followed_steps) = sum_of_steps();
         let mut measurement = lock(&self.measurement);
-        let is_unchecked = measurement.as_ref().is_ok_and(|used| !used.is_error_known);
+        let is_unchecked = measurement
+            .as_ref()
+            .is_ok_and(|used| used.reference.is_none());
         if is_unchecked {
             *measurement = self.unchecked_clock();
         }
@@ -339,14 +440,20 @@ impl<H: Host + Clone> Clock<H> {
         if let Some(tie) = lock(&self.tie).clone() {
             return Err(tie);
         }
-        lock(&self.measurement).clone()
+        self.measurement_in_use()
+    }
+
+    fn measurement_in_use(&self) -> Result<Measurement, ClockError> {
+        match self.run_time() {
+            Some(run_time) => Ok(run_time),
+            None => lock(&self.measurement).clone(),
+        }
     }
 
     /// The earliest and the latest time that it can be now, for reports and waits. NTP servers that are too far apart
     /// do not affect it, because they may have a majority again before the start.
     pub fn now(&self) -> Result<Bounds, ClockError> {
-        let measurement = lock(&self.measurement).clone()?;
-        Ok(self.now_by(&measurement))
+        Ok(self.now_by(&self.measurement_in_use()?))
     }
 
     /// Reads the clock, and fails if it is not accurate enough to start the test.
@@ -376,6 +483,7 @@ impl<H: Host + Clone> Clock<H> {
 #[cfg(test)]
 mod tests {
     use chrono::DateTime;
+    use protocol::ClockReference;
 
     use super::*;
 
@@ -385,12 +493,13 @@ mod tests {
             ntp: TimeSource::Servers(Vec::new()),
             max_clock_error: Some(Duration::from_millis(50)),
             require_ntp: false,
+            api_server: None,
         });
         let zero_time = DateTime::UNIX_EPOCH;
         let previous = Ok(Measurement {
             made_at: TimeDelta::zero(),
             zero_time: zero_time..=zero_time,
-            is_error_known: true,
+            reference: Some(ClockReference::Utc),
             is_machine_exact: false,
             error_parts: error_parts::ErrorParts::default(),
         });

@@ -174,7 +174,7 @@ fn mistake_in_options(options: &RunOptions) -> Option<&'static str> {
     if needs_name && options.runner.is_empty() {
         return Some("give this runner a name: --runner");
     }
-    None
+    options.mistake_with_api_server()
 }
 
 /// Opens the store that this runner and its scheduler use to communicate: a directory, or objects in the cluster.

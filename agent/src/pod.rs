@@ -47,11 +47,15 @@ fn pod_of_token(token: &str) -> Result<String> {
 /// Opens the store in this pod's cluster: the ConfigMap and the Leases that the runners and `tminus` use to
 /// communicate. `run` is the Job's UID.
 pub fn open_store(run: &str) -> Result<kubernetes::Store> {
-    // Avoid `Config::infer`, because it prefers a kubeconfig, which an image may contain by accident.
-    let client = kubernetes::client(kube::Config::incluster()?)?;
     // A runner knows only its Job's UID. The store copies the Job's other metadata from the ConfigMap instead.
     let job = None;
-    Ok(kubernetes::Store::new(client, run, job))
+    Ok(kubernetes::Store::new(new_client()?, run, job))
+}
+
+/// A client for this pod's API server, which shares no connection with any other.
+pub fn new_client() -> Result<kube::Client> {
+    // Avoid `Config::infer`, because it prefers a kubeconfig, which an image may contain by accident.
+    Ok(kubernetes::client(kube::Config::incluster()?)?)
 }
 
 /// Whether the container ends with this process. Its parent is then outside the pod, and so has no ID here. That also

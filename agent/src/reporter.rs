@@ -51,18 +51,19 @@ pub trait LiveNumbers {
 
 pub struct Reporter<'a> {
     store: Store,
-    clock: Clock,
+    pub clock: Clock,
     pub requested_at: RequestedAt,
     /// When this runner resumed its paused k6, which then started the test. Empty before that.
     pub resumed_at: ResumedAt,
     pub confirmed_at: ConfirmedAt,
     live_numbers: &'a dyn LiveNumbers,
-    resources: &'a ResourceWatch,
+    pub resources: &'a ResourceWatch,
     /// The report without its timestamp and the latest metrics, which `publish` adds. It is kept in a channel, so that
     /// each change wakes up `keep_publishing`.
     report: watch::Sender<Report>,
     /// How many seconds of the test the published reports have covered.
     reported_seconds: Cell<u32>,
+    armed_at: Cell<Option<Instant>>,
 }
 
 impl<'a> Reporter<'a> {
@@ -89,6 +90,7 @@ impl<'a> Reporter<'a> {
             resources,
             report,
             reported_seconds: Cell::new(0),
+            armed_at: Cell::new(None),
         }
     }
 
@@ -96,6 +98,9 @@ impl<'a> Reporter<'a> {
     pub fn set_phase(&self, phase: Phase) {
         let phase_name = format!("{phase:?}").to_lowercase();
         info!("{phase_name}");
+        if phase == Phase::Armed {
+            self.armed_at.set(Some(Instant::now()));
+        }
         self.change(|report| {
             report.phase = phase;
             // The old reason explained why the runner had not reached this phase yet.
@@ -335,7 +340,13 @@ impl<'a> Reporter<'a> {
         if waits_for_start_time {
             self.clock.follow_steps();
         }
-        if let Ok(now) = self.clock.now() {
+        // Read this before the clock, so that it is never too long.
+        let armed_for = self.armed_at.get().map(|armed_at| armed_at.elapsed());
+        report.armed_for = armed_for.unwrap_or_default();
+        report.node_clock = self.clock.node_clock();
+        // Without the API server's answer, the scheduler would take a clock for wrong that is about to be corrected.
+        let is_time_premature = report.phase == Phase::Starting && self.clock.awaits_api_server();
+        if !is_time_premature && let Ok(now) = self.clock.now() {
             report.written_at = Some(now.best_guess());
             let moved = now.best_guess() - now.steady_time;
             report.clock_moved_milliseconds = Some(moved.num_milliseconds());
@@ -346,6 +357,10 @@ impl<'a> Reporter<'a> {
         report.start = resumed_at.map(|time| Start {
             at: time.best_guess(),
             clock_error: time.error(),
+            clock_reference: time.reference.unwrap_or_default(),
+            clock_correction_microseconds: (time.best_guess() - time.machine_time)
+                .num_microseconds()
+                .unwrap_or_default(),
             confirmed_at: self.confirmed_at.get().copied(),
             ..Start::default()
         });

@@ -82,8 +82,10 @@ pub async fn run(
     };
 
     let options = &test.options_with_some_load(&all_options);
+    // Clones of this clock share its measurements.
+    let clock = Clock::new(&options.clock);
     loop {
-        match run_k6(options, &test, &plan, &store, &mut signals).await {
+        match run_k6(options, &test, &plan, &clock, &store, &mut signals).await {
             ExitOrRestart::ExitWith(exit_code) => return exit_code,
             // With `Setup::K6`, k6 runs setup() itself after the start time. The agent then no longer runs it early, so
             // this loop repeats at most once.
@@ -112,6 +114,7 @@ async fn run_k6(
     options: &RunOptions,
     test: &LoadTest,
     plan: &NumbersPlan,
+    clock: &Clock,
     store: &Store,
     signals: &mut Signals,
 ) -> ExitOrRestart {
@@ -128,7 +131,8 @@ async fn run_k6(
             return ExitOrRestart::ExitWith(end_without_k6(&test.cannot_run(error), options));
         }
     };
-    let starting = start_paused_k6(options, test, &numbers, &resources, store, messages, signals);
+    let reporter = Reporter::new(options, store.clone(), clock.clone(), &numbers, &resources);
+    let starting = start_paused_k6(options, test, &numbers, reporter, store, messages, signals);
     let (runner, mut process) = match starting.await {
         Ok(started) => started,
         Err(exit_code) => return ExitOrRestart::ExitWith(exit_code),
@@ -155,14 +159,12 @@ async fn start_paused_k6<'a>(
     options: &'a RunOptions,
     test: &'a LoadTest,
     numbers: &'a Numbers<'a>,
-    resources: &'a ResourceWatch,
+    reporter: Reporter<'a>,
     store: &'a Store,
     messages: watch::Receiver<Published>,
     signals: &mut Signals,
 ) -> Result<(Runner<'a>, Process), u8> {
-    // Clones of this clock share its measurements.
-    let clock = Clock::new(&options.clock);
-    let reporter = Reporter::new(options, store.clone(), clock.clone(), numbers, resources);
+    let clock = reporter.clock.clone();
     reporter.change(|report| {
         report.script = test.script_plan(options);
         report.threshold_count = test.thresholds.len();
@@ -188,7 +190,7 @@ async fn start_paused_k6<'a>(
         teardown: Teardown::new(api.clone()),
         k6: K6::new(api, process.group),
         numbers,
-        resources,
+        resources: reporter.resources,
         messages,
         reporter,
         store,

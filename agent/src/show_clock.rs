@@ -1,15 +1,23 @@
 //! `tminus-agent clock`: shows whether this machine's clock is accurate enough for a runner, and how far off it is.
 
 use program::Output;
+use program::terminal::print_error_line;
 use program::units::ahead_or_behind;
 use protocol::exit;
 use serde_json::json;
 
-use crate::agent_options::ClockOptions;
+use crate::agent_options::{ClockOptions, TimeSource};
 use crate::clock::{Bounds, Clock, ClockError};
 
 /// Measures the clock, prints the time, and returns the exit code.
 pub async fn show_clock(options: &ClockOptions) -> u8 {
+    if options.source.ntp == TimeSource::ApiServer {
+        print_error_line(
+            "tminus-agent: `api-server` only compares the clocks of a run's nodes. To check this one, name NTP servers \
+             with --ntp",
+        );
+        return exit::USAGE;
+    }
     let clock = Clock::new(&options.source);
     clock.measure_once().await;
     // This is an error if the clock is not accurate enough to start a test.
@@ -28,7 +36,7 @@ pub async fn show_clock(options: &ClockOptions) -> u8 {
 /// How far this machine's clock is ahead of the measured time. None if nothing was measured.
 fn seconds_of_machine_ahead(now: Bounds) -> Option<f64> {
     let ahead = now.machine_time - now.midpoint();
-    now.is_error_known.then_some(ahead.as_seconds_f64())
+    now.reference.map(|_| ahead.as_seconds_f64())
 }
 
 /// `reading`: the time with its possible error, or why the clock is not accurate enough.

@@ -10,6 +10,7 @@
 //!
 //! Users' images may contain an agent of another release. Both programs must have the same [`Format`].
 
+mod common_clock;
 pub mod exit;
 mod format;
 mod further_tests;
@@ -29,6 +30,7 @@ mod written_file;
 
 use chrono::{DateTime, Datelike, Utc};
 
+pub use common_clock::{API_SERVER_SOURCE, ApiServerClock, ClockReference, NodeClock, NodeOffset};
 pub use exit::ExitMeaning;
 pub use format::Format;
 pub use further_tests::{FurtherTests, MAX_TESTS, Refusal};

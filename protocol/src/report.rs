@@ -27,9 +27,10 @@ use crate::measurements::{deflate, inflate};
 use crate::report::clean::{clean_count, clean_texts, first_clean_line};
 use crate::store::MAX_PARTS;
 use crate::{
-    ClockSteps, FailureThreshold, Format, Health, Highlights, Interval, LoadDetails, MAX_OFFSET,
-    MAX_THRESHOLDS, MissingTotals, ReportedEnd, RunnerName, RunnerTotals, ScriptPlan, StageName,
-    StartPlan, StoreError, VERSION, WorkOverTime, exit, is_plausible,
+    ClockReference, ClockSteps, FailureThreshold, Format, Health, Highlights, Interval,
+    LoadDetails, MAX_OFFSET, MAX_THRESHOLDS, MissingTotals, NodeClock, ReportedEnd, RunnerName,
+    RunnerTotals, ScriptPlan, StageName, StartPlan, StoreError, VERSION, WorkOverTime, exit,
+    is_plausible,
 };
 
 /// How many seconds of live metrics are kept when a report is read. A real agent sends at most the last 12.
@@ -88,6 +89,12 @@ pub struct Report {
     /// How far the runner's clock is ahead of its machine's now. None until it is measured.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clock_correction_milliseconds: Option<i64>,
+    /// None unless the runner measures by the API server, and has not yet taken the start plan's offset into account.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub node_clock: Option<NodeClock>,
+    /// How long before `written_at` the runner had the start plan, at least. Zero until it is armed.
+    #[serde(default, skip_serializing_if = "Duration::is_zero")]
+    pub armed_for: Duration,
     /// None until the test starts.
     pub start: Option<Start>,
     /// Whether the agent is its container's main process, so that no step can follow k6 there.
@@ -236,6 +243,12 @@ pub struct Start {
     pub at: DateTime<Utc>,
     /// That clock's largest possible error. None if it is unknown.
     pub clock_error: Option<Duration>,
+    /// What `clock_error` is counted from, if that is known.
+    #[serde(default)]
+    pub clock_reference: ClockReference,
+    /// How far that clock was ahead of the machine's own.
+    #[serde(default)]
+    pub clock_correction_microseconds: i64,
     /// When k6 answered that request. None if a short test has ended without an answer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub confirmed_at: Option<DateTime<Utc>>,
@@ -363,6 +376,7 @@ impl Report {
         self.end.clean();
         self.thresholds_unknown = self.thresholds_unknown.as_deref().map(first_clean_line);
         self.script.clean();
+        self.armed_for = self.armed_for.min(MAX_CLOCK_ERROR);
         self.offset = self.offset.min(MAX_OFFSET);
         self.requests = clean_count(self.requests);
         self.failed_requests = clean_count(self.failed_requests);

@@ -7,7 +7,7 @@ use std::time::Duration;
 use chrono::{DateTime, TimeDelta, Utc};
 use serde::{Deserialize, Serialize};
 
-use crate::{Format, RunnerName};
+use crate::{Format, NodeOffset, RunnerName};
 
 /// No runner starts later than this after the start time, however low its arrival rate is.
 pub const MAX_OFFSET: Duration = Duration::from_secs(1);
@@ -31,6 +31,10 @@ pub struct StartPlan {
     pub scheduler_judges_thresholds: bool,
     /// Runners that must not start, because their clocks disagree with those of the other runners.
     pub wrong_clocks: Vec<RunnerName>,
+    /// The offset of most nodes from the API server. `start_at` is by their clocks. None if no runner is to correct its
+    /// clock by the API server.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub common_offset: Option<NodeOffset>,
     /// The runner that runs teardown() for all. None without `--setup once`.
     #[serde(rename = "tearsDown", default, skip_serializing_if = "Option::is_none")]
     pub runner_for_teardown: Option<RunnerName>,

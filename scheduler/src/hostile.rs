@@ -93,6 +93,7 @@ fn plan() -> StartPlan {
     StartPlan {
         late_tolerance: Duration::ZERO,
         wrong_clocks: vec!["a".into()],
+        common_offset: Some((-2_000, 3_000).into()),
         ..fixtures::plan()
     }
 }
@@ -241,6 +242,8 @@ fn report() -> Value {
     let start = Start {
         at: fixtures::start_at(),
         clock_error: Some(Duration::ZERO),
+        clock_reference: protocol::ClockReference::ApiServer,
+        clock_correction_microseconds: -350_000,
         load_began_at: Some(fixtures::start_at()),
         answered_at: Some(fixtures::start_at()),
         confirmed_at: Some(fixtures::start_at()),

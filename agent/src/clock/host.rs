@@ -5,15 +5,20 @@ use std::net::SocketAddr;
 
 use chrono::{DateTime, TimeDelta, Utc};
 use program::check_threads;
+use protocol::store::kubernetes::in_short;
+use protocol::store::kubernetes::server_answer::{ServerAnswer, ask_server};
 use rand::RngExt;
 use tokio::net::{UdpSocket, lookup_host};
 
+use super::api_server::NoSample;
 use super::measurement::read_both_clocks;
 use super::ntp_answer::{self, Answer};
 use super::pacing::NoTime;
+use crate::pod;
 
 pub trait Host {
     type Socket;
+    type ApiConnection;
 
     /// What the raw clock and the machine's own clock show at the same moment.
     fn read_both_clocks(&self) -> (TimeDelta, DateTime<Utc>);
@@ -26,6 +31,15 @@ pub trait Host {
 
     /// Sends one request, and waits for the reply, however long that takes.
     async fn ask_once(&self, socket: &Self::Socket) -> Result<Answer, NoTime>;
+
+    /// The connection is new, and opens with its first request.
+    fn connect_to_api_server(&self) -> Result<Self::ApiConnection, NoSample>;
+
+    /// Sends one request, and waits for the response, however long that takes.
+    async fn ask_api_server(
+        &self,
+        connection: &Self::ApiConnection,
+    ) -> Result<ServerAnswer, NoSample>;
 }
 
 /// The machine that this agent runs on.
@@ -34,6 +48,8 @@ pub struct RealHost;
 
 impl Host for RealHost {
     type Socket = UdpSocket;
+    /// A client that sends one request at a time has one connection.
+    type ApiConnection = kube::Client;
 
     fn read_both_clocks(&self) -> (TimeDelta, DateTime<Utc>) {
         read_both_clocks()
@@ -60,5 +76,16 @@ impl Host for RealHost {
 
     async fn ask_once(&self, socket: &UdpSocket) -> Result<Answer, NoTime> {
         ntp_answer::ask_once(socket).await
+    }
+
+    fn connect_to_api_server(&self) -> Result<kube::Client, NoSample> {
+        pod::new_client().map_err(|error| NoSample::Other(error.to_string()))
+    }
+
+    async fn ask_api_server(&self, client: &kube::Client) -> Result<ServerAnswer, NoSample> {
+        ask_server(client).await.map_err(|error| match &error {
+            kube::Error::Api(status) if status.code < 500 => NoSample::Other(in_short(&error)),
+            _ => NoSample::Away(in_short(&error)),
+        })
     }
 }

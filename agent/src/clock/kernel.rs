@@ -1,6 +1,7 @@
 //! This machine's own clock. A time daemon such as chronyd may set it, and report its largest error to the kernel.
 
 use chrono::{DateTime, TimeDelta, Utc};
+use protocol::ClockReference;
 
 use super::error_parts::ErrorParts;
 use super::measurement::{ClockError, Measurement, read_both_clocks};
@@ -27,7 +28,7 @@ pub fn clock_as_it_is(ignored_steps: TimeDelta) -> Result<Measurement, ClockErro
         made_at: raw_clock,
         // The width of this range normally shows the clock's error.
         zero_time: zero_time..=zero_time,
-        is_error_known: false,
+        reference: None,
         // This means "prefer this machine's clock": no better one is known, and all runners here share it.
         is_machine_exact: true,
         error_parts: ErrorParts::default(),
@@ -97,7 +98,7 @@ pub fn measure() -> Result<Measurement, ClockError> {
     // So far, the range `zero_time` is a single instant. Widen it by the error on both sides.
     let zero_time = *measurement.zero_time.start();
     measurement.zero_time = (zero_time - error)..=(zero_time + error);
-    measurement.is_error_known = true;
+    measurement.reference = Some(ClockReference::Utc);
     measurement.error_parts = error_parts(&timex);
     Ok(measurement)
 }

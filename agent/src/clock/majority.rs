@@ -1,6 +1,7 @@
 //! Finds the time that NTP servers agree on, even if some of them are wrong.
 
 use chrono::{DateTime, TimeDelta, Utc};
+use protocol::ClockReference;
 
 use super::error_parts::ErrorParts;
 use super::measurement::{Measurement, ZeroTime, widened_by_drift};
@@ -29,7 +30,7 @@ pub fn span_of_votes(votes: &[Vote]) -> Option<Measurement> {
     Some(Measurement {
         made_at: newest,
         zero_time: earliest..=latest,
-        is_error_known: true,
+        reference: Some(ClockReference::Utc),
         // Whatever this machine's clock shows, at least half of the servers contradict it.
         is_machine_exact: false,
         error_parts: ErrorParts { server_distance, ..ErrorParts::default() },

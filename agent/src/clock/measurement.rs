@@ -3,6 +3,8 @@
 //! Linux has a raw clock, `CLOCK_MONOTONIC_RAW`, which is never set or corrected. A measurement finds out what time it
 //! was in UTC when the raw clock was at zero. For instance, an NTP server says 12:00, and the raw clock shows 3 hours.
 //! So it was at zero at 9:00, and when it shows 4 hours, it is 13:00.
+//!
+//! The same works with another reference than UTC, such as the API server's clock.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -10,6 +12,7 @@ use std::time::Duration;
 use chrono::{DateTime, TimeDelta, Utc};
 use nix::time::ClockId;
 use program::steady_clock::{read_clock, read_with_machine_time, steady_now};
+use protocol::ClockReference;
 
 use super::error_parts::{ErrorPart, ErrorParts};
 
@@ -64,13 +67,14 @@ pub enum ClockError {
     Contradicted,
 }
 
-/// The current time in UTC: the earliest and the latest possible time.
+/// The current time: the earliest and the latest that it can be.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Bounds {
     pub earliest: DateTime<Utc>,
     pub latest: DateTime<Utc>,
-    /// If false, this machine's clock may be off by any amount, and `earliest` and `latest` are only what it shows.
-    pub is_error_known: bool,
+    /// Which time lies between `earliest` and `latest`. If None, they are only what a clock shows that may be off by
+    /// any amount.
+    pub reference: Option<ClockReference>,
     /// What this machine's own clock shows.
     pub machine_time: DateTime<Utc>,
     /// The same without the clock's steps, as in the times of k6's samples.
@@ -104,18 +108,17 @@ impl Bounds {
 
     /// The largest possible error of the best guess. None if that is unknown.
     pub fn error(&self) -> Option<Duration> {
-        if !self.is_error_known {
-            return None;
-        }
+        self.reference?;
         let best_guess = self.best_guess();
         let error = (best_guess - self.earliest).max(self.latest - best_guess);
         Some(error.to_std().expect("`latest` is not before `earliest`"))
     }
 
     /// Fails if the error is known and larger than `max_error`. An unknown error passes, because it only occurs if the
-    /// user's options allow an unchecked clock.
+    /// user's options allow an unchecked clock. So does any error by the API server, which only improves such a clock.
     pub fn within(self, max_error: Duration) -> Result<Self, ClockError> {
-        if let Some(error) = self.error()
+        if self.reference == Some(ClockReference::Utc)
+            && let Some(error) = self.error()
             && error > max_error
         {
             let largest_part = self.largest_error_part();
@@ -131,8 +134,8 @@ pub struct Measurement {
     /// What the raw clock showed at the time of the measurement.
     pub made_at: TimeDelta,
     pub zero_time: ZeroTime,
-    /// See [`Bounds::is_error_known`].
-    pub is_error_known: bool,
+    /// See [`Bounds::reference`].
+    pub reference: Option<ClockReference>,
     /// See [`Bounds::is_machine_exact`].
     pub is_machine_exact: bool,
     /// What the error was made of at `made_at`. If measurements were combined, these are the parts of the latest one.
@@ -152,7 +155,7 @@ impl Measurement {
         Bounds {
             earliest: *zero_time.start() + raw,
             latest: *zero_time.end() + raw,
-            is_error_known: self.is_error_known,
+            reference: self.reference,
             machine_time,
             steady_time: steady_now(),
             is_machine_exact: self.is_machine_exact,
@@ -165,13 +168,13 @@ impl Measurement {
 
     /// `zero_time`, widened by how far the raw clock can have drifted between the measurement and the moment when it
     /// shows `raw`.
-    fn zero_time_at(&self, raw: TimeDelta) -> ZeroTime {
+    pub(super) fn zero_time_at(&self, raw: TimeDelta) -> ZeroTime {
         widened_by_drift(&self.zero_time, raw - self.made_at)
     }
 
     /// Combines this measurement with an earlier one. The result is at least as exact as either of them.
     pub fn combined_with(self, earlier: &Self) -> Self {
-        if !self.is_error_known || !earlier.is_error_known {
+        if self.reference.is_none() || self.reference != earlier.reference {
             return self;
         }
         // They may contradict each other, for example because the raw clock stopped while this virtual machine was
@@ -180,7 +183,7 @@ impl Measurement {
     }
 
     /// The times that both measurements allow. None if they contradict each other.
-    fn overlap_with(&self, earlier: &Self) -> Option<Self> {
+    pub(super) fn overlap_with(&self, earlier: &Self) -> Option<Self> {
         // Compare both ranges as of the more recent measurement. Despite its name, that can be `earlier`, because
         // measurements can run concurrently.
         let made_at = self.made_at.max(earlier.made_at);
@@ -227,7 +230,7 @@ mod tests {
         Measurement {
             made_at: TimeDelta::seconds(1000 - seconds_ago),
             zero_time: time(middle - error)..=time(middle + error),
-            is_error_known: true,
+            reference: Some(ClockReference::Utc),
             is_machine_exact: false,
             error_parts: ErrorParts::default(),
         }
@@ -268,7 +271,7 @@ mod tests {
             let bounds = Bounds {
                 earliest: time(10),
                 latest: time(20),
-                is_error_known: true,
+                reference: Some(ClockReference::Utc),
                 machine_time: time(machine),
                 steady_time: time(machine),
                 is_machine_exact,

@@ -11,10 +11,12 @@ use std::time::Duration;
 use chrono::{DateTime, TimeDelta, Utc};
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
+use protocol::store::kubernetes::server_answer::ServerAnswer;
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 use tokio::time::{Instant, sleep_until};
 
+use super::api_server::NoSample;
 use super::error_parts::ErrorParts;
 use super::host::Host;
 use super::ntp_answer::Answer;
@@ -150,6 +152,7 @@ impl World {
             ntp: TimeSource::Servers(names.collect()),
             max_clock_error: None,
             require_ntp: false,
+            api_server: None,
         };
         let speed = 1.0 + self.pick(-499e-6..499e-6);
         Clock::with_host(&options, SimulatedHost { world: self, speed })
@@ -175,6 +178,7 @@ struct SimulatedHost<'a> {
 
 impl Host for SimulatedHost<'_> {
     type Socket = SocketAddr;
+    type ApiConnection = !;
 
     fn read_both_clocks(&self) -> (TimeDelta, DateTime<Utc>) {
         // The machine's own clock is of no use.
@@ -215,6 +219,14 @@ impl Host for SimulatedHost<'_> {
             zero_time: utc(middle - error)..=utc(middle + error),
             error_parts: ErrorParts { round_trip: seconds(delay), ..ErrorParts::default() },
         })
+    }
+
+    fn connect_to_api_server(&self) -> Result<!, NoSample> {
+        unreachable!("a runner with named servers asks no API server")
+    }
+
+    async fn ask_api_server(&self, connection: &!) -> Result<ServerAnswer, NoSample> {
+        *connection
     }
 }
 

@@ -166,7 +166,7 @@ mod tests {
         *resumed_at.lock() = Some(Bounds {
             earliest: now,
             latest: now,
-            is_error_known: true,
+            reference: Some(protocol::ClockReference::Utc),
             machine_time: now,
             steady_time: now,
             is_machine_exact: false,

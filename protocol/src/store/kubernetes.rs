@@ -10,6 +10,7 @@ mod config_map_tests;
 pub(super) mod connection;
 pub mod lease_quota;
 mod poll_timing;
+pub mod server_answer;
 
 use std::collections::BTreeMap;
 use std::pin::pin;

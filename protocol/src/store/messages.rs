@@ -10,8 +10,8 @@ use super::StoreError;
 use crate::clean::first_clean_line;
 use crate::format::{decode, decode_message, seal, unseal};
 use crate::{
-    FurtherTests, RENEW_INTERVAL, RunnerName, SharedSetup, StageName, StageSettings, StartPlan,
-    Stop, WrongClock, is_plausible,
+    ApiServerClock, FurtherTests, RENEW_INTERVAL, RunnerName, SharedSetup, StageName,
+    StageSettings, StartPlan, Stop, WrongClock, is_plausible,
 };
 
 /// The keys of the messages for the whole run. All other keys begin with a stage's name.
@@ -39,6 +39,8 @@ pub enum Message {
     Settings(StageSettings),
     /// It comes before `Settings`, and applies to all tests of the stage's container.
     FurtherTests(FurtherTests),
+    /// It comes before `Settings`, and only for a run in one cluster without `--at`.
+    ApiServerClock(ApiServerClock),
     /// The scheduler has nothing more to say to the main test's containers: no verdict, and no further test.
     Closed,
     /// Only for later schedulers: a command has shown the main test's result, and has written its files.
@@ -93,6 +95,7 @@ impl Message {
             Self::Delivered => (key_of_container("delivered"), String::new()),
             Self::Abort(reason) => (key(ABORT), reason.clone()),
             Self::MaxWait(wait) => (key("max-wait"), seal(wait)?),
+            Self::ApiServerClock(clock) => (key("api-server"), seal(clock)?),
             Self::StoredRun(json) => (key(STORED_RUN), json.clone()),
             Self::Settings(settings) => {
                 let variables: BTreeMap<_, _> = settings.variables().into_iter().collect();
@@ -149,6 +152,7 @@ pub struct Published {
     pub max_wait: Option<Duration>,
     pub stored_run: Option<String>,
     pub settings: Option<StageSettings>,
+    pub api_server_clock: Option<ApiServerClock>,
     pub set_up_now: bool,
     /// The runners chosen to run setup() for all. Only the last one still counts, because the others were lost.
     pub chosen_for_setup: Vec<RunnerName>,
@@ -206,6 +210,9 @@ impl Published {
         }
         if let Some(json) = stage_entry("max-wait") {
             published.max_wait = Some(unseal(json)?);
+        }
+        if let Some(json) = stage_entry("api-server") {
+            published.api_server_clock = Some(unseal(json)?);
         }
         if let Some(json) = stage_entry("settings") {
             let variables: Entries = unseal(json)?;

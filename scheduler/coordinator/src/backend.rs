@@ -83,6 +83,11 @@ pub trait Backend {
         false
     }
 
+    /// Asks the runners' API server for its name. None unless they are all in one cluster, or if it does not tell.
+    async fn api_server_name(&self) -> Option<String> {
+        None
+    }
+
     /// The runners whose commands did not end as their k6 did. This first waits for any agents of `start_agents`.
     ///
     /// `is_cancelled`: whether a signal has already ended the waiting.

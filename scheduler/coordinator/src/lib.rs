@@ -40,6 +40,7 @@ use protocol::{Message, Published, RunnerName};
 use tokio::time::{Instant, timeout};
 
 use absences::Absences;
+use clocks::proven_offsets::ProvenOffsets;
 use clocks::runners_time::RunnersTime;
 use start::runner_slots::RunnerSlots;
 
@@ -115,6 +116,7 @@ pub struct StageRun<'a, P> {
     are_reports_current: bool,
     /// The time on the runners' clocks.
     time: RunnersTime,
+    proven_offsets: ProvenOffsets,
     /// Limits how many runners are accepted on one machine.
     slots: RunnerSlots,
     absences: Absences,
@@ -137,6 +139,7 @@ impl<'a, P: Backend> StageRun<'a, P> {
             is_queued: false,
             are_reports_current: true,
             time: RunnersTime::default(),
+            proven_offsets: ProvenOffsets::default(),
             slots: RunnerSlots::default(),
             absences: Absences::default(),
         }

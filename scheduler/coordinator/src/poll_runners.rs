@@ -9,6 +9,7 @@ use protocol::RunMessage;
 use tokio::time::{Instant, sleep};
 use tracing::info;
 
+use crate::clocks::common_offset::common_offset;
 use crate::clocks::runners_time::MAX_WRITE_TIME;
 use crate::{Backend, Event, POLL_INTERVAL, STOP_TIMEOUT, StageRun, machine_now};
 
@@ -45,6 +46,16 @@ impl<P: Backend> StageRun<'_, P> {
         } else {
             self.time.observe_during_outage(&runners, machine_now());
         }
+        match self
+            .outcome
+            .plan
+            .as_ref()
+            .or(snapshot.published.plan.as_ref())
+        {
+            Some(plan) => self.time.set_common_offset(plan.common_offset),
+            None => self.time.propose_common_offset(common_offset(&runners)),
+        }
+        self.proven_offsets.observe(&runners, machine_now());
         if self.outcome.plan.is_some() {
             self.time.admit_agreeing_clocks(&runners);
         }
@@ -94,6 +105,7 @@ impl<P: Backend> StageRun<'_, P> {
             // Add the metrics that are new in the runners' reports.
             self.outcome.reported.collect(&runners);
         }
+        self.outcome.clocks_apart = self.proven_offsets.clocks_apart(&runners);
         self.outcome.runners = runners;
         self.outcome.is_login_rejected = self.run.backend.is_login_rejected();
         self.published = snapshot.published;

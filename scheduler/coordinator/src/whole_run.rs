@@ -96,6 +96,7 @@ impl<P: Backend> Run<P> {
             is_login_rejected: false,
             // The user may start agents on any machine that can reach their directory.
             share_a_clock: backend.starts_agents(),
+            clocks_apart: None,
             shows_k6: backend.has_single_runner(),
         }
     }

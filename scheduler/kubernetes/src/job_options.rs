@@ -62,8 +62,8 @@ pub struct JobOptions {
     /// Share the script's load between the runners, instead of having each one generate the full load
     #[arg(long)]
     pub split: bool,
-    /// NTP servers for the runners: `HOST[:PORT],…` or `none` [default: the cloud provider's NTP server, or else the
-    /// node's clock]
+    /// NTP servers for the runners: `HOST[:PORT],…`, `api-server` or `none` [default: the cloud provider's NTP server,
+    /// or else `api-server`]
     #[arg(long, value_name = "SERVERS", help_heading = PODS)]
     pub ntp: Option<String>,
     /// When the script's setup() runs: `early` = before the start time, `k6` = after the start time, `once` = before

@@ -389,6 +389,15 @@ impl Backend for Jobs {
         matches!(&self.members[..], [only] if only.cluster_name().is_none())
     }
 
+    async fn api_server_name(&self) -> Option<String> {
+        // A cluster has a name only if the user specified several.
+        let first = self
+            .members
+            .first()
+            .filter(|member| member.cluster_name().is_none())?;
+        first.watched.api_server_name().await
+    }
+
     async fn ends_of_commands(
         &mut self,
         outcome: &Outcome,

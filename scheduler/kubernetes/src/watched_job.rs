@@ -20,6 +20,7 @@ use model::{Error, LOST_AFTER, Status, Waiting};
 use program::{lock, warn_if_it_lasts};
 use protocol::store::Entries;
 use protocol::store::kubernetes;
+use protocol::store::kubernetes::server_answer::ask_server;
 use protocol::store::kubernetes::{pause_after_watch_error, watch_config};
 use protocol::store::retry::{retry_unless_refused, retry_while_busy};
 use protocol::{Published, RunMessage, RunnerName, StageName, Store, StoreError};
@@ -158,6 +159,12 @@ impl WatchedJob {
         let store =
             kubernetes::Store::new(self.client.clone(), &uid_of(&self.job), Some(&self.job));
         Ok(!retry_unless_refused(|| store.entries()).await?.is_empty())
+    }
+
+    /// The name of the API server that answers. None if it refuses to tell.
+    pub(crate) async fn api_server_name(&self) -> Option<String> {
+        let answer = retry_while_busy(|| ask_server(&self.client)).await;
+        Some(answer.ok()?.name)
     }
 
     /// Ends the Job. This deletes all pods that are still running or waiting, and no more are created.

@@ -18,7 +18,7 @@ mod test_name;
 pub use counted_runners::{CountedRunners, Coverage, SMOOTHED_SECONDS};
 pub use error::{Error, check, on_file};
 pub use grouped_runners::{GroupedRunners, name_with_node};
-pub use outcome::{Outcome, ScriptRunners};
+pub use outcome::{ClocksApart, Outcome, ScriptRunners};
 pub use reported_metrics::{MetricsOfRunner, ReportedMetrics, Results};
 pub use runner_state::{
     AfterK6, AgentSource, LOST_AFTER, NextK6, RENEWALS_UNTIL_LOST, RunnerEnd, RunnerState, Status,

@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use chrono::TimeDelta;
 use protocol::{Refusal, RunnerName, StageName, StartPlan, Stop};
 
 use crate::{Error, ReportedMetrics, RunnerState, StageKind};
@@ -43,8 +44,18 @@ pub struct Outcome {
     pub is_login_rejected: bool,
     /// Whether all runners are known to have one clock. If so, clock errors do not affect the gap between their starts.
     pub share_a_clock: bool,
+    /// None unless the reports prove that the runners started by clocks that were far apart.
+    pub clocks_apart: Option<ClocksApart>,
     /// Whether the terminal shows all of k6's output, as it does for `tminus local` with a single runner.
     pub shows_k6: bool,
+}
+
+/// The two runners whose clocks were furthest apart at the start.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ClocksApart {
+    pub ahead: RunnerName,
+    pub behind: RunnerName,
+    pub at_least: TimeDelta,
 }
 
 /// One of several scripts that a load test runs at the same time.

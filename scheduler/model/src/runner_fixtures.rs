@@ -28,6 +28,7 @@ pub fn plan() -> StartPlan {
         late_tolerance: Duration::from_secs(1),
         scheduler_judges_thresholds: true,
         wrong_clocks: Vec::new(),
+        common_offset: None,
         runner_for_teardown: None,
         announces_teardown: true,
         announces_verdict: true,
@@ -67,6 +68,7 @@ pub fn outcome(runners: Vec<RunnerState>) -> Outcome {
         is_in_cluster: true,
         is_login_rejected: false,
         share_a_clock: false,
+        clocks_apart: None,
         shows_k6: false,
     }
 }

@@ -43,6 +43,7 @@ pub async fn run(options: RunOptions) -> Result<ExitReason, Error> {
 }
 
 async fn run_in_cluster(mut options: RunOptions) -> Result<ExitReason, Error> {
+    check_time_source(&options)?;
     // There is one manifest per script.
     let mut manifests = Manifest::from_options(&options.job).await?;
     let summaries = summaries(&options);
@@ -74,6 +75,21 @@ async fn run_in_cluster(mut options: RunOptions) -> Result<ExitReason, Error> {
     run_manifests(options, manifests, subject.clone())
         .await
         .inspect_err(|error| end_with_error(error, subject, &result_options))
+}
+
+/// The agents would refuse this too, but only once their pods run.
+fn check_time_source(options: &RunOptions) -> Result<(), Error> {
+    if options.job.ntp.as_deref() != Some(protocol::API_SERVER_SOURCE) {
+        return Ok(());
+    }
+    check(
+        options.test.stage.at.is_none(),
+        "--at needs UTC, which --ntp api-server does not give: name NTP servers",
+    )?;
+    check(
+        options.job.clusters.each()?.len() == 1,
+        "--ntp api-server works only within one cluster: name NTP servers",
+    )
 }
 
 fn summaries(options: &RunOptions) -> Summaries {

@@ -15,6 +15,11 @@ impl Runner<'_> {
         self.clock
             .wait_until_accurate(|error| self.reporter.set_reason(&format!("clock: {error}")))
             .await?;
+        if self.clock.relies_on_api_server() {
+            self.reporter.set_reason("measuring its clock");
+        }
+        let plan_arrival = self.wait_until(|messages| messages.plan.is_some());
+        self.clock.wait_for_api_server(plan_arrival).await;
         self.run_setup().await?;
         self.reporter.set_phase(Phase::Ready);
         Ok(())

@@ -8,8 +8,7 @@ use std::time::Duration;
 
 use program::{K6Command, Signals};
 use protocol::{
-    EndedK6, Phase, Published, RENEW_INTERVAL, Refusal, Report, ReportedEnd, StageName,
-    StageSettings, Store, exit,
+    EndedK6, Phase, Published, RENEW_INTERVAL, Refusal, Report, ReportedEnd, StageName, Store, exit,
 };
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep, timeout};
@@ -17,7 +16,7 @@ use tracing::info;
 
 use super::claim_test::Claim;
 use super::wait_for_start::end_if_not_needed;
-use crate::agent_options::RunOptions;
+use crate::agent_options::{ClockSource, RunOptions, TimeSource};
 use crate::end::{EndReason, end_without_k6};
 use crate::pod;
 use crate::runner::REPORT_TIMEOUT;
@@ -42,13 +41,16 @@ pub async fn read_test(
     if claim.number > 1 {
         ask_for_further_test(claim, own_options, store).await?;
     }
-    let handed = wait_for_settings(own_options, store).await?;
+    let greeting = wait_for_greeting(own_options, store).await?;
+    let handed = greeting.settings.unwrap_or_default();
     let has_others_in_job =
         !own_options.is_local() && handed.runners.is_some_and(|runners| runners > 1);
-    let options = own_options
+    let mut options = own_options
         .with_handed(handed)
         .map_err(|error| EndReason::Usage(error.to_string()))?;
+    options.clock.api_server = greeting.api_server_clock;
     check_split(&options)?;
+    check_time_source(&options.clock)?;
 
     // Reading the test runs k6 on the script, which may take a while. Do it on another thread, to react to signals.
     let options_for_reading = options.clone();
@@ -105,15 +107,12 @@ async fn ask_for_further_test(
     Ok(())
 }
 
-/// Returns empty settings if the scheduler sends none.
-async fn wait_for_settings(
-    options: &RunOptions,
-    store: &Store,
-) -> Result<StageSettings, EndReason> {
+/// Returns the messages that this runner needs before it reads the test.
+async fn wait_for_greeting(options: &RunOptions, store: &Store) -> Result<Published, EndReason> {
     if options.is_started_by_tminus_local() {
         // Its settings are in its environment, but only a message shows the scheduler's format.
         wait_for_scheduler(options.stage.clone(), options, store).await?;
-        return Ok(StageSettings::default());
+        return Ok(Published::default());
     }
     let began = Instant::now();
     let published = tokio::select! {
@@ -130,7 +129,7 @@ async fn wait_for_settings(
     if began.elapsed() > REPORT_WAIT_AFTER {
         try_to_publish(&report_with_reason(READING, options), store).await;
     }
-    Ok(published.settings.unwrap_or_default())
+    Ok(published)
 }
 
 async fn wait_for_scheduler(
@@ -177,6 +176,17 @@ fn check_split(options: &RunOptions) -> Result<(), EndReason> {
         }
     };
     Err(EndReason::Usage(mistake.to_owned()))
+}
+
+fn check_time_source(clock: &ClockSource) -> Result<(), EndReason> {
+    if clock.ntp == TimeSource::ApiServer && clock.api_server.is_none() {
+        return Err(EndReason::Usage(
+            "TMINUS_NTP=api-server works only in one cluster, without --at, and with a tminus from 0.24 on that may \
+             GET /api: name NTP servers"
+                .to_owned(),
+        ));
+    }
+    Ok(())
 }
 
 /// Says why [`read_test`] has failed, and returns the agent's exit code.

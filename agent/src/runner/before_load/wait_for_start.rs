@@ -6,7 +6,7 @@ use std::time::Duration;
 use chrono::{DateTime, Utc};
 use protocol::{LatePolicy, Published, StartPlan};
 use rand::random_range;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use crate::agent_options::RunOptions;
 use crate::clock::ClockError;
@@ -24,12 +24,12 @@ const TIME_TO_CONNECT: Duration = Duration::from_millis(300);
 const MIN_SLEEP: Duration = Duration::from_millis(250);
 
 impl Runner<'_> {
-    /// Waits for the start plan, and applies this runner's own `--late` to it.
+    /// Waits for the start plan, and returns it as it applies to this runner.
     pub async fn wait_for_plan(&self) -> Result<StartPlan, EndReason> {
+        let ready_since = Instant::now();
+        let mut plan = self.adopt(self.wait_for_published_plan().await?);
         // The clock has an error, so `now` returns a range. `best_guess` is the likeliest time in it.
-        let ready_at = self.clock.now()?.best_guess();
-        let published_plan = self.wait_for_published_plan().await?;
-        let mut plan = self.options.own_plan(published_plan);
+        let ready_at = self.clock.now()?.best_guess() - ready_since.elapsed();
         if is_for_this_runner_alone(plan.runners, plan.start_at, ready_at) {
             // There are no other runners that this one could be late for.
             plan.late_tolerance = Duration::MAX;
@@ -49,11 +49,17 @@ impl Runner<'_> {
         let Some(published_plan) = self.messages.borrow().plan.clone() else {
             return Ok(());
         };
-        let mut plan = self.options.own_plan(published_plan);
+        let mut plan = self.adopt(published_plan);
         end_if_not_needed(&self.messages.borrow(), self.options)?;
         // The runner's offset is not chosen yet.
         plan.late_tolerance = plan.late_tolerance.saturating_add(plan.offsets.largest());
         check_start(&plan, &self.clock.now()?, self.clock.max_error)
+    }
+
+    /// Sets this runner's clock by the start plan, and returns the plan with this runner's own `--late`.
+    fn adopt(&self, published_plan: StartPlan) -> StartPlan {
+        self.clock.adopt(&published_plan);
+        self.options.own_plan(published_plan)
     }
 
     /// Waits until the scheduler says that this runner must no longer start, although it has the start plan: its clock
@@ -117,10 +123,7 @@ impl Runner<'_> {
             end = self.wait_until_start_is_called_off() => return Err(end),
         }
         let time_left = self.time_until(plan.start_at - TIME_TO_CONNECT)?;
-        if !time_left.is_zero() {
-            // If no NTP server responds in time, the earlier measurements still count.
-            self.clock.measure_exactly(time_left).await;
-        }
+        self.clock.measure_before_start(time_left).await;
         let offset = self.reporter.offset();
         self.numbers
             .set_start(plan.start_at, &self.clock.now()?, offset);

@@ -11,12 +11,14 @@
 //! | this poll, by this machine's clock | 12:00:00.2 |
 //! | time in the new report | 12:00:07.0 |
 //! | so the runner's clock is ahead by | 6.8 s to 7.0 s |
+//!
+//! A runner that will correct its clock by the start plan's common offset counts as if it had done that already.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
 use chrono::{DateTime, TimeDelta, Utc};
 use model::{RunnerState, Status};
-use protocol::{Phase, RunnerName};
+use protocol::{NodeClock, NodeOffset, Phase, RunnerName};
 
 /// A runner does not start if its clock differs from the median by more than this. `compare_clocks` adds an allowance
 /// for delayed reports.
@@ -27,7 +29,7 @@ pub const MAX_WRITE_TIME: TimeDelta = TimeDelta::milliseconds(10);
 /// or a few seconds if the API server is slow.
 const SUSPENDED_AFTER: TimeDelta = TimeDelta::seconds(5);
 /// If a runner moves its clock by more than this, its earlier reports no longer show its time.
-const MAX_CORRECTION_MILLISECONDS: u64 = 100;
+pub const MAX_CORRECTION_MILLISECONDS: u64 = 100;
 
 /// What is known about the runners' clocks.
 #[derive(Debug, Default)]
@@ -48,6 +50,8 @@ pub struct RunnersTime {
     median: Option<ClockOffset>,
     /// How much a clock may differ from the median.
     tolerance: TimeDelta,
+    /// That of the start plan, or the one that it would have now.
+    common_offset: Option<NodeOffset>,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -58,9 +62,22 @@ struct LastReport {
     found_at: DateTime<Utc>,
     /// Zero for an agent that does not report this.
     clock_moved_milliseconds: i64,
+    /// How far the runner's clock is ahead of its node's.
+    clock_correction: TimeDelta,
+    node_clock: Option<NodeClock>,
 }
 
 impl LastReport {
+    /// How far the runner will move its clock when it gets this offset.
+    fn coming_correction(&self, common_offset: Option<NodeOffset>) -> TimeDelta {
+        match (self.node_clock, common_offset) {
+            (Some(NodeClock::Offset(own)), Some(common)) => {
+                own.correction_to(common) - self.clock_correction
+            }
+            _ => TimeDelta::zero(),
+        }
+    }
+
     fn has_same_clock_as(&self, other: &Self) -> bool {
         let moved = self
             .clock_moved_milliseconds
@@ -82,6 +99,15 @@ struct RunnerClock {
     by_last_report: ClockOffset,
     /// `None` until there is a second report.
     by_report_before: Option<ClockOffset>,
+}
+
+impl ClockOffset {
+    fn moved_by(self, correction: TimeDelta) -> Self {
+        Self {
+            at_least: self.at_least + correction,
+            at_most: self.at_most + correction,
+        }
+    }
 }
 
 impl RunnerClock {
@@ -129,8 +155,13 @@ impl RunnersTime {
             if is_already_known {
                 continue;
             }
-            let clock_moved_milliseconds = report.clock_moved_milliseconds.unwrap_or(0);
-            let new_report = LastReport { written_at, found_at: now, clock_moved_milliseconds };
+            let new_report = LastReport {
+                written_at,
+                found_at: now,
+                clock_moved_milliseconds: report.clock_moved_milliseconds.unwrap_or(0),
+                clock_correction: report.clock_correction(),
+                node_clock: report.node_clock,
+            };
             if last_report.is_some_and(|last| !last.has_same_clock_as(&new_report)) {
                 // Otherwise, a clock that was set back would look like a delayed report, and be ignored.
                 self.clocks.remove(&runner.name);
@@ -158,6 +189,52 @@ impl RunnersTime {
         let by_report_before = self.clocks.get(runner).map(|clock| clock.by_last_report);
         let clock = RunnerClock { by_last_report: offset, by_report_before };
         self.clocks.insert(runner.clone(), clock);
+    }
+
+    /// The runner's clock as it will be at the start.
+    fn corrected_clock(&self, runner: &RunnerName) -> Option<RunnerClock> {
+        let clock = self.clocks.get(runner)?;
+        let correction = self
+            .last_reports
+            .get(runner)?
+            .coming_correction(self.common_offset);
+        Some(RunnerClock {
+            by_last_report: clock.by_last_report.moved_by(correction),
+            by_report_before: clock
+                .by_report_before
+                .map(|before| before.moved_by(correction)),
+        })
+    }
+
+    /// The offset for the start plan. `runners_now` is by the clocks that it gives the runners.
+    pub fn common_offset(&self) -> Option<NodeOffset> {
+        self.common_offset
+    }
+
+    pub fn set_common_offset(&mut self, offset: Option<NodeOffset>) {
+        if self.common_offset != offset {
+            self.common_offset = offset;
+            self.compare_clocks();
+        }
+    }
+
+    /// Takes this offset for the start plan, unless it would move a clock away that agrees with the others. The runners
+    /// have then measured different servers of one name, as each does if a balancer keeps a client with one server.
+    pub fn propose_common_offset(&mut self, offset: Option<NodeOffset>) {
+        self.set_common_offset(None);
+        let agreeing: Vec<_> = self
+            .clocks
+            .keys()
+            .filter(|runner| self.contradiction(runner).is_none())
+            .cloned()
+            .collect();
+        self.set_common_offset(offset);
+        if agreeing
+            .iter()
+            .any(|runner| self.contradiction(runner).is_some())
+        {
+            self.set_common_offset(None);
+        }
     }
 
     /// Call this when the start time is set. From then on, the clocks of the runners that take part define the time,
@@ -192,11 +269,10 @@ impl RunnersTime {
     fn compare_clocks(&mut self) {
         let mut clocks: Vec<_> = self
             .clocks
-            .iter()
-            .filter(|(runner, _clock)| {
-                self.reference.is_empty() || self.reference.contains(*runner)
-            })
-            .map(|(_runner, clock)| clock.offset())
+            .keys()
+            .filter(|runner| self.reference.is_empty() || self.reference.contains(*runner))
+            .filter_map(|runner| self.corrected_clock(runner))
+            .map(|clock| clock.offset())
             .collect();
         if clocks.is_empty() {
             return;
@@ -268,13 +344,17 @@ impl RunnersTime {
         }
         // The runner has not reported since the first poll, so its report may be much older. Assume that its clock is
         // not behind the others.
-        by_last_report.max(self.runners_now(now))
+        let correction = self
+            .last_reports
+            .get(runner)
+            .map_or_default(|last| last.coming_correction(self.common_offset));
+        by_last_report.max(self.runners_now(now).map(|time| time - correction))
     }
 
     /// How far a runner's clock is ahead of the others'. Negative if it is behind. `None` if it agrees with them, or if
     /// nothing is known about it.
     pub fn contradiction(&self, runner: &RunnerName) -> Option<TimeDelta> {
-        self.difference_from_median(self.clocks.get(runner)?.offset())
+        self.difference_from_median(self.corrected_clock(runner)?.offset())
     }
 
     fn difference_from_median(&self, clock: ClockOffset) -> Option<TimeDelta> {
@@ -292,7 +372,7 @@ impl RunnersTime {
         if !is_latecomer || !has_been_ready(runner) {
             return None;
         }
-        let clock = self.clocks.get(&runner.name)?;
+        let clock = self.corrected_clock(&runner.name)?;
         // A report that was held up looks like one from a clock that is behind, so wait for another if one can come.
         let has_ended = matches!(runner.status, Status::Ended(_));
         if clock.by_report_before.is_none() && !has_ended {
@@ -404,6 +484,37 @@ mod tests {
             }
             time.observe(&runners, at(100_000));
             assert_eq!(time.is_in_doubt(&runners), expected, "{ahead} {renewed}");
+        }
+    }
+
+    #[test]
+    fn a_clock_counts_as_it_will_be_corrected() {
+        // In seconds: how far three nodes are ahead of this machine, and of the server that each has measured.
+        for (ahead, of_server, is_corrected) in [
+            ([0, 7, -11], [0, 7, -11], true),
+            ([0, 7, -11], [-2, 5, -13], true),
+            // The clocks are right, and one runner has reached another server.
+            ([0, 0, 0], [0, 0, -2], false),
+        ] {
+            let offset =
+                |seconds: i64| NodeOffset::from((seconds * 1_000_000, seconds * 1_000_000));
+            let runners: Vec<_> = (0..3)
+                .map(|node| {
+                    let mut runner = runner(&node.to_string(), 100_000 + 1000 * ahead[node]);
+                    let report = Arc::make_mut(runner.report.as_mut().unwrap());
+                    report.node_clock = Some(NodeClock::Offset(offset(of_server[node])));
+                    runner
+                })
+                .collect();
+            let mut time = RunnersTime::default();
+            time.observe(&[], at(99_800));
+            time.observe(&runners, at(100_000));
+            time.propose_common_offset(Some(offset(of_server[0])));
+            assert_eq!(time.common_offset().is_some(), is_corrected, "{of_server:?}");
+            assert_eq!(time.runners_now(at(100_000)), Some(at(100_200)), "{of_server:?}");
+            for runner in &runners {
+                assert_eq!(time.contradiction(&runner.name), None, "{of_server:?}");
+            }
         }
     }
 

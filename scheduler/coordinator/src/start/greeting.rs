@@ -2,16 +2,39 @@
 
 use std::time::Duration;
 
-use protocol::{Message, Published};
-use tokio::time::sleep;
+use protocol::{ApiServerClock, Message, Published};
+use tokio::time::{sleep, timeout};
 
 use crate::{Backend, Publishing, StageRun, machine_now};
 
+/// The start does not depend on the API server's name, so it must not wait long for it.
+const NAME_TIMEOUT: Duration = Duration::from_secs(10);
+
 impl<P: Backend> StageRun<'_, P> {
+    /// The name of the API server that is to carry the time between the runners. None with `--at`, whose time is UTC.
+    pub(super) async fn choose_api_server(&self) -> Option<String> {
+        if self.run.settings.options.at.is_some() {
+            return None;
+        }
+        let asking = self.run.backend.api_server_name();
+        timeout(NAME_TIMEOUT, asking).await.ok()?
+    }
+
     /// Returns a future that first waits for `delay`. Then it tells the runners how long this scheduler waits for them.
-    /// Before that, it stores the run's options and the runners' settings.
-    pub(super) fn greet_runners_after(&self, delay: Duration) -> Publishing<Published> {
+    /// Before that, it stores the run's options, the API server's name and the runners' settings.
+    pub(super) fn greet_runners_after(
+        &self,
+        delay: Duration,
+        api_server: Option<&str>,
+    ) -> Publishing<Published> {
         let stage = &self.outcome.stage;
+        let send_api_server = api_server.map(|name| {
+            let runners = self.run.settings.quorum.wanted;
+            let clock = ApiServerClock { server_name: name.to_owned(), runners };
+            self.run
+                .backend
+                .publish(stage, Message::ApiServerClock(clock))
+        });
         let send_further_tests = self
             .run
             .backend
@@ -45,7 +68,10 @@ impl<P: Backend> StageRun<'_, P> {
                 send_stored_run.await?;
             }
             send_further_tests.await?;
-            // The order matters: a runner that sees only `MaxWait` assumes that it gets no settings.
+            // The order matters: a runner assumes that it gets none of the messages before one that it sees.
+            if let Some(send_api_server) = send_api_server {
+                send_api_server.await?;
+            }
             if let Some(send_settings) = send_settings {
                 send_settings.await?;
             }

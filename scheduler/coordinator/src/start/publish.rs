@@ -45,6 +45,7 @@ impl<P: Backend> StageRun<'_, P> {
         // If publishing takes longer than this, the plan might not reach all runners before the start time. The caller
         // then tries again with a later one.
         let longest_wait = lead / 2;
+        self.proven_offsets.note_plan_sent(machine_now());
         let publishing = self.run.backend.publish(stage, Message::StartPlan(plan));
         let Ok(published) = timeout(longest_wait, publishing).await else {
             return Ok(None);
@@ -88,6 +89,7 @@ impl<P: Backend> StageRun<'_, P> {
             late_tolerance: self.run.settings.options.late_tolerance,
             scheduler_judges_thresholds,
             wrong_clocks,
+            common_offset: self.time.common_offset(),
             runner_for_teardown: setup_turns::choose_runner_for_teardown(runners),
             announces_teardown: self.start.wait_for == WaitFor::AllEnded,
             announces_verdict: scheduler_judges_thresholds && self.outcome.is_main_test(),

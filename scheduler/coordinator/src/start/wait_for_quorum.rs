@@ -13,8 +13,9 @@ impl<P: Backend> StageRun<'_, P> {
     /// Waits until enough runners are ready, and publishes the plan with their start time. Returns the plan that applies,
     /// which may be another scheduler's.
     pub(crate) async fn wait_for_plan(&mut self) -> Result<StartPlan, Error> {
+        let api_server = self.choose_api_server().await;
         self.take_first_poll().await?;
-        let mut greeting = self.greet_runners_after(Duration::ZERO);
+        let mut greeting = self.greet_runners_after(Duration::ZERO, api_server.as_deref());
         let mut gathering = Gathering::default();
         loop {
             self.update_runners_and_messages().await?;
@@ -50,7 +51,7 @@ impl<P: Backend> StageRun<'_, P> {
                 sent = &mut greeting => {
                     sent?;
                     // Repeat it, in case the ConfigMap with the messages is deleted.
-                    greeting = self.greet_runners_after(RENEW_INTERVAL);
+                    greeting = self.greet_runners_after(RENEW_INTERVAL, api_server.as_deref());
                 }
                 result = self.wait_for_next_poll() => result?,
             }

@@ -1,0 +1,352 @@
+//! Runners on three nodes agree on a time through the API server, in simulated time. Each has the agent's own
+//! [`Client`]. Only its [`Host`] is a model: the clocks, the network and the servers.
+
+use std::cell::{Cell, RefCell};
+use std::io;
+use std::net::SocketAddr;
+use std::ops::Range;
+use std::time::Duration;
+
+use chrono::{DateTime, SubsecRound, TimeDelta, Utc};
+use futures_util::future::join_all;
+use protocol::store::kubernetes::server_answer::ServerAnswer;
+use protocol::{NodeClock, NodeOffset};
+use rand::rngs::SmallRng;
+use rand::{RngExt, SeedableRng};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
+
+use super::Bounds;
+use super::api_server::{Client, NoSample};
+use super::host::Host;
+use super::ntp_answer::Answer;
+use super::pacing::NoTime;
+
+const SEEDS: u64 = 50;
+const WRONG_NODES: [f64; 3] = [0.0, 0.35, -0.45];
+const RIGHT_NODES: [f64; 3] = [0.0; 3];
+const NAME: &str = "a";
+const LEAD: f64 = 5.0;
+
+/// All times are true seconds since the runners began.
+#[derive(Debug, Clone)]
+struct Cluster {
+    /// How far each node's clock is ahead.
+    nodes: [f64; 3],
+    /// Each server's name, and how far its clock is ahead. A connection leads to any of them.
+    servers: &'static [(&'static str, f64)],
+    way_there: Range<f64>,
+    way_back: Range<f64>,
+    /// How much too fast or too slow a raw clock may run.
+    drift: f64,
+    /// The chance that a request breaks its connection.
+    breaks: f64,
+    outage: Range<f64>,
+    /// When the servers' clocks are set, and by how much.
+    step: (f64, f64),
+    /// How long the ready runners wait for others.
+    wait: f64,
+}
+
+const NEAR: Cluster = Cluster {
+    nodes: WRONG_NODES,
+    servers: &[(NAME, 0.0)],
+    way_there: 0.0003..0.001,
+    way_back: 0.0003..0.001,
+    drift: 50e-6,
+    breaks: 0.0,
+    outage: 0.0..0.0,
+    step: (0.0, 0.0),
+    wait: 0.0,
+};
+
+struct World {
+    cluster: Cluster,
+    origin: Instant,
+    random: RefCell<SmallRng>,
+}
+
+impl World {
+    fn now(&self) -> f64 {
+        self.origin.elapsed().as_secs_f64()
+    }
+
+    fn pick(&self, range: Range<f64>) -> f64 {
+        self.random.borrow_mut().random_range(range)
+    }
+}
+
+struct Node<'a> {
+    world: &'a World,
+    ahead: f64,
+    /// Of its raw clock.
+    speed: f64,
+    requests: Cell<usize>,
+    connections: Cell<usize>,
+}
+
+impl Host for &Node<'_> {
+    type Socket = !;
+    /// The server's position.
+    type ApiConnection = usize;
+
+    fn read_both_clocks(&self) -> (TimeDelta, DateTime<Utc>) {
+        let now = self.world.now();
+        (seconds(now * self.speed), utc(now + self.ahead))
+    }
+
+    fn random(&self) -> impl RngExt {
+        SmallRng::seed_from_u64(self.world.random.borrow_mut().random())
+    }
+
+    async fn resolve(&self, _server: &str) -> io::Result<Vec<SocketAddr>> {
+        unreachable!("there is no NTP server")
+    }
+
+    async fn connect(&self, _address: SocketAddr) -> io::Result<!> {
+        unreachable!("there is no NTP server")
+    }
+
+    async fn ask_once(&self, socket: &!) -> Result<Answer, NoTime> {
+        *socket
+    }
+
+    fn connect_to_api_server(&self) -> Result<usize, NoSample> {
+        self.connections.update(|count| count + 1);
+        let servers = self.world.cluster.servers.len();
+        Ok(self.world.random.borrow_mut().random_range(0..servers))
+    }
+
+    async fn ask_api_server(&self, server: &usize) -> Result<ServerAnswer, NoSample> {
+        let World { cluster, .. } = self.world;
+        let sent_at = self.world.now();
+        if cluster.outage.contains(&sent_at) || self.world.pick(0.0..1.0) < cluster.breaks {
+            return Err(NoSample::Away("connection refused".to_owned()));
+        }
+        let (name, ahead) = cluster.servers[*server];
+        self.requests
+            .update(|count| count + usize::from(name == NAME));
+        let way_there = self.world.pick(cluster.way_there.clone());
+        let way_back = self.world.pick(cluster.way_back.clone());
+        sleep(Duration::from_secs_f64(way_there + way_back)).await;
+        let (set_at, step) = cluster.step;
+        let answered_at = sent_at + way_there;
+        let shown = answered_at + ahead + if answered_at > set_at { step } else { 0.0 };
+        Ok(ServerAnswer { name: name.to_owned(), date: Some(utc(shown).trunc_subsecs(0)) })
+    }
+}
+
+fn seconds(seconds: f64) -> TimeDelta {
+    TimeDelta::nanoseconds((seconds * 1e9) as i64)
+}
+
+/// The runners do not begin at a whole second.
+fn utc(time: f64) -> DateTime<Utc> {
+    DateTime::UNIX_EPOCH + seconds(1000.123 + time)
+}
+
+/// What became of one start.
+struct Start {
+    /// The cluster and the seed.
+    case: String,
+    /// How long after k6 had loaded the last runner was ready.
+    ready_after: f64,
+    /// What each runner's clock shows at the start time. None if that is its node's clock, unchecked.
+    clocks: Vec<Option<Bounds>>,
+    /// The run's time at that moment, by the clock of the named server before any step.
+    run_time: Option<DateTime<Utc>>,
+    most_requests: usize,
+    most_connections: usize,
+}
+
+impl Start {
+    /// In milliseconds. Panics unless all runners have the run's time.
+    fn spread(&self) -> f64 {
+        let times = self.clocks.iter().map(|clock| clock.unwrap().best_guess());
+        let spread = times.clone().max().unwrap() - times.min().unwrap();
+        1e3 * spread.as_seconds_f64()
+    }
+
+    fn is_any_corrected(&self) -> bool {
+        let mut clocks = self.clocks.iter().flatten();
+        clocks.any(|clock| clock.best_guess() != clock.machine_time)
+    }
+
+    fn assert_bounds_hold(&self) {
+        for clock in self.clocks.iter().flatten() {
+            let holds = (clock.earliest..=clock.latest).contains(&self.run_time.unwrap());
+            assert!(holds || clock.reference.is_none(), "{}: {clock:?}", self.case);
+        }
+    }
+}
+
+/// Uses two clients on each node as runners do.
+async fn start(cluster: Cluster, seed: u64) -> Start {
+    let random = RefCell::new(SmallRng::seed_from_u64(seed));
+    let world = World { cluster, origin: Instant::now(), random };
+    let cluster = &world.cluster;
+    let nodes: Vec<_> = (0..6)
+        .map(|runner| Node {
+            world: &world,
+            ahead: cluster.nodes[runner % 3],
+            speed: 1.0 + world.pick(-cluster.drift..cluster.drift),
+            requests: Cell::new(0),
+            connections: Cell::new(0),
+        })
+        .collect();
+    let clients: Vec<_> = nodes
+        .iter()
+        .map(|node| Client::new(node, NAME.to_owned()))
+        .collect();
+    sleep(Duration::from_secs_f64(world.pick(0.0..1.0))).await;
+
+    let starting = async {
+        // k6 loads.
+        sleep(Duration::from_millis(300)).await;
+        let loaded_at = world.now();
+        join_all(clients.iter().map(Client::finish_measuring)).await;
+        let ready_after = world.now() - loaded_at;
+        sleep(Duration::from_secs_f64(cluster.wait)).await;
+        let common_offset = median_offset(&clients);
+        let start_at = world.origin + Duration::from_secs_f64(world.now() + LEAD);
+        join_all(clients.iter().map(async |client| {
+            client.adopt(common_offset);
+            sleep_until(start_at - Duration::from_secs_f64(world.pick(1.5..2.2))).await;
+            let time_left = start_at - Instant::now() - Duration::from_millis(300);
+            let _ = timeout(time_left, client.renew_exactly()).await;
+            client.stop();
+        }))
+        .await;
+        sleep_until(start_at).await;
+        (ready_after, common_offset)
+    };
+    let (ready_after, common_offset) = tokio::select! {
+        biased;
+        started = starting => started,
+        _ = join_all(clients.iter().map(Client::keep_measuring)) => unreachable!(),
+    };
+
+    let read_clock = |(client, node): (&Client<_>, &Node)| {
+        let (raw, machine_time) = node.read_both_clocks();
+        Some(client.run_time()?.at(raw, machine_time))
+    };
+    let (_name, server_ahead) = cluster.servers[0];
+    Start {
+        case: format!("{cluster:?}, seed {seed}"),
+        ready_after,
+        clocks: clients.iter().zip(&nodes).map(read_clock).collect(),
+        run_time: common_offset.map(|offset| utc(world.now() + server_ahead) + offset.middle()),
+        most_requests: nodes.iter().map(|node| node.requests.get()).max().unwrap(),
+        most_connections: nodes
+            .iter()
+            .map(|node| node.connections.get())
+            .max()
+            .unwrap(),
+    }
+}
+
+/// Stands in for the scheduler.
+fn median_offset(clients: &[Client<&Node>]) -> Option<NodeOffset> {
+    let mut offsets = Vec::new();
+    for node_clock in clients.iter().filter_map(Client::node_clock) {
+        let NodeClock::Offset(offset) = node_clock else {
+            return None;
+        };
+        offsets.push(offset);
+    }
+    offsets.sort_by_key(|offset| offset.middle());
+    offsets.get(offsets.len() / 2).copied()
+}
+
+#[tokio::test(start_paused = true)]
+async fn wrong_nodes_start_together_soon_and_with_few_requests() {
+    for cluster in [
+        NEAR,
+        Cluster { nodes: [0.0, 7.0, -11.0], ..NEAR },
+        Cluster { servers: &[(NAME, 2.0)], ..NEAR },
+        Cluster { servers: &[(NAME, 0.0), ("b", 0.3)], ..NEAR },
+    ] {
+        for seed in 0..SEEDS {
+            let start = start(cluster.clone(), seed).await;
+            start.assert_bounds_hold();
+            assert!(start.spread() < 10.0, "seed {seed}: {} ms", start.spread());
+            assert!(start.ready_after < 4.0, "seed {seed}: {} s", start.ready_after);
+            assert!(start.most_requests <= 40, "seed {seed}: {}", start.most_requests);
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_bound_holds_whatever_the_network_and_the_clocks_do() {
+    for cluster in [
+        Cluster { way_there: 0.04..0.05, ..NEAR },
+        Cluster { way_back: 0.0..0.3, ..NEAR },
+        Cluster { way_there: 0.5..1.5, ..NEAR },
+        Cluster { breaks: 0.1, ..NEAR },
+        Cluster { drift: 499e-6, ..NEAR },
+        Cluster { drift: 499e-6, wait: 400.0, ..NEAR },
+        Cluster { step: (6.0, 0.3), ..NEAR },
+        Cluster { step: (6.0, -0.02), ..NEAR },
+        Cluster { step: (50.0, 0.3), wait: 200.0, ..NEAR },
+    ] {
+        for seed in 0..SEEDS {
+            let start = start(cluster.clone(), seed).await;
+            start.assert_bounds_hold();
+            assert!(cluster.wait > 0.0 || start.most_requests <= 40, "seed {seed}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn right_clocks_are_never_corrected() {
+    let right = Cluster { nodes: RIGHT_NODES, ..NEAR };
+    for cluster in [
+        Cluster { servers: &[(NAME, 0.015)], ..right.clone() },
+        Cluster { servers: &[(NAME, 2.0)], wait: 200.0, ..right.clone() },
+        Cluster { servers: &[(NAME, 0.0), (NAME, 2.0)], ..right.clone() },
+        Cluster { servers: &[(NAME, 0.0), (NAME, 0.3)], ..right.clone() },
+        Cluster { servers: &[(NAME, 0.0), (NAME, 0.015)], ..right.clone() },
+        Cluster { way_there: 0.1..0.2, ..right.clone() },
+        Cluster { way_back: 0.0..3.0, ..right.clone() },
+        Cluster { step: (2.0, 0.3), ..right.clone() },
+        Cluster { step: (6.0, -2.0), ..right.clone() },
+    ] {
+        for seed in 0..SEEDS {
+            let start = start(cluster.clone(), seed).await;
+            assert!(!start.is_any_corrected(), "{:?}, seed {seed}", cluster.servers);
+            assert!(start.ready_after < 4.0, "seed {seed}: {} s", start.ready_after);
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_runners_stay_together_if_the_server_is_away_or_is_set_after_the_plan() {
+    for cluster in [
+        Cluster { outage: 0.0..12.0, ..NEAR },
+        Cluster { outage: 2.0..12.0, ..NEAR },
+        Cluster { outage: 5.1..100.0, ..NEAR },
+        Cluster { step: (5.1, 0.3), ..NEAR },
+        Cluster { step: (5.1, -2.0), ..NEAR },
+    ] {
+        for seed in 0..SEEDS {
+            let spread = start(cluster.clone(), seed).await.spread();
+            assert!(spread < 10.0, "{:?}, seed {seed}: {spread} ms", cluster.outage);
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_runner_that_waits_asks_rarely_and_stays_exact() {
+    for seed in 0..SEEDS {
+        let start = start(Cluster { wait: 600.0, ..NEAR }, seed).await;
+        // At most ten renewals.
+        assert!(start.most_requests <= 40 + 10 * 5, "seed {seed}: {}", start.most_requests);
+        assert!(start.spread() < 20.0, "seed {seed}: {} ms", start.spread());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_runner_that_never_reaches_the_named_server_gives_up_for_good() {
+    let start = start(Cluster { servers: &[("b", 0.0)], wait: 600.0, ..NEAR }, 0).await;
+    assert_eq!(start.most_connections, 21);
+    assert!(start.clocks.iter().all(Option::is_none));
+}

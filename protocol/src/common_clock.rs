@@ -1,0 +1,123 @@
+//! How runners get one time without NTP: the API server carries it from node to node.
+//!
+//! 1. The scheduler publishes the name of one API server, in an [`ApiServerClock`].
+//! 2. Each runner measures how far its node's clock is ahead of that server's, and reports this [`NodeOffset`].
+//! 3. The start plan has the offset of most nodes. A runner whose node has another one corrects its clock.
+//!
+//! So the run has the time of most of its nodes, and it does not matter whether the API server's clock is right.
+
+use chrono::TimeDelta;
+use serde::{Deserialize, Serialize};
+
+/// The value of `TMINUS_NTP` that asks for this.
+pub const API_SERVER_SOURCE: &str = "api-server";
+
+/// An offset is capped at a century, so that adding it to a time cannot overflow.
+const MAX_OFFSET_MICROSECONDS: i64 = 100 * 365 * 86_400_000_000;
+
+/// The API server by which a stage's runners compare their clocks.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct ApiServerClock {
+    /// A control plane has several servers, whose clocks can differ. Only the answers of this one count.
+    pub server_name: String,
+    /// How many runners all Jobs of the run have together. A single one has nobody to agree with.
+    pub runners: usize,
+}
+
+/// What a runner has found out about its node's clock from the API server.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum NodeClock {
+    Offset(NodeOffset),
+    /// The answers are not from one clock: several servers have the name, or the server's clock was set.
+    Contradictory,
+}
+
+/// How far a node's clock is ahead of the API server's. Negative if it is behind. It is sent in microseconds.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "(i64, i64)", into = "(i64, i64)")]
+pub struct NodeOffset {
+    pub at_least: TimeDelta,
+    pub at_most: TimeDelta,
+}
+
+impl NodeOffset {
+    pub fn middle(self) -> TimeDelta {
+        self.at_least + (self.at_most - self.at_least) / 2
+    }
+
+    /// What to add to this node's clock, so that it shows the time of the nodes with the `common` offset. Zero if it
+    /// may show that time already, so a right clock is never changed.
+    pub fn correction_to(self, common: Self) -> TimeDelta {
+        let may_be_same = self.at_least <= common.at_most && common.at_least <= self.at_most;
+        if may_be_same {
+            TimeDelta::zero()
+        } else {
+            common.middle() - self.middle()
+        }
+    }
+}
+
+impl From<(i64, i64)> for NodeOffset {
+    fn from((one_end, other_end): (i64, i64)) -> Self {
+        let capped = |microseconds: i64| {
+            let limit = MAX_OFFSET_MICROSECONDS;
+            TimeDelta::microseconds(microseconds.clamp(-limit, limit))
+        };
+        Self {
+            at_least: capped(one_end.min(other_end)),
+            at_most: capped(one_end.max(other_end)),
+        }
+    }
+}
+
+impl From<NodeOffset> for (i64, i64) {
+    fn from(offset: NodeOffset) -> Self {
+        (
+            offset.at_least.num_microseconds().unwrap_or(i64::MIN),
+            offset.at_most.num_microseconds().unwrap_or(i64::MAX),
+        )
+    }
+}
+
+/// The time from which a clock's error is counted. Errors can be added up only if they have the same one.
+#[derive(
+    Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema,
+)]
+#[serde(rename_all = "kebab-case")]
+pub enum ClockReference {
+    /// UTC, according to NTP servers or the kernel.
+    #[default]
+    Utc,
+    /// The time of most nodes, as one API server has carried it between them.
+    ApiServer,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_clock_that_cannot_have_the_common_offset_is_corrected() {
+        let common = NodeOffset::from((2_000, 6_000));
+        for (own, correction) in [
+            ((3_000, 4_000), 0),
+            ((6_000, 9_000), 0),
+            ((-500_000, 500_000), 0),
+            ((7_000, 9_000), -4_000),
+            ((-451_000, -449_000), 454_000),
+        ] {
+            let found = NodeOffset::from(own).correction_to(common);
+            assert_eq!(found, TimeDelta::microseconds(correction), "{own:?}");
+        }
+    }
+
+    #[test]
+    fn a_forged_offset_is_safe_to_calculate_with() {
+        let json = format!("[{}, {}]", i64::MAX, i64::MIN);
+        let offset: NodeOffset = serde_json::from_str(&json).unwrap();
+        assert!(offset.at_least < offset.at_most);
+        assert_eq!(offset.middle(), TimeDelta::zero());
+    }
+}
