@@ -24,8 +24,6 @@ const IMAGE: &str = "registry.example.com/shop-tests:1";
 const IMAGE_WITH_SCRIPT: &str = "registry.example.com/shop-tests:script";
 /// In place of a release's archive, the agent comes from an image of the test cluster.
 const COPY_AGENT: &str = "COPY --from=tminus-k6:1 /usr/local/bin/tminus-agent";
-/// What the page's Job has in place of the reader's NTP servers.
-const NTP_SERVER: &str = "ntp.example.com";
 
 /// Someone who has followed the page's first two steps, in a namespace of their own.
 struct Reader {
@@ -101,14 +99,15 @@ impl Reader {
     /// Adds variables such as `ENOUGH=4` to each container.
     fn fill_in(&self, job: &str, runners: usize, variables: &str) -> String {
         let mut lines = "env:".to_owned();
-        for variable in format!("K6_NO_USAGE_REPORT=true {variables}").split_whitespace() {
+        for variable in
+            format!("K6_NO_USAGE_REPORT=true TMINUS_NTP=api-server {variables}").split_whitespace()
+        {
             let (name, value) = variable.split_once('=').unwrap();
             lines += &format!("\n            - {{name: {name}, value: '{value}'}}");
         }
-        // A container without this server would ask the cloud's time servers, which are no business of a test.
-        assert_eq!(job.matches(NTP_SERVER).count(), job.matches("image:").count());
+        // A container without `TMINUS_NTP` would ask the cloud's time servers, which are no business of a test.
+        assert_eq!(job.matches("env:").count(), job.matches("image:").count());
         job.replace(": 6\n", &format!(": {runners}\n"))
-            .replace(NTP_SERVER, "10.89.0.1")
             .replace("http://shop", &self.target.url)
             .replace("env:", &lines)
     }
