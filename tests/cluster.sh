@@ -197,12 +197,13 @@ DOCKERFILE
 }
 
 # The API server is at its service's address itself, so nothing has to forward to it. So is metrics-server, at 10.96.0.50,
-# if a test starts it (tests/src/monitoring.rs). The kubelet wants a default route.
+# if a test starts it (tests/src/monitoring.rs). The kubelet wants a default route. Without a MAC address of its own,
+# the bridge would change it as other nodes come and go.
 ip -batch - <<COMMANDS
 link set lo up
 address add 10.96.0.1/32 dev lo
 address add 10.96.0.50/32 dev lo
-link add node type bridge
+link add node address 02:00:00:00:00:01 type bridge
 address add 10.89.0.1/24 dev node
 link set node up
 route add default dev node

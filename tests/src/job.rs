@@ -7,9 +7,11 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
+use serde_json::Value;
 use tempfile::NamedTempFile;
 
-use crate::{Process, Target, program, project, until};
+use crate::node::spread_over;
+use crate::{Node, Process, Target, program, project, script, until};
 
 /// Where pods reach this machine, and its NTP server.
 const NODE: &str = "10.89.0.1";
@@ -83,6 +85,46 @@ impl Job {
         let warm_up = find("      initContainers:")..find("      containers:");
         self.yaml.replace_range(warm_up, "");
         self
+    }
+
+    /// Gives the agents another `TMINUS_NTP` than the node's server.
+    #[must_use]
+    pub fn with_ntp(self, ntp: &str) -> Self {
+        self.with(&format!("TMINUS_NTP, value: {NODE}"), &format!("TMINUS_NTP, value: {ntp}"))
+    }
+
+    /// Runs another script of the tests than `load.js`.
+    #[must_use]
+    pub fn with_script(self, name: &str) -> Self {
+        let file = format!("--from-file=script.js={}", script(name).display());
+        kubectl(&["-n", &self.name, "create", "configmap", name, &file]);
+        let usual = format!("{}-script", self.name);
+        self.with(&usual, name)
+    }
+
+    /// Spreads the pods evenly over the cluster's first node and these.
+    #[must_use]
+    pub fn on_nodes(self, nodes: &[Node]) -> Self {
+        let pod: Value = serde_json::from_str(&spread_over(nodes)).unwrap();
+        let mut fields = String::new();
+        for (name, value) in pod["spec"].as_object().unwrap() {
+            fields += &format!("{name}: {value}\n      ");
+        }
+        self.with("restartPolicy: Never", &format!("{fields}restartPolicy: Never"))
+    }
+
+    /// Makes the agents and tminus reach the API server at another address, such as `10.96.0.1:6443`. The server's
+    /// certificate must have its host.
+    #[must_use]
+    pub fn with_api_server_at(self, address: &str) -> Self {
+        let kubeconfig = fs::read_to_string(&self.kubeconfig_path).unwrap();
+        fs::write(&self.kubeconfig_path, kubeconfig.replace("10.96.0.1", address)).unwrap();
+        let (host, port) = address.split_once(':').unwrap();
+        let variables = format!(
+            "- {{name: KUBERNETES_SERVICE_HOST, value: {host}}}\n            \
+             - {{name: KUBERNETES_SERVICE_PORT, value: '{port}'}}\n            - {{name: LOAD",
+        );
+        self.with("- {name: LOAD", &variables)
     }
 
     pub fn create(&self) {

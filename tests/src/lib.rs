@@ -1,5 +1,6 @@
 //! What the tests need: the programs, a target for the load, and processes that end with their test.
 
+pub mod api_server;
 pub mod busy_machine;
 pub mod clusters;
 pub mod daemon;
@@ -32,6 +33,7 @@ use std::{env, fs};
 
 use serde_json::Value;
 
+pub use api_server::ApiServer;
 pub use busy_machine::as_with_enough_cpu;
 pub use clusters::Clusters;
 pub use daemon::Daemon;

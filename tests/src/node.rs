@@ -19,7 +19,7 @@ impl Node {
     ///
     /// # Panics
     /// If it does not become ready.
-    pub fn add(number: u8, seconds_ahead: i32) -> Self {
+    pub fn add(number: u8, seconds_ahead: f64) -> Self {
         let mut command = Command::new(project().join("tests/node.sh"));
         command.args([number.to_string(), seconds_ahead.to_string()]);
         let node = Self { name: format!("node-{number}"), script: Process::start(&mut command) };

@@ -25,6 +25,11 @@ impl Relay {
     /// Carries what comes to the address `from` on to the address `to`. Each is one such as `127.0.0.1:0`, or the path of
     /// a socket.
     pub fn start(from: &str, to: &str) -> io::Result<Self> {
+        Self::balance(from, &[to])
+    }
+
+    /// The same for several addresses, which get the connections in turn.
+    pub fn balance(from: &str, to: &[&str]) -> io::Result<Self> {
         let mut address = from.to_owned();
         let accept: Box<dyn Fn() -> io::Result<UnixStream> + Send> = if is_path(from) {
             // An earlier relay may have left its socket behind.
@@ -36,12 +41,13 @@ impl Relay {
             address = listener.local_addr()?.to_string();
             Box::new(move || any_stream(listener.accept()?.0))
         };
-        let to = to.to_owned();
+        let servers: Vec<_> = to.iter().map(ToString::to_string).collect();
         let connections = Arc::<Mutex<Connections>>::default();
         let relay = Self { address, connections: connections.clone() };
         thread::spawn(move || {
-            while let Ok(client) = accept() {
-                let _ = carry(client, &to, &connections);
+            for server in servers.iter().cycle() {
+                let Ok(client) = accept() else { return };
+                let _ = carry(client, server, &connections);
             }
         });
         Ok(relay)

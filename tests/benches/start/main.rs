@@ -1,5 +1,6 @@
 //! How far apart six pods start: by tminus, by its last release, and by a loop of `kubectl exec … k6 resume`, which is
-//! what one does without it. `make bench` runs this on a real cluster.
+//! what one does without it. `make bench` runs this on a real cluster. With the argument `clocks`, it measures only
+//! the starts without NTP.
 
 mod picture;
 
@@ -16,6 +17,7 @@ use tminus_tests::node::spread_over;
 use tminus_tests::run::summary;
 use tminus_tests::{Job, Node, Process, Run, number, program, project, script, until};
 
+const NTP_SERVER: &str = "10.89.0.1";
 const PODS: usize = 6;
 const ROUNDS: usize = 10;
 /// tminus starts this often in each round, so that a rare late start shows.
@@ -27,6 +29,13 @@ const PICTURE: &str = "target/first-requests.svg";
 type Delays = Vec<Duration>;
 
 fn main() {
+    if !env::args().any(|argument| argument == "clocks") {
+        measure_with_ntp();
+    }
+    measure_without_ntp();
+}
+
+fn measure_with_ntp() {
     let released = project().join(env::var_os("TMINUS_LAST_RELEASE").expect("run `make bench`"));
     let today = program("tminus-agent").with_file_name("");
     // Unlike the pods of tests, these have the node to themselves. `tminus run` creates its own Job in this namespace.
@@ -48,8 +57,8 @@ fn main() {
     for round in 1..=ROUNDS {
         eprintln!("round {round} of {ROUNDS}");
         for _ in 0..STARTS_IN_ROUND {
-            by_today.push(delays(&tminus, || run_with(&today, &tminus, &[])));
-            by_release.push(delays(&tminus, || run_with(&released, &tminus, &[])));
+            by_today.push(delays(&tminus, || run_with(&today, &tminus, NTP_SERVER, &[])));
+            by_release.push(delays(&tminus, || run_with(&released, &tminus, NTP_SERVER, &[])));
         }
         by_loop.push(delays(&plain, || resume_one_by_one(&plain)));
         by_parallel_loop.push(delays(&plain, || resume_in_parallel(&plain)));
@@ -67,11 +76,12 @@ fn main() {
     draw(&by_loop, &by_parallel_loop, &by_today);
     compare_large_tests();
 
-    let nodes = [Node::add(2, 7), Node::add(3, -11)];
+    let nodes = [Node::add(2, 7.0), Node::add(3, -11.0)];
     let pod = spread_over(&nodes);
     let mut on_three_nodes = Vec::new();
     for _ in 0..ROUNDS {
-        on_three_nodes.push(delays(&tminus, || run_with(&today, &tminus, &["--pod", &pod])));
+        on_three_nodes
+            .push(delays(&tminus, || run_with(&today, &tminus, NTP_SERVER, &["--pod", &pod])));
     }
     drop(nodes);
     println!("The same on three nodes that share these cores, with clocks off by 0, +7 and -11 s");
@@ -82,6 +92,35 @@ fn main() {
     for vus in ["1", "10", "100"] {
         let after_start_time = (0..ROUNDS).map(|_| delay_of_first_request(vus));
         print_row(&format!("{vus} VUs"), after_start_time.collect());
+    }
+}
+
+/// The runners get their common time from the API server.
+fn measure_without_ntp() {
+    let today = program("tminus-agent").with_file_name("");
+    let job = Job::new("without-ntp", 2);
+    println!("The first requests of {PODS} pods on three nodes, with --ntp api-server");
+    println!("{:36} {:>8} {:>8} {:>8}", "ms", "median", "least", "most");
+    for (ahead, behind) in [(0.35, -0.45), (7.0, -11.0)] {
+        let nodes = [Node::add(2, ahead), Node::add(3, behind)];
+        let pod = spread_over(&nodes);
+        let start = || run_with(&today, &job, "api-server", &["--pod", &pod]);
+        let starts: Vec<_> = (0..ROUNDS).map(|_| delays(&job, start)).collect();
+        print_row(&format!("clocks off by 0, {ahead:+} and {behind} s"), spreads(&starts));
+    }
+
+    let mut waits = [("none", Vec::new()), ("api-server", Vec::new())];
+    for _ in 0..ROUNDS {
+        for (ntp, waits) in &mut waits {
+            let began = Instant::now();
+            run_with(&today, &job, ntp, &[]);
+            waits.push(first_requests(&job, PODS)[0] - began);
+            job.delete();
+        }
+    }
+    println!("From the command to the first request, on one node");
+    for (ntp, waits) in waits {
+        print_row(&format!("--ntp {ntp}"), waits);
     }
 }
 
@@ -127,9 +166,7 @@ fn large_job(name: &str, services: usize) -> Job {
         .with(": 6\n", ": 2\n")
         .with("cpu: 10m", "cpu: 250m")
         .with(r#"LOAD, value: "1""#, r#"VUS, value: "1000""#)
-        .with(&format!("{name}-script"), "many-vus");
-    let file = format!("--from-file=script.js={}", script("many-vus.js").display());
-    kubectl(&["-n", name, "create", "configmap", "many-vus", &file]);
+        .with_script("many-vus.js");
     kubectl(&["-n", name, "delete", "resourcequotas", "--all"]);
     for number in 0..services {
         let metadata = format!("{{name: shop-{number}, namespace: {name}}}");
@@ -158,13 +195,13 @@ fn delay_of_first_request(vus: &str) -> Duration {
 }
 
 /// Runs a script without an arrival rate, with both programs from this directory.
-fn run_with(programs: &Path, job: &Job, options: &[&str]) {
+fn run_with(programs: &Path, job: &Job, ntp: &str, options: &[&str]) {
     let mut command = Command::new(programs.join("tminus"));
     command
         .arg("run")
         .arg(script("load.js"))
         .args(["--name", &job.name, "-n", &job.name, "--runners", &PODS.to_string()])
-        .args(["--ntp", "10.89.0.1", "--requests", "cpu=250m"])
+        .args(["--ntp", ntp, "--requests", "cpu=250m"])
         .args(["-e", "DURATION=2s", "-e", &format!("TARGET={}", job.target.url)])
         .args(options)
         .env("TMINUS_AGENT", programs.join("tminus-agent"));

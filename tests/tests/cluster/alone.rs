@@ -31,7 +31,7 @@ fn six_pods_with_a_spike_and_a_rate_reach_the_target_together_in_each_stage() {
 #[test]
 #[cfg_attr(not(target_arch = "x86_64"), ignore = "tests/skew.c needs x86-64")]
 fn six_pods_on_three_nodes_with_wrong_clocks_reach_the_target_together() {
-    let nodes = [Node::add(2, 7), Node::add(3, -11)];
+    let nodes = [Node::add(2, 7.0), Node::add(3, -11.0)];
     let job = Job::new("wrong-clocks", 0);
     let pod = spread_over(&nodes);
     assert_median_start_is_together(|| {

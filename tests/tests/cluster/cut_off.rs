@@ -26,7 +26,7 @@ fn start_load(job: &Job, node: &Node) -> (Process, String) {
 
 #[test]
 fn a_node_that_is_cut_off_for_good_fails_the_run_and_leaves_the_others_result() {
-    let (node, job) = (Node::add(2, 0), Job::new("cut-off", 0));
+    let (node, job) = (Node::add(2, 0.0), Job::new("cut-off", 0));
     let (mut scheduler, lost) = start_load(&job, &node);
     node.cut_off();
     job.target.end_load();
@@ -47,7 +47,7 @@ fn a_node_that_is_cut_off_for_good_fails_the_run_and_leaves_the_others_result() 
 
 #[test]
 fn a_node_that_comes_back_after_45_s_brings_its_whole_result() {
-    let (node, job) = (Node::add(3, 0), Job::new("back-again", 0));
+    let (node, job) = (Node::add(3, 0.0), Job::new("back-again", 0));
     let (mut scheduler, away) = start_load(&job, &node);
     node.cut_off();
     let cut_at = Instant::now();

@@ -1,11 +1,15 @@
 //! What the figures over time of 100 and 1000 runners cost the API server and the scheduler. Here they are tasks of one
 //! process: each tells what a real one has told, as often, by the code of the agent. `make bench` runs this in a cluster.
+//! With the argument `clocks`, it measures only what it costs them to get their time from the API server.
 
-use std::fs;
+mod clock;
+mod clock_cost;
+
 use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
+use std::{env, fs};
 
 use chrono::{DateTime, Utc};
 use kube::Config;
@@ -31,6 +35,13 @@ const SPREAD_OVER: u64 = 2000;
 
 fn main() {
     let reports = Arc::new(record());
+    if !env::args().any(|argument| argument == "clocks") {
+        print_cost_of_load(&reports);
+    }
+    clock_cost::print_table(&reports);
+}
+
+fn print_cost_of_load(reports: &Arc<Vec<Report>>) {
     let columns = [
         "runners",
         "requests/s",
@@ -43,7 +54,7 @@ fn main() {
     ];
     println!("| {} |\n|{}", columns.join(" | "), "---|".repeat(columns.len()));
     for runners in [100, 1000] {
-        let row = measure(runners, &reports);
+        let row = measure(runners, reports);
         println!("| {runners} | {} |", row.map(|figure| format!("{figure:.1}")).join(" | "));
     }
 }
@@ -90,10 +101,9 @@ fn record() -> Vec<Report> {
     reports
 }
 
-fn measure(runners: usize, reports: &Arc<Vec<Report>>) -> [f64; 7] {
-    // The pods are there for their names alone: no node takes them.
-    let name = format!("scale-{runners}");
-    let job = Job::new(&name, 1)
+/// A Job, and the names of its pods. The pods are there for their names alone: no node takes them.
+fn job_without_nodes(name: &str, runners: usize) -> (Job, Vec<String>) {
+    let job = Job::new(name, 1)
         .without_warm_up()
         .with("parallelism: 6", &format!("parallelism: {runners}"))
         .with("completions: 6", &format!("completions: {runners}"))
@@ -102,9 +112,36 @@ fn measure(runners: usize, reports: &Arc<Vec<Report>>) -> [f64; 7] {
             "restartPolicy: Never\n      nodeSelector: {nowhere: 'true'}",
         );
     // A thousand runners need more Leases.
-    kubectl(&["-n", &name, "delete", "resourcequota", "tminus"]);
+    kubectl(&["-n", name, "delete", "resourcequota", "tminus"]);
     job.create();
     let pods = until("all pods", || Some(job.pods()).filter(|pods| pods.len() == runners));
+    (job, pods)
+}
+
+/// How an agent of this Job reaches the API server.
+fn agent_config(job: &Job, runtime: &Runtime) -> Config {
+    let access = kubeconfig(&job.name, "tminus-agent");
+    let access = Kubeconfig::read_from(access.path()).unwrap();
+    let options = KubeConfigOptions::default();
+    let mut config = runtime
+        .block_on(Config::from_custom_kubeconfig(access, &options))
+        .unwrap();
+    config.default_namespace.clone_from(&job.name);
+    config
+}
+
+/// Waits until tminus has printed it.
+fn start_time(scheduler: &Process) -> DateTime<Utc> {
+    until("the start time", || {
+        let output = scheduler.output();
+        let (_before, rest) = output.split_once("starts at ")?;
+        rest.split(' ').next()?.parse().ok()
+    })
+}
+
+fn measure(runners: usize, reports: &Arc<Vec<Report>>) -> [f64; 7] {
+    let name = format!("scale-{runners}");
+    let (job, pods) = job_without_nodes(&name, runners);
     let run = job.get(&["job", &name, "-o", "jsonpath={.metadata.uid}"]);
     let results = format!("/run/{name}");
     let mut scheduler = job.scheduler(&[
@@ -119,13 +156,7 @@ fn measure(runners: usize, reports: &Arc<Vec<Report>>) -> [f64; 7] {
     ]);
 
     let runtime = Runtime::new().unwrap();
-    let access = kubeconfig(&name, "tminus-agent");
-    let access = Kubeconfig::read_from(access.path()).unwrap();
-    let options = KubeConfigOptions::default();
-    let mut config = runtime
-        .block_on(Config::from_custom_kubeconfig(access, &options))
-        .unwrap();
-    config.default_namespace.clone_from(&name);
+    let config = agent_config(&job, &runtime);
     for (number, pod) in pods.into_iter().enumerate() {
         // Each has connections of its own.
         let client = runtime
@@ -136,16 +167,7 @@ fn measure(runners: usize, reports: &Arc<Vec<Report>>) -> [f64; 7] {
         runtime.spawn(replay(store, RunnerName::new(pod), reports.clone(), pause));
     }
 
-    let start_at: DateTime<Utc> = until("the start time", || {
-        let output = scheduler.output();
-        output
-            .split_once("starts at ")?
-            .1
-            .split(' ')
-            .next()?
-            .parse()
-            .ok()
-    });
+    let start_at = start_time(&scheduler);
     until("the start", || (Utc::now() > start_at + LOAD / 4).then_some(()));
     let server = Daemon("kube-apiserver").id();
     let look = || {
