@@ -9,7 +9,7 @@ use std::ffi::OsString;
 use std::path::Path;
 
 use program::K6Command;
-use program::k6_command::{DefaultConfig, outputs_without_flag};
+use program::k6_command::outputs_without_flag;
 use protocol::measurements::USUAL_STATS;
 use protocol::{LoadPart, Setup};
 use serde_json::Value;
@@ -18,6 +18,7 @@ use super::added_stats::trend_stats_flag;
 use super::own_parts::OwnParts;
 use super::script::script_facts::is_older_than;
 use super::script::script_thresholds::selections;
+use super::written_files::default_config;
 use crate::agent_options::RunOptions;
 
 /// The part of the script's load that a runner generates, if not all of it.
@@ -209,16 +210,6 @@ impl AddedArguments<'_> {
         let own_limit = total_before_runner(segment.index + 1) - total_before_runner(segment.index);
         // With more runners than requests per second, a runner's share can be 0. k6 would treat that as no maximum.
         Some(format!("--rps={}", own_limit.max(1)).into())
-    }
-}
-
-pub fn default_config(k6_version: &str) -> DefaultConfig {
-    if is_older_than(k6_version, 0, 58) {
-        DefaultConfig::Old
-    } else if is_older_than(k6_version, 2, 0) {
-        DefaultConfig::NewOrElseOld
-    } else {
-        DefaultConfig::New
     }
 }
 

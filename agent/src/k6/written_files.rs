@@ -3,10 +3,12 @@
 use std::path::Path;
 
 use program::K6Command;
-use program::k6_command::{WRITING_SETTINGS_WITHOUT_FLAG, outputs_without_flag, with_default_path};
+use program::k6_command::{
+    DefaultConfig, WRITING_SETTINGS_WITHOUT_FLAG, outputs_without_flag, with_default_path,
+};
 pub use protocol::WrittenFile;
 
-use super::arguments::default_config;
+use super::script::script_facts::is_older_than;
 
 /// Those other than `--out`. `--console-output` is not among them, because k6 appends each line
 /// at once, so that runners can share that file.
@@ -28,6 +30,16 @@ pub fn written_files(k6: &K6Command, k6_version: &str) -> Vec<WrittenFile> {
         files.extend(WrittenFile::all_in(setting, &k6.setting(setting).unwrap_or_default()));
     }
     files
+}
+
+pub fn default_config(k6_version: &str) -> DefaultConfig {
+    if is_older_than(k6_version, 0, 58) {
+        DefaultConfig::Old
+    } else if is_older_than(k6_version, 2, 0) {
+        DefaultConfig::NewOrElseOld
+    } else {
+        DefaultConfig::New
+    }
 }
 
 #[cfg(test)]

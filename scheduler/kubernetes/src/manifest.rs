@@ -31,8 +31,8 @@ use model::{Error, check};
 
 use crate::parse_errors::describe_type_error;
 use crate::{JobOptions, job_objects};
-use changes::passed_values::SecretData;
 use changes::resources;
+use changes::typed_values::SecretData;
 use input::read;
 
 /// The objects to create for a load test.

@@ -10,9 +10,9 @@ use report::html::STYLES_FILE;
 use results::OutputDirectory;
 use results::summary_file::SummaryFile;
 
-use super::file_names::{JSON, RESULT_FILES, shows_tminus};
+use super::file_names::{JSON, RESULT_FILES, SCRIPT_DIRECTORY, shows_tminus};
+use super::own_files;
 use super::part_marker::{marked_parts, unmark};
-use super::{own_files, script_files};
 
 /// Removes the result in this directory, and those of its stages, tests and trials. All other files stay.
 ///
@@ -70,8 +70,8 @@ fn remove_result(directory: &OutputDirectory, needed: &[PathBuf]) -> io::Result<
     }
     // A file that an earlier run has moved aside is never deleted, but it must not pass for the new run's either.
     for name in RESULT_FILES {
-        if !is_needed(&Path::new(script_files::DIRECTORY).join(name)) {
-            own_files::back_up(&directory.join(script_files::DIRECTORY), name.as_ref())?;
+        if !is_needed(&Path::new(SCRIPT_DIRECTORY).join(name)) {
+            own_files::back_up(&directory.join(SCRIPT_DIRECTORY), name.as_ref())?;
         }
     }
     Ok(())
@@ -83,7 +83,7 @@ fn names_of_unlisted_result(directory: &OutputDirectory) -> Vec<&'static str> {
     let is_unlisted =
         |name| shows_tminus(&directory.path(), name) && !listed.contains(&PathBuf::from(name));
     if is_unlisted(JSON) {
-        [&RESULT_FILES[..], &[script_files::DIRECTORY]].concat()
+        [&RESULT_FILES[..], &[SCRIPT_DIRECTORY]].concat()
     } else if is_unlisted(HTML_REPORT_FILE) {
         // That run was killed before it could write the other files.
         vec![HTML_REPORT_FILE, STYLES_FILE]

@@ -11,6 +11,8 @@ pub const JUNIT: &str = "junit.xml";
 pub const JSON: &str = "summary.json";
 pub const MARKDOWN: &str = "summary.md";
 pub const RESULT_FILES: [&str; 5] = [JSON, JUNIT, MARKDOWN, HTML_REPORT_FILE, STYLES_FILE];
+/// The subdirectory of `--results` for the script's files. It keeps them from overwriting tminus's own files.
+pub const SCRIPT_DIRECTORY: &str = "handleSummary";
 
 /// Whether the content of this file shows that tminus has written it. That of the other files does not.
 pub fn shows_tminus(directory: &Path, name: &str) -> bool {

@@ -11,7 +11,8 @@ use program::warn_once;
 use results::OutputDirectory;
 use serde::{Deserialize, Serialize};
 
-use super::{part_marker, script_files};
+use super::file_names::SCRIPT_DIRECTORY;
+use super::part_marker;
 
 const LIST: &str = ".tminus-files";
 
@@ -137,10 +138,10 @@ fn move_aside(directory: &OutputDirectory, path: &Path) -> io::Result<()> {
         return Ok(());
     }
     let (parent, name) = parent_and_name(directory, path)?;
-    let new_path = if path.starts_with(script_files::DIRECTORY) {
+    let new_path = if path.starts_with(SCRIPT_DIRECTORY) {
         back_up(&parent, name)?.unwrap_or_default()
     } else {
-        let of_script = directory.join(script_files::DIRECTORY);
+        let of_script = directory.join(SCRIPT_DIRECTORY);
         back_up(&of_script, name)?;
         parent.rename(name, &of_script, name)?;
         of_script.path().join(name)

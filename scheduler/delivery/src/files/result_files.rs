@@ -13,8 +13,8 @@ use report::{Deliverable, HTML_REPORT_FILE, TargetParts, json, run_document};
 use results::summary_file::{SummaryFile, to_json};
 use results::{OutputDirectory, Summary};
 
-use super::file_names::{JSON, JUNIT, MARKDOWN};
-use super::{own_files, part_marker, script_files};
+use super::file_names::{JSON, JUNIT, MARKDOWN, SCRIPT_DIRECTORY};
+use super::{own_files, part_marker};
 
 /// Writes the HTML report and the JSON for one trial, which is one of the test runs of `--find-limit`. There is no
 /// JUnit, because some trials overload the target on purpose, and a build server would count them as failures.
@@ -100,7 +100,7 @@ pub fn move_result(
     is_its_part: fn(&str) -> bool,
 ) -> Result<()> {
     // The files of handleSummary() stay where the user was told that they are.
-    let is_moved = |path: &Path| !path.starts_with(script_files::DIRECTORY);
+    let is_moved = |path: &Path| !path.starts_with(SCRIPT_DIRECTORY);
     for path in own_files::paths(from).iter().filter(|path| is_moved(path)) {
         let content = fs::read_to_string(from.path().join(path))?;
         write(to, &path.to_string_lossy(), &content)?;

@@ -9,10 +9,8 @@ use protocol::{Content, ScriptSummary};
 use results::OutputDirectory;
 use tracing::warn;
 
+use super::file_names::SCRIPT_DIRECTORY;
 use super::own_files;
-
-/// The subdirectory of `--results` for the script's files. It keeps them from overwriting tminus's own files.
-pub const DIRECTORY: &str = "handleSummary";
 
 /// Prints the text that handleSummary() returned, and writes as many of its files as possible.
 ///
@@ -93,7 +91,7 @@ fn write(
     inside: &Path,
     content: &Content,
 ) -> Result<PathBuf> {
-    let safe_path = Path::new(DIRECTORY)
+    let safe_path = Path::new(SCRIPT_DIRECTORY)
         .join(script.unwrap_or_default())
         .join(inside);
     own_files::write(directory, &safe_path, &content.bytes()?)?;

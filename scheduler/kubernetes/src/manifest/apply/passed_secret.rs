@@ -18,7 +18,7 @@ use protocol::store::kubernetes::metadata_from_job;
 use protocol::store::retry::retry_while_busy;
 
 use crate::manifest::Manifest;
-use crate::manifest::changes::passed_values::SecretData;
+use crate::manifest::changes::typed_values::SecretData;
 
 impl Manifest {
     /// If the user may not create a Secret, this leaves the values of `-e NAME=VALUE` in the Job. It fails if one of them

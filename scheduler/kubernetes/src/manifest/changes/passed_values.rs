@@ -4,19 +4,17 @@
 //! The [`Manifest`]'s own copy of the Job has the variables' values, because some checks read k6's options. Only
 //! [`Manifest::job_with_secret`] may go to a cluster.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::PathBuf;
 
 use model::{Error, check, on_file};
 use serde_json::{Value, json};
 
-use super::typed_values::{PREFIX_OF_VALUES, hide_typed_values};
+use super::typed_values::{PREFIX_OF_VALUES, SecretData, hide_typed_values, variable_from_secret};
 use super::variables::escape;
 use crate::manifest::lists::{append, items, items_mut};
 use crate::manifest::{Manifest, pod_spec, pod_spec_mut, random_suffix};
-
-pub type SecretData = BTreeMap<String, Vec<u8>>;
 
 /// How the name of each such Secret begins. A manifest that refers to one needs its values again.
 const NAME_PREFIX: &str = "tminus-passed-";
@@ -152,10 +150,6 @@ impl Manifest {
         let passed = String::from_utf8_lossy(self.passed_values.get(name)?);
         (variable["value"] == escape(&passed)).then_some(name)
     }
-}
-
-pub fn variable_from_secret(name: &str, secret: &str, key: &str) -> Value {
-    json!({"name": name, "valueFrom": {"secretKeyRef": {"name": secret, "key": key}}})
 }
 
 /// None unless a container's variable comes from the Secret.

@@ -4,12 +4,15 @@
 //! `--env=NAME=VALUE` becomes `--env=NAME=$(TMINUS_VALUE_0)`, which the kubelet fills in from the Secret. It does not
 //! expand what it has filled in, so the Secret's texts need no escaping.
 
+use std::collections::BTreeMap;
+
 use program::k6_command::ADDED_FLAGS;
 use serde_json::{Value, json};
 
-use super::passed_values::{SecretData, variable_from_secret};
 use super::variables::{POD_NAME, escape};
 use crate::manifest::lists::{insert, items_mut};
+
+pub type SecretData = BTreeMap<String, Vec<u8>>;
 
 /// How the names of these variables begin. Each is also a key in the Secret.
 pub const PREFIX_OF_VALUES: &str = "TMINUS_VALUE_";
@@ -46,6 +49,10 @@ pub fn hide_typed_values(
             .map(|key| variable_from_secret(key, secret, key));
         insert(&mut container["env"], 0, variables);
     }
+}
+
+pub fn variable_from_secret(name: &str, secret: &str, key: &str) -> Value {
+    json!({"name": name, "valueFrom": {"secretKeyRef": {"name": secret, "key": key}}})
 }
 
 /// Splits `--env=A=1` into `--env=A=` and `1`, and likewise `-eA=1` and `A=1`. `None` if the user has not typed `A=1`.
