@@ -3,12 +3,12 @@
 use std::fs::File;
 use std::future::pending;
 use std::mem::MaybeUninit;
-use std::os::fd::AsRawFd;
 use std::os::unix::process::CommandExt;
 use std::process::Command;
 use std::ptr;
 
 use nix::sys::signal::Signal;
+use nix::unistd::{getpgrp, tcgetpgrp};
 use tokio::signal::unix::{self, SignalKind, signal};
 
 /// Receives the signals that would otherwise kill this process.
@@ -72,9 +72,7 @@ fn ignores_hangup() -> bool {
 
 /// Whether a terminal may have sent this signal, and then also to this process's children.
 pub fn may_be_from_keyboard(signal: Signal) -> bool {
-    // SAFETY: these calls only read, and the descriptor is open.
-    let is_in_foreground =
-        |terminal: File| unsafe { libc::tcgetpgrp(terminal.as_raw_fd()) == libc::getpgrp() };
+    let is_in_foreground = |terminal: File| tcgetpgrp(terminal) == Ok(getpgrp());
     matches!(signal, Signal::SIGINT | Signal::SIGQUIT)
         && File::open("/dev/tty").is_ok_and(is_in_foreground)
 }

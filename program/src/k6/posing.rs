@@ -76,6 +76,7 @@ pub fn path_of_link() -> Option<PathBuf> {
     use std::ffi::{CStr, OsStr};
     use std::os::unix::ffi::OsStrExt;
 
+    // The safe `linux_execfn` of rustix needs `/proc` on an older kernel, and panics without it.
     // SAFETY: Linux gives each process the path that was passed to `execve`, as a C string that is never freed.
     let path = unsafe {
         let address = libc::getauxval(libc::AT_EXECFN) as *const libc::c_char;
