@@ -1,7 +1,7 @@
 //! Turns a kubeconfig's context into the settings for a client, as kubectl does.
 //!
-//! This is not left to the kube crate, because it fails on any entry of `NO_PROXY` that it cannot parse, compares the
-//! others with the proxy's address instead of the API server's, and takes an empty text for a value.
+//! This is not left to the kube crate, because it fails on any entry of `NO_PROXY` that it cannot parse, lets
+//! `NO_PROXY` overrule the kubeconfig's own proxy, and takes an empty text for a value.
 
 use http::Uri;
 use kube::Config;
