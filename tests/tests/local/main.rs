@@ -49,6 +49,7 @@ mod merged_result;
 mod metric_types;
 mod old_container;
 mod once_per_test;
+mod other_format;
 mod over_time;
 mod pack_gate;
 mod plain_k6_answers;
