@@ -9,6 +9,7 @@ mod execution;
 mod histories;
 mod load_plan;
 mod pairs;
+mod stalls;
 
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
@@ -66,6 +67,7 @@ struct Finished {
     requests: Vec<Request>,
     /// Those of the warm-up, and of the part that `--skip-first` leaves out.
     other_requests: Vec<Request>,
+    start: Instant,
     summary: Value,
     code: i32,
 }
@@ -84,6 +86,7 @@ impl Finished {
             plan,
             requests,
             other_requests,
+            start: run.start_time(),
             summary: run.summary.clone(),
             code: run.code,
         }
@@ -117,6 +120,20 @@ impl Finished {
             .iter()
             .filter(|request| is_meant(request))
             .count() as f64
+    }
+
+    /// In seconds after the start time.
+    fn second_of(&self, instant: Instant) -> f64 {
+        instant.saturating_duration_since(self.start).as_secs_f64()
+    }
+
+    /// When the last request with this part in its path arrived, in seconds after the start time.
+    fn last_second_of(&self, part_of_path: &str) -> f64 {
+        let requests = self
+            .requests
+            .iter()
+            .filter(|request| request.is(part_of_path));
+        highest(requests.map(|request| self.second_of(request.at)))
     }
 
     fn metric(&self, name: &str, statistic: &str) -> f64 {
@@ -166,13 +183,19 @@ impl Finished {
                     assert_eq!(row["failed"].as_f64().unwrap_or(0.0), refused, "{row}");
                 }
                 if let Some(planned) = planned {
-                    // Each runner may start one more at the very end.
-                    let at_end = self.plan.runners as f64;
-                    let overrun = (number(&row["end"]) - scenario.planned_end).clamp(0.0, LEEWAY);
-                    let most = planned + at_end + scenario.due_after_end(overrun) * copies as f64;
+                    let most_until = |end: f64| {
+                        // Each runner may start one more at the very end.
+                        let at_end = self.plan.runners as f64;
+                        planned + at_end + scenario.due_after_end(end) * copies as f64
+                    };
                     let dropped = number(&row["dropped"]);
                     let due = completed + hanging + dropped;
-                    assert!(due <= most, "{row}");
+                    assert!(completed + hanging <= most_until(self.last_second_of(&name)), "{row}");
+                    // The target sees no dropped iteration, but teardown() comes after the last one.
+                    let latest_end = self.last_second_of("teardown");
+                    assert!(due <= most_until(latest_end), "{row}");
+                    // The row must also agree with itself.
+                    assert!(due <= most_until(number(&row["end"])), "{row}");
                     // Those make up for no dropped iteration.
                     let least = if dropped > 0.0 { completed + dropped } else { 0.0 };
                     // What the target has left hanging is no load.
@@ -314,6 +337,7 @@ fn run_and_check(plan: LoadPlan) -> Execution {
         let completed_shares = finished.check_scenarios();
         finished.check_groups_and_tags();
         finished.check_duration_and_rate();
+        finished.check_stalls();
         finished.check_percentiles();
         finished.check_verdict(&completed_shares);
     });

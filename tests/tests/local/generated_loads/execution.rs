@@ -4,6 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
+use chrono::{DateTime, Utc};
 use serde_json::Value;
 use tminus_tests::{Local, Process, Run, Target};
 
@@ -92,6 +93,16 @@ impl Execution {
             junit: unescaped(&read("junit.xml")),
             output,
         }
+    }
+
+    /// The published start time, on the clock of `requests`.
+    pub fn start_time(&self) -> Instant {
+        let published: DateTime<Utc> = self.summary["tminus"]["startAt"]
+            .as_str()
+            .unwrap()
+            .parse()
+            .unwrap();
+        Instant::now() - (Utc::now() - published).to_std().unwrap()
     }
 
     pub fn verdict(&self) -> &str {

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use serde_json::{Value, json};
 use tminus_tests::{Mode, script};
 
+use super::LEEWAY;
 use super::choices::Choices;
 use super::pairs::{Variation, Way};
 
@@ -248,11 +249,12 @@ impl Scenario {
         }
     }
 
-    /// How many iterations become due in one k6 in so many seconds after the planned end. A constant rate goes on until
+    /// How many iterations become due in one k6 between the planned end and this second. A constant rate goes on until
     /// k6 notices that its time is over, which a busy machine delays.
-    pub fn due_after_end(&self, seconds: f64) -> f64 {
+    pub fn due_after_end(&self, second: f64) -> f64 {
+        let overrun = (second - self.planned_end).clamp(0.0, LEEWAY);
         let constant_rate = self.options["rate"].as_f64().unwrap_or(0.0);
-        (constant_rate * seconds).floor()
+        (constant_rate * overrun).floor()
     }
 
     pub fn is_ramping_rate(&self) -> bool {

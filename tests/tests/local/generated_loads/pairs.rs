@@ -7,6 +7,7 @@ use tminus_tests::as_with_enough_cpu;
 
 use super::execution::Execution;
 use super::load_plan::LoadPlan;
+use super::stalls::MIN_WAITING;
 
 /// How the second run of a pair differs from the first.
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -69,12 +70,12 @@ fn statements(run: &Execution) -> Vec<String> {
     }
     let mut statements: Vec<_> = verdict.lines().map(str::to_owned).collect();
     statements.retain(|statement| !statement.starts_with("this is an old result"));
-    // Requests that hang leave a gap of a few seconds. Timing decides in which ones, and whether it counts as a stall.
-    let has_hang = run
+    // Timing decides the seconds of a gap that hanging requests leave. `stalls.rs` holds such a stall against the target.
+    let hanging = run
         .requests
         .iter()
-        .any(|(path, _time)| path.contains("/hangs/"));
-    if has_hang {
+        .filter(|(path, _time)| path.contains("/hangs/"));
+    if hanging.count() >= MIN_WAITING {
         statements.retain(|statement| !statement.starts_with("there was "));
     }
     statements.sort();
