@@ -491,17 +491,18 @@ fn the_median_of_iterations_may_jump_between_two_pauses() {
 #[test]
 fn a_value_is_held_against_the_latest_run_too() {
     // The medians of the earlier runs, oldest first. Those of starved runners are negative.
-    for (earlier, now, change) in [
-        (&[300, 60][..], 200, Worse),
-        (&[300, -60], 200, Worse),
-        (&[60, -300], 120, Worse),
-        (&[-100, -100], 100, Same),
-        (&[-60, -240, -240, -240], 120, Better),
-        (&[300, 300, 300, 60], 60, Same),
-        (&[300, 300, 300, 300], 60, Better),
+    for (earlier, now, change, fails_gate) in [
+        // A loss against the latest run alone does not fail the gate.
+        (&[300, 60][..], 200, Worse, false),
+        (&[300, -60], 200, Worse, false),
+        (&[60, -300], 120, Worse, false),
+        (&[-100, -100], 100, Same, false),
+        (&[-60, -240, -240, -240], 120, Better, false),
+        (&[300, 300, 300, 60], 60, Same, false),
+        (&[300, 300, 300, 300], 60, Better, false),
         // A step of 20 is usual for this target.
-        (&[100, 120, 100, 120, 110, 100], 120, Same),
-        (&[100, 300, 100], 300, Worse),
+        (&[100, 120, 100, 120, 110, 100], 120, Same, false),
+        (&[100, 300, 100], 300, Worse, true),
     ] {
         let night = |day: usize, median: i64| {
             let mut run = totals(median.unsigned_abs(), 900, 0);
@@ -516,12 +517,13 @@ fn a_value_is_held_against_the_latest_run_too() {
             .collect();
         let comparison = compare(&night(9, now), &runs.into(), Some(0.1));
         assert_eq!(comparison.conclusion.unwrap().change, change, "{earlier:?} {now}");
-        assert!(
-            comparison
-                .differences
-                .iter()
-                .all(|row| !row.fails || row.latest.is_none())
-        );
+        let failing: Vec<_> = comparison
+            .differences
+            .iter()
+            .filter(|row| row.fails)
+            .collect();
+        assert_eq!(!failing.is_empty(), fails_gate, "{earlier:?} {now}: {failing:?}");
+        assert!(failing.iter().all(|row| row.latest.is_none()), "{failing:?}");
     }
 }
 
