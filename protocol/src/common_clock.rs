@@ -48,14 +48,12 @@ impl NodeOffset {
     }
 
     /// What to add to this node's clock, so that it shows the time of the nodes with the `common` offset. Zero if it
-    /// may show that time already, so a right clock is never changed.
+    /// may show that time already, so a right clock is never changed, or if the correction could make it worse.
     pub fn correction_to(self, common: Self) -> TimeDelta {
         let may_be_same = self.at_least <= common.at_most && common.at_least <= self.at_most;
-        if may_be_same {
-            TimeDelta::zero()
-        } else {
-            common.middle() - self.middle()
-        }
+        let correction = common.middle() - self.middle();
+        let could_harm = correction.abs() < self.at_most - self.at_least;
+        if may_be_same || could_harm { TimeDelta::zero() } else { correction }
     }
 }
 
@@ -105,6 +103,8 @@ mod tests {
             ((3_000, 4_000), 0),
             ((6_000, 9_000), 0),
             ((-500_000, 500_000), 0),
+            ((30_000, 1_030_000), 0),
+            ((6_504_000, 7_504_000), -7_000_000),
             ((7_000, 9_000), -4_000),
             ((-451_000, -449_000), 454_000),
         ] {

@@ -18,7 +18,7 @@ use tracing::debug;
 use super::common_time::{BothClocks, CommonTime};
 use super::host::Host;
 use super::measurement::Measurement;
-use super::ticks::{MIN_REQUESTS, Sample, Tick, next_tick};
+use super::ticks::{MIN_REQUESTS, NoSample, Sample, Tick, next_tick};
 use super::{DEFAULT_MAX_ERROR, pacing};
 
 /// Until the runner is ready. With one renewal right before the start, a start takes at most 40 samples.
@@ -52,18 +52,6 @@ struct Effort {
     sufficient_width: TimeDelta,
 }
 
-/// Why a request gave no sample.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum NoSample {
-    #[error("only other API servers have answered than the one that tminus has reached")]
-    OtherServer,
-    /// No test could start meanwhile.
-    #[error("{0}")]
-    Away(String),
-    #[error("{0}")]
-    Other(String),
-}
-
 #[derive(Debug)]
 pub struct Client<H> {
     host: H,
@@ -91,7 +79,13 @@ enum Progress {
 
 impl State {
     fn has_first_answer(&self) -> bool {
-        self.time.server_time().is_some() || self.progress > Progress::FirstMeasurement
+        let has_failed = self
+            .last_failure
+            .as_ref()
+            .is_some_and(|(why, _when)| *why != NoSample::OtherServer);
+        self.time.server_time().is_some()
+            || has_failed
+            || self.progress > Progress::FirstMeasurement
     }
 
     fn may_ask(&self, requests: usize) -> bool {
@@ -123,8 +117,10 @@ impl<H: Host> Client<H> {
     async fn measure_and_renew(&self) -> ! {
         if self.state.borrow().progress == Progress::FirstMeasurement {
             self.measure_for_first_time().await;
-            self.state
-                .send_modify(|state| state.progress = state.progress.max(Progress::Renewals));
+            self.state.send_modify(|state| {
+                state.time.end_first_measurement();
+                state.progress = state.progress.max(Progress::Renewals);
+            });
         }
         loop {
             let pause = pacing::time_until_stale(DEFAULT_MAX_ERROR, &mut self.host.random());
@@ -386,7 +382,7 @@ impl<H: Host> Client<H> {
         self.state.borrow().time.node_clock(now)
     }
 
-    /// Whether the server's time is known to about a second, or will not be.
+    /// Whether the server's time is known to about a second, or will not be soon.
     pub fn has_first_answer(&self) -> bool {
         self.state.borrow().has_first_answer()
     }

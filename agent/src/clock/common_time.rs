@@ -83,6 +83,13 @@ impl CommonTime {
         }
     }
 
+    /// Goes back to the node's clock if the first range has failed its check. It may be that of another server.
+    pub fn end_first_measurement(&mut self) {
+        if self.is_contradicted {
+            self.run_time = None;
+        }
+    }
+
     /// What the scheduler needs in order to choose the common offset, and to foresee this runner's correction.
     pub fn node_clock(&self, now: BothClocks) -> Option<NodeClock> {
         if self.run_time.is_some() {

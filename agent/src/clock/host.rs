@@ -10,10 +10,10 @@ use protocol::store::kubernetes::server_answer::{ServerAnswer, ask_server};
 use rand::RngExt;
 use tokio::net::{UdpSocket, lookup_host};
 
-use super::api_server::NoSample;
 use super::measurement::read_both_clocks;
 use super::ntp_answer::{self, Answer};
 use super::pacing::NoTime;
+use super::ticks::NoSample;
 use crate::pod;
 
 pub trait Host {

@@ -16,10 +16,11 @@ use rand::{RngExt, SeedableRng};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::Bounds;
-use super::api_server::{Client, NoSample};
+use super::api_server::Client;
 use super::host::Host;
 use super::ntp_answer::Answer;
 use super::pacing::NoTime;
+use super::ticks::NoSample;
 
 const SEEDS: u64 = 50;
 const WRONG_NODES: [f64; 3] = [0.0, 0.35, -0.45];
@@ -82,6 +83,14 @@ struct Node<'a> {
     speed: f64,
     requests: Cell<usize>,
     connections: Cell<usize>,
+}
+
+impl<'a> Node<'a> {
+    fn new(world: &'a World, ahead: f64) -> Self {
+        let drift = world.cluster.drift;
+        let speed = 1.0 + world.pick(-drift..drift);
+        Self { world, ahead, speed, requests: Cell::new(0), connections: Cell::new(0) }
+    }
 }
 
 impl Host for &Node<'_> {
@@ -185,13 +194,7 @@ async fn start(cluster: Cluster, seed: u64) -> Start {
     let world = World { cluster, origin: Instant::now(), random };
     let cluster = &world.cluster;
     let nodes: Vec<_> = (0..6)
-        .map(|runner| Node {
-            world: &world,
-            ahead: cluster.nodes[runner % 3],
-            speed: 1.0 + world.pick(-cluster.drift..cluster.drift),
-            requests: Cell::new(0),
-            connections: Cell::new(0),
-        })
+        .map(|runner| Node::new(&world, cluster.nodes[runner % 3]))
         .collect();
     let clients: Vec<_> = nodes
         .iter()
@@ -341,6 +344,37 @@ async fn a_runner_that_waits_asks_rarely_and_stays_exact() {
         // At most ten renewals.
         assert!(start.most_requests <= 40 + 10 * 5, "seed {seed}: {}", start.most_requests);
         assert!(start.spread() < 20.0, "seed {seed}: {} ms", start.spread());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_latecomer_corrects_its_clock_unless_its_check_fails() {
+    for (servers, outage, is_corrected) in [
+        (&[(NAME, 0.0)][..], 0.0..0.0, true),
+        (
+            &[(NAME, 0.0), (NAME, 2.0), (NAME, 4.0), (NAME, 6.0), (NAME, 8.0)],
+            0.0..0.0,
+            false,
+        ),
+        (&[(NAME, 0.0)], 0.0..100.0, false),
+    ] {
+        let random = RefCell::new(SmallRng::seed_from_u64(0));
+        let cluster = Cluster { servers, outage, ..NEAR };
+        let world = World { cluster, origin: Instant::now(), random };
+        let node = Node::new(&world, -11.0);
+        let client = Client::new(&node, NAME.to_owned());
+        let coming_late = async {
+            client.wait_for_first_answer().await;
+            assert!(world.now() < 0.1);
+            client.adopt(Some(NodeOffset::from((-2_000, 2_000))));
+            sleep(Duration::from_secs(5)).await;
+        };
+        tokio::select! {
+            biased;
+            () = coming_late => {}
+            never = client.keep_measuring() => match never {},
+        }
+        assert_eq!(client.run_time().is_some(), is_corrected, "{servers:?}");
     }
 }
 

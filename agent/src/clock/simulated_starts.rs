@@ -16,11 +16,11 @@ use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 use tokio::time::{Instant, sleep_until};
 
-use super::api_server::NoSample;
 use super::error_parts::ErrorParts;
 use super::host::Host;
 use super::ntp_answer::Answer;
 use super::pacing::NoTime;
+use super::ticks::NoSample;
 use super::{Bounds, Clock, ClockError, DEFAULT_MAX_ERROR, ResumedAt};
 use crate::agent_options::{ClockSource, TimeSource};
 

@@ -51,6 +51,18 @@ impl Sample {
     }
 }
 
+/// Why a request gave no sample.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum NoSample {
+    #[error("only other API servers have answered than the one that tminus has reached")]
+    OtherServer,
+    /// No test could start meanwhile.
+    #[error("{0}")]
+    Away(String),
+    #[error("{0}")]
+    Other(String),
+}
+
 /// A coming tick of the server, and when to ask for it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Tick {

@@ -84,8 +84,8 @@ pub trait Backend {
     }
 
     /// Asks the runners' API server for its name. None unless they are all in one cluster, or if it does not tell.
-    async fn api_server_name(&self) -> Option<String> {
-        None
+    fn api_server_name(&self) -> BoxFuture<'static, Option<String>> {
+        Box::pin(async { None })
     }
 
     /// The runners whose commands did not end as their k6 did. This first waits for any agents of `start_agents`.

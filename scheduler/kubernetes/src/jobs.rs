@@ -15,7 +15,7 @@ use std::slice;
 use std::time::Duration;
 
 use coordinator::{Backend, Messages, Publishing, Snapshot};
-use futures_util::future::join_all;
+use futures_util::future::{BoxFuture, join_all};
 use kube::ResourceExt;
 use model::{AfterK6, Error, Outcome, RunnerState, ScriptRunners, Stage, StageKind, check};
 use program::guessed_k6::{ignores_failure_of_k6, starts_k6_in_shell};
@@ -389,13 +389,13 @@ impl Backend for Jobs {
         matches!(&self.members[..], [only] if only.cluster_name().is_none())
     }
 
-    async fn api_server_name(&self) -> Option<String> {
+    fn api_server_name(&self) -> BoxFuture<'static, Option<String>> {
+        let first = &self.members[0];
         // A cluster has a name only if the user specified several.
-        let first = self
-            .members
-            .first()
-            .filter(|member| member.cluster_name().is_none())?;
-        first.watched.api_server_name().await
+        if first.cluster_name().is_some() {
+            return Box::pin(async { None });
+        }
+        Box::pin(first.watched.api_server_name())
     }
 
     async fn ends_of_commands(

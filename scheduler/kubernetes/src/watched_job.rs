@@ -161,10 +161,19 @@ impl WatchedJob {
         Ok(!retry_unless_refused(|| store.entries()).await?.is_empty())
     }
 
-    /// The name of the API server that answers. None if it refuses to tell.
-    pub(crate) async fn api_server_name(&self) -> Option<String> {
-        let answer = retry_while_busy(|| ask_server(&self.client)).await;
-        Some(answer.ok()?.name)
+    /// The name of the API server that answers. None if it refuses to tell. This waits for one that is away, because no
+    /// test could start meanwhile.
+    pub(crate) fn api_server_name(&self) -> impl Future<Output = Option<String>> + use<> {
+        let client = self.client.clone();
+        async move {
+            let ask = async || match ask_server(&client).await {
+                Ok(answer) => Ok(Some(answer.name)),
+                // A gateway may pass on only some paths.
+                Err(kube::Error::Api(status)) if status.code == 404 => Ok(None),
+                Err(error) => Err(error),
+            };
+            retry_unless_refused(ask).await.ok()?
+        }
     }
 
     /// Ends the Job. This deletes all pods that are still running or waiting, and no more are created.

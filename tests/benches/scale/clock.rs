@@ -1,5 +1,8 @@
 //! The agent's own code for measuring by the API server, and the little that it needs from the rest of the agent.
-#![allow(unused, reason = "the bench needs only a part of each of the agent's files")]
+#![allow(
+    unused,
+    reason = "the bench needs only a part of each of the agent's files"
+)]
 
 #[path = "../../../agent/src/clock/api_server.rs"]
 pub mod api_server;
@@ -12,7 +15,7 @@ pub mod measurement;
 #[path = "../../../agent/src/clock/pacing.rs"]
 mod pacing;
 #[path = "../../../agent/src/clock/ticks.rs"]
-mod ticks;
+pub mod ticks;
 
 use std::time::Duration;
 
@@ -23,7 +26,7 @@ pub mod host {
     use protocol::store::kubernetes::server_answer::ServerAnswer;
     use rand::rngs::StdRng;
 
-    use super::api_server::NoSample;
+    use super::ticks::NoSample;
 
     /// The agent's trait of this name, without NTP.
     pub trait Host {

@@ -18,8 +18,9 @@ use tokio::runtime::Runtime;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
-use crate::clock::api_server::{self, NoSample};
+use crate::clock::api_server;
 use crate::clock::host::Host;
+use crate::clock::ticks::NoSample;
 use crate::{agent_config, job_without_nodes, processor_time, start_time};
 
 /// The longest time for which an agent puts off a report, after an error or once it has the start plan.

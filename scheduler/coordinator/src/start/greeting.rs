@@ -2,22 +2,19 @@
 
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use protocol::{ApiServerClock, Message, Published};
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 
 use crate::{Backend, Publishing, StageRun, machine_now};
 
-/// The start does not depend on the API server's name, so it must not wait long for it.
-const NAME_TIMEOUT: Duration = Duration::from_secs(10);
-
 impl<P: Backend> StageRun<'_, P> {
     /// The name of the API server that is to carry the time between the runners. None with `--at`, whose time is UTC.
-    pub(super) async fn choose_api_server(&self) -> Option<String> {
+    pub(super) fn choose_api_server(&self) -> BoxFuture<'static, Option<String>> {
         if self.run.settings.options.at.is_some() {
-            return None;
+            return Box::pin(async { None });
         }
-        let asking = self.run.backend.api_server_name();
-        timeout(NAME_TIMEOUT, asking).await.ok()?
+        self.run.backend.api_server_name()
     }
 
     /// Returns a future that first waits for `delay`. Then it tells the runners how long this scheduler waits for them.

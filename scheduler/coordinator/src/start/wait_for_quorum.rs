@@ -1,21 +1,25 @@
 //! The loop that starts a stage: poll the runners, [`decide`], and act.
 
+use std::future::pending;
 use std::time::Duration;
 
+use futures_util::FutureExt;
 use model::{Error, Status};
 use protocol::{Published, RENEW_INTERVAL, StartPlan};
 
 use crate::start::gathering::Gathering;
 use crate::start::start_decision::{Decision, Shortfall, decide};
-use crate::{Backend, StageRun, machine_now};
+use crate::{Backend, Publishing, StageRun, machine_now};
 
 impl<P: Backend> StageRun<'_, P> {
     /// Waits until enough runners are ready, and publishes the plan with their start time. Returns the plan that applies,
     /// which may be another scheduler's.
     pub(crate) async fn wait_for_plan(&mut self) -> Result<StartPlan, Error> {
-        let api_server = self.choose_api_server().await;
         self.take_first_poll().await?;
-        let mut greeting = self.greet_runners_after(Duration::ZERO, api_server.as_deref());
+        // The greeting has the API server's name, so it begins once that is known.
+        let mut choosing_api_server = self.choose_api_server().fuse();
+        let mut api_server = None;
+        let mut greeting: Publishing<Published> = Box::pin(pending());
         let mut gathering = Gathering::default();
         loop {
             self.update_runners_and_messages().await?;
@@ -48,6 +52,10 @@ impl<P: Backend> StageRun<'_, P> {
             }
 
             tokio::select! {
+                name = &mut choosing_api_server => {
+                    api_server = name;
+                    greeting = self.greet_runners_after(Duration::ZERO, api_server.as_deref());
+                }
                 sent = &mut greeting => {
                     sent?;
                     // Repeat it, in case the ConfigMap with the messages is deleted.
@@ -112,7 +120,7 @@ mod tests {
 
     use super::*;
     use crate::start::quorum::Quorum;
-    use crate::{Messages, Publishing, Run, RunSettings, Snapshot, StageStart};
+    use crate::{Messages, Run, RunSettings, Snapshot, StageStart};
 
     #[derive(Parser)]
     struct Options {
