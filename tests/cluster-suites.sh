@@ -75,6 +75,7 @@ core_in_cluster() {
     )
     named_tests "${core[@]}"
     named_tests alone::six_pods_with_a_spike_and_a_rate_reach_the_target_together_in_each_stage
+    named_tests one_clock::alone::nodes_that_are_under_a_second_apart_start_together
     named_tests baked_image::alone::a_starved_runner_and_a_slow_target_get_different_words
 }
 

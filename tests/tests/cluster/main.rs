@@ -18,6 +18,7 @@ mod lesson_page;
 mod lost_events;
 mod manifests;
 mod observed;
+mod one_clock;
 mod permissions;
 mod recipes;
 mod secrets;
