@@ -6,10 +6,10 @@ use std::iter;
 use protocol::tags_of_metric;
 use results::summary_file::SummaryFile;
 use results::summary_file::outage::are_far_more;
-use results::{Meaning, Quantity, Topic};
+use results::{Quantity, Topic};
 
 use super::chance::{AllParts, PartNoise};
-use super::compared_value::ComparedValue;
+use super::compared_value::{ComparedValue, deny_gains_beside_failures};
 use super::overload::weigh_overload;
 use crate::limits::{StressTest, comparable_by_limit};
 use crate::same_plan::{is_lighter, is_plan_in_doubt, may_have_same_load};
@@ -204,18 +204,6 @@ fn selects_failures(metric: &str) -> bool {
             "status" => matches!(value.parse(), Ok(0 | 400..=599)),
             _ => false,
         })
-}
-
-/// Failures are quick, and a request that is never answered has no time.
-pub fn deny_gains_beside_failures(values: &mut [ComparedValue]) {
-    let is_breakage = |value: &ComparedValue| {
-        value.now.role == Role::Failures && value.meaning() == Meaning::Worse
-    };
-    if values.iter().any(is_breakage) {
-        for value in values {
-            value.can_gain &= value.now.role == Role::Failures;
-        }
-    }
 }
 
 /// Finds the percentiles that only their slowest sample takes over the gate's limit, while their median has held.

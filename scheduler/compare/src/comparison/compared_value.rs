@@ -184,3 +184,15 @@ fn has_only_jumped_between_pauses(now: &Value, earlier: &[&Value], before: f64) 
     now.is_median_of_pauses
         && (average - median(&averages)) / (now.number - before) < SHARE_OF_AVERAGE
 }
+
+/// Failures are quick, and a request that is never answered has no time.
+pub fn deny_gains_beside_failures(values: &mut [ComparedValue]) {
+    let is_breakage = |value: &ComparedValue| {
+        value.now.role == Role::Failures && value.meaning() == Meaning::Worse
+    };
+    if values.iter().any(is_breakage) {
+        for value in values {
+            value.can_gain &= value.now.role == Role::Failures;
+        }
+    }
+}

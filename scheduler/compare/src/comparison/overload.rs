@@ -5,8 +5,7 @@ use results::summary_file::SummaryFile;
 use results::summary_file::outage::FAR_MORE_FAILURES;
 use results::{MANY_FAILED_REQUESTS, Meaning, Topic};
 
-use super::compared_runs::deny_gains_beside_failures;
-use super::compared_value::ComparedValue;
+use super::compared_value::{ComparedValue, deny_gains_beside_failures};
 use crate::ending::RunEnding;
 use crate::limits::StressTest;
 use crate::values::Role;
