@@ -36,19 +36,16 @@ pub fn other_vus(before: &SummaryFile, now: &SummaryFile) -> Option<[f64; 2]> {
 
 /// Whether a run with `--start-only` lacks its plan, and nothing else shows that both runs had the same.
 pub fn is_plan_in_doubt(before: &SummaryFile, now: &SummaryFile) -> bool {
-    let lacks_plan = |run: &SummaryFile| run.is_start_only() && run.tminus.run.plan.is_none();
     let have_same_work = before.script_content() == now.script_content()
         && is_similar(due_iterations(before), due_iterations(now));
-    (lacks_plan(before) || lacks_plan(now)) && !have_same_work
+    (before.lacks_plan() || now.lacks_plan()) && !have_same_work
 }
 
 /// The VUs of both runs, if they had other `preAllocatedVUs` for the same arrival rate. Fewer VUs drop iterations, where
 /// more would queue.
 pub fn other_preallocated_vus(before: &SummaryFile, now: &SummaryFile) -> Option<[f64; 2]> {
     let vus = |run: &SummaryFile, statistic| {
-        // With `--start-only`, a Gauge is that of one runner.
-        let runners = if run.is_start_only() { run.tminus.run.started } else { 1 };
-        Some(run.metrics.value("vus_max", statistic)? * runners as f64)
+        Some(run.metrics.value("vus_max", statistic)? * run.unmerged_runners() as f64)
     };
     // A slow start lowers the minimum, and a slow target raises the maximum.
     let differs = |statistic| !is_similar_or_unknown(vus(before, statistic), vus(now, statistic));

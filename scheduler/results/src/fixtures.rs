@@ -49,7 +49,9 @@ pub fn outcome_of_scripts(mut runners: Vec<RunnerState>) -> Outcome {
 }
 
 pub fn file(json: serde_json::Value) -> SummaryFile {
-    SummaryFile::migrate(json).expect("it is a summary.json")
+    let (file, unknown) = SummaryFile::migrate(json).expect("it is a summary.json");
+    assert!(unknown.is_empty(), "these have an unknown form: {unknown:?}");
+    file
 }
 
 /// Gives a finished runner the tallies of its thresholds. `values`: a metric's samples in one of the `seconds`.

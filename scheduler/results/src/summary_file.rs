@@ -1,7 +1,5 @@
 //! The content of `summary.json`. The same types write today's file, and read that of any release after `migrate`,
 //! or k6's own summaries. So no key may change, and each may be missing.
-//!
-//! A field of the type `Value` is written by the type that its schema names. Most are read only to be written again.
 
 mod counted_files;
 mod k6_files;
@@ -19,12 +17,12 @@ mod stored_tests;
 mod target_fields;
 
 use std::collections::BTreeSet;
+use std::slice;
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 use protocol::Stop;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
-use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
 
@@ -41,6 +39,9 @@ pub use target_fields::{
     WorkloadFields,
 };
 
+use crate::differences::compared_steps::ComparedSteps;
+use crate::differences::difference::Difference;
+use crate::differences::earlier_run::EarlierRun;
 use crate::merge::scenario_rows::ScenarioRow;
 use crate::merge::unit::{Unit, built_in_unit};
 use crate::run_metadata::RunMetadata;
@@ -64,7 +65,6 @@ pub struct TminusFields {
     /// The version of tminus that wrote this file.
     pub version: Option<String>,
     /// What the file is about, which decides the keys that it has.
-    #[serde(deserialize_with = "or_default")]
     pub kind: Option<FileKind>,
     /// What was tested, such as `Job checkout in load-test`.
     pub subject: Option<String>,
@@ -90,10 +90,7 @@ pub struct TminusFields {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub failed_at_limit: Option<bool>,
     /// None unless `--stop-if-missed` has ended the run.
-    #[serde(
-        deserialize_with = "or_default",
-        skip_serializing_if = "Option::is_none"
-    )]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub stop: Option<Stop>,
     /// Only if `--accept` has let it pass `--baseline-fail`: the change that this option allowed, such as 0.1.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -103,28 +100,24 @@ pub struct TminusFields {
     /// The warnings and remarks of the log.
     pub notes: Vec<String>,
     /// The conclusion of the comparison with earlier runs. None if nothing was compared.
-    #[serde(deserialize_with = "or_default")]
     pub change: Option<Change>,
     /// The compared values, with the largest change first. A search has a single one, or null.
-    #[schemars(schema_with = "one_or_many::<crate::differences::difference::Difference>")]
-    pub baseline: Value,
+    #[schemars(schema_with = "one_or_many::<Difference>")]
+    pub baseline: Option<Differences>,
     /// The earlier runs that `baseline` is about. Missing if a run was compared with none, and in a search.
-    #[schemars(with = "Vec<crate::differences::earlier_run::EarlierRun>")]
-    #[serde(skip_serializing_if = "Value::is_null")]
-    pub baseline_runs: Value,
+    #[schemars(with = "Vec<EarlierRun>")]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub baseline_runs: Option<Vec<EarlierRun>>,
     /// Only if both sides have steps, and the same plan.
-    #[schemars(with = "crate::differences::compared_steps::ComparedSteps")]
-    #[serde(skip_serializing_if = "Value::is_null")]
-    pub baseline_steps: Value,
+    #[schemars(with = "ComparedSteps")]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub baseline_steps: Option<ComparedSteps>,
 
     #[serde(flatten, skip_serializing_if = "RunFields::is_absent")]
     pub run: RunFields,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub limit: Option<LimitFields>,
-    #[serde(
-        skip_serializing_if = "Option::is_none",
-        deserialize_with = "or_default"
-    )]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub trials: Option<Vec<TrialFields>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tests: Option<Vec<TestFields>>,
@@ -141,6 +134,22 @@ impl TminusFields {
             ..Self::default()
         }
     }
+
+    /// The rows of its comparison with earlier runs.
+    pub fn differences(&self) -> &[Difference] {
+        match &self.baseline {
+            Some(Differences::OfRun(rows)) => rows,
+            Some(Differences::OfSearch(row)) => slice::from_ref(row),
+            None => &[],
+        }
+    }
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(untagged)]
+pub enum Differences {
+    OfRun(Vec<Difference>),
+    OfSearch(Difference),
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -212,22 +221,12 @@ impl SummaryFile {
         (has("iteration_duration") || has("data_sent")) && self.metrics == other.metrics
     }
 
-    /// Whether one of its values was worse than `--baseline-fail` allowed.
-    pub(super) fn has_regression(&self) -> bool {
-        let fails = |difference: &Value| difference["fails"] == true;
-        match &self.tminus.baseline {
-            Value::Array(differences) => differences.iter().any(fails),
-            of_search => fails(of_search),
-        }
-    }
-
     /// Whether a runner did not start, or ended without its result or its totals.
     pub fn lacks_runners(&self) -> bool {
         let run = &self.tminus.run;
-        let lacks_totals = run.start_only && run.totals.is_none();
         run.wanted.is_some_and(|wanted| run.started < wanted)
-            || run.unfinished.get(0).is_some()
-            || lacks_totals
+            || !run.unfinished.is_empty()
+            || self.lacks_totals()
     }
 
     /// Whether all runners ran until the test or a threshold ended it, so that its numbers are about the target.
@@ -290,8 +289,8 @@ impl SummaryFile {
 
     /// The second in which a threshold aborted the load, or with `--start-only` also that in which a hang began.
     pub fn cut_short_at(&self) -> Option<u32> {
-        if self.is_start_only() {
-            return self.tminus.run.cut_short_at;
+        if let Some(second) = self.tminus.run.cut_short_at {
+            return Some(second);
         }
         let ends = self
             .tminus
@@ -371,9 +370,7 @@ fn one_or_many<Item: JsonSchema>(generator: &mut SchemaGenerator) -> Schema {
     json_schema!({"anyOf": [{"type": ["array", "null"], "items": item}, item]})
 }
 
-/// For a part that no comparison needs: another shape in another release must not make the file unreadable.
-fn or_default<'de, D: Deserializer<'de>, Part: DeserializeOwned + Default>(
-    deserializer: D,
-) -> Result<Part, D::Error> {
-    Ok(Part::deserialize(Value::deserialize(deserializer)?).unwrap_or_default())
+/// JSON has `null` for a number that is not finite.
+pub(crate) fn number_or_nan<'de, D: Deserializer<'de>>(deserializer: D) -> Result<f64, D::Error> {
+    Ok(Option::deserialize(deserializer)?.unwrap_or(f64::NAN))
 }

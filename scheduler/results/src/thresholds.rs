@@ -14,14 +14,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use protocol::{AddedThreshold, Condition, Kind, RunnerResult, built_in_kind, tags_of_metric};
 use schemars::JsonSchema;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::merge::merge_metrics::{merged_value, metric_kind, metrics_with_samples};
 use crate::merge::percentile::Estimate;
+use crate::summary_file::number_or_nan;
 use crate::thresholds::obstacle::Obstacle;
 use crate::thresholds::threshold_course::ThresholdCourse;
 
-#[derive(Debug, Clone, Serialize, JsonSchema)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct Threshold {
     /// If the test has several scripts, the one whose runners this threshold applies to. None if it applies to all
     /// runners.
@@ -37,6 +38,7 @@ pub struct Threshold {
     #[serde(skip)]
     pub condition: String,
     /// The number in the expression.
+    #[serde(deserialize_with = "number_or_nan")]
     pub limit: f64,
     /// The statistic over all runners: a lower bound, the most likely value, and an upper bound.
     pub measured: Estimate,
@@ -59,7 +61,7 @@ pub struct Threshold {
     pub course: Option<ThresholdCourse>,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum ThresholdVerdict {
     Passed,

@@ -17,9 +17,9 @@ use crate::summary::counted::Counted;
 use crate::summary::measured::Measured;
 use crate::summary::{Numbers, Summary};
 use crate::summary_file::{
-    ClusterFields, FileKind, GroupFields, IntervalFields, LatencyFields, MetricFields, Metrics,
-    NamedRequests, PlanFields, RequestCounts, RequestFields, RunFields, RunnersFields,
-    ScenarioFields, ScriptFields, SeriesFields, SummaryFile, TminusFields, to_json,
+    ClusterFields, Differences, FileKind, GroupFields, IntervalFields, LatencyFields, MetricFields,
+    Metrics, NamedRequests, PlanFields, RequestCounts, RequestFields, RunFields, RunnersFields,
+    ScenarioFields, ScriptFields, SeriesFields, SummaryFile, TminusFields,
 };
 use crate::thresholds::Threshold;
 use crate::verdict::Verdict;
@@ -33,8 +33,8 @@ impl Summary {
         file.tminus.run = RunFields {
             wanted: Some(self.wanted),
             started: self.started,
-            runners: to_json(&self.runners),
-            spread: to_json(&self.spread),
+            runners: self.runners.clone(),
+            spread: self.spread,
             old_result: self.is_old,
             short_of_cpu: self.was_short_of_cpu(),
             out_of_ports: self.lacked_connections(Shortage::Ports),
@@ -54,8 +54,8 @@ impl Summary {
             stop: self.stop().cloned(),
             accepted_change: self.accepted_change(),
             change: self.conclusion.as_ref().map(|conclusion| conclusion.change),
-            baseline: to_json(&self.differences),
-            baseline_runs: to_json(&(!self.earlier_runs.is_empty()).then_some(&self.earlier_runs)),
+            baseline: Some(Differences::OfRun(self.differences.clone())),
+            baseline_runs: (!self.earlier_runs.is_empty()).then(|| self.earlier_runs.clone()),
             ..file.tminus
         };
         file
@@ -92,7 +92,7 @@ fn measured_file(measured: &Measured) -> SummaryFile {
         metrics: metrics(&measured.merged, &thresholds),
         tminus: TminusFields {
             skipped_seconds: Some(measured.merged.skipped().as_secs_f64()),
-            baseline_steps: to_json(&measured.compared_steps),
+            baseline_steps: measured.compared_steps.clone(),
             run: measured_fields(measured),
             ..TminusFields::new(FileKind::Run)
         },
@@ -114,17 +114,17 @@ fn counted_file(counted: &Counted, runners: &[RunnerRow]) -> SummaryFile {
     }
     file.tminus.run = RunFields {
         start_only: true,
-        runner_metrics: has_whole_totals.then(|| to_json(&counted.metrics)),
-        plan: (!plan.is_empty()).then(|| to_json(&plan)),
+        runner_metrics: has_whole_totals.then(|| counted.metrics.clone()),
+        plan: (!plan.is_empty()).then_some(plan),
         load: counted.completed_iterations,
         cut_short_at: counted.cut_short_at(),
-        totals: counted.whole_totals().map(to_json),
-        series: load.map(|load| to_json(&series_fields(&load.timeline))),
-        peak: load.and_then(LoadOverTime::peak).map(|peak| to_json(&peak)),
-        runner_thresholds: (!counted.thresholds.is_empty()).then(|| to_json(&counted.thresholds)),
+        totals: counted.whole_totals().cloned(),
+        series: load.map(|load| series_fields(&load.timeline)),
+        peak: load.and_then(LoadOverTime::peak),
+        runner_thresholds: (!counted.thresholds.is_empty()).then(|| counted.thresholds.clone()),
         // Here, empty values would read as if there had been none.
         aborted: None,
-        errors: to_json(&(!counted.errors.is_empty()).then(|| counted.errors.without_messages())),
+        errors: (!counted.errors.is_empty()).then(|| counted.errors.without_messages()),
         protocols: None,
         requests: None,
         ..file.tminus.run
@@ -197,9 +197,9 @@ fn measured_fields(measured: &Measured) -> RunFields {
         .map(|interval| interval.requests);
     let requests = measured.merged.requests.iter();
     RunFields {
-        unfinished: to_json(&measured.unfinished),
-        thresholds: to_json(&measured.thresholds),
-        errors: to_json(&live.errors.without_messages()),
+        unfinished: measured.unfinished.clone(),
+        thresholds: measured.thresholds.clone(),
+        errors: Some(live.errors.without_messages()),
         units: units_of_own_trends(&measured.merged),
         steps: measured.steps.clone(),
         coarser_steps: measured.coarser_steps.clone(),

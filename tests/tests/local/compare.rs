@@ -129,6 +129,20 @@ fn a_directory_with_both_modes_stands_for_its_measured_run() {
 }
 
 #[test]
+fn a_key_of_a_newer_form_is_named_once_and_its_runs_are_still_compared() {
+    let folder = TempDir::new().unwrap();
+    let directory = folder.path();
+    for (file, p95, failed) in [("before.json", 215, 4), ("slow.json", 900, 400)] {
+        let mut run: Value = serde_json::from_str(&stress_test(p95, failed)).unwrap();
+        run["tminus"]["version"] = "99.0.0".into();
+        run["tminus"]["runners"] = json!({"byName": {}});
+        write(directory, file, &run.to_string());
+    }
+    let output = compare(directory, "before.json slow.json --baseline-fail 10%", 99);
+    assert_eq!(output.matches("tminus.runners").count(), 1, "{output}");
+}
+
+#[test]
 fn a_mistake_is_named_and_changes_no_run() {
     let folder = TempDir::new().unwrap();
     let directory = folder.path();

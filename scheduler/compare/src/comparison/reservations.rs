@@ -74,5 +74,5 @@ fn may_hide_failures(run: &SummaryFile) -> bool {
     // A file without the iterations' times has only the totals of HTTP, and does not say what else the test used.
     let may_use_others = !has("iteration_duration") && count("iterations") > count("http_reqs");
     let uses_others = has("ws_sessions") || has("grpc_req_duration") || has("grpc_streams");
-    run.is_start_only() && (uses_others || may_use_others)
+    run.has_counts_of_k6() && (uses_others || may_use_others)
 }

@@ -29,17 +29,15 @@ pub struct PlannedLoad {
 
 impl Capacity {
     pub fn new(file: &SummaryFile) -> Self {
-        let runners = file.tminus.run.runners.as_array().into_iter().flatten();
-        let highest = |pointer: &str| {
-            runners
-                .clone()
-                .filter_map(|row| row.pointer(pointer)?.as_f64())
-                .reduce(f64::max)
-        };
+        let runners = &file.tminus.run.runners;
+        let cpu_shares = runners.iter().filter_map(|runner| Some(runner.cpu?.share));
+        let bytes = runners
+            .iter()
+            .filter_map(|runner| Some(runner.memory?.bytes as f64));
         Self {
             peak_rate: file.peak_rate(),
-            cpu: highest("/cpu/share"),
-            memory: highest("/memory/bytes"),
+            cpu: cpu_shares.reduce(f64::max),
+            memory: bytes.reduce(f64::max),
         }
     }
 

@@ -1,15 +1,15 @@
 //! The values of a test that a history follows from build to build.
 
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
 
 use protocol::clean::clean_text;
 use protocol::{Condition, Protocol, without_tags};
 use results::summary_file::SummaryFile;
-use results::{Meaning, Quantity, Topic, Unit, ValueUnit};
+use results::{Difference, Meaning, Quantity, Topic, Unit, ValueUnit};
 
 use super::PastRun;
-use super::past_run::StoredRow;
 use super::plans::Plan;
 use crate::margin::{MIN_FACTOR, Margin};
 use crate::values::{Value, ValueName};
@@ -151,10 +151,11 @@ fn other_judged_number(value: &Value, run: &PastRun) -> Option<f64> {
     ((judged - value.number).abs() > SAME_NUMBER * value.number.abs()).then_some(judged)
 }
 
-fn stored_row<'a>(value: &Value, run: &'a PastRun) -> Option<&'a StoredRow> {
+fn stored_row<'a>(value: &Value, run: &'a PastRun) -> Option<&'a Difference> {
     let ValueName { metric, statistic, .. } = &value.name;
+    let clean_metric = LazyCell::new(|| clean_text(metric));
     run.changed_rows.iter().find(|row| {
-        row.method == *statistic && (row.metric == *metric || row.metric == clean_text(metric))
+        row.statistic == *statistic && (row.metric == *metric || row.metric == *clean_metric)
     })
 }
 
@@ -237,7 +238,10 @@ impl Cell {
         Self {
             number: value.number,
             up_to: value.up_to,
-            meaning: stored_row(value, run).and_then(|row| row.meaning),
+            // Before 0.22, a row that failed the gate had no meaning.
+            meaning: stored_row(value, run)
+                .map(|row| row.meaning)
+                .filter(|meaning| meaning.is_gain_or_loss()),
             is_missed: value.thresholds.values().any(|is_missed| *is_missed),
             limits: value
                 .thresholds

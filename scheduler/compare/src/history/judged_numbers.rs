@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use protocol::Condition;
+use results::RunnerValues;
 use results::summary_file::SummaryFile;
 
 use crate::values::basis::limited_statistic;
@@ -16,24 +17,19 @@ pub struct JudgedNumbers(Arc<BTreeMap<(String, String), f64>>);
 impl JudgedNumbers {
     pub fn new(file: &SummaryFile) -> Self {
         let run = &file.tminus.run;
-        let of_runners = run
-            .runner_thresholds
-            .iter()
-            .filter_map(|rows| rows.as_array())
-            .flatten();
-        let of_scripts = run
-            .thresholds
-            .as_array()
-            .into_iter()
-            .flatten()
-            .filter(|row| row["script"].is_string());
+        let mut seen = Vec::new();
+        for row in run.runner_thresholds.iter().flatten() {
+            if let Some(RunnerValues { range, .. }) = row.values {
+                seen.push((&row.metric, &row.expression, range.lowest, range.highest));
+            }
+        }
+        for row in &run.thresholds {
+            if row.script.is_some() && row.measured.value.is_finite() {
+                seen.push((&row.metric, &row.expression, row.measured.value, row.measured.value));
+            }
+        }
         let mut numbers = BTreeMap::new();
-        for row in of_runners.chain(of_scripts) {
-            let (Some(metric), Some(expression)) =
-                (row["metric"].as_str(), row["expression"].as_str())
-            else {
-                continue;
-            };
+        for (metric, expression, lowest, highest) in seen {
             let Some((condition, statistic)) =
                 Condition::parse(expression).zip(limited_statistic(expression))
             else {
@@ -41,14 +37,11 @@ impl JudgedNumbers {
             };
             let is_lower_limit = condition.holds(f64::MAX) && !condition.holds(0.0);
             let worse = if is_lower_limit { f64::min } else { f64::max };
-            for pointer in ["/values/lowest", "/values/highest", "/measured/1"] {
-                if let Some(number) = row.pointer(pointer).and_then(|number| number.as_f64()) {
-                    let worst = numbers
-                        .entry((metric.to_owned(), statistic.to_owned()))
-                        .or_insert(number);
-                    *worst = worse(*worst, number);
-                }
-            }
+            let number = worse(lowest, highest);
+            let worst = numbers
+                .entry((metric.clone(), statistic.to_owned()))
+                .or_insert(number);
+            *worst = worse(*worst, number);
         }
         numbers.retain(|(metric, statistic), number| {
             file.metrics.value(metric, statistic) != Some(*number)

@@ -6,12 +6,11 @@ use chrono::{DateTime, Utc};
 use model::is_named_as_warm_up;
 use protocol::{ExitMeaning, exit};
 use results::summary_file::outage::are_far_more;
-use results::summary_file::{RunFields, SummaryFile, TminusFields};
+use results::summary_file::{RunFields, SeriesFields, SummaryFile, TminusFields};
 use results::{
     COMPLETE_SHARE, CompletedIterations, Difference, EarlierRun, Meaning, Mismatch, Pipeline,
-    RunMetadata, RunnerResource,
+    RunMetadata, RunnerResource, RunnerRow, StageTotals,
 };
-use serde::Deserialize;
 use serde_json::Value;
 
 use super::capacity::Capacity;
@@ -38,7 +37,7 @@ pub struct PastRun {
     pub(super) capacity: Capacity,
     pub(super) judged_numbers: JudgedNumbers,
     /// The rows of its own comparison that were worse or better.
-    pub(crate) changed_rows: Arc<[StoredRow]>,
+    pub(crate) changed_rows: Arc<[Difference]>,
     /// The runs that it was compared with, oldest first.
     pub compared_with: Arc<[EarlierRun]>,
     /// Only what its values and its plan come from, because there may be thousands of runs.
@@ -62,19 +61,6 @@ pub enum RunStatus {
     FailedWith(u8),
 }
 
-/// What a result has kept of a row of its own comparison.
-#[derive(Default, Deserialize)]
-#[serde(default)]
-pub(crate) struct StoredRow {
-    pub metric: String,
-    pub method: String,
-    /// None before 0.22.
-    pub meaning: Option<Meaning>,
-    pub fails: bool,
-    /// Only if it was worse than in the latest run alone: its number in that run.
-    pub latest: Option<f64>,
-}
-
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RunnerCount {
     pub wanted: usize,
@@ -85,38 +71,32 @@ pub struct RunnerCount {
 
 impl RunnerCount {
     fn from_fields(run: &RunFields) -> Option<Self> {
-        let rows = run.runners.as_array().into_iter().flatten();
-        let lost = rows.filter(|row| was_lost(row)).count();
+        let lost = run.runners.iter().filter(|row| was_lost(row)).count();
         Some(Self { wanted: run.wanted?, started: run.started, lost })
     }
 }
 
-/// Whether a [`RunnerRow`](results::RunnerRow) is of a runner that started, and was then stopped from outside or fell silent.
-fn was_lost(row: &Value) -> bool {
-    let has_started = row["lateness"].is_number();
-    let exit_code = u8::deserialize(&row["exitCode"]).ok();
-    has_started && exit_code.is_none_or(|code| ExitMeaning::from_code(code).was_stopped())
+/// Whether the runner started, and was then stopped from outside or fell silent.
+fn was_lost(row: &RunnerRow) -> bool {
+    let has_started = row.lateness.is_some();
+    has_started
+        && row
+            .exit_code
+            .is_none_or(|code| ExitMeaning::from_code(code).was_stopped())
 }
 
-fn changed_rows(stored: &Value) -> Vec<StoredRow> {
-    // A search has a single row.
-    let rows = stored
-        .as_array()
-        .map_or(std::slice::from_ref(stored), Vec::as_slice);
-    let rows = rows
-        .iter()
-        .filter_map(|row| StoredRow::deserialize(row).ok());
-    rows.filter(|row| row.fails || row.meaning.is_some_and(Meaning::is_gain_or_loss))
-        .collect()
+fn changed_rows(file: &SummaryFile) -> Arc<[Difference]> {
+    let rows = file.tminus.differences().iter();
+    let changed = rows.filter(|row| row.fails || row.meaning.is_gain_or_loss());
+    changed.cloned().collect()
 }
 
 /// Removes the large parts that no comparison reads.
 fn without_details(file: SummaryFile) -> SummaryFile {
     let mut run = RunFields {
-        runners: Value::Null,
-        spread: Value::Null,
-        thresholds: Value::Null,
-        errors: Value::Null,
+        runners: Vec::new(),
+        thresholds: Vec::new(),
+        errors: None,
         runner_metrics: None,
         runner_thresholds: None,
         figures: Default::default(),
@@ -125,12 +105,9 @@ fn without_details(file: SummaryFile) -> SummaryFile {
         ..file.tminus.run
     };
     // The metrics have their numbers. What is left only says that the run had them.
-    for kept in [&mut run.totals, &mut run.series, &mut run.plan]
-        .into_iter()
-        .flatten()
-    {
-        *kept = Value::Null;
-    }
+    run.totals = run.totals.map(|_| StageTotals::default());
+    run.series = run.series.map(|_| SeriesFields::default());
+    run.plan = run.plan.map(|_| Vec::new());
     if let Some(requests) = &mut run.requests {
         requests.counts = Vec::new();
     }
@@ -142,9 +119,9 @@ fn without_details(file: SummaryFile) -> SummaryFile {
         script.over_time = Vec::new();
     }
     let tminus = TminusFields {
-        baseline: Value::Null,
-        baseline_runs: Value::Null,
-        baseline_steps: Value::Null,
+        baseline: None,
+        baseline_runs: None,
+        baseline_steps: None,
         trials: None,
         run,
         ..file.tminus
@@ -180,8 +157,11 @@ impl PastRun {
             runners: RunnerCount::from_fields(&file.tminus.run),
             capacity: Capacity::new(&file),
             judged_numbers: JudgedNumbers::new(&file),
-            changed_rows: changed_rows(&file.tminus.baseline).into(),
-            compared_with: Vec::deserialize(&file.tminus.baseline_runs)
+            changed_rows: changed_rows(&file),
+            compared_with: file
+                .tminus
+                .baseline_runs
+                .as_deref()
                 .unwrap_or_default()
                 .into(),
             file: Arc::new(without_details(file)),
@@ -261,9 +241,9 @@ impl PastRun {
         let was_worse = |row: &Difference| {
             let mut stored = self.changed_rows.iter().chain(&*other.changed_rows);
             stored.any(|old| {
-                old.meaning == Some(Meaning::Worse)
+                old.meaning == Meaning::Worse
                     && old.metric == row.metric
-                    && old.method == row.statistic
+                    && old.statistic == row.statistic
             })
         };
         is_within(&self.file, &other.file, allowed_change, was_worse)

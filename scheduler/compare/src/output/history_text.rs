@@ -370,12 +370,12 @@ fn only_run_that_beat<'a>(
     let losses = run
         .changed_rows
         .iter()
-        .filter(|row| row.meaning == Some(Meaning::Worse));
+        .filter(|row| row.meaning == Meaning::Worse);
     let numbers: Option<Vec<_>> = losses.map(|row| Some((row, row.latest?))).collect();
     let (row, number) = *numbers?.first()?;
     // A run that was short of CPU can be the latest, although it is not among those that say what is usual.
     let same =
-        earlier.find(|other| other.file.metrics.value(&row.metric, &row.method) == Some(number));
+        earlier.find(|other| other.file.metrics.value(&row.metric, &row.statistic) == Some(number));
     let found = same.map(|other| EarlierRun {
         start_at: Some(other.start_at),
         path: None,

@@ -10,7 +10,9 @@ use model::Error;
 use program::Output;
 use program::units::number_text;
 use protocol::clean::clean_text;
-use results::summary_file::{Change, ComparedPaths, FileKind, SummaryFile, TminusFields, to_json};
+use results::summary_file::{
+    Change, ComparedPaths, Differences, FileKind, SummaryFile, TminusFields,
+};
 use results::{Comparison, ComparisonFinding, Conclusion, Severity, Topic, Verdict};
 use screen::Need::{Spare, Usual};
 use screen::{LongNames, Stream, Window};
@@ -105,9 +107,9 @@ impl FinishedRuns {
             problems: problems(self),
             notes: self.notes(),
             change: change(self),
-            baseline: to_json(&self.comparison.differences),
-            baseline_runs: to_json(&self.comparison.earlier_runs),
-            baseline_steps: to_json(&self.comparison.steps),
+            baseline: Some(Differences::OfRun(self.comparison.differences.clone())),
+            baseline_runs: Some(self.comparison.earlier_runs.clone()),
+            baseline_steps: self.comparison.steps.clone(),
             compared: Some(ComparedPaths {
                 before: before.collect(),
                 after: self.after.name().to_owned(),

@@ -99,7 +99,7 @@ pub fn hung_iterations(run: &SummaryFile) -> Option<f64> {
     let scenarios = run.tminus.run.scenarios.iter();
     let counts = scenarios.map(|scenario| scenario.row.load.stuck_iterations() as f64);
     let sum = counts.reduce(|sum, count| sum + count);
-    sum.filter(|_| !run.is_start_only())
+    sum.filter(|_| !run.has_only_planned_scenarios())
 }
 
 /// Two outages differ only in how much failed, and not in how it failed.

@@ -20,7 +20,7 @@ pub fn rate_of(metric: &str, run: &SummaryFile, basis: &Basis) -> Option<f64> {
 fn loads(run: &SummaryFile) -> Vec<Scenario> {
     let scenarios = run.tminus.run.scenarios.iter();
     let loads = scenarios.map(|scenario| scenario.row.load);
-    if !run.is_start_only() {
+    if !run.has_only_planned_scenarios() {
         return loads.collect();
     }
     let whole = loads.reduce(|mut sum, load| {

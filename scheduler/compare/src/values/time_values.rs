@@ -86,7 +86,7 @@ pub fn is_whole_trend(name: &str) -> bool {
 impl<'a> Trend<'a> {
     fn new(name: &'a str, run: &SummaryFile, metrics: &'a Metrics, basis: &Basis) -> Self {
         // The slowest runner's times rest on only its own samples.
-        let runners = if run.is_start_only() { run.tminus.run.started.max(1) } else { 1 };
+        let runners = run.unmerged_runners();
         let in_one_runner = |count: f64| (count / runners as f64).floor();
         let iterations = metrics.samples("iterations").map(in_one_runner);
         let scope = scope(name, run, basis);

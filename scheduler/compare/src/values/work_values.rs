@@ -40,7 +40,7 @@ pub fn work_values(run: &SummaryFile, basis: &Basis) -> Vec<Value> {
         let quantity = Quantity::PassedShare { attempts: load.planned };
         values.push(Value::new("planned iterations run", "share", quantity, load.made_share()));
     }
-    if run.is_start_only() {
+    if run.has_counts_of_k6() {
         values.extend(counted_rates(run));
     }
     values
@@ -53,8 +53,8 @@ fn rate(metric: &str, run: &SummaryFile, basis: &Basis) -> Option<Value> {
     };
     let samples = run.metrics.samples(metric).unwrap_or(f64::INFINITY);
     let has_hung = hung_iterations(run).is_some_and(|hung| hung > 0.0);
-    let factor = if run.is_start_only() && metric == "iterations" {
-        // In this mode, nothing else shows a hang, or the capacity of an overloaded target.
+    let factor = if run.has_counts_of_k6() && metric == "iterations" {
+        // In such a run, nothing else shows a hang, or the capacity of an overloaded target.
         Some(CAPACITY_FACTOR)
     } else {
         (samples >= SAMPLES_FOR_MEDIAN || has_hung).then_some(THROUGHPUT_FACTOR)

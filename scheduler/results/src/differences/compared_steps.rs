@@ -1,11 +1,11 @@
 //! The steps of two runs, side by side.
 
 use schemars::JsonSchema;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::steps::step::Step;
 
-#[derive(Debug, Clone, Serialize, JsonSchema)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ComparedSteps {
     /// In the order of time.
@@ -17,7 +17,7 @@ pub struct ComparedSteps {
 }
 
 /// A side lacks a step that it did not reach, or that it has cut elsewhere.
-#[derive(Debug, Clone, Serialize, JsonSchema)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct StepPair {
     pub before: Option<Step>,
     pub now: Option<Step>,

@@ -2,14 +2,15 @@
 
 use protocol::Protocol;
 use schemars::JsonSchema;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use super::earlier_values::EarlierValues;
 use super::value_kinds::{MIN_DIVISOR, Meaning, Quantity, Topic};
+use crate::summary_file::number_or_nan;
 
 /// Compares one number, such as the p(95) of `http_req_duration`, between this run and earlier runs.
-#[derive(Debug, Clone, Serialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
 pub struct Difference {
     /// Stress tests add `held_load` (in `iterations/s` or `users`), `good requests at the highest load`, `duration at
     /// the highest load`, `downtime`, and `failed requests`, `failed checks` and `duration` followed by `at light
@@ -19,6 +20,7 @@ pub struct Difference {
     pub metric: String,
     #[serde(rename = "method")]
     pub statistic: String,
+    #[serde(deserialize_with = "number_or_nan")]
     pub now: f64,
     /// The lowest, the median and the highest earlier value.
     pub before: EarlierValues,
@@ -26,6 +28,7 @@ pub struct Difference {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub latest: Option<f64>,
     /// How much the number changed from the earlier runs' median, as a share of that median: 0.1 for 10% more.
+    #[serde(deserialize_with = "number_or_nan")]
     pub change: f64,
     /// The change in percentage points, if the number is itself a share, such as of failed requests.
     pub points: Option<f64>,
@@ -35,6 +38,7 @@ pub struct Difference {
     pub fails: bool,
     /// Whether it would fail, but the earlier runs vary as much, or it comes from one slow sample.
     pub is_within_noise: bool,
+    // `Usual` in a file from before 0.22, which lacks it.
     pub meaning: Meaning,
     /// Whether the number would fail the run, but too few earlier runs have that number.
     #[serde(skip)]

@@ -1,7 +1,7 @@
 //! How much a number varies between runs although nothing has changed.
 
 use schemars::JsonSchema;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::merge::percentile::median;
 
@@ -13,8 +13,8 @@ pub const ENOUGH_RUNS: usize = 3;
 const DEVIATIONS: f64 = 4.0;
 
 /// A number's values in the earlier runs.
-#[derive(Debug, Clone, Serialize, JsonSchema)]
-#[serde(into = "[f64; 3]")]
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(from = "[Option<f64>; 3]", into = "[f64; 3]")]
 pub struct EarlierValues {
     pub all: Vec<f64>,
     pub lowest: f64,
@@ -22,6 +22,13 @@ pub struct EarlierValues {
     pub highest: f64,
     /// How far from the median a value may be by noise alone. 0 for a single run, and 40 for 90, 100 and 120.
     pub noise: f64,
+}
+
+impl From<[Option<f64>; 3]> for EarlierValues {
+    fn from(stored: [Option<f64>; 3]) -> Self {
+        let [lowest, median, highest] = stored.map(|number| number.unwrap_or(f64::NAN));
+        Self { lowest, median, highest, ..Self::default() }
+    }
 }
 
 impl From<EarlierValues> for [f64; 3] {

@@ -7,9 +7,10 @@ use serde::{Deserialize, Serialize};
 /// 0% of the requests failed before and 0.2% fail now, the change is 0.002 / 0.01 = 20%, and not infinite.
 pub const MIN_DIVISOR: f64 = 0.01;
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Topic {
     /// A metric or a request, over the whole run.
+    #[default]
     Total,
     /// The script's exceptions, or the failures that it counts itself.
     OwnFailures,
@@ -35,7 +36,7 @@ pub enum Topic {
 }
 
 /// What a value measures, which decides what is worse.
-#[derive(Debug, Clone, Copy, PartialEq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq)]
 pub enum Quantity {
     /// In ms.
     Time,
@@ -50,13 +51,15 @@ pub enum Quantity {
     /// The share of successes. The share of failures is what gets judged, because a fall from 100% to 92% is not small.
     PassedShare { attempts: f64 },
     /// Any other number, such as items sold. Neither direction is known to be worse.
+    #[default]
     Other,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Meaning {
     /// It is within its margin.
+    #[default]
     Usual,
     Better,
     Worse,

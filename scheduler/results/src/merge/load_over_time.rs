@@ -38,6 +38,8 @@ pub struct CountedRunner {
 pub struct Peak {
     pub requests_per_second: f64,
     /// The share of these requests that failed, from 0 to 1.
+    // 0.17 has stored none.
+    #[serde(default)]
     pub failed_share: f64,
     /// In seconds after the start time.
     pub from: usize,

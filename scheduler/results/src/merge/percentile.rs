@@ -19,11 +19,11 @@
 use protocol::measurements::quantiles;
 use protocol::{Condition, Metric};
 use schemars::JsonSchema;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// A value over all runners. The exact value is certainly between the bounds.
-#[derive(Debug, Clone, Copy, PartialEq, Serialize, JsonSchema)]
-#[serde(into = "[f64; 3]")]
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(from = "[Option<f64>; 3]", into = "[f64; 3]")]
 pub struct Estimate {
     pub low: f64,
     /// The most likely value.
@@ -34,6 +34,13 @@ pub struct Estimate {
 impl Estimate {
     pub fn exact(value: f64) -> Self {
         Self { low: value, value, high: value }
+    }
+}
+
+impl From<[Option<f64>; 3]> for Estimate {
+    fn from(stored: [Option<f64>; 3]) -> Self {
+        let [low, value, high] = stored.map(|number| number.unwrap_or(f64::NAN));
+        Self { low, value, high }
     }
 }
 

@@ -9,7 +9,7 @@ use protocol::{
     RunnerName, RunnerResult, RunnerTotals, Shortage, StartPlan, Work,
 };
 use schemars::JsonSchema;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::merge::merged_result::all_requests;
 
@@ -17,8 +17,8 @@ use crate::merge::merged_result::all_requests;
 const NEARLY_ALL_CPU: f64 = 0.9;
 
 /// What is shown about one runner. Times are in milliseconds.
-#[derive(Debug, Clone, Default, Serialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
 pub struct RunnerRow {
     #[schemars(with = "String")]
     pub runner: RunnerName,

@@ -2,12 +2,12 @@
 
 use model::Outcome;
 use schemars::JsonSchema;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::merge::runner_row::RunnerRow;
 
 /// How far from their start times the runners started, in milliseconds.
-#[derive(Debug, Clone, Copy, PartialEq, Serialize, JsonSchema)]
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Spread {
     /// By their own clocks, no runner was further from its start time, and no two were further apart, offsets aside.

@@ -6,11 +6,11 @@ use std::collections::BTreeMap;
 use model::{MetricsOfRunner, ReportedMetrics};
 use protocol::{Interval, LiveMetrics, Metric, Protocol, RunnerName, RunnerResult};
 use schemars::JsonSchema;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// A runner that started, but ended without reporting a result.
-#[derive(Debug, Clone, Serialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
 pub struct UnfinishedRunner {
     #[schemars(with = "String")]
     #[serde(rename = "runner")]

@@ -3,15 +3,16 @@
 
 use std::collections::BTreeMap;
 
+use protocol::measurements::Scenario;
 use protocol::{Interval, Kind, Timeline, TotalCounts, built_in_kind, is_same_statistic};
-use serde::de::DeserializeOwned;
-use serde_json::Value;
 
-use super::{Metrics, RunFields, SeriesFields, SummaryFile, migrate};
+use super::{
+    LatencyFields, Metrics, PlanFields, RunFields, ScenarioFields, SeriesFields, SummaryFile,
+    migrate,
+};
 use crate::merge::load_over_time::Peak;
-use crate::merge::runner_metrics::{RunnerMetric, RunnerMetrics};
-use crate::merge::stage_totals::StageTotals;
-use crate::thresholds::runner_thresholds::RunnerThreshold;
+use crate::merge::runner_metrics::RunnerMetric;
+use crate::merge::scenario_rows::ScenarioRow;
 
 impl SummaryFile {
     pub fn is_start_only(&self) -> bool {
@@ -20,25 +21,38 @@ impl SummaryFile {
 
     /// Whether it has anything to compare. With `--start-only`, that can be counts of 0.
     pub fn has_numbers(&self) -> bool {
-        let run = &self.tminus.run;
-        self.metrics.has_any_samples() || run.totals.is_some() || run.series.is_some()
+        self.metrics.has_any_samples() || self.has_counts_of_k6()
+    }
+
+    /// Whether its metrics come from what each k6 has counted, and not from single samples.
+    pub fn has_counts_of_k6(&self) -> bool {
+        self.tminus.run.totals.is_some() || self.tminus.run.series.is_some()
+    }
+
+    /// Whether its scenarios say only what they planned, and not what they did.
+    pub fn has_only_planned_scenarios(&self) -> bool {
+        self.tminus.run.plan.is_some()
+    }
+
+    /// Whether it needs a `plan` to know its scenarios, and has none.
+    pub fn lacks_plan(&self) -> bool {
+        self.is_start_only() && self.tminus.run.plan.is_none()
+    }
+
+    pub(super) fn lacks_totals(&self) -> bool {
+        self.is_start_only() && self.tminus.run.totals.is_none()
+    }
+
+    /// How many runners each have Trends and Gauges of their own, of which its metrics show one. 1 if they are merged.
+    pub fn unmerged_runners(&self) -> usize {
+        if self.is_start_only() { self.tminus.run.started.max(1) } else { 1 }
     }
 
     /// In requests per second. None if the test is too short, or has no requests.
     pub fn peak_rate(&self) -> Option<f64> {
         let run = &self.tminus.run;
-        let peak = if self.is_start_only() {
-            read(run.peak.as_ref())
-        } else {
-            // A test ends within its last interval.
-            let (_last, whole) = run.over_time.split_last()?;
-            let intervals = whole
-                .iter()
-                .map(|interval| Interval { requests: interval.requests, ..Interval::default() });
-            let step = run.seconds_per_interval().clamp(1, u32::MAX as usize);
-            Peak::new(&Timeline { step, intervals: intervals.collect(), ..Timeline::default() })
-        };
-        Some(peak?.requests_per_second)
+        let peak = run.peak.or_else(|| peak_of_intervals(run))?;
+        Some(peak.requests_per_second)
     }
 
     /// Leaves a measured result as it is.
@@ -48,8 +62,8 @@ impl SummaryFile {
             return self;
         }
         let run = &mut self.tminus.run;
-        run.scenarios = read(run.plan.as_ref()).unwrap_or_default();
-        if let Some(totals) = read::<StageTotals>(run.totals.as_ref()) {
+        run.scenarios = run.plan.iter().flatten().map(planned_scenario).collect();
+        if let Some(totals) = &run.totals {
             self.metrics = metrics_of(totals.counts);
             for (statistic, range) in &totals.request_duration {
                 self.metrics
@@ -61,8 +75,8 @@ impl SummaryFile {
                 self.metrics
                     .set("http_req_duration", "count", requests as f64);
             }
-        } else if let Some(series) = read(run.series.as_ref()) {
-            self.metrics = metrics_of(add_up(&series));
+        } else if let Some(series) = &run.series {
+            self.metrics = metrics_of(add_up(series));
         }
         self.add_runner_metrics();
         migrate::add_times_from_thresholds(&mut self);
@@ -72,36 +86,66 @@ impl SummaryFile {
 
     /// Keeps the statistics that the totals have given.
     fn add_runner_metrics(&mut self) {
-        let all: RunnerMetrics = read(self.tminus.run.runner_metrics.as_ref()).unwrap_or_default();
-        for (name, metric) in all.0 {
-            for (statistic, value) in compared_statistics(&metric) {
-                if self.metrics.value(&name, &statistic).is_none() {
-                    self.metrics.set(&name, &statistic, value);
-                }
+        let run = &mut self.tminus.run;
+        for (name, metric) in run.runner_metrics.iter().flat_map(|all| &all.0) {
+            if metric.kind == Kind::Trend && built_in_kind(name).is_none() {
+                run.units.insert(name.clone(), metric.unit);
             }
-            if metric.kind == Kind::Trend && built_in_kind(&name).is_none() {
-                self.tminus.run.units.insert(name, metric.unit);
+            let statistics = compared_statistics(metric);
+            if statistics.is_empty() {
+                continue;
+            }
+            let fields = self.metrics.0.entry(name.clone()).or_default();
+            for (statistic, value) in statistics {
+                if fields.value(statistic).is_none() {
+                    fields.set(statistic, value);
+                }
             }
         }
     }
 
-    pub(super) fn runner_thresholds(&self) -> Vec<RunnerThreshold> {
-        read(self.tminus.run.runner_thresholds.as_ref()).unwrap_or_default()
-    }
-
     fn add_runner_thresholds(&mut self) {
-        for threshold in self.runner_thresholds() {
-            let is_missed = threshold.is_missed();
-            let fields = self.metrics.0.entry(threshold.metric).or_default();
-            fields.add_threshold(threshold.expression, is_missed);
+        for threshold in self.tminus.run.runner_thresholds.iter().flatten() {
+            let fields = self.metrics.0.entry(threshold.metric.clone()).or_default();
+            fields.add_threshold(threshold.expression.clone(), threshold.is_missed());
         }
     }
 }
 
+fn peak_of_intervals(run: &RunFields) -> Option<Peak> {
+    // A test ends within its last interval.
+    let (_last, whole) = run.over_time.split_last()?;
+    let intervals = whole
+        .iter()
+        .map(|interval| Interval { requests: interval.requests, ..Interval::default() });
+    let step = run.seconds_per_interval().clamp(1, u32::MAX as usize);
+    Peak::new(&Timeline { step, intervals: intervals.collect(), ..Timeline::default() })
+}
+
+fn planned_scenario(plan: &PlanFields) -> ScenarioFields {
+    let load = Scenario {
+        start: plan.start,
+        planned_seconds: plan.planned_seconds,
+        planned: plan.planned,
+        looping_vus: plan.looping_vus,
+        average_of_peak: plan.average_of_peak,
+        ..Scenario::default()
+    };
+    let row = ScenarioRow {
+        script: plan.script.clone(),
+        name: plan.name.clone(),
+        load,
+        seconds_of_one_runner: None,
+        function: None,
+    };
+    ScenarioFields { row, failed: None, latency: LatencyFields::default(), partial: false }
+}
+
 /// The sums of a Counter or a Rate, or else the slowest runner's statistics.
-fn compared_statistics(metric: &RunnerMetric) -> BTreeMap<String, f64> {
+fn compared_statistics(metric: &RunnerMetric) -> BTreeMap<&str, f64> {
     if matches!(metric.kind, Kind::Counter | Kind::Rate) {
-        return metric.sums.clone();
+        let sums = metric.sums.iter();
+        return sums.map(|(name, sum)| (name.as_str(), *sum)).collect();
     }
     let mut statistics = BTreeMap::new();
     // A Trend without samples would look like one that takes no time.
@@ -111,23 +155,19 @@ fn compared_statistics(metric: &RunnerMetric) -> BTreeMap<String, f64> {
     for (statistic, range) in &metric.ranges {
         // The slowest runner's times may rest on the fewest samples.
         let is_lowest = statistic == "count" || (metric.kind == Kind::Gauge && statistic == "min");
-        statistics.insert(statistic.clone(), if is_lowest { range.lowest } else { range.highest });
+        statistics.insert(statistic.as_str(), if is_lowest { range.lowest } else { range.highest });
         if is_same_statistic(statistic, "med") {
-            statistics.extend(["med", "p(50)"].map(|name| (name.to_owned(), range.highest)));
+            statistics.extend(["med", "p(50)"].map(|name| (name, range.highest)));
         }
     }
     statistics
 }
 
-fn read<Part: DeserializeOwned>(value: Option<&Value>) -> Option<Part> {
-    Part::deserialize(value?).ok()
-}
-
 /// Those of the runner that has the fewest, because the slowest runner's times may rest on only these.
 fn fewest_requests(run: &RunFields) -> Option<u64> {
-    let runners = run.runners.as_array()?.iter();
-    runners
-        .filter_map(|runner| runner["totals"]["requests"].as_u64())
+    run.runners
+        .iter()
+        .filter_map(|runner| runner.totals.as_ref()?.counts.requests)
         .filter(|count| *count > 0)
         .min()
 }

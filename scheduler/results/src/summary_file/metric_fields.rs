@@ -82,10 +82,7 @@ impl From<MetricFields> for WrittenMetric {
 impl Metrics {
     /// None if the metric has no samples, or lacks this statistic.
     pub fn value(&self, metric: &str, statistic: &str) -> Option<f64> {
-        let fields = self.0.get(metric).filter(|fields| fields.has_samples())?;
-        // k6 exports the `rate` of a Rate as `value`.
-        let is_share = statistic == "rate" && fields.get("passes").is_some();
-        fields.get(if is_share { "value" } else { statistic })
+        self.0.get(metric)?.value(statistic)
     }
 
     /// The count of a Trend or a Counter, or all samples of a Rate.
@@ -131,6 +128,13 @@ impl Metrics {
 }
 
 impl MetricFields {
+    pub(super) fn value(&self, statistic: &str) -> Option<f64> {
+        // k6 exports the `rate` of a Rate as `value`.
+        let is_share = statistic == "rate" && self.get("passes").is_some();
+        let number = self.get(if is_share { "value" } else { statistic });
+        number.filter(|_| self.has_samples())
+    }
+
     pub fn set(&mut self, statistic: &str, value: f64) {
         let number = if value.is_finite() { value } else { f64::INFINITY };
         match self.position(statistic) {

@@ -6,9 +6,9 @@
 use program::url_text::file_name_of_segment;
 use protocol::{Attempts, Condition, built_in_kind, exit};
 use serde::Deserialize;
-use serde_json::Value;
+use serde_json::{Value, json};
 
-use super::SummaryFile;
+use super::{SummaryFile, TminusFields};
 use crate::merge::scenario_rows::CompletedIterations;
 use crate::merge::unit::Unit;
 use crate::steps::step::{MAX_DROPPED_SHARE, Step, StepDoubt, are_too_many_failed};
@@ -17,29 +17,61 @@ use crate::thresholds::runner_thresholds::RunnerThreshold;
 use crate::thresholds::runner_values::ValueUnit;
 
 impl SummaryFile {
-    /// `json`: the content of a `summary.json` of any release.
-    pub(crate) fn migrate(mut json: Value) -> serde_json::Result<Self> {
+    /// `json`: the content of a `summary.json` of any release. Also returns the keys of `tminus` whose values fit no
+    /// known form. The file opens without them.
+    pub(crate) fn migrate(mut json: Value) -> serde_json::Result<(Self, Vec<String>)> {
         add_stuck_iterations(&mut json);
-        let mut file = Self::deserialize(json)?;
-        if file.tminus.version.is_none() {
-            decode_script_names(&mut file);
-        }
-        if file.tminus.failed_at_limit.is_none() {
-            add_failed_at_limit(&mut file);
-        }
-        let is_measured = !file.is_start_only();
-        if is_measured && file.tminus.run.short_of_cpu.is_none() {
-            add_doubts_to_steps(&mut file);
-            add_cut_off_iterations(&mut file);
-        }
-        if is_measured && file.tminus.run.aborted.is_none() {
-            // Before 0.21, any missed threshold may have aborted the load.
-            file.tminus.run.aborted = Some(file.tminus.exit_code == Some(exit::THRESHOLDS));
-        }
-        remove_steps_that_never_ran(&mut file);
-        add_shortages(&mut file);
-        Ok(file)
+        let mut unknown = Vec::new();
+        let file = Self::deserialize(&json).or_else(|_| {
+            unknown = remove_unknown_forms(&mut json);
+            Self::deserialize(&json)
+        })?;
+        Ok((file.with_missing_keys(), unknown))
     }
+
+    /// Reads the usual result several times faster than `migrate`, because it builds no `Value`. None for any other
+    /// text, such as one from before 0.15, or with a key of an unknown form.
+    pub(super) fn migrate_usual(text: &str) -> Option<Self> {
+        let file: Self = serde_json::from_str(text).ok()?;
+        (file.tminus.version.is_some() && file.has_numbers()).then(|| file.with_missing_keys())
+    }
+
+    fn with_missing_keys(mut self) -> Self {
+        if self.tminus.version.is_none() {
+            decode_script_names(&mut self);
+        }
+        if self.tminus.failed_at_limit.is_none() {
+            add_failed_at_limit(&mut self);
+        }
+        let is_measured = !self.is_start_only();
+        if is_measured && self.tminus.run.short_of_cpu.is_none() {
+            add_doubts_to_steps(&mut self);
+            add_cut_off_iterations(&mut self);
+        }
+        if is_measured && self.tminus.run.aborted.is_none() {
+            // Before 0.21, any missed threshold may have aborted the load.
+            self.tminus.run.aborted = Some(self.tminus.exit_code == Some(exit::THRESHOLDS));
+        }
+        remove_steps_that_never_ran(&mut self);
+        add_shortages(&mut self);
+        self
+    }
+}
+
+/// Returns their keys. A `null` is the same as a missing key.
+fn remove_unknown_forms(json: &mut Value) -> Vec<String> {
+    let Some(Value::Object(fields)) = json.get_mut("tminus") else {
+        return Vec::new();
+    };
+    let mut unknown = Vec::new();
+    fields.retain(|key, value| {
+        let fits = TminusFields::deserialize(json!({key: value})).is_ok();
+        if !fits && !value.is_null() {
+            unknown.push(key.clone());
+        }
+        fits
+    });
+    unknown
 }
 
 /// 0.7 and 0.8 say only whether all of a scenario's interruptions were normal.
@@ -66,8 +98,8 @@ fn decode_script_names(file: &mut SummaryFile) {
 /// Up to 0.12, only the numbers show whether more than thresholds failed.
 fn add_failed_at_limit(file: &mut SummaryFile) {
     let load = file.tminus.run.load;
-    let has_other_failure =
-        file.has_regression() || load.is_some_and(CompletedIterations::is_too_small);
+    let has_regression = file.tminus.differences().iter().any(|row| row.fails);
+    let has_other_failure = has_regression || load.is_some_and(CompletedIterations::is_too_small);
     let has_missed_threshold = file.tminus.exit_code == Some(exit::THRESHOLDS);
     file.tminus.failed_at_limit = Some(has_missed_threshold && !has_other_failure);
 }
@@ -137,21 +169,23 @@ fn add_shortages(file: &mut SummaryFile) {
 /// Up to 0.21, a file of `--start-only` has the statistics of other Trends than `http_req_duration` only in its
 /// thresholds. This is a step of [`SummaryFile::for_comparison`], because such a file has no metrics before that.
 pub(super) fn add_times_from_thresholds(file: &mut SummaryFile) {
-    if file.tminus.run.totals.is_none() {
+    let run = &mut file.tminus.run;
+    if run.totals.is_none() {
         return;
     }
-    for RunnerThreshold { metric, expression, values, .. } in file.runner_thresholds() {
+    for RunnerThreshold { metric, expression, values, .. } in run.runner_thresholds.iter().flatten()
+    {
         if let Some(values) = values
             && values.unit == ValueUnit::Milliseconds
             && values.range.highest > 0.0
-            && let Some(Condition { statistic, .. }) = Condition::parse(&expression)
+            && let Some(Condition { statistic, .. }) = Condition::parse(expression)
         {
             // Several scripts may have the same threshold.
-            let so_far = file.metrics.value(&metric, statistic).unwrap_or(0.0);
+            let so_far = file.metrics.value(metric, statistic).unwrap_or(0.0);
             file.metrics
-                .set(&metric, statistic, so_far.max(values.range.highest));
-            if built_in_kind(&metric).is_none() {
-                file.tminus.run.units.insert(metric, Unit::Time);
+                .set(metric, statistic, so_far.max(values.range.highest));
+            if built_in_kind(metric).is_none() {
+                run.units.insert(metric.clone(), Unit::Time);
             }
         }
     }
@@ -162,6 +196,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::fixtures;
     use crate::summary_file::to_json;
 
     #[test]
@@ -195,7 +230,7 @@ mod tests {
             (&starved, "/outOfOpenFiles", Value::Null),
             (&of_baseline, "/outOfPorts", json!(false)),
         ] {
-            let mut file = SummaryFile::migrate(json!({"tminus": old})).unwrap();
+            let mut file = fixtures::file(json!({"tminus": old}));
             file.tminus.run.wanted = Some(1);
             let today = to_json(&file.tminus);
             assert_eq!(today.pointer(key).unwrap_or(&Value::Null), &expected, "{key} of {old}");

@@ -1,13 +1,15 @@
 //! Reads a `summary.json`, or says what else a file is.
 
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
-use program::{Decoded, decode};
+use program::{Decoded, decode, lock};
 use protocol::clean::clean_text;
 use serde_json::Value;
+use tracing::warn;
 
 use super::{SummaryFile, k6_files};
 
@@ -47,7 +49,8 @@ impl SummaryFile {
     pub fn read_any(path: &Path) -> Self {
         let text = decode(&read_if_small(path).unwrap_or_default()).text;
         let json = serde_json::from_str(&text);
-        json.and_then(Self::migrate).unwrap_or_default()
+        let (file, _unknown) = json.and_then(Self::migrate).unwrap_or_default();
+        file
     }
 
     /// Whether `tminus compare` has written this file.
@@ -70,16 +73,10 @@ impl SummaryFile {
         if has_errors {
             return Err("it is no text in UTF-8 or UTF-16".to_owned());
         }
-        let mut json: Value = serde_json::from_str(&text)
-            .map_err(|error| format!("it is not JSON ({error}): {FILE_THAT_IS_MEANT}"))?;
-        check_format(&json)?;
-        if json.get("tminus").is_none() {
-            k6_files::convert(&mut json);
-        }
-        let mut file = Self::migrate(json).map_err(|error| {
-            let error = clean_text(&error.to_string());
-            format!("it is not the result of a run ({error}): {FILE_THAT_IS_MEANT}")
-        })?;
+        let mut file = match Self::migrate_usual(&text) {
+            Some(file) => file,
+            None => Self::parse_unusual(&text, path)?,
+        };
         if file
             .tminus
             .tests
@@ -98,6 +95,34 @@ impl SummaryFile {
             scenario.row.load.due_at_end = scenario.row.load.due_at_end.max(0.0);
         }
         Ok(file)
+    }
+
+    fn parse_unusual(text: &str, path: &Path) -> Result<Self, String> {
+        let mut json: Value = serde_json::from_str(text)
+            .map_err(|error| format!("it is not JSON ({error}): {FILE_THAT_IS_MEANT}"))?;
+        check_format(&json)?;
+        if json.get("tminus").is_none() {
+            k6_files::convert(&mut json);
+        }
+        let (file, unknown) = Self::migrate(json).map_err(|error| {
+            let error = clean_text(&error.to_string());
+            format!("it is not the result of a run ({error}): {FILE_THAT_IS_MEANT}")
+        })?;
+        for key in unknown {
+            warn_of_unknown_form(&key, path);
+        }
+        Ok(file)
+    }
+}
+
+/// Names only the first file for each key, because a newer release may have stored thousands.
+fn warn_of_unknown_form(key: &str, path: &Path) {
+    static KEYS: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+    if lock(&KEYS).insert(key.to_owned()) {
+        let path = clean_text(&path.to_string_lossy());
+        warn!(
+            "{path}: this version cannot read its tminus.{key}, and ignores that key in each such file"
+        );
     }
 }
 

@@ -3,16 +3,23 @@
 use std::collections::BTreeMap;
 use std::ops::Not;
 
-use protocol::ProtocolCounts;
+use protocol::{LoggedErrors, ProtocolCounts};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 
-use super::{Metrics, TargetFields, or_default};
+use super::{Metrics, TargetFields};
 use crate::events::Trouble;
+use crate::merge::load_over_time::Peak;
+use crate::merge::runner_metrics::RunnerMetrics;
+use crate::merge::runner_row::RunnerRow;
 use crate::merge::scenario_rows::{CompletedIterations, ScenarioRow};
+use crate::merge::stage_totals::StageTotals;
+use crate::merge::start_spread::Spread;
+use crate::merge::unfinished::UnfinishedRunner;
 use crate::merge::unit::Unit;
 use crate::steps::step::Step;
+use crate::thresholds::Threshold;
+use crate::thresholds::runner_thresholds::RunnerThreshold;
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
@@ -20,16 +27,11 @@ pub struct RunFields {
     /// How many runners should have started.
     pub wanted: Option<usize>,
     pub started: usize,
-    #[schemars(with = "Vec<crate::merge::runner_row::RunnerRow>")]
-    pub runners: Value,
-    #[schemars(with = "Vec<crate::merge::unfinished::UnfinishedRunner>")]
-    pub unfinished: Value,
-    #[schemars(with = "Option<crate::merge::start_spread::Spread>")]
-    pub spread: Value,
-    #[schemars(with = "Vec<crate::thresholds::Threshold>")]
-    pub thresholds: Value,
-    #[schemars(with = "Option<protocol::LoggedErrors>")]
-    pub errors: Value,
+    pub runners: Vec<RunnerRow>,
+    pub unfinished: Vec<UnfinishedRunner>,
+    pub spread: Option<Spread>,
+    pub thresholds: Vec<Threshold>,
+    pub errors: Option<LoggedErrors>,
     /// Whether the test had ended before this `tminus start`.
     #[serde(skip_serializing_if = "Not::not")]
     pub old_result: bool,
@@ -38,28 +40,22 @@ pub struct RunFields {
     pub start_only: bool,
     /// Only with `--start-only`, in place of `scenarios`.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "Option<Vec<PlanFields>>")]
-    pub plan: Option<Value>,
+    pub plan: Option<Vec<PlanFields>>,
     /// Only with `--start-only`, and if each runner that sent load has its own.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "Option<crate::merge::stage_totals::StageTotals>")]
-    pub totals: Option<Value>,
+    pub totals: Option<StageTotals>,
     /// Only with `totals`: each metric in the runners' exports. Missing before 0.22.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "Option<crate::merge::runner_metrics::RunnerMetrics>")]
-    pub runner_metrics: Option<Value>,
+    pub runner_metrics: Option<RunnerMetrics>,
     /// Only with `--start-only`, and if k6's counters are known of each runner that sent load.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "Option<SeriesFields>")]
-    pub series: Option<Value>,
+    pub series: Option<SeriesFields>,
     /// Only with a `series` that has requests, and at least 10 s.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "Option<crate::merge::load_over_time::Peak>")]
-    pub peak: Option<Value>,
+    pub peak: Option<Peak>,
     /// Only with `--start-only`, and if k6's export has any.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "Option<Vec<crate::thresholds::runner_thresholds::RunnerThreshold>>")]
-    pub runner_thresholds: Option<Value>,
+    pub runner_thresholds: Option<Vec<RunnerThreshold>>,
     /// Only with `--start-only`: the second after which nothing succeeded, because of a hang or of `abortOnFail`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cut_short_at: Option<u32>,
@@ -100,16 +96,13 @@ pub struct RunFields {
     /// When each reason first occurred.
     pub first_failures: BTreeMap<String, f64>,
     /// Only with several clusters.
-    #[serde(skip_serializing_if = "Vec::is_empty", deserialize_with = "or_default")]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
     pub clusters: Vec<ClusterFields>,
     /// Only with several scripts.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub scripts: Vec<ScriptFields>,
     /// What `--observe` and `--query` saw.
-    #[serde(
-        skip_serializing_if = "Option::is_none",
-        deserialize_with = "or_default"
-    )]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub target: Option<TargetFields>,
 }
 
@@ -203,8 +196,8 @@ pub struct ScenarioFields {
 }
 
 /// What a scenario plans, in all runners together. The keys are those of `scenarios`.
-#[derive(Debug, Serialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
 pub struct PlanFields {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub script: Option<String>,
@@ -286,7 +279,7 @@ pub struct ScriptFields {
 }
 
 /// What k6's counters gained in each interval, without setup(), teardown() and the last, incomplete interval.
-#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 #[schemars(rename = "CountedSeries")]
 pub struct SeriesFields {

@@ -3,23 +3,63 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::{SummaryFile, to_json};
+use crate::fixtures;
 
 /// Those with a result of each kind. The others have one measured run.
 const RELEASES: [&str; 4] = ["0.13.0", "0.18.0", "0.21.0", "0.22.0"];
 
-/// `or_default` drops a part that it cannot read, which would show here as a missing value.
 #[test]
 fn each_value_of_each_recorded_file_is_read() {
     let paths = json_files(&recordings());
     assert!(paths.len() >= 67, "{paths:?}");
     for path in paths {
-        let stored: Value = serde_json::from_slice(&fs::read(&path).unwrap()).unwrap();
-        let file = SummaryFile::migrate(stored.clone()).unwrap();
-        assert_contains(&to_json(&file), &stored, &path.to_string_lossy());
+        let text = fs::read_to_string(&path).unwrap();
+        let stored: Value = serde_json::from_str(&text).unwrap();
+        let read = to_json(&fixtures::file(stored.clone()));
+        assert_contains(&read, &stored, &path.to_string_lossy());
+        if let Some(usual) = SummaryFile::migrate_usual(&text) {
+            assert_eq!(to_json(&usual), read, "{path:?}");
+        }
     }
+}
+
+#[test]
+fn a_key_of_an_unknown_form_is_named_and_the_others_are_read() {
+    let tminus = json!({
+        "exitCode": 99, "started": 2, "clusters": null, "newKey": 1,
+        "change": "new", "runners": [{"cpu": "high"}], "totals": 7,
+    });
+    let (file, unknown) = SummaryFile::migrate(json!({"tminus": tminus})).unwrap();
+    assert_eq!(unknown, ["change", "runners", "totals"]);
+    assert_eq!((file.tminus.exit_code, file.tminus.run.started), (Some(99), 2));
+}
+
+#[test]
+fn a_number_that_was_not_finite_costs_no_row() {
+    let row = json!({"now": null, "before": [1, null, null], "change": null, "fails": true});
+    let threshold = json!({
+        "metric": "a", "expression": "avg<1e999", "method": "avg", "limit": null, "measured": [null, null, null],
+        "verdict": "passed", "failed_alone": 0,
+    });
+    // A search stores its one row without a list.
+    for baseline in [json!([row]), row] {
+        let stored =
+            json!({"tminus": {"wanted": 1, "baseline": baseline, "thresholds": [threshold]}});
+        let file = fixtures::file(stored.clone());
+        assert!(file.tminus.differences()[0].fails);
+        assert_contains(&to_json(&file), &stored, "");
+    }
+}
+
+/// No recorded run with `--start-only` is long enough to have one.
+#[test]
+fn the_peak_of_0_17_is_read() {
+    let peak = json!({"requestsPerSecond": 50, "from": 0, "to": 10});
+    let file = fixtures::file(json!({"tminus": {"startOnly": true, "peak": peak}}));
+    assert_eq!(file.peak_rate(), Some(50.0));
 }
 
 #[test]

@@ -4,7 +4,7 @@
 use results::Verdict;
 use results::summary_file::Change;
 use results::summary_file::{
-    FileKind, LimitFields, SummaryFile, TminusFields, TrialFields, to_json,
+    Differences, FileKind, LimitFields, SummaryFile, TminusFields, TrialFields,
 };
 
 use super::answer_text::{answer_text, note, trial_text};
@@ -40,7 +40,7 @@ pub fn summary_file(search: &Search) -> SummaryFile {
             .accepted_change
             .filter(|_| !search.verdict().has_failed()),
         change: search.difference.as_ref().map(Change::from_difference),
-        baseline: to_json(&search.difference),
+        baseline: search.difference.clone().map(Differences::OfSearch),
         limit: Some(limit_fields(search)),
         trials: Some(trials.collect()),
         ..identity(search)

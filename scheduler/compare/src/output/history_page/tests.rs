@@ -356,8 +356,7 @@ fn a_changed_plan_says_what_changed_and_excuses_no_loss_at_its_own_load() {
 
 #[test]
 fn the_csv_keeps_its_columns_and_ends_with_capacity_and_with_what_thresholds_saw() {
-    let runner =
-        |share: f64, bytes: u64| json!({"cpu": {"share": share}, "memory": {"bytes": bytes}});
+    let runner = |share: f64, bytes: u64| json!({"cpu": {"share": share, "cpus": 1, "isLimit": true}, "memory": {"bytes": bytes}});
     let threshold = json!({
         "metric": "http_reqs", "expression": "rate>5", "missedIn": 0, "judgedIn": 2, "runners": 2,
         "values": {"lowest": 10.45, "highest": 10.55, "unit": "perSecond"},

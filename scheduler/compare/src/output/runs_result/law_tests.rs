@@ -6,6 +6,8 @@ use rand::{RngExt, SeedableRng};
 use results::{Meaning, fixtures};
 use serde_json::{Value, json};
 
+use results::summary_file::to_json;
+
 use super::*;
 
 const SEEDS: u64 = 300;
@@ -190,7 +192,10 @@ fn headline_table_exit_code_junit_and_json_agree() {
         let failed = rows.iter().filter(|row| row.mark == FAILED).count();
         assert_eq!(junit.matches("<failure").count(), failed, "{context}");
         assert_eq!(
-            json.baseline.to_string().matches(r#""fails":true"#).count(),
+            to_json(&json.baseline)
+                .to_string()
+                .matches(r#""fails":true"#)
+                .count(),
             failed,
             "{context}"
         );
