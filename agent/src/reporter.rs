@@ -74,11 +74,9 @@ impl<'a> Reporter<'a> {
         live_numbers: &'a dyn LiveNumbers,
         resources: &'a ResourceWatch,
     ) -> Self {
-        let report = Report {
-            is_main_process: pod::is_main_process(),
-            command_id: options.command_id,
-            ..Report::new(&options.stage, &options.runner)
-        };
+        let mut report = Report::new(&options.stage, &options.runner);
+        report.process.is_main_process = pod::is_main_process();
+        report.process.command_id = options.command_id;
         let report = watch::Sender::new(report);
         Self {
             store,
@@ -137,15 +135,15 @@ impl<'a> Reporter<'a> {
     fn set_past_load(&self) {
         self.report.send_if_modified(|report| {
             report.end.is_past_load = true;
-            report.is_k6_silent = false;
+            report.process.is_k6_silent = false;
             false
         });
     }
 
     /// Reports whether k6 has stopped answering, if that is news.
     fn set_k6_silent(&self, is_silent: bool) {
-        if self.report.borrow().is_k6_silent != is_silent {
-            self.change(|report| report.is_k6_silent = is_silent);
+        if self.report.borrow().process.is_k6_silent != is_silent {
+            self.change(|report| report.process.is_k6_silent = is_silent);
         }
     }
 
@@ -168,9 +166,10 @@ impl<'a> Reporter<'a> {
         report.end.awaits_metrics && report.end.summary_parts.is_none()
     }
 
-    /// See [`Report::thresholds_unknown`].
+    /// See [`protocol::MeasuredNumbers::thresholds_unknown`].
     pub fn thresholds_unknown(&self) -> Option<String> {
-        self.report.borrow().thresholds_unknown.clone()
+        let report = self.report.borrow();
+        report.numbers.measured()?.thresholds_unknown.clone()
     }
 
     /// Changes the report. [`keep_publishing`](Self::keep_publishing) notices that, and publishes it.
@@ -292,7 +291,7 @@ impl<'a> Reporter<'a> {
             warn!("the last report could not be written within {time_limit:?}");
         }
         // If the store rejected the result, the report was published without it.
-        let has_result = self.report.borrow().result.is_some();
+        let has_result = self.report.borrow().numbers.result().is_some();
         is_published && has_result
     }
 
@@ -311,13 +310,13 @@ impl<'a> Reporter<'a> {
             // This is false while the API server is unreachable or busy. The loop then runs until the caller stops it.
             let is_rejected_for_good = patience.gives_up_after(&error);
             if is_rejected_for_good {
-                let has_result = self.report.borrow().result.is_some();
+                let has_result = self.report.borrow().numbers.result().is_some();
                 if !has_result {
                     return false;
                 }
                 // In a cluster, the report is a Lease's annotation. The result may be too large for that, so omit it.
                 self.change(|report| {
-                    report.result = None;
+                    report.numbers.make_measured().result = None;
                     report.reason = Some(error.to_string());
                 });
             }
@@ -342,16 +341,16 @@ impl<'a> Reporter<'a> {
         }
         // Read this before the clock, so that it is never too long.
         let armed_for = self.armed_at.get().map(|armed_at| armed_at.elapsed());
-        report.armed_for = armed_for.unwrap_or_default();
-        report.node_clock = self.clock.node_clock();
+        report.clock.armed_for = armed_for.unwrap_or_default();
+        report.clock.node_clock = self.clock.node_clock();
         // Without the API server's answer, the scheduler would take a clock for wrong that is about to be corrected.
         let is_time_premature = report.phase == Phase::Starting && self.clock.awaits_api_server();
         if !is_time_premature && let Ok(now) = self.clock.now() {
-            report.written_at = Some(now.best_guess());
+            report.clock.written_at = Some(now.best_guess());
             let moved = now.best_guess() - now.steady_time;
-            report.clock_moved_milliseconds = Some(moved.num_milliseconds());
+            report.clock.moved_milliseconds = Some(moved.num_milliseconds());
             let correction = now.best_guess() - now.machine_time;
-            report.clock_correction_milliseconds = Some(correction.num_milliseconds());
+            report.clock.correction_milliseconds = Some(correction.num_milliseconds());
         }
         let resumed_at = self.resumed_at.get();
         report.start = resumed_at.map(|time| Start {
@@ -364,15 +363,13 @@ impl<'a> Reporter<'a> {
             confirmed_at: self.confirmed_at.get().copied(),
             ..Start::default()
         });
-        report.health = resumed_at.is_some().then(|| self.resources.health());
+        report.process.health = resumed_at.is_some().then(|| self.resources.health());
         self.live_numbers
             .add_to_report(&mut report, resumed_at, plan, self.reported_seconds.get());
-        let newest_second = report.recent.keys().next_back().copied();
-        if !report.recent.is_empty() {
-            report.pack_recent();
-        }
         self.store.publish_report(&report).await?;
-        if let Some(second) = newest_second {
+        if let Some(measured) = report.numbers.measured()
+            && let Some(second) = measured.recent.keys().next_back()
+        {
             self.reported_seconds.set(second + 1);
         }
         Ok(())

@@ -167,8 +167,7 @@ async fn start_paused_k6<'a>(
     let clock = reporter.clock.clone();
     reporter.change(|report| {
         report.script = test.script_plan(options);
-        report.threshold_count = test.thresholds.len();
-        report.is_quiet = test.command.switch("quiet") == Some(true);
+        report.process.is_quiet = test.command.switch("quiet") == Some(true);
     });
     clock.measure_for_first_time().await;
     // A single local runner waits before it starts k6, so that k6 is barely paused and behaves as without tminus.

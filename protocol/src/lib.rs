@@ -60,6 +60,7 @@ pub use report::k6_totals::{FailureThreshold, MissingTotals, RunnerTotals, Total
 pub use report::load_details::{ExportedThreshold, LoadDetails, MAX_EXPORTED_METRICS};
 pub use report::repeated_number::RepeatedNumber;
 pub use report::reported_end::ReportedEnd;
+pub use report::reported_numbers::{CountedNumbers, MeasuredNumbers, ReportedNumbers};
 pub use report::returned_files::{RETURN_VARIABLE, ReturnedFiles};
 pub use report::runner_health::{CpuSpike, CpuUse, Health, MemoryUse, SPIKE_DURATION};
 pub use report::script_plan::{LoadTimes, RampFoot, ScaledLoad, ScriptPlan};
@@ -67,7 +68,8 @@ pub use report::script_summary::{Content, ScriptSummary};
 pub use report::shortage::{CpuCause, RunnerShortage, Shortage};
 pub use report::{
     K6_IS_SILENT_AFTER, MANY_TIME_SERIES, MAX_RUNNERS_FOR_EACH_SECOND, OVERLOADED_FROM_LAG, Phase,
-    RENEW_INTERVAL, Report, Start, report_interval_during_load,
+    RENEW_INTERVAL, Report, ReportedClock, ReportedProcess, ReportedSetup, Start,
+    report_interval_during_load,
 };
 pub use script_errors::error_message;
 pub use script_errors::logged_errors::{

@@ -190,11 +190,15 @@ fn read_plan(data: &Value) -> Option<StartPlan> {
 
 #[test]
 fn any_lease_is_shown_as_text_or_refused() {
-    let report = report();
-    show(read_report(&report).unwrap());
+    let reports = [measured_report(), counted_report()];
+    for report in &reports {
+        show(read_report(report).unwrap());
+    }
     bolero::check!().with_type().for_each(|changes: &Changes| {
-        if let Some(report) = read_report(&changed(&report, changes)) {
-            show(report);
+        for report in &reports {
+            if let Some(report) = read_report(&changed(report, changes)) {
+                show(report);
+            }
         }
     });
 }
@@ -203,16 +207,17 @@ fn any_lease_is_shown_as_text_or_refused() {
 #[test]
 #[ignore = "slow: make test-slow"]
 fn each_field_may_have_any_value() {
-    let report = report();
-    let mut paths = Vec::new();
-    list_parts(&report, "", &mut paths);
-    assert!(paths.len() > 100, "{paths:?}");
-    for path in paths {
-        for value in harmful_values() {
-            let mut changed = report.clone();
-            *changed.pointer_mut(&path).unwrap() = value;
-            if let Some(report) = read_report(&changed) {
-                show(report);
+    for report in [measured_report(), counted_report()] {
+        let mut paths = Vec::new();
+        list_parts(&report, "", &mut paths);
+        assert!(paths.len() > 100, "{paths:?}");
+        for path in paths {
+            for value in harmful_values() {
+                let mut changed = report.clone();
+                *changed.pointer_mut(&path).unwrap() = value;
+                if let Some(report) = read_report(&changed) {
+                    show(report);
+                }
             }
         }
     }
@@ -237,7 +242,7 @@ fn list_parts(value: &Value, path: &str, paths: &mut Vec<String>) {
     }
 }
 
-/// A runner's last report, with its result as JSON.
+/// A runner's last report, without numbers.
 fn report() -> Value {
     let start = Start {
         at: fixtures::start_at(),
@@ -249,13 +254,10 @@ fn report() -> Value {
         confirmed_at: Some(fixtures::start_at()),
         running_since: Some(fixtures::start_at()),
     };
-    let report = Report {
+    let mut report = Report {
         phase: Phase::Finished,
-        written_at: Some(fixtures::start_at()),
         start: Some(start),
         reason: Some(HARMFUL_TEXT.to_owned()),
-        setup_parts: Some(1),
-        iterations: Some(9),
         offset: Duration::from_millis(9),
         end: ReportedEnd {
             exit_code: Some(0),
@@ -272,7 +274,22 @@ fn report() -> Value {
         },
         ..Report::new(&StageName::main(), &"a".into())
     };
+    report.clock.written_at = Some(fixtures::start_at());
+    report.setup.parts = Some(1);
     let mut report = json!(report);
+    report["loadTimes"] = json!({"keptUpUntil": {"secs": 9, "nanos": 0}});
+    report["health"] = json!({
+        "cpu": {"share": 0.99, "cpus": 0.5, "isLimit": true},
+        "memory": {"bytes": 9000, "limit": 10_000},
+        "shortages": [{"kind": "waitedForCpu", "percentOfTime": 60, "sentence": HARMFUL_TEXT}],
+    });
+    report
+}
+
+/// Its result is JSON.
+fn measured_report() -> Value {
+    let mut report = report();
+    report["iterations"] = json!(9);
     report["recent"] = json!({"7": interval(), "8": interval()});
     report["highlights"] = json!({
         "requests": {HARMFUL_TEXT: interval()},
@@ -280,12 +297,16 @@ fn report() -> Value {
         "problems": [{"source": "request", "text": HARMFUL_TEXT, "firstAt": 7.5}],
     });
     report["result"] = result();
+    report
+}
+
+fn counted_report() -> Value {
+    let mut report = report();
     let seconds = vec![[5, 1, 4, 1]; 10];
     report["counters"] =
         json!({"seconds": 10, "intervals": seconds, "recent": seconds, "respondedWithin": 1});
     report["counters"]["unread"] = json!([{"start": 0, "end": 3}]);
     report["counters"]["lastMessage"] = json!(1);
-    report["loadTimes"] = json!({"keptUpUntil": {"secs": 9, "nanos": 0}});
     report["loadDetails"] = json!({
         "exceptions": 1,
         "medianIterationSeconds": 0.1,
@@ -301,11 +322,6 @@ fn report() -> Value {
         "omittedMetrics": 1,
         "checks": [{"path": HARMFUL_TEXT, "passes": 1, "fails": 1}],
         "plan": {HARMFUL_TEXT: {"start": 1, "plannedSeconds": 9, "planned": 90, "dueAtEnd": 1, "loopingVus": 2}},
-    });
-    report["health"] = json!({
-        "cpu": {"share": 0.99, "cpus": 0.5, "isLimit": true},
-        "memory": {"bytes": 9000, "limit": 10_000},
-        "shortages": [{"kind": "waitedForCpu", "percentOfTime": 60, "sentence": HARMFUL_TEXT}],
     });
     report["missingTotals"] = json!("summaryOff");
     report["failureThresholds"] =

@@ -104,7 +104,8 @@ mod tests {
         report.phase = phase;
         for second in seconds {
             let interval = Interval { requests: 1, ..Interval::default() };
-            report.recent.insert(second, interval);
+            let numbers = report.numbers.make_measured();
+            numbers.recent.insert(second, interval);
         }
         fixtures::from_report(report)
     }
@@ -119,7 +120,7 @@ mod tests {
         let result = RunnerResult { live, ..RunnerResult::default() };
         let mut report = Report::new(&StageName::main(), &"a".into());
         report.phase = Phase::Finished;
-        report.result = Some(result.pack().unwrap());
+        report.numbers.make_measured().result = Some(result.pack().unwrap());
         let runners = [fixtures::from_report(report)];
         reported.collect(&runners);
         let results = results_so_far(&Outcome { reported, ..fixtures::outcome(runners.into()) });

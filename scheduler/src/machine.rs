@@ -187,7 +187,7 @@ impl Machine {
             runner
                 .code_after_test()
                 .filter(|_| outcome.is_main_test())?;
-            let command_id = runner.report.as_ref()?.command_id?;
+            let command_id = runner.report.as_ref()?.process.command_id?;
             let Some(code) = self.store.exit_code_of_command(command_id) else {
                 return Some(AfterK6::StillRunning("the command".to_owned()));
             };
@@ -430,7 +430,10 @@ impl Backend for Machine {
         let published = self.messages.for_stage(stage);
         // An agent refuses a second `k6 run` in its command, and reports that for the next test.
         let mut of_next_test = Vec::new();
-        if reports.iter().any(|report| report.command_id.is_some()) {
+        if reports
+            .iter()
+            .any(|report| report.process.command_id.is_some())
+        {
             of_next_test = self.store.reports(&stage.for_next_test()).await?;
         }
         self.show_output(&published);

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use program::lock;
 use protocol::{
-    ErrorSource, Highlights, Interval, LoggedError, MAX_HIGHLIGHTED_REQUESTS, NEWEST_PROBLEMS,
-    Problem, ProblemSource, Report,
+    ErrorSource, Highlights, Interval, LoggedError, MAX_HIGHLIGHTED_REQUESTS, MeasuredNumbers,
+    NEWEST_PROBLEMS, Problem, ProblemSource,
 };
 
 use crate::metrics::{Metrics, RECENT_SECONDS};
@@ -21,28 +21,28 @@ const REPEATED_SECONDS: u32 = 3;
 
 /// `reported_seconds`: how many seconds of the test the earlier reports have covered.
 pub fn add_live_numbers(
-    report: &mut Report,
+    numbers: &mut MeasuredNumbers,
     samples: &Samples,
     is_each_second: bool,
     reported_seconds: u32,
 ) {
-    report.lag = samples.times().lasting_lag();
+    numbers.lag = samples.times().lasting_lag();
     let newest_sample = samples.times().latest();
     let metrics = samples.metrics();
     let complete = complete_seconds(
         metrics.over_time.seconds_after_start(SteadyTime::now()),
         metrics.over_time.seconds_after_start(newest_sample),
-        report.lag,
+        numbers.lag,
     );
-    report.recent = metrics
+    numbers.recent = metrics
         .over_time
         .seconds(seconds_to_report(complete, reported_seconds));
-    (report.requests, report.failed_requests) = metrics.request_counts();
-    report.iterations = Some(metrics.iterations);
+    (numbers.requests, numbers.failed_requests) = metrics.request_counts();
+    numbers.iterations = Some(metrics.iterations);
     // With many runners, each byte counts for the API server.
     let most_requests = MAX_HIGHLIGHTED_REQUESTS / if is_each_second { 1 } else { 2 };
     let errors = lock(&samples.newest_errors);
-    report.highlights = Some(highlights(&metrics, &errors, most_requests));
+    numbers.highlights = Some(highlights(&metrics, &errors, most_requests));
 }
 
 /// How long it takes until another second of the test is complete.

@@ -134,7 +134,8 @@ impl K6Counters {
 
     pub fn add_to_report(&self, report: &mut Report) {
         if !self.is_off.get() {
-            report.counters = Some(self.readings.borrow().counters().clone());
+            let counted = report.numbers.make_counted();
+            counted.counters = Some(self.readings.borrow().counters().clone());
         }
     }
 

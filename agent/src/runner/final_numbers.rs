@@ -21,7 +21,7 @@ pub struct EndedLoad<'a> {
     /// Each is zero unless the agent ran that function.
     pub setup_took: Duration,
     pub teardown_took: Duration,
-    /// See [`protocol::Report::thresholds_unknown`].
+    /// See [`protocol::MeasuredNumbers::thresholds_unknown`].
     pub thresholds_unknown: Option<String>,
 }
 

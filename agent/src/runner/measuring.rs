@@ -78,7 +78,9 @@ impl<'a> Measuring<'a> {
         if let Some(reason) = &self.test.script.unknown_because
             && api.may_have_thresholds().await
         {
-            reporter.change(|report| report.thresholds_unknown = Some(reason.clone()));
+            reporter.change(|report| {
+                report.numbers.make_measured().thresholds_unknown = Some(reason.clone());
+            });
         }
     }
 

@@ -227,20 +227,24 @@ impl LatencyHistogram {
 impl Report {
     /// Roughly how many bytes of memory a status report takes up: its packed result, and its recent metrics.
     pub fn memory(&self) -> usize {
-        let mut sum = self.result.as_ref().map_or(0, String::len);
-        sum += self.counters.as_ref().map_or(0, WorkOverTime::memory);
-        sum += self.load_details.as_ref().map_or(0, LoadDetails::memory);
-        for threshold in &self.failure_thresholds {
-            sum += size_of_val(threshold) + threshold.metric.len() + threshold.expression.len();
-        }
-        for shortage in self.health.iter().flat_map(|health| &health.shortages) {
+        let mut sum = self.numbers.result().map_or(0, str::len);
+        for shortage in self.process.health.iter().flat_map(|all| &all.shortages) {
             sum += shortage.sentence.len();
         }
-        for interval in self.recent.values() {
-            sum += size_of::<Interval>() + interval.memory();
+        if let Some(counted) = self.numbers.counted() {
+            sum += counted.counters.as_ref().map_or(0, WorkOverTime::memory);
+            sum += counted.load_details.as_ref().map_or(0, LoadDetails::memory);
+            for threshold in &counted.failure_thresholds {
+                sum += size_of_val(threshold) + threshold.metric.len() + threshold.expression.len();
+            }
         }
-        for (name, totals) in self.highlights.iter().flat_map(|all| &all.requests) {
-            sum += name.len() + size_of::<Interval>() + totals.memory();
+        if let Some(measured) = self.numbers.measured() {
+            for interval in measured.recent.values() {
+                sum += size_of::<Interval>() + interval.memory();
+            }
+            for (name, totals) in measured.highlights.iter().flat_map(|all| &all.requests) {
+                sum += name.len() + size_of::<Interval>() + totals.memory();
+            }
         }
         sum
     }

@@ -4,8 +4,10 @@ use serde::{Deserialize, Serialize};
 
 use super::clean::{clean_texts, first_clean_line};
 use super::is_false;
-use crate::{LoggedErrors, Refusal};
+use crate::Refusal;
 
+/// Its booleans do not exclude each other. After a threshold has stopped k6, for example, a runner can have failed
+/// before teardown(), await it, and be in it. None but `is_in_teardown` is reset when its step is over.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ReportedEnd {
@@ -33,9 +35,6 @@ pub struct ReportedEnd {
     /// The error that has ended k6, if it has the script's words. Those may be secret, so they are only for terminals.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error_of_script: Option<String>,
-    /// Only with `--start-only`. Otherwise, the result has them.
-    #[serde(default, skip_serializing_if = "LoggedErrors::is_empty")]
-    pub logged_errors: LoggedErrors,
     /// Set if this is a further `k6 run` in its container, and the agent has refused it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refusal: Option<Refusal>,
@@ -66,7 +65,6 @@ impl ReportedEnd {
     pub(super) fn clean(&mut self) {
         self.note_on_teardown = self.note_on_teardown.as_deref().map(first_clean_line);
         self.error_of_script = self.error_of_script.as_deref().map(first_clean_line);
-        self.logged_errors.clean();
         self.lost_files.truncate(Self::MAX_LOST_FILES);
         self.lost_files.shrink_to_fit();
         clean_texts(&mut self.lost_files);

@@ -98,6 +98,6 @@ mod tests {
             "memory": {"bytes": 1_u64 << 50, "limit": null},
             "shortages": vec![json!({"kind": "memory", "sentence": "a [2Jb"}); 5],
         });
-        assert_eq!(json!(read.health), expected);
+        assert_eq!(json!(read.process.health), expected);
     }
 }

@@ -62,6 +62,9 @@ pub struct ScriptPlan {
     /// How much of the test's beginning this runner leaves out (`--skip-first`).
     #[serde(default, skip_serializing_if = "Duration::is_zero")]
     pub skipped: Duration,
+    /// How many thresholds its test has, with those from `--threshold`.
+    #[serde(default)]
+    pub threshold_count: usize,
     /// The beat of this runner's arrival rates.
     #[serde(default)]
     pub arrivals: Arrivals,

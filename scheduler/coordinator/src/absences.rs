@@ -59,7 +59,7 @@ mod tests {
     fn runner(name: &str, reported_at: u64, now: u64) -> RunnerState {
         let mut report = Report::new(&StageName::main(), &name.into());
         report.phase = Phase::Running;
-        report.written_at = Some(at(reported_at));
+        report.clock.written_at = Some(at(reported_at));
         let mut runner = fixtures::from_report(report);
         runner.update_status(Some(at(now) - LOST_AFTER));
         runner

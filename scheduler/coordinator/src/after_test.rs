@@ -119,7 +119,7 @@ impl<P: Backend> StageRun<'_, P> {
         let can_go_on = |runner: &RunnerState| match (&runner.status, &runner.report) {
             (status, _) if status.is_lost() => false,
             (Status::Ended(_), Some(report)) => {
-                report.phase == Phase::Finished && !report.is_main_process
+                report.phase == Phase::Finished && !report.process.is_main_process
             }
             (Status::Ended(_), None) => false,
             _ => true,

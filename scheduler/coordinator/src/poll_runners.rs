@@ -94,7 +94,7 @@ impl<P: Backend> StageRun<'_, P> {
         if runners
             .iter()
             .flat_map(|runner| &runner.report)
-            .any(|report| report.is_quiet)
+            .any(|report| report.process.is_quiet)
         {
             self.tell(Event::Quiet);
         }

@@ -18,11 +18,11 @@ pub fn next_message_for_setup_once(
     let mut candidates = Vec::new();
     for runner in runners {
         let is_ready_or_getting_ready = matches!(runner.status, Status::Waiting(_) | Status::Ready);
-        // A runner stores what setup() returned in one or more parts. `setup_parts` is their number: 0 until it has run
+        // A runner stores what setup() returned in one or more parts. `setup.parts` is their number: 0 until it has run
         // setup(), and `None` without `--setup once`.
         if is_ready_or_getting_ready
             && let Some(report) = &runner.report
-            && let Some(parts) = report.setup_parts
+            && let Some(parts) = report.setup.parts
         {
             let has_run_setup = parts > 0;
             if has_run_setup {
@@ -56,7 +56,7 @@ pub fn choose_runner_for_teardown(runners: &[RunnerState]) -> Option<RunnerName>
     for runner in runners {
         if runner.status == Status::Ready
             && let Some(report) = &runner.report
-            && let Some(parts) = report.setup_parts
+            && let Some(parts) = report.setup.parts
         {
             let has_run_setup = parts > 0;
             if has_run_setup {
@@ -92,7 +92,7 @@ mod tests {
 
     fn runner(name: &str, setup_parts: usize) -> RunnerState {
         let mut report = Report::new(&StageName::main(), &name.into());
-        report.setup_parts = Some(setup_parts);
+        report.setup.parts = Some(setup_parts);
         RunnerState::new(&name.into(), Some(Arc::new(report)), Status::Waiting(Waiting::NoReport))
     }
 

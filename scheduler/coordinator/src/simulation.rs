@@ -8,6 +8,7 @@ mod invariants;
 mod modelled_agent;
 mod modelled_cluster;
 mod modelled_pod;
+mod modelled_test;
 mod script_invariants;
 
 use std::future::pending;
@@ -25,7 +26,8 @@ use tokio::time::{sleep, sleep_until, timeout};
 
 use crate::{Quorum, Run, RunSettings, StageOptions, StageRun, StageStart, machine_now};
 use history::{History, Scheduler};
-use modelled_cluster::{Cluster, Connection, Test};
+use modelled_cluster::{Cluster, Connection};
+use modelled_test::Test;
 
 /// Longer than any wait of the coordinator.
 const MAX_HISTORY: Duration = Duration::from_secs(30 * 60);

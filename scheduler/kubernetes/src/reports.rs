@@ -14,7 +14,7 @@ use program::{lock, warn_if_it_lasts, warn_of_runner};
 use protocol::store::kubernetes;
 use protocol::store::kubernetes::{RUN_LABEL, pause_after_watch_error, watch_config};
 use protocol::store::retry::retry_unless_refused;
-use protocol::{Report, RunnerName, StageName, StoreError};
+use protocol::{Report, ReportedNumbers, RunnerName, StageName, StoreError};
 
 /// How many Leases the API server sends at once. Each can be up to 256 kB.
 const PAGE_SIZE: u32 = 100;
@@ -43,13 +43,17 @@ impl LastReports {
         }
         if report.memory() > self.free_bytes {
             // Drop the large parts: the live metrics, and the final result.
-            report.recent.clear();
-            report.highlights = None;
-            report.counters = None;
-            if report.result.is_some() {
-                report.result = None;
-                report.reason =
-                    Some("the reports of all runners together are too large".to_owned());
+            match &mut report.numbers {
+                ReportedNumbers::NoneYet => {}
+                ReportedNumbers::Counted(counted) => counted.counters = None,
+                ReportedNumbers::Measured(measured) => {
+                    measured.recent.clear();
+                    measured.highlights = None;
+                    if measured.result.take().is_some() {
+                        let reason = "the reports of all runners together are too large";
+                        report.reason = Some(reason.to_owned());
+                    }
+                }
             }
         }
         self.free_bytes = self.free_bytes.saturating_sub(report.memory());
@@ -148,13 +152,13 @@ mod tests {
         for number in 0..10 {
             let runner = RunnerName::new(number.to_string());
             let mut report = Report::new(&StageName::main(), &runner);
-            report.result = Some("a".repeat(240_000));
+            report.numbers.make_measured().result = Some("a".repeat(240_000));
             // The second report replaces the first one, and needs no more room.
             reports.insert(report.clone());
             reports.insert(report);
             let last = &reports.by_runner[&(StageName::main(), runner)];
-            assert_eq!(last.result.is_none(), last.reason.is_some());
-            with_result += usize::from(last.result.is_some());
+            assert_eq!(last.numbers.result().is_none(), last.reason.is_some());
+            with_result += usize::from(last.numbers.result().is_some());
         }
         assert_eq!(with_result, 4);
         assert_eq!(reports.by_runner.len(), 10);
@@ -170,14 +174,13 @@ mod tests {
                 .insert(format!("GET /orders/{number}"), latency);
         }
         let mut report = Report::new(&StageName::main(), &"a".into());
-        report
-            .recent
-            .extend((0..60).map(|second| (second, interval.clone())));
+        let recent = (0..60).map(|second| (second, interval.clone()));
+        report.numbers.make_measured().recent.extend(recent);
         for (most_bytes, seconds) in [(1_000_000, 0), (100_000_000, 60)] {
             let mut reports = LastReports::new(most_bytes);
             reports.insert(report.clone());
             let kept = reports.by_runner.values().next().unwrap();
-            assert_eq!(kept.recent.len(), seconds);
+            assert_eq!(kept.numbers.measured().unwrap().recent.len(), seconds);
         }
     }
 }

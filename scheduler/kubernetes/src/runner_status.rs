@@ -465,15 +465,12 @@ mod tests {
                 let mut pod = container(state.clone());
                 pod["containerStatuses"][0]["lastState"] =
                     json!({"terminated": {"exitCode": 137, "finishedAt": second(40)}});
-                let report = Report {
-                    phase,
-                    start: (phase == Phase::Running).then(Default::default),
-                    written_at: Some(second(reported_in - node_ahead)),
-                    // The node's clock was also set, by a minute.
-                    clock_moved_milliseconds: Some(60_000 - 1000 * node_ahead),
-                    clock_correction_milliseconds: Some(-1000 * node_ahead),
-                    ..Report::new(&StageName::main(), &"a".into())
-                };
+                let mut report = Report { phase, ..Report::new(&StageName::main(), &"a".into()) };
+                report.start = (phase == Phase::Running).then(Default::default);
+                report.clock.written_at = Some(second(reported_in - node_ahead));
+                // The node's clock was also set, by a minute.
+                report.clock.moved_milliseconds = Some(60_000 - 1000 * node_ahead);
+                report.clock.correction_milliseconds = Some(-1000 * node_ahead);
                 let found = match status(pod, json!(null), &[report]) {
                     Status::Ended(end) => Some(end.code),
                     _ => None,

@@ -6,7 +6,8 @@
 use std::collections::{BTreeMap, HashSet};
 
 use protocol::{
-    Highlights, Interval, Phase, Report, RunnerName, RunnerResult, Timeline, Work, WorkOverTime,
+    Highlights, Interval, MeasuredNumbers, Phase, Report, RunnerName, RunnerResult, Timeline, Work,
+    WorkOverTime,
 };
 
 use crate::{CountedRunners, RunnerState};
@@ -88,7 +89,7 @@ impl ReportedMetrics {
                 metrics.recent.clear();
             }
 
-            let Some(packed_result) = &report.result else {
+            let Some(packed_result) = report.numbers.result() else {
                 continue;
             };
             if self.results.contains_key(&runner.name) {
@@ -171,8 +172,10 @@ impl MetricsOfRunner {
     }
 
     fn add_report(&mut self, report: &Report) {
-        self.add_seconds(&report.recent);
-        if let Some(highlights) = &report.highlights
+        let no_numbers = MeasuredNumbers::default();
+        let numbers = report.numbers.measured().unwrap_or(&no_numbers);
+        self.add_seconds(&numbers.recent);
+        if let Some(highlights) = &numbers.highlights
             && *highlights != self.highlights
         {
             self.highlights = highlights.clone();
@@ -181,11 +184,11 @@ impl MetricsOfRunner {
             // Reports contain the numbers below only while the test runs.
             return;
         }
-        self.raise_requests_to(report.requests, report.failed_requests);
-        self.iterations = report.iterations;
-        if let (Some(written_at), Some(start)) = (report.written_at, report.start) {
+        self.raise_requests_to(numbers.requests, numbers.failed_requests);
+        self.iterations = numbers.iterations;
+        if let (Some(written_at), Some(start)) = (report.clock.written_at, report.start) {
             let running_for = written_at - start.at;
-            self.load_seconds = (running_for.as_seconds_f64() - report.lag.as_secs_f64()).max(0.0);
+            self.load_seconds = (running_for.as_seconds_f64() - numbers.lag.as_secs_f64()).max(0.0);
         }
     }
 
@@ -310,11 +313,12 @@ mod tests {
             let mut reported = ReportedMetrics::default();
             let mut report = Report::new(&StageName::main(), &"a".into());
             report.phase = Phase::Running;
-            report.requests = 9;
+            report.numbers.make_measured().requests = 9;
             reported.collect(&[fixtures::from_report(report.clone())]);
             report.phase = phase;
-            report.requests = reported_now;
-            report.result = result.map(|result| result.clone().pack().unwrap());
+            report.numbers.make_measured().requests = reported_now;
+            report.numbers.make_measured().result =
+                result.map(|result| result.clone().pack().unwrap());
             reported.collect(&[fixtures::from_report(report)]);
             let metrics = reported.for_runner(&"a".into()).unwrap();
             assert_eq!(metrics.requests, expected);

@@ -96,7 +96,7 @@ pub fn finished(name: &str, exit_code: u8, metrics: Value) -> RunnerState {
     complete(&mut result);
     let mut report = last_report(name, exit_code);
     report.start = Some(Start { at: start_at(), ..Start::default() });
-    report.result = Some(result.pack().expect("it is small"));
+    report.numbers.make_measured().result = Some(result.pack().expect("it is small"));
     from_report(report)
 }
 
@@ -123,7 +123,7 @@ pub fn complete(result: &mut RunnerResult) {
 fn last_report(runner: &str, exit_code: u8) -> Report {
     let mut report = Report::new(&StageName::main(), &runner.into());
     report.phase = Phase::Finished;
-    report.written_at = Some(start_at() + TimeDelta::seconds(9));
+    report.clock.written_at = Some(start_at() + TimeDelta::seconds(9));
     report.end.exit_code = Some(exit_code);
     report
 }
@@ -154,9 +154,9 @@ pub fn counting(name: &str, phase: Phase, load: &[(usize, u64)]) -> RunnerState 
     let mut report = Report {
         phase,
         start: Some(Start { at: start_at(), ..Start::default() }),
-        counters: Some(counters),
         ..Report::new(&StageName::main(), &name.into())
     };
+    report.numbers.make_counted().counters = Some(counters);
     report.end.exit_code = (phase == Phase::Finished).then_some(0);
     from_report(report)
 }

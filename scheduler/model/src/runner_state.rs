@@ -11,8 +11,8 @@ use std::time::Duration;
 use chrono::{DateTime, TimeDelta, Utc};
 use protocol::clean::{clean_text, first_clean_line};
 use protocol::{
-    ExitMeaning, OVERLOADED_FROM_LAG, Phase, RENEW_INTERVAL, Refusal, Report, RunnerName, Start,
-    StartPlan, WorkOverTime, exit,
+    CountedNumbers, ExitMeaning, MeasuredNumbers, OVERLOADED_FROM_LAG, Phase, RENEW_INTERVAL,
+    Refusal, Report, RunnerName, Start, StartPlan, WorkOverTime, exit,
 };
 
 /// An agent renews its report every few seconds, even if nothing changed. A runner that misses this many renewals is
@@ -207,7 +207,7 @@ impl RunnerState {
 
     /// When the runner wrote its last report, by its own clock. `None` if that is unknown.
     pub fn reported_at(&self) -> Option<DateTime<Utc>> {
-        self.report.as_ref()?.written_at
+        self.report.as_ref()?.clock.written_at
     }
 
     /// When the runner ended, by its own clock. `None` if it has not, or if that is unknown.
@@ -267,9 +267,16 @@ impl RunnerState {
         matches!(self.status, Status::Armed | Status::Running) && !self.has_reported_end_of_load()
     }
 
-    /// Only with `--start-only`.
+    pub fn measured(&self) -> Option<&MeasuredNumbers> {
+        self.report.as_ref()?.numbers.measured()
+    }
+
+    pub fn counted(&self) -> Option<&CountedNumbers> {
+        self.report.as_ref()?.numbers.counted()
+    }
+
     pub fn counters(&self) -> Option<&WorkOverTime> {
-        self.report.as_ref()?.counters.as_ref()
+        self.counted()?.counters.as_ref()
     }
 
     pub fn has_reported_end_of_load(&self) -> bool {
@@ -305,7 +312,7 @@ impl RunnerState {
 
     /// Whether k6's samples reach the runner's agent too late at the moment.
     pub fn is_overloaded(&self) -> bool {
-        let lag = self.report.as_ref().map(|report| report.lag);
+        let lag = self.measured().map(|numbers| numbers.lag);
         self.status == Status::Running && lag.is_some_and(|lag| lag >= OVERLOADED_FROM_LAG)
     }
 
@@ -339,7 +346,7 @@ impl RunnerState {
         else {
             return false;
         };
-        !report.is_main_process
+        !report.process.is_main_process
     }
 
     pub fn has_ended_without_abort(&self) -> bool {
@@ -447,7 +454,7 @@ impl RunnerState {
             return;
         }
         if let Some(report_cutoff) = report_cutoff
-            && let Some(written_at) = report.written_at
+            && let Some(written_at) = report.clock.written_at
             && written_at < report_cutoff
         {
             self.status = Status::Lost(written_at);
@@ -467,15 +474,15 @@ fn reported_status(report: &Report) -> Status {
             // A finished agent always reports its exit code.
             code: report.end.exit_code.unwrap_or(0),
             reason: report.reason.clone(),
-            at: report.written_at,
+            at: report.clock.written_at,
         }),
     }
 }
 
 /// What a runner that is still starting is waiting for.
 fn why_not_ready(report: &Report) -> Waiting {
-    // With `--setup once`, a runner sets only `setup_parts`.
-    let awaits_setup = report.awaits_setup || report.setup_parts.is_some();
+    // With `--setup once`, a runner sets only `setup.parts`.
+    let awaits_setup = report.setup.is_awaited || report.setup.parts.is_some();
     if awaits_setup {
         return Waiting::Setup;
     }
@@ -600,7 +607,7 @@ mod tests {
     fn status(phase: Phase, container: Status, age: Option<u64>) -> Status {
         let mut report = Report::new(&StageName::main(), &"a".into());
         report.phase = phase;
-        report.written_at = Some(DateTime::UNIX_EPOCH);
+        report.clock.written_at = Some(DateTime::UNIX_EPOCH);
         let mut runner = RunnerState::new(&"a".into(), Some(Arc::new(report)), container);
         let report_cutoff =
             age.map(|age| DateTime::UNIX_EPOCH + Duration::from_secs(age) - LOST_AFTER);

@@ -44,7 +44,7 @@ impl Shop {
             report.end.exit_code = Some(0);
             let mut result = self.result();
             model::fixtures::complete(&mut result);
-            report.result = Some(result.pack().unwrap());
+            report.numbers.make_measured().result = Some(result.pack().unwrap());
             fixtures::from_report(report)
         }))
     }
@@ -53,24 +53,26 @@ impl Shop {
     pub fn after(self, seconds: u32) -> Outcome {
         outcome(RUNNERS.map(|name| {
             let mut report = running_report(name);
-            report.written_at = Some(fixtures::start_at() + TimeDelta::seconds(seconds.into()));
-            report.recent = (0..seconds)
+            report.clock.written_at =
+                Some(fixtures::start_at() + TimeDelta::seconds(seconds.into()));
+            let numbers = report.numbers.make_measured();
+            numbers.recent = (0..seconds)
                 .map(|second| (second, self.interval(second)))
                 .collect();
             let requests = self.totals_by_name(seconds);
-            report.requests = requests.values().map(|totals| totals.requests).sum();
-            report.failed_requests = requests.values().map(|totals| totals.failed).sum();
+            numbers.requests = requests.values().map(|totals| totals.requests).sum();
+            numbers.failed_requests = requests.values().map(|totals| totals.failed).sum();
             let failure = Problem {
                 source: ProblemSource::Request,
                 text: FAILURE.to_owned(),
                 first_at: FAILURE_AT.into(),
                 failure: Some(FAILURE.to_owned().into()),
             };
-            let problems: Vec<_> = (report.failed_requests > 0)
+            let problems: Vec<_> = (numbers.failed_requests > 0)
                 .then_some(failure)
                 .into_iter()
                 .collect();
-            report.highlights = Some(Highlights { requests, has_other_requests: false, problems });
+            numbers.highlights = Some(Highlights { requests, has_other_requests: false, problems });
             fixtures::from_report(report)
         }))
     }

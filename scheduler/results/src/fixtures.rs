@@ -61,7 +61,7 @@ pub fn with_tallies(
     values: impl Fn(&str, usize) -> Vec<f64>,
 ) -> RunnerState {
     let mut report = Report::clone(&runner.report.expect("it has ended"));
-    let packed = report.result.as_ref().expect("it has a result");
+    let packed = report.numbers.result().expect("it has a result");
     let mut result = RunnerResult::unpack(packed).expect("it was packed");
     for (name, metric) in &result.metrics {
         for expression in metric.thresholds.keys() {
@@ -80,6 +80,6 @@ pub fn with_tallies(
             }
         }
     }
-    report.result = Some(result.pack().expect("it is small"));
+    report.numbers.make_measured().result = Some(result.pack().expect("it is small"));
     from_report(report)
 }

@@ -45,15 +45,15 @@ impl RecoveryGoal {
     pub fn is_reached_now(&self, runners: &[RunnerState]) -> bool {
         let mut sum = Interval::default();
         for runner in runners {
-            let Some(report) = &runner.report else {
+            let (Some(report), Some(measured)) = (&runner.report, runner.measured()) else {
                 return false;
             };
             // `recent` contains one `Interval` of metrics for each of the last few seconds.
-            let has_enough_seconds = report.recent.len() >= RECENT_SECONDS;
+            let has_enough_seconds = measured.recent.len() >= RECENT_SECONDS;
             if report.phase != Phase::Running || !has_enough_seconds {
                 return false;
             }
-            let newest_first = report.recent.values().rev();
+            let newest_first = measured.recent.values().rev();
             for interval in newest_first.take(RECENT_SECONDS) {
                 // This also adds up the VUs of one runner's seconds, which is harmless because they are not used here.
                 sum.add_other_runner(interval);

@@ -149,7 +149,7 @@ impl Runner {
             clock.finish_measuring().await;
             report.send_modify(|report| {
                 report.phase = Phase::Ready;
-                report.node_clock = clock.node_clock();
+                report.clock.node_clock = clock.node_clock();
             });
             let plan = wait_for(&mut published, |news| news.plan.clone()).await;
             clock.adopt(plan.common_offset);
@@ -157,7 +157,7 @@ impl Runner {
             sleep(REPORT_DELAY.mul_f64(random_range(0.0..1.0))).await;
             report.send_modify(|report| {
                 report.phase = Phase::Armed;
-                report.node_clock = clock.node_clock();
+                report.clock.node_clock = clock.node_clock();
             });
             self.measure_before_start(&clock, &plan).await;
             pending::<()>().await;
@@ -186,8 +186,8 @@ impl Runner {
         loop {
             let began = Instant::now();
             loop {
-                let latest = reports.borrow_and_update().clone();
-                let report = Report { written_at: Some(Utc::now()), ..latest };
+                let mut report = reports.borrow_and_update().clone();
+                report.clock.written_at = Some(Utc::now());
                 if store.publish_report(&report).await.is_ok() {
                     break;
                 }

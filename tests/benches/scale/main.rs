@@ -209,7 +209,8 @@ async fn replay(store: Store, runner: RunnerName, reports: Arc<Vec<Report>>, pau
             .as_ref()
             .map(|plan| (Utc::now() - plan.start_at).as_seconds_f64());
         let is_over = runs_for.is_some_and(|seconds| seconds > LOAD.as_secs_f64());
-        let is_due = |report: &&Report| match (report.written_at.zip(report.start), runs_for) {
+        let is_due = |report: &&Report| match (report.clock.written_at.zip(report.start), runs_for)
+        {
             _ if is_over => true,
             (Some((written_at, start)), Some(seconds)) => {
                 (written_at - start.at).as_seconds_f64() < seconds
@@ -218,14 +219,14 @@ async fn replay(store: Store, runner: RunnerName, reports: Arc<Vec<Report>>, pau
         };
         let due = reports.iter().rfind(is_due).unwrap();
         let start = due.start.zip(plan.as_ref());
-        let report = Report {
+        let mut report = Report {
             runner: runner.clone(),
-            written_at: Some(Utc::now()),
             start: start.map(|(_, plan)| Start { at: plan.start_at, ..Start::default() }),
-            // As in the shipped Job. Otherwise `tminus` would wait for the end of containers that never ran.
-            is_main_process: true,
             ..due.clone()
         };
+        report.clock.written_at = Some(Utc::now());
+        // As in the shipped Job. Otherwise `tminus` would wait for the end of containers that never ran.
+        report.process.is_main_process = true;
         if store.publish_report(&report).await.is_err() {
             // Like an agent, try again within 2 s.
             time::sleep(pause).await;
@@ -267,7 +268,7 @@ fn oldest(leases: &str, runners: usize) -> f64 {
         leases.filter_map(|lease| lease["metadata"]["annotations"]["tminus/report"].as_str());
     let reports = reports.map(|report| serde_json::from_str::<Report>(report).unwrap());
     let ages: Vec<_> = reports
-        .filter_map(|it| Some((Utc::now() - it.written_at?).as_seconds_f64()))
+        .filter_map(|it| Some((Utc::now() - it.clock.written_at?).as_seconds_f64()))
         .collect();
     assert_eq!(ages.len(), runners);
     ages.into_iter().fold(0.0, f64::max)

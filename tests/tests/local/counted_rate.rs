@@ -24,7 +24,15 @@ fn status_and_the_result_have_the_load_without_setup_and_teardown() {
     let _agents = [("a", "early"), ("b", "k6")]
         .map(|(name, setup)| run.agent_with(&script, name, &["--setup", setup]));
     for name in ["a", "b"] {
-        until("counted responses", || run.report_of(name)?.counters?.responded_within);
+        until("counted responses", || {
+            let report = run.report_of(name)?;
+            report
+                .numbers
+                .counted()?
+                .counters
+                .as_ref()?
+                .responded_within
+        });
     }
     let status = run.status().ends_with(0);
     assert!(
@@ -51,8 +59,12 @@ fn a_k6_that_counts_nothing_has_no_rate_and_raises_no_alarm() {
     for name in ["a", "b"] {
         run.wait_for(name, "running");
         until("a reading", || {
-            run.report_of(name)
-                .filter(|report| report.counters.is_none())
+            run.report_of(name).filter(|report| {
+                report
+                    .numbers
+                    .counted()
+                    .is_none_or(|counted| counted.counters.is_none())
+            })
         });
     }
     run.target.end_load();

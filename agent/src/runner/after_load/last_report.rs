@@ -92,10 +92,10 @@ impl Runner<'_> {
                 is_aborted_by_k6 || matches!(end, EndReason::Threshold(_));
             report.end.has_setup_failed = self.has_setup_failed(&end, numbers.has_iterations);
             report.end.awaits_metrics = awaits_merged_metrics;
-            report.result = packed_result;
             if let Some(counted) = numbers.counted {
-                counted.add_to_report(report);
-                report.end.logged_errors = logged_errors;
+                counted.add_to_report(report, logged_errors);
+            } else {
+                report.numbers.make_measured().result = packed_result;
             }
         };
         // If nothing stopped the runner from outside, there is time to wait for the API server.

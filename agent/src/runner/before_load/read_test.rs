@@ -234,11 +234,10 @@ async fn code_of_skipped_test(options: &RunOptions, store: &Store) -> u8 {
 }
 
 fn report_with_reason(reason: &str, options: &RunOptions) -> Report {
-    Report {
-        reason: Some(reason.to_owned()),
-        is_main_process: pod::is_main_process(),
-        ..Report::new(&options.stage, &options.runner)
-    }
+    let mut report = Report::new(&options.stage, &options.runner);
+    report.reason = Some(reason.to_owned());
+    report.process.is_main_process = pod::is_main_process();
+    report
 }
 
 /// These reports only explain. If the store rejects all reports, the runner ends later, with that reason.

@@ -40,8 +40,8 @@ impl Runner<'_> {
             Setup::Early => {
                 // Each runner runs its own setup(). Tell the scheduler that this one is ready for it.
                 self.reporter.change(|report| {
-                    report.awaits_setup = true;
-                    report.setup_timeout = Some(self.test.longest_setup());
+                    report.setup.is_awaited = true;
+                    report.setup.timeout = Some(self.test.longest_setup());
                 });
                 // The wait ends as soon as the closure returns `Some`.
                 self.wait_for_scheduler(|messages| may_set_up(messages).then_some(()))
@@ -60,8 +60,8 @@ impl Runner<'_> {
         // Offer to run setup(). Its data is stored in parts, and `Some(0)` tells the scheduler that this runner takes
         // part in `--setup once`, but has stored nothing yet.
         self.reporter.change(|report| {
-            report.setup_parts = Some(0);
-            report.setup_timeout = Some(self.test.longest_setup());
+            report.setup.parts = Some(0);
+            report.setup.timeout = Some(self.test.longest_setup());
         });
         loop {
             self.reporter.set_reason("waiting for the setup() data");
@@ -107,7 +107,7 @@ impl Runner<'_> {
         let parts = self.store.write_data(key, &self.setup.data()).await?;
         // The scheduler learns from this that the data is stored, and tells the other runners.
         self.reporter
-            .change(|report| report.setup_parts = Some(parts));
+            .change(|report| report.setup.parts = Some(parts));
         Ok(())
     }
 

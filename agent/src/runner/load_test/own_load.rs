@@ -25,6 +25,7 @@ impl LoadTest {
         let script = &self.script;
         let is_split = options.settings.split;
         ScriptPlan {
+            threshold_count: self.thresholds.len(),
             script_file: script.file_name.clone(),
             script_content: script.checksum.map(|sum| format!("{sum:016x}")),
             digests: self.digests(),

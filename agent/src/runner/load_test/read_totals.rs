@@ -1,6 +1,8 @@
 //! With `--start-only`, reads what the runner's last report needs from k6's export and log.
 
-use protocol::{FailureThreshold, LoadDetails, MissingTotals, Report, RunnerTotals, exit};
+use protocol::{
+    FailureThreshold, LoadDetails, LoggedErrors, MissingTotals, Report, RunnerTotals, exit,
+};
 
 use super::LoadTest;
 use crate::agent_options::RunOptions;
@@ -121,13 +123,12 @@ impl CountedEnd {
         self.totals.as_ref().ok()?.counts.failed_requests
     }
 
-    pub fn add_to_report(self, report: &mut Report) {
-        match self.totals {
-            Ok(totals) => report.totals = Some(totals),
-            Err(cause) => report.missing_totals = Some(cause),
-        }
-        report.failure_thresholds = self.failure_thresholds;
-        report.load_details = Some(self.details);
+    pub fn add_to_report(self, report: &mut Report, logged_errors: LoggedErrors) {
+        let counted = report.numbers.make_counted();
+        counted.totals = Some(self.totals);
+        counted.failure_thresholds = self.failure_thresholds;
+        counted.load_details = Some(self.details);
+        counted.logged_errors = logged_errors;
     }
 }
 

@@ -16,17 +16,18 @@ impl Measuring<'_> {
         plan: Option<&StartPlan>,
         reported_seconds: u32,
     ) {
-        report.samples_may_not_fit = self.plan.samples_may_not_fit;
-        report.has_no_summary = self.plan.has_no_summary;
         if let (Some(start), Some(time)) = (report.start, resumed_at) {
             report.start = Some(self.with_first_load(start, time));
         }
-        report.longest_lag = self.samples.times().longest_lag();
-        report.has_many_series = self.samples.metrics().series_count.has_many();
-        report.clock_steps = self.samples.times().clock_steps();
+        let numbers = report.numbers.make_measured();
+        numbers.samples_may_not_fit = self.plan.samples_may_not_fit;
+        numbers.has_no_summary = self.plan.has_no_summary;
+        numbers.longest_lag = self.samples.times().longest_lag();
+        numbers.has_many_series = self.samples.metrics().series_count.has_many();
+        numbers.clock_steps = self.samples.times().clock_steps();
         if report.phase == Phase::Running {
             let is_each_second = plan.is_some_and(|plan| plan.wants_each_second);
-            add_live_numbers(report, &self.samples, is_each_second, reported_seconds);
+            add_live_numbers(numbers, &self.samples, is_each_second, reported_seconds);
         }
     }
 

@@ -14,7 +14,7 @@ pub fn common_offset(runners: &[RunnerState]) -> Option<NodeOffset> {
         let Some(report) = &runner.report else {
             continue;
         };
-        match report.node_clock {
+        match report.clock.node_clock {
             Some(NodeClock::Contradictory) => return None,
             // Before that, a range may still be a second wide.
             Some(NodeClock::Offset(offset)) if report.phase == Phase::Ready => {
@@ -101,11 +101,8 @@ mod tests {
     }
 
     fn runner(node: &str, phase: Phase, node_clock: NodeClock) -> RunnerState {
-        let report = Report {
-            phase,
-            node_clock: Some(node_clock),
-            ..Report::new(&StageName::main(), &"a".into())
-        };
+        let mut report = Report { phase, ..Report::new(&StageName::main(), &"a".into()) };
+        report.clock.node_clock = Some(node_clock);
         let runner = RunnerState::new(&"a".into(), Some(Arc::new(report)), Status::Ready);
         RunnerState { node: Some(node.to_owned()), ..runner }
     }

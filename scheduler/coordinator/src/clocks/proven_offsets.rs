@@ -59,13 +59,13 @@ impl ProvenOffsets {
         };
         for runner in runners {
             if let Some(report) = &runner.report
-                && let Some(written_at) = report.written_at
+                && let Some(written_at) = report.clock.written_at
                 && report.phase >= Phase::Armed
             {
                 let new = ProvenOffset {
                     at_least: written_at - now,
-                    at_most: written_at - report.armed_for - sent_at,
-                    clock_moved_milliseconds: report.clock_moved_milliseconds.unwrap_or(0),
+                    at_most: written_at - report.clock.armed_for - sent_at,
+                    clock_moved_milliseconds: report.clock.moved_milliseconds.unwrap_or(0),
                 };
                 self.offsets
                     .entry(runner.name.clone())
@@ -116,13 +116,11 @@ mod tests {
         proven.note_plan_sent(at(0));
         let mut runners = Vec::new();
         for (position, name) in ["a", "b"].into_iter().enumerate() {
-            let report = Report {
-                phase: Phase::Running,
-                written_at: Some(at(6_000 + clocks[position])),
-                armed_for: Duration::from_millis((6_000 - delays[position]) as u64),
-                start: Some(Start::default()),
-                ..Report::new(&StageName::main(), &name.into())
-            };
+            let mut report = Report::new(&StageName::main(), &name.into());
+            report.phase = Phase::Running;
+            report.clock.written_at = Some(at(6_000 + clocks[position]));
+            report.clock.armed_for = Duration::from_millis((6_000 - delays[position]) as u64);
+            report.start = Some(Start::default());
             runners.push(RunnerState::new(&name.into(), Some(Arc::new(report)), Status::Running));
             proven.observe(&runners[position..], at(6_000 + delays[position]));
         }

@@ -147,7 +147,7 @@ impl RunnersTime {
                 continue;
             };
             // A runner's reports contain no time until it has checked its clock.
-            let Some(written_at) = report.written_at else {
+            let Some(written_at) = report.clock.written_at else {
                 continue;
             };
             let last_report = self.last_reports.get(&runner.name);
@@ -158,9 +158,9 @@ impl RunnersTime {
             let new_report = LastReport {
                 written_at,
                 found_at: now,
-                clock_moved_milliseconds: report.clock_moved_milliseconds.unwrap_or(0),
+                clock_moved_milliseconds: report.clock.moved_milliseconds.unwrap_or(0),
                 clock_correction: report.clock_correction(),
-                node_clock: report.node_clock,
+                node_clock: report.clock.node_clock,
             };
             if last_report.is_some_and(|last| !last.has_same_clock_as(&new_report)) {
                 // Otherwise, a clock that was set back would look like a delayed report, and be ignored.
@@ -437,7 +437,7 @@ mod tests {
     fn runner(name: &str, written_at: i64) -> RunnerState {
         let mut report = Report::new(&StageName::main(), &name.into());
         report.phase = Phase::Ready;
-        report.written_at = Some(at(written_at));
+        report.clock.written_at = Some(at(written_at));
         RunnerState::new(&name.into(), Some(Arc::new(report)), Status::Waiting(Waiting::NoReport))
     }
 
@@ -502,7 +502,7 @@ mod tests {
                 .map(|node| {
                     let mut runner = runner(&node.to_string(), 100_000 + 1000 * ahead[node]);
                     let report = Arc::make_mut(runner.report.as_mut().unwrap());
-                    report.node_clock = Some(NodeClock::Offset(offset(of_server[node])));
+                    report.clock.node_clock = Some(NodeClock::Offset(offset(of_server[node])));
                     runner
                 })
                 .collect();
@@ -526,7 +526,7 @@ mod tests {
             time.observe(&[runner("a", 100_000)], at(100_000));
             let mut later = runner("a", 80_200);
             let report = later.report.as_mut().unwrap();
-            Arc::make_mut(report).clock_moved_milliseconds = moved;
+            Arc::make_mut(report).clock.moved_milliseconds = moved;
             time.observe(&[later], at(100_200));
             assert_eq!(time.runners_now(at(100_200)), Some(at(expected)), "{moved:?}");
         }

@@ -53,7 +53,7 @@ pub fn check_cut(runners: &[RunnerState], kind: StageKind, skipped: Duration) ->
 /// Fails if the scripts have more thresholds than a result has room for.
 pub fn check_thresholds(runners: &[RunnerState]) -> Result<(), Error> {
     let by_script: BTreeMap<_, _> = prepared(runners)
-        .map(|(runner, report)| (&runner.script, report.threshold_count))
+        .map(|(runner, report)| (&runner.script, report.script.threshold_count))
         .collect();
     let count = by_script.into_values().fold(0, usize::saturating_add);
     check(
@@ -182,7 +182,7 @@ mod tests {
         for (scripts, is_refused) in [(["a", "a"], false), (["a", "b"], true)] {
             let runners = scripts.map(|script| RunnerState {
                 script: Some(script.to_owned()),
-                ..ready(|report| report.threshold_count = 600)
+                ..ready(|report| report.script.threshold_count = 600)
             });
             assert_eq!(check_thresholds(&runners).is_err(), is_refused, "{scripts:?}");
         }

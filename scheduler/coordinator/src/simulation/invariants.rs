@@ -7,7 +7,8 @@ use protocol::{LatePolicy, Phase};
 use super::Simulation;
 use super::history::History;
 use super::modelled_agent::{ModelledAgent, SETUP_TIMEOUT, true_time};
-use super::modelled_cluster::{Proposal, STEP, Test};
+use super::modelled_cluster::STEP;
+use super::modelled_test::{Proposal, Test};
 use crate::CONTAINER_EXIT_TIMEOUT;
 
 /// The manual promises that `k6` waits for the verdict while there is no scheduler for this long.
@@ -121,8 +122,8 @@ pub fn is_complete(history: &History, test: &Test, by: Duration) -> bool {
     let mut beginnings = Vec::new();
     for agent in &test.agents {
         let last_report = agent.stored.as_ref();
-        let has_result =
-            last_report.is_some_and(|it| it.phase == Phase::Finished && it.result.is_some());
+        let has_result = last_report
+            .is_some_and(|it| it.phase == Phase::Finished && it.numbers.result().is_some());
         let has_ended = agent.load_ended_at.is_some_and(|at| at <= by);
         if agent.has_made_whole_load && has_result && has_ended {
             beginnings.extend(agent.load_began_at);

@@ -21,14 +21,14 @@ const LAST_REPORT_TIMEOUT: Duration = Duration::from_secs(120);
 
 static PACKED_RESULT: LazyLock<Option<String>> = LazyLock::new(|| {
     let finished = fixtures::finished("a", 0, serde_json::json!({}));
-    finished.report?.result.clone()
+    finished.measured()?.result.clone()
 });
 
 static RESULT_WITH_FAILED_THRESHOLD: LazyLock<Option<String>> = LazyLock::new(|| {
     let metrics =
         serde_json::json!({"errors": {"count": 9, "rate": 3, "thresholds": {"count<1": true}}});
     fixtures::finished("a", exit::THRESHOLDS, metrics)
-        .report?
+        .measured()?
         .result
         .clone()
 });
@@ -86,6 +86,8 @@ impl ModelledAgent {
         script: Option<EntrypointScript>,
     ) -> Self {
         let failing_test = script.and_then(|script| script.failing_test);
+        let mut report = Report::new(stage, &name);
+        report.process.is_main_process = script.is_none();
         Self {
             index,
             returned: None,
@@ -94,7 +96,7 @@ impl ModelledAgent {
             finished_at: Duration::ZERO,
             waits_since: None,
             life,
-            report: Report { is_main_process: script.is_none(), ..Report::new(stage, &name) },
+            report,
             name,
             was_ready: false,
             load_began_at: None,
@@ -165,7 +167,7 @@ impl ModelledAgent {
             (Phase::Ready | Phase::Armed, None) => {}
         }
         if can_reach_store && (self.has_news || self.must_renew(now, messages)) {
-            self.report.written_at = Some(self.clock(now));
+            self.report.clock.written_at = Some(self.clock(now));
             self.stored = Some(Arc::new(self.report.clone()));
             self.stored_at = now;
             self.was_ready |= self.report.phase == Phase::Ready;
@@ -176,11 +178,11 @@ impl ModelledAgent {
     fn ended_k6(&self) -> EndedK6 {
         EndedK6 {
             own_code: self.report.end.exit_code.unwrap(),
-            is_behind_script: !self.report.is_main_process,
+            is_behind_script: !self.report.process.is_main_process,
             has_sent_result: self
                 .stored
                 .as_ref()
-                .is_some_and(|report| report.result.is_some()),
+                .is_some_and(|report| report.numbers.result().is_some()),
             ..EndedK6::default()
         }
     }
@@ -222,12 +224,12 @@ impl ModelledAgent {
         }
         if self.load_began_at.is_some() {
             self.finish(exit::ALREADY_STARTED, now);
-            self.report.result = None;
+            self.report.numbers.make_measured().result = None;
         } else {
             self.life.ready_at = self.life.ready_at.max(now + RESTART_TAKES);
             self.setup_began_at = None;
             self.report = Report {
-                is_main_process: self.report.is_main_process,
+                process: self.report.process.clone(),
                 ..Report::new(&self.report.stage, &self.name)
             };
             self.has_news = true;
@@ -236,15 +238,15 @@ impl ModelledAgent {
 
     fn get_ready(&mut self, now: Duration, messages: &Published) {
         if self.life.has_setup {
-            self.has_news |= !self.report.awaits_setup;
-            self.report.awaits_setup = true;
-            self.report.setup_timeout = Some(SETUP_TIMEOUT);
+            self.has_news |= !self.report.setup.is_awaited;
+            self.report.setup.is_awaited = true;
+            self.report.setup.timeout = Some(SETUP_TIMEOUT);
             if !messages.set_up_now
                 || now < *self.setup_began_at.get_or_insert(now) + self.life.setup_takes
             {
                 return;
             }
-            self.report.awaits_setup = false;
+            self.report.setup.is_awaited = false;
         }
         self.report.script.max_duration =
             Some(humantime::format_duration(self.life.load_takes).to_string());
@@ -312,7 +314,11 @@ impl ModelledAgent {
             } else {
                 &PACKED_RESULT
             };
-            self.report.result.clone_from(result);
+            self.report
+                .numbers
+                .make_measured()
+                .result
+                .clone_from(result);
         }
         self.report.end.awaits_teardown = false;
         self.report.end.exit_code = Some(code);

@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use model::{AfterK6, Error, Outcome, RunnerState};
 use protocol::store::Entries;
-use protocol::{Message, Published, RunMessage, RunnerName, StageName, StartPlan};
+use protocol::{Message, Published, RunMessage, RunnerName, StageName};
 use tokio::time::{Instant, sleep};
 
 use super::history::{History, Life};
-use super::modelled_agent::ModelledAgent;
 use super::modelled_pod::Pod;
+use super::modelled_test::{Proposal, Test};
 use crate::{Backend, Messages, Publishing, Snapshot};
 
 /// The agents act this often.
@@ -25,28 +25,6 @@ pub struct Cluster {
     history: History,
     entries: Entries,
     next_step_at: Duration,
-}
-
-/// One `k6 run` in all pods.
-#[derive(Clone, Default)]
-pub struct Test {
-    pub stage: StageName,
-    pub agents: Vec<ModelledAgent>,
-    pub published: Published,
-    /// Each plan that a scheduler has sent, even if it never arrived.
-    pub proposals: Vec<Proposal>,
-    pub plan_stored_at: Option<Duration>,
-    pub teardown_stored_at: Option<Duration>,
-    /// What the agents and the schedulers have read. It does not change while the store is away.
-    pub delivered: Published,
-}
-
-#[derive(Clone)]
-pub struct Proposal {
-    pub plan: StartPlan,
-    pub at: Duration,
-    /// The agents at that time.
-    pub agents: Vec<ModelledAgent>,
 }
 
 impl Cluster {

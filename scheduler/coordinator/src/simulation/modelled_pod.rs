@@ -7,7 +7,7 @@ use protocol::{RunnerName, exit};
 
 use super::history::{EntrypointScript, Fault, Life};
 use super::modelled_agent::ModelledAgent;
-use super::modelled_cluster::Test;
+use super::modelled_test::Test;
 
 const MAX_K6_START_DELAY: Duration = Duration::from_millis(500);
 

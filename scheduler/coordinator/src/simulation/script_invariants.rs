@@ -8,8 +8,8 @@ use protocol::LatePolicy;
 use super::history::History;
 use super::invariants::{is_complete, require};
 use super::modelled_agent::ModelledAgent;
-use super::modelled_cluster::Test;
 use super::modelled_pod::Pod;
+use super::modelled_test::Test;
 use super::{SchedulerEnd, Simulation};
 
 const MAX_WAIT_AFTER_ABORT: Duration = Duration::from_secs(10);

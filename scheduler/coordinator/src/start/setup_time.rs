@@ -65,7 +65,7 @@ fn time_for_setup(
     let longest = runners
         .iter()
         .filter(|runner| runner.status == Status::Waiting(Waiting::Setup))
-        .filter_map(|runner| runner.report.as_ref()?.setup_timeout)
+        .filter_map(|runner| runner.report.as_ref()?.setup.timeout)
         .max()
         .unwrap_or_default();
     let needed = longest
@@ -90,7 +90,7 @@ mod tests {
     fn the_longest_timeout_decides_when_setup_runs() {
         let runner = |timeout: Option<u64>| {
             let mut report = Report::new(&StageName::main(), &"a".into());
-            report.setup_timeout = timeout.map(Duration::from_secs);
+            report.setup.timeout = timeout.map(Duration::from_secs);
             RunnerState::new(&"a".into(), Some(Arc::new(report)), Status::Waiting(Waiting::Setup))
         };
         let start_at = DateTime::UNIX_EPOCH + Duration::from_secs(1000);

@@ -124,7 +124,7 @@ fn wait_or_time_out(situation: &Situation) -> Decision {
 fn max_overtime(runners: &[RunnerState]) -> Duration {
     let timeouts = runners
         .iter()
-        .filter_map(|runner| runner.report.as_ref()?.setup_timeout);
+        .filter_map(|runner| runner.report.as_ref()?.setup.timeout);
     let longest_setup = timeouts.max().unwrap_or_default();
     longest_setup.saturating_add(TIME_AROUND_SETUP)
 }

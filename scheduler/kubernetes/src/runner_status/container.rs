@@ -28,7 +28,7 @@ pub struct NodeTime(DateTime<Utc>);
 impl NodeTime {
     /// When the report was written. None until the runner has measured its clock.
     pub fn of_report(report: &Report) -> Option<Self> {
-        Some(Self(report.written_at? - report.clock_correction()))
+        Some(Self(report.clock.written_at? - report.clock_correction()))
     }
 
     /// When the runner started its test. None if it has not.

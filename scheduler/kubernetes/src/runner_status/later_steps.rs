@@ -95,7 +95,7 @@ pub fn after_k6_without_pod(
 /// A container ends with an agent that is its main process, so there is no need to wait until the node says so.
 fn may_have_later_steps(runner: &RunnerState) -> bool {
     let report = runner.report.as_ref();
-    report.is_some_and(|report| report.phase == Phase::Finished && !report.is_main_process)
+    report.is_some_and(|report| report.phase == Phase::Finished && !report.process.is_main_process)
 }
 
 /// With `restartPolicy: OnFailure`, the container that ran the test may already have been restarted.
@@ -159,7 +159,9 @@ mod tests {
     fn only_a_container_that_can_go_on_after_a_test_is_awaited() {
         let running = || json!({"state": {"running": {}}});
         let mut runner = fixtures::finished("a", 0, json!({}));
-        Arc::make_mut(runner.report.as_mut().unwrap()).is_main_process = true;
+        Arc::make_mut(runner.report.as_mut().unwrap())
+            .process
+            .is_main_process = true;
         assert_eq!(judged(&runner, running()), "");
         assert_eq!(judged(&fixtures::with_status("a", Status::Running), running()), "");
     }

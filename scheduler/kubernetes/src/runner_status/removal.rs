@@ -91,7 +91,7 @@ pub fn time_until_reason(pod: &Pod, report: Option<&Report>) -> Option<Duration>
     let was_k6_stopped = report.is_some_and(|report| match report.end.exit_code {
         Some(exit::INTERRUPTED) => true,
         // Behind a script, this is nearly always a k6 without enough memory, in a pod that goes on.
-        Some(exit::SIGKILLED) => report.is_main_process,
+        Some(exit::SIGKILLED) => report.process.is_main_process,
         _ => false,
     });
     let was_container_stopped = agent_container_statuses(pod)

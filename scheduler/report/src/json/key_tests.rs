@@ -131,8 +131,9 @@ fn start_only() -> Value {
     let threshold = json!({"metric": "checks", "expression": "rate>0.9"});
     let details = json!({"thresholds": [threshold], "metrics": metrics, "plan": {"a": {}}});
     let report = Arc::make_mut(runner.report.as_mut().unwrap());
-    report.totals = totals.unwrap();
-    report.load_details = serde_json::from_value(details).unwrap();
+    let counted = report.numbers.make_counted();
+    counted.totals = Some(Ok(totals.unwrap()));
+    counted.load_details = serde_json::from_value(details).unwrap();
     runner.script = Some("a".to_owned());
     let mut outcome = fixtures::outcome(vec![runner]);
     outcome.plan.as_mut().unwrap().is_start_only = true;

@@ -14,7 +14,7 @@ pub fn cpu_warnings_so_far(runners: &[RunnerState], is_local: bool) -> Vec<CpuWa
     let mut short = Vec::new();
     for runner in runners.iter().filter(|runner| runner.is_in_load()) {
         if let Some(report) = runner.report.as_deref()
-            && let Some(health) = &report.health
+            && let Some(health) = &report.process.health
             && has_evidence(report)
         {
             let of_cpu = health
@@ -29,6 +29,6 @@ pub fn cpu_warnings_so_far(runners: &[RunnerState], is_local: bool) -> Vec<CpuWa
 }
 
 fn has_evidence(report: &Report) -> bool {
-    let times = report.start.zip(report.written_at);
+    let times = report.start.zip(report.clock.written_at);
     times.is_some_and(|(start, written_at)| written_at - start.at >= MIN_EVIDENCE)
 }

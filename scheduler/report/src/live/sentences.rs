@@ -208,7 +208,7 @@ fn silent_k6(view: &LiveView) -> Option<String> {
             && runner
                 .report
                 .as_ref()
-                .is_some_and(|report| report.is_k6_silent)
+                .is_some_and(|report| report.process.is_k6_silent)
         {
             silent.add(runner, format!("k6 has not answered for over {seconds} s."));
         }

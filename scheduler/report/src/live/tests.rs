@@ -141,7 +141,7 @@ fn a_kind_of_failure_is_news_once_for_all_runners() {
 fn with_start_only_the_rate_is_that_of_the_last_seconds_that_all_have_reported() {
     let running = |load| counting("b", Phase::Running, load);
     let mut older_agent = running(&[]);
-    std::sync::Arc::make_mut(older_agent.report.as_mut().unwrap()).counters = None;
+    std::sync::Arc::make_mut(older_agent.report.as_mut().unwrap()).numbers = Default::default();
     for (other, expected) in [
         (running(&[(22, 100), (1, 150)]), "now 1,110 requests/s, 25,350 so far, 0 failed"),
         (running(&[(18, 100)]), "5 s ago 1,100 requests/s, 24,800 so far"),

@@ -307,7 +307,7 @@ impl Assessment {
 
 /// As of the runner's last report.
 fn health_of(runner: &RunnerState) -> Option<&Health> {
-    runner.report.as_ref()?.health.as_ref()
+    runner.report.as_ref()?.process.health.as_ref()
 }
 
 fn aborted_before_load(outcome: &Outcome) -> Option<Finding> {
@@ -339,7 +339,7 @@ fn setup_failed_in_some(outcome: &Outcome) -> Option<Finding> {
         .iter()
         .filter_map(|runner| runner.report.as_ref())
     {
-        let is_shared = report.setup_parts.is_some();
+        let is_shared = report.setup.parts.is_some();
         if is_shared {
             return None;
         } else if report.end.has_setup_failed {

@@ -15,12 +15,14 @@ pub fn findings_about_timing(runner: &RunnerState) -> Vec<RunnerFinding> {
     let Some(report) = &runner.report else {
         return findings;
     };
-    findings.extend(report.clock_steps.map(RunnerFinding::ClockSet));
+    let measured = runner.measured();
+    let clock_steps = measured.and_then(|numbers| numbers.clock_steps);
+    findings.extend(clock_steps.map(RunnerFinding::ClockSet));
     // If the overload ended the test, the runner's end says so.
     if report.was_overloaded() && !report.ended_by_overload() {
-        findings.push(RunnerFinding::Overloaded { lag_seconds: report.longest_lag.as_secs() });
+        findings.push(RunnerFinding::Overloaded { lag_seconds: report.longest_lag().as_secs() });
     }
-    if report.has_many_series {
+    if measured.is_some_and(|numbers| numbers.has_many_series) {
         findings.push(RunnerFinding::ManySeries);
     }
     findings

@@ -136,10 +136,10 @@ fn own_attempts(sender: &Sender, attempted: &Attempted) -> (&'static str, Attemp
 
 /// How many failures a runner's thresholds cover. None if that is unknown, as if a tagged threshold has no count.
 fn judged_failures(sender: &Sender, metric: &str, attempts: Attempts) -> Option<u64> {
-    let report = sender.runner.report.as_ref()?;
-    let allowing: Vec<_> = report
-        .failure_thresholds
+    let counted = sender.runner.report.as_ref()?.numbers.counted();
+    let allowing: Vec<_> = counted
         .iter()
+        .flat_map(|counted| &counted.failure_thresholds)
         .filter(|threshold| allows_failures(&threshold.metric, &threshold.expression, metric))
         .collect();
     if allowing.iter().any(|threshold| threshold.metric == metric) {

@@ -52,6 +52,6 @@ fn runs(runner: &RunnerState, script: Option<&str>) -> bool {
 }
 
 fn result_with_plan(runner: &RunnerState) -> Option<RunnerResult> {
-    let plan = &runner.report.as_ref()?.load_details.as_ref()?.plan;
+    let plan = &runner.counted()?.load_details.as_ref()?.plan;
     (!plan.is_empty()).then(|| RunnerResult { scenarios: plan.clone(), ..RunnerResult::default() })
 }

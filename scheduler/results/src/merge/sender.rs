@@ -35,7 +35,7 @@ impl Sender {
     }
 
     fn details(&self) -> Option<&LoadDetails> {
-        self.runner.report.as_ref()?.load_details.as_ref()
+        self.runner.counted()?.load_details.as_ref()
     }
 
     pub fn exported(&self) -> TotalCounts {

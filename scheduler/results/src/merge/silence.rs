@@ -152,7 +152,8 @@ impl Circumstances {
 
 /// The runner's median iteration duration, in seconds.
 fn median_iteration(report: &Report) -> Option<f64> {
-    report.load_details.as_ref()?.median_iteration_seconds
+    let details = report.numbers.counted()?.load_details.as_ref()?;
+    details.median_iteration_seconds
 }
 
 /// All that a runner had finished when k6 ended. Only k6's export has the iterations after the last reading. The
@@ -160,7 +161,7 @@ fn median_iteration(report: &Report) -> Option<f64> {
 /// ended with a timeout.
 fn finished_in_all(report: &Report, work: &WorkOverTime) -> Option<Work> {
     let counted = work.total();
-    let totals = report.totals.as_ref()?;
+    let totals = report.numbers.counted()?.totals.as_ref()?.as_ref().ok()?;
     let exported = totals.counts.or(counted);
     let iterations = exported.iterations.saturating_sub(counted.iterations);
     let has_enough_failures = exported.failed.saturating_sub(counted.failed) >= iterations;

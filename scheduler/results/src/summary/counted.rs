@@ -79,7 +79,7 @@ impl Counted {
         // The warm-up that tminus adds may be stopped before its plan is done.
         let scripts = scripts_with_plan(&scenarios, judging);
         let dropped = scripts.iter().map(|script| script.load.dropped);
-        let reports = followed.iter().filter_map(|runner| runner.report.as_ref());
+        let numbers = followed.iter().filter_map(|runner| runner.counted());
         Self {
             completed_iterations: CompletedIterations::from_scenarios(&scripts, None),
             dropped_of_plan: dropped.fold(0, u64::saturating_add),
@@ -93,7 +93,7 @@ impl Counted {
             finished: followed.iter().filter(has_finished).count(),
             command_for_log: None,
             is_log_in_cluster: outcome.is_in_cluster,
-            errors: LoggedErrors::from_runners(reports.map(|report| &report.end.logged_errors)),
+            errors: LoggedErrors::from_runners(numbers.map(|counted| &counted.logged_errors)),
             totals: add_up(&senders),
             metrics: RunnerMetrics::new(&senders.iter().collect::<Vec<_>>()),
             root_group: add_up_checks(&senders),
@@ -196,8 +196,7 @@ fn has_only_missed_thresholds(sender: &Sender, outcome: &Outcome) -> bool {
 fn own_totals(runner: &RunnerState, all: &[RunnerState]) -> Result<RunnerTotals, MissingTotals> {
     let totals = reported_totals(runner)?;
     // Pods that export to one path on a shared volume can read each other's file. No two k6 take the same time.
-    let k6_seconds =
-        |runner: &RunnerState| runner.report.as_ref()?.load_details.as_ref()?.k6_seconds;
+    let k6_seconds = |runner: &RunnerState| runner.counted()?.load_details.as_ref()?.k6_seconds;
     let equal = all
         .iter()
         .filter(|other| k6_seconds(other) == k6_seconds(runner));
@@ -212,12 +211,11 @@ fn own_totals(runner: &RunnerState, all: &[RunnerState]) -> Result<RunnerTotals,
 
 fn reported_totals(runner: &RunnerState) -> Result<&RunnerTotals, MissingTotals> {
     let report = runner.report.as_ref().ok_or(MissingTotals::NoLastReport)?;
-    let cause = if report.phase == Phase::Finished {
-        report.missing_totals.unwrap_or(MissingTotals::NotWritten)
-    } else {
-        MissingTotals::NoLastReport
-    };
-    report.totals.as_ref().ok_or(cause)
+    match runner.counted().and_then(|counted| counted.totals.as_ref()) {
+        Some(totals) => totals.as_ref().map_err(|cause| *cause),
+        None if report.phase == Phase::Finished => Err(MissingTotals::NotWritten),
+        None => Err(MissingTotals::NoLastReport),
+    }
 }
 
 fn add_up(senders: &[Sender]) -> Option<StageTotals> {

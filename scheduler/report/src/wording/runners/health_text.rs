@@ -181,7 +181,7 @@ mod tests {
 
     fn with_health(mut runner: RunnerState, health: &Value) -> RunnerState {
         let report = Arc::make_mut(runner.report.as_mut().unwrap());
-        report.health = serde_json::from_value(health.clone()).unwrap();
+        report.process.health = serde_json::from_value(health.clone()).unwrap();
         runner.node = Some("a".to_owned());
         runner
     }
@@ -296,7 +296,7 @@ mod tests {
         };
         let mut killed = ended(0);
         killed.status = Status::Ended(RunnerEnd::killed(None));
-        Arc::make_mut(killed.report.as_mut().unwrap()).result = None;
+        Arc::make_mut(killed.report.as_mut().unwrap()).numbers = Default::default();
         for (runner, is_red) in
             [(ended(0), false), (ended(exit::SCRIPT_THREW), true), (killed, true)]
         {

@@ -129,7 +129,7 @@ fn time_of_loss(runner: &RunnerState) -> Option<DateTime<Utc>> {
         return Some(killed_at);
     }
     let last_report = runner.report.as_ref()?;
-    last_report.written_at
+    last_report.clock.written_at
 }
 
 /// Evaluates a lost runner: one that was killed, or stopped reporting.
@@ -177,11 +177,10 @@ mod tests {
         ] {
             let end = RunnerEnd { code, reason: None, at: second(26 + node_ahead) };
             let mut runner = fixtures::with_status("a", Status::Ended(end));
-            runner.report = Some(Arc::new(Report {
-                written_at: second(9),
-                clock_correction_milliseconds: Some(-1000 * node_ahead),
-                ..Report::new(&StageName::main(), &runner.name)
-            }));
+            let mut report = Report::new(&StageName::main(), &runner.name);
+            report.clock.written_at = second(9);
+            report.clock.correction_milliseconds = Some(-1000 * node_ahead);
+            runner.report = Some(Arc::new(report));
             assert_eq!(time_of_loss(&runner), lost_at, "{code}");
         }
     }
