@@ -1,13 +1,16 @@
 //! The options for evaluating and saving a result.
 
+use std::env;
+use std::ffi::OsStr;
 use std::io::ErrorKind;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::builder::{
-    FalseyValueParser, NonEmptyStringValueParser, PathBufValueParser, TypedValueParser,
+    NonEmptyStringValueParser, OsStringValueParser, PathBufValueParser, TypedValueParser,
 };
 use clap::{ArgGroup, Args};
+use model::{Error, check};
 use program::{Output, warn_once};
 use protocol::{AddedThreshold, Condition, built_in_kind};
 
@@ -54,8 +57,8 @@ pub struct ResultOptions {
     pub baseline_fail: Option<f64>,
     /// Pass a test that fails only --baseline-fail, and make it the first run that later ones are compared with. It needs
     /// --history
-    // A pipeline's parameter is empty or `false` in most builds.
-    #[arg(long, value_parser = FalseyValueParser::new())]
+    // `check_accept` refuses any other word, because only a call with a gate may fail for that.
+    #[arg(long, value_parser = OsStringValueParser::new().map(|word| yes_or_no(&word) == Some(true)))]
     pub accept: bool,
     /// Pass a stress test if a lighter load held, and it misses its thresholds only once the target is overloaded.
     /// Other failures still fail the test
@@ -105,6 +108,27 @@ pub struct OtherNames {
 }
 
 impl ResultOptions {
+    /// A pipeline's parameter reaches all its steps, and one without a gate has nothing to accept.
+    pub fn check_accept(&self) -> Result<(), Error> {
+        if self.baseline_fail.is_none() {
+            return Ok(());
+        }
+        if self.accept {
+            return check(
+                self.history.is_some(),
+                "--accept needs --history, which keeps what was accepted",
+            );
+        }
+        let word = env::var_os("TMINUS_ACCEPT").unwrap_or_default();
+        check(
+            yes_or_no(&word).is_some(),
+            format!(
+                "TMINUS_ACCEPT is {:?}: set it to true, false, 1, 0, yes or no, or leave it empty",
+                word.to_string_lossy()
+            ),
+        )
+    }
+
     pub fn has_threshold_on_target(&self) -> bool {
         self.thresholds
             .iter()
@@ -153,6 +177,15 @@ impl ResultOptions {
             Some(results) => results.other_directory(path),
             None => OutputDirectory::named_by_user(path),
         }
+    }
+}
+
+/// None for a word such as `null`, which a build server may write for a parameter that is not defined.
+fn yes_or_no(word: &OsStr) -> Option<bool> {
+    match word.to_str()?.to_ascii_lowercase().as_str() {
+        "true" | "1" | "yes" => Some(true),
+        "false" | "0" | "no" | "" => Some(false),
+        _ => None,
     }
 }
 
@@ -208,6 +241,17 @@ pub fn parse_threshold(text: &str) -> Result<AddedThreshold, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_a_clear_word_is_an_answer() {
+        for (words, expected) in [
+            (["true", "True", "YES", "1"], Some(true)),
+            (["FALSE", "no", "0", ""], Some(false)),
+            (["null", "$(accept)", "on", "true "], None),
+        ] {
+            assert_eq!(words.map(|word| yes_or_no(word.as_ref())), [expected; 4], "{words:?}");
+        }
+    }
 
     #[test]
     fn a_percentage_is_not_taken_for_a_share() {

@@ -100,6 +100,7 @@ impl GivenOptions {
             .iter()
             .flat_map(|(name, values)| words_of(name, values));
         let mut all = AllOptions::try_parse_from(given_words.chain(added)).map_err(cannot_apply)?;
+        all.test.result.check_accept()?;
         all.test.read_baselines()?;
         Ok(all)
     }

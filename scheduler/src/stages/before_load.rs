@@ -17,10 +17,7 @@ use tracing::warn;
 
 /// Fails if `--results`, `--history` or `--baseline` cannot be used. Creates the directories if they do not exist.
 pub fn check_directories(options: &ResultOptions) -> Result<(), Error> {
-    check(
-        !options.accept || options.history.is_some(),
-        "--accept needs --history, which keeps what was accepted",
-    )?;
+    options.check_accept()?;
     if let Some(results) = &options.results {
         check_writable(results, "--results")?;
     }
