@@ -113,14 +113,15 @@ pub(crate) fn explanation(summary: &Summary) -> Option<String> {
         Finding::EarlierStage(earlier) => {
             Some(earlier_stage_text(summary, summary.earlier_stage(earlier)))
         }
-        _ => {
-            let cause = cause(summary, deciding);
-            let line = line_of(summary, cause, Some(summary.verdict().exit_code()));
-            // If a runner gave only its exit code, at least name the runner.
-            line.or_else(|| line_of(summary, cause, None))
-                .map(shortened)
-        }
+        _ => problem_text(summary, cause(summary, deciding)),
     }
+}
+
+fn problem_text(summary: &Summary, problem: &Finding) -> Option<String> {
+    let line = line_of(summary, problem, Some(summary.verdict().exit_code()));
+    // If a runner gave only its exit code, at least name the runner.
+    line.or_else(|| line_of(summary, problem, None))
+        .map(shortened)
 }
 
 /// If a stage failed only because its runners did, their own problem says more, such as an error in the script.
@@ -222,42 +223,57 @@ fn passed_thresholds_text(summary: &Summary) -> Option<String> {
 }
 
 /// Describes the measurements that failed the run: `--stop-if-missed`, its thresholds, `--baseline-fail` and `--min-load`. None if they
-/// all passed, for instance if a threshold failed for one runner but not for all together.
+/// all passed.
 fn failed_metric_text(summary: &Summary) -> Option<String> {
     let mut thresholds = Vec::new();
     let mut loads = Vec::new();
+    let mut sums = Vec::new();
     let mut reasons = Vec::new();
     for finding in &summary.findings {
         match finding {
             Finding::Stopped(stop) => reasons.push(stop.to_string()),
             Finding::ThresholdFailed(threshold) => thresholds.push(threshold),
+            Finding::MissedBySum { is_ignored: false, .. } => sums.push(finding),
             Finding::LoadTooSmall(part) => loads.push(part),
             _ => {}
         }
     }
     match (summary.measured(), &thresholds[..]) {
-        (None, _) | (_, []) => {}
+        (None, _) | (_, []) => reasons.extend(missed_in_runners_text(summary)),
         (Some(measured), [only]) => reasons.push(failed_threshold_text(measured, only)),
         (Some(measured), _) => reasons.push(failed_thresholds_text(measured, &thresholds)),
     }
+    reasons.extend(
+        sums.first()
+            .and_then(|missed| problem_text(summary, missed)),
+    );
     reasons.extend(failed_gate_text(&summary.differences));
     if let Some(part) = loads.first()
         && let Some(required_share) = part.iterations.required_share
     {
         reasons.push(format!("{}, not {}%", load_text(part), number_text(100.0 * required_share)));
     }
-    let without_value = summary.findings.iter().find(|finding| {
-        matches!(
-            finding,
-            Finding::NotEvaluated(..) | Finding::MissedBySum { is_ignored: false, .. }
-        )
-    });
+    let without_value = summary
+        .findings
+        .iter()
+        .find(|finding| matches!(finding, Finding::NotEvaluated(..)));
     reasons.extend(
         without_value
             .and_then(|finding| line_of(summary, finding, None))
             .map(shortened),
     );
     (!reasons.is_empty()).then(|| reasons.join("; "))
+}
+
+/// For a threshold that has no value over all runners: with `--start-only`, or if it aborted the test in only one of them.
+fn missed_in_runners_text(summary: &Summary) -> Option<String> {
+    // A stop ends all runners.
+    if summary.stop().is_some() {
+        return None;
+    }
+    let is_missed = |finding: &&Finding| matches!(finding, Finding::Runner(_, of_runner) if of_runner.blames_target());
+    let missed = summary.findings.iter().find(is_missed)?;
+    problem_text(summary, missed)
 }
 
 /// Returns a text such as `2 of 3 thresholds failed, on checks, http_req_duration`. `failed` must not be empty.
