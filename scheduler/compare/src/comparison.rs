@@ -25,6 +25,7 @@ mod overload;
 #[cfg(test)]
 mod pair_tests;
 mod reservations;
+mod row_order;
 #[cfg(test)]
 mod simulated_gate;
 
@@ -35,7 +36,8 @@ use results::{
 };
 
 use crate::ending::RunEnding;
-use crate::runs::baseline::{Baseline, Baselines};
+use crate::runs::baseline::{Baseline, Baselines, why_no_baseline};
+use crate::runs::lasting_gains::LastingGains;
 use crate::runs::usable_runs::usable_runs;
 use crate::same_plan::other_vus;
 use classify::{Gate, classify, mark_leading_part};
@@ -79,17 +81,21 @@ pub fn compare_and_list_runs(
     let recent = latest_run::newest_first(&usable);
     let runs = without_starved(&usable);
     let before: Vec<_> = runs.iter().map(|run| &*run.file).collect();
-    let compared = ComparedRuns::new(now, &before, &recent, allowed_change);
+    let compared = ComparedRuns::new(now, &before, &recent, &baselines.gains, allowed_change);
     let gate = Gate::new(allowed_change, &runs);
 
     let values = compared.values();
     let mut differences: Vec<_> = values.iter().map(|value| classify(value, gate)).collect();
-    mark_leading_part(&mut differences, &values, allowed_change);
     latest_run::hold_against_latest(&mut differences, &values, &compared);
-    for row in &mut differences {
+    row_order::mark_repeated(&mut differences, &values);
+    mark_leading_part(&mut differences, &values, allowed_change);
+    for (row, value) in differences.iter_mut().zip(&values) {
+        row.follows_gain = before
+            .iter()
+            .any(|run| !baselines.gains.counts(&value.now.name, run));
         row.is_of_slowest_runner = now.is_start_only() && row.quantity == Quantity::Time;
     }
-    differences.sort_by(|one, other| other.factor().total_cmp(&one.factor()));
+    row_order::sort(&mut differences);
     let reservations = reservations::reservations(&compared, &values);
     let conclusion = conclusion::conclude(&differences, reservations, now.is_start_only());
 
@@ -106,7 +112,11 @@ pub fn compare_and_list_runs(
     findings.extend(doubts(&compared, &differences, change));
     let steps = compare_steps::compare_steps(now, &before).filter(|_| compared.have_same_plan());
     let earlier_runs = earlier_runs(&runs);
-    (Comparison { earlier_runs, differences, steps, conclusion, findings }, runs)
+    let flaw = why_no_baseline(now, &runs);
+    (
+        Comparison { earlier_runs, differences, steps, conclusion, findings, flaw },
+        runs,
+    )
 }
 
 /// Whether a run is no worse than another by more than the allowed change: it passes the gate, and no row that `is_watched`
@@ -117,7 +127,8 @@ pub(crate) fn is_within(
     allowed_change: f64,
     is_watched: impl Fn(&Difference) -> bool,
 ) -> bool {
-    let values = ComparedRuns::new(now, &[before], &[], Some(allowed_change)).values();
+    let no_gains = LastingGains::default();
+    let values = ComparedRuns::new(now, &[before], &[], &no_gains, Some(allowed_change)).values();
     !values.iter().any(|value| {
         let row = classify(value, Some(Gate { allowed_change, runs_needed: 1 }));
         row.fails || (is_watched(&row) && value.is_loss() && row.size() > allowed_change)
@@ -171,7 +182,10 @@ fn has_other_interleaving(before: &SummaryFile, now: &SummaryFile) -> bool {
 /// loss. `rows`: the largest first.
 pub fn losses(rows: &[Difference], allowed_change: Option<f64>) -> Vec<ComparisonFinding> {
     if rows.iter().any(|row| row.fails) {
-        let failed = rows.iter().filter(|row| row.fails).cloned();
+        let failed = rows
+            .iter()
+            .filter(|row| row.fails && !row.is_repeated)
+            .cloned();
         return failed.map(ComparisonFinding::Regression).collect();
     }
     let excused = rows.iter().filter(|row| row.is_excused());

@@ -6,6 +6,7 @@ mod builds;
 mod capacity;
 mod changes;
 mod columns;
+mod gains;
 mod judged_numbers;
 mod past_run;
 mod plans;
@@ -28,6 +29,7 @@ pub use builds::{Build, StoredBuilds};
 pub use capacity::PlannedLoad;
 pub use changes::Change;
 pub use columns::{Cell, Column};
+use gains::lasting_gains;
 pub use past_run::{PastRun, RunStatus, RunnerCount};
 pub use shifts::{SHORTEST_LASTING_HISTORY, Shift};
 use stored_runs::{StoredRun, stored_runs};
@@ -123,7 +125,7 @@ impl History {
             };
             Baselines::chosen(chosen_runs(options), &new_run)
         } else if options.history.is_some() {
-            let mut baselines = self.comparable_runs(now);
+            let mut baselines = self.comparable_runs(now, options.baseline_fail);
             if now.tminus.stage.as_deref() != Some(WARM_UP) {
                 baselines.runs.extend_from_slice(&self.skipped);
             }
@@ -134,8 +136,8 @@ impl History {
     }
 
     /// The latest runs of the same test that had a similar load, and passed or failed only at their limit. If there are
-    /// none, those that failed.
-    fn comparable_runs(&self, now: &SummaryFile) -> Baselines {
+    /// none, those that failed. `allowed_change`: that of `--baseline-fail`.
+    fn comparable_runs(&self, now: &SummaryFile, allowed_change: Option<f64>) -> Baselines {
         let mut test = TestId::from_file(now);
         test.rename(&self.other_names);
         // Other stages do not count as earlier runs, because this run's own warm-up is one of them.
@@ -164,7 +166,7 @@ impl History {
                 same_test.push(run);
             }
         }
-        let excused = cut_at_accepted(&mut same_test);
+        let excused = cut_at_accepted(&mut same_test, now);
 
         let mut good = Vec::new();
         let mut poor = Vec::new();
@@ -180,14 +182,14 @@ impl History {
             }
         }
         if !good.is_empty() {
-            return latest_runs(good, &test, now).into();
+            return latest_runs(good, &test, now, allowed_change);
         }
         mismatches.extend(weaknesses);
         if mismatches.is_empty() {
             mismatches.insert(why_test_has_no_runs(&test, now, &of_other_tests));
         }
         let ruled_out = mismatches.into_iter().collect();
-        Baselines { ruled_out, ..latest_runs(poor, &test, now).into() }
+        Baselines { ruled_out, ..latest_runs(poor, &test, now, allowed_change) }
     }
 
     /// Saves a `summary.json`, and returns the file's name. None if the test never started, and so measured nothing.
@@ -220,10 +222,14 @@ impl History {
 
 /// Removes the runs before the last one that `--accept` has let pass. Returns those of them that show the same target: the
 /// failed runs directly before it that failed only the gate, and are within its percentage. `runs`: newest first.
-fn cut_at_accepted<'a>(runs: &mut Vec<&'a PastRun>) -> Vec<&'a PastRun> {
+fn cut_at_accepted<'a>(runs: &mut Vec<&'a PastRun>, now: &SummaryFile) -> Vec<&'a PastRun> {
+    // Quick failures cannot take the place of the runs before them, or a repaired target would have no gate.
+    let is_sound = |run: &&PastRun| !run.has_failed() && !run.fails_far_more_than(now);
+    let newest_sound = runs.iter().position(is_sound).unwrap_or(0);
     let accepted = runs
         .iter()
         .enumerate()
+        .skip(newest_sound)
         .find_map(|(position, run)| Some((position, run.file.tminus.accepted_change?)));
     let Some((position, allowed_change)) = accepted else {
         return Vec::new();
@@ -237,7 +243,12 @@ fn cut_at_accepted<'a>(runs: &mut Vec<&'a PastRun>) -> Vec<&'a PastRun> {
 }
 
 /// The ten runs that say what is usual, and those of the last ten that were short of CPU. `runs`: newest first.
-fn latest_runs(mut runs: Vec<&PastRun>, test: &TestId, now: &SummaryFile) -> Vec<Baseline> {
+fn latest_runs(
+    mut runs: Vec<&PastRun>,
+    test: &TestId,
+    now: &SummaryFile,
+    allowed_change: Option<f64>,
+) -> Baselines {
     let of_k6: Vec<_> = runs.extract_if(.., |run| run.file.is_of_k6()).collect();
     let subject = now.tminus.subject.as_deref().unwrap_or_default();
     keep_only_if_enough(&mut runs, |run| {
@@ -263,7 +274,9 @@ fn latest_runs(mut runs: Vec<&PastRun>, test: &TestId, now: &SummaryFile) -> Vec
             latest.push(starved);
         }
     }
-    latest
+    // The runs before the ten show what a value was before its gain.
+    usual.truncate(2 * RUNS_IN_BASELINE);
+    Baselines { gains: lasting_gains(&usual, now, allowed_change), ..latest.into() }
 }
 
 /// Names a test that the history has instead of this one. `of_other_tests`: newest first.
@@ -345,7 +358,7 @@ mod tests {
         }
         let directory = OutputDirectory::named_by_user(folder.path().to_owned());
         let history = History::read(&directory, None).unwrap();
-        let found = history.comparable_runs(&new_run(json!({})));
+        let found = history.comparable_runs(&new_run(json!({})), None);
         let days: BTreeSet<_> = found
             .runs
             .iter()
@@ -370,7 +383,7 @@ mod tests {
             ] {
                 let runs = nights.iter().copied().map(night).collect();
                 let history = History { runs, ..History::default() };
-                let found = history.comparable_runs(&new_run(mode.clone()));
+                let found = history.comparable_runs(&new_run(mode.clone()), None);
                 let codes = found
                     .runs
                     .iter()
@@ -389,14 +402,14 @@ mod tests {
             json!({"subject": format!("load.sh, test {number}, -"), "tested": tested})
         };
         let history = History { runs: vec![run(test(2))], ..History::default() };
-        assert_eq!(history.comparable_runs(&new_run(test(3))).ruled_out, [Mismatch::NoRuns]);
+        assert_eq!(history.comparable_runs(&new_run(test(3)), None).ruled_out, [Mismatch::NoRuns]);
     }
 
     #[test]
     fn a_measured_run_is_not_compared_with_a_counted_one() {
         let runs = vec![run(json!({"startOnly": true, "totals": {}}))];
         let history = History { runs, ..History::default() };
-        let found = history.comparable_runs(&new_run(json!({})));
+        let found = history.comparable_runs(&new_run(json!({})), None);
         assert!(found.runs.is_empty());
         assert_eq!(found.ruled_out, [Mismatch::OtherMode]);
     }
@@ -414,7 +427,7 @@ mod tests {
         let directory = OutputDirectory::named_by_user(folder.path().to_owned());
         let history = History::read(&directory, None).unwrap();
         let now = |stage| new_run(json!({"stage": stage, "interleaved": true}));
-        let used = |stage| history.comparable_runs(&now(stage)).runs.len();
+        let used = |stage| history.comparable_runs(&now(stage), None).runs.len();
         assert_eq!([used("main"), used("warm-up")], [1, 0]);
         assert!(matches!(&history.skipped[..], [only] if only.name().ends_with("other.json")));
     }
@@ -444,7 +457,8 @@ mod tests {
         }
     }
 
-    /// Each run has its p(95). `!` marks one that failed the gate, `x` one that failed otherwise, and `a` an accepted one.
+    /// Each run has its p(95). `!` marks one that failed the gate, `x` one that failed otherwise, `a` an accepted one, and
+    /// `f` an accepted one in which many requests failed.
     #[test]
     fn an_accepted_run_begins_the_baseline_with_the_red_runs_that_were_like_it() {
         for (nights, expected) in [
@@ -453,15 +467,21 @@ mod tests {
             ("100 100 100 195! 400! 205! 200a 210", &[210, 200, 205, 195]),
             ("100 195! 100 205x 200a", &[200]),
             ("100 200a 300a 500!", &[300]),
+            ("100 200a 010f", &[200]),
+            ("100 100 010f 500!", &[100, 100]),
+            ("100 100 010f 105", &[105]),
         ] {
             let night = |(day, word): (usize, &str)| {
                 let (p95, mark) = word.split_at(3);
                 let tminus = json!({
                     "subject": "Job shop in old", "stage": "main", "startAt": format!("2026-12-1{day}T19:00:00Z"),
                     "exitCode": if ["!", "x"].contains(&mark) { 99 } else { 0 }, "baseline": [{"fails": mark == "!"}],
-                    "acceptedChange": (mark == "a").then_some(0.1),
+                    "acceptedChange": matches!(mark, "a" | "f").then_some(0.1),
                 });
-                let metrics = json!({"http_req_duration": {"p(95)": p95.parse::<u64>().unwrap()}});
+                let metrics = json!({
+                    "http_req_duration": {"p(95)": p95.parse::<u64>().unwrap()},
+                    "http_req_failed": {"passes": 1, "value": if mark == "f" { 0.6 } else { 0.0 }},
+                });
                 PastRun::read(fixtures::file(json!({"metrics": metrics, "tminus": tminus})))
                     .unwrap()
             };
@@ -469,7 +489,7 @@ mod tests {
                 runs: nights.split(' ').enumerate().map(night).collect(),
                 ..History::default()
             };
-            let baselines = history.comparable_runs(&new_run(json!({}))).runs;
+            let baselines = history.comparable_runs(&night((9, "100")).file, None).runs;
             let p95 = |run: &Baseline| {
                 run.file
                     .metrics
@@ -528,7 +548,7 @@ mod tests {
             let now = json!({
                 "scenarios": scenarios(100), "load": {"planned": 100, "made": made_now}, "tested": {"scripts": ["shop.js"]},
             });
-            let found = history.comparable_runs(&new_run(now));
+            let found = history.comparable_runs(&new_run(now), None);
             let usual = found.runs.iter().filter(|run| !run.is_only_recent);
             assert_eq!((usual.count(), found.ruled_out), (used, ruled_out));
         }
@@ -560,8 +580,8 @@ mod tests {
             let runs = vec![run(json!({"subject": subject, "tested": before}))];
             let history = History { runs, ..History::default() };
             let now = json!({"scripts": ["shop.js"], "historyName": name_now});
-            let found =
-                history.comparable_runs(&new_run(json!({"subject": "Job b in x", "tested": now})));
+            let found = history
+                .comparable_runs(&new_run(json!({"subject": "Job b in x", "tested": now})), None);
             assert_eq!(found.ruled_out, [expected], "{subject} {before} {name_now:?}");
         }
     }
@@ -574,8 +594,8 @@ mod tests {
         let second_test = "Job a, test 2, cart.js in x";
         let runs = vec![of(second_test, "cart.js"), of("Job b in x", "shop.js")];
         let history = History { runs, ..History::default() };
-        let found =
-            history.comparable_runs(&new_run(json!({"subject": "Job b, test 2, cart.js in x"})));
+        let found = history
+            .comparable_runs(&new_run(json!({"subject": "Job b, test 2, cart.js in x"})), None);
         assert_eq!(found.ruled_out, [Mismatch::OtherName(second_test.to_owned())]);
     }
 }

@@ -2,5 +2,6 @@
 
 pub mod baseline;
 pub mod chosen_runs;
+pub mod lasting_gains;
 pub mod run_files;
 pub mod usable_runs;

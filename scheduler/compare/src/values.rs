@@ -6,6 +6,7 @@
 pub(crate) mod basis;
 pub(crate) mod failure_values;
 pub(crate) mod limit_values;
+pub(crate) mod same_times;
 mod threshold_values;
 mod throughput;
 pub(crate) mod time_values;

@@ -27,4 +27,6 @@ pub struct Comparison {
     pub conclusion: Option<Conclusion>,
     /// What got too much worse, and why the comparison is incomplete or unreliable.
     pub findings: Vec<ComparisonFinding>,
+    /// Why the new run could not take the place of the earlier runs, so that `--accept` does not apply to it.
+    pub flaw: Option<&'static str>,
 }

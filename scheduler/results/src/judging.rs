@@ -56,7 +56,7 @@ pub fn judge(outcome: &Outcome, assessment: Assessment, context: &Context) -> Su
         .allowed_change
         .filter(|_| context.accepts_regression)
     {
-        accept_regressions(&mut summary, allowed_change);
+        accept_regressions(&mut summary, allowed_change, comparison.flaw);
     }
     summary
 }

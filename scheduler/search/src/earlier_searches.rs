@@ -14,10 +14,10 @@ impl Search {
     pub fn compare(&mut self, history: &History, options: &ResultOptions) -> Option<Vec<Mismatch>> {
         let max_load = self.limit()?;
         let now = SummaryFile { tminus: identity(self), ..SummaryFile::default() };
-        let Baselines { mut runs, ruled_out, .. } = history.baselines(options, &now);
+        let Baselines { mut runs, ruled_out, gains, .. } = history.baselines(options, &now);
         runs.retain(|run| {
             let why = run.why_unusable(Some(STAGE), Some(self.skipped), Some(false));
-            why.is_none() && ruled_out.is_empty()
+            why.is_none() && ruled_out.is_empty() && gains.counts_limit(self.unit.name(), &run.file)
         });
         let mut comparison =
             compare_searches(Some(max_load), self.unit.name(), &runs, options.baseline_fail);

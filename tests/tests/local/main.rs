@@ -20,6 +20,7 @@ mod executors;
 mod find_limit;
 mod first_commands;
 mod forged_reports;
+mod gate_baseline;
 mod gates;
 mod generated_loads;
 mod green_builds;

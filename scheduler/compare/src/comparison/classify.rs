@@ -5,6 +5,7 @@ use results::{Difference, MIN_DIVISOR, Meaning, Quantity};
 
 use super::compared_value::ComparedValue;
 use crate::runs::baseline::{Baseline, runs_needed};
+use crate::values::same_times::is_time_of_iterations;
 use crate::values::{Role, TimeKind, Value};
 
 /// `--baseline-fail`
@@ -67,6 +68,8 @@ pub fn classify(value: &ComparedValue, gate: Option<Gate>) -> Difference {
         is_of_slowest_runner: false,
         is_part: value.now.time_kind == TimeKind::Part,
         is_leading_part: false,
+        is_repeated: false,
+        follows_gain: false,
         rests_on_one_sample: value.rests_on_one_sample,
     }
 }
@@ -84,8 +87,9 @@ pub fn mark_leading_part(
     let candidates = rows.iter_mut().zip(values).filter_map(|(row, value)| {
         let part = value
             .part
-            .filter(|_| has_failed_time && value.is_loss_judged)?;
-        let rank = (row.fails, if row.fails { row.factor() } else { part.times_chance });
+            .filter(|_| has_failed_time && !row.is_repeated && value.is_loss_judged)?;
+        let group = (row.fails, !is_time_of_iterations(&row.metric));
+        let rank = (group, if row.fails { row.factor() } else { part.times_chance });
         (row.change > allowed_change?).then_some((row, rank))
     });
     let leading = candidates

@@ -38,6 +38,7 @@ pub fn compare_searches(
         steps: None,
         conclusion,
         findings,
+        flaw: None,
     }
 }
 

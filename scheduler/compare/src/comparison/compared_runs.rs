@@ -12,6 +12,7 @@ use super::chance::{AllParts, PartNoise};
 use super::compared_value::{ComparedValue, deny_gains_beside_failures};
 use super::overload::weigh_overload;
 use crate::limits::{StressTest, comparable_by_limit};
+use crate::runs::lasting_gains::LastingGains;
 use crate::same_plan::{is_lighter, is_plan_in_doubt, may_have_same_load};
 use crate::values::{Basis, Role, TimeKind, Value, ValueName, values};
 
@@ -21,6 +22,7 @@ pub struct ComparedRuns<'a> {
     pub before: Vec<&'a SummaryFile>,
     /// The earlier runs, newest first, with those that were short of CPU. Empty if their order is unknown.
     pub recent: Vec<&'a SummaryFile>,
+    gains: &'a LastingGains,
     pub basis: Basis<'a>,
     pub allowed_change: Option<f64>,
     /// How far chance can move each part that has enough samples. That is the same against any of the earlier runs.
@@ -32,6 +34,7 @@ impl<'a> ComparedRuns<'a> {
         now: &'a SummaryFile,
         before: &[&'a SummaryFile],
         recent: &[&'a SummaryFile],
+        gains: &'a LastingGains,
         allowed_change: Option<f64>,
     ) -> Self {
         let mut before = before.to_vec();
@@ -47,8 +50,15 @@ impl<'a> ComparedRuns<'a> {
         }
         let all: Vec<_> = iter::once(now).chain(before.iter().copied()).collect();
         let basis = Basis::new(&all, lowest_limit);
-        let mut runs =
-            Self { now, before, recent, basis, allowed_change, reaches: BTreeMap::new() };
+        let mut runs = Self {
+            now,
+            before,
+            recent,
+            gains,
+            basis,
+            allowed_change,
+            reaches: BTreeMap::new(),
+        };
         runs.reaches = runs.reaches_of_parts();
         runs
     }
@@ -110,16 +120,19 @@ impl<'a> ComparedRuns<'a> {
             mark_single_slow_samples(&mut compared, allowed_change);
         }
         if self.basis.is_of_stress_tests() {
-            weigh_overload(&mut compared, self.now, before);
+            weigh_overload(&mut compared, self.now, before, self.gains);
         } else {
             weigh_totals(&mut compared, self.now, before);
         }
         compared
     }
 
+    /// The values of an earlier run, as far as they still count.
     pub fn values_by_name(&self, run: &SummaryFile) -> BTreeMap<ValueName, Value> {
         let all = values(run, &self.basis).into_iter();
-        all.map(|value| (value.name.clone(), value)).collect()
+        all.filter(|value| self.gains.counts(&value.name, run))
+            .map(|value| (value.name.clone(), value))
+            .collect()
     }
 }
 

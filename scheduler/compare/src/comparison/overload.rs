@@ -8,10 +8,16 @@ use results::{MANY_FAILED_REQUESTS, Meaning, Topic};
 use super::compared_value::{ComparedValue, deny_gains_beside_failures};
 use crate::ending::RunEnding;
 use crate::limits::StressTest;
+use crate::runs::lasting_gains::LastingGains;
 use crate::values::Role;
 use crate::values::failure_values::failed_requests;
 
-pub fn weigh_overload(values: &mut Vec<ComparedValue>, now: &SummaryFile, before: &[&SummaryFile]) {
+pub fn weigh_overload(
+    values: &mut Vec<ComparedValue>,
+    now: &SummaryFile,
+    before: &[&SummaryFile],
+    lasting_gains: &LastingGains,
+) {
     let is_request_at_peak = |value: &mut ComparedValue| {
         value.now.name.topic == Topic::TimeAtHighestLoad && value.now.name.request.is_some()
     };
@@ -22,10 +28,13 @@ pub fn weigh_overload(values: &mut Vec<ComparedValue>, now: &SummaryFile, before
         .filter(|value| names.contains(&value.now.name))
         .cloned()
         .collect();
-    values.retain_mut(|value| match value.now.name.topic {
-        Topic::Downtime => has_one_side_stayed_down(now, before),
-        Topic::HeldLoad => weigh_held_load(value, now, before).is_some(),
-        _ => true,
+    values.retain_mut(|value| {
+        let earlier = lasting_gains.runs_that_count(&value.now.name, before);
+        match value.now.name.topic {
+            Topic::Downtime => has_one_side_stayed_down(now, &earlier),
+            Topic::HeldLoad => weigh_held_load(value, now, &earlier).is_some(),
+            _ => true,
+        }
     });
     for value in values.iter_mut() {
         if may_be_chance(value, &at_peak) || may_be_overshoot(value, &failed) {

@@ -8,6 +8,7 @@ use results::Topic;
 use super::columns::Column;
 use super::plans::Plan;
 use super::shifts::{LASTING_RUNS, Shift, shifts};
+use crate::values::same_times::{is_time_of_iterations, is_time_of_requests};
 use crate::values::{Role, Value, ValueName};
 
 /// The shifts that began in one build.
@@ -45,7 +46,7 @@ pub fn changes(plans: &[Plan], columns: &[Column]) -> Vec<Change> {
     changes
 }
 
-fn shifts_of_plan(plan: &Plan) -> Vec<Shift> {
+pub(super) fn shifts_of_plan(plan: &Plan) -> Vec<Shift> {
     let mut by_name: BTreeMap<ValueName, Vec<_>> = BTreeMap::new();
     for (build, run, values) in plan
         .values()
@@ -71,13 +72,16 @@ fn shifts_of_plan(plan: &Plan) -> Vec<Shift> {
 /// One slow scenario moves many values. This keeps one for each metric that has a column, and the largest loss in any
 /// case. `all` is not empty.
 fn worth_naming(mut all: Vec<Shift>, columns: &[Column]) -> Vec<Shift> {
-    // Failures are quick, so they flatter the other values.
-    if all
+    let found = all.clone();
+    let is_repeated = |shift: &Shift| {
+        found
+            .iter()
+            .any(|other| other.is_loss == shift.is_loss && shift.value.repeats(&other.value))
+    };
+    all.retain(|shift| !shift.is_flattered(&found) && !is_repeated(shift));
+    let has_requests = all
         .iter()
-        .any(|shift| shift.is_loss && shift.value.role == Role::Failures)
-    {
-        all.retain(|shift| shift.is_loss);
-    }
+        .any(|shift| is_time_of_requests(&shift.value.name.metric));
     let has_column = |shift: &Shift| columns.iter().any(|column| column.name == shift.value.name);
     let has_related_column = |shift: &Shift| {
         columns
@@ -90,6 +94,7 @@ fn worth_naming(mut all: Vec<Shift>, columns: &[Column]) -> Vec<Shift> {
         let is_part = shift.value.name.metric.contains('{');
         (
             !shift.is_loss,
+            has_requests && is_time_of_iterations(&shift.value.name.metric),
             !has_related_column(shift),
             shift.value.role != Role::Failures,
             !is_part,

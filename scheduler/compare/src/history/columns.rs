@@ -26,6 +26,8 @@ pub struct Column {
     pub thresholds: Vec<String>,
     /// Whether any build has a threshold on it.
     pub has_threshold: bool,
+    /// Whether another column has the same samples in each build, as a scenario has those of its only request.
+    is_repeated: bool,
     kind: ColumnKind,
 }
 
@@ -66,19 +68,30 @@ pub fn columns(plans: &[Plan], shifted: &BTreeSet<&ValueName>) -> Vec<Column> {
     let mut judged: BTreeMap<ValueName, Vec<_>> = BTreeMap::new();
     // The last plan is the one that was used last.
     for (build, run, values) in plans.iter().flat_map(Plan::values) {
-        for value in values {
+        let with_column: Vec<_> = values
+            .into_iter()
+            .filter(|value| by_name.contains_key(&value.name))
+            .collect();
+        for value in &with_column {
             let Some(column) = by_name.get_mut(&value.name) else {
                 continue;
             };
-            column.cells.insert(build, Cell::new(&value, run));
+            let was_repeated = column.cells.is_empty() || column.is_repeated;
+            column.is_repeated =
+                was_repeated && with_column.iter().any(|other| value.repeats(other));
+            column.cells.insert(build, Cell::new(value, run));
             column.has_threshold |= !value.thresholds.is_empty();
-            if let Some(number) = other_judged_number(&value, run) {
-                judged.entry(value.name).or_default().push((build, number));
+            if let Some(number) = other_judged_number(value, run) {
+                judged
+                    .entry(value.name.clone())
+                    .or_default()
+                    .push((build, number));
             }
             column.thresholds = value
                 .thresholds
-                .into_keys()
+                .keys()
                 .filter(|text| limit(text).is_some())
+                .cloned()
                 .collect();
         }
     }
@@ -167,6 +180,7 @@ impl Column {
             cells: BTreeMap::new(),
             thresholds: Vec::new(),
             has_threshold: false,
+            is_repeated: false,
             kind,
         }
     }
@@ -198,9 +212,9 @@ impl Column {
         self.kind > ColumnKind::Threshold
     }
 
-    /// False if only its threshold made it a column, and that has one of its own.
+    /// False if it only repeats another column. Also if only its threshold made it a column, and that has one of its own.
     pub fn is_on_page(&self) -> bool {
-        self.has_threshold || self.kind != ColumnKind::Threshold
+        self.has_threshold || (self.kind != ColumnKind::Threshold && !self.is_repeated)
     }
 
     /// A median that has merely moved has only a chart.

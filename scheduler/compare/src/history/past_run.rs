@@ -53,7 +53,7 @@ pub enum RunStatus {
     Accepted,
     /// Only thresholds failed, above a load that held.
     FailedAtLimit,
-    /// A value was worse than `--baseline-fail` allows.
+    /// A value was worse than `--baseline-fail` allows, and the thresholds held.
     Regressed,
     /// It has exit code 99 for another reason.
     ThresholdFailed,
@@ -229,11 +229,24 @@ impl PastRun {
         self.exit_code != 0 && !has_failed_at_limit(&self.file)
     }
 
+    /// A stress test is meant to miss its thresholds.
     pub(super) fn has_failed_only_gate(&self) -> bool {
         let mut metrics = self.file.metrics.0.values();
         let has_missed_threshold =
             metrics.any(|fields| fields.thresholds.values().any(|is_missed| *is_missed));
-        self.status() == RunStatus::Regressed && (!has_missed_threshold || has_limit(&self.file))
+        let has_failed_gate =
+            self.exit_code == exit::THRESHOLDS && self.changed_rows.iter().any(|row| row.fails);
+        has_failed_gate && (!has_missed_threshold || has_limit(&self.file))
+    }
+
+    /// Whether its failures keep its times from being held against those of a later run.
+    pub(super) fn fails_far_more_than(&self, now: &SummaryFile) -> bool {
+        let is_outage = self.file.is_outage_beside(now) && !has_limit(&self.file);
+        is_outage
+            || matches!(
+                self.weakness(now),
+                Some(Mismatch::Exceptions | Mismatch::MoreFailedRequests)
+            )
     }
 
     /// Whether each is within the allowed change of the other, also in each value that made one of them worse than before.
@@ -314,7 +327,7 @@ impl PastRun {
             }
         } else if self.exit_code != exit::THRESHOLDS {
             RunStatus::FailedWith(self.exit_code)
-        } else if self.changed_rows.iter().any(|row| row.fails) {
+        } else if self.has_failed_only_gate() {
             RunStatus::Regressed
         } else if has_failed_at_limit(&self.file) {
             RunStatus::FailedAtLimit

@@ -10,7 +10,7 @@ use results::{Meaning, median};
 use crate::comparison::chance::{AllParts, PartNoise};
 use crate::comparison::compared_value::ComparedValue;
 use crate::margin::{MIN_FACTOR, Margin};
-use crate::values::{TimeKind, Value};
+use crate::values::{Role, TimeKind, Value};
 
 /// A shift lasts if this many runs in a row show it.
 pub const LASTING_RUNS: usize = 3;
@@ -38,6 +38,14 @@ pub struct Shift {
 }
 
 impl Shift {
+    /// Whether it is a gain that began together with more failures, which are quick.
+    pub(super) fn is_flattered(&self, all: &[Self]) -> bool {
+        let is_breakage = |other: &Self| {
+            other.build == self.build && other.is_loss && other.value.role == Role::Failures
+        };
+        !self.is_loss && all.iter().any(is_breakage)
+    }
+
     /// As a factor of at least 1.
     pub(super) fn size(&self) -> f64 {
         let [before, after] =
@@ -197,7 +205,6 @@ mod tests {
 
     use super::*;
     use crate::margin::MEDIAN_FACTOR;
-    use crate::values::Role;
 
     fn nights(medians: &[f64]) -> Vec<(usize, Value)> {
         let night = |median: &f64| Value {

@@ -139,10 +139,20 @@ pub(super) fn tables(runs: &FinishedRuns) -> [Table; 3] {
     let has_limits = rows.any(|row| row.topic == Topic::HighestLoad);
     let conclusion =
         has_limits.then(|| "An overload distorts the totals, so they are only shown.".to_owned());
+    let has_repeated = runs
+        .comparison
+        .differences
+        .iter()
+        .any(|row| row.is_repeated);
+    let minor_rows = if has_repeated {
+        "that repeat another row, or have no clear change"
+    } else {
+        "without a clear change"
+    };
     [
         runs_table(runs),
         compared_steps_table(runs.comparison.steps.as_ref()),
-        Table { minor_rows: "without a clear change", conclusion, ..differences },
+        Table { minor_rows, conclusion, ..differences },
     ]
 }
 

@@ -9,7 +9,9 @@ use protocol::clean::clean_text;
 use results::summary_file::{FoundRun, SummaryFile};
 use results::{EarlierRun, GateObstacle, LeftOut, Mismatch};
 
+use super::lasting_gains::LastingGains;
 use super::run_files::read_path;
+use crate::limits::has_limit;
 use crate::test_id::{TestId, identify};
 use results::ENOUGH_RUNS;
 
@@ -38,6 +40,7 @@ pub struct Baselines {
     pub ruled_out: Vec<Mismatch>,
     /// Why a suite's test does not count as new, although none of the earlier runs is that test's counterpart.
     pub why_not_new: Option<GateObstacle>,
+    pub gains: LastingGains,
 }
 
 /// The new run, for which the user has chosen earlier runs.
@@ -251,6 +254,15 @@ impl Baseline {
     }
 }
 
+/// Why the new run could not take the place of these earlier ones. None if it could.
+pub fn why_no_baseline(now: &SummaryFile, earlier: &[Baseline]) -> Option<&'static str> {
+    // Above its limit, most requests of a stress test may fail.
+    let is_down = |run: &SummaryFile| run.is_outage() && !has_limit(run);
+    let was_up = |run: &Baseline| !is_down(&run.file) && now.is_outage_beside(&run.file);
+    let has_gone_down = is_down(now) && earlier.iter().any(was_up);
+    flaw_of(now).or(has_gone_down.then_some("most of its requests or checks failed"))
+}
+
 fn flaw_of(file: &SummaryFile) -> Option<&'static str> {
     if file.has_held_no_load() {
         Some("no load held in its search")
@@ -332,6 +344,31 @@ mod tests {
             let test = siblings.remove(position);
             let found = counterparts(&suite(10, "ab"), &test, Some(&siblings));
             assert_eq!(found.iter().map(Baseline::name).collect::<String>(), expected, "{today}");
+        }
+    }
+
+    #[test]
+    fn an_outage_cannot_replace_healthy_runs() {
+        let rate = |passes: u32| json!({"passes": passes, "fails": 100 - passes, "value": f64::from(passes) / 100.0});
+        let run = |failed: u32, passed_checks: u32, tminus| {
+            let metrics = json!({"iterations": {"count": 100}, "http_req_failed": rate(failed), "checks": rate(passed_checks)});
+            results::fixtures::file(json!({"metrics": metrics, "tminus": tminus}))
+        };
+        let failing = |failed| run(failed, 100, json!({}));
+        let stress_test =
+            |failed, marks| run(failed, 100, json!({"steps": results::fixtures::steps(marks)}));
+        for (case, before, now, can_replace) in [
+            ("down", failing(0), failing(100), false),
+            ("wrong answers", failing(0), run(0, 0, json!({})), false),
+            ("throws", failing(0), run(0, 100, json!({"iterationsThatThrew": 100})), false),
+            ("some failures", failing(0), failing(20), true),
+            ("misses its checks of time", failing(0), run(0, 50, json!({})), true),
+            ("a test of a rate limit", failing(70), failing(80), true),
+            ("a lower limit", stress_test(30, "✓1 ✓2 ✗3"), stress_test(60, "✓1 ✗2 ✗3"), true),
+            ("no load held", stress_test(60, "✓1 ✗2 ✗3"), stress_test(100, "✗1 ✗2 ✗3"), false),
+        ] {
+            let why = why_no_baseline(&now, &[Baseline::from_history(before)]);
+            assert_eq!(why.is_none(), can_replace, "{case}");
         }
     }
 

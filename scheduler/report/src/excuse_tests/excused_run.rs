@@ -123,11 +123,7 @@ fn summary(excuse: Excuse, failure: Option<&Failure>) -> Summary {
         context.allowed_change = Some(0.1);
         context.compare = Some(Box::new(|now, gate| {
             let ruled_out = vec![Mismatch::NoRuns];
-            compare::compare(
-                now,
-                &compare::Baselines { runs: Vec::new(), ruled_out, why_not_new: None },
-                gate,
-            )
+            compare::compare(now, &compare::Baselines { ruled_out, ..Default::default() }, gate)
         }));
     }
     let mut summary = judge(&outcome, assessment, &context);

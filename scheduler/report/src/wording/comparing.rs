@@ -5,6 +5,7 @@ mod conclusion_text;
 use program::units::{clock_text, counted, duration_text, number_text, percent_text};
 use protocol::clean::clean_text;
 use protocol::measurements::Scenario;
+use protocol::{Protocol, without_tags};
 use results::ENOUGH_RUNS;
 use results::{
     ComparisonFinding, Difference, EarlierRun, GateObstacle, LeftOut, Quantity, ScenarioRow,
@@ -54,6 +55,7 @@ fn finding_text(finding: &ComparisonFinding) -> String {
             let name = value_name(difference);
             format!("{name} is over the limit: {} ({excuse})", change_text(difference))
         }
+        ComparisonFinding::NotAccepted(flaw) => format!("--accept does not make this run the baseline, because {flaw}"),
         ComparisonFinding::Loss { largest, .. } => fact_text(largest),
         ComparisonFinding::NotEvaluated(obstacle) => {
             format!("--baseline-fail was not evaluated: {}", obstacle_text(obstacle))
@@ -251,9 +253,19 @@ fn regression_text(difference: &Difference) -> String {
 ///
 /// `rows`: the largest change first.
 pub fn failed_gate_text(rows: &[Difference]) -> Option<String> {
-    let mut failed: Vec<_> = rows.iter().filter(|row| row.fails).collect();
-    let total = failed.iter().find(|row| !row.is_part).copied();
+    let mut failed: Vec<_> = rows
+        .iter()
+        .filter(|row| row.fails && !row.is_repeated)
+        .collect();
     let part = rows.iter().find(|row| row.is_leading_part);
+    // The iterations only follow their requests.
+    let is_of_requests =
+        |row: &&Difference| Protocol::from_duration_metric(without_tags(&row.metric)).is_some();
+    let has_slower_request = failed.iter().any(is_of_requests);
+    let is_total = |row: &&Difference| {
+        !row.is_part && !(has_slower_request && row.metric == "iteration_duration")
+    };
+    let total = failed.iter().copied().find(is_total);
     let mut text = regression_text(total.or(part)?);
     if let (Some(_total), Some(part)) = (total, part) {
         let percent = (100.0 * part.change).round();

@@ -5,7 +5,13 @@ use crate::findings::finding::Finding;
 use crate::summary::Summary;
 
 /// Does nothing unless the gate is the only reason why the test fails. Call this after all other excuses.
-pub(crate) fn accept_regressions(summary: &mut Summary, allowed_change: f64) {
+///
+/// `flaw`: why the run could not be a baseline.
+pub(crate) fn accept_regressions(
+    summary: &mut Summary,
+    allowed_change: f64,
+    flaw: Option<&'static str>,
+) {
     let failures = summary
         .findings
         .iter()
@@ -14,6 +20,12 @@ pub(crate) fn accept_regressions(summary: &mut Summary, allowed_change: f64) {
     let Some(failures) = acceptable.filter(|failures| !failures.is_empty()) else {
         return;
     };
+    if let Some(flaw) = flaw {
+        summary
+            .findings
+            .push(Finding::Comparison(ComparisonFinding::NotAccepted(flaw)));
+        return;
+    }
     summary.findings.retain(|finding| !finding.is_failure());
     summary
         .findings

@@ -20,6 +20,8 @@ pub enum ComparisonFinding {
         failures: Vec<Self>,
         allowed_change: f64,
     },
+    /// `--accept` has excused nothing, because this flaw keeps the run from being a baseline.
+    NotAccepted(&'static str),
     /// A value got worse, and `--baseline-fail`, if given, lets it pass.
     Loss {
         largest: Difference,
@@ -163,6 +165,7 @@ impl ComparisonFinding {
             Self::EndedDown { has_gate, .. } | Self::NoSteps { has_gate } => *has_gate,
             Self::Noisy { may_hide_regression, .. } => *may_hide_regression,
             Self::Incomplete(_)
+            | Self::NotAccepted(_)
             | Self::LeftOut(_)
             | Self::OtherInterleaving
             | Self::TooFewRuns(_) => false,

@@ -63,6 +63,12 @@ pub struct Difference {
     /// Whether it is the part that moved most, in a run that fails the gate.
     #[serde(skip)]
     pub is_leading_part: bool,
+    /// Whether another row says the same of the same samples, as a scenario's does of its only request.
+    #[serde(skip)]
+    pub is_repeated: bool,
+    /// Whether `before` lacks the runs before a lasting gain.
+    #[serde(skip)]
+    pub follows_gain: bool,
     /// Whether a single slow sample takes it over the limit of `--baseline-fail`.
     #[serde(skip)]
     pub rests_on_one_sample: bool,

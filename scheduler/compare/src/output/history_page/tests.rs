@@ -152,6 +152,13 @@ fn a_remark_says_each_thing_once_and_a_long_one_is_folded() {
 }
 
 #[test]
+fn a_build_that_missed_a_threshold_has_not_only_failed_the_gate() {
+    let page =
+        page_of(vec![night(1, 950, &json!({"exitCode": 99, "baseline": [{"fails": true}]}))]);
+    assert!(text_in(&page, "h1").ends_with("last build failed"), "{page}");
+}
+
+#[test]
 fn a_row_says_what_the_build_said() {
     let lost = json!([{"lateness": 1, "exitCode": 0}, {"lateness": 1}]);
     let of_build = |link: &str| json!([{"startAt": "2026-12-01T03:00:00Z", "pipeline": link}]);

@@ -45,7 +45,7 @@ pub fn differences_table(
             is_main(row, all),
             is_news(row),
         ];
-        groups.iter().take_while(|belongs| !**belongs).count()
+        (row.is_repeated, groups.iter().take_while(|belongs| !**belongs).count())
     });
     let is_shown = |row: &Difference| is_news(row) || (is_main(row, all) && !is_unmoved(row));
     // A table needs a row, even if nothing has moved.
@@ -65,7 +65,8 @@ pub fn differences_table(
         }
     };
     let mut table = TableBuilder::new("Compared with earlier runs", &differences, |row| {
-        let is_minor = !is_shown(row) && !only_row.is_some_and(|only| ptr::eq(only, *row));
+        let is_minor = row.is_repeated
+            || (!is_shown(row) && !only_row.is_some_and(|only| ptr::eq(only, *row)));
         Row {
             is_minor,
             ..Row::named(difference_mark(row), name(row, origin.as_deref()))
@@ -82,6 +83,11 @@ pub fn differences_table(
     let mut caption = earlier_runs_text(earlier_runs).map(|runs| format!("before: {runs}"));
     if all.iter().any(|row| row.is_of_slowest_runner) {
         caption = caption.map(|runs| format!("{runs}. Each time is the slowest runner's"));
+    }
+    if all.iter().any(|row| row.follows_gain) {
+        caption = caption.map(|runs| {
+            format!("{runs}. After a lasting gain, a value has only the runs since then")
+        });
     }
     Table {
         minor_rows: "more values in the report",

@@ -1,0 +1,154 @@
+//! Which runs of a history `--baseline-fail` compares with, and what its last line names.
+
+use std::fs;
+use std::time::Duration;
+
+use serde_json::Value;
+use tminus_tests::{Local, Mode, test_in_both_modes};
+
+test_in_both_modes!(a_gain_that_has_lasted_cannot_be_undone);
+test_in_both_modes!(an_outage_is_not_accepted);
+test_in_both_modes!(a_missed_threshold_is_named_before_the_gate);
+test_in_both_modes!(a_slower_scenario_is_named_once);
+
+/// The script records its own times, so that a busy machine cannot move them.
+const SCRIPT: &str = "import {check} from 'k6';
+    import {Trend} from 'k6/metrics';
+    const wait = new Trend('wait', true);
+    export const options = {thresholds: {wait: ['p(95)<800']}};
+    export default () => {
+        check(0, {works: () => !__ENV.DOWN});
+        for (let sample = 0; sample < 200; sample++) wait.add(Number(__ENV.WAIT));
+    };";
+/// The time of an iteration is up to this machine, so the gate allows more than that can vary.
+const GATE: &str = "--baseline-fail 100000%";
+const QUICK: &str = "WAIT=0.01";
+const SLOW: &str = "WAIT=200";
+
+struct Pipeline {
+    local: Local,
+    mode: Mode,
+}
+
+impl Pipeline {
+    fn new(mode: Mode) -> Self {
+        let local = Local::default();
+        fs::write(local.directory.path().join("test.js"), SCRIPT).unwrap();
+        Self { local, mode }
+    }
+
+    #[track_caller]
+    fn build(&self, options: &str, code: i32) -> String {
+        let options = self
+            .mode
+            .with(&format!("test.js --history history {options}"));
+        self.local.start(&[], &options).ends_with(code)
+    }
+
+    /// Runs a build that passes, and stores it as that of each of these days, with enough CPU.
+    fn store(&self, options: &str, days: &[u32]) {
+        let options = self
+            .mode
+            .with(&format!("test.js --results stored {options}"));
+        self.local.start(&[], &options).ends_with(0);
+        let mut summary: Value = serde_json::from_str(&self.read("stored/summary.json")).unwrap();
+        summary["tminus"]["shortOfCpu"] = false.into();
+        let history = self.local.directory.path().join("history");
+        fs::create_dir_all(&history).unwrap();
+        for day in days {
+            summary["tminus"]["startAt"] = format!("2020-01-{day:02}T02:00:00Z").into();
+            fs::write(history.join(format!("{day}.json")), summary.to_string()).unwrap();
+        }
+    }
+
+    fn read(&self, file: &str) -> String {
+        fs::read_to_string(self.local.directory.path().join(file)).unwrap()
+    }
+}
+
+fn last_line(output: &str) -> &str {
+    output.lines().last().unwrap()
+}
+
+fn a_gain_that_has_lasted_cannot_be_undone(mode: Mode) {
+    let pipeline = Pipeline::new(mode);
+    pipeline.store(SLOW, &[1, 2, 3, 4]);
+    pipeline.store(QUICK, &[5, 6, 7]);
+    let output = pipeline.build(&format!("{GATE} {SLOW}"), 99);
+    assert!(last_line(&output).contains("of wait is worse than before"), "{output}");
+    assert!(
+        pipeline
+            .read("out/report.html")
+            .contains("After a lasting gain")
+    );
+}
+
+fn an_outage_is_not_accepted(mode: Mode) {
+    let pipeline = Pipeline::new(mode);
+    pipeline.store(QUICK, &[1, 2, 3]);
+    let output = pipeline.build(&format!("{GATE} {SLOW} DOWN=1 --accept"), 99);
+    assert!(output.contains("--accept does not make this run the baseline"), "{output}");
+    pipeline.build(&format!("{GATE} {SLOW}"), 99);
+}
+
+fn a_missed_threshold_is_named_before_the_gate(mode: Mode) {
+    let pipeline = Pipeline::new(mode);
+    pipeline.store(QUICK, &[1, 2, 3]);
+    let output = pipeline.build(&format!("{GATE} WAIT=900"), 99);
+    let (threshold, _gate) = last_line(&output)
+        .split_once("is worse than before")
+        .unwrap();
+    assert!(threshold.contains("<800") || threshold.contains("thresholds on"), "{output}");
+    let page = pipeline.read("history/history.html");
+    assert!(page.contains(">last build failed<"), "{page}");
+}
+
+#[test]
+fn only_a_call_with_a_gate_reads_tminus_accept() {
+    let pipeline = Pipeline::new(Mode::Measuring);
+    pipeline.store(&format!("{QUICK} TMINUS_ACCEPT=true"), &[1, 2]);
+    pipeline.store(&format!("{QUICK} TMINUS_ACCEPT=null"), &[3]);
+    let build =
+        |word: &str, code| pipeline.build(&format!("{GATE} {SLOW} TMINUS_ACCEPT={word}"), code);
+    for word in ["null", "$(accept)"] {
+        let refusal = build(word, 64);
+        assert!(refusal.contains(&format!("TMINUS_ACCEPT is \"{word}\"")), "{refusal}");
+    }
+    build("No", 99);
+    build("YES", 0);
+}
+
+/// `--start-only` knows the only request of `pay` only if that has a threshold too.
+const PACK: &str = "import http from 'k6/http';
+    const test = (vus, path) => ({executor: 'per-vu-iterations', vus, env: {WHERE: path}});
+    export const options = {
+        scenarios: {browse: test(5, 'browse'), pay: test(6, __ENV.PAY)},
+        thresholds: {'http_req_duration{scenario:pay}': ['p(95)<60000'], [`http_req_duration{${__ENV.TAG}}`]: ['p(95)<60000']},
+    };
+    export default () => {
+        http.get(`${__ENV.TARGET}/${__ENV.WHERE}`, {tags: {name: __ENV.WHERE == 'browse' ? 'shelf' : 'till'}});
+    };";
+
+fn a_slower_scenario_is_named_once(mode: Mode) {
+    let local = Local::with_latency(|path| {
+        Duration::from_millis(if path.contains("slow") { 4000 } else { 100 })
+    });
+    fs::write(local.directory.path().join("test.js"), PACK).unwrap();
+    let pipeline = Pipeline { local, mode };
+    let tag = mode.choose("TAG=scenario:browse", "TAG=name:till");
+    pipeline.store(&format!("{tag} PAY=quick"), &[1, 2, 3]);
+    let output = pipeline.build(&format!("{tag} PAY=slow --baseline-fail 100%"), 99);
+
+    let (_before, comparison) = output.split_once("COMPARED WITH EARLIER RUNS").unwrap();
+    let (table, _after) = comparison.split_once("\n\n").unwrap();
+    assert!(table.contains("{scenario:pay} med") && !table.contains("till"), "{output}");
+    let line = last_line(&output);
+    assert!(
+        line.contains("{scenario:pay}") && !line.contains("iteration_duration"),
+        "{output}"
+    );
+    let page = pipeline.read("history/history.html");
+    assert!(page.contains("median of http_req_duration{scenario:pay}"), "{page}");
+    assert!(!page.contains("median of GET till"), "{page}");
+    assert!(pipeline.read("out/junit.xml").contains("till"));
+}
