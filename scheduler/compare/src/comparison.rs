@@ -1,8 +1,8 @@
 //! Compares a run with earlier runs. Each value is better, worse or unchanged by its own margin, and none outranks
 //! another.
 //!
-//! `compared_runs` holds each value against its earlier numbers and against `chance`, `classify` makes a row of it and applies the gate,
-//! `latest_run` holds the rows against the latest run, and `conclusion` sums them up.
+//! `compared_runs` holds each value against its earlier numbers and against `chance`, `classify` makes a row of it and asks
+//! `gate_rule`, `latest_run` holds the rows against the latest run, and `conclusion` sums them up.
 
 pub(crate) mod chance;
 #[cfg(test)]
@@ -18,6 +18,8 @@ mod conclusion_tests;
 #[cfg(test)]
 mod direction_tests;
 mod gaps;
+mod gate_excuses;
+mod gate_rule;
 #[cfg(test)]
 mod gate_tests;
 mod latest_run;
@@ -31,7 +33,7 @@ mod simulated_gate;
 
 use results::summary_file::{Change, SummaryFile};
 use results::{
-    Comparison, ComparisonFinding, Difference, EarlierRun, GateObstacle, Meaning, Quantity,
+    Comparison, ComparisonFinding, Difference, EarlierRun, Excuse, GateObstacle, Meaning, Quantity,
     main_latency,
 };
 
@@ -40,8 +42,9 @@ use crate::runs::baseline::{Baseline, Baselines, why_no_baseline};
 use crate::runs::lasting_gains::LastingGains;
 use crate::runs::usable_runs::usable_runs;
 use crate::same_plan::other_vus;
-use classify::{Gate, classify, mark_leading_part};
+use classify::{classify, mark_leading_part};
 use compared_runs::ComparedRuns;
+use gate_rule::Gate;
 
 /// A comparison says little if the latency's noise is more than this share of the earlier runs' median latency.
 const MAX_NOISE: f64 = 0.5;
@@ -81,14 +84,15 @@ pub fn compare_and_list_runs(
     let recent = latest_run::newest_first(&usable);
     let runs = without_starved(&usable);
     let before: Vec<_> = runs.iter().map(|run| &*run.file).collect();
-    let compared = ComparedRuns::new(now, &before, &recent, &baselines.gains, allowed_change);
-    let gate = Gate::new(allowed_change, &runs);
+    let gate = allowed_change.map(|asked| Gate::new(asked, &runs));
+    let compared =
+        ComparedRuns::new(now, &before, &recent, &baselines.gains, gate.map(Gate::allowed_change));
 
     let values = compared.values();
     let mut differences: Vec<_> = values.iter().map(|value| classify(value, gate)).collect();
     latest_run::hold_against_latest(&mut differences, &values, &compared);
     row_order::mark_repeated(&mut differences, &values);
-    mark_leading_part(&mut differences, &values, allowed_change);
+    mark_leading_part(&mut differences, &values, compared.allowed_change);
     for (row, value) in differences.iter_mut().zip(&values) {
         row.follows_gain = before
             .iter()
@@ -96,14 +100,14 @@ pub fn compare_and_list_runs(
         row.is_of_slowest_runner = now.is_start_only() && row.quantity == Quantity::Time;
     }
     row_order::sort(&mut differences);
-    let reservations = reservations::reservations(&compared, &values);
+    let reservations = reservations::reservations(&compared);
     let conclusion = conclusion::conclude(&differences, reservations, now.is_start_only());
 
     findings.extend(circumstances(&compared));
-    findings.extend(losses(&differences, allowed_change));
-    if gate.is_some_and(|gate| runs.len() < gate.runs_needed) {
-        findings.push(ComparisonFinding::TooFewRuns(runs.len()));
-    } else if compared.follow_outage() && !compared.basis.is_of_stress_tests() {
+    findings.extend(losses(&differences));
+    let short_history = gate.and_then(|gate| gate.short_history);
+    findings.extend(short_history.map(ComparisonFinding::ShortHistory));
+    if compared.follow_outage() && !compared.basis.is_of_stress_tests() {
         findings.extend(gate.map(|_| ComparisonFinding::Outage(before[0].failed_share())));
     } else if !(now.is_start_only() && now.lacks_runners()) {
         findings.extend(gaps::gaps(&compared, !differences.is_empty()));
@@ -119,19 +123,20 @@ pub fn compare_and_list_runs(
     )
 }
 
-/// Whether a run is no worse than another by more than the allowed change: it passes the gate, and no row that `is_watched`
-/// is over the limit either.
+/// Whether a run is no worse than another by more than the allowed change: it passes the gate, and no row that the gate
+/// watches, or that `matters`, has lost more either.
 pub(crate) fn is_within(
     now: &SummaryFile,
     before: &SummaryFile,
     allowed_change: f64,
-    is_watched: impl Fn(&Difference) -> bool,
+    matters: impl Fn(&Difference) -> bool,
 ) -> bool {
     let no_gains = LastingGains::default();
     let values = ComparedRuns::new(now, &[before], &[], &no_gains, Some(allowed_change)).values();
     !values.iter().any(|value| {
-        let row = classify(value, Some(Gate { allowed_change, runs_needed: 1 }));
-        row.fails || (is_watched(&row) && value.is_loss() && row.size() > allowed_change)
+        let row = classify(value, Some(Gate::exactly(allowed_change)));
+        let has_unclear_loss = row.excuse == Some(Excuse::Chance);
+        row.fails || has_unclear_loss || (matters(&row) && value.has_lost_more_than(allowed_change))
     })
 }
 
@@ -178,9 +183,9 @@ fn has_other_interleaving(before: &SummaryFile, now: &SummaryFile) -> bool {
     are_both_of_tminus && before.is_interleaved() != now.is_interleaved()
 }
 
-/// A finding for each value that fails the gate, or else for the largest one that it excuses, or else for the largest
-/// loss. `rows`: the largest first.
-pub fn losses(rows: &[Difference], allowed_change: Option<f64>) -> Vec<ComparisonFinding> {
+/// A finding for each value that fails the gate. Or else one for the largest loss, and one for the largest unclear loss, if
+/// that is larger and of another metric. `rows`: the largest first.
+pub fn losses(rows: &[Difference]) -> Vec<ComparisonFinding> {
     if rows.iter().any(|row| row.fails) {
         let failed = rows
             .iter()
@@ -188,20 +193,17 @@ pub fn losses(rows: &[Difference], allowed_change: Option<f64>) -> Vec<Compariso
             .cloned();
         return failed.map(ComparisonFinding::Regression).collect();
     }
-    let excused = rows.iter().filter(|row| row.is_excused());
-    if let Some(worst) = excused.max_by(|one, other| one.size().total_cmp(&other.size())) {
-        return if worst.lacks_runs {
-            vec![ComparisonFinding::PossibleRegression(worst.clone())]
-        } else {
-            vec![ComparisonFinding::WithinNoise(worst.clone())]
-        };
-    }
-    let Some(loss) = rows.iter().find(|row| row.meaning == Meaning::Worse) else {
-        return Vec::new();
+    let is_clear = |row: &&Difference| {
+        row.meaning == Meaning::Worse && (row.latest.is_some() || !row.is_within_noise)
     };
-    let is_over_limit =
-        loss.latest.is_none() && allowed_change.is_some_and(|allowed| loss.size() > allowed);
-    vec![ComparisonFinding::Loss { largest: loss.clone(), is_over_limit }]
+    let loss = rows.iter().find(is_clear);
+    let mut larger = rows.iter().take_while(|row| !is_clear(row));
+    let unclear =
+        larger.find(|row| row.is_excused() && loss.is_none_or(|loss| loss.metric != row.metric));
+    let mut findings = Vec::new();
+    findings.extend(loss.cloned().map(ComparisonFinding::Loss));
+    findings.extend(unclear.cloned().map(ComparisonFinding::UnclearLoss));
+    findings
 }
 
 /// Why a run that passes may be worse than it looks.
@@ -221,7 +223,7 @@ fn doubts(
         findings.push(ComparisonFinding::NoSteps { has_gate });
     }
     if !rows.iter().any(|row| row.fails) {
-        let latency = main_latency(rows).filter(|row| row.is_judged);
+        let latency = main_latency(rows).filter(|row| row.is_watched);
         findings.extend(latency.and_then(|row| too_much_noise(row, runs.allowed_change)));
     }
     findings

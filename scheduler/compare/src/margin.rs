@@ -14,6 +14,8 @@ pub const PERCENTILE_FACTOR: f64 = 1.3;
 /// For a median at light load, or of fewer samples than [`SAMPLES_FOR_MEDIAN`].
 pub const ROUGH_MEDIAN_FACTOR: f64 = 1.5;
 
+/// In ms. Two runs against a nearby target differ by less than this, but easily by more than the factors.
+pub const MIN_TIME_DISTANCE: f64 = 1.0;
 /// In ms. A part, and a main time with fewer samples than [`SAMPLES_FOR_MEDIAN`], must move this far.
 pub const MIN_TIME_STEP: f64 = 5.0;
 
@@ -48,14 +50,18 @@ impl Margin {
     pub const LIMITED: Self = Self { factor: 1.5, distance: 20.0, can_shrink: false };
     /// For a time with few samples, or under an overload.
     pub const JUMP: Self = Self { factor: 2.0, distance: 100.0, can_shrink: false };
+    /// For a main percentile with few samples, against each of several earlier runs.
+    pub const SMALL_TAIL: Self =
+        Self { factor: PERCENTILE_FACTOR, distance: MIN_TIME_STEP, can_shrink: false };
+    /// For a rate of work with few samples.
+    pub const SMALL_RATE: Self = Self { factor: 2.0, distance: 0.0, can_shrink: false };
 
     pub fn new(factor: f64) -> Self {
         Self { factor, distance: 0.0, can_shrink: true }
     }
 
-    /// Two runs against a nearby target differ by less than 1 ms, but easily by more than the factors.
     pub fn for_time(factor: f64) -> Self {
-        Self { distance: 1.0, ..Self::new(factor) }
+        Self { distance: MIN_TIME_DISTANCE, ..Self::new(factor) }
     }
 
     pub fn separates(self, one: f64, other: f64) -> bool {

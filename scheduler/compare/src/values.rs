@@ -35,8 +35,11 @@ pub struct Value {
     pub samples: f64,
     /// None if the value varies too much to show a change, for example because it has few samples.
     pub margin: Option<Margin>,
-    /// Whether `--baseline-fail` applies to it even within its margin. A stress test is judged by its losses instead.
-    pub is_judged: bool,
+    /// Whether `--baseline-fail` warns of its loss even if it is not worse. Too many such values would make each build
+    /// amber.
+    pub is_watched: bool,
+    /// Whether it is a script's own count of errors, whose thresholds hold.
+    pub is_tolerated: bool,
     /// Whether most of these requests failed, so that their time says only how quickly.
     pub is_time_of_failures: bool,
     pub time_kind: TimeKind,
@@ -84,7 +87,7 @@ pub enum Role {
     Time,
     /// How much got done, or how long an iteration took. Both depend on the plan.
     Work,
-    /// It is neither a gain nor a loss, unless it fails the gate.
+    /// It is neither a gain nor a loss.
     Shown,
 }
 
@@ -121,7 +124,8 @@ impl Value {
             up_to: None,
             samples: f64::INFINITY,
             margin: Some(Margin::new(MIN_FACTOR)),
-            is_judged: false,
+            is_watched: false,
+            is_tolerated: false,
             is_time_of_failures: false,
             time_kind: TimeKind::Other,
             percentiles: Percentiles::default(),

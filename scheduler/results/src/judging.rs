@@ -207,7 +207,7 @@ fn compare_with_baselines(summary: &Summary, context: &Context) -> Comparison {
         // A cold target is no news, and only the test itself says why its history has nothing to compare with.
         comparison.findings.retain(|finding| {
             use ComparisonFinding::{Loss, NothingCompared, OnlyPoorRuns};
-            !matches!(finding, Loss { .. } | NothingCompared { .. } | OnlyPoorRuns { .. })
+            !matches!(finding, Loss(_) | NothingCompared { .. } | OnlyPoorRuns { .. })
         });
     }
     comparison

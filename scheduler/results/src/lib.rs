@@ -46,12 +46,14 @@ pub use checks::context::{Context, Excuses};
 pub use checks::runner_checks::{Assessment, assess_runners};
 pub use differences::Comparison;
 pub use differences::compared_steps::{ComparedSteps, StepPair};
-pub use differences::comparison_finding::{ComparisonFinding, GateObstacle, LeftOut, Mismatch};
+pub use differences::comparison_finding::{
+    ComparisonFinding, GateObstacle, LeftOut, Mismatch, ShortHistory,
+};
 pub use differences::conclusion::{Conclusion, Reservation, RunnerResource, Side};
 pub use differences::difference::{Difference, main_latency};
 pub use differences::earlier_run::{EarlierRun, RunId};
 pub use differences::earlier_values::{ENOUGH_RUNS, EarlierValues};
-pub use differences::value_kinds::{MIN_DIVISOR, Meaning, Quantity, Topic};
+pub use differences::value_kinds::{Excuse, MIN_DIVISOR, Meaning, Quantity, Topic};
 pub use events::{Medians, TestEvent, Trouble, Unanswered, unanswered_times};
 pub use findings::failure_counts::{Attempted, Failures};
 pub use findings::finding::{

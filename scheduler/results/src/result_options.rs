@@ -51,8 +51,8 @@ pub struct ResultOptions {
     /// with each build
     #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
     pub history_name: Option<String>,
-    /// Exit with 99 if failures, throughput or a time got worse by more than PERCENT, and by more than chance. A stress
-    /// test is judged by its steps instead
+    /// Exit with 99 if the comparison calls a value worse, and it lost more than PERCENT. A history with under three runs
+    /// allows at least 30%
     #[arg(long, value_name = "PERCENT", requires = EARLIER_RUNS, value_parser = parse_percent)]
     pub baseline_fail: Option<f64>,
     /// Pass a test that fails only --baseline-fail, and make it the first run that later ones are compared with. It needs

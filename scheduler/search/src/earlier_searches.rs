@@ -21,9 +21,13 @@ impl Search {
         });
         let mut comparison =
             compare_searches(Some(max_load), self.unit.name(), &runs, options.baseline_fail);
-        let mut findings = comparison.findings.iter();
-        self.has_short_history =
-            findings.any(|finding| matches!(finding, ComparisonFinding::TooFewRuns(_)));
+        self.short_history = comparison
+            .findings
+            .iter()
+            .find_map(|finding| match finding {
+                ComparisonFinding::ShortHistory(history) => Some(*history),
+                _ => None,
+            });
         self.difference = comparison.differences.pop();
         if let Some(difference) = &mut self.difference {
             if options.accept && difference.fails {

@@ -28,7 +28,7 @@ use std::time::Duration;
 use chrono::{DateTime, Utc};
 use protocol::LoadPart;
 use results::summary_file::SummaryFile;
-use results::{Difference, Mismatch, RunMetadata};
+use results::{Difference, Mismatch, RunMetadata, ShortHistory};
 use serde::Serialize;
 
 pub use answer::{Answer, Bound, SearchEnding};
@@ -61,8 +61,8 @@ pub struct Search {
     pub difference: Option<Difference>,
     /// Whether `--baseline-fail` could not be evaluated, because no `--baseline` has a load in this unit.
     pub lacks_baseline: bool,
-    /// Whether the history has too few searches for `--baseline-fail` to take effect.
-    pub has_short_history: bool,
+    /// Only with `--baseline-fail`.
+    pub short_history: Option<ShortHistory>,
     /// Why `--baseline-fail` could use none of the earlier searches in the history. Empty if it could.
     pub history_ruled_out: Vec<Mismatch>,
     /// Only if `--accept` has let it pass `--baseline-fail`: the change that this option allowed.
@@ -86,7 +86,7 @@ impl Search {
             ending: None,
             difference: None,
             lacks_baseline: false,
-            has_short_history: false,
+            short_history: None,
             history_ruled_out: Vec::new(),
             accepted_change: None,
             not_saved: None,

@@ -116,7 +116,7 @@ fn a_baseline_from_powershell_is_compared_even_in_the_directory_of_the_results()
     let mut local = project(&json!({}));
     // A single request must be at least 5 ms slower.
     local.target = Target::start("127.0.0.1:0", |_path| Duration::from_millis(10)).unwrap();
-    let earlier = json!({"metrics": {"http_req_duration": {"p(95)": 0}}, "tminus": {}});
+    let earlier = json!({"metrics": {"http_req_duration": {"med": 0}}, "tminus": {}});
     let text = format!("\u{feff}{earlier}");
     fs::create_dir(local.directory.path().join("out")).unwrap();
     write(

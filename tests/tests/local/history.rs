@@ -88,7 +88,7 @@ fn builds_with_one_start_time_each_get_their_row() {
     assert!(page.contains(">3 builds. "), "{page}");
 }
 
-/// Turns the only run of a history into the three that a gate needs, and gives them this name.
+/// Turns the only run of a history into three, which show its variation, and gives them this name.
 fn repeat_first_night(history: &Path, subject: &str) {
     let mut paths = fs::read_dir(history)
         .unwrap()
@@ -231,7 +231,7 @@ mod alone {
     fn a_search_names_its_build_and_a_history_that_is_too_short() {
         let local = Local::default();
         let options = "GITHUB_SHA=c0ffee DURATION=2s --runners 1 --find-limit --history history --baseline-fail 50%";
-        for says in ["there is no earlier run yet", "3 earlier searches, and the history has 1"] {
+        for says in ["there is no earlier run yet", "1 earlier search cannot show"] {
             let log = local.start(&[&script("limit.js")], options).ends_with(0);
             assert!(log.contains(says), "{log}");
         }

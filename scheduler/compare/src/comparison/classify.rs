@@ -1,51 +1,17 @@
-//! Makes a row of a compared value, and decides whether it fails `--baseline-fail`.
+//! Makes a row of a compared value.
 
 use protocol::clean::clean_text;
-use results::{Difference, MIN_DIVISOR, Meaning, Quantity};
+use results::{Difference, Excuse, MIN_DIVISOR, Quantity};
 
 use super::compared_value::ComparedValue;
-use crate::runs::baseline::{Baseline, runs_needed};
+use super::gate_rule::Gate;
 use crate::values::same_times::is_time_of_iterations;
 use crate::values::{Role, TimeKind, Value};
 
-/// `--baseline-fail`
-#[derive(Debug, Clone, Copy)]
-pub struct Gate {
-    /// How much worse a number may be, as a share of the earlier value.
-    pub allowed_change: f64,
-    /// How many earlier runs must have a number before that number can fail the new run.
-    pub runs_needed: usize,
-}
-
-impl Gate {
-    pub fn new(allowed_change: Option<f64>, baselines: &[Baseline]) -> Option<Self> {
-        Some(Self { allowed_change: allowed_change?, runs_needed: runs_needed(baselines) })
-    }
-}
-
-/// Decides whether a value fails `--baseline-fail`. It must be worse than the earlier runs' median by more than the
-/// allowed change, and enough earlier runs must have it. That is enough for a time that is clearly worse.
-///
-/// A value that the gate always judges must also lie beyond the earlier runs' noise, or be that much worse than the worst
-/// of them. Failures that chance explains, and a percentile or a rate that rests on one slow sample, never fail the run.
 pub fn classify(value: &ComparedValue, gate: Option<Gate>) -> Difference {
-    let Value { ref name, number: now, quantity, is_judged, .. } = value.now;
+    let Value { ref name, number: now, quantity, is_watched, .. } = value.now;
     let before = &value.before;
-    let exceeds_limit = |earlier| {
-        gate.is_some_and(|gate| quantity.size_of_change(earlier, now) > gate.allowed_change)
-    };
-    // A few stray failures would make every other run amber.
-    let is_stray = quantity
-        .attempts()
-        .is_some_and(|all| value.is_chance_among(all));
-    let is_clear_loss = value.is_loss_judged && value.meaning() == Meaning::Worse;
-    let is_judged_loss = is_judged && value.is_loss() && !is_stray && !value.is_slight();
-    let is_over_limit = (is_clear_loss || is_judged_loss) && exceeds_limit(before.median);
-    // No noise excuses a value that the worst earlier run would fail by itself.
-    let is_beyond_noise = before.is_beyond_noise(now) || exceeds_limit(before.nearest(now));
-    let is_regression =
-        is_over_limit && (is_clear_loss || is_beyond_noise) && !value.rests_on_one_sample;
-    let fails = is_regression && gate.is_some_and(|gate| before.all.len() >= gate.runs_needed);
+    let excuse = gate.and_then(|gate| gate.excuse(value));
     Difference {
         metric: clean_text(&name.metric),
         statistic: clean_text(&name.statistic),
@@ -55,22 +21,20 @@ pub fn classify(value: &ComparedValue, gate: Option<Gate>) -> Difference {
         change: (now - before.median) / before.median.max(MIN_DIVISOR),
         points: quantity.attempts().map(|_| 100.0 * (now - before.median)),
         is_outside: before.all.len() > 1 && now != before.nearest(now),
-        fails,
-        is_within_noise: is_over_limit && !is_regression,
-        lacks_runs: is_regression && !fails,
-        // A change that exceeds the user's own `--baseline-fail` is a clear change, even below the value's margin.
-        meaning: if fails { Meaning::Worse } else { value.meaning() },
+        fails: gate.is_some_and(|gate| gate.fails(value)),
+        is_within_noise: matches!(excuse, Some(Excuse::Chance | Excuse::OneSample)),
+        excuse,
+        meaning: value.meaning(),
         request: name.request.clone(),
         topic: name.topic,
         quantity,
-        is_judged,
+        is_watched,
         is_about_failures: value.now.role == Role::Failures,
         is_of_slowest_runner: false,
         is_part: value.now.time_kind == TimeKind::Part,
         is_leading_part: false,
         is_repeated: false,
         follows_gain: false,
-        rests_on_one_sample: value.rests_on_one_sample,
     }
 }
 
@@ -87,7 +51,7 @@ pub fn mark_leading_part(
     let candidates = rows.iter_mut().zip(values).filter_map(|(row, value)| {
         let part = value
             .part
-            .filter(|_| has_failed_time && !row.is_repeated && value.is_loss_judged)?;
+            .filter(|_| has_failed_time && !row.is_repeated && value.excuse.is_none())?;
         let group = (row.fails, !is_time_of_iterations(&row.metric));
         let rank = (group, if row.fails { row.factor() } else { part.times_chance });
         (row.change > allowed_change?).then_some((row, rank))
@@ -101,6 +65,7 @@ pub fn mark_leading_part(
 
 #[cfg(test)]
 pub mod tests {
+    use results::Meaning;
     use results::Quantity::{self, FailedShare, Other, PassedShare, Throughput, Time};
 
     use super::*;
@@ -108,7 +73,7 @@ pub mod tests {
 
     pub fn difference(quantity: Quantity, now: f64, before: &[f64], limit: f64) -> Difference {
         let value = |number: &f64| Value {
-            is_judged: quantity != Other,
+            is_watched: quantity != Other,
             role: if quantity == Other { Role::Shown } else { Role::Time },
             margin: Some(if quantity == Time {
                 Margin::for_time(1.3)
@@ -119,25 +84,28 @@ pub mod tests {
         };
         let earlier: Vec<_> = before.iter().map(value).collect();
         let compared = ComparedValue::new(&value(&now), &earlier.iter().collect::<Vec<_>>(), None);
-        classify(&compared.unwrap(), Some(Gate { allowed_change: limit, runs_needed: 1 }))
+        classify(&compared.unwrap(), Some(Gate::exactly(limit)))
     }
 
     #[test]
-    fn a_value_fails_if_it_is_over_the_limit_and_beyond_noise() {
+    fn a_value_fails_if_it_is_worse_and_lost_more_than_is_allowed() {
         let failed = FailedShare { attempts: 2000.0 };
         let passed = PassedShare { attempts: 2000.0 };
         let noisy = [104.0, 121.0, 96.0, 108.0, 100.0, 120.0, 85.0, 103.0, 97.0, 94.0];
         for (quantity, now, before, limit, expected) in [
-            (Time, 115.0, &[100.0][..], 0.1, "red"),
+            (Time, 131.0, &[100.0][..], 0.1, "red"),
+            (Time, 131.0, &[100.0], 0.5, "green"),
+            (Time, 125.0, &[100.0], 0.1, "amber"),
+            (Time, 115.0, &[99.0, 100.0, 102.0], 0.1, "red"),
             (Time, 105.0, &[100.0], 0.1, "green"),
             (Time, 50.0, &[100.0], 0.1, "green"),
             (Time, 115.0, &[120.0, 100.0, 90.0], 0.1, "amber"),
             (Time, 131.0, &[120.0, 100.0, 90.0], 0.1, "amber"),
             // The worst earlier run would fail these by itself.
-            (Time, 133.0, &[120.0, 100.0, 90.0], 0.1, "red"),
+            (Time, 157.0, &[120.0, 100.0, 90.0], 0.1, "red"),
             (Throughput, 80.0, &[120.0, 100.0, 90.0], 0.1, "red"),
             (passed, 0.0, &[1.0, 0.55], 0.25, "red"),
-            (passed, 0.5, &[1.0, 0.55], 0.25, "amber"),
+            (passed, 0.52, &[1.0, 0.55], 0.25, "amber"),
             (Time, 141.0, &[140.0, 100.0, 90.0], 0.1, "red"),
             (Time, 122.0, &noisy, 0.1, "amber"),
             (Time, 165.0, &noisy, 0.1, "red"),

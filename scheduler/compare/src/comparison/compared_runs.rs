@@ -3,18 +3,18 @@
 use std::collections::BTreeMap;
 use std::iter;
 
-use protocol::tags_of_metric;
 use results::summary_file::SummaryFile;
 use results::summary_file::outage::are_far_more;
 use results::{Quantity, Topic};
 
 use super::chance::{AllParts, PartNoise};
 use super::compared_value::{ComparedValue, deny_gains_beside_failures};
-use super::overload::weigh_overload;
+use super::gate_excuses::excuse_losses;
+use super::overload::{excuse_overload, weigh_overload};
 use crate::limits::{StressTest, comparable_by_limit};
 use crate::runs::lasting_gains::LastingGains;
 use crate::same_plan::{is_lighter, is_plan_in_doubt, may_have_same_load};
-use crate::values::{Basis, Role, TimeKind, Value, ValueName, values};
+use crate::values::{Basis, Role, Value, ValueName, values};
 
 pub struct ComparedRuns<'a> {
     pub now: &'a SummaryFile,
@@ -102,9 +102,17 @@ impl<'a> ComparedRuns<'a> {
         self.before.iter().all(|run| run.is_outage_beside(self.now))
     }
 
-    /// The values that both sides have.
+    /// The values that both sides have, with their excuses before a gate.
     pub fn values(&self) -> Vec<ComparedValue> {
-        self.values_against(&self.before)
+        let mut values = self.values_against(&self.before);
+        if let Some(allowed_change) = self.allowed_change {
+            if self.basis.is_of_stress_tests() {
+                excuse_overload(&mut values, allowed_change);
+            } else {
+                excuse_losses(&mut values, self.now, &self.before, allowed_change);
+            }
+        }
+        values
     }
 
     pub fn values_against(&self, before: &[&SummaryFile]) -> Vec<ComparedValue> {
@@ -117,7 +125,9 @@ impl<'a> ComparedRuns<'a> {
             );
         }
         if let Some(allowed_change) = self.allowed_change {
-            mark_single_slow_samples(&mut compared, allowed_change);
+            for value in &mut compared {
+                value.narrow_margin(allowed_change);
+            }
         }
         if self.basis.is_of_stress_tests() {
             weigh_overload(&mut compared, self.now, before, self.gains);
@@ -184,65 +194,8 @@ fn weigh_totals(values: &mut [ComparedValue], now: &SummaryFile, before: &[&Summ
         }
         let is_other_rate = quantity == Quantity::Throughput && (!have_same_plan || was_inflated);
         if is_other_rate || (quantity == Quantity::Time && follow_outage) {
-            value.now.is_judged = false;
+            value.now.is_watched = false;
         }
     }
     deny_gains_beside_failures(values);
-    choose_judged_losses(values);
-}
-
-/// The gate judges each time that is worse, except those that may rise because the target has got better: the times of
-/// failures, and any part while fewer fail. A repaired endpoint is slower than one that fails at once. Nor does
-/// it judge a median that chance has moved from one cluster of times to another.
-fn choose_judged_losses(values: &mut [ComparedValue]) {
-    let have_failures_fallen = values
-        .iter()
-        .any(|value| value.now.role == Role::Failures && value.has_changed() && !value.is_loss());
-    for value in values {
-        let Value { name, quantity, time_kind, .. } = &value.now;
-        let is_excused = *time_kind != TimeKind::Main
-            && (have_failures_fallen || selects_failures(&name.metric));
-        value.is_loss_judged = *quantity == Quantity::Time && !is_excused && !value.has_moved_alone;
-    }
-}
-
-fn selects_failures(metric: &str) -> bool {
-    let is_grpc = metric.starts_with("grpc_");
-    tags_of_metric(metric)
-        .iter()
-        .any(|(tag, value)| match tag.as_str() {
-            "expected_response" => value == "false",
-            "error" | "error_code" => true,
-            "status" if is_grpc => value != "0",
-            "status" => matches!(value.parse(), Ok(0 | 400..=599)),
-            _ => false,
-        })
-}
-
-/// Finds the percentiles that only their slowest sample takes over the gate's limit, while their median has held.
-fn mark_single_slow_samples(values: &mut [ComparedValue], allowed_change: f64) {
-    let limit = |value: &ComparedValue| (1.0 + allowed_change) * value.before.median;
-    let mut metrics = Vec::new();
-    for value in values.iter() {
-        let is_one_over_limit = value.now.number > limit(value)
-            && value
-                .now
-                .second_slowest
-                .is_some_and(|time| time <= limit(value));
-        let is_held_median = |other: &ComparedValue| {
-            other.now.name.metric == value.now.name.metric
-                && other.now.name.statistic == "med"
-                && other.now.number <= limit(other)
-        };
-        if is_one_over_limit && values.iter().any(is_held_median) {
-            metrics.push(value.now.name.metric.clone());
-        }
-    }
-    // One slow iteration among ten lowers the rate of a VU too.
-    if metrics.iter().any(|metric| metric == "iteration_duration") {
-        metrics.extend(["http_reqs", "iterations"].map(str::to_owned));
-    }
-    for value in values {
-        value.rests_on_one_sample = value.now.is_judged && metrics.contains(&value.now.name.metric);
-    }
 }

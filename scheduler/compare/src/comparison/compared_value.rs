@@ -1,9 +1,11 @@
 //! One value of the new run, beside its numbers in the earlier runs.
 
-use results::{ENOUGH_RUNS, EarlierValues, Meaning, Quantity, median};
+use results::{ENOUGH_RUNS, EarlierValues, Excuse, Meaning, Quantity, Topic, median};
 
 use super::chance::{has_jumped, have_others_followed, is_beyond_sampling, times_chance};
-use crate::margin::{MIN_FACTOR, MIN_TIME_STEP, Margin, SAMPLES_FOR_MEDIAN, is_chance};
+use crate::margin::{
+    MIN_FACTOR, MIN_TIME_DISTANCE, MIN_TIME_STEP, Margin, SAMPLES_FOR_MEDIAN, is_chance,
+};
 use crate::percentiles::counted_or_assumed;
 use crate::values::{Role, TimeKind, Value};
 
@@ -20,10 +22,12 @@ pub struct ComparedValue {
     /// False if a gain would say nothing about the target.
     pub can_gain: bool,
     pub can_lose: bool,
-    /// Whether `--baseline-fail` applies to it if it is worse.
-    pub is_loss_judged: bool,
-    /// Whether a single slow sample takes it over the limit of `--baseline-fail`.
-    pub rests_on_one_sample: bool,
+    /// Why no loss of it fails `--baseline-fail`.
+    pub excuse: Option<Excuse>,
+    /// The factor that is enough if several earlier runs show the noise.
+    min_factor: f64,
+    /// Whether its margin is that of a small test, which must hold against each earlier run.
+    has_few_samples: bool,
     /// Whether it is a main median that has moved without its average and its p(90).
     pub has_moved_alone: bool,
     /// Only for a part that has enough samples.
@@ -51,6 +55,8 @@ impl ComparedValue {
         } else {
             smallest.margin
         };
+        let has_few_samples = margin.is_none();
+        margin = margin.or_else(|| margin_in_small_test(now, earlier.len()));
         if let Some(margin) = &mut margin {
             margin.distance = margin.distance.max(min_distance(smallest));
         }
@@ -69,8 +75,9 @@ impl ComparedValue {
             before,
             can_gain: counts && !now.is_time_of_failures && now.role != Role::Alarm && !may_be_luck,
             can_lose: counts && !earlier.iter().all(|value| value.is_time_of_failures),
-            is_loss_judged: false,
-            rests_on_one_sample: false,
+            excuse: None,
+            min_factor: MIN_FACTOR,
+            has_few_samples,
             has_moved_alone: now.time_kind == TimeKind::Main && !have_others_followed(now, earlier),
             part,
             now: Value { margin, samples: smallest.samples, ..now.clone() },
@@ -101,9 +108,37 @@ impl ComparedValue {
             .is_loss(self.before.median, self.now.number)
     }
 
-    /// Whether it is a main time with few samples that has moved by only a few ms.
-    pub fn is_slight(&self) -> bool {
-        (self.now.number - self.before.median).abs() < min_step_of_main_time(&self.now)
+    /// `share`: of the earlier runs' median.
+    pub fn has_lost_more_than(&self, share: f64) -> bool {
+        let quantity = self.now.quantity;
+        self.is_loss() && quantity.size_of_change(self.before.median, self.now.number) > share
+    }
+
+    /// Whether it lies beyond the earlier runs' noise, or differs from each of them by more than this share.
+    pub fn stands_out(&self, share: f64) -> bool {
+        let Value { number, quantity, .. } = self.now;
+        self.before.is_beyond_noise(number)
+            || quantity.size_of_change(self.before.nearest(number), number) > share
+    }
+
+    /// Whether it has moved by only a few stray failures, or by a time that no number of runs would call a change.
+    pub fn is_negligible(&self) -> bool {
+        let min_step = if self.now.time_kind == TimeKind::Main {
+            min_step_of_main_time(&self.now).max(MIN_TIME_DISTANCE)
+        } else {
+            MIN_TIME_STEP
+        };
+        let step = (self.now.number - self.before.median).abs();
+        self.is_chance() || (self.now.quantity == Quantity::Time && step < min_step)
+    }
+
+    /// A gate that allows less than the smallest usual change says what counts as one in a main time or a rate.
+    pub fn narrow_margin(&mut self, allowed_change: f64) {
+        let is_rate =
+            self.now.quantity == Quantity::Throughput && self.now.name.topic == Topic::Total;
+        if is_rate || self.now.time_kind == TimeKind::Main {
+            self.min_factor = MIN_FACTOR.min(1.0 + allowed_change);
+        }
     }
 
     /// Whether the number is 0 in all runs of one side, and in no run of the other side.
@@ -124,8 +159,11 @@ impl ComparedValue {
             return false;
         };
         let nearest = self.before.nearest(self.now.number);
+        if self.has_few_samples {
+            return self.exceeds(margin, nearest);
+        }
         // Three runs often agree better than they should, so the smaller factor must hold against each of them.
-        let smallest = Margin { factor: MIN_FACTOR, ..margin };
+        let smallest = Margin { factor: self.min_factor, ..margin };
         let is_outside = margin.can_shrink && self.exceeds(smallest, nearest);
         let is_large = is_outside || self.exceeds(margin, self.before.median);
         let is_unusual =
@@ -138,16 +176,29 @@ impl ComparedValue {
         margin.separates(quantity.judged_part(self.now.number), quantity.judged_part(earlier))
     }
 
+    /// Whether it is a share whose failures differ only by chance.
     fn is_chance(&self) -> bool {
-        let attempts = self.now.quantity.attempts();
-        attempts.is_some_and(|attempts| self.is_chance_among(attempts.min(self.now.samples)))
-    }
-
-    /// Whether a share's failures differ only by chance, if each run had this many attempts.
-    pub fn is_chance_among(&self, attempts: f64) -> bool {
+        let Some(attempts_now) = self.now.quantity.attempts() else {
+            return false;
+        };
+        let attempts = attempts_now.min(self.now.samples);
         let failures = |share| self.now.quantity.judged_part(share) * attempts;
         let earlier: Vec<_> = self.before.all.iter().copied().map(failures).collect();
         is_chance(failures(self.now.number), &earlier, attempts)
+    }
+}
+
+/// For a value with too few samples for its own margin. A small test has little else than its main percentile and its rate
+/// of work, so these count if they move far.
+fn margin_in_small_test(value: &Value, earlier_runs: usize) -> Option<Margin> {
+    let is_main_percentile =
+        value.is_watched && value.role == Role::Time && value.time_kind == TimeKind::Main;
+    if value.quantity == Quantity::Throughput && value.name.topic == Topic::Total {
+        (value.role == Role::Work).then_some(Margin::SMALL_RATE)
+    } else if earlier_runs >= ENOUGH_RUNS {
+        is_main_percentile.then_some(Margin::SMALL_TAIL)
+    } else {
+        is_main_percentile.then_some(Margin::JUMP)
     }
 }
 

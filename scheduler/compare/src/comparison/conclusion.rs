@@ -19,7 +19,6 @@ pub fn conclude(
         .any(|row| row.meaning == Meaning::Better && row.is_about_failures);
     reservations.retain(|reservation| match reservation {
         Reservation::UnseenFailures => gain.is_some() && !has_fewer_failures,
-        Reservation::FewSamples(_) => loss.is_none(),
         Reservation::Outages { .. } => loss.is_none() && gain.is_none(),
         _ => true,
     });

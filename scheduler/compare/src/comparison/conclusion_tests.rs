@@ -367,10 +367,14 @@ fn a_ramp_that_gets_further_passes_the_gate_whatever_its_totals() {
 }
 
 #[test]
-fn a_run_that_fails_the_gate_is_worse() {
-    for (limit, change) in [(0.1, Worse), (0.25, Same)] {
-        let comparison = compared(&totals(100, 200, 0), &totals(100, 240, 0), Some(limit));
-        assert_eq!(comparison.conclusion.map(|it| it.change), Some(change));
+fn the_gate_changes_no_conclusion_and_fails_only_what_is_worse() {
+    for (p95, change) in [(240, Same), (270, Worse)] {
+        for limit in [None, Some(0.1)] {
+            let comparison = compared(&totals(100, 200, 0), &totals(100, p95, 0), limit);
+            let fails = comparison.differences.iter().any(|row| row.fails);
+            assert_eq!(fails, change == Worse && limit.is_some());
+            assert_eq!(comparison.conclusion.map(|it| it.change), Some(change));
+        }
     }
 }
 
@@ -398,7 +402,7 @@ fn each_protocols_time_counts_unless_it_is_only_a_login() {
         gated
             .differences
             .iter()
-            .any(|row| row.fails && row.metric == "http_req_duration")
+            .any(|row| row.is_excused() && row.metric == "http_req_duration")
     );
 }
 
@@ -532,7 +536,7 @@ fn a_main_time_with_few_samples_must_move_by_5_ms_and_gain_beyond_sampling() {
     let logins = |median: u64, p95: u64| json!({"metrics": {"http_req_duration": {"count": 10, "med": median, "p(95)": p95}}});
     check(&logins(2, 2), &logins(4, 4), Same, "");
     check(&logins(2, 2), &logins(8, 8), Worse, "http_req_duration med");
-    check(&logins(200, 210), &logins(100, 105), Better, "http_req_duration med");
+    check(&logins(200, 210), &logins(100, 110), Better, "http_req_duration med");
     // The other way round, it is a loss.
     let of_wide_times = compared(&logins(200, 800), &logins(100, 400), None);
     assert_eq!(of_wide_times.conclusion.unwrap().change, Same);

@@ -21,7 +21,7 @@ fn share(percent: f64) -> Value {
 fn trend(time: f64) -> Value {
     // The minimum, each percentile, and the maximum.
     let distribution = vec![time; percentiles().count() + 2];
-    json!({"count": 9, "avg": time, "min": time, "p(95)": time, "max": time, "distribution": distribution})
+    json!({"count": 900, "avg": time, "min": time, "p(95)": time, "max": time, "distribution": distribution})
 }
 
 /// The numbers of the script `pay` that fail `--baseline-fail 10%`.
@@ -51,14 +51,9 @@ fn regressions(metric: &str, before: Value, now: Value) -> Vec<String> {
 fn each_metric_fails_only_if_it_is_worse_by_more_than_is_allowed() {
     // The earlier value, the values that pass, one that fails, and whether each script is judged too.
     let cases = [
-        ("http_reqs", counter as MetricWith, 100.0, [200.0, 90.0], 89.0, false),
-        ("iterations", counter, 100.0, [200.0, 90.0], 89.0, false),
-        ("grpc_streams", counter, 100.0, [200.0, 90.0], 89.0, false),
+        ("iterations", counter as MetricWith, 100.0, [200.0, 90.0], 89.0, false),
         ("grpc_streams_msgs_received", counter, 100.0, [200.0, 90.0], 89.0, false),
-        ("grpc_streams_msgs_sent", counter, 100.0, [200.0, 90.0], 89.0, false),
-        ("ws_sessions", counter, 100.0, [200.0, 90.0], 89.0, false),
         ("ws_msgs_received", counter, 100.0, [200.0, 90.0], 89.0, false),
-        ("ws_msgs_sent", counter, 100.0, [200.0, 90.0], 89.0, false),
         ("http_req_failed", share, 40.0, [0.0, 43.0], 45.0, true),
         ("browser_http_req_failed", share, 40.0, [0.0, 43.0], 45.0, false),
         // The failed checks grow from 20% to 23%, although the share of the others falls by only 4%.
@@ -76,5 +71,19 @@ fn each_metric_fails_only_if_it_is_worse_by_more_than_is_allowed() {
             expected.push(format!("{metric}{{script:pay}}"));
         }
         assert_eq!(regressions(metric, with(before), with(failing)), expected);
+    }
+}
+
+#[test]
+fn a_rate_that_is_no_work_never_fails() {
+    for metric in [
+        "http_reqs",
+        "grpc_streams",
+        "grpc_streams_msgs_sent",
+        "ws_sessions",
+        "ws_msgs_sent",
+    ] {
+        let failed = regressions(metric, counter(100.0), counter(10.0));
+        assert!(failed.is_empty(), "{failed:?}");
     }
 }

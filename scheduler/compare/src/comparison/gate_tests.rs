@@ -36,13 +36,15 @@ fn check(now: Value, baselines: Baselines, limit: Option<f64>, verdict: Verdict,
 fn a_history_says_how_much_it_can_tell() {
     let gate = Some(0.5);
     for (now, before, limit, verdict, finding) in [
-        (200, &[100][..], gate, AMBER, "PossibleRegression"),
-        (200, &[100, 100], gate, AMBER, "PossibleRegression"),
-        (100, &[100, 100], gate, GREEN, "TooFewRuns"),
+        (200, &[100][..], gate, RED, "Regression"),
+        (200, &[100, 100], gate, RED, "Regression"),
+        (100, &[100, 100], gate, GREEN, "ShortHistory"),
+        (126, &[100, 100], Some(0.1), AMBER, "UnclearLoss"),
+        (126, &[100, 100, 100], Some(0.1), RED, "Regression"),
         (200, &[100, 100, 100], gate, RED, "Regression"),
         (160, &[80, 100, 120], gate, RED, "Regression"),
-        (160, &[70, 100, 130], gate, AMBER, "WithinNoise"),
-        (650, &[150, 800], gate, AMBER, "TooFewRuns"),
+        (160, &[70, 100, 130], gate, AMBER, "UnclearLoss"),
+        (650, &[150, 800], gate, AMBER, "ShortHistory"),
         (650, &[150, 800, 800, 150], gate, AMBER, "Noisy"),
         (160, &[150, 800, 800, 150], gate, GREEN, "Noisy"),
         (100, &[100], None, GREEN, ""),
@@ -101,7 +103,7 @@ fn no_time_drops_out_in_silence_and_nothing_else_is_missed() {
         ("items_sold", trend(20), none(), GREEN, ""),
         ("of_an_old_file", trend(20), trend(400), AMBER, "UnknownUnits"),
         ("orders", counter(100), counter(1), GREEN, ""),
-        ("http_reqs", counter(100), counter(0), RED, "Loss"),
+        ("http_reqs", counter(100), counter(0), RED, "Regression"),
         ("errors", one_error(), none(), GREEN, ""),
         ("checks", one_error(), none(), RED, "NotEvaluated(Lost"),
     ] {
@@ -185,8 +187,8 @@ fn one_slow_sample_is_amber_but_several_are_red() {
         json!({"metrics": {"http_req_duration": time, "iteration_duration": time, "iterations": iterations}})
     };
     for (count, slow, usual, verdict, finding) in [
-        (10, 1, 505.0, AMBER, "WithinNoise"),
-        (20, 1, 505.0, AMBER, "WithinNoise"),
+        (10, 1, 505.0, AMBER, "UnclearLoss"),
+        (20, 1, 505.0, AMBER, "UnclearLoss"),
         (10, 2, 505.0, RED, "Regression"),
         (20, 8, 505.0, RED, "Regression"),
         (10, 1, 560.0, RED, "Regression"),
@@ -221,7 +223,7 @@ fn quick_failures_set_no_bar() {
         (vec![run(30, 490, 14)], run(0, 500, 10), GREEN, ""),
         (vec![run(30, 100, 14)], run(0, 500, 10), RED, "Regression"),
         // All requests of this test are meant to be refused.
-        (vec![outage()], run(100, 500, 900), RED, "Regression"),
+        (vec![outage()], run(100, 500, 900), AMBER, "UnclearLoss"),
     ] {
         let runs: Vec<_> = before.into_iter().map(chosen).collect();
         check(now, runs.into(), Some(0.1), verdict, finding);
@@ -247,8 +249,8 @@ fn a_run_is_never_its_own_baseline() {
 
 #[test]
 fn a_runner_that_never_appeared_is_missing_and_makes_no_target_slower() {
-    let requests = |count: u64| json!({"http_reqs": {"count": count, "rate": count}});
-    let earlier = json!({"metrics": requests(20), "tminus": {"stage": "main"}});
+    let requests = |count: u64| json!({"iterations": {"count": count, "rate": count}});
+    let earlier = json!({"metrics": requests(200), "tminus": {"stage": "main"}});
     let baselines = vec![stored(earlier); 3].into();
     let compare = Box::new(|now: &_, gate| compare(now, &baselines, gate));
     let context = Context {
@@ -314,14 +316,14 @@ fn no_part_fails_the_gate_for_failures_or_for_their_repair() {
 }
 
 #[test]
-fn the_tail_of_iterations_is_judged_only_without_many_requests() {
+fn the_tail_of_iterations_is_watched_only_without_many_requests() {
     let run = |requests: u64, p95: u64| {
         let mut file = latency(100);
         file["metrics"]["http_reqs"] = json!({"count": requests, "rate": 5});
         file["metrics"]["iteration_duration"] = json!({"count": 300, "med": 500, "p(95)": p95});
         file
     };
-    for (requests, verdict, finding) in [(49, RED, "Regression"), (50, GREEN, "")] {
+    for (requests, verdict, finding) in [(49, AMBER, "UnclearLoss"), (50, GREEN, "")] {
         check(
             run(requests, 1200),
             vec![chosen(run(requests, 1000))].into(),
@@ -362,4 +364,161 @@ fn a_trend_that_triples_fails_the_gate_if_only_the_new_run_has_its_median() {
     let before = run(json!({"avg": 100, "p(95)": 105, "max": 110}));
     let now = run(json!({"count": 60, "avg": 300, "med": 300, "p(95)": 305, "max": 310}));
     check(now, vec![chosen(before)].into(), Some(0.1), RED, "Regression");
+}
+
+/// `count` requests with this median and this p(95).
+fn requests(count: u64, median: f64, p95: f64) -> Value {
+    json!({"metrics": {
+        "http_req_duration": {"count": count, "med": median, "p(95)": p95},
+        "http_reqs": {"count": count, "rate": 20},
+    }})
+}
+
+#[test]
+fn only_a_short_history_allows_30_percent() {
+    let run = |median| requests(500, median, 900.0);
+    let mut accepted = run(100.0);
+    accepted["tminus"] = json!({"acceptedChange": 0.1});
+    for (before, median, verdict, finding) in [
+        (vec![stored(run(100.0))], 129.0, AMBER, "Loss"),
+        (vec![stored(run(100.0))], 131.0, RED, "Regression"),
+        (vec![stored(run(100.0)); 2], 129.0, AMBER, "Loss"),
+        (vec![stored(run(100.0)); 3], 112.0, RED, "Regression"),
+        (vec![stored(accepted)], 129.0, AMBER, "Loss"),
+        (vec![chosen(run(100.0))], 116.0, RED, "Regression"),
+    ] {
+        check(run(median), before.into(), Some(0.1), verdict, finding);
+    }
+}
+
+#[test]
+fn a_loss_that_no_number_of_runs_would_call_a_change_is_green() {
+    for (count, before, now, verdict, finding) in [
+        (200, 0.064, 0.072, GREEN, ""),
+        (200, 2.5, 3.1, GREEN, ""),
+        (200, 2.5, 3.6, RED, "Regression"),
+        (49, 2.5, 7.0, GREEN, ""),
+    ] {
+        let runs = vec![stored(requests(count, 0.01, before)); 3];
+        check(requests(count, 0.01, now), runs.into(), Some(0.1), verdict, finding);
+    }
+}
+
+#[test]
+fn the_tail_of_a_small_test_must_lie_far_beyond_each_earlier_run() {
+    for (before, p95, verdict) in [
+        (&[100.0, 100.0, 110.0][..], 144.0, RED),
+        (&[100.0, 100.0, 110.0], 142.0, AMBER),
+        (&[10.0, 10.0, 10.0], 14.0, AMBER),
+        (&[100.0, 110.0], 221.0, RED),
+        (&[100.0, 110.0], 219.0, AMBER),
+        (&[20.0], 119.0, AMBER),
+    ] {
+        let runs: Vec<_> = before
+            .iter()
+            .map(|p95| chosen(requests(199, 5.0, *p95)))
+            .collect();
+        let finding = if verdict == RED { "Regression" } else { "UnclearLoss" };
+        check(requests(199, 5.0, p95), runs.into(), Some(0.1), verdict, finding);
+    }
+}
+
+#[test]
+fn the_rate_of_a_small_test_must_halve() {
+    let run = |rate: u64| json!({"metrics": {"iterations": {"count": 40, "rate": rate}}});
+    for (rate, verdict, finding) in [(50, RED, "Regression"), (51, AMBER, "UnclearLoss")] {
+        check(run(rate), vec![stored(run(100)); 3].into(), Some(0.1), verdict, finding);
+    }
+}
+
+#[test]
+fn a_percentage_under_ten_counts_against_three_runs() {
+    let iterations = |rate: u64| json!({"metrics": {"iterations": {"count": 900, "rate": rate}}});
+    for (before, now, verdict_against_one) in [
+        (requests(500, 100.0, 200.0), requests(500, 107.0, 200.0), GREEN),
+        (requests(500, 100.0, 200.0), requests(500, 100.0, 214.0), AMBER),
+        (iterations(100), iterations(93), AMBER),
+    ] {
+        let runs = |count| vec![chosen(before.clone()); count].into();
+        check(now.clone(), runs(3), Some(0.05), RED, "Regression");
+        check(now.clone(), runs(3), Some(0.1), GREEN, "");
+        let finding = if verdict_against_one == AMBER { "UnclearLoss" } else { "" };
+        check(now, runs(1), Some(0.05), verdict_against_one, finding);
+    }
+}
+
+#[test]
+fn up_to_three_own_trends_are_watched() {
+    let run = |trends: usize, time: f64| {
+        let mut file = requests(500, 100.0, 200.0);
+        for number in 0..trends {
+            let name = format!("job_{number}");
+            let median = if number == 0 { time } else { 200.0 };
+            file["metrics"][&name] = json!({"count": 250, "med": median, "p(95)": 1.1 * median});
+            file["tminus"]["units"][&name] = "time".into();
+        }
+        file
+    };
+    for (trends, verdict, finding) in [(3, AMBER, "UnclearLoss"), (4, GREEN, "")] {
+        let before = vec![chosen(run(trends, 200.0))];
+        check(run(trends, 260.0), before.into(), Some(0.1), verdict, finding);
+    }
+}
+
+#[test]
+fn exceptions_and_hangs_fail_the_gate_but_no_errors_that_a_threshold_allows() {
+    let run = |threw: u64, stuck: u64, errors: u64| {
+        let thresholds = json!({"count<50": errors >= 50});
+        let scenario = json!({"name": "a", "loopingVus": 9, "plannedSeconds": 10, "end": 10, "interrupted": stuck, "stuck": stuck});
+        let mut file = requests(1000, 100.0, 200.0);
+        file["metrics"]["iterations"] = json!({"count": 1000, "rate": 100});
+        file["metrics"]["errors"] = json!({"count": errors, "rate": 1, "thresholds": thresholds});
+        file["tminus"] = json!({"iterationsThatThrew": threw, "scenarios": [scenario]});
+        file
+    };
+    for (now, verdict, finding) in [
+        (run(400, 0, 0), RED, "Regression"),
+        (run(2, 0, 0), GREEN, ""),
+        (run(0, 1, 0), RED, "Regression"),
+        (run(0, 0, 49), AMBER, "Loss"),
+        (run(0, 0, 50), RED, "Regression"),
+    ] {
+        check(now, vec![stored(run(0, 0, 0)); 3].into(), Some(0.5), verdict, finding);
+    }
+}
+
+#[test]
+fn dropped_iterations_fail_the_gate_unless_the_runners_explain_them() {
+    let run = |dropped: u64, vus: u64, shortage: &str| {
+        let mut file = json!({
+            "metrics": {
+                "vus_max": {"value": vus, "min": vus, "max": vus},
+                "iterations": {"count": 200 - dropped, "rate": 20},
+                "dropped_iterations": {"count": dropped, "rate": 1},
+            },
+            "tminus": {"scenarios": [{"name": "a", "planned": 200, "plannedSeconds": 10}]},
+        });
+        file["tminus"]["load"] = json!({"planned": 200, "made": 200 - dropped});
+        if !shortage.is_empty() {
+            file["tminus"][shortage] = true.into();
+        }
+        file
+    };
+    for (now, verdict, finding) in [
+        (run(30, 60, ""), RED, "Regression"),
+        (run(30, 6, ""), AMBER, "Loss"),
+        (run(30, 60, "shortOfCpu"), AMBER, "Loss"),
+        (run(30, 60, "outOfPorts"), AMBER, "Loss"),
+    ] {
+        check(now, vec![stored(run(0, 60, "")); 3].into(), Some(0.5), verdict, finding);
+    }
+}
+
+#[test]
+fn one_stray_failure_that_misses_a_threshold_does_not_fail_the_gate_too() {
+    let run = |failed: u64| {
+        let share = json!({"passes": failed, "fails": 1000 - failed, "value": failed as f64 / 1e3, "thresholds": {"rate==0": failed > 0}});
+        json!({"metrics": {"http_req_failed": share}})
+    };
+    check(run(1), vec![stored(run(0)); 3].into(), Some(0.1), AMBER, "Loss");
 }

@@ -1,9 +1,9 @@
-//! Which values count between stress tests, whose totals measure mostly the overshoot, and which the gate judges.
+//! Which values count between stress tests, whose totals measure mostly the overshoot, and which the gate excuses.
 
 use protocol::{Protocol, without_tags};
 use results::summary_file::SummaryFile;
 use results::summary_file::outage::FAR_MORE_FAILURES;
-use results::{MANY_FAILED_REQUESTS, Meaning, Topic};
+use results::{Excuse, MANY_FAILED_REQUESTS, Meaning, Topic};
 
 use super::compared_value::{ComparedValue, deny_gains_beside_failures};
 use crate::ending::RunEnding;
@@ -37,20 +37,27 @@ pub fn weigh_overload(
         }
     });
     for value in values.iter_mut() {
+        // Those that are watched in other tests are totals.
+        value.now.is_watched = false;
         if may_be_chance(value, &at_peak) || may_be_overshoot(value, &failed) {
             value.only_show();
         }
     }
     deny_gains_beside_failures(values);
+}
 
+pub fn excuse_overload(values: &mut [ComparedValue], allowed_change: f64) {
     let gains: Vec<_> = values
         .iter()
         .filter(|value| value.meaning() == Meaning::Better)
         .cloned()
         .collect();
     for value in values {
-        let is_excused = gains.iter().any(|gain| comes_with(value, gain));
-        value.now.is_judged = value.meaning() == Meaning::Worse && !is_excused;
+        if gains.iter().any(|gain| comes_with(value, gain)) {
+            value.excuse = Some(Excuse::NotJudged);
+        } else if value.now.name.topic == Topic::HighestLoad && !value.stands_out(allowed_change) {
+            value.excuse = Some(Excuse::Chance);
+        }
     }
 }
 

@@ -1,16 +1,12 @@
 //! What a conclusion must admit: why its values may not be the target's.
 
-use protocol::Protocol;
 use results::summary_file::SummaryFile;
 use results::{Reservation, RunnerResource, Side};
 
-use super::classify::classify;
 use super::compared_runs::{ComparedRuns, are_unlike};
-use super::compared_value::ComparedValue;
-use crate::margin::Margin;
 use crate::same_plan::other_preallocated_vus;
 
-pub fn reservations(runs: &ComparedRuns, values: &[ComparedValue]) -> Vec<Reservation> {
+pub fn reservations(runs: &ComparedRuns) -> Vec<Reservation> {
     let now = runs.now;
     let latest = runs.latest();
     let side = |is_so: &dyn Fn(&SummaryFile) -> bool| Side::new(is_so(latest), is_so(now));
@@ -44,27 +40,10 @@ pub fn reservations(runs: &ComparedRuns, values: &[ComparedValue]) -> Vec<Reserv
     if let Some([before, now]) = other_preallocated_vus(latest, now) {
         all.push(Reservation::OtherVus { before, now });
     }
-    if let Some(tail) = values
-        .iter()
-        .find(|value| has_jumped_with_few_samples(value))
-    {
-        all.push(Reservation::FewSamples(Box::new(classify(tail, None))));
-    }
     if may_hide_failures(now) {
         all.push(Reservation::UnseenFailures);
     }
     all
-}
-
-/// Whether this is the main percentile of a protocol, which may have risen by chance.
-fn has_jumped_with_few_samples(value: &ComparedValue) -> bool {
-    Protocol::from_duration_metric(&value.now.name.metric).is_some()
-        && value.now.margin.is_none()
-        && value.can_lose
-        && value.now.is_judged
-        && value.is_loss()
-        && value.exceeds(Margin::JUMP, value.before.highest)
-        && value.now.number > value.before.highest
 }
 
 /// k6's export counts no failed gRPC calls or WebSockets.

@@ -81,7 +81,7 @@ fn stray_failures_hardly_ever_fail_the_gate() {
 
 #[test]
 fn a_noisy_latency_seldom_fails_the_gate_and_its_regression_is_seldom_green() {
-    for (variation, most_false, least_caught) in [(0.03, 0.005, 0.99), (0.1, 0.1, 0.6)] {
+    for (variation, most_false, least_caught) in [(0.03, 0.005, 0.99), (0.1, 0.03, 0.55)] {
         let measure = |random: &mut StdRng, factor: f64| {
             100.0 * factor * (variation * standard_normal(random)).exp()
         };

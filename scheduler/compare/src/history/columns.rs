@@ -305,7 +305,7 @@ impl<'a> MainValues<'a> {
     fn kind(&self, value: &Value) -> Option<ColumnKind> {
         let name = &value.name;
         let is_total_share = name.topic == Topic::Total
-            && value.is_judged
+            && value.is_watched
             && value.quantity.attempts().is_some()
             && !name.metric.contains('{');
         if name.topic == Topic::HighestLoad {

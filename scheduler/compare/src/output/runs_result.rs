@@ -13,7 +13,7 @@ use protocol::clean::clean_text;
 use results::summary_file::{
     Change, ComparedPaths, Differences, FileKind, SummaryFile, TminusFields,
 };
-use results::{Comparison, ComparisonFinding, Conclusion, Severity, Topic, Verdict};
+use results::{Comparison, ComparisonFinding, Conclusion, Excuse, Severity, Topic, Verdict};
 use screen::Need::{Spare, Usual};
 use screen::{LongNames, Stream, Window};
 
@@ -265,9 +265,8 @@ fn gate_text(runs: &FinishedRuns, allowed_change: f64) -> String {
 /// The conclusion names a loss anyway, so this says only why it passes.
 fn warning_text(finding: &ComparisonFinding) -> Option<String> {
     match finding {
-        ComparisonFinding::Loss { is_over_limit, .. } => {
-            is_over_limit.then(|| "with a loss that --baseline-fail does not judge".to_owned())
-        }
+        ComparisonFinding::Loss(loss) => (loss.excuse == Some(Excuse::NotJudged))
+            .then(|| "with a loss that --baseline-fail does not judge".to_owned()),
         _ => comparison_warning(finding),
     }
 }

@@ -13,7 +13,6 @@ use super::lasting_gains::LastingGains;
 use super::run_files::read_path;
 use crate::limits::has_limit;
 use crate::test_id::{TestId, identify};
-use results::ENOUGH_RUNS;
 
 #[derive(Debug, Clone)]
 pub struct Baseline {
@@ -157,15 +156,6 @@ pub fn with_identities(runs: &[Baseline]) -> Vec<(&Baseline, TestId)> {
     all.sort_by_key(|(run, _test)| run.file.tminus.start_at);
     identify(all.iter_mut().map(|(_run, test)| test));
     all
-}
-
-/// How many of these runs must have a number before that number can fail a new run. Two runs can differ by chance, so
-/// several are needed, unless the user has chosen what to compare with, by its path or with `--accept`.
-pub fn runs_needed(baselines: &[Baseline]) -> usize {
-    let has_user_chosen = baselines
-        .iter()
-        .any(|baseline| baseline.path.is_some() || baseline.file.tminus.accepted_change.is_some());
-    if has_user_chosen { 1 } else { ENOUGH_RUNS }
 }
 
 impl Baseline {

@@ -3,7 +3,7 @@
 use protocol::{Attempts, Protocol, SCRIPT_EXCEPTIONS, without_tags};
 use results::summary_file::own_failures::{FailureMetric, exceptions};
 use results::summary_file::{Metrics, SummaryFile};
-use results::{CHECKS, Quantity, Topic, are_most};
+use results::{CHECKS, Quantity, Topic};
 
 use super::{Basis, Role, Value};
 
@@ -13,7 +13,7 @@ pub const SHARES: [&str; 3] = ["http_req_failed", CHECKS, "browser_http_req_fail
 pub fn failure_values(run: &SummaryFile, basis: &Basis) -> Vec<Value> {
     let mut values = failed_requests(run);
     values.extend(shares_of_parts(run, basis));
-    let mut checks = share(&run.metrics, CHECKS).map(judged);
+    let mut checks = share(&run.metrics, CHECKS).map(watched);
     let mut hangs = hangs(run);
     if basis.is_of_stress_tests() {
         // The steps show these at light load.
@@ -33,7 +33,7 @@ pub fn failure_values(run: &SummaryFile, basis: &Basis) -> Vec<Value> {
         values.extend(own_failures(run, metric, *is_by_iteration));
     }
     if let Some(threw) = failed_share(SCRIPT_EXCEPTIONS, exceptions(run)) {
-        values.push(Value { is_judged: are_most(threw.number), ..threw }.about(Topic::OwnFailures));
+        values.push(threw.about(Topic::OwnFailures));
     }
     values
 }
@@ -50,7 +50,7 @@ pub fn failed_requests(run: &SummaryFile) -> Vec<Value> {
             shares.extend(failed_share(&name, run.tminus.run.protocols().get(protocol)));
         }
     }
-    shares.into_iter().map(judged).collect()
+    shares.into_iter().map(watched).collect()
 }
 
 /// A small script's or a rare request's failures hide in the totals.
@@ -58,7 +58,7 @@ fn shares_of_parts(run: &SummaryFile, basis: &Basis) -> Vec<Value> {
     let mut shares = Vec::new();
     for script in &run.tminus.run.scripts {
         for metric in ["http_req_failed", CHECKS] {
-            let of_script = share(&script.metrics, metric).map(judged);
+            let of_script = share(&script.metrics, metric).map(watched);
             shares.extend(of_script.map(|share| share.of_script(&script.script)));
         }
     }
@@ -70,13 +70,12 @@ fn shares_of_parts(run: &SummaryFile, basis: &Basis) -> Vec<Value> {
     shares
 }
 
-/// The gate judges a script's own failures only if they missed their threshold.
 fn own_failures(run: &SummaryFile, metric: &FailureMetric, is_by_iteration: bool) -> Option<Value> {
     let fields = run.metrics.0.get(metric.name)?;
     let attempts = metric.attempts(run, is_by_iteration);
     let share = failed_share(&metric.row_name(is_by_iteration), attempts)?;
-    let is_judged = fields.thresholds.values().any(|is_missed| *is_missed);
-    Some(Value { is_judged, ..share }.about(Topic::OwnFailures))
+    let is_tolerated = fields.thresholds.values().all(|is_missed| !is_missed);
+    Some(Value { is_tolerated, ..share }.about(Topic::OwnFailures))
 }
 
 /// How many requests finished. One that is never answered has no time, and is no failure.
@@ -132,6 +131,6 @@ fn share(metrics: &Metrics, metric: &str) -> Option<Value> {
     Some(Value { role: Role::Failures, samples, ..value })
 }
 
-fn judged(value: Value) -> Value {
-    Value { is_judged: true, ..value }
+fn watched(value: Value) -> Value {
+    Value { is_watched: true, ..value }
 }

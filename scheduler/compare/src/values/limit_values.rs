@@ -32,7 +32,7 @@ pub fn limit_values(run: &SummaryFile, basis: &Basis) -> Vec<Value> {
 /// The highest load that held in a search.
 pub fn limit_of_search(load: f64, unit: &str) -> Value {
     let value = Value::new("limit", unit, Quantity::Amount, load);
-    Value { role: Role::Work, is_judged: true, ..value }.about(Topic::HeldLoad)
+    Value { role: Role::Work, is_watched: true, ..value }.about(Topic::HeldLoad)
 }
 
 fn at_light_load(test: &StressTest, lowest_limit: f64, basis: &Basis) -> Vec<Value> {

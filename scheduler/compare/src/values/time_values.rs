@@ -52,8 +52,8 @@ struct Trend<'a> {
     samples: f64,
     /// Whether it has too few samples to be more than a login.
     is_rare: bool,
-    /// Whether `--baseline-fail` applies to its main statistic even within the margin.
-    is_judged: bool,
+    /// Whether its main statistic [is watched](Value::is_watched).
+    is_watched: bool,
     percentiles: Percentiles,
 }
 
@@ -96,18 +96,20 @@ impl<'a> Trend<'a> {
             // Only some iterations may have a part.
             .or(iterations.filter(|_| scope != Scope::Part))
             .unwrap_or(f64::INFINITY);
-        let is_judged = if name == ITERATION_TIME {
-            !has_many_requests(run)
-        } else {
-            scope == Scope::Main
+        let is_rare = samples < MIN_SAMPLES.min(iterations.unwrap_or(0.0));
+        let is_watched = match scope {
+            Scope::Main => name != ITERATION_TIME || !has_many_requests(run),
+            Scope::Iterations => !has_many_requests(run),
+            Scope::Part => is_own(name) && !is_rare && has_few_own_times(run, basis),
+            Scope::NoTime => false,
         };
         Self {
             name,
             metrics,
             scope,
             samples,
-            is_rare: samples < MIN_SAMPLES.min(iterations.unwrap_or(0.0)),
-            is_judged,
+            is_rare,
+            is_watched,
             percentiles: Percentiles::from_trend(metrics, name),
         }
     }
@@ -152,7 +154,7 @@ impl<'a> Trend<'a> {
             self.value(statistic)?
         };
         Some(Value {
-            is_judged: self.is_judged,
+            is_watched: self.is_watched,
             second_slowest: self.second_slowest(statistic),
             ..value
         })
@@ -265,11 +267,7 @@ fn scope(trend: &str, run: &SummaryFile, basis: &Basis) -> Scope {
         let mut times = run.metrics.trends().filter(|other| is_time(other));
         times.all(|other| has_pauses(other) || !is_whole_trend(other))
     } else if is_own(trend) {
-        let own_times = run
-            .metrics
-            .trends()
-            .filter(|other| is_own(other) && is_time(other));
-        !has_many_requests(run) && own_times.take(MAX_MAIN_TRENDS + 1).count() <= MAX_MAIN_TRENDS
+        !has_many_requests(run) && has_few_own_times(run, basis)
     } else {
         Protocol::from_duration_metric(trend).is_some() || !has_many_requests(run)
     };
@@ -280,6 +278,12 @@ fn scope(trend: &str, run: &SummaryFile, basis: &Basis) -> Scope {
     } else {
         Scope::Part
     }
+}
+
+fn has_few_own_times(run: &SummaryFile, basis: &Basis) -> bool {
+    let is_own_time = |trend: &&str| is_own(trend) && basis.unit(trend) == Some(Unit::Time);
+    let mut own_times = run.metrics.trends().filter(is_own_time);
+    own_times.nth(MAX_MAIN_TRENDS).is_none()
 }
 
 /// WebSockets do not count, because k6 times only their handshakes.

@@ -8,7 +8,7 @@ use super::throughput::rate_of;
 use super::{Basis, Role, Value};
 use crate::margin::{CAPACITY_FACTOR, Margin, SAMPLES_FOR_MEDIAN, THROUGHPUT_FACTOR};
 
-/// k6's own Counters whose rate the gate judges.
+/// k6's own Counters whose rate is compared.
 pub const THROUGHPUTS: [&str; 8] = [
     "http_reqs",
     "iterations",
@@ -22,6 +22,7 @@ pub const THROUGHPUTS: [&str; 8] = [
 /// The rates that count as work. Requests do not, because polling, retries and redirects raise them too.
 const WORK: [&str; 3] = ["iterations", "ws_msgs_received", "grpc_streams_msgs_received"];
 
+pub const DROPPED_ITERATIONS: &str = "dropped_iterations";
 /// k6 drops an iteration for each VU that it adds, so a few say nothing.
 const MARGIN_OF_DROPS: Margin = Margin { factor: 1.5, distance: 0.05, can_shrink: false };
 
@@ -63,7 +64,7 @@ fn rate(metric: &str, run: &SummaryFile, basis: &Basis) -> Option<Value> {
         role: if WORK.contains(&metric) { Role::Work } else { Role::Shown },
         samples,
         margin: factor.map(Margin::new),
-        is_judged: true,
+        is_watched: true,
         ..Value::new(metric, "rate", Quantity::Throughput, number)
     })
 }
@@ -81,10 +82,10 @@ fn is_unanswered(metric: &str, run: &SummaryFile) -> bool {
 /// None unless the run plans a number of iterations.
 fn dropped_iterations(run: &SummaryFile) -> Option<Value> {
     let if_missing = run.tminus.run.load.map(|_plan| 0.0);
-    let dropped = run.metrics.samples("dropped_iterations").or(if_missing)?;
+    let dropped = run.metrics.samples(DROPPED_ITERATIONS).or(if_missing)?;
     let samples = dropped + run.metrics.samples("iterations")?;
     let quantity = Quantity::FailedShare { attempts: samples };
-    let share = Value::new("dropped_iterations", "share", quantity, dropped / samples);
+    let share = Value::new(DROPPED_ITERATIONS, "share", quantity, dropped / samples);
     Some(Value { role: Role::Work, samples, margin: Some(MARGIN_OF_DROPS), ..share })
 }
 

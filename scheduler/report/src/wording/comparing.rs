@@ -6,10 +6,9 @@ use program::units::{clock_text, counted, duration_text, number_text, percent_te
 use protocol::clean::clean_text;
 use protocol::measurements::Scenario;
 use protocol::{Protocol, without_tags};
-use results::ENOUGH_RUNS;
 use results::{
-    ComparisonFinding, Difference, EarlierRun, GateObstacle, LeftOut, Quantity, ScenarioRow,
-    Severity, Topic,
+    ComparisonFinding, Difference, EarlierRun, Excuse, Finding, GateObstacle, LeftOut, Quantity,
+    ScenarioRow, Severity, ShortHistory, Topic,
 };
 
 use crate::wording::common::request_names::{public_metric, public_name};
@@ -42,21 +41,9 @@ fn finding_text(finding: &ComparisonFinding) -> String {
             let text = failures.first().map(finding_text).unwrap_or_default();
             format!("{}, which --accept makes the new normal", with_more_values(text, failures.len().saturating_sub(1)))
         }
-        ComparisonFinding::PossibleRegression(difference) => {
-            let runs = counted(difference.before.all.len(), "earlier run");
-            format!("{} (only {runs})", regression_text(difference))
-        }
-        ComparisonFinding::WithinNoise(difference) => {
-            let excuse = if difference.rests_on_one_sample {
-                "from one slow sample"
-            } else {
-                "within noise"
-            };
-            let name = value_name(difference);
-            format!("{name} is over the limit: {} ({excuse})", change_text(difference))
-        }
+        ComparisonFinding::UnclearLoss(difference) => unclear_loss_text(difference),
+        ComparisonFinding::Loss(difference) => fact_text(difference),
         ComparisonFinding::NotAccepted(flaw) => format!("--accept does not make this run the baseline, because {flaw}"),
-        ComparisonFinding::Loss { largest, .. } => fact_text(largest),
         ComparisonFinding::NotEvaluated(obstacle) => {
             format!("--baseline-fail was not evaluated: {}", obstacle_text(obstacle))
         }
@@ -116,11 +103,9 @@ fn finding_text(finding: &ComparisonFinding) -> String {
             "latencies may differ because only one of the runs interleaved its runners' arrivals"
                 .to_owned()
         }
-        ComparisonFinding::TooFewRuns(runs) => format!(
-            "a change cannot be distinguished from noise with only {}, so --baseline-fail takes effect only with \
-             {ENOUGH_RUNS} or more",
-            counted(*runs, "earlier run")
-        ),
+        ComparisonFinding::ShortHistory(history) => {
+            short_history_text(history, &counted(history.runs, "earlier run"))
+        }
         ComparisonFinding::Noisy { latency, .. } => format!(
             "the earlier runs vary too much for a comparison: from {} to {} in {}",
             duration_text(latency.before.lowest),
@@ -131,6 +116,61 @@ fn finding_text(finding: &ComparisonFinding) -> String {
             format!("{path} itself failed with exit code {exit_code}")
         }
     }
+}
+
+/// `p(95) of http_req_duration rose by 26%, which 2 earlier runs cannot tell from chance`
+fn unclear_loss_text(loss: &Difference) -> String {
+    let verb = if loss.now > loss.reference() { "rose" } else { "fell" };
+    let change = change_text(loss);
+    let movement = match change.strip_prefix(['+', '-']) {
+        Some(size) => format!("{verb} by {size}"),
+        None => format!("{verb} {change}"),
+    };
+    let why = match loss.excuse {
+        Some(Excuse::OneSample) => "because of one slow sample".to_owned(),
+        Some(Excuse::NotJudged) => "which --baseline-fail does not judge".to_owned(),
+        Some(Excuse::Chance | Excuse::ShortHistory) | None => {
+            let runs = counted(loss.before.all.len(), "earlier run");
+            format!("which {runs} cannot tell from chance")
+        }
+    };
+    format!("{} {movement}, {why}", value_name(loss))
+}
+
+/// `runs`: those of the history, such as `2 earlier runs`.
+pub fn short_history_text(history: &ShortHistory, runs: &str) -> String {
+    let text = format!("{runs} cannot show how much the target varies");
+    if history.allowed_change == history.asked_change {
+        return text;
+    }
+    let [allowed, asked] =
+        [history.allowed_change, history.asked_change].map(|share| number_text(100.0 * share));
+    format!("{text}, so --baseline-fail allows {allowed}% instead of {asked}%")
+}
+
+/// None unless only the gate has failed, against a short history.
+pub fn accept_advice(findings: &[Finding]) -> Option<String> {
+    let runs = findings.iter().find_map(|finding| match finding {
+        Finding::Comparison(ComparisonFinding::ShortHistory(history)) => Some(history.runs),
+        _ => None,
+    })?;
+    let failures: Vec<_> = findings
+        .iter()
+        .filter(|finding| finding.is_failure())
+        .collect();
+    let is_acceptable = |finding: &&Finding| matches!(finding, Finding::Comparison(failure) if failure.is_acceptable());
+    let is_refusal = |finding: &Finding| {
+        matches!(finding, Finding::Comparison(ComparisonFinding::NotAccepted(_)))
+    };
+    let would_pass = !failures.is_empty()
+        && failures.iter().all(is_acceptable)
+        && !findings.iter().any(is_refusal);
+    would_pass.then(|| {
+        format!(
+            "the history has only {}, so use --accept if this is chance",
+            counted(runs, "run")
+        )
+    })
 }
 
 /// `the run of 2027-01-04 19:00:05 UTC, commit 4f2a9c1d`, or `the median of 5 runs, from … to …`. None without any.
@@ -245,6 +285,10 @@ fn value_name(difference: &Difference) -> String {
 
 /// `p(95) of http_req_duration is worse than before: +40%`
 fn regression_text(difference: &Difference) -> String {
+    // Only one side has these, so a percentage would say nothing.
+    if matches!(difference.topic, Topic::Answers | Topic::Hangs | Topic::Threshold) {
+        return fact_text(difference);
+    }
     format!("{} is worse than before: {}", value_name(difference), change_text(difference))
 }
 

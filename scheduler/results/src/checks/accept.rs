@@ -1,6 +1,6 @@
 //! `--accept`: a test that fails only the gate passes, and becomes the start of its history's baseline.
 
-use crate::differences::comparison_finding::{ComparisonFinding, GateObstacle};
+use crate::differences::comparison_finding::ComparisonFinding;
 use crate::findings::finding::Finding;
 use crate::summary::Summary;
 
@@ -35,14 +35,9 @@ pub(crate) fn accept_regressions(
     }
 }
 
-/// A script that no longer has a metric would fail the gate for good too. A run that lacks its own numbers is no baseline.
 fn as_acceptable(finding: &Finding) -> Option<ComparisonFinding> {
-    use ComparisonFinding::{NotEvaluated, Regression};
-    use GateObstacle::{LostMetrics, NoCommonStatistic};
     match finding {
-        Finding::Comparison(
-            failure @ (Regression(_) | NotEvaluated(LostMetrics(_) | NoCommonStatistic(_))),
-        ) => Some(failure.clone()),
+        Finding::Comparison(failure) if failure.is_acceptable() => Some(failure.clone()),
         _ => None,
     }
 }

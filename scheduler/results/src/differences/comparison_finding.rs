@@ -10,11 +10,8 @@ use crate::verdict::exit_reason::ExitReason;
 pub enum ComparisonFinding {
     /// A number is worse than `--baseline-fail` allows.
     Regression(Difference),
-    /// A number is worse than `--baseline-fail` allows, but there are too few earlier runs to fail the test.
-    PossibleRegression(Difference),
-    /// A number is worse than `--baseline-fail` allows, but the earlier runs vary as much, or one slow sample is the
-    /// cause.
-    WithinNoise(Difference),
+    /// A number lost more than `--baseline-fail` allows, but is not clearly worse. Its `excuse` says why.
+    UnclearLoss(Difference),
     /// `--accept` has excused these findings, each of which would fail the gate.
     Accepted {
         failures: Vec<Self>,
@@ -23,11 +20,7 @@ pub enum ComparisonFinding {
     /// `--accept` has excused nothing, because this flaw keeps the run from being a baseline.
     NotAccepted(&'static str),
     /// A value got worse, and `--baseline-fail`, if given, lets it pass.
-    Loss {
-        largest: Difference,
-        /// Whether that is only because the gate does not judge it, as with a median or one request.
-        is_over_limit: bool,
-    },
+    Loss(Difference),
     /// `--baseline-fail` could not be evaluated.
     NotEvaluated(GateObstacle),
     /// The comparison has a gap that would keep `--baseline-fail` from being evaluated, but that option is not given.
@@ -71,8 +64,7 @@ pub enum ComparisonFinding {
     },
     LeftOut(LeftOut),
     OtherInterleaving,
-    /// A history with only this many runs cannot fail `--baseline-fail` yet.
-    TooFewRuns(usize),
+    ShortHistory(ShortHistory),
     /// This latency varies so much between the earlier runs that even a large change is within noise.
     Noisy {
         latency: Difference,
@@ -83,6 +75,16 @@ pub enum ComparisonFinding {
         path: String,
         exit_code: u8,
     },
+}
+
+/// A history that has too few runs to show `--baseline-fail` how much the target varies.
+#[derive(Debug, Clone, Copy)]
+pub struct ShortHistory {
+    pub runs: usize,
+    /// The user's percentage, as a share.
+    pub asked_change: f64,
+    /// What applies in its place.
+    pub allowed_change: f64,
 }
 
 /// Why `--baseline-fail` cannot be evaluated.
@@ -146,15 +148,24 @@ impl LeftOut {
 }
 
 impl ComparisonFinding {
+    /// Whether it is a failure that `--accept` can excuse. A script that no longer has a metric would fail the gate for
+    /// good too. A run that lacks its own numbers is no baseline.
+    pub fn is_acceptable(&self) -> bool {
+        use GateObstacle::{LostMetrics, NoCommonStatistic};
+        matches!(
+            self,
+            Self::Regression(_) | Self::NotEvaluated(LostMetrics(_) | NoCommonStatistic(_))
+        )
+    }
+
     pub fn severity(&self) -> Severity {
         let is_warning = match self {
             Self::Regression(_) | Self::NotEvaluated(_) => {
                 return Severity::Failure(ExitReason::ThresholdFailed);
             }
             Self::Accepted { .. }
-            | Self::PossibleRegression(_)
-            | Self::WithinNoise(_)
-            | Self::Loss { .. }
+            | Self::UnclearLoss(_)
+            | Self::Loss(_)
             | Self::Outage(_)
             | Self::NewTimes(_)
             | Self::UnknownUnits(_)
@@ -168,7 +179,7 @@ impl ComparisonFinding {
             | Self::NotAccepted(_)
             | Self::LeftOut(_)
             | Self::OtherInterleaving
-            | Self::TooFewRuns(_) => false,
+            | Self::ShortHistory(_) => false,
         };
         if is_warning { Severity::Warning } else { Severity::Note }
     }

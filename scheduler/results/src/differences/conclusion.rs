@@ -51,8 +51,6 @@ pub enum Reservation {
         before: f64,
         now: f64,
     },
-    /// This percentile has jumped, but rests on too few samples to count.
-    FewSamples(Box<Difference>),
     /// With `--start-only`, quick failures of gRPC or WebSockets look like a gain.
     UnseenFailures,
 }
@@ -88,7 +86,7 @@ impl Conclusion {
 impl Reservation {
     fn may_hide_loss(&self) -> bool {
         match self {
-            Self::Incomplete { .. } | Self::Outages { .. } | Self::FewSamples(_) => true,
+            Self::Incomplete { .. } | Self::Outages { .. } => true,
             Self::CutShort { side, may_have_hung, .. } => *may_have_hung && *side != Side::Before,
             _ => false,
         }

@@ -5,7 +5,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::earlier_values::EarlierValues;
-use super::value_kinds::{MIN_DIVISOR, Meaning, Quantity, Topic};
+use super::value_kinds::{Excuse, MIN_DIVISOR, Meaning, Quantity, Topic};
 use crate::summary_file::number_or_nan;
 
 /// Compares one number, such as the p(95) of `http_req_duration`, between this run and earlier runs.
@@ -36,13 +36,13 @@ pub struct Difference {
     pub is_outside: bool,
     /// Whether the number is so much worse that it fails the run.
     pub fails: bool,
-    /// Whether it would fail, but the earlier runs vary as much, or it comes from one slow sample.
+    /// Whether it lost more than `--baseline-fail` allows, but passes because chance or one slow sample may be the cause.
     pub is_within_noise: bool,
     // `Usual` in a file from before 0.22, which lacks it.
     pub meaning: Meaning,
-    /// Whether the number would fail the run, but too few earlier runs have that number.
+    /// Why it passes `--baseline-fail` only in amber, after it lost more than the percentage.
     #[serde(skip)]
-    pub lacks_runs: bool,
+    pub excuse: Option<Excuse>,
     /// The name of the request, if the number is about only one.
     #[serde(skip)]
     pub request: Option<String>,
@@ -50,9 +50,9 @@ pub struct Difference {
     pub topic: Topic,
     #[serde(skip)]
     pub quantity: Quantity,
-    /// Whether `--baseline-fail` applies to it even within its margin.
+    /// Whether `--baseline-fail` warns of its loss even if it is not worse.
     #[serde(skip)]
-    pub is_judged: bool,
+    pub is_watched: bool,
     #[serde(skip)]
     pub is_about_failures: bool,
     #[serde(skip)]
@@ -69,9 +69,6 @@ pub struct Difference {
     /// Whether `before` lacks the runs before a lasting gain.
     #[serde(skip)]
     pub follows_gain: bool,
-    /// Whether a single slow sample takes it over the limit of `--baseline-fail`.
-    #[serde(skip)]
-    pub rests_on_one_sample: bool,
 }
 
 impl Difference {
@@ -100,17 +97,17 @@ impl Difference {
         }
     }
 
-    /// Whether it is over the limit of `--baseline-fail`, but still passes.
+    /// Whether it lost more than the percentage of `--baseline-fail`, but still passes.
     pub fn is_excused(&self) -> bool {
-        self.is_within_noise || self.lacks_runs
+        self.excuse.is_some()
     }
 }
 
-/// The latency that people look for first: the main percentile of the requests, or else of any judged time.
+/// The latency that people look for first: the main percentile of the requests, or else of any watched time.
 pub fn main_latency(differences: &[Difference]) -> Option<&Difference> {
     let mut times: Vec<_> = differences.iter().collect();
     times.retain(|row| row.quantity == Quantity::Time);
-    times.retain(|row| row.is_judged || row.statistic == "p(95)");
+    times.retain(|row| row.is_watched || row.statistic == "p(95)");
     let of = |protocol: &Protocol| {
         times
             .iter()

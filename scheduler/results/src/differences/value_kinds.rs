@@ -67,6 +67,19 @@ pub enum Meaning {
     Different,
 }
 
+/// Why a value passes `--baseline-fail`, although it lost more than the percentage.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Excuse {
+    /// The earlier runs cannot tell the loss from chance.
+    Chance,
+    /// Without its slowest sample, the loss is within the percentage.
+    OneSample,
+    /// The loss is within the higher percentage of a short history.
+    ShortHistory,
+    /// Such a loss may say nothing about the target, as when failures take longer.
+    NotJudged,
+}
+
 impl Quantity {
     /// The number of attempts behind a share. None for any other quantity.
     pub fn attempts(self) -> Option<f64> {

@@ -4,8 +4,8 @@
 
 use model::name_with_node;
 use program::units::{duration_text, number_text};
+use report::wording::comparing::short_history_text;
 use report::{line_of_finding, ruled_out_text};
-use results::ENOUGH_RUNS;
 
 use crate::{
     Answer, Bound, Failing, LoadUnit, MissingRunner, Search, SearchEnding, TargetShortage, Trial,
@@ -91,16 +91,20 @@ fn finding_text(search: &Search) -> String {
         let direction = if percent < 0.0 { "less" } else { "more" };
         text += &format!("; {:.0}% {direction} than before", percent.abs());
         if difference.is_within_noise {
-            text += " (over --baseline-fail, but within the earlier searches' noise)";
+            text += ", which the earlier searches cannot tell from chance";
         }
         if search.accepted_change.is_some() {
             text += ", which --accept makes the new normal";
         }
-        if search.has_short_history {
-            let earlier = difference.before.all.len();
-            text += &format!(
-                "; --baseline-fail takes effect only with {ENOUGH_RUNS} earlier searches, and the history has {earlier}"
-            );
+        if let Some(history) = &search.short_history {
+            let searches = match history.runs {
+                1 => "1 earlier search".to_owned(),
+                count => format!("{count} earlier searches"),
+            };
+            text += &format!("; {}", short_history_text(history, &searches));
+            if difference.fails {
+                text += "; use --accept if this is chance";
+            }
         }
     }
     if search.lacks_baseline {

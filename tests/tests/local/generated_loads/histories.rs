@@ -34,6 +34,7 @@ struct HistoryPlan {
     /// The metric that gets worse.
     regression: &'static str,
     change: Change,
+    earlier_runs: usize,
 }
 
 impl HistoryPlan {
@@ -52,6 +53,7 @@ impl HistoryPlan {
             is_in_command: change == Change::Script || choices.one_in("command", 3),
             regression: choices.one_of("regression", &["http_req_failed", "checks", "queue_time"]),
             change,
+            earlier_runs: choices.one_of("earlier runs", &[1, 3]),
         }
     }
 
@@ -143,7 +145,7 @@ fn check_history(seed: u64) {
     let plan = &HistoryPlan::new(&mut Choices::new(seed));
     let first = plan.run(&[], "none", None);
     assert_eq!(judgement(&first), (0, None), "{plan:?}");
-    let history = &vec![first; 3];
+    let history = &vec![first; plan.earlier_runs];
     thread::scope(|scope| {
         for (regression, change, expected) in [
             ("none", None, (0, Some(vec![]))),

@@ -177,6 +177,26 @@ fn large_damage_at_every_load_is_worse_and_fails_the_gate() {
 }
 
 #[test]
+fn the_gate_fails_only_what_is_worse_without_it() {
+    for seed in 0..SEEDS {
+        let random = &mut StdRng::seed_from_u64(seed);
+        let plan = one_of(random, &PLANS);
+        let [before, now] = [Target::any(random), Target::any(random)];
+        let [plain, gated] = [None, Some(0.1)].map(|gate| compared(before, now, plan, gate));
+        assert_eq!(change(&plain), change(&gated), "seed {seed}");
+        let rows = plain.comparison.differences.iter();
+        for (row, gated_row) in rows.zip(&gated.comparison.differences) {
+            let has_lost = row.meaning == Meaning::Worse && row.size() > 0.1;
+            assert_eq!(
+                gated_row.fails,
+                has_lost && !gated_row.is_excused(),
+                "seed {seed}: {row:?}"
+            );
+        }
+    }
+}
+
+#[test]
 fn headline_table_exit_code_junit_and_json_agree() {
     for seed in 0..SEEDS {
         let random = &mut StdRng::seed_from_u64(seed);

@@ -155,13 +155,18 @@ fn an_edited_script_is_named_and_takes_the_tick_from_a_gain() {
 
 #[test]
 fn the_gate_judges_the_totals_and_fails_without_them() {
-    let slow = json!({"requestDuration": times(100, 250)});
+    let slow = json!({"requestDuration": times(100, 270)});
     for (now, exit_code, verdict) in [
         (json!({}), 0, "passed --baseline-fail 10%"),
         (
             slow,
             99,
-            "the slowest runner's p(95) of http_req_duration is worse than before: +25%",
+            "the slowest runner's p(95) of http_req_duration is worse than before: +35%",
+        ),
+        (
+            json!({"requestDuration": times(100, 252)}),
+            0,
+            "p(95) of http_req_duration rose by 26%, which 1 earlier run cannot tell from chance",
         ),
         (json!({"failedRequests": 50}), 99, "rate of http_req_failed is worse"),
         (
@@ -181,7 +186,8 @@ fn the_gate_judges_the_totals_and_fails_without_them() {
 fn times_need_enough_requests_in_each_runner() {
     for (fewest_requests, median, p95, change) in [
         (200, 100, 300, Change::Worse),
-        (199, 100, 900, Change::Same),
+        (199, 100, 390, Change::Same),
+        (199, 100, 400, Change::Worse),
         (50, 120, 200, Change::Worse),
         (49, 140, 200, Change::Same),
         (49, 160, 200, Change::Worse),

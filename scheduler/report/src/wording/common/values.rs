@@ -4,8 +4,8 @@ use chrono::{DateTime, Utc};
 use program::units::{counted, duration_text, number_text, percent_text};
 use protocol::RunnerName;
 use results::{
-    Difference, MIN_DIVISOR, Meaning, Measured, Quantity, Summary, Threshold, ThresholdVerdict,
-    is_about_target,
+    Difference, Excuse, MIN_DIVISOR, Meaning, Measured, Quantity, Summary, Threshold,
+    ThresholdVerdict, is_about_target,
 };
 
 /// k6's metric with the durations of the requests that did not fail.
@@ -144,7 +144,7 @@ pub fn comparison_text(difference: &Difference) -> String {
         Meaning::Better => format!("{change}, better"),
         Meaning::Worse => format!("{change}, worse"),
         _ if !difference.is_within_noise => change,
-        _ if difference.rests_on_one_sample => format!("{change}, one sample"),
+        _ if difference.excuse == Some(Excuse::OneSample) => format!("{change}, one sample"),
         _ => format!("{change}, within noise"),
     }
 }

@@ -85,9 +85,6 @@ fn reservation_text(reservation: &Reservation) -> String {
             number_text(*before),
             number_text(*now)
         ),
-        Reservation::FewSamples(tail) => {
-            format!("{}, with too few samples to tell", fact_text(tail))
-        }
         Reservation::UnseenFailures => {
             "--start-only cannot see failures of gRPC or WebSockets, which would look the same"
                 .to_owned()

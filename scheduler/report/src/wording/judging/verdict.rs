@@ -12,7 +12,7 @@ use results::{
 
 use crate::wording::common::phrases::load_text;
 use crate::wording::common::request_names::public_metric;
-use crate::wording::comparing::failed_gate_text;
+use crate::wording::comparing::{accept_advice, failed_gate_text};
 use crate::wording::judging::findings::line_of;
 use crate::wording::judging::warnings::{is_stress_test, warnings_text};
 use crate::wording::load::step_text::held_load_text;
@@ -51,6 +51,9 @@ fn final_verdict(summary: &Summary) -> String {
     if let Some(warnings) = warnings_text(summary) {
         let separator = if summary.verdict().has_failed() { "; " } else { ", but " };
         verdict += &format!("{separator}{warnings}");
+    }
+    if let Some(advice) = accept_advice(&summary.findings) {
+        verdict += &format!("; {advice}");
     }
     verdict
 }
