@@ -10,6 +10,8 @@ mod gains;
 mod judged_numbers;
 mod past_run;
 mod plans;
+#[cfg(test)]
+mod seeded_tests;
 mod shifts;
 mod stored_runs;
 
