@@ -68,9 +68,46 @@ fn the_start_or_end_of_a_test_in_a_pack_says_nothing_about_capacity() {
     for start in ["0s", "4s"] {
         let local = Local::default();
         fs::write(local.directory.path().join("a.js"), script).unwrap();
-        let log = local
-            .start(&[], &format!("a.js --runners 2 --pass-at-limit PAY_AT={start}"))
-            .ends_with(99);
-        assert!(!log.contains(" held"), "{log}");
+        for comparison in ["--results before", "--baseline before"] {
+            let options = format!("a.js --runners 2 --pass-at-limit {comparison} PAY_AT={start}");
+            let log = local.start(&[], &options).ends_with(99);
+            for claim in [" held", "missed at", "highest load"] {
+                assert!(!log.contains(claim), "{log}");
+            }
+            assert_eq!(log.contains("These steps show no limit"), start == "4s", "{log}");
+        }
     }
+}
+
+#[test]
+fn a_stress_test_keeps_its_steps_beside_scenarios_with_other_functions() {
+    let script = "import exec from 'k6/execution';
+        import { Rate } from 'k6/metrics';
+        const fast = new Rate('fast');
+        const rate = (exec, rate, startTime, duration) => ({ executor: 'constant-arrival-rate', exec, rate, startTime, duration, preAllocatedVUs: 20 });
+        export const options = {
+            scenarios: {
+                background: rate('browse', 5, '0s', '3s'),
+                light: rate('order', 20, '0s', '6s'),
+                peak: rate('order', 60, '6s', '3s'),
+                recovery: rate('recover', 15, '9s', '3s'),
+            },
+            thresholds: { fast: ['rate>0.7'] },
+        };
+        export const order = () => fast.add(exec.scenario.name !== 'peak');
+        export const browse = () => fast.add(true);
+        export const recover = () => fast.add(true);";
+    let local = Local::default();
+    fs::write(local.directory.path().join("a.js"), script).unwrap();
+    let log = local
+        .start(&[], "a.js --runners 2 --split --pass-at-limit")
+        .ends_with(0);
+    assert!(log.contains("passed at its limit"), "{log}");
+    let text = fs::read_to_string(local.directory.path().join("out/summary.json")).unwrap();
+    let summary: Value = serde_json::from_str(&text).unwrap();
+    let steps = summary["tminus"]["steps"].as_array().unwrap();
+    let mut rates: Vec<_> = steps.iter().map(|step| number(&step["rate"][0])).collect();
+    // A backlog would cut the recovery in two.
+    rates.dedup();
+    assert_eq!(rates, [25.0, 20.0, 60.0, 15.0], "{log}");
 }

@@ -191,6 +191,8 @@ pub enum Unexcused {
     Counter,
     UnknownLoad,
     NoLimit,
+    /// The target gave way just when one of several functions began to run.
+    NewFunction,
     NoSamplesInOverload,
     MissedElsewhere,
     /// By `--stop-if-missed`.

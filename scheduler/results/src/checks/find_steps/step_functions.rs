@@ -1,97 +1,63 @@
-//! Steps show what the load does to the target only if nothing else differs between them. So they must all run the same
-//! functions of the script.
+//! Finds the steps in which the functions of a test first run. What fails from then on may fail at any load.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-use crate::merge::load_phase::LoadPhase;
 use crate::merge::scenario_rows::ScenarioRow;
+use crate::steps::step::Step;
 
-/// By their names. None is the default function.
-pub type Functions<'a> = BTreeSet<Option<&'a str>>;
-
-/// Those that run in the middle of a part. A scenario with a number of iterations has no planned load, and does not count.
-pub fn functions_in<'a>(part: &LoadPhase, scenarios: &'a [ScenarioRow]) -> Functions<'a> {
-    let middle = part.time.start.midpoint(part.time.end);
-    let is_running = |row: &&ScenarioRow| {
-        row.load
-            .planned_end()
-            .is_some_and(|end| (row.load.start..end).contains(&middle))
-    };
-    scenarios
-        .iter()
-        .filter(is_running)
-        .map(|row| row.function.as_deref())
-        .collect()
+/// Sets [`Step::starts_function`], if the test has several functions.
+pub fn note_first_runs(steps: &mut [Step], scenarios: &[ScenarioRow]) {
+    let mut by_function: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for row in scenarios.iter().filter(|row| row.load.has_run()) {
+        let function = (&row.script, &row.function);
+        by_function.entry(function).or_default().push(row);
+    }
+    if by_function.len() < 2 {
+        return;
+    }
+    for rows in by_function.values() {
+        let first = steps
+            .iter_mut()
+            .find(|step| rows.iter().any(|row| runs_in(row, step)));
+        if let Some(step) = first {
+            step.starts_function = true;
+        }
+    }
 }
 
-/// The functions of those parts that are steps. The other parts are separate tests, such as a smoke test before a ramp.
-/// None if there is no such series of steps, or more than one.
-pub fn functions_of_steps<'a>(
-    parts: &[LoadPhase],
-    scenarios: &'a [ScenarioRow],
-) -> Option<Functions<'a>> {
-    let mut by_functions: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    for part in parts {
-        by_functions
-            .entry(functions_in(part, scenarios))
-            .or_default()
-            .push(part);
-    }
-    if by_functions.len() == 1 {
-        return by_functions.into_keys().next();
-    }
-    let has_several_loads =
-        |parts: &[&LoadPhase]| parts.iter().any(|part| !part.is_plateau_at(parts[0].first));
-    let (series, others): (Vec<_>, Vec<_>) = by_functions
-        .into_iter()
-        .partition(|(_functions, parts)| has_several_loads(parts));
-    let [(functions, _parts)] = &series[..] else {
-        return None;
-    };
-    let is_separate = others
-        .iter()
-        .all(|(other, _parts)| other.is_disjoint(functions));
-    is_separate.then(|| functions.clone())
+fn runs_in(row: &ScenarioRow, step: &Step) -> bool {
+    // Steps have whole seconds.
+    row.load.start.round() < step.to as f64 && row.load.end > step.from as f64
 }
 
 #[cfg(test)]
 mod tests {
-    use protocol::measurements::{Corners, LoadShape};
     use serde_json::json;
 
     use super::*;
-    use crate::merge::load_phase::load_phases;
+    use crate::fixtures;
 
     #[test]
-    fn only_parts_that_run_the_same_functions_are_steps() {
-        // Each has its function, its time, and its first and last rate.
-        let flat = |function, from, to, rate| (function, from, to, rate, rate);
-        let ramp = |function, from, to| (function, from, to, 0.0, 50.0);
+    fn each_of_several_functions_starts_in_one_step() {
+        // Each scenario has its function, its start and its end. Each step takes 10 s.
         for (scenarios, expected) in [
-            (vec![flat("a", 0.0, 8.0, 5.0), flat("a", 8.0, 16.0, 9.0)], Some("a")),
-            (vec![ramp("a", 0.0, 16.0), flat("b", 0.0, 16.0, 1.0)], Some("a b")),
-            (vec![flat("smoke", 0.0, 8.0, 1.0), ramp("a", 8.0, 16.0)], Some("a")),
-            (vec![flat("a", 0.0, 16.0, 3.0), flat("b", 8.0, 16.0, 1.0)], None),
-            (vec![flat("a", 0.0, 8.0, 3.0), flat("b", 8.0, 16.0, 9.0)], None),
-            (vec![ramp("a", 0.0, 8.0), ramp("b", 8.0, 16.0)], None),
-            (vec![ramp("a", 0.0, 16.0), flat("b", 8.0, 16.0, 1.0)], None),
-            (
-                vec![ramp("a", 0.0, 8.0), flat("a", 8.0, 16.0, 50.0), flat("b", 8.0, 16.0, 1.0)],
-                None,
-            ),
+            (&[("a", 0.0, 10.0), ("a", 10.0, 30.0)][..], [false, false, false]),
+            (&[("a", 0.0, 30.0), ("b", 0.0, 15.0)], [true, false, false]),
+            (&[("a", 0.0, 30.0), ("b", 9.9, 30.0)], [true, true, false]),
+            (&[("a", 0.0, 30.0), ("b", 25.0, 26.0)], [true, false, true]),
+            (&[("b", 20.0, 30.0), ("a", 0.0, 30.0), ("b", 0.0, 5.0)], [true, false, false]),
+            (&[("a", 0.0, 30.0), ("audit", 30.0, 31.0)], [true, false, false]),
         ] {
-            let mut shapes = Vec::new();
-            let mut rows = Vec::new();
-            for &(function, start, end, first, last) in &scenarios {
-                let row = json!({"name": "", "start": start, "plannedSeconds": end - start});
+            let row = |&(function, start, end): &(&str, f64, f64)| {
+                let fields = json!({"name": "", "start": start, "end": end, "completed": 1});
                 let function = Some(function.to_owned());
-                rows.push(ScenarioRow { function, ..serde_json::from_value(row).unwrap() });
-                let rate = Corners(vec![(start, first), (end, last)]);
-                shapes.push(LoadShape { rate, ..LoadShape::default() });
-            }
-            let parts = load_phases(&LoadShape::sum(&shapes).unwrap());
-            let expected = expected.map(|names| names.split(' ').map(Some).collect());
-            assert_eq!(functions_of_steps(&parts, &rows), expected, "{scenarios:?}");
+                ScenarioRow { function, ..serde_json::from_value(fields).unwrap() }
+            };
+            let rows: Vec<_> = scenarios.iter().map(row).collect();
+            let mut steps = fixtures::steps("✓1 ✓2 ✓3");
+            note_first_runs(&mut steps, &rows);
+            let found: Vec<_> = steps.iter().map(|step| step.starts_function).collect();
+            assert_eq!(found, expected, "{scenarios:?}");
         }
     }
 }
