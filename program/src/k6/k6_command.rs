@@ -5,6 +5,7 @@ mod outputs;
 mod paths;
 mod words;
 
+use std::collections::BTreeSet;
 use std::env;
 use std::ffi::OsString;
 
@@ -105,6 +106,12 @@ impl K6Command {
             .filter(|(name, _value)| *name == flag)
             .map(|(_name, value)| value)
             .collect()
+    }
+
+    /// The names that `--scenario` selects. k6 ignores their order, and reads the flag from no environment variable.
+    pub fn selected_scenarios(&self) -> BTreeSet<&str> {
+        let lists = self.values("scenario");
+        lists.into_iter().flat_map(|list| list.split(',')).collect()
     }
 
     /// The names and values of all flags that have a value, such as `env` and `A=1`.
@@ -279,6 +286,15 @@ mod tests {
             assert_eq!(command.script(), Some(&"script.js".into()), "{line}");
             assert_eq!(command.action, Action::Run, "{line}");
         }
+    }
+
+    #[test]
+    fn scenarios_are_selected_with_commas_or_with_several_flags() {
+        for flags in ["--scenario a,b", "--scenario=b,a", "--scenario b --scenario a,b"] {
+            let command = command(&format!("k6 run {flags} a.js"));
+            assert_eq!(command.selected_scenarios(), ["a", "b"].into(), "{flags}");
+        }
+        assert!(command("k6 run a.js").selected_scenarios().is_empty());
     }
 
     #[test]

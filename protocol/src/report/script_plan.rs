@@ -23,7 +23,8 @@ pub struct ScriptPlan {
     /// A checksum of the script's code, with the modules that it imports. None if it is unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub script_content: Option<String>,
-    /// What tells tests of one name apart: a short digest for each directory of the script, and each variable of `-e`.
+    /// What tells tests of one name apart: a short digest for each directory of the script, for each variable of `-e`,
+    /// and for `--scenario`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub digests: BTreeMap<String, String>,
     /// The longest time that the test can take, as k6 writes it: `10m30s`.
@@ -112,6 +113,8 @@ impl ScriptPlan {
     pub const MAX_DIGESTS: usize = 50;
     /// In hexadecimal digits. Too few to guess a password from.
     pub const DIGEST_LENGTH: usize = 3;
+    /// The key of the digest of the scenarios that k6's flag selects.
+    pub const SCENARIO_KEY: &str = "--scenario";
 
     pub(super) fn clean(&mut self) {
         self.arrivals.clean();

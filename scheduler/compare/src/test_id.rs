@@ -9,6 +9,7 @@ mod variants;
 use std::collections::{BTreeMap, BTreeSet};
 
 use chrono::{DateTime, Utc};
+use protocol::ScriptPlan;
 use results::summary_file::SummaryFile;
 use results::{Order, RunMetadata};
 
@@ -30,6 +31,8 @@ pub struct TestId {
     /// Is the same for all tests of one run of a suite.
     suite_start: Option<DateTime<Utc>>,
     digests: Option<BTreeMap<String, String>>,
+    /// The digest of `--scenario` in its result. For an old result, `digests` has that of a later run.
+    stored_scenario: Option<String>,
     /// None unless a suite has several tests of its name, and something differs between them.
     variant: Option<Variant>,
 }
@@ -56,6 +59,8 @@ impl TestId {
         if scripts.is_empty() && !script.is_empty() {
             scripts.insert(script.to_owned());
         }
+        let digests = tested.digests.as_ref();
+        let stored_scenario = digests.and_then(|digests| digests.get(ScriptPlan::SCENARIO_KEY));
         Self {
             owner: Owner {
                 is_job: place.is_some(),
@@ -70,7 +75,8 @@ impl TestId {
             files: tested.scripts.clone(),
             stage: None,
             suite_start: tested.suite_start_at,
-            digests: tested.digests.clone(),
+            digests: digests.cloned(),
+            stored_scenario: stored_scenario.cloned(),
             variant: None,
         }
     }

@@ -27,8 +27,8 @@ pub struct RunMetadata {
     pub content: Option<String>,
     /// None if the file does not say it.
     pub order: Option<Order>,
-    /// What tells tests of one name apart: three hexadecimal digits for each of the script's last three directories, and
-    /// for each variable of `-e`. That is too short to guess a password from.
+    /// What tells tests of one name apart: three hexadecimal digits for each of the script's last three directories,
+    /// for each variable of `-e`, and for `--scenario`. That is too short to guess a password from.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub digests: Option<BTreeMap<String, String>>,
     /// When the first test of its suite started. Missing in that test.

@@ -76,6 +76,7 @@ mod stop_if_missed;
 mod summary_schema;
 mod teardown;
 mod test_data;
+mod tests_of_one_script;
 mod threshold_values;
 mod totals;
 mod unlike_scripts;

@@ -65,6 +65,11 @@ impl LoadTest {
                 digests.insert(key.to_owned(), digest(name.as_bytes()));
             }
         }
+        let scenarios: Vec<_> = self.command.selected_scenarios().into_iter().collect();
+        if !scenarios.is_empty() {
+            let list = scenarios.join(",");
+            digests.insert(ScriptPlan::SCENARIO_KEY.to_owned(), digest(list.as_bytes()));
+        }
         for variable in self.command.values("env") {
             if let Some((name, value)) = variable.split_once('=')
                 && digests.len() < ScriptPlan::MAX_DIGESTS

@@ -1,11 +1,13 @@
 //! Gives the tests of old releases today's identity. Unlike the migration of a file, this needs the other results, and
 //! the command that runs today.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
+use protocol::ScriptPlan;
 use results::{Order, OtherNames};
 
 use super::TestId;
+use super::variants::tell_apart;
 
 impl TestId {
     /// Before 0.14, commands had other names, and some such as `npm run k6:dev` and `npm run k6:staging` had the same.
@@ -46,6 +48,14 @@ impl TestId {
     fn has_name(&self, name: &str) -> bool {
         self.owner.names.iter().eq([name])
     }
+
+    fn set_scenario(&mut self, digest: Option<String>) {
+        let digests = self.digests.get_or_insert_default();
+        match digest {
+            Some(digest) => digests.insert(ScriptPlan::SCENARIO_KEY.to_owned(), digest),
+            None => digests.remove(ScriptPlan::SCENARIO_KEY),
+        };
+    }
 }
 
 /// Before 0.14, a result has only its number. Its [`Order`] follows from the results before it, if all are there.
@@ -72,6 +82,44 @@ fn order_after(older: &[&mut TestId], test: &TestId) -> Option<Order> {
         order.by_name += usize::from(earlier.scripts == test.scripts);
     }
     Some(order)
+}
+
+/// Before 0.24, a result does not say what `--scenario` selected. So a run from before the first suite that says it gets
+/// the scenarios of the next run that is the same test in all else.
+///
+/// `namesakes`: oldest first.
+pub fn add_missing_scenarios(namesakes: &mut [&mut TestId]) {
+    let mut first_suites = BTreeMap::new();
+    for test in namesakes
+        .iter()
+        .filter(|test| test.stored_scenario.is_some())
+    {
+        if let Some(start) = test.suite_start {
+            first_suites.entry(test.owner.clone()).or_insert(start);
+        }
+    }
+    if first_suites.is_empty() {
+        return;
+    }
+    for test in &mut *namesakes {
+        test.set_scenario(None);
+    }
+    tell_apart(namesakes);
+
+    let is_old = |test: &TestId| {
+        let first_suite = first_suites.get(&test.owner);
+        first_suite.is_some_and(|first| test.suite_start.is_none_or(|start| start < *first))
+            && test.stored_scenario.is_none()
+    };
+    let (mut old, mut new): (Vec<_>, Vec<_>) = namesakes.iter_mut().partition(|test| is_old(test));
+    for test in &mut old {
+        let next_run = new.iter().find(|run| run.is_same(test));
+        test.set_scenario(next_run.and_then(|run| run.stored_scenario.clone()));
+    }
+    for test in &mut new {
+        let stored = test.stored_scenario.clone();
+        test.set_scenario(stored);
+    }
 }
 
 #[cfg(test)]

@@ -1,9 +1,11 @@
 //! Tells apart the tests of a suite whose scripts have one name, by what differs between them: the script's directory,
-//! or the variables of `-e`. What is the same in all of them does not count, such as a build's number or a token.
+//! the variables of `-e`, or `--scenario`. What is the same in all of them does not count, such as a build's number or a
+//! token.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::TestId;
+use super::migrate::add_missing_scenarios;
 
 /// A test's value changes with each build if it was new in this many builds in a row.
 const BUILDS_OF_CHANGE: usize = 3;
@@ -23,26 +25,31 @@ pub fn add_variants(tests: &mut [&mut TestId]) {
         by_name.entry(name).or_default().push(test);
     }
     for mut namesakes in by_name.into_values() {
-        let keys = telling_keys(&namesakes);
-        let digests_of = |test: &TestId| -> Vec<_> {
-            keys.iter().map(|key| test.digest(key).cloned()).collect()
-        };
-        let mut counts: BTreeMap<_, usize> = BTreeMap::new();
-        for test in &namesakes {
-            *counts
-                .entry((test.suite_start, digests_of(test)))
-                .or_default() += 1;
-        }
-        for test in &mut namesakes {
-            let digests = digests_of(test);
-            let has_twin = counts[&(test.suite_start, digests.clone())] > 1;
-            test.variant = (!keys.is_empty()).then_some(Variant { digests, has_twin });
-        }
-        for positions in changing_tests(&namesakes) {
-            let variant = namesakes[positions[0]].variant.clone();
-            for position in positions {
-                namesakes[position].variant.clone_from(&variant);
-            }
+        add_missing_scenarios(&mut namesakes);
+        tell_apart(&mut namesakes);
+    }
+}
+
+/// Gives each test of one name its variant.
+pub fn tell_apart(namesakes: &mut [&mut TestId]) {
+    let keys = telling_keys(namesakes);
+    let digests_of =
+        |test: &TestId| -> Vec<_> { keys.iter().map(|key| test.digest(key).cloned()).collect() };
+    let mut counts: BTreeMap<_, usize> = BTreeMap::new();
+    for test in &*namesakes {
+        *counts
+            .entry((test.suite_start, digests_of(test)))
+            .or_default() += 1;
+    }
+    for test in &mut *namesakes {
+        let digests = digests_of(test);
+        let has_twin = counts[&(test.suite_start, digests.clone())] > 1;
+        test.variant = (!keys.is_empty()).then_some(Variant { digests, has_twin });
+    }
+    for positions in changing_tests(namesakes) {
+        let variant = namesakes[positions[0]].variant.clone();
+        for position in positions {
+            namesakes[position].variant.clone_from(&variant);
         }
     }
 }
@@ -173,6 +180,57 @@ mod tests {
                 same.map(|old| old.number).sum()
             };
             let found: Vec<_> = today.iter().map(number_before).collect();
+            assert_eq!(found, expected, "{suites:?}");
+        }
+    }
+
+    /// Each word is a test of `api.js` with the digest of its `--scenario`, or `-` if its result has none. The digest of a
+    /// variable may follow.
+    fn suite_of_scenarios(day: usize, words: &str) -> Vec<TestId> {
+        let start = format!("2026-12-1{day}T19:00:00Z");
+        let test = |(position, word): (usize, &str)| {
+            let (scenario, variable) = word.split_at(1);
+            let mut digests = json!({"-e SHOP": variable});
+            if scenario != "-" {
+                digests["--scenario"] = scenario.into();
+            }
+            let subject = model::name_in_suite("load", position + 1, "api.js");
+            TestId::from_file(&fixtures::file(json!({"tminus": {"subject": subject, "tested": {
+                "scripts": ["api.js"], "order": {"byName": position}, "digests": digests, "suiteStartAt": start,
+            }}})))
+        };
+        words.split(' ').enumerate().map(test).collect()
+    }
+
+    #[test]
+    fn scenarios_tell_tests_apart_and_old_results_keep_their_tests() {
+        // For each test of the last suite, its number in the first suite, or 0.
+        for (suites, expected) in [
+            (&["a b", "c b a"][..], &[0, 2, 1][..]),
+            (&["a -", "- a"], &[2, 1]),
+            (&["- -", "a b"], &[1, 2]),
+            (&["- - -", "a"], &[1]),
+            (&["-", "a b"], &[1, 0]),
+            (&["- -", "a b", "b a"], &[2, 1]),
+            (&["- -", "a", "a b", "b a"], &[2, 1]),
+            (&["- -", "- a", "a -"], &[2, 1]),
+            (&["-x -y", "by ax"], &[2, 1]),
+            (&["-x -x -y -y", "ax bx ay by"], &[1, 2, 3, 4]),
+        ] {
+            let days = suites.iter().enumerate();
+            let mut all: Vec<_> = days
+                .map(|(day, words)| suite_of_scenarios(day, words))
+                .collect();
+            // A history knows one more run each time.
+            for known in 1..=all.iter().map(Vec::len).sum() {
+                add_variants(&mut all.iter_mut().flatten().take(known).collect::<Vec<_>>());
+            }
+            let [first, .., today] = &all[..] else { unreachable!() };
+            let first_number = |test: &TestId| -> usize {
+                let same = first.iter().filter(|old| old.is_same(test));
+                same.map(|old| old.number).sum()
+            };
+            let found: Vec<_> = today.iter().map(first_number).collect();
             assert_eq!(found, expected, "{suites:?}");
         }
     }

@@ -1,0 +1,70 @@
+//! A command runs one script as several tests, and each is compared with its own earlier runs.
+
+use std::fs;
+
+use serde_json::Value;
+use tminus_tests::{Local, Mode, Process, k6, test_in_both_modes, write_program};
+
+test_in_both_modes!(the_flag_scenario_tells_tests_apart);
+
+/// It records its own times, so that they name the test.
+const SCRIPT: &str = "import { Trend } from 'k6/metrics';
+    const answer = new Trend('answer_time', true);
+    export function setup() { if (__ENV.DOWN === __ENV.TEST) throw new Error('down'); }
+    export default () => answer.add({ browse: 5, search: 100, pay: 900 }[__ENV.TEST]);";
+
+fn shop() -> Local {
+    let local = Local::default();
+    fs::write(local.directory.path().join("shop.js"), SCRIPT).unwrap();
+    local
+}
+
+/// Runs a command with a history. Returns the time that each of its tests was compared with.
+fn build(local: &Local, options: &str, line: &str, code: i32) -> Vec<Option<f64>> {
+    let directory = local.directory.path();
+    fs::write(directory.join("load.sh"), line).unwrap();
+    let options = format!("--runners 2 --history history --results results {options}");
+    let mut command = local.command(&[], &options);
+    Process::start(command.args(["--", "sh", "load.sh"])).ends_with(code);
+    let results = directory.join("results");
+    let mut files: Vec<_> = (1..)
+        .map(|test| results.join(format!("test-{test}/summary.json")))
+        .take_while(|file| file.exists())
+        .collect();
+    if files.is_empty() {
+        files.push(results.join("summary.json"));
+    }
+    let texts = files.iter().map(|file| fs::read_to_string(file).unwrap());
+    texts.map(|text| time_before(&text)).collect()
+}
+
+fn time_before(summary: &str) -> Option<f64> {
+    let result: Value = serde_json::from_str(summary).unwrap();
+    let mut rows = result["tminus"]["baseline"].as_array()?.iter();
+    rows.find(|row| row["metric"] == "answer_time")?["before"][1].as_f64()
+}
+
+fn the_flag_scenario_tells_tests_apart(mode: Mode) {
+    let local = shop();
+    // The k6 of these tests may be older than that flag.
+    let newer_k6 = format!(
+        r#"#!/bin/sh
+        for word; do
+            shift
+            case $word in --scenario=*) ;; *) set -- "$@" "$word" ;; esac
+        done
+        exec '{}' "$@""#,
+        k6().display()
+    );
+    let path = local.directory.path().join("bin/k6");
+    fs::remove_file(&path).unwrap();
+    write_program(&path, newer_k6);
+    let build = |tests: &str, flag: &str| {
+        let line = format!("for test in {tests}; do TEST=$test k6 run {flag} shop.js; done");
+        build(&local, &mode.with(""), &line, 0)
+    };
+    // As in a result of a release that did not know the flag.
+    assert_eq!(build("browse pay", ""), [None, None]);
+    assert_eq!(build("browse pay", "--scenario=$test"), [Some(5.0), Some(900.0)]);
+    assert_eq!(build("search pay browse", "--scenario=$test"), [None, Some(900.0), Some(5.0)]);
+}
