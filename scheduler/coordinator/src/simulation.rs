@@ -184,7 +184,8 @@ async fn run_tests(run: &mut Run<Connection>, mut stage: Stage) -> (Vec<SeenTest
         .map(|test| JudgedTest {
             verdict: test.verdict,
             has_run: test.plan.is_some(),
-            script_id: None,
+            call: None,
+            has_gates: false,
             has_passed_gates: true,
             has_excuse_at_limit: false,
             lacks_baseline: false,

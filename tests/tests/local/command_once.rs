@@ -13,6 +13,7 @@ test_in_both_modes!(
     a_test_counts_only_if_it_got_past_its_setup,
     a_command_cannot_ignore_a_test_that_never_started,
     a_retry_makes_up_for_a_test_that_never_started,
+    another_test_of_its_script_passes_no_gate_for_a_test_that_never_started,
     a_command_can_search_what_k6_prints,
     no_command_reads_the_summary_of_an_earlier_run,
     the_exit_code_and_the_files_are_those_of_the_command,
@@ -450,9 +451,10 @@ fn a_retry_makes_up_for_a_test_that_never_started(mode: Mode) {
     for (options, line, code) in [
         (
             mode.choose("--threshold iterations:count>0", ""),
-            "k6 run a.js || (cd bin; k6 run -e UP=1 ../a.js)",
+            "k6 run -e A=1 -e B=2 a.js || (cd bin; UP=1 k6 run -e B=2 --env=A=1 ../a.js)",
             0,
         ),
+        ("", "k6 run a.js || k6 run -e UP=1 a.js", 0),
         ("", "cp a.js bin; k6 run a.js || k6 run -e UP=1 bin/a.js", 78),
         ("", "k6 run - <a.js || k6 run -e UP=1 - <a.js", 0),
         ("", "cat a.js | k6 run - || cat orders.js | k6 run -", 78),
@@ -463,6 +465,21 @@ fn a_retry_makes_up_for_a_test_that_never_started(mode: Mode) {
         fs::write(local.directory.path().join("a.js"), script).unwrap();
         let output = Process::start(&mut shell(&local, &mode.with(options), line)).ends_with(code);
         assert_eq!(output.contains("ignored that 1 of 2 tests failed"), code == 0, "{output}");
+    }
+}
+
+fn another_test_of_its_script_passes_no_gate_for_a_test_that_never_started(mode: Mode) {
+    let mut gates = vec![("--history history --baseline-fail 10%", 78)];
+    gates.extend(mode.choose(Some(("--threshold iterations:count>0", 107)), None));
+    for (gate, code) in gates {
+        let local = project();
+        let script =
+            "export function setup() { if (__ENV.TEST === 'browse') throw new Error('down'); }
+            export default function () {}";
+        fs::write(local.directory.path().join("a.js"), script).unwrap();
+        let line = "k6 run -e TEST=browse a.js; k6 run -e TEST=pay a.js; true";
+        let output = Process::start(&mut shell(&local, &mode.with(gate), line)).ends_with(code);
+        assert!(output.contains("the command exited with 0, but test 1"), "{output}");
     }
 }
 

@@ -66,7 +66,8 @@ impl TestOfCommand {
         let judged = JudgedTest {
             verdict: summary.verdict(),
             has_run: summary.runners.iter().any(|runner| runner.has_sent_load),
-            script_id: None,
+            call: None,
+            has_gates,
             has_passed_gates: (!has_gates || summary.has_passed_gates())
                 && summary.stop().is_none(),
             has_excuse_at_limit: summary.has_excuse_at_limit(),
@@ -125,6 +126,7 @@ impl TestOfCommand {
             number,
             script,
             judged: JudgedTest {
+                has_gates,
                 has_passed_gates: !has_gates || !verdict.has_failed(),
                 ..JudgedTest::new(verdict)
             },

@@ -22,14 +22,25 @@ pub enum CommandEnd {
     },
 }
 
+/// What a `k6 run` was to run, as hashes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CallId {
+    /// The same for all paths to one script.
+    pub script: u64,
+    /// The values of `-e` and `--scenario`, with which one script can be several tests.
+    pub choices: u64,
+}
+
 /// What a command's verdict needs to know about one of its tests.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub struct JudgedTest {
     pub verdict: Verdict,
     /// Whether any runner has sent its load.
     pub has_run: bool,
-    /// A hash of the script's path. None if that is unknown, and in a suite.
-    pub script_id: Option<u64>,
+    /// None if its script is unknown, and in a suite.
+    pub call: Option<CallId>,
+    /// Whether `--threshold`, `--min-load` or `--baseline-fail` is given.
+    pub has_gates: bool,
     /// Whether `--threshold`, `--min-load`, `--baseline-fail` and `--stop-if-missed` were evaluated and passed, if given.
     pub has_passed_gates: bool,
     pub has_excuse_at_limit: bool,
@@ -42,16 +53,18 @@ impl JudgedTest {
         Self {
             verdict,
             has_run: false,
-            script_id: None,
+            call: None,
+            has_gates: false,
             has_passed_gates: true,
             has_excuse_at_limit: false,
             lacks_baseline: false,
         }
     }
 
-    /// Whether it was to run this script, and never started.
-    pub fn is_vain_attempt_at(&self, script_id: Option<u64>) -> bool {
-        !self.has_run && script_id.is_some() && self.script_id == script_id
+    /// Whether it was to run the script of this call, and never started.
+    pub fn is_vain_attempt_at(&self, call: Option<CallId>) -> bool {
+        let calls = self.call.zip(call);
+        !self.has_run && calls.is_some_and(|(own, other)| own.script == other.script)
     }
 }
 
@@ -275,9 +288,13 @@ fn hidden_by_success(tests: &[JudgedTest]) -> Vec<CommandFinding> {
 }
 
 /// Whether a test never started, but a retry did. That one is judged in its place.
+///
+/// With other choices, a later run may be another test. That must not pass the gates for this one.
 fn is_made_up_for(test: &JudgedTest, later_tests: &[JudgedTest]) -> bool {
-    let is_retry = |later: &JudgedTest| later.has_run && test.is_vain_attempt_at(later.script_id);
-    later_tests.iter().any(is_retry)
+    later_tests
+        .iter()
+        .filter(|later| later.has_run && test.is_vain_attempt_at(later.call))
+        .any(|later| !test.has_gates || later.call == test.call)
 }
 
 #[cfg(test)]
@@ -316,14 +333,19 @@ mod tests {
     fn only_a_later_run_of_its_script_makes_up_for_a_test_that_never_started() {
         use Verdict::{Doubtful, Failed, Passed};
         let crash = Failed(ExitReason::Runner(107));
-        let unstarted = |script_id| JudgedTest { script_id, ..JudgedTest::new(crash) };
-        let passed = |script_id| JudgedTest { has_run: true, script_id, ..JudgedTest::new(Passed) };
-        let gated = |test| JudgedTest { has_passed_gates: false, ..test };
-        let (a, b) = (Some(1), Some(2));
+        let unstarted = |call| JudgedTest { call, ..JudgedTest::new(crash) };
+        let passed = |call| JudgedTest { has_run: true, call, ..JudgedTest::new(Passed) };
+        let gated = |test| JudgedTest { has_gates: true, has_passed_gates: false, ..test };
+        let a = Some(CallId { script: 1, choices: 1 });
+        let other_test_of_a = Some(CallId { script: 1, choices: 2 });
+        let b = Some(CallId { script: 2, choices: 1 });
         let missing = Failed(ExitReason::Incomplete);
         for (tests, expected) in [
             (vec![unstarted(a), unstarted(a), passed(b), passed(a)], Doubtful),
             (vec![gated(unstarted(a)), passed(a)], Doubtful),
+            (vec![unstarted(a), passed(other_test_of_a)], Doubtful),
+            (vec![gated(unstarted(a)), passed(other_test_of_a)], crash),
+            (vec![gated(unstarted(a)), passed(other_test_of_a), passed(a)], Doubtful),
             (vec![gated(JudgedTest { has_run: true, ..unstarted(a) }), passed(a)], crash),
             (vec![unstarted(a), unstarted(a)], missing),
             (vec![unstarted(a), passed(b)], missing),

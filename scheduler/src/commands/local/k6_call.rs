@@ -1,6 +1,7 @@
 //! What tminus does when the user's command starts it as `k6`. It runs one test, and returns as k6 would: when the
 //! test is over, with the exit code of its result.
 
+use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::future::pending;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
@@ -21,6 +22,7 @@ use program::{K6Command, Output, Signals};
 use protocol::exit;
 use protocol::parts::resolve;
 use report::TestOfCommand;
+use results::command::CallId;
 use results::{ExitReason, OutputDirectory};
 use tokio::time::sleep;
 
@@ -130,21 +132,31 @@ impl K6Call {
             }
             Err(error) => TestOfCommand::from_error(test.number, script, has_gates, error),
         };
-        end.judged.script_id = self.script_id();
+        end.judged.call = self.id();
         record.end = Some(end);
         test.write(&record).map_err(on_file(&self.shared.path))?;
         Ok(result?.verdict().reason())
     }
 
-    /// The same for all paths to one script. None if the script comes through a pipe.
-    fn script_id(&self) -> Option<u64> {
+    /// None if the script comes through a pipe.
+    fn id(&self) -> Option<CallId> {
         let position_of_k6 = 0;
         let command = K6Command::with_program(self.words.clone(), position_of_k6);
         let path = match &*command.script()?.to_string_lossy() {
             "-" | "/dev/stdin" => fs::canonicalize("/dev/stdin").ok()?,
             script => resolve(&self.working_directory, script),
         };
-        Some(BuildHasherDefault::<DefaultHasher>::new().hash_one(path))
+        // Their order does not matter, except that a variable has its last value.
+        let variables: BTreeMap<_, _> = command
+            .values("env")
+            .into_iter()
+            .map(|variable| variable.split_once('=').unwrap_or((variable, "")))
+            .collect();
+        let hasher = BuildHasherDefault::<DefaultHasher>::new();
+        Some(CallId {
+            script: hasher.hash_one(path),
+            choices: hasher.hash_one((variables, command.selected_scenarios())),
+        })
     }
 
     /// Turns the options for the whole command into those for its test with this number. Returns the directory for
@@ -166,7 +178,7 @@ impl K6Call {
             .iter()
             .take(number - 1)
             // Otherwise, a retry would be a new test, which has no baseline.
-            .filter(|test| !test.judged.is_vain_attempt_at(self.script_id()))
+            .filter(|test| !test.judged.is_vain_attempt_at(self.id()))
             .map(TestOfCommand::earlier_test)
             .collect();
         options.in_command =
