@@ -4,14 +4,15 @@
 //! before it, so only tests of the same script that nothing else tells apart go by their order.
 
 mod migrate;
+mod retries;
 mod variants;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use chrono::{DateTime, Utc};
-use protocol::ScriptPlan;
+use protocol::{ScriptPlan, exit};
 use results::summary_file::SummaryFile;
-use results::{Order, RunMetadata};
+use results::{Order, RunMetadata, VainAttempts};
 
 use variants::Variant;
 
@@ -25,6 +26,11 @@ pub struct TestId {
     content: Option<String>,
     order: Option<Order>,
     has_stored_order: bool,
+    vain_attempts: Option<VainAttempts>,
+    /// How many of those were other tests, and so add to its `order`.
+    unstarted_before: usize,
+    /// Whether nothing failed in it, except for thresholds.
+    has_completed: bool,
     /// `scripts`, as far as k6 has named them. Standard input has no name.
     files: BTreeSet<String>,
     stage: Option<String>,
@@ -72,6 +78,9 @@ impl TestId {
             content: tested.content.clone(),
             order: tested.order.or((number == 1).then(Order::default)),
             has_stored_order: tested.order.is_some(),
+            vain_attempts: tested.vain_attempts,
+            unstarted_before: 0,
+            has_completed: false,
             files: tested.scripts.clone(),
             stage: None,
             suite_start: tested.suite_start_at,
@@ -86,6 +95,7 @@ impl TestId {
         let test = Self::new(subject, &file.tminus.tested.clone().unwrap_or_default());
         Self {
             stage: file.tminus.stage.clone(),
+            has_completed: matches!(file.tminus.exit_code, Some(0 | exit::THRESHOLDS)),
             suite_start: test.suite_start.or(file.tminus.start_at),
             ..test
         }
@@ -167,15 +177,24 @@ impl TestId {
         (self.files == other.files).then_some(is_same)
     }
 
+    /// Its order if all tests before it had started.
+    fn full_order(&self) -> Option<Order> {
+        let Order { by_name, by_content } = self.order?;
+        Some(Order {
+            by_name: by_name.saturating_add(self.unstarted_before),
+            by_content: by_content.saturating_add(self.unstarted_before),
+        })
+    }
+
     fn has_same_order(&self, other: &Self) -> bool {
-        match (self.order, other.order) {
+        match (self.full_order(), other.full_order()) {
             (Some(own), Some(others)) => own.by_name == others.by_name,
             _ => self.number == other.number,
         }
     }
 
     fn matches_by_content(&self, other: &Self) -> bool {
-        let order = |test: &Self| test.order.map(|order| order.by_content);
+        let order = |test: &Self| test.full_order().map(|order| order.by_content);
         self.has_same_content(other) && order(self) == order(other)
     }
 
@@ -203,6 +222,7 @@ impl TestId {
 pub fn identify<'a>(tests: impl Iterator<Item = &'a mut TestId>) {
     let mut all: Vec<_> = tests.collect();
     variants::add_variants(&mut all);
+    retries::count_unstarted_tests(&mut all);
     all.retain(|test| test.stage.as_deref() != Some(protocol::WARM_UP));
     migrate::add_missing_orders(&mut all);
 }

@@ -17,7 +17,7 @@ use protocol::{AddedThreshold, Condition, built_in_kind};
 use crate::observed::target_threshold::check_target_threshold;
 use crate::observed::target_threshold::is_about_target;
 use crate::output_directory::OutputDirectory;
-use crate::run_metadata::EarlierTest;
+use crate::run_metadata::{EarlierTest, VainAttempts};
 use crate::summary_file::FoundRun;
 
 /// The ID of the clap group with `--baseline` and `--history`. `--baseline-fail` requires one of them.
@@ -88,6 +88,9 @@ pub struct ResultOptions {
     /// The tests that the same container or command has run before this one.
     #[arg(skip)]
     pub earlier_tests: Vec<EarlierTest>,
+    /// Those that never started this test's script. They are not among `earlier_tests`.
+    #[arg(skip)]
+    pub vain_attempts: Option<VainAttempts>,
     /// `--tests` of the container or command.
     #[arg(skip)]
     pub wanted_tests: Option<usize>,

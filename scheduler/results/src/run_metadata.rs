@@ -11,6 +11,7 @@ use protocol::{LiveMetrics, RunnerResult};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::checks::context::Context;
 use crate::run_metadata::pipeline::Pipeline;
 
 /// How many hosts are named at most.
@@ -27,6 +28,9 @@ pub struct RunMetadata {
     pub content: Option<String>,
     /// None if the file does not say it.
     pub order: Option<Order>,
+    /// The earlier tests of its command that had its script, and never started. `order` does not count them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub vain_attempts: Option<VainAttempts>,
     /// What tells tests of one name apart: three hexadecimal digits for each of the script's last three directories,
     /// for each variable of `-e`, and for `--scenario`. That is too short to guess a password from.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -57,6 +61,15 @@ pub struct Order {
     pub by_content: usize,
 }
 
+/// A test that follows these may be their retry, or another test of the same script.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct VainAttempts {
+    pub count: usize,
+    /// Whether all of them had that test's `-e` and `--scenario`.
+    pub had_same_flags: bool,
+}
+
 #[derive(Debug, Clone)]
 pub struct EarlierTest {
     pub script: String,
@@ -79,12 +92,8 @@ impl Order {
 impl RunMetadata {
     /// Adds what tells this test from the others of its suite and its history.
     #[must_use]
-    pub(crate) fn with_identity(
-        mut self,
-        outcome: &Outcome,
-        earlier_tests: &[EarlierTest],
-        history_name: Option<&str>,
-    ) -> Self {
+    pub(crate) fn with_identity(mut self, outcome: &Outcome, context: &Context) -> Self {
+        let Context { earlier_tests, vain_attempts, history_name, .. } = *context;
         if outcome.is_start_only() {
             // There are no results that could name them.
             self.scripts = outcome
@@ -98,6 +107,7 @@ impl RunMetadata {
         Self {
             content,
             order: Some(order),
+            vain_attempts,
             digests: Some(outcome.script_digests()),
             suite_start_at: earlier_tests.iter().find_map(|test| test.start_at),
             history_name: history_name.map(str::to_owned),

@@ -120,6 +120,7 @@ fn context<'a>(
     let mut context = Context {
         earlier_stages,
         earlier_tests,
+        vain_attempts: options.vain_attempts,
         history_name,
         pipeline,
         ..Context::default()

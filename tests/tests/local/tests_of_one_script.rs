@@ -5,7 +5,11 @@ use std::fs;
 use serde_json::Value;
 use tminus_tests::{Local, Mode, Process, k6, test_in_both_modes, write_program};
 
-test_in_both_modes!(the_flag_scenario_tells_tests_apart);
+test_in_both_modes!(
+    the_flag_scenario_tells_tests_apart,
+    a_test_keeps_its_history_if_the_one_before_it_never_starts,
+    a_retry_continues_the_history_of_its_first_attempt,
+);
 
 /// It records its own times, so that they name the test.
 const SCRIPT: &str = "import { Trend } from 'k6/metrics';
@@ -67,4 +71,24 @@ fn the_flag_scenario_tells_tests_apart(mode: Mode) {
     assert_eq!(build("browse pay", ""), [None, None]);
     assert_eq!(build("browse pay", "--scenario=$test"), [Some(5.0), Some(900.0)]);
     assert_eq!(build("search pay browse", "--scenario=$test"), [None, Some(900.0), Some(5.0)]);
+}
+
+fn a_test_keeps_its_history_if_the_one_before_it_never_starts(mode: Mode) {
+    let local = shop();
+    let line = "for test in browse pay; do TEST=$test k6 run shop.js; done";
+    let build = |variable| build(&local, &mode.with(variable), line, 0);
+    assert_eq!(build(""), [None, None]);
+    assert_eq!(build("DOWN=browse").last(), Some(&Some(900.0)));
+    assert_eq!(build(""), [Some(5.0), Some(900.0)]);
+}
+
+fn a_retry_continues_the_history_of_its_first_attempt(mode: Mode) {
+    let local = shop();
+    let line = "DOWN=$FIRST k6 run shop.js || k6 run shop.js";
+    let build = |variables| build(&local, &mode.with(variables), line, 0);
+    assert_eq!(build("TEST=browse"), [None]);
+    assert_eq!(build("TEST=pay FIRST=pay").last(), Some(&Some(5.0)));
+    // The median of both.
+    assert_eq!(build("TEST=search FIRST=search").last(), Some(&Some(452.5)));
+    assert_eq!(build("TEST=pay"), [Some(100.0)]);
 }

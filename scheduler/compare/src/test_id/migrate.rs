@@ -113,7 +113,10 @@ pub fn add_missing_scenarios(namesakes: &mut [&mut TestId]) {
     };
     let (mut old, mut new): (Vec<_>, Vec<_>) = namesakes.iter_mut().partition(|test| is_old(test));
     for test in &mut old {
-        let next_run = new.iter().find(|run| run.is_same(test));
+        // After vain attempts, a run's order is not known yet.
+        let next_run = new
+            .iter()
+            .find(|run| run.vain_attempts.is_none() && run.is_same(test));
         test.set_scenario(next_run.and_then(|run| run.stored_scenario.clone()));
     }
     for test in &mut new {

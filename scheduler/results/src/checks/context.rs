@@ -6,8 +6,8 @@ use std::time::Duration;
 use protocol::{AddedThreshold, RunnerName};
 
 use crate::differences::Comparison;
-use crate::run_metadata::EarlierTest;
 use crate::run_metadata::pipeline::Pipeline;
+use crate::run_metadata::{EarlierTest, VainAttempts};
 use crate::summary::Summary;
 use crate::summary_file::SummaryFile;
 
@@ -41,6 +41,8 @@ pub struct Context<'a> {
     pub passes_at_limit: bool,
     /// The tests that the same container or command has run before this one.
     pub earlier_tests: &'a [EarlierTest],
+    /// Those that never started this test's script. They are not among `earlier_tests`.
+    pub vain_attempts: Option<VainAttempts>,
     /// `--history-name`
     pub history_name: Option<&'a str>,
     /// Shows the log of one runner.

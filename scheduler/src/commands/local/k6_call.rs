@@ -23,7 +23,7 @@ use protocol::exit;
 use protocol::parts::resolve;
 use report::TestOfCommand;
 use results::command::CallId;
-use results::{ExitReason, OutputDirectory};
+use results::{ExitReason, OutputDirectory, ResultOptions, VainAttempts};
 use tokio::time::sleep;
 
 use super::command_directory::{CommandDirectory, Invocation, LOG_OUTPUT, TestRecord};
@@ -159,6 +159,26 @@ impl K6Call {
         })
     }
 
+    /// Tells the test with this number which tests came before it.
+    fn add_earlier_tests(&self, options: &mut ResultOptions, number: usize) {
+        let has_gates = false;
+        let tests = results_of_tests(self.shared.tests(), has_gates);
+        let call = self.id();
+        // Only the earlier runs can show whether this test follows the attempts, or repeats them.
+        let (attempts, others): (Vec<_>, Vec<_>) = tests
+            .iter()
+            .take(number - 1)
+            .partition(|test| test.judged.is_vain_attempt_at(call));
+        options.earlier_tests = others
+            .into_iter()
+            .map(TestOfCommand::earlier_test)
+            .collect();
+        options.vain_attempts = (!attempts.is_empty()).then(|| VainAttempts {
+            count: attempts.len(),
+            had_same_flags: attempts.iter().all(|test| test.judged.call == call),
+        });
+    }
+
     /// Turns the options for the whole command into those for its test with this number. Returns the directory for
     /// the test's logs.
     fn adapt_options(&self, options: &mut LocalOptions, number: usize) -> OutputDirectory {
@@ -172,15 +192,7 @@ impl K6Call {
         }
         // `tminus local` counts the tests.
         options.test.result.wanted_tests = options.test.stage.tests.take();
-        let has_gates = false;
-        let tests = results_of_tests(self.shared.tests(), has_gates);
-        options.test.result.earlier_tests = tests
-            .iter()
-            .take(number - 1)
-            // Otherwise, a retry would be a new test, which has no baseline.
-            .filter(|test| !test.judged.is_vain_attempt_at(self.id()))
-            .map(TestOfCommand::earlier_test)
-            .collect();
+        self.add_earlier_tests(&mut options.test.result, number);
         options.in_command =
             Some(InCommand { test_name, working_directory: self.working_directory.clone() });
         options.command.clone_from(&self.words);
