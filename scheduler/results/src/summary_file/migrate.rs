@@ -16,6 +16,9 @@ use crate::thresholds::allowed_failures::FailureAllowance;
 use crate::thresholds::runner_thresholds::RunnerThreshold;
 use crate::thresholds::runner_values::ValueUnit;
 
+/// Without one of these, a run that has failed or is incomplete would count as a good one.
+const INDISPENSABLE_KEYS: [&str; 4] = ["exitCode", "wanted", "started", "startOnly"];
+
 impl SummaryFile {
     /// `json`: the content of a `summary.json` of any release. Also returns the keys of `tminus` whose values fit no
     /// known form. The file opens without them.
@@ -65,12 +68,17 @@ fn remove_unknown_forms(json: &mut Value) -> Vec<String> {
     };
     let mut unknown = Vec::new();
     fields.retain(|key, value| {
-        let fits = TminusFields::deserialize(json!({key: value})).is_ok();
-        if !fits && !value.is_null() {
+        let stays = INDISPENSABLE_KEYS.contains(&key.as_str())
+            || TminusFields::deserialize(json!({key: value})).is_ok();
+        if !stays && !value.is_null() {
             unknown.push(key.clone());
         }
-        fits
+        stays
     });
+    if unknown.iter().any(|key| key == "unfinished") {
+        // An empty list has only one form, so some runner has not finished.
+        fields.insert("unfinished".to_owned(), json!([{}]));
+    }
     unknown
 }
 

@@ -38,6 +38,17 @@ fn a_key_of_an_unknown_form_is_named_and_the_others_are_read() {
 }
 
 #[test]
+fn no_key_of_an_unknown_form_makes_a_bad_run_a_good_one() {
+    let failed = json!({"tminus": {"wanted": 2, "exitCode": {"code": 107}}});
+    assert!(SummaryFile::migrate(failed).is_err());
+
+    let incomplete = json!({"tminus": {"wanted": 2, "unfinished": [{"isKnownInPart": "some"}]}});
+    let (file, unknown) = SummaryFile::migrate(incomplete).unwrap();
+    assert_eq!(unknown, ["unfinished"]);
+    assert_eq!(file.tminus.run.unfinished.len(), 1);
+}
+
+#[test]
 fn a_number_that_was_not_finite_costs_no_row() {
     let row = json!({"now": null, "before": [1, null, null], "change": null, "fails": true});
     let threshold = json!({
