@@ -189,7 +189,9 @@ fn weigh_totals(values: &mut [ComparedValue], now: &SummaryFile, before: &[&Summ
         }
         let is_excused_by_outage = was_broken && (role != Role::Failures || is_broken_now);
         let is_other_work = role == Role::Work && (are_unlike || was_inflated);
-        if (is_excused_by_outage && !is_outage) || is_other_work || was_lighter {
+        // A heavier load explains longer times. A target that begins to fail under it has still got worse.
+        let is_explained_by_load = was_lighter && role != Role::Failures;
+        if (is_excused_by_outage && !is_outage) || is_other_work || is_explained_by_load {
             value.can_lose = false;
         }
         let is_other_rate = quantity == Quantity::Throughput && (!have_same_plan || was_inflated);

@@ -192,7 +192,7 @@ impl ComparedValue {
 /// of work, so these count if they move far.
 fn margin_in_small_test(value: &Value, earlier_runs: usize) -> Option<Margin> {
     let is_main_percentile =
-        value.is_watched && value.role == Role::Time && value.time_kind == TimeKind::Main;
+        value.is_watched && value.role != Role::Shown && value.time_kind == TimeKind::Main;
     if value.quantity == Quantity::Throughput && value.name.topic == Topic::Total {
         (value.role == Role::Work).then_some(Margin::SMALL_RATE)
     } else if earlier_runs >= ENOUGH_RUNS {

@@ -259,6 +259,38 @@ fn another_load_makes_no_gain_and_a_loss_only_if_it_is_not_heavier() {
 }
 
 #[test]
+fn a_lighter_baseline_excuses_no_failures() {
+    let planned = |failed, vus: u32| {
+        let mut run = totals(100, 200, failed);
+        run["tminus"]["scenarios"] =
+            json!([{"name": "a", "loopingVus": vus, "plannedSeconds": 10}]);
+        run
+    };
+    for (failed, fails) in [(0, false), (300, true), (1000, true)] {
+        let differences = compared(&planned(0, 9), &planned(failed, 10), Some(0.1)).differences;
+        assert_eq!(differences.iter().any(|row| row.fails), fails, "{failed}");
+    }
+}
+
+#[test]
+fn the_p95_of_iterations_counts_if_a_test_has_hardly_any_requests() {
+    for iterations in [40, 150, 1000] {
+        let run = |p95: u64| {
+            json!({"tminus": {}, "metrics": {
+                "http_reqs": {"count": 1},
+                "http_req_duration": {"med": 20, "p(95)": 20},
+                "iterations": {"count": iterations},
+                "iteration_duration": {"med": 300, "p(95)": p95},
+            }})
+        };
+        for (p95, fails) in [(360, false), (5000, true)] {
+            let differences = compared(&run(330), &run(p95), Some(0.1)).differences;
+            assert_eq!(differences.iter().any(|row| row.fails), fails, "{iterations} {p95}");
+        }
+    }
+}
+
+#[test]
 fn more_load_with_wrong_answers_is_no_gain() {
     let before = with(stress("✓9-9:9 ✗30-30:20 ✗60-60:20", 100), "checks", rate(1000));
     let now = with(stress("✓9-9:9 ✓30-30:30 ✗60-60:50", 100), "checks", rate(400));

@@ -145,7 +145,8 @@ impl<'a> Trend<'a> {
         let statistic = basis.main_statistic(self.name)?;
         let value = if statistic == "med" {
             self.any_median(basis)?
-        } else if self.scope == Scope::Main {
+        } else if self.scope == Scope::Main || (self.scope == Scope::Iterations && self.is_watched)
+        {
             self.counting(self.value(statistic)?, basis)
         } else if self.scope == Scope::Part && is_whole_trend(self.name) && !has_pauses(self.name) {
             // A script has a Trend of its own because it cares about that time.

@@ -61,6 +61,7 @@ impl<'a> LoadLimit<'a> {
     }
 
     fn by_load_alone(steps: &'a [Step], has_held: fn(&Step) -> bool) -> Option<Self> {
+        let steps = without_preparation(steps);
         let measure = LoadMeasure::for_steps(steps);
         let loads: Vec<_> = steps.iter().filter(|step| !step.is_falling()).collect();
         let peak = first_highest(loads.iter().copied(), measure)?;
@@ -140,6 +141,21 @@ pub fn gave_way_to_new_function(steps: &[Step]) -> bool {
     })
 }
 
+/// Leaves out a constant first load, such as that of a cache warmer, if another function then ramps up from below it.
+/// That it held says nothing about the ramp.
+fn without_preparation(steps: &[Step]) -> &[Step] {
+    let Some(next_function) = steps.iter().skip(1).position(|step| step.starts_function) else {
+        return steps;
+    };
+    let (first_part, rest) = steps.split_at(next_function + 1);
+    let is_preparation = !LoadMeasure::any_varies_in(first_part)
+        && LoadMeasure::any_varies_in(rest)
+        && LoadMeasure::for_steps(steps)
+            .order(&first_part[0], &rest[0])
+            .is_gt();
+    if is_preparation { rest } else { steps }
+}
+
 fn has_mark_of_holding(step: &Step) -> bool {
     step.holds == Some(true)
 }
@@ -204,6 +220,10 @@ mod tests {
             ("✓1* ✓10* ✗20 ✓5*", Some("10..20")),
             ("✓10* ✗20 ✗30*", Some("10..20")),
             ("✗10* ✓20 ✗30", Some("20..30")),
+            // A cache warmer, a smoke test before VUs, and a background load.
+            ("✓100* ✓10* ✗20 ✗40", Some("10..20")),
+            ("✓1* ✓10+* ✗20+ ✓5*", Some("10..20")),
+            ("✓5* ✓15* ✗25 ✓5", Some("15..25")),
             ("✓10* ✓20*", Some("20..")),
             ("10* !20", Some("unknown")),
             ("✓6* ✗8*", None),
