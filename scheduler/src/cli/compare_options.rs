@@ -14,8 +14,7 @@ pub struct CompareOptions {
     /// The run to compare with them
     #[arg(value_name = "AFTER")]
     pub after: PathBuf,
-    /// Exit with 99 if failures, throughput or a time got worse by more than PERCENT, and by more than chance. A
-    /// stress test is judged by its steps instead
+    /// Exit with 99 if the comparison calls a value worse, and it lost more than PERCENT
     #[arg(long, value_name = "PERCENT", value_parser = parse_percent, help_heading = "Result")]
     pub baseline_fail: Option<f64>,
     /// Format of the comparison on standard output: `text` or `json`

@@ -47,7 +47,7 @@ fn a_slower_scenario_fails_the_gate_until_it_is_accepted(mode: Mode) {
     assert!(!junit.contains("<failure"), "{junit}");
 
     let next = build(&format!("{gate} BROWSE=20"), 0);
-    assert!(next.contains("1 earlier run cannot show how much the target varies"), "{next}");
+    assert!(next.contains("cannot show how much the target varies"), "{next}");
     let page = fs::read_to_string(local.directory.path().join("history/history.html")).unwrap();
     assert_eq!(page.matches(">accepted</td>").count(), 1, "{page}");
 }

@@ -75,7 +75,7 @@ fn a_result_that_nobody_waits_for_is_named_with_the_way_to_get_it() {
     let directory = run.directory.path().to_str().unwrap();
     let results = format!("{directory}/results");
     let earlier = format!("{directory}/earlier.json");
-    let metrics = r#"{"metrics": {"http_req_duration": {"med": 0.001}}}"#;
+    let metrics = r#"{"metrics": {"iteration_duration": {"med": 0.001}}}"#;
     fs::write(&earlier, metrics).unwrap();
     let awaited =
         ["--wait", "--results", &results, "--baseline", &earlier, "--baseline-fail", "1%"];
