@@ -137,7 +137,7 @@ fn without_colon(path: &Path) -> &Path {
         return path;
     }
     let current_directory = env::current_dir().unwrap_or_default();
-    path.strip_prefix(current_directory).unwrap_or(path)
+    path.trim_prefix(current_directory)
 }
 
 impl RunOptions {
@@ -278,7 +278,7 @@ impl RunOptions {
 }
 
 fn text_or_empty(number: Option<u32>) -> String {
-    number.map(|number| number.to_string()).unwrap_or_default()
+    number.map_or_default(|number| number.to_string())
 }
 
 #[derive(Debug, Clone, Args)]

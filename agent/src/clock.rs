@@ -70,7 +70,7 @@ const RETRY_DELAY: Duration = Duration::from_secs(2);
 /// How long to wait for the clock to be accurate enough. A node that has just booted needs a few seconds to set it.
 const PATIENCE: Duration = Duration::from_secs(30);
 /// Forty runners behind one address need up to three minutes to get an answer each from NTPsec.
-const PATIENCE_WITH_BUSY_SERVER: Duration = Duration::from_secs(240);
+const PATIENCE_WITH_BUSY_SERVER: Duration = Duration::from_mins(4);
 /// Resuming k6 takes about as long.
 const USEFUL_GAIN_AT_START: Duration = Duration::from_micros(100);
 /// The largest clock error with which a runner may start, unless the user sets another one.

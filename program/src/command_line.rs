@@ -75,8 +75,7 @@ fn mistake_in_one_line(error: &clap::Error) -> String {
     // Such as `--max-run <TIME>`.
     let option = error
         .get(ContextKind::InvalidArg)
-        .map(ToString::to_string)
-        .unwrap_or_default();
+        .map_or_default(ToString::to_string);
     let name = option
         .trim_start_matches('-')
         .split(' ')

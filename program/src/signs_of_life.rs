@@ -9,7 +9,7 @@ use crate::terminal::print_error_line;
 
 /// A *sign of life* is a line that shows the user that `tminus` is still waiting.
 const FIRST_SIGN_OF_LIFE_AFTER: Duration = Duration::from_secs(5);
-const SIGN_OF_LIFE_INTERVAL: Duration = Duration::from_secs(60);
+const SIGN_OF_LIFE_INTERVAL: Duration = Duration::from_mins(1);
 
 /// Waits for something that may take minutes. Prints a line after some seconds and then every minute, so that the user
 /// knows that it is still waiting.

@@ -98,9 +98,7 @@ fn split_extension(segment: &str) -> (&str, &str) {
     let Some((stem, extension)) = segment.rsplit_once('.') else {
         return (segment, "");
     };
-    let letters = extension
-        .strip_suffix(|char: char| char.is_ascii_digit())
-        .unwrap_or(extension);
+    let letters = extension.trim_suffix(|char: char| char.is_ascii_digit());
     if (1..=4).contains(&letters.len()) && letters.bytes().all(|byte| byte.is_ascii_lowercase()) {
         segment.split_at(stem.len())
     } else {

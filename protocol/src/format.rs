@@ -73,6 +73,7 @@ pub(crate) fn decode<T: DeserializeOwned>(json: &str) -> Result<T, StoreError> {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
     use std::time::Duration;
 
     use super::*;
@@ -117,7 +118,7 @@ mod tests {
     #[test]
     fn a_damaged_message_is_not_of_another_format() {
         for json in ["", "{", r#"{"version": "9.0.0", "format": 2}"#] {
-            assert!(matches!(read("main", json), Err(StoreError::Json(_))), "{json}");
+            assert_matches!(read("main", json), Err(StoreError::Json(_)), "{json}");
         }
     }
 }

@@ -11,7 +11,7 @@ const HEARTBEAT_TOLERANCE: Duration = Duration::from_secs(65);
 /// The same in a cancelled run, whose Job the next build is about to delete.
 const TOLERANCE_IF_CANCELLED: Duration = Duration::from_secs(5);
 /// Once all runners have finished, `tminus` fetches the target's last metrics, and waits for handleSummary().
-const VERDICT_TIMEOUT: Duration = Duration::from_secs(300);
+const VERDICT_TIMEOUT: Duration = Duration::from_mins(5);
 
 /// What an agent knows about itself when its k6 has ended.
 #[derive(Debug, Clone, Copy, Default)]

@@ -159,7 +159,7 @@ impl RunnerResult {
     pub fn skipped(&self) -> Duration {
         self.live
             .as_ref()
-            .map_or(Duration::ZERO, |live| live.timeline.skipped)
+            .map_or_default(|live| live.timeline.skipped)
     }
 
     /// Moves all times of the result, for a runner that started this much later than the others.

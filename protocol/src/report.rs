@@ -37,7 +37,7 @@ use crate::{
 /// About three years after the start, when no test is still running. Metrics from this second on are dropped.
 const IMPOSSIBLE_SECOND: u32 = 100_000_000;
 /// A reported clock error is capped at one day, so that adding it to a time cannot overflow.
-const MAX_CLOCK_ERROR: Duration = Duration::from_secs(86_400);
+const MAX_CLOCK_ERROR: Duration = Duration::from_hours(24);
 /// The correction of a clock is capped at a century, for the same reason.
 const MAX_CORRECTION_MS: i64 = 100 * 365 * 86_400_000;
 

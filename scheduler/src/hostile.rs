@@ -164,7 +164,7 @@ fn result() -> Value {
 fn any_config_map_is_read_or_refused() {
     let data = json!({
         "main": plan(),
-        "main.max-wait": {"version": protocol::VERSION, "format": protocol::Format::CURRENT, "content": Duration::from_secs(600)},
+        "main.max-wait": {"version": protocol::VERSION, "format": protocol::Format::CURRENT, "content": Duration::from_mins(10)},
         "abort": HARMFUL_TEXT,
     });
     read_plan(&data).unwrap();

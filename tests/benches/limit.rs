@@ -26,7 +26,7 @@ fn main() {
     let rounds = env::var("TMINUS_ROUNDS").ok();
     let rounds = rounds.and_then(|rounds| rounds.parse().ok()).unwrap_or(5);
     let steady = Limited::new(LIMIT, Overload::Queue);
-    let stops = (Duration::from_secs(60), Duration::from_millis(1500));
+    let stops = (Duration::from_mins(1), Duration::from_millis(1500));
     let with_stops = Limited { stops: Some(stops), ..steady };
 
     let mut searches = Vec::new();

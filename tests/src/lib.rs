@@ -52,7 +52,7 @@ pub use target::Target;
 pub use together::assert_median_start_is_together;
 
 /// Long enough for any machine. What a test waits for usually happens at once.
-const LIMIT: Duration = Duration::from_secs(180);
+const LIMIT: Duration = Duration::from_mins(3);
 
 /// Calls `find` until it finds something, and returns that.
 ///

@@ -331,7 +331,7 @@ impl Executor {
 
 impl RampStage {
     fn seconds(&self) -> f64 {
-        self.duration.map_or(0.0, |duration| duration.0)
+        self.duration.map_or_default(|duration| duration.0)
     }
 }
 

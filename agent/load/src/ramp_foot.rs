@@ -56,7 +56,7 @@ mod tests {
             (json!({"a": {"executor": "constant-vus", "vus": 40, "duration": "5m"}}), None),
         ] {
             let load = ScriptLoad::from_options(&json!({"scenarios": scenarios}));
-            let foot = load.lowest_ramp_foot(0.25, Duration::from_secs(60));
+            let foot = load.lowest_ramp_foot(0.25, Duration::from_mins(1));
             assert_eq!(
                 foot.map(|foot| (foot.reached, foot.peak, foot.is_rate)),
                 expected,

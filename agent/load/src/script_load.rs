@@ -228,7 +228,7 @@ impl ScenarioLoad {
         Self {
             name: name.to_owned(),
             function: None,
-            start_seconds: timing.start_time.map_or(0.0, |start| start.0),
+            start_seconds: timing.start_time.map_or_default(|start| start.0),
             is_named_by_test_tag: false,
             tags: BTreeMap::new(),
             graceful_ramp_down_seconds: timing.graceful_ramp_down.unwrap_or(DEFAULT_GRACE).0,

@@ -23,8 +23,8 @@ impl Segment {
         boundaries.sort_by(f64::total_cmp);
         boundaries.dedup();
         let lengths: Vec<_> = boundaries
-            .windows(2)
-            .map(|pair| pair[1] - pair[0])
+            .array_windows()
+            .map(|[start, end]| end - start)
             .collect();
         let own = boundaries.iter().position(|boundary| *boundary == from)?;
         (own < lengths.len()).then_some(Self { lengths, own })

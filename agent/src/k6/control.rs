@@ -176,7 +176,7 @@ mod tests {
     use super::*;
     use crate::k6::fake::{Answer, FakeApi, FakeProcess};
 
-    const PATIENCE: Duration = Duration::from_secs(120);
+    const PATIENCE: Duration = Duration::from_mins(2);
 
     #[tokio::test]
     async fn a_k6_that_falls_silent_is_reported_and_has_not_ended() {

@@ -203,7 +203,7 @@ impl ExportedSummary {
             failed_requests: failed.map(|rate| rate.passes),
             iterations: iterations.map(|counter| counter.count),
             iterations_per_second: iterations.map(|counter| counter.rate),
-            dropped_iterations: Some(dropped.map_or(0, |counter| counter.count)),
+            dropped_iterations: Some(dropped.map_or_default(|counter| counter.count)),
             checks: checks.map(|rate| rate.passes.saturating_add(rate.fails)),
             failed_checks: checks.map(|rate| rate.fails),
         };

@@ -36,7 +36,7 @@ impl Failure {
     pub fn reason(&self) -> &str {
         let start = self
             .name_length
-            .map_or(0, |length| length + SEPARATOR.len());
+            .map_or_default(|length| length + SEPARATOR.len());
         &self.text[start..]
     }
 

@@ -56,7 +56,7 @@ pub struct GroupPath<'a> {
 impl<'a> GroupPath<'a> {
     /// `tag`: a sample's tag `group`, such as `::shop::pay`. None if it names no group.
     pub fn from_tag(scenario: &'a str, tag: &'a str) -> Option<Self> {
-        let names = tag.strip_prefix(SEPARATOR).unwrap_or(tag);
+        let names = tag.trim_prefix(SEPARATOR);
         (!tag.is_empty()).then_some(Self { scenario, names })
     }
 
@@ -93,8 +93,7 @@ impl RunnerResult {
         breakdown
             .protocols
             .get(protocol.key())
-            .map(RequestSums::attempts)
-            .unwrap_or_default()
+            .map_or_default(RequestSums::attempts)
     }
 
     /// Whether the runner may have counted samples of a request's name or a group's key as [`OTHERS`].
@@ -125,8 +124,7 @@ impl RunnerResult {
         let mut attempts = self
             .live
             .as_ref()
-            .map(|live| live.protocols.get(protocol))
-            .unwrap_or_default();
+            .map_or_default(|live| live.protocols.get(protocol));
         if let Some(rate) = protocol
             .failure_metric()
             .and_then(|name| self.metrics.get(name))

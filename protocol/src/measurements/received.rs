@@ -227,13 +227,19 @@ impl LatencyHistogram {
 impl Report {
     /// Roughly how many bytes of memory a status report takes up: its packed result, and its recent metrics.
     pub fn memory(&self) -> usize {
-        let mut sum = self.numbers.result().map_or(0, str::len);
+        let mut sum = self.numbers.result().map_or_default(str::len);
         for shortage in self.process.health.iter().flat_map(|all| &all.shortages) {
             sum += shortage.sentence.len();
         }
         if let Some(counted) = self.numbers.counted() {
-            sum += counted.counters.as_ref().map_or(0, WorkOverTime::memory);
-            sum += counted.load_details.as_ref().map_or(0, LoadDetails::memory);
+            sum += counted
+                .counters
+                .as_ref()
+                .map_or_default(WorkOverTime::memory);
+            sum += counted
+                .load_details
+                .as_ref()
+                .map_or_default(LoadDetails::memory);
             for threshold in &counted.failure_thresholds {
                 sum += size_of_val(threshold) + threshold.metric.len() + threshold.expression.len();
             }
@@ -316,8 +322,8 @@ impl RequestSums {
 
 impl GroupSums {
     fn memory(&self) -> usize {
-        self.durations.as_ref().map_or(0, Metric::memory)
-            + self.requests.as_ref().map_or(0, RequestSums::memory)
+        self.durations.as_ref().map_or_default(Metric::memory)
+            + self.requests.as_ref().map_or_default(RequestSums::memory)
     }
 }
 

@@ -118,7 +118,7 @@ impl Scenario {
     /// How long its last iterations went on after that, in seconds.
     pub fn overrun(&self) -> f64 {
         self.planned_end()
-            .map_or(0.0, |planned_end| (self.end - planned_end).max(0.0))
+            .map_or_default(|planned_end| (self.end - planned_end).max(0.0))
     }
 
     /// For how many seconds it started iterations.

@@ -27,8 +27,8 @@ struct VuRamp {
 impl VuRamps {
     /// Empty if these VUs only jump from plateau to plateau.
     pub fn for_scenario(corners: &Corners) -> Self {
-        let mut neighbours = corners.0.windows(2);
-        if !neighbours.any(|ends| ends[0].0 != ends[1].0 && ends[0].1 != ends[1].1) {
+        let mut neighbours = corners.0.array_windows();
+        if !neighbours.any(|[from, to]| from.0 != to.0 && from.1 != to.1) {
             return Self::default();
         }
         Self(vec![VuRamp { corners: corners.clone(), copies: 1.0 }])

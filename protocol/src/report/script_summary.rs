@@ -107,6 +107,7 @@ impl Content {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     #[test]
     fn a_script_cannot_flood_the_directory_or_the_log() {
@@ -114,7 +115,7 @@ mod tests {
             let files = (0..count).map(|number| (number.to_string(), Content::Text(String::new())));
             serde_json::to_vec(&ScriptSummary::Files(files.collect())).unwrap()
         };
-        assert!(matches!(ScriptSummary::read(&files(MAX_FILES)), ScriptSummary::Files(_)));
+        assert_matches!(ScriptSummary::read(&files(MAX_FILES)), ScriptSummary::Files(_));
         let too_many = ScriptSummary::read(&files(MAX_FILES + 1));
         assert!(
             matches!(&too_many, ScriptSummary::Failed(why) if why.contains("more than 1000 files")),

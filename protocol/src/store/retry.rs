@@ -21,7 +21,7 @@ use super::kubernetes::connection::{in_short, is_tls_error};
 /// The longest pause between two attempts.
 pub(super) const RETRY_AFTER: Duration = Duration::from_millis(750);
 /// How long an API server may be busy while a user waits for a single request.
-const MAX_WAIT_IF_BUSY: Duration = Duration::from_secs(60);
+const MAX_WAIT_IF_BUSY: Duration = Duration::from_mins(1);
 /// How long to retry if the API server does not respond at all. This is shorter, so that a user with a wrong address
 /// finds out soon.
 const MAX_WAIT_IF_SILENT: Duration = Duration::from_secs(10);

@@ -69,7 +69,7 @@ pub fn without_tags(metric: &str) -> &str {
 pub fn tag_list(metric: &str) -> &str {
     let (_name, tags_and_brace) = metric.split_once('{').unwrap_or_default();
     // Strip only one brace, because the last tag may end in a brace of its own, as in `{name:/orders/${}}`.
-    let between_braces = tags_and_brace.strip_suffix('}').unwrap_or(tags_and_brace);
+    let between_braces = tags_and_brace.trim_suffix('}');
     between_braces.trim()
 }
 

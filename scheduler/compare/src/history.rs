@@ -315,6 +315,7 @@ fn keep_only_if_enough(runs: &mut Vec<&PastRun>, is_preferred: impl Fn(&PastRun)
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
     use std::fs;
 
     use serde_json::{Value, json};
@@ -431,7 +432,7 @@ mod tests {
         let now = |stage| new_run(json!({"stage": stage, "interleaved": true}));
         let used = |stage| history.comparable_runs(&now(stage), None).runs.len();
         assert_eq!([used("main"), used("warm-up")], [1, 0]);
-        assert!(matches!(&history.skipped[..], [only] if only.name().ends_with("other.json")));
+        assert_matches!(&history.skipped[..], [only] if only.name().ends_with("other.json"));
     }
 
     #[test]

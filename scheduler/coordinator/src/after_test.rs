@@ -13,9 +13,9 @@ use crate::follow::MAX_SILENCE;
 use crate::{Backend, ConditionTimer, Event, POLL_INTERVAL, StageRun, WaitFor, progress};
 
 /// How long the commands after k6 may take, such as an upload. Only a longer `--max-wait` changes that.
-pub const CONTAINER_EXIT_TIMEOUT: Duration = Duration::from_secs(120);
+pub const CONTAINER_EXIT_TIMEOUT: Duration = Duration::from_mins(2);
 const SAY_WAIT_AFTER: Duration = Duration::from_secs(5);
-const SAY_WAIT_INTERVAL: Duration = Duration::from_secs(60);
+const SAY_WAIT_INTERVAL: Duration = Duration::from_mins(1);
 const ADVICE_ON_LONG_WAIT: &str = "another test may still follow, so the run fails if the commands after k6 outlast \
     --max-wait. If they never end, give the number of tests with --tests N";
 

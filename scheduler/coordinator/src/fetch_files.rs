@@ -10,7 +10,7 @@ use tokio::time::{Instant, timeout_at};
 use crate::{Backend, StageRun};
 
 /// For all runners together.
-const FETCH_TIMEOUT: Duration = Duration::from_secs(120);
+const FETCH_TIMEOUT: Duration = Duration::from_mins(2);
 /// The same in bytes, because the files stay in memory until the result is written.
 const MAX_BYTES: usize = 256 << 20;
 /// Only the files themselves have their names.

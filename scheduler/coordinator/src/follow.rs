@@ -28,7 +28,7 @@ const MAX_PLAN_DELAY: TimeDelta = TimeDelta::seconds(15);
 /// reports can arrive counts.
 const START_TIMEOUT: Duration = Duration::from_secs(40);
 /// If no runner has reported anything for this long, the state of the run is unknown.
-pub(super) const MAX_SILENCE: Duration = Duration::from_secs(15 * 60);
+pub(super) const MAX_SILENCE: Duration = Duration::from_mins(15);
 /// A runner's last report may come this long after Kubernetes reports that its container has ended.
 pub(super) const LAST_REPORT_TIMEOUT: Duration = Duration::from_secs(2);
 

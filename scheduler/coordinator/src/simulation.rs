@@ -30,7 +30,7 @@ use modelled_cluster::{Cluster, Connection};
 use modelled_test::Test;
 
 /// Longer than any wait of the coordinator.
-const MAX_HISTORY: Duration = Duration::from_secs(30 * 60);
+const MAX_HISTORY: Duration = Duration::from_mins(30);
 
 #[derive(Parser)]
 #[command(args_override_self = true)]

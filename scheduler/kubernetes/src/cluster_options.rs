@@ -50,9 +50,8 @@ impl ClustersOptions {
         let mut contexts = self.contexts.clone();
         contexts.sort();
         // After sorting, duplicates are next to each other.
-        for neighbours in contexts.windows(2) {
-            let is_different = neighbours[0] != neighbours[1];
-            check(is_different, format!("--context names {} twice", neighbours[0]))?;
+        for [one, next] in contexts.array_windows() {
+            check(one != next, format!("--context names {one} twice"))?;
         }
         let has_several_clusters = contexts.len() > 1;
         let clusters = contexts.into_iter().map(|context| ClusterOptions {

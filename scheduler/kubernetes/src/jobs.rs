@@ -63,9 +63,9 @@ impl Jobs {
             }
         }
         // Comparing neighbours is enough to find duplicates, because the members are sorted by UID.
-        for neighbours in members.windows(2) {
-            let one = &neighbours[0].watched.job;
-            let other = &neighbours[1].watched.job;
+        for [member, next] in members.array_windows() {
+            let one = &member.watched.job;
+            let other = &next.watched.job;
             check(one.uid() != other.uid(), "--job and --context select the same Job twice")?;
             let have_same_stages = job_objects::stages(one)? == job_objects::stages(other)?;
             check(

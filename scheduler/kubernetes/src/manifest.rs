@@ -118,7 +118,7 @@ impl Manifest {
 
     /// The largest of the script's files, for a message about their size: `users.csv (3 MB), main.js (2 kB)`.
     fn largest_files(&self) -> String {
-        let file_size = |path| fs::metadata(path).map_or(0, |metadata| metadata.len());
+        let file_size = |path| fs::metadata(path).map_or_default(|metadata| metadata.len());
         let mut sizes: Vec<_> = self
             .script_files
             .iter()

@@ -257,7 +257,7 @@ fn count(result: &RunnerResult, metric_name: &str, field: &str) -> u64 {
     result
         .metrics
         .get(metric_name)
-        .map_or(0, |metric| metric.get(field).unwrap_or_default() as u64)
+        .map_or_default(|metric| metric.get(field).unwrap_or_default() as u64)
 }
 
 #[cfg(test)]

@@ -225,9 +225,7 @@ impl RunnerState {
 
     /// How long after the start time the runner is due to start, so that its arrivals interleave with the others'.
     pub fn offset(&self) -> Duration {
-        self.report
-            .as_ref()
-            .map_or(Duration::ZERO, |report| report.offset)
+        self.report.as_ref().map_or_default(|report| report.offset)
     }
 
     /// When the runner is due to start: at the start time, plus its offset.
@@ -599,6 +597,7 @@ impl fmt::Display for Waiting {
 #[cfg(test)]
 mod tests {
     use protocol::StageName;
+    use std::assert_matches;
 
     use super::*;
 
@@ -623,7 +622,7 @@ mod tests {
             let mut runner = RunnerState::new(&"a".into(), None, ended);
             runner.update_status(None);
             assert_eq!(runner.status.to_string(), expected);
-            assert!(matches!(runner.status, Status::Stuck(_)));
+            assert_matches!(runner.status, Status::Stuck(_));
         }
     }
 
@@ -658,6 +657,6 @@ mod tests {
         let runs = || Status::Waiting(Waiting::NoReport);
         assert_eq!(status(Phase::Running, runs(), Some(30)), Status::Running);
         assert!(status(Phase::Running, runs(), Some(31)).is_lost());
-        assert!(matches!(status(Phase::Finished, runs(), Some(31)), Status::Ended(_)));
+        assert_matches!(status(Phase::Finished, runs(), Some(31)), Status::Ended(_));
     }
 }

@@ -47,7 +47,10 @@ impl SummedSeconds {
 
     /// The second after the newest one.
     pub fn end(&self) -> u32 {
-        self.by_second.keys().next_back().map_or(0, |last| last + 1)
+        self.by_second
+            .keys()
+            .next_back()
+            .map_or_default(|last| last + 1)
     }
 }
 

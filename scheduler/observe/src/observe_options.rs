@@ -81,9 +81,7 @@ impl FromStr for ServicePort {
         let mut segments = text.trim_end_matches('/').split('/');
         let namespace = segments.next().ok_or(MISTAKE)?.to_owned();
         let service_and_port = segments.next().ok_or(MISTAKE)?.to_owned();
-        let without_scheme = service_and_port
-            .strip_prefix("https:")
-            .unwrap_or(&service_and_port);
+        let without_scheme = service_and_port.trim_prefix("https:");
         let (service, port) = without_scheme.split_once(':').ok_or(MISTAKE)?;
         if ![&namespace, service, port]
             .into_iter()

@@ -13,7 +13,7 @@ use serde::Deserialize;
 use crate::recording::{ObservedPods, UsageRecord};
 
 /// A longer window is not believed.
-const MAX_WINDOW: Duration = Duration::from_secs(3600);
+const MAX_WINDOW: Duration = Duration::from_hours(1);
 
 #[derive(Debug, Deserialize)]
 pub struct PodMetricsList {

@@ -348,7 +348,7 @@ impl Row {
 
     /// A row about these requests. It has a mark if any of them failed.
     pub fn for_requests(requests: Option<&RequestRow>, name: String) -> Self {
-        let failures = requests.map_or(0, |requests| requests.failed);
+        let failures = requests.map_or_default(|requests| requests.failed);
         let mark = if failures > 0 { FAILED } else { "" };
         Self {
             failures,

@@ -195,7 +195,7 @@ impl Summary {
 
     /// How many runners reported all that they measured.
     pub fn complete_results(&self) -> usize {
-        self.measured().map_or(0, Measured::complete_results)
+        self.measured().map_or_default(Measured::complete_results)
     }
 
     /// How many runners have reported their end, with a result unless nothing was measured.

@@ -262,9 +262,7 @@ impl SummaryFile {
     /// The names of the scripts' files. Empty if they are unknown.
     pub fn scripts(&self) -> BTreeSet<String> {
         let tested = self.tminus.tested.as_ref();
-        tested
-            .map(|tested| tested.scripts.clone())
-            .unwrap_or_default()
+        tested.map_or_default(|tested| tested.scripts.clone())
     }
 
     /// A checksum of the script's code. None if that is unknown.
@@ -309,9 +307,7 @@ impl SummaryFile {
     /// The build that the run was part of. Empty outside a known build server.
     pub fn pipeline(&self) -> Pipeline {
         let tested = self.tminus.tested.as_ref();
-        tested
-            .map(|tested| tested.pipeline.clone())
-            .unwrap_or_default()
+        tested.map_or_default(|tested| tested.pipeline.clone())
     }
 
     /// `--history-name`

@@ -282,7 +282,7 @@ fn planned_scenario(
     let is_own =
         |row: &&ScenarioRow| row.script.as_deref() == scenario.script && row.name == scenario.name;
     let row = measured.scenarios.iter().find(is_own)?;
-    let requests = scenario.requests.map(request_fields).unwrap_or_default();
+    let requests = scenario.requests.map_or_default(request_fields);
     Some(ScenarioFields {
         // The load's own count of requests includes those of killed runners.
         row: row.as_planned(),
@@ -331,7 +331,7 @@ fn request_fields(row: &RequestRow) -> RequestFields {
     RequestFields {
         requests: row.requests,
         failed: row.failed,
-        latency: row.latency.map(latency_fields).unwrap_or_default(),
+        latency: row.latency.map_or_default(latency_fields),
         partial: row.is_partial,
     }
 }

@@ -46,7 +46,7 @@ impl<'a> Bounds<'a> {
         }
         let low = low_trials.into_iter().max_by(compare_loads);
         let high = high_trials.into_iter().min_by(compare_loads);
-        let low_share = low.map_or(0.0, |trial| trial.part.share());
+        let low_share = low.map_or_default(|trial| trial.part.share());
         let held_before = largest_that_holds(trials).filter(|held| held.part.share() > low_share);
         Self { low, high, held_before }
     }

@@ -178,11 +178,7 @@ impl Measurements {
             shortage: due_to_load.first().copied(),
             is_interleaved: summary.is_interleaved,
             missing_runner: first_missing_runner(summary),
-            target_shortages: summary
-                .target
-                .as_ref()
-                .map(target_shortages)
-                .unwrap_or_default(),
+            target_shortages: summary.target.as_ref().map_or_default(target_shortages),
         })
     }
 

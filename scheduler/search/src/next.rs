@@ -93,7 +93,7 @@ fn step_up(search: &Search, low: &Trial, precision: f64) -> SearchStep {
 
 /// The share of the load that one VU stands for. 0 if that is unknown.
 fn smallest_step(search: &Search) -> f64 {
-    search.most_vus.map_or(0.0, |vus| 1.0 / vus as f64)
+    search.most_vus.map_or_default(|vus| 1.0 / vus as f64)
 }
 
 /// Rounds a share to a whole number of VUs. If that number is unknown, rounds it to a simple fraction, such as 3/16,

@@ -13,7 +13,7 @@ const TASK_RUNNERS: [&str; 9] =
 
 /// The name that a command gives its test, or else the name of its program, such as `sh` for `sh -c LINE`.
 pub fn name_of_test(command: &[OsString]) -> String {
-    name_in_command(command).unwrap_or_else(|| command.first().map(file_name).unwrap_or_default())
+    name_in_command(command).unwrap_or_else(|| command.first().map_or_default(file_name))
 }
 
 /// The script's name without its directory, or the last word of a command such as `npm run load`.

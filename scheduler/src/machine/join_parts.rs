@@ -357,10 +357,7 @@ fn read_json<T: DeserializeOwned>(file: &Path) -> Option<T> {
 
 fn shown(path: &Path) -> String {
     let here = env::current_dir().unwrap_or_default();
-    path.strip_prefix(here)
-        .unwrap_or(path)
-        .display()
-        .to_string()
+    path.trim_prefix(here).display().to_string()
 }
 
 #[cfg(test)]

@@ -30,7 +30,7 @@ fn a_minute_without_the_api_server_costs_no_run() {
     running.wait_for(2, "warmup", "running");
 
     Daemon("kube-apiserver").signal(Signal::SIGKILL);
-    sleep(Duration::from_secs(60));
+    sleep(Duration::from_mins(1));
     assert!(!armed.target.is_idle(), "who was armed has started");
     Daemon("kube-apiserver").start();
 

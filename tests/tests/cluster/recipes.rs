@@ -22,7 +22,7 @@ fn console_lines(page: &str) -> String {
         if line.starts_with("```") {
             is_console = line == "```console";
         } else if is_console {
-            lines += line.strip_prefix("$ ").unwrap_or(line);
+            lines += line.trim_prefix("$ ");
             lines.push('\n');
         }
     }

@@ -179,7 +179,7 @@ impl Round {
     /// What holds whatever has happened.
     fn check(&self, code: i32) {
         // On a full disk, an agent tries for two minutes to report, and then waits over a minute for the verdict.
-        until_within(Duration::from_secs(240), "the end of all agents and k6", || {
+        until_within(Duration::from_mins(4), "the end of all agents and k6", || {
             (self.processes("tminus-agent").is_empty() && self.processes("k6").is_empty())
                 .then_some(())
         });

@@ -6,6 +6,7 @@ mod created_job;
 mod passed_values;
 mod unpacking;
 
+use std::assert_matches;
 use std::fs;
 use std::io::{ErrorKind, Write};
 use std::net::TcpListener;
@@ -33,7 +34,7 @@ fn a_script_takes_along_what_it_reads_and_nothing_that_it_mentions() {
         assert!(output.contains("plus 4 files that the script uses ("), "{output}");
         for file in &files {
             // The script runs in `load`. Files in that directory are listed without it, and others with their whole paths.
-            let name = file.strip_prefix("load/").unwrap_or(file);
+            let name = file.trim_prefix("load/");
             let is_listed = output
                 .lines()
                 .any(|line| line.starts_with("  ") && line.ends_with(name));
@@ -314,7 +315,7 @@ fn a_script_has_no_network_where_the_job_is_created() {
     let output = Process::start(&mut command).ends_with(69);
     assert_eq!(packed_files(&server), ["main.js", "users.csv"], "{output}");
     let connection = proxy.accept().map_err(|error| error.kind());
-    assert!(matches!(connection, Err(ErrorKind::WouldBlock)), "{connection:?}");
+    assert_matches!(connection, Err(ErrorKind::WouldBlock), "{connection:?}");
 }
 
 #[test]

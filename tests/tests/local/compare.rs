@@ -204,9 +204,9 @@ fn assert_can_be_compared(before: &str, after: &str) {
 
 #[test]
 fn each_release_can_be_on_either_side() {
-    for pair in releases().windows(2) {
-        assert_can_be_compared(&pair[0], &pair[1]);
-        assert_can_be_compared(&pair[1], &pair[0]);
+    for [older, newer] in releases().array_windows() {
+        assert_can_be_compared(older, newer);
+        assert_can_be_compared(newer, older);
     }
 }
 

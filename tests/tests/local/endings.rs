@@ -192,7 +192,7 @@ fn a_process_that_hangs_does_not_hold_back_the_result() {
         let summary = summary(&output);
         assert!(output.contains(problem), "{output}");
         let list = summary["tminus"]["unfinished"].as_array();
-        assert_eq!(list.map_or(0, Vec::len), unfinished, "{output}");
+        assert_eq!(list.map_or_default(Vec::len), unfinished, "{output}");
         let requests = summary["metrics"]["http_reqs"]["count"].as_u64();
         let of_other_runner = run.target.requests("/load/runner-2").len() as u64;
         assert!(requests >= Some(of_other_runner), "{output}");

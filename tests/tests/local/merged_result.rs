@@ -14,7 +14,7 @@ fn latency(path: &str) -> Duration {
     let usual = path
         .bytes()
         .last()
-        .map_or(0, |runner| u64::from(runner - b'0'))
+        .map_or_default(|runner| u64::from(runner - b'0'))
         * 4;
     let order = if path.starts_with("/order") { 15 } else { 0 };
     Duration::from_millis(usual + order)

@@ -16,7 +16,7 @@ fn latency(path: &str) -> Duration {
     let runner = path
         .bytes()
         .last()
-        .map_or(0, |runner| u64::from(runner - b'0'));
+        .map_or_default(|runner| u64::from(runner - b'0'));
     Duration::from_millis(10 * runner + if path.contains("slow") { 100 } else { 0 })
 }
 

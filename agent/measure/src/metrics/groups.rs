@@ -148,7 +148,7 @@ pub fn path_of_tag(tag: &str) -> String {
     let mut path = String::new();
     if !tag.is_empty() {
         // A script that sets the tag `group` itself may leave out the `::` with which k6 begins each path.
-        for name in tag.strip_prefix("::").unwrap_or(tag).split("::") {
+        for name in tag.trim_prefix("::").split("::") {
             path += &format!("::{}", name_without_secrets(name));
         }
     }

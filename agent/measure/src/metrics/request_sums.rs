@@ -297,7 +297,7 @@ impl GroupTotals {
         let has_durations = self.durations.count > 0;
         let has_requests = self.requests.count() > 0;
         GroupSums {
-            first_at: self.first_at.map_or(0.0, |at| time.seconds_until(at)),
+            first_at: self.first_at.map_or_default(|at| time.seconds_until(at)),
             durations: has_durations.then(|| self.durations.trend(&SHOWN_PERCENTILES)),
             requests: has_requests.then(|| self.requests.reported()),
         }

@@ -20,7 +20,7 @@ impl SeriesCount {
             return;
         }
         let last_comma = tags.iter().rposition(|byte| *byte == b',');
-        let (system_tags, own_tags) = tags.split_at(last_comma.map_or(0, |comma| comma + 1));
+        let (system_tags, own_tags) = tags.split_at(last_comma.map_or_default(|comma| comma + 1));
         let mut hash = FxBuildHasher.hash_one((metric, system_tags));
         // k6 writes these in a random order, which a sum ignores.
         for tag in own_tags.split(|byte| *byte == b'&') {

@@ -218,8 +218,7 @@ impl ErrorsInLog {
         } else {
             // If k6 failed without logging an error, its other output may say why.
             self.other_line
-                .map(|line| K6Error::from_line(&line, code))
-                .unwrap_or_default()
+                .map_or_default(|line| K6Error::from_line(&line, code))
         };
         K6Exit {
             code,

@@ -555,8 +555,7 @@ fn declared_trend(call: &NewExpression) -> Option<DeclaredTrend> {
     };
     let fixed_parts = call.arguments[0]
         .as_expression()
-        .map(fixed_parts)
-        .unwrap_or_default();
+        .map_or_default(fixed_parts);
     Some(DeclaredTrend { name, fixed_parts, is_time })
 }
 

@@ -18,7 +18,7 @@ use crate::runner::Runner;
 use crate::runner::final_numbers::{EndedLoad, FinalNumbers};
 
 /// How long to try to publish the last report after the test. The API server may be unreachable at that moment.
-const TIMEOUT_AFTER_TEST: Duration = Duration::from_secs(120);
+const TIMEOUT_AFTER_TEST: Duration = Duration::from_mins(2);
 /// How long to try to publish the last report of a runner that was stopped. If Kubernetes stopped the pod, it kills it
 /// after 30 s, of which k6 may have used 20 s (`--grace`).
 const TIMEOUT_AFTER_STOP: Duration = Duration::from_secs(5);

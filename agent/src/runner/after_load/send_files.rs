@@ -10,7 +10,7 @@ use tracing::warn;
 use crate::runner::Runner;
 
 /// The runner's result waits for this.
-const SEND_TIMEOUT: Duration = Duration::from_secs(60);
+const SEND_TIMEOUT: Duration = Duration::from_mins(1);
 
 impl Runner<'_> {
     /// Call this after k6 exits. The report names all files as lost until they are sent.

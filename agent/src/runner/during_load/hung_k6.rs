@@ -11,7 +11,7 @@ use crate::runner::Runner;
 use crate::runner::load_test::TOLERANCE;
 
 /// How long the other runners are assumed to go on if the test has no known end.
-const TIME_LEFT_IF_UNKNOWN: Duration = Duration::from_secs(600);
+const TIME_LEFT_IF_UNKNOWN: Duration = Duration::from_mins(10);
 
 impl Runner<'_> {
     /// A timer that expires when the test and teardown() are overdue, which means that k6 is hung. Start it when the

@@ -109,7 +109,7 @@ impl FilesToReturn {
 }
 
 fn size(file: &Path) -> u64 {
-    file.metadata().map_or(0, |metadata| metadata.len())
+    file.metadata().map_or_default(|metadata| metadata.len())
 }
 
 /// Unlike `fs::copy`, this sets no permissions, which some volumes refuse.

@@ -8,9 +8,9 @@ use super::LoadTest;
 pub const TOLERANCE: Duration = Duration::from_secs(30);
 
 // k6's defaults for the script's options `setupTimeout`, `teardownTimeout` and `handleSummaryTimeout`.
-const DEFAULT_SETUP_TIMEOUT: Duration = Duration::from_secs(60);
-const DEFAULT_TEARDOWN_TIMEOUT: Duration = Duration::from_secs(60);
-const DEFAULT_SUMMARY_TIMEOUT: Duration = Duration::from_secs(120);
+const DEFAULT_SETUP_TIMEOUT: Duration = Duration::from_mins(1);
+const DEFAULT_TEARDOWN_TIMEOUT: Duration = Duration::from_mins(1);
+const DEFAULT_SUMMARY_TIMEOUT: Duration = Duration::from_mins(2);
 
 impl LoadTest {
     /// The longest time that handleSummary() can take.

@@ -34,8 +34,7 @@ impl LoadTest {
         let k6_seconds = exported.as_ref().ok().and_then(ExportedSummary::seconds);
         let missed_by_k6 = exported
             .as_ref()
-            .map(ExportedSummary::missed_thresholds)
-            .unwrap_or_default();
+            .map_or_default(ExportedSummary::missed_thresholds);
         // If the agent runs setup() and teardown(), k6 counts their samples, but not their time.
         if let (Ok(metrics), Some(load)) = (&mut exported, load)
             && !self.may_have_aborted(load.k6_exit)
@@ -59,16 +58,12 @@ impl LoadTest {
                 .as_ref()
                 .ok()
                 .and_then(ExportedSummary::median_iteration_seconds),
-            thresholds: judged.map(ExportedSummary::thresholds).unwrap_or_default(),
+            thresholds: judged.map_or_default(ExportedSummary::thresholds),
             metrics: exported
                 .as_ref()
-                .map(|summary| summary.metrics(|name| self.is_time(name, known)))
-                .unwrap_or_default(),
+                .map_or_default(|summary| summary.metrics(|name| self.is_time(name, known))),
             omitted_metrics: 0,
-            checks: exported
-                .as_ref()
-                .map(ExportedSummary::checks)
-                .unwrap_or_default(),
+            checks: exported.as_ref().map_or_default(ExportedSummary::checks),
             plan: self
                 .planned_scenarios(options)
                 .into_iter()

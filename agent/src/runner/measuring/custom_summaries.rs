@@ -19,10 +19,10 @@ use crate::runner::after_load::wait_for_verdict::wait_for_return;
 
 /// How long to wait for the other runners' work after the test, such as teardown(). Without this timeout, the Job would
 /// never end if the scheduler was killed.
-const OTHERS_FINISH_TIMEOUT: Duration = Duration::from_secs(60);
+const OTHERS_FINISH_TIMEOUT: Duration = Duration::from_mins(1);
 /// How long to wait for the merged metrics once the run has ended or was aborted. This leaves enough time for aborted
 /// runners to stop k6 and report their results.
-const METRICS_TIMEOUT: Duration = Duration::from_secs(60);
+const METRICS_TIMEOUT: Duration = Duration::from_mins(1);
 /// How long to try to report to the scheduler that handleSummary() has finished.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(20);
 /// The same for a runner that leaves without that call, perhaps after a signal.

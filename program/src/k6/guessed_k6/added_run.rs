@@ -142,12 +142,12 @@ fn can_replace_shell(commands: &[ShellCommand], position: usize) -> bool {
 
 /// Whether a pipe leads to or from this command, or a group of commands that may contain it.
 fn may_be_in_pipe(commands: &[ShellCommand], position: usize) -> bool {
-    for (index, pair) in commands.windows(2).enumerate() {
+    for (index, [writer, reader]) in commands.array_windows().enumerate() {
         let is_in_writer =
-            index == position || (index > position && begins_with(&pair[0], &GROUP_ENDS));
+            index == position || (index > position && begins_with(writer, &GROUP_ENDS));
         let is_in_reader =
-            index + 1 == position || (index < position && begins_with(&pair[1], &GROUP_STARTS));
-        if pair[0].ends_with == Operator::Pipe && (is_in_writer || is_in_reader) {
+            index + 1 == position || (index < position && begins_with(reader, &GROUP_STARTS));
+        if writer.ends_with == Operator::Pipe && (is_in_writer || is_in_reader) {
             return true;
         }
     }

@@ -75,7 +75,7 @@ fn last_held(run: &SummaryFile) -> Option<&Step> {
 }
 
 fn held_load(run: &SummaryFile) -> f64 {
-    last_held(run).map_or(0.0, |step| LoadMeasure::for_steps(steps_of(run)).top(step))
+    last_held(run).map_or_default(|step| LoadMeasure::for_steps(steps_of(run)).top(step))
 }
 
 /// Whether both steps have the same load for most of their time. An abort or a recovery may have cut one step short.

@@ -71,8 +71,8 @@ fn usual_step(name: &ValueName, runs: &[BTreeMap<ValueName, Value>]) -> f64 {
         return 0.0;
     }
     let steps: Vec<_> = numbers
-        .windows(2)
-        .map(|pair| (pair[1] - pair[0]).abs())
+        .array_windows()
+        .map(|[before, after]| (after - before).abs())
         .collect();
     median(&steps)
 }

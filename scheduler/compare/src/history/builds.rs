@@ -169,9 +169,7 @@ impl<'a> Build<'a> {
             (None, Some(BuildRecord { subject, history_name: Some(name), .. })) => {
                 subject_with_name(subject, name)
             }
-            (None, record) => record
-                .map(|record| record.subject.clone())
-                .unwrap_or_default(),
+            (None, record) => record.map_or_default(|record| record.subject.clone()),
         }
     }
 

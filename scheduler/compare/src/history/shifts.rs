@@ -148,8 +148,8 @@ fn shifts_of_value(
 fn usual_runs(runs: &[(usize, Value)]) -> usize {
     // Noise can swap two neighbours.
     let rises = || {
-        runs.windows(3)
-            .map(|three| three[2].1.number - three[0].1.number)
+        runs.array_windows()
+            .map(|[first, _, third]| third.1.number - first.1.number)
     };
     let is_steady = rises().all(|rise| rise > 0.0) || rises().all(|rise| rise < 0.0);
     if is_steady { LASTING_RUNS } else { MAX_RUNS_BEFORE }

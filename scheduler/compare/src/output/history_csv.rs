@@ -141,8 +141,7 @@ fn first_cells(build: &Build, name: &str) -> [String; FIRST_HEADINGS.len()] {
         as_text(build.replaced_name().unwrap_or_default()),
         pipeline
             .build_number()
-            .map(|number| number.to_string())
-            .unwrap_or_default(),
+            .map_or_default(|number| number.to_string()),
         as_text(pipeline.link().unwrap_or_default()),
         as_text(pipeline.commit.as_deref().unwrap_or_default()),
         build_verdict(build).text,

@@ -152,10 +152,7 @@ mod tests {
             report.script.skipped = Duration::from_secs(seconds);
             let runner = RunnerState::new(&"a".into(), Some(Arc::new(report)), Status::Ready);
             let checked = check_cut(&[runner], kind, Duration::from_secs(30));
-            let mistake = checked
-                .err()
-                .map(|error| error.to_string())
-                .unwrap_or_default();
+            let mistake = checked.err().map_or_default(|error| error.to_string());
             assert!(mistake.contains(expected), "{mistake}");
             assert_eq!(mistake.is_empty(), expected.is_empty(), "{kind:?}: {mistake}");
         }

@@ -29,7 +29,7 @@ fn warning_of_shares(script: &str, split: &UnevenSplit) -> Option<String> {
     let runners = split.runners;
     let texts: Vec<_> = split.shares.iter().map(share_text).collect();
     let shares = texts.join(", ");
-    let gaps = split.number_with_gaps.map(gaps_text).unwrap_or_default();
+    let gaps = split.number_with_gaps.map_or_default(gaps_text);
     let dividing_vus = vus.next_multiple_of(runners);
     Some(format!(
         "--split divides each scenario of {script} by itself: {shares}.{gaps} Give each scenario a multiple of \

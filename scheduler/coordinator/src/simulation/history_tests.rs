@@ -1,6 +1,7 @@
 //! Chosen histories with their endings, and random ones. TMINUS_ROUNDS=5000 plays more of those, and TMINUS_SEED
 //! chooses the first.
 
+use std::assert_matches;
 use std::collections::BTreeSet;
 use std::env;
 use std::time::Duration;
@@ -358,7 +359,7 @@ fn a_second_scheduler_ends_if_all_runners_are_silent_since_before() {
     let ending = &simulate(&history).endings[0];
     assert_eq!(ending.exit_code, exit::INCOMPLETE);
     for runner in &ending.tests[0].runners {
-        assert!(matches!(runner.status, Status::Lost(_)), "{:?}", runner.status);
+        assert_matches!(runner.status, Status::Lost(_), "{:?}", runner.status);
     }
     assert!((50..55).contains(&ending.at.as_secs()), "{:?}", ending.at);
 }

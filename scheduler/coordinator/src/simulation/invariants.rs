@@ -12,7 +12,7 @@ use super::modelled_test::{Proposal, Test};
 use crate::CONTAINER_EXIT_TIMEOUT;
 
 /// The manual promises that `k6` waits for the verdict while there is no scheduler for this long.
-pub const MAX_TAKE_OVER_DELAY: Duration = Duration::from_secs(60);
+pub const MAX_TAKE_OVER_DELAY: Duration = Duration::from_mins(1);
 
 /// Returns the first rule that is broken.
 pub fn check(history: &History, simulation: &Simulation) -> Result<(), &'static str> {
@@ -163,10 +163,10 @@ fn is_harmless(history: &History) -> bool {
             && !script.fails_at_end
             && script.pause < options.max_wait.max(CONTAINER_EXIT_TIMEOUT)
     });
-    let is_taken_over_in_time = history.schedulers.windows(2).all(|pair| {
-        pair[0]
+    let is_taken_over_in_time = history.schedulers.array_windows().all(|[first, next]| {
+        first
             .killed_at
-            .is_none_or(|killed_at| pair[1].begins_at <= killed_at + MAX_TAKE_OVER_DELAY)
+            .is_none_or(|killed_at| next.begins_at <= killed_at + MAX_TAKE_OVER_DELAY)
     });
     is_script_healthy
         && is_taken_over_in_time

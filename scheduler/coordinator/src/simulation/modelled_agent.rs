@@ -14,10 +14,10 @@ use protocol::{
 use super::history::{EntrypointScript, Fault, Life};
 
 /// It only reports this. A setup() that takes longer models a k6 that hangs.
-pub const SETUP_TIMEOUT: Duration = Duration::from_secs(60);
+pub const SETUP_TIMEOUT: Duration = Duration::from_mins(1);
 const RESTART_TAKES: Duration = Duration::from_secs(2);
 const DEADLINE: Duration = Duration::from_secs(200);
-const LAST_REPORT_TIMEOUT: Duration = Duration::from_secs(120);
+const LAST_REPORT_TIMEOUT: Duration = Duration::from_mins(2);
 
 static PACKED_RESULT: LazyLock<Option<String>> = LazyLock::new(|| {
     let finished = fixtures::finished("a", 0, serde_json::json!({}));

@@ -208,7 +208,9 @@ fn evenness(offsets: &[u64], period: u64) -> f64 {
     arrivals.sort_unstable();
     // The first arrival of the next period follows the last one of this period.
     arrivals.push(arrivals[0] + period);
-    let gaps = arrivals.windows(2).map(|pair| pair[1] - pair[0]);
+    let gaps = arrivals
+        .array_windows()
+        .map(|[earlier, later]| later - earlier);
     let smallest_gap = gaps.min().unwrap_or(period);
     let even_gap = period as f64 / offsets.len() as f64;
     smallest_gap as f64 / even_gap

@@ -110,6 +110,7 @@ fn check_not_aborted(published: &Published) -> Result<(), Error> {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
     use std::path::Path;
 
     use clap::Parser;
@@ -177,7 +178,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn no_limit_counts_while_the_runners_are_in_a_queue() {
         let directory = tempfile::tempdir().unwrap();
-        let in_queue = Duration::from_secs(3600);
+        let in_queue = Duration::from_hours(1);
         let job = QueuedJob::new(directory.path(), in_queue);
         let options = Options::parse_from(["tminus", "--max-wait", "5m"]);
         let quorum = Quorum::new(&options.stage, 1).unwrap();
@@ -186,7 +187,7 @@ mod tests {
         let mut stage =
             StageRun::new(&mut run, StageStart::new(Stage::main()), Box::new(|_, _| {}));
         let error = stage.wait_for_plan().await.unwrap_err();
-        assert!(matches!(error, Error::Impossible), "{error}");
+        assert_matches!(error, Error::Impossible, "{error}");
         assert!(began.elapsed() > in_queue);
     }
 }

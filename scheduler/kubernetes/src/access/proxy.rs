@@ -96,9 +96,9 @@ fn matches_entry(host: &str, address: Option<IpAddr>, port: u16, entry: &str) ->
     if let Ok(address_of_entry) = name.parse::<IpAddr>() {
         return address == Some(address_of_entry);
     }
-    let pattern = name.strip_prefix('*').unwrap_or(name);
+    let pattern = name.trim_prefix('*');
     let is_for_subdomains_only = pattern.starts_with('.');
-    let domain = pattern.strip_prefix('.').unwrap_or(pattern);
+    let domain = pattern.trim_prefix('.');
     if domain.is_empty() {
         return false;
     }

@@ -54,7 +54,7 @@ pub fn is_from_run(pod: &PodSpec) -> bool {
 
 /// All containers of a Job's pods, in the order in which they run.
 pub fn containers_of_job(job: &Job) -> Vec<PodContainer<'_>> {
-    pod_spec(job).map(containers).unwrap_or_default()
+    pod_spec(job).map_or_default(containers)
 }
 
 /// All containers of a pod, in the order in which they run.
@@ -149,8 +149,7 @@ impl PodContainer<'_> {
     pub(crate) fn users_words(&self) -> Vec<OsString> {
         let words = self.command().words;
         words
-            .strip_prefix(&BEFORE_SHELL_SCRIPT.map(OsString::from))
-            .unwrap_or(&words)
+            .trim_prefix(&BEFORE_SHELL_SCRIPT.map(OsString::from))
             .to_vec()
     }
 
@@ -195,8 +194,8 @@ impl PodContainer<'_> {
     ///
     /// `position` can be one past the last word.
     pub fn place_of_word(&self, position: usize) -> (&'static str, usize) {
-        let words_in_command = self.spec.command.as_ref().map_or(0, Vec::len);
-        let words_in_args = self.spec.args.as_ref().map_or(0, Vec::len);
+        let words_in_command = self.spec.command.as_ref().map_or_default(Vec::len);
+        let words_in_args = self.spec.args.as_ref().map_or_default(Vec::len);
         if words_in_command == 0 {
             // `command()` added `k6` as the first word, which is not in the manifest.
             let position_without_k6 = position - 1;

@@ -185,10 +185,7 @@ mod tests {
             let pod = json!({"initContainers": init, "containers": containers});
             let job = json!({"metadata": {"uid": "1"}, "spec": {"template": {"spec": pod}}});
             let checked = check_for_start(&serde_json::from_value(job).unwrap(), false);
-            let text = checked
-                .err()
-                .map(|error| error.to_string())
-                .unwrap_or_default();
+            let text = checked.err().map_or_default(|error| error.to_string());
             assert_eq!(text.is_empty(), says.is_empty(), "{pod}: {text}");
             assert!(says.iter().all(|part| text.contains(part)), "{pod}: {text}");
         }

@@ -38,7 +38,7 @@ impl<'a> Events<'a> {
     fn on(&self, object: &impl ResourceExt) -> &[&'a Event] {
         let by_uid = self.by_uid.get_or_init(|| self.sort_by_uid());
         let events = object.uid().and_then(|uid| by_uid.get(uid.as_str()));
-        events.map(Vec::as_slice).unwrap_or_default()
+        events.map_or_default(Vec::as_slice)
     }
 
     fn sort_by_uid(&self) -> HashMap<&'a str, Vec<&'a Event>> {

@@ -30,7 +30,7 @@ fn changes_and_miss(summary: &Summary) -> Vec<Change> {
     let mut changes = summary
         .target
         .as_ref()
-        .map_or(Vec::new(), |target| changes(&target.workloads));
+        .map_or_default(|target| changes(&target.workloads));
     if changes.iter().any(|change| change.second != BEFORE_TEST) {
         changes.extend(first_missed_threshold(summary));
     }

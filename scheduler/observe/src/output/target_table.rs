@@ -12,7 +12,7 @@ const ROWS_IN_LOG: usize = 8;
 
 /// Those that changed come first, then those that restarted, and then those that used the most CPU.
 pub fn most_notable_first(target: &TargetActivity) -> Vec<&Workload> {
-    let peak = |workload: &Workload| workload.cpu.peak().map_or(0.0, |peak| peak.value);
+    let peak = |workload: &Workload| workload.cpu.peak().map_or_default(|peak| peak.value);
     let mut workloads: Vec<_> = target.workloads.iter().collect();
     workloads.sort_by(|one, other| peak(other).total_cmp(&peak(one)));
     // `false` is sorted before `true`, and the others keep their order.

@@ -200,7 +200,7 @@ fn numbers(summary: &Summary) -> ListedNumbers {
 /// `40 VUs`, or `10 VUs + 50 iter./s`
 fn highest_load_text(measured: &Measured) -> String {
     let shape = measured.load.as_ref().map(|load| &load.shape);
-    let rate = shape.map_or(0.0, |shape| shape.rate.highest());
+    let rate = shape.map_or_default(|shape| shape.rate.highest());
     let vus = most_vus(shape, &measured.scenarios);
     let mut parts = Vec::new();
     if vus > 0.0 {
@@ -214,7 +214,7 @@ fn highest_load_text(measured: &Measured) -> String {
 
 /// The most VUs that ran at the same time.
 fn most_vus(shape: Option<&LoadShape>, scenarios: &[ScenarioRow]) -> f64 {
-    let mut sum = shape.map(|shape| shape.vus.clone()).unwrap_or_default();
+    let mut sum = shape.map_or_default(|shape| shape.vus.clone());
     for Scenario { start, end, looping_vus, planned, .. } in scenarios.iter().map(|row| row.load) {
         // A scenario with a number of iterations is not part of the shape.
         if let Some(vus) = looping_vus

@@ -56,7 +56,7 @@ pub fn sections(summary: &Summary, target: &TargetParts, width: usize) -> Vec<Se
     let measured = summary.measured().unwrap_or(&nothing_measured);
     let metrics = ShownMetrics::new(summary);
     let charts = page_charts(summary, target);
-    let counted_metrics = summary.counted().map(counted_metrics).unwrap_or_default();
+    let counted_metrics = summary.counted().map_or_default(counted_metrics);
     let if_failed: &[_] = if summary.verdict().has_failed() { &[WarmUp] } else { &[] };
     let has_totals = summary
         .counted()

@@ -26,7 +26,7 @@ const RUNNERS_IN_LOG: usize = 10;
 pub fn counted_metrics(counted: &Counted) -> Vec<KeyMetric> {
     let peak = counted.whole_load().and_then(LoadOverTime::peak);
     let sum = counted.whole_totals();
-    let counts = sum.map(|sum| sum.counts).unwrap_or_default();
+    let counts = sum.map_or_default(|sum| sum.counts);
     let numbers = [
         ("Peak requests/s", peak.map(peak_text)),
         ("Requests", counts.requests.map(count_text)),
@@ -171,7 +171,7 @@ pub fn runners_table(summary: &Summary, counted: &Counted) -> Table {
     }
     table.column("resumed", Usual, |runner| runner.resumed.map(short_duration_text));
     table.column("clock error", Spare, |runner| runner.clock_error.map(short_duration_text));
-    add_count_columns(&mut table, sum.map(|sum| sum.counts).unwrap_or_default());
+    add_count_columns(&mut table, sum.map_or_default(|sum| sum.counts));
     table.column_with_total("p(95)", Essential, |runner| p95_text(runner), sum.map(p95_range_text));
     table.column("exit", Essential, |runner| exit_text(runner));
     Table {
@@ -234,8 +234,7 @@ fn exit_text(runner: &RunnerRow) -> String {
 pub fn p95_range_text(sum: &StageTotals) -> String {
     sum.request_duration
         .get("p(95)")
-        .map(duration_range_text)
-        .unwrap_or_default()
+        .map_or_default(duration_range_text)
 }
 
 fn conclusion(counted: &Counted) -> String {

@@ -247,9 +247,9 @@ fn runner_row(runner: &RunnerRow) -> Row {
     let p95 = measured.and_then(|measured| measured.p95);
     let cells = vec![
         runner.runner.to_string(),
-        requests.map(number_text).unwrap_or_default(),
-        p95.map(duration_text).unwrap_or_default(),
-        runner.lateness.map(duration_text).unwrap_or_default(),
+        requests.map_or_default(number_text),
+        p95.map_or_default(duration_text),
+        runner.lateness.map_or_default(duration_text),
         runner.status.clone(),
     ];
     Row::new("", cells)

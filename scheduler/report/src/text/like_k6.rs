@@ -46,7 +46,7 @@ fn lines_of_checks(merged: &MergedResult) -> Vec<(String, String)> {
 /// A submetric has only its tags, so that a search for the metric's name finds one line.
 fn shown_name(metric: &str) -> String {
     match metric.split_once('{') {
-        Some((_parent, tags)) => format!("  {{ {} }}", tags.strip_suffix('}').unwrap_or(tags)),
+        Some((_parent, tags)) => format!("  {{ {} }}", tags.trim_suffix('}')),
         None => metric.to_owned(),
     }
 }

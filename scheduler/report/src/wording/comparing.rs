@@ -38,7 +38,7 @@ fn finding_text(finding: &ComparisonFinding) -> String {
     match finding {
         ComparisonFinding::Regression(difference) => regression_text(difference),
         ComparisonFinding::Accepted { failures, .. } => {
-            let text = failures.first().map(finding_text).unwrap_or_default();
+            let text = failures.first().map_or_default(finding_text);
             format!("{}, which --accept makes the new normal", with_more_values(text, failures.len().saturating_sub(1)))
         }
         ComparisonFinding::UnclearLoss(difference) => unclear_loss_text(difference),

@@ -165,7 +165,7 @@ fn overload(steps: &[Step]) -> Result<Vec<&Step>, Unexcused> {
     let last_peak = above
         .iter()
         .rposition(|step| !step.is_falling() && measure.order(step, peak).is_eq());
-    above.truncate(last_peak.map_or(0, |position| position + 1));
+    above.truncate(last_peak.map_or_default(|position| position + 1));
     Ok(above)
 }
 

@@ -44,7 +44,7 @@ fn text_of(events: Vec<TestEvent>) -> String {
     let mut texts = Vec::new();
     for TestEvent { trouble, time, request } in events {
         let kind = trouble.name();
-        let name = request.map(|name| format!(" {name}")).unwrap_or_default();
+        let name = request.map_or_default(|name| format!(" {name}"));
         texts.push(format!("{kind}{name} {}-{}", rounded(time.start), rounded(time.end)));
     }
     texts.join(", ")

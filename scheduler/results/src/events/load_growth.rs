@@ -94,7 +94,9 @@ fn due_rate(intervals: &[Interval], within: Range<usize>) -> f64 {
 
 /// How many VUs were active when this interval began. Intervals have their highest number, so the lower one is closer.
 fn vus_at(intervals: &[Interval], index: usize) -> f64 {
-    let before = intervals[..index].last().map_or(0, |interval| interval.vus);
+    let before = intervals[..index]
+        .last()
+        .map_or_default(|interval| interval.vus);
     let after = intervals.get(index).map_or(before, |interval| interval.vus);
     before.min(after) as f64
 }

@@ -189,7 +189,7 @@ fn telling_names<'a>(names: &'a [Name], intervals: &Range<usize>) -> Vec<&'a Nam
 
 /// `bad_from`: the latency above which a request counts as bad.
 pub fn scores(names: &[Name], bad_from: impl Fn(&Name) -> f64) -> Vec<f64> {
-    let mut scores = vec![0.0; names.first().map_or(0, |name| name.latencies.len())];
+    let mut scores = vec![0.0; names.first().map_or_default(|name| name.latencies.len())];
     for name in names {
         for (score, latency) in scores.iter_mut().zip(&name.latencies) {
             *score += latency.count_above(bad_from(name)) as f64

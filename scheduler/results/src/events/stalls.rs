@@ -76,7 +76,7 @@ pub fn find_stalls(requests: &Requests, scenarios: &[Scenario]) -> Vec<TestEvent
         .fold(0.0, f64::max) as usize;
     let last_success = successes.last_before(end_of_load);
     let timeouts =
-        last_success.map_or(0.0, |second| count_last_timeouts(requests, scenarios, second));
+        last_success.map_or_default(|second| count_last_timeouts(requests, scenarios, second));
     let is_stall = |gap: &Gap| {
         let ends_load = gap.is_last || gap.time.end >= end_of_load as i64;
         has_held_requests(requests, &watched, gap, &is_elsewhere)

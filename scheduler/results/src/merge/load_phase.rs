@@ -27,8 +27,8 @@ pub struct Load {
 /// The phases of a load in the order of time, without the times that have no load.
 pub fn load_phases(shape: &LoadShape) -> Vec<LoadPhase> {
     let mut phases: Vec<LoadPhase> = Vec::new();
-    for ends in shape.times().windows(2) {
-        let phase = LoadPhase::new(shape, ends[0]..ends[1]);
+    for &[start, end] in shape.times().array_windows() {
+        let phase = LoadPhase::new(shape, start..end);
         match phases.last_mut() {
             Some(previous) if previous.is_plateau_at(phase.first) && phase.is_plateau() => {
                 previous.time.end = phase.time.end;

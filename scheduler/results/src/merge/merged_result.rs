@@ -130,8 +130,7 @@ impl MergedResult {
     /// A statistic as text, such as `8.41ms`. Empty if no runner has it.
     pub fn text(&self, metric: &str, statistic: &str) -> String {
         self.value(metric, statistic)
-            .map(|value| self.format(metric, statistic, value))
-            .unwrap_or_default()
+            .map_or_default(|value| self.format(metric, statistic, value))
     }
 
     /// Formats any value of a metric as k6 does, such as `98.20%`, `12.3 kB/s` or `8.41ms`. The value need not be from

@@ -39,10 +39,7 @@ impl Sender {
     }
 
     pub fn exported(&self) -> TotalCounts {
-        self.totals
-            .as_ref()
-            .map(|totals| totals.counts)
-            .unwrap_or_default()
+        self.totals.as_ref().map_or_default(|totals| totals.counts)
     }
 
     /// Each count from the totals, or else from the counters.
@@ -57,10 +54,7 @@ impl Sender {
 
 /// What k6's counters had reached in the last whole second of the load.
 pub fn counted(runner: &RunnerState) -> Work {
-    runner
-        .counters()
-        .map(WorkOverTime::total)
-        .unwrap_or_default()
+    runner.counters().map_or_default(WorkOverTime::total)
 }
 
 /// Whether a runner's reports or its readings ended well before its load did.

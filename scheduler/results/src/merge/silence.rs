@@ -176,7 +176,7 @@ fn delay_of_load(work: &WorkOverTime) -> Duration {
     let before_load = work.unread().first().filter(|time| time.start == 0);
     Duration::from_secs(
         before_load
-            .map_or(0, |time| time.end.saturating_sub(1))
+            .map_or_default(|time| time.end.saturating_sub(1))
             .into(),
     )
 }

@@ -83,7 +83,7 @@ impl<'a> RequestCourse<'a> {
         let point = self
             .first_change()
             .and_then(|position| self.points[position]);
-        point.map_or(0.0, |point| point.added_time)
+        point.map_or_default(|point| point.added_time)
     }
 }
 

@@ -155,7 +155,7 @@ fn remove_steps_that_never_ran(file: &mut SummaryFile) {
     let has_run = |step: &Step| step.requests > 0 || step.holds.is_some() || step.has_given_way();
     let steps = &mut file.tminus.run.steps;
     let last = steps.iter().rposition(has_run);
-    steps.truncate(last.map_or(0, |position| position + 1));
+    steps.truncate(last.map_or_default(|position| position + 1));
 }
 
 /// Only a note names a shortage of CPU up to 0.10, and one of ports or open files up to 0.18.

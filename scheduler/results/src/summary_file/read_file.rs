@@ -64,7 +64,7 @@ impl SummaryFile {
         let listed = tminus
             .tests
             .filter(|tests| tests.len() > 1 && tminus.compared.is_none());
-        listed.map_or(0, |tests| tests.len())
+        listed.map_or_default(|tests| tests.len())
     }
 
     /// `path`: where it was read.

@@ -109,7 +109,9 @@ pub struct RunFields {
 impl RunFields {
     /// The length of each interval of `over_time`. 0 if there are none.
     pub fn seconds_per_interval(&self) -> usize {
-        self.requests.as_ref().map_or(0, |requests| requests.step)
+        self.requests
+            .as_ref()
+            .map_or_default(|requests| requests.step)
     }
 
     pub fn protocols(&self) -> ProtocolCounts {

@@ -174,9 +174,7 @@ mod tests {
     fn the_worst_reason_decides() {
         let from_good_to_bad =
             [0, exit::LATE, 99, 107, exit::ABORTED, 137].map(ExitReason::for_runner);
-        for pair in from_good_to_bad.windows(2) {
-            let better = pair[0];
-            let worse = pair[1];
+        for &[better, worse] in from_good_to_bad.array_windows() {
             assert_eq!(better.or_worse(worse), worse);
             assert_eq!(worse.or_worse(better), worse);
         }

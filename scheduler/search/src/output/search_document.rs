@@ -38,7 +38,7 @@ pub fn document(search: &Search) -> Document {
         lines: lines(search),
         // There are no separate lines about the target, because each trial's row says what the target lacked.
         target: None,
-        facts: search.metadata().map(facts).unwrap_or_default(),
+        facts: search.metadata().map_or_default(facts),
         parts: vec![
             Part::Metrics(key_metrics(search)),
             Part::Charts(latency.draw()),
@@ -136,8 +136,8 @@ fn trial_row(search: &Search, trial: &Trial) -> Row {
         share_text(trial.part.share()),
         amount_text(search.load(trial)),
         amount_text(trial.measured.rate),
-        trial.measured.median.map(duration_text).unwrap_or_default(),
-        trial.measured.p95.map(duration_text).unwrap_or_default(),
+        trial.measured.median.map_or_default(duration_text),
+        trial.measured.p95.map_or_default(duration_text),
     ];
     let mark = trial_mark(trial).symbol();
     Row { link: page_of_trial(search, trial), ..Row::new(mark, cells) }

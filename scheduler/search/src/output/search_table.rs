@@ -24,11 +24,7 @@ pub fn trial_lines(search: &Search, window: Window) -> Vec<Line> {
     }
     let unit_suffix = if search.unit == LoadUnit::Users { "" } else { "/s" };
     let load = format!("{}{unit_suffix}", amount_text(search.load(trial)));
-    let p95 = trial
-        .measured
-        .p95
-        .map(short_duration_text)
-        .unwrap_or_default();
+    let p95 = trial.measured.p95.map_or_default(short_duration_text);
     // `part` is the fraction of the script's load that the trial ran with.
     let share = share_text(trial.part.share());
     let numbers =
@@ -53,7 +49,7 @@ fn repeats_earlier_result(trial: &Trial, earlier: &[Trial]) -> bool {
 
 /// The end of the table: the answer, and whether it is good.
 pub fn last_lines(search: &Search, window: Window) -> Vec<Line> {
-    let mut lines = note(search).map_or(Vec::new(), |caveat| marked_sentence(NOTE, caveat, window));
+    let mut lines = note(search).map_or_default(|caveat| marked_sentence(NOTE, caveat, window));
     lines.extend(verdict_lines(verdict_kind(search), &answer_text(search), window));
     lines
 }

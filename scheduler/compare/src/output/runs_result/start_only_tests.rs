@@ -1,5 +1,6 @@
 //! What `tminus compare` says about runs with `--start-only`, and about starved runners in both modes.
 
+use std::assert_matches;
 use std::path::Path;
 
 use crate::{Baseline, FinishedRuns};
@@ -270,7 +271,7 @@ fn the_modes_are_not_compared() {
         (compare(&measured, &json!({})), "it ran without --start-only"),
     ] {
         assert_eq!(said.change, None);
-        assert!(matches!(&said.notes[..], [only] if only.contains(why)), "{:?}", said.notes);
+        assert_matches!(&said.notes[..], [only] if only.contains(why), "{:?}", said.notes);
     }
 }
 

@@ -23,7 +23,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// How long Kubernetes may take to mark a Job as complete after its last pod finished.
 const COMPLETION_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a deleted Job may take to disappear. It stays until its pods have stopped.
-const REMOVAL_TIMEOUT: Duration = Duration::from_secs(120);
+const REMOVAL_TIMEOUT: Duration = Duration::from_mins(2);
 /// How often to look at the pods of a deleted Job that is still there.
 const POD_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// How long after a pod's grace period a working node has killed it, and has said so.

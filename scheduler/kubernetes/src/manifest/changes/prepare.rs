@@ -288,7 +288,7 @@ mod tests {
         ] {
             let pod = json!({"spec": {"activeDeadlineSeconds": pod}});
             let mut job_spec = json!({"activeDeadlineSeconds": job, "template": pod});
-            let load = prolong_deadlines(&mut job_spec, Duration::from_secs(900));
+            let load = prolong_deadlines(&mut job_spec, Duration::from_mins(15));
             let pod = &job_spec["template"]["spec"]["activeDeadlineSeconds"];
             let deadlines = (job_spec["activeDeadlineSeconds"].clone(), pod.clone(), load);
             assert_eq!(deadlines, expected);

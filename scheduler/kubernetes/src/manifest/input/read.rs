@@ -185,7 +185,7 @@ fn remove_fields_of_api_server(object: &mut Value) {
 /// Whether Kubernetes set this label to show which Job a pod belongs to. A new Job gets new ones.
 fn is_label_of_job_controller(name: &str) -> bool {
     // Kubernetes sets each label twice: with this prefix, and without it for older tools.
-    let short_name = name.strip_prefix("batch.kubernetes.io/").unwrap_or(name);
+    let short_name = name.trim_prefix("batch.kubernetes.io/");
     matches!(short_name, "controller-uid" | "job-name")
 }
 

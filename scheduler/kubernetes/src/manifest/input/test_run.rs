@@ -191,6 +191,7 @@ fn complete_init_containers(pod: &mut Value, k6: &Value) {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     #[test]
     fn a_field_of_a_wrong_type_is_refused_by_its_name() {
@@ -202,7 +203,7 @@ mod tests {
             (json!({"runner": "abc"}), "spec.runner"),
         ] {
             let error = job_spec_from_test_run(&json!({"spec": test_run}), "a", false).unwrap_err();
-            assert!(matches!(error, Error::Usage(_)), "{test_run}");
+            assert_matches!(error, Error::Usage(_), "{test_run}");
             assert!(error.to_string().contains(&format!("`{field}`")), "{test_run}: {error}");
         }
     }

@@ -87,7 +87,7 @@ fn row(reason: &str, failures: &[FailedRequests]) -> Row {
         .iter()
         .filter_map(|failure| failure.first_at)
         .reduce(f64::min);
-    let first_time = first_at.map(errors::first_time_text).unwrap_or_default();
+    let first_time = first_at.map_or_default(errors::first_time_text);
     Row::new(FAILED, vec![text, total(failures).to_string(), first_time])
 }
 

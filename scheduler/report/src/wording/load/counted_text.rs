@@ -20,8 +20,7 @@ pub fn counted_sentences(summary: &Summary) -> Vec<String> {
     let mut sentences = counted
         .load
         .as_ref()
-        .map(|load| load_sentences(load, do_clocks_agree))
-        .unwrap_or_default();
+        .map_or_default(|load| load_sentences(load, do_clocks_agree));
     sentences.extend(plan_sentence(counted));
     sentences
 }

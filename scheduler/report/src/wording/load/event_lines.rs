@@ -50,8 +50,7 @@ fn event_text(measured: &Measured, event: &TestEvent) -> String {
             let script_name = script.map(|position| measured.scripts[position].name.clone());
             let to_part = name
                 .or(script_name)
-                .map(|part| format!(" to {part}"))
-                .unwrap_or_default();
+                .map_or_default(|part| format!(" to {part}"));
             format!("{almost}no {successful}response{to_part} {when}")
         }
         (Trouble::Unanswered { sent, script }, _) => {
@@ -64,9 +63,7 @@ fn event_text(measured: &Measured, event: &TestEvent) -> String {
             format!("{name} failed {failed} of {} {when}", counted(requests as usize, "time"))
         }
         (Trouble::Failures { attempts: Attempts { requests, failed }, .. }, name) => {
-            let mostly = name
-                .map(|name| format!(", mostly {name}"))
-                .unwrap_or_default();
+            let mostly = name.map_or_default(|name| format!(", mostly {name}"));
             format!("{failed} of {requests} requests failed {when}{mostly}")
         }
         (Trouble::Slow(medians), Some(name)) => {

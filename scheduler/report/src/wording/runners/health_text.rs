@@ -85,7 +85,7 @@ fn spike_line(runners: &[RunnerRow]) -> Option<String> {
 /// The share of its limit. Without one, the number is tiny, but still grows with the memory.
 fn memory_fullness(runner: &RunnerRow) -> f64 {
     let share = |memory: MemoryUse| memory.bytes as f64 / memory.limit.unwrap_or(u64::MAX) as f64;
-    runner.memory.map_or(0.0, share)
+    runner.memory.map_or_default(share)
 }
 
 fn use_text(runner: &RunnerRow, memory: Option<MemoryUse>) -> String {
@@ -149,10 +149,7 @@ fn slowest_lines(runners: &[RunnerRow]) -> Vec<String> {
         };
         let [lowest, highest] = [lowest, highest].map(short_duration_text);
         if lowest != highest {
-            let of_script = script
-                .as_ref()
-                .map(|name| format!(" of {name}"))
-                .unwrap_or_default();
+            let of_script = script.as_ref().map_or_default(|name| format!(" of {name}"));
             lines.push(format!(
                 "slowest runner{of_script}: {slowest}, with a p(95) of {highest}; fastest: {fastest}, with {lowest}"
             ));

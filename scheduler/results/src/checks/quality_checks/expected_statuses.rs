@@ -95,6 +95,7 @@ fn is_client_error(cause: FailureCause) -> bool {
 mod tests {
     use protocol::{Attempts, Interval, ProtocolCounts};
     use serde_json::json;
+    use std::assert_matches;
 
     use super::*;
     use crate::checks::doubts::doubts;
@@ -159,7 +160,7 @@ mod tests {
                 }
             }
             assert_eq!(text, expected, "{failures:?} {thresholds:?}: {findings:?}");
-            assert!(matches!(findings[0], Finding::Event(_)), "a burst is always named");
+            assert_matches!(findings[0], Finding::Event(_), "a burst is always named");
         }
     }
 }

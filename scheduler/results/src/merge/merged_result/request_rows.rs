@@ -199,7 +199,7 @@ pub(super) fn parts_by_name<'a, T>(
         |parts: &Vec<&'a T>| -> Vec<_> { parts.iter().copied().filter_map(trend_of).collect() };
     let count = |parts: &Vec<&'a T>| count_samples(&trends(parts));
     let slowness = |parts: &Vec<&'a T>| {
-        trend_value(&trends(parts), "avg").map_or(0.0, |average| average.value)
+        trend_value(&trends(parts), "avg").map_or_default(|average| average.value)
     };
     for parts in take_unimportant_names(&mut by_name, MAX_ROWS, count, slowness) {
         by_name.entry(OTHERS.to_owned()).or_default().extend(parts);
@@ -208,7 +208,7 @@ pub(super) fn parts_by_name<'a, T>(
 }
 
 pub(super) fn count_samples(trends: &[&Metric]) -> u64 {
-    trend_value(trends, "count").map_or(0, |count| count.value as u64)
+    trend_value(trends, "count").map_or_default(|count| count.value as u64)
 }
 
 #[cfg(test)]
