@@ -45,9 +45,10 @@ impl From<&LatencyFields> for Percentiles {
 
 impl Percentiles {
     pub fn from_trend(metrics: &Metrics, trend: &str) -> Self {
+        let fields = metrics.0.get(trend);
         let [average, median, p90, p95, p99, max] =
             ["avg", "med", "p(90)", "p(95)", "p(99)", "max"]
-                .map(|statistic| metrics.value(trend, statistic));
+                .map(|statistic| fields?.value(statistic));
         Self { average, median, p90, p95, p99, max }
     }
 

@@ -2,6 +2,7 @@
 //! or k6's own summaries. So no key may change, and each may be missing.
 
 mod counted_files;
+mod differences;
 mod k6_files;
 mod metric_fields;
 mod migrate;
@@ -26,6 +27,7 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
 
+pub use differences::Differences;
 pub use metric_fields::{MetricFields, Metrics, SharedNames};
 pub use read_file::FoundRun;
 pub use run_fields::{
@@ -42,10 +44,12 @@ pub use target_fields::{
 use crate::differences::compared_steps::ComparedSteps;
 use crate::differences::difference::Difference;
 use crate::differences::earlier_run::EarlierRun;
+use crate::merge::runner_metrics::RunnerMetrics;
 use crate::merge::scenario_rows::ScenarioRow;
 use crate::merge::unit::{Unit, built_in_unit};
 use crate::run_metadata::RunMetadata;
 use crate::run_metadata::pipeline::Pipeline;
+use crate::thresholds::runner_thresholds::RunnerThreshold;
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
@@ -111,10 +115,17 @@ pub struct TminusFields {
     /// Only if both sides have steps, and the same plan.
     #[schemars(with = "ComparedSteps")]
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub baseline_steps: Option<ComparedSteps>,
+    pub baseline_steps: Option<Box<ComparedSteps>>,
 
     #[serde(flatten, skip_serializing_if = "RunFields::is_absent")]
     pub run: RunFields,
+    // These two can be most of a file. In `run`, serde would read them twice, because it buffers what is flattened.
+    /// Only with `totals`: each metric in the runners' exports. Missing before 0.22.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub runner_metrics: Option<RunnerMetrics>,
+    /// Only with `--start-only`, and if k6's export has any.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub runner_thresholds: Option<Vec<RunnerThreshold>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub limit: Option<LimitFields>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -143,13 +154,6 @@ impl TminusFields {
             None => &[],
         }
     }
-}
-
-#[derive(Debug, Clone, Serialize, Deserialize)]
-#[serde(untagged)]
-pub enum Differences {
-    OfRun(Vec<Difference>),
-    OfSearch(Difference),
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

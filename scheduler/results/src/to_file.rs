@@ -92,7 +92,7 @@ fn measured_file(measured: &Measured) -> SummaryFile {
         metrics: metrics(&measured.merged, &thresholds),
         tminus: TminusFields {
             skipped_seconds: Some(measured.merged.skipped().as_secs_f64()),
-            baseline_steps: measured.compared_steps.clone(),
+            baseline_steps: measured.compared_steps.clone().map(Box::new),
             run: measured_fields(measured),
             ..TminusFields::new(FileKind::Run)
         },
@@ -108,20 +108,20 @@ fn counted_file(counted: &Counted, runners: &[RunnerRow]) -> SummaryFile {
         scripts: groups_by_script(runners, &[]),
         ..Measured::default()
     });
-    let has_whole_totals = counted.whole_totals().is_some();
-    if has_whole_totals {
+    if counted.whole_totals().is_some() {
         file.root_group = counted.root_group.clone();
+        file.tminus.runner_metrics = Some(counted.metrics.clone());
     }
+    file.tminus.runner_thresholds =
+        (!counted.thresholds.is_empty()).then(|| counted.thresholds.clone());
     file.tminus.run = RunFields {
         start_only: true,
-        runner_metrics: has_whole_totals.then(|| counted.metrics.clone()),
         plan: (!plan.is_empty()).then_some(plan),
         load: counted.completed_iterations,
         cut_short_at: counted.cut_short_at(),
         totals: counted.whole_totals().cloned(),
         series: load.map(|load| series_fields(&load.timeline)),
         peak: load.and_then(LoadOverTime::peak),
-        runner_thresholds: (!counted.thresholds.is_empty()).then(|| counted.thresholds.clone()),
         // Here, empty values would read as if there had been none.
         aborted: None,
         errors: (!counted.errors.is_empty()).then(|| counted.errors.without_messages()),

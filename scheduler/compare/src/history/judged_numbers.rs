@@ -16,14 +16,13 @@ pub struct JudgedNumbers(Arc<BTreeMap<(String, String), f64>>);
 
 impl JudgedNumbers {
     pub fn new(file: &SummaryFile) -> Self {
-        let run = &file.tminus.run;
         let mut seen = Vec::new();
-        for row in run.runner_thresholds.iter().flatten() {
+        for row in file.tminus.runner_thresholds.iter().flatten() {
             if let Some(RunnerValues { range, .. }) = row.values {
                 seen.push((&row.metric, &row.expression, range.lowest, range.highest));
             }
         }
-        for row in &run.thresholds {
+        for row in &file.tminus.run.thresholds {
             if row.script.is_some() && row.measured.value.is_finite() {
                 seen.push((&row.metric, &row.expression, row.measured.value, row.measured.value));
             }

@@ -97,8 +97,6 @@ fn without_details(file: SummaryFile) -> SummaryFile {
         runners: Vec::new(),
         thresholds: Vec::new(),
         errors: None,
-        runner_metrics: None,
-        runner_thresholds: None,
         figures: Default::default(),
         groups: Vec::new(),
         target: None,
@@ -122,6 +120,8 @@ fn without_details(file: SummaryFile) -> SummaryFile {
         baseline: None,
         baseline_runs: None,
         baseline_steps: None,
+        runner_metrics: None,
+        runner_thresholds: None,
         trials: None,
         run,
         ..file.tminus

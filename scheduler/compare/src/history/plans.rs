@@ -14,45 +14,43 @@ const MAX_LOOK_BACK: usize = 10;
 /// The runs of one test that have one plan, oldest first. Each has the position of its build.
 pub struct Plan<'a> {
     pub runs: Vec<(usize, &'a PastRun)>,
+    basis: Basis<'a>,
 }
 
 impl<'a> Plan<'a> {
     /// `runs`: oldest first.
     pub fn for_all_runs(runs: impl Iterator<Item = (usize, &'a PastRun)>) -> Vec<Self> {
         // The one that was used last is the last.
-        let mut plans: Vec<Self> = Vec::new();
+        let mut plans: Vec<Vec<_>> = Vec::new();
         for (build, run) in runs {
             let mut latest = (0..plans.len()).rev().take(MAX_LOOK_BACK);
-            let fitting = latest.find(|position| plans[*position].fits(&run.file));
-            let mut plan =
-                fitting.map_or(Self { runs: Vec::new() }, |position| plans.remove(position));
-            plan.runs.push((build, run));
+            let fitting = latest.find(|position| fits(&plans[*position], &run.file));
+            let mut plan = fitting.map_or_default(|position| plans.remove(position));
+            plan.push((build, run));
             plans.push(plan);
         }
-        plans
+        plans.into_iter().map(Self::new).collect()
     }
 
-    /// A run that does not tell its plan fits any, so one run is not enough to ask.
-    fn fits(&self, run: &SummaryFile) -> bool {
-        let latest = self.runs.iter().rev().take(MAX_LOOK_BACK);
-        latest
-            .chain(self.runs.first())
-            .all(|(_build, earlier)| have_same_plan(&earlier.file, run))
+    fn new(runs: Vec<(usize, &'a PastRun)>) -> Self {
+        let newest_first: Vec<_> = runs.iter().rev().map(|(_build, run)| &*run.file).collect();
+        Self { runs, basis: Basis::new(&newest_first, lowest_limit(&newest_first)) }
     }
 
     /// The values of each run, with its build.
     pub fn values(&self) -> impl Iterator<Item = (usize, &'a PastRun, Vec<Value>)> {
-        let newest_first: Vec<_> = self
-            .runs
-            .iter()
-            .rev()
-            .map(|(_build, run)| &*run.file)
-            .collect();
-        let basis = Basis::new(&newest_first, lowest_limit(&newest_first));
         self.runs
             .iter()
-            .map(move |(build, run)| (*build, *run, values(&run.file, &basis)))
+            .map(|(build, run)| (*build, *run, values(&run.file, &self.basis)))
     }
+}
+
+/// A run that does not tell its plan fits any, so one run is not enough to ask.
+fn fits(plan: &[(usize, &PastRun)], run: &SummaryFile) -> bool {
+    let latest = plan.iter().rev().take(MAX_LOOK_BACK);
+    latest
+        .chain(plan.first())
+        .all(|(_build, earlier)| have_same_plan(&earlier.file, run))
 }
 
 /// The highest load that held in each run. None unless they are stress tests, and a bad night does not make them so.

@@ -109,7 +109,7 @@ impl FinishedRuns {
             change: change(self),
             baseline: Some(Differences::OfRun(self.comparison.differences.clone())),
             baseline_runs: Some(self.comparison.earlier_runs.clone()),
-            baseline_steps: self.comparison.steps.clone(),
+            baseline_steps: self.comparison.steps.clone().map(Box::new),
             compared: Some(ComparedPaths {
                 before: before.collect(),
                 after: self.after.name().to_owned(),

@@ -86,10 +86,9 @@ impl SummaryFile {
 
     /// Keeps the statistics that the totals have given.
     fn add_runner_metrics(&mut self) {
-        let run = &mut self.tminus.run;
-        for (name, metric) in run.runner_metrics.iter().flat_map(|all| &all.0) {
+        for (name, metric) in self.tminus.runner_metrics.iter().flat_map(|all| &all.0) {
             if metric.kind == Kind::Trend && built_in_kind(name).is_none() {
-                run.units.insert(name.clone(), metric.unit);
+                self.tminus.run.units.insert(name.clone(), metric.unit);
             }
             let statistics = compared_statistics(metric);
             if statistics.is_empty() {
@@ -105,7 +104,7 @@ impl SummaryFile {
     }
 
     fn add_runner_thresholds(&mut self) {
-        for threshold in self.tminus.run.runner_thresholds.iter().flatten() {
+        for threshold in self.tminus.runner_thresholds.iter().flatten() {
             let fields = self.metrics.0.entry(threshold.metric.clone()).or_default();
             fields.add_threshold(threshold.expression.clone(), threshold.is_missed());
         }

@@ -128,7 +128,7 @@ impl Metrics {
 }
 
 impl MetricFields {
-    pub(super) fn value(&self, statistic: &str) -> Option<f64> {
+    pub fn value(&self, statistic: &str) -> Option<f64> {
         // k6 exports the `rate` of a Rate as `value`.
         let is_share = statistic == "rate" && self.get("passes").is_some();
         let number = self.get(if is_share { "value" } else { statistic });
@@ -154,8 +154,9 @@ impl MetricFields {
     }
 
     fn position(&self, statistic: &str) -> Result<usize, usize> {
+        // For names this short, that is faster than the call of `memcmp` in `str::cmp`.
         self.statistics
-            .binary_search_by(|name| name.as_str().cmp(statistic))
+            .binary_search_by(|name| name.bytes().cmp(statistic.bytes()))
     }
 
     fn get(&self, statistic: &str) -> Option<f64> {

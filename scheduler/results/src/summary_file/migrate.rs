@@ -177,12 +177,11 @@ fn add_shortages(file: &mut SummaryFile) {
 /// Up to 0.21, a file of `--start-only` has the statistics of other Trends than `http_req_duration` only in its
 /// thresholds. This is a step of [`SummaryFile::for_comparison`], because such a file has no metrics before that.
 pub(super) fn add_times_from_thresholds(file: &mut SummaryFile) {
-    let run = &mut file.tminus.run;
-    if run.totals.is_none() {
+    if file.tminus.run.totals.is_none() {
         return;
     }
-    for RunnerThreshold { metric, expression, values, .. } in run.runner_thresholds.iter().flatten()
-    {
+    let thresholds = file.tminus.runner_thresholds.iter().flatten();
+    for RunnerThreshold { metric, expression, values, .. } in thresholds {
         if let Some(values) = values
             && values.unit == ValueUnit::Milliseconds
             && values.range.highest > 0.0
@@ -193,7 +192,7 @@ pub(super) fn add_times_from_thresholds(file: &mut SummaryFile) {
             file.metrics
                 .set(metric, statistic, so_far.max(values.range.highest));
             if built_in_kind(metric).is_none() {
-                run.units.insert(metric.clone(), Unit::Time);
+                file.tminus.run.units.insert(metric.clone(), Unit::Time);
             }
         }
     }

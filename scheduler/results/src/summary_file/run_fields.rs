@@ -10,7 +10,6 @@ use serde::{Deserialize, Serialize};
 use super::{Metrics, TargetFields};
 use crate::events::Trouble;
 use crate::merge::load_over_time::Peak;
-use crate::merge::runner_metrics::RunnerMetrics;
 use crate::merge::runner_row::RunnerRow;
 use crate::merge::scenario_rows::{CompletedIterations, ScenarioRow};
 use crate::merge::stage_totals::StageTotals;
@@ -19,7 +18,6 @@ use crate::merge::unfinished::UnfinishedRunner;
 use crate::merge::unit::Unit;
 use crate::steps::step::Step;
 use crate::thresholds::Threshold;
-use crate::thresholds::runner_thresholds::RunnerThreshold;
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
@@ -44,18 +42,12 @@ pub struct RunFields {
     /// Only with `--start-only`, and if each runner that sent load has its own.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub totals: Option<StageTotals>,
-    /// Only with `totals`: each metric in the runners' exports. Missing before 0.22.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub runner_metrics: Option<RunnerMetrics>,
     /// Only with `--start-only`, and if k6's counters are known of each runner that sent load.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub series: Option<SeriesFields>,
     /// Only with a `series` that has requests, and at least 10 s.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub peak: Option<Peak>,
-    /// Only with `--start-only`, and if k6's export has any.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub runner_thresholds: Option<Vec<RunnerThreshold>>,
     /// Only with `--start-only`: the second after which nothing succeeded, because of a hang or of `abortOnFail`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cut_short_at: Option<u32>,

@@ -40,7 +40,10 @@ pub fn summary_file(search: &Search) -> SummaryFile {
             .accepted_change
             .filter(|_| !search.verdict().has_failed()),
         change: search.difference.as_ref().map(Change::from_difference),
-        baseline: search.difference.clone().map(Differences::OfSearch),
+        baseline: search
+            .difference
+            .clone()
+            .map(|row| Differences::OfSearch(Box::new(row))),
         limit: Some(limit_fields(search)),
         trials: Some(trials.collect()),
         ..identity(search)
