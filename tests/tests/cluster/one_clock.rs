@@ -107,7 +107,7 @@ fn a_time_of_day_is_refused_before_a_job_is_created() {
 }
 
 /// Two pods on nodes whose clocks are 7 s apart. They and tminus reach the API server only through the relay.
-fn job_behind_relay(name: &str, node_number: u8) -> (Node, Process, Relay, Job) {
+fn job_behind_relay(name: &str, node_number: u8) -> (Node, Relay, Job) {
     let node = Node::add(node_number, 7.0);
     let relay = load_balancer(&[FIRST_ADDRESS]);
     let job = Job::new(name, 2)
