@@ -57,9 +57,7 @@ impl Shown {
             exit_code: verdict.exit_code(),
             json: file.tminus,
             has_failed_case: cases.any(|case| case.status == CaseStatus::Failed),
-            cause: failure
-                .map(|failure| cause(failure, &stage.summary))
-                .unwrap_or_default(),
+            cause: failure.map_or_default(|failure| cause(failure, &stage.summary)),
         }
     }
 }
