@@ -139,7 +139,7 @@ impl Store {
         self.path.join(file_name)
     }
 
-    /// `command_id`: see [`Report::command_id`].
+    /// `command_id`: see [`ReportedProcess::command_id`](crate::ReportedProcess::command_id).
     pub fn write_end_of_command(&self, command_id: u32, exit_code: u8) -> Result<(), StoreError> {
         let path = self.path_of_end(command_id);
         fs::write(&path, format!("{exit_code}\n")).map_err(|error| store_error(&path, error))
