@@ -41,8 +41,8 @@ const BEFORE_READY: Effort = Effort {
 const EXACT: Effort = Effort { requests_at_tick: usize::MAX, sufficient_width: TimeDelta::zero() };
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 const RETRY_DELAY: Duration = Duration::from_secs(2);
-/// How long a runner that is otherwise ready waits for this measurement. The first ticks and the check take 3 to 4 s,
-/// some of which pass while k6 loads.
+/// How long a runner that is otherwise ready waits for this measurement. The first ticks and the check take 3 to 4 s.
+/// k6 loads during a part of that time.
 const MAX_DELAY: Duration = Duration::from_millis(3900);
 
 /// How hard to try for a narrow range.
@@ -73,7 +73,7 @@ enum Progress {
     #[default]
     FirstMeasurement,
     Renewals,
-    /// The server is not asked any more.
+    /// No further requests are sent.
     Stopped,
 }
 
@@ -129,23 +129,30 @@ impl<H: Host> Client<H> {
         }
     }
 
+    /// Begins again on a new connection if one breaks.
     async fn measure_for_first_time(&self) {
         while let Some(connection) = self.connect().await {
-            let narrowing = self.narrow(&connection, FIRST_TICKS, EXACT);
-            let connecting = join_all((0..CHECKING_CONNECTIONS).map(|_| self.connect()));
-            let (narrowed, others) = join(narrowing, connecting).await;
-            if narrowed.is_ok() {
-                let others = others.iter().flatten();
-                let checking =
-                    join_all(others.map(|other| self.ask_at_tick(other, REQUESTS_OF_CHECK)));
-                // The range stays as it is if these fail.
-                let _ = join(checking, self.narrow(&connection, 1, EXACT)).await;
-                return;
-            }
-            if !self.allow_reconnect() {
+            let is_done = self.narrow_and_check(&connection).await.is_ok();
+            if is_done || !self.allow_reconnect() {
                 return;
             }
         }
+    }
+
+    async fn narrow_and_check(&self, connection: &H::ApiConnection) -> Result<(), NoSample> {
+        // The other connections open meanwhile, so that they are ready for the next tick.
+        let narrowing = self.narrow(connection, FIRST_TICKS, EXACT);
+        let connecting = join_all((0..CHECKING_CONNECTIONS).map(|_| self.connect()));
+        let (narrowed, others) = join(narrowing, connecting).await;
+        narrowed?;
+
+        // At that tick, they check the range, and the first connection narrows it once more.
+        let others = others.iter().flatten();
+        let checking = join_all(others.map(|other| self.ask_at_tick(other, REQUESTS_OF_CHECK)));
+        let narrowing_again = self.narrow(connection, 1, EXACT);
+        // The range stays as it is if these fail.
+        let _ = join(checking, narrowing_again).await;
+        Ok(())
     }
 
     /// Waits until the range is good enough to report as ready, but not for long.
