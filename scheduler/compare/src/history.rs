@@ -226,8 +226,10 @@ impl History {
 /// failed runs directly before it that failed only the gate, and are within its percentage. `runs`: newest first.
 fn cut_at_accepted<'a>(runs: &mut Vec<&'a PastRun>, now: &SummaryFile) -> Vec<&'a PastRun> {
     // Quick failures cannot take the place of the runs before them, or a repaired target would have no gate.
-    let is_sound = |run: &&PastRun| !run.has_failed() && !run.fails_far_more_than(now);
-    let newest_sound = runs.iter().position(is_sound).unwrap_or(0);
+    let newest_sound = runs
+        .iter()
+        .position(|run| run.is_sound_beside(now))
+        .unwrap_or(0);
     let accepted = runs
         .iter()
         .enumerate()

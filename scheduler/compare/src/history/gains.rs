@@ -19,7 +19,7 @@ pub fn lasting_gains(
     allowed_change: Option<f64>,
 ) -> LastingGains {
     let mut passed: Vec<_> = runs.iter().copied().rev().collect();
-    passed.retain(|run| !run.has_failed() && !run.fails_far_more_than(now));
+    passed.retain(|run| run.is_sound_beside(now));
     let plans = Plan::for_all_runs(passed.iter().copied().enumerate());
     let shifts: Vec<_> = plans.iter().flat_map(shifts_of_plan).collect();
 

@@ -239,6 +239,11 @@ impl PastRun {
         has_failed_gate && (!has_missed_threshold || has_limit(&self.file))
     }
 
+    /// Whether it has passed, without far more failures than the new run.
+    pub(super) fn is_sound_beside(&self, now: &SummaryFile) -> bool {
+        !self.has_failed() && !self.fails_far_more_than(now)
+    }
+
     /// Whether its failures keep its times from being held against those of a later run.
     pub(super) fn fails_far_more_than(&self, now: &SummaryFile) -> bool {
         let is_outage = self.file.is_outage_beside(now) && !has_limit(&self.file);
