@@ -222,6 +222,9 @@ impl RunnersTime {
     /// have then measured different servers of one name, as each does if a balancer keeps a client with one server.
     pub fn propose_common_offset(&mut self, offset: Option<NodeOffset>) {
         self.set_common_offset(None);
+        if offset.is_none() {
+            return;
+        }
         let agreeing: Vec<_> = self
             .clocks
             .keys()
