@@ -99,10 +99,14 @@ impl Scenario {
         let planned = (self.planned? - self.skipped as f64).max(0.0);
         let due = self.completed as f64 + self.dropped as f64 + self.interrupted as f64;
         let never_due = (planned - due).clamp(0.0, self.due_at_end.round());
-        // k6 may start one more just as the time ends, which must not make up for a dropped one.
-        let made = self.completed as f64 + self.cut_by_planned_end() as f64;
-        let least = if self.dropped > 0 { made + self.dropped as f64 } else { 0.0 };
-        Some((planned - never_due).max(least))
+        Some(planned - never_due)
+    }
+
+    /// How many of these iterations belong to the judged plan. k6 may start one more just as the time ends, which makes
+    /// up for no dropped one, and for none of another scenario.
+    pub fn within_plan(&self, iterations: u64) -> f64 {
+        let not_dropped = self.judged_plan().unwrap_or(0.0) - self.dropped as f64;
+        not_dropped.max(0.0).min(iterations as f64)
     }
 
     /// Whether any of its iterations became due. With a small part of the load, k6 may give it no VU.
@@ -269,21 +273,14 @@ mod tests {
     }
 
     #[test]
-    fn an_extra_iteration_makes_up_for_no_dropped_one() {
-        for (completed, dropped, interrupted, expected) in
-            [(6, 2, 0, 8.0), (5, 1, 1, 7.0), (3, 1, 0, 6.0), (7, 0, 0, 6.0)]
+    fn an_extra_iteration_is_not_planned_and_makes_up_for_no_dropped_one() {
+        for (completed, dropped, expected) in
+            [(96, 2, 94.0), (66, 32, 64.0), (50, 1, 50.0), (98, 0, 96.0), (0, 98, 0.0)]
         {
-            let scenario = Scenario {
-                planned: Some(6.0),
-                planned_seconds: Some(2.0),
-                end: 2.0,
-                completed,
-                dropped,
-                interrupted,
-                stuck: 0,
-                ..Scenario::default()
-            };
-            assert_eq!(scenario.judged_plan(), Some(expected), "{scenario:?}");
+            let scenario =
+                Scenario { planned: Some(96.0), completed, dropped, ..Scenario::default() };
+            assert_eq!(scenario.judged_plan(), Some(96.0), "{scenario:?}");
+            assert_eq!(scenario.within_plan(completed), expected, "{scenario:?}");
         }
     }
 }

@@ -43,15 +43,13 @@ impl ScenarioRow {
 
     /// How many of its planned iterations ran to their end.
     pub fn completed_of_plan(&self) -> f64 {
-        self.load
-            .judged_plan()
-            .unwrap_or(0.0)
-            .min(self.load.completed as f64)
+        self.load.within_plan(self.load.completed)
     }
 
-    /// How many more iterations completed than the scenario plans. None if the scenario plans no number of iterations.
+    /// How many iterations completed beside the planned ones. None if the scenario plans no number of iterations.
     pub fn unplanned_iterations(&self) -> Option<f64> {
-        Some((self.load.completed as f64 - self.load.judged_plan()?).max(0.0))
+        let has_plan = self.load.planned.is_some();
+        has_plan.then(|| self.load.completed as f64 - self.completed_of_plan())
     }
 
     /// The scenario's name, after its script's name if the test has several scripts.
@@ -153,11 +151,8 @@ impl CompletedIterations {
     ) -> Option<Self> {
         let mut sum = Self { planned: 0.0, made: 0.0, required_share };
         for ScenarioRow { load, .. } in scenarios {
-            let planned = load.judged_plan().unwrap_or(0.0);
-            sum.planned += planned;
-            // k6 may start one more iteration at the very end, which does not make up for another scenario's missing
-            // ones.
-            sum.made += planned.min(load.completed as f64 + load.cut_by_planned_end() as f64);
+            sum.planned += load.judged_plan().unwrap_or(0.0);
+            sum.made += load.within_plan(load.completed.saturating_add(load.cut_by_planned_end()));
         }
         (sum.planned >= 1.0).then_some(sum)
     }
@@ -358,6 +353,7 @@ mod tests {
         for (what, load, made) in [
             ("healthy", healthy, 40.0),
             ("some were dropped", Scenario { completed: 30, dropped: 4, ..healthy }, 36.0),
+            ("one more was due", Scenario { dropped: 1, ..healthy }, 39.0),
             ("they hung", Scenario { stuck: 6, ..healthy }, 34.0),
             ("aborted", Scenario { end: 19.0, ..healthy }, 34.0),
             ("maxDuration was over", Scenario { planned_seconds: None, ..healthy }, 34.0),
