@@ -4,7 +4,7 @@ use protocol::{StartPlan, WorkOverTime};
 
 use crate::RunnerState;
 
-/// A single second of k6's counters is typically off by 5%, so each rate that is shown covers about this many.
+/// A single second of k6's counters is typically off by 5%, so each rate in the terminal covers about this many.
 pub const SMOOTHED_SECONDS: u32 = 5;
 
 pub struct CountedRunners<'a> {

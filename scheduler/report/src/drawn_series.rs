@@ -28,10 +28,13 @@ impl DrawnSeries {
     }
 
     pub fn from_counters(load: &LoadOverTime) -> Self {
-        Self {
-            timeline: load.timeline.clone(),
-            smoothed_seconds: SMOOTHED_SECONDS as usize,
-        }
+        Self { timeline: load.timeline.clone(), smoothed_seconds: 1 }
+    }
+
+    /// Hides the jitter of k6's counters, which a line of text would show as steps. It also makes an outage lower and
+    /// longer than it was, so it suits no chart with a scale.
+    pub fn smoothed(self) -> Self {
+        Self { smoothed_seconds: SMOOTHED_SECONDS as usize, ..self }
     }
 
     /// Whether the rates can differ from each other.
@@ -63,10 +66,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_counted_rate_covers_five_seconds_and_no_partial_interval() {
+    fn a_smoothed_rate_covers_five_seconds_and_no_partial_interval() {
         let rates = |phases| {
             let load = LoadOverTime::new(&[counting("a", Phase::Finished, phases)], None).unwrap();
-            DrawnSeries::from_counters(&load).rates(|interval| interval.requests)
+            let series = DrawnSeries::from_counters(&load).smoothed();
+            series.rates(|interval| interval.requests)
         };
         assert_eq!(rates(&[(6, 10), (1, 15)]), [10.0, 10.0, 10.0, 10.0, 11.0, 11.0, 11.0]);
         assert_eq!(rates(&[(1, 1), (1, 2)]), [1.5, 1.5]);

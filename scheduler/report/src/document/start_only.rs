@@ -266,6 +266,7 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
+    use crate::html::charts::page_charts;
     use crate::text::{self, MetricForm};
     use crate::wording::judging::warnings::warnings_text;
     use crate::{json, junit};
@@ -360,6 +361,41 @@ mod tests {
             format!("=== {name}\n{section}\n{peak}\n")
         });
         insta::assert_snapshot!(texts.join("\n"));
+    }
+
+    #[test]
+    fn the_charts_have_an_outage_in_its_own_seconds_and_at_its_full_height() {
+        // The counts are requests, failures, iterations and dropped iterations.
+        let (healthy, failing, hanging) = ([40, 0, 40, 0], [40, 40, 40, 0], [0, 0, 0, 40]);
+        let seconds = [healthy, healthy, failing, failing, healthy, healthy, hanging, healthy];
+        let mut report = json!(counting("a", Phase::Finished, &[(8, 40)]).report.as_deref());
+        report["counters"] = json!({"seconds": 8, "intervals": seconds});
+        let runner = fixtures::from_report(serde_json::from_value(report).unwrap());
+        let charts = page_charts(&summary_of(vec![runner]), &crate::TargetParts::default());
+
+        let html = charts.first.into_string();
+        let on_hover: Vec<_> = html
+            .split("<title>")
+            .filter_map(|rest| {
+                let (title, _rest) = rest.split_once("</title>")?;
+                let (time, _time_of_day) = title.split_once(" (from ")?;
+                let (_time, values) = title.split_once('\n')?;
+                Some(format!("{time} {}", values.replace('\n', ", ")))
+            })
+            .collect();
+        assert_eq!(
+            on_hover,
+            [
+                "0:00 to 0:02 failed: 0, all: 40",
+                "0:02 to 0:04 failed: 40, all: 40",
+                "0:04 to 0:06 failed: 0, all: 40",
+                "0:06 to 0:07 failed: 0, all: 0",
+                "0:07 to 0:08 failed: 0, all: 40",
+                "0:00 to 0:06 dropped: 0, completed: 40",
+                "0:06 to 0:07 dropped: 40, completed: 0",
+                "0:07 to 0:08 dropped: 0, completed: 40",
+            ]
+        );
     }
 
     #[test]

@@ -102,7 +102,7 @@ fn counted_charts(summary: &Summary, counted: &Counted) -> Html {
         return Html::default();
     };
     let series = DrawnSeries::from_counters(load);
-    let remark = format!("{}, smoothed", partial_suffix(load.coverage));
+    let remark = partial_suffix(load.coverage);
     let mut charts = vec![requests(&series, &remark)];
     let total = series.timeline.total();
     if total.requests == 0 || total.dropped > 0 {

@@ -93,7 +93,7 @@ impl<'a> Columns<'a> {
 
 /// Only the rate, which gets the whole width.
 pub fn counted_lines(load: &LoadOverTime, width: usize) -> Vec<Line> {
-    let series = DrawnSeries::from_counters(load);
+    let series = DrawnSeries::from_counters(load).smoothed();
     // The last time on the axis may reach beyond the chart.
     let Some(columns) = Columns::new(&series, width.saturating_sub(LABEL_WIDTH + TICK_DISTANCE))
     else {
