@@ -136,7 +136,7 @@ impl<H: Host + Clone> Clock<H> {
             .api_server
             .as_ref()
             .filter(|server| server.runners > 1 && error_bound == ErrorBound::Preferred)
-            .map(|server| api_server::Client::new(host.clone(), server.server_name.clone()));
+            .map(|server| api_server::Client::new(host.clone(), server.clone()));
         Self {
             ntp: Arc::new(ntp::Client::new(host.clone())),
             api_server: api_server.map(Arc::new),

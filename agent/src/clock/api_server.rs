@@ -10,7 +10,8 @@ use chrono::TimeDelta;
 use futures_util::future::{join, join_all};
 use program::warn_once;
 use protocol::store::jitter::with_jitter_from;
-use protocol::{NodeClock, NodeOffset};
+use protocol::{ApiServerClock, NodeClock, NodeOffset};
+use rand::RngExt;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tracing::debug;
@@ -41,9 +42,12 @@ const BEFORE_READY: Effort = Effort {
 const EXACT: Effort = Effort { requests_at_tick: usize::MAX, sufficient_width: TimeDelta::zero() };
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 const RETRY_DELAY: Duration = Duration::from_secs(2);
+/// A server that is too slow may have too many runners at once. Their next attempts are spread over this much time for
+/// each runner, so that their reports get through.
+const TIME_FOR_EACH_RUNNER: Duration = Duration::from_millis(50);
 /// How long a runner that is otherwise ready waits for this measurement. The first ticks and the check take 3 to 4 s.
-/// k6 loads during a part of that time.
-const MAX_DELAY: Duration = Duration::from_millis(3900);
+/// k6 loads during a part of that time. With the scheduler's next poll, a start is at most 4 s later.
+const MAX_DELAY: Duration = Duration::from_millis(3700);
 
 /// How hard to try for a narrow range.
 #[derive(Debug, Clone, Copy)]
@@ -55,7 +59,7 @@ struct Effort {
 #[derive(Debug)]
 pub struct Client<H> {
     host: H,
-    server_name: String,
+    server: ApiServerClock,
     state: watch::Sender<State>,
 }
 
@@ -95,14 +99,26 @@ impl State {
     }
 }
 
+fn pause_after(failure: &NoSample, runners: usize, random: &mut impl RngExt) -> Duration {
+    match failure {
+        NoSample::OtherServer => Duration::ZERO,
+        NoSample::Away(_) => with_jitter_from(RETRY_DELAY, random),
+        NoSample::Other(_) => {
+            let for_all =
+                TIME_FOR_EACH_RUNNER.saturating_mul(runners.try_into().unwrap_or(u32::MAX));
+            with_jitter_from(RETRY_DELAY, random) + random.random_range(Duration::ZERO..=for_all)
+        }
+    }
+}
+
 impl<H: Host> Client<H> {
-    pub fn new(host: H, server_name: String) -> Self {
+    pub fn new(host: H, server: ApiServerClock) -> Self {
         let state = State {
             samples_left: FIRST_SAMPLES,
             reconnects_left: MAX_RECONNECTS,
             ..State::default()
         };
-        Self { host, server_name, state: watch::Sender::new(state) }
+        Self { host, server, state: watch::Sender::new(state) }
     }
 
     /// Measures, and renews the result now and then, until [`stop`](Self::stop) is called.
@@ -132,8 +148,10 @@ impl<H: Host> Client<H> {
     /// Begins again on a new connection if one breaks.
     async fn measure_for_first_time(&self) {
         while let Some(connection) = self.connect().await {
-            let is_done = self.narrow_and_check(&connection).await.is_ok();
-            if is_done || !self.allow_reconnect() {
+            let Err(failure) = self.narrow_and_check(&connection).await else {
+                return;
+            };
+            if !self.wait_to_reconnect(failure).await {
                 return;
             }
         }
@@ -222,15 +240,8 @@ impl<H: Host> Client<H> {
                 Ok(connection) => return Some(connection),
                 Err(failure) => failure,
             };
-            debug!("API server's time: {failure}");
-            let needs_pause = failure != NoSample::OtherServer;
-            self.state
-                .send_modify(|state| state.last_failure = Some((failure, Instant::now())));
-            if !self.allow_reconnect() {
+            if !self.wait_to_reconnect(failure).await {
                 break;
-            }
-            if needs_pause {
-                sleep(with_jitter_from(RETRY_DELAY, &mut self.host.random())).await;
             }
         }
         None
@@ -244,10 +255,17 @@ impl<H: Host> Client<H> {
         Ok(connection)
     }
 
-    fn allow_reconnect(&self) -> bool {
+    /// Returns false at once if no attempt is left.
+    async fn wait_to_reconnect(&self, failure: NoSample) -> bool {
+        debug!("API server's time: {failure}");
+        let pause = pause_after(&failure, self.server.runners, &mut self.host.random());
         let is_allowed = self.state.borrow().reconnects_left > 0;
+        self.state.send_modify(|state| {
+            state.last_failure = Some((failure, Instant::now()));
+            state.reconnects_left = state.reconnects_left.saturating_sub(1);
+        });
         if is_allowed {
-            self.state.send_modify(|state| state.reconnects_left -= 1);
+            sleep(pause).await;
         }
         is_allowed
     }
@@ -332,7 +350,7 @@ impl<H: Host> Client<H> {
             .await
             .map_err(|_elapsed| NoSample::Other("the API server is too slow".to_owned()))??;
         let received_at = self.raw_now();
-        if answer.name != self.server_name {
+        if answer.name != self.server.server_name {
             return Err(NoSample::OtherServer);
         }
         let date = answer

@@ -10,7 +10,7 @@ use std::time::Duration;
 use chrono::{DateTime, SubsecRound, TimeDelta, Utc};
 use futures_util::future::join_all;
 use protocol::store::kubernetes::server_answer::ServerAnswer;
-use protocol::{NodeClock, NodeOffset};
+use protocol::{ApiServerClock, NodeClock, NodeOffset};
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
@@ -144,6 +144,10 @@ impl Host for &Node<'_> {
     }
 }
 
+fn named_server(runners: usize) -> ApiServerClock {
+    ApiServerClock { server_name: NAME.to_owned(), runners }
+}
+
 fn seconds(seconds: f64) -> TimeDelta {
     TimeDelta::nanoseconds((seconds * 1e9) as i64)
 }
@@ -198,7 +202,7 @@ async fn start(cluster: Cluster, seed: u64) -> Start {
         .collect();
     let clients: Vec<_> = nodes
         .iter()
-        .map(|node| Client::new(node, NAME.to_owned()))
+        .map(|node| Client::new(node, named_server(nodes.len())))
         .collect();
     sleep(Duration::from_secs_f64(world.pick(0.0..1.0))).await;
 
@@ -362,7 +366,7 @@ async fn a_latecomer_corrects_its_clock_unless_its_check_fails() {
         let cluster = Cluster { servers, outage, ..NEAR };
         let world = World { cluster, origin: Instant::now(), random };
         let node = Node::new(&world, -11.0);
-        let client = Client::new(&node, NAME.to_owned());
+        let client = Client::new(&node, named_server(6));
         let coming_late = async {
             client.wait_for_first_answer().await;
             assert!(world.now() < 0.1);
@@ -376,6 +380,22 @@ async fn a_latecomer_corrects_its_clock_unless_its_check_fails() {
         }
         assert_eq!(client.run_time().is_some(), is_corrected, "{servers:?}");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_thousand_runners_leave_a_server_alone_that_is_too_slow() {
+    let random = RefCell::new(SmallRng::seed_from_u64(0));
+    let cluster = Cluster { way_there: 3.0..4.0, ..NEAR };
+    let world = World { cluster, origin: Instant::now(), random };
+    let nodes: Vec<_> = (0..1000).map(|_| Node::new(&world, 0.0)).collect();
+    let clients: Vec<_> = nodes
+        .iter()
+        .map(|node| Client::new(node, named_server(nodes.len())))
+        .collect();
+    let measuring = join_all(clients.iter().map(Client::keep_measuring));
+    let _ = timeout(Duration::from_secs(10), measuring).await;
+    let retries: usize = nodes.iter().map(|node| node.connections.get() - 1).sum();
+    assert!((1..200).contains(&retries), "{retries}");
 }
 
 #[tokio::test(start_paused = true)]

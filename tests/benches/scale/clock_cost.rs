@@ -141,7 +141,7 @@ impl Runner {
         asks_api_server: bool,
     ) {
         let server = wait_for(&mut published, |news| news.api_server_clock.clone()).await;
-        let clock = api_server::Client::new(self.clone(), server.server_name);
+        let clock = api_server::Client::new(self.clone(), server);
         if !asks_api_server {
             clock.stop();
         }
