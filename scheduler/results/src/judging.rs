@@ -125,8 +125,8 @@ fn judge_alone(outcome: &Outcome, assessment: Assessment, context: &Context) -> 
         target,
         followed_to_end,
     } = assessment;
-    let run_metadata = RunMetadata::new(&results, &merged.live_metrics, context.pipeline.clone())
-        .with_identity(outcome, context);
+    let run_metadata =
+        RunMetadata::new(&results, &merged.live_metrics, context).with_identity(outcome, context);
     // In a cluster, failed requests to localhost suggest a wrong address. With `tminus local`, it is a valid target.
     let unreachable = unreachable_localhost(&merged.live_metrics).filter(|_| outcome.is_in_cluster);
     let mut numbers = Numbers::new(outcome, followed_to_end, || Measured {

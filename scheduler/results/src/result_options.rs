@@ -1,7 +1,7 @@
 //! The options for evaluating and saving a result.
 
 use std::env;
-use std::ffi::OsStr;
+use std::ffi::{OsStr, OsString};
 use std::io::ErrorKind;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -17,6 +17,7 @@ use protocol::{AddedThreshold, Condition, built_in_kind};
 use crate::observed::target_threshold::check_target_threshold;
 use crate::observed::target_threshold::is_about_target;
 use crate::output_directory::OutputDirectory;
+use crate::run_metadata::note::clean_note;
 use crate::run_metadata::{EarlierTest, VainAttempts};
 use crate::summary_file::FoundRun;
 
@@ -51,6 +52,10 @@ pub struct ResultOptions {
     /// with each build
     #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
     pub history_name: Option<String>,
+    /// What this build tests, such as 'pay 1.42, pool 100'. The report and the history show it, as one line of up to 200
+    /// characters
+    #[arg(long = "note", value_name = "TEXT")]
+    pub raw_note: Option<OsString>,
     /// Exit with 99 if the comparison calls a value worse, and it lost more than PERCENT. A history with under three runs
     /// allows at least 30%
     #[arg(long, value_name = "PERCENT", requires = EARLIER_RUNS, value_parser = parse_percent)]
@@ -130,6 +135,11 @@ impl ResultOptions {
                 word.to_string_lossy()
             ),
         )
+    }
+
+    /// `--note`, as results store it. None if it is empty.
+    pub fn note(&self) -> Option<String> {
+        clean_note(&self.raw_note.as_ref()?.to_string_lossy())
     }
 
     pub fn has_threshold_on_target(&self) -> bool {

@@ -1,5 +1,6 @@
 //! Records the circumstances of a test, such as the hosts, the k6 version and the commit, for later comparisons.
 
+pub mod note;
 pub mod pipeline;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -41,6 +42,9 @@ pub struct RunMetadata {
     /// `--history-name`, which a history uses instead of the name of the Job or command.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub history_name: Option<String>,
+    /// `--note`: the user's words about what was tested, as one line of up to 200 characters.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub note: Option<String>,
     /// The versions of k6. Runners may have different ones.
     pub k6_versions: BTreeSet<String>,
     /// The names of the script's environment variables. Their values are left out, because they may be secrets.
@@ -116,7 +120,7 @@ impl RunMetadata {
     }
 
     /// `live_metrics`: the merged metrics of all runners, which list the requests by name.
-    pub fn new(runners: &[RunnerResult], live_metrics: &LiveMetrics, pipeline: Pipeline) -> Self {
+    pub fn new(runners: &[RunnerResult], live_metrics: &LiveMetrics, context: &Context) -> Self {
         // A runner's `made_with` describes its environment: its k6 version, its variables, and its resource limits.
         let environments: Vec<&MadeWith> = runners
             .iter()
@@ -127,7 +131,8 @@ impl RunMetadata {
             scripts: script_files(runners),
             cpu_limit: common_limit(&environments, |environment| environment.cpu_limit),
             memory_limit: common_limit(&environments, |environment| environment.memory_limit),
-            pipeline,
+            note: context.note.clone(),
+            pipeline: context.pipeline.clone(),
             ..Self::default()
         };
         for environment in environments {

@@ -314,6 +314,11 @@ impl SummaryFile {
         tested.map_or_default(|tested| tested.pipeline.clone())
     }
 
+    /// `--note`
+    pub fn note(&self) -> Option<&str> {
+        self.tminus.tested.as_ref()?.note.as_deref()
+    }
+
     /// `--history-name`
     pub fn history_name(&self) -> Option<&str> {
         self.tminus.tested.as_ref()?.history_name.as_deref()

@@ -123,6 +123,7 @@ fn context<'a>(
         vain_attempts: options.vain_attempts,
         history_name,
         pipeline,
+        note: options.note(),
         ..Context::default()
     };
     if options.history.is_some() || !options.baselines.is_empty() {

@@ -8,7 +8,11 @@ use std::time::Duration;
 use chrono::Utc;
 use serde_json::Value;
 use tempfile::TempDir;
-use tminus_tests::{Limited, Local, Overload, Process, k6, program, project, script};
+use tminus_tests::{
+    Limited, Local, Mode, Overload, Process, k6, program, project, script, test_in_both_modes,
+};
+
+test_in_both_modes!(each_build_keeps_its_note_as_text);
 
 /// Runs a script with `--history`, and returns its `summary.json`. `iterations`: as many are made.
 fn run(directory: &Path, iterations: &str) -> Value {
@@ -182,6 +186,51 @@ fn the_page_of_a_suite_can_be_read_without_its_logs() {
     }
 }
 
+fn each_build_keeps_its_note_as_text(mode: Mode) {
+    let local = Local::default();
+    let directory = local.directory.path();
+    let read = |path: &str| fs::read_to_string(directory.join(path)).unwrap();
+    let stored_note = |path: &str| {
+        serde_json::from_str::<Value>(&read(path)).unwrap()["tminus"]["tested"]["note"].clone()
+    };
+    let build = |note: &str, options: &str, code: i32| {
+        let options = format!("{} -- sh load.sh", mode.with(options));
+        let mut command = local.command(&[], &format!("--runners 2 --history history {options}"));
+        Process::start(command.env("TMINUS_NOTE", note)).ends_with(code)
+    };
+    for name in ["shop", "cart"] {
+        let code = format!("export default () => {{ console.log('{name}'); }};");
+        fs::write(directory.join(name).with_extension("js"), code).unwrap();
+    }
+    fs::write(directory.join("load.sh"), "k6 run shop.js && k6 run cart.js").unwrap();
+
+    let note = "=1+1 <b>pool</b> *50* ::error::a ##vso[b]";
+    let log = build("=1+1 <b>pool</b> *50*\n::error::a ##vso[b]\n", "", 0);
+    assert!(!log.contains("\n::error") && !log.contains("##vso"), "{log}");
+    for results in ["out", "out/test-1", "out/test-2"] {
+        assert_eq!(stored_note(&format!("{results}/summary.json")), note, "{results}");
+        let page = read(&format!("{results}/report.html"));
+        assert!(page.contains("note: =1+1 &lt;b&gt;pool"), "{page}");
+        let markdown = read(&format!("{results}/summary.md"));
+        assert!(markdown.contains("note: =1+1 &lt;b>pool&lt;/b> &#42;50&#42;"), "{markdown}");
+    }
+
+    let log = build(" ", "", 0);
+    assert!(log.contains("COMPARED WITH"), "{log}");
+    assert_eq!(stored_note("out/test-2/summary.json"), Value::Null);
+    build("ignored", "--min-runners 3 --note refused", 64);
+
+    let page = read("history/history.html");
+    assert_eq!((page.matches("<h1>").count(), page.matches("<q>").count()), (1, 2), "{page}");
+    assert!(page.contains(">=1+1 &lt;b&gt;pool") && page.contains(">refused<"), "{page}");
+    let csv = read("history/history.csv");
+    let last_cells: Vec<_> = csv
+        .lines()
+        .filter_map(|line| line.rsplit(',').next())
+        .collect();
+    assert_eq!(last_cells, ["note", &format!("'{note}"), "", "refused"]);
+}
+
 mod alone {
     use super::*;
 
@@ -230,12 +279,13 @@ mod alone {
     #[ignore = "slow: make test-slow"]
     fn a_search_names_its_build_and_a_history_that_is_too_short() {
         let local = Local::default();
-        let options = "GITHUB_SHA=c0ffee DURATION=2s --runners 1 --find-limit --history history --baseline-fail 50%";
+        let options = "GITHUB_SHA=c0ffee TMINUS_NOTE=tuned DURATION=2s --runners 1 --find-limit --history history --baseline-fail 50%";
         for says in ["there is no earlier run yet", "1 earlier search cannot show"] {
             let log = local.start(&[&script("limit.js")], options).ends_with(0);
             assert!(log.contains(says), "{log}");
         }
         let page = fs::read_to_string(local.directory.path().join("out/report.html"));
-        assert!(page.unwrap().contains("commit: c0ffee"));
+        let page = page.unwrap();
+        assert!(page.contains("commit: c0ffee") && page.contains("note: tuned"), "{page}");
     }
 }

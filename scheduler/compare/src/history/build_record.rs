@@ -31,6 +31,9 @@ pub struct BuildRecord {
     pub verdict: String,
     #[serde(flatten)]
     pub pipeline: Pipeline,
+    /// `--note`
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub note: Option<String>,
     /// Those of its runs that the history has, in their order.
     pub runs: Vec<RunId>,
     /// Whether any of its runs may have got a start time. None before 0.23.
@@ -56,6 +59,7 @@ impl BuildRecord {
             amber: verdict == Verdict::Doubtful,
             verdict: last_line,
             pipeline: Pipeline::from_environment(),
+            note: options.note(),
             // A test whose process was killed has left no word of its start.
             has_started: Some(!runs.is_empty() || verdict.exit_code() == exit::SIGKILLED),
             runs,

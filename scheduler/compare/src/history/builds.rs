@@ -203,6 +203,12 @@ impl<'a> Build<'a> {
         }
     }
 
+    /// `--note`. A command of `local` can also set it for its tests alone.
+    pub fn note(&self) -> Option<&'a str> {
+        let own = self.record.and_then(|record| record.note.as_deref());
+        own.or_else(|| self.runs.iter().find_map(|run| run.file.note()))
+    }
+
     pub fn exit_code(&self) -> u8 {
         self.record
             .map_or_else(|| self.deciding_run().exit_code, |record| record.exit_code)

@@ -24,6 +24,8 @@ const FIRST_HEADINGS: [&str; 11] = [
     "mode",
     "runners",
 ];
+/// It follows the values, because spreadsheets refer to those by position.
+const LAST_HEADING: &str = "note";
 /// A spreadsheet takes a cell that begins with one of these for a formula.
 const SIGNS_OF_FORMULAS: [char; 8] = ['=', '+', '-', '@', '＝', '＋', '－', '＠'];
 
@@ -74,13 +76,15 @@ pub fn render(stored: &StoredBuilds) -> io::Result<Vec<u8>> {
     writer.write_record(
         FIRST_HEADINGS
             .into_iter()
-            .chain(headings.texts.iter().map(String::as_str)),
+            .chain(headings.texts.iter().map(String::as_str))
+            .chain([LAST_HEADING]),
     )?;
     for (build, name, numbers) in rows {
         let mut cells = vec![String::new(); headings.texts.len()];
         for (position, number) in numbers {
             cells[position] = plain_number(number);
         }
+        cells.push(as_text(build.note().unwrap_or_default()));
         writer.write_record(first_cells(build, &name).iter().chain(&cells))?;
     }
     writer.into_inner().map_err(|error| error.into_error())

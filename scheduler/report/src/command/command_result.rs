@@ -12,7 +12,7 @@ use results::{RunId, Severity, Verdict};
 use screen::{Line, Stream};
 use serde_json::Map;
 
-use super::test_list::{Verdicts, date_and_build, list_of_tests};
+use super::test_list::{Verdicts, build_of, date_and_build, list_of_tests};
 use crate::document::{Document, Part};
 use crate::junit::junit_file::{Case, CaseStatus, Suite};
 use crate::wording::judging::findings::ALREADY_DELIVERED;
@@ -343,7 +343,10 @@ impl Deliverable for CommandResult {
             [TestOfCommand { json: Some(only), .. }] => only.clone(),
             _ => SummaryFile {
                 root_group: Map::new().into(),
-                tminus: TminusFields::new(FileKind::Suite),
+                tminus: TminusFields {
+                    tested: build_of(&self.tests),
+                    ..TminusFields::new(FileKind::Suite)
+                },
                 ..SummaryFile::default()
             },
         };

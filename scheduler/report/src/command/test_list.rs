@@ -47,11 +47,16 @@ pub fn date_and_build(tests: &[TestOfCommand]) -> Vec<Fact> {
         .map(|at| Fact { name: "started", text: date_text(at), is_link: false })
         .into_iter()
         .collect();
-    if let Some(tested) = tests.iter().find_map(TestOfCommand::tested) {
-        all.extend(facts(&RunMetadata {
-            pipeline: tested.pipeline.clone(),
-            ..RunMetadata::default()
-        }));
-    }
+    all.extend(build_of(tests).as_ref().map_or_default(facts));
     all
+}
+
+/// What the tests have in common: their pipeline and its note. None if no test has a result.
+pub fn build_of(tests: &[TestOfCommand]) -> Option<RunMetadata> {
+    let tested = tests.iter().find_map(TestOfCommand::tested)?;
+    Some(RunMetadata {
+        pipeline: tested.pipeline.clone(),
+        note: tested.note.clone(),
+        ..RunMetadata::default()
+    })
 }

@@ -27,7 +27,9 @@ pub fn short_facts(run_metadata: &RunMetadata) -> Vec<Fact> {
 /// All facts, for the result files.
 pub fn facts(run_metadata: &RunMetadata) -> Vec<Fact> {
     let pipeline = &run_metadata.pipeline;
-    let mut facts = short_facts(run_metadata);
+    let mut facts = Vec::new();
+    add_if_known(&mut facts, "note", run_metadata.note.clone().unwrap_or_default());
+    facts.extend(short_facts(run_metadata));
     add_if_known(&mut facts, "limits of a runner", limits(run_metadata));
     add_if_known(&mut facts, "variables", joined(&run_metadata.variables));
     add_if_known(&mut facts, "commit", pipeline.commit.clone().unwrap_or_default());

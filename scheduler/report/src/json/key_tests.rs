@@ -57,6 +57,7 @@ fn run() -> Value {
     let context = Context {
         compare: Some(Box::new(|now, gate| compare::compare(now, &baselines, gate))),
         history_name: Some("a"),
+        note: Some("a".to_owned()),
         vain_attempts: Some(results::VainAttempts::default()),
         ..Context::default()
     };

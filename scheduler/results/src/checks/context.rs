@@ -35,6 +35,8 @@ pub struct Context<'a> {
     pub accepts_regression: bool,
     /// The pipeline that started tminus. The result names its commit and its address.
     pub pipeline: Pipeline,
+    /// `--note`
+    pub note: Option<String>,
     /// Whether the runners share the script's load (`--split`).
     pub is_split: bool,
     /// `--pass-at-limit`

@@ -47,7 +47,12 @@ pub fn draw(table: &BuildTable, tests: &[LabelledTest]) -> Html {
                     }
                     @if has_runners { td { (runners_text(build).unwrap_or_default()) } }
                     @if has_names { td { (clean_text(build.replaced_name().unwrap_or_default())) } }
-                    @if !remarks.is_empty() { td.remarks { (draw_remarks(&remarks)) } }
+                    @if build.note().is_some() || !remarks.is_empty() {
+                        td.remarks {
+                            @if let Some(note) = build.note() { (draw_note(note)) }
+                            @if !remarks.is_empty() { (draw_remarks(&remarks)) }
+                        }
+                    }
                 }
             }
         }
@@ -70,6 +75,11 @@ fn draw_headings(label: &str, columns: &[&Column]) -> Html {
             }
         }
     }
+}
+
+/// A note that is written from right to left must not reorder the text around it.
+pub fn draw_note(note: &str) -> Html {
+    html! { q { bdi { (clean_text(note)) } } }
 }
 
 fn draw_remarks(text: &str) -> Html {

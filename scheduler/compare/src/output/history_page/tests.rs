@@ -285,6 +285,7 @@ fn hostile_texts_stay_text() {
         json!({"subject": format!("Job {text} in shop"), "tested": {"historyName": "load"}}),
         json!({"stage": text}),
         json!({"tested": {"commit": text}}),
+        json!({"tested": {"note": text}}),
     ] {
         let stored = stored(vec![night(1, 9, &fields)]);
         let page = render(&stored);
@@ -378,8 +379,8 @@ fn the_csv_keeps_its_columns_and_ends_with_capacity_and_with_what_thresholds_saw
     let csv = csv_of(&stored);
     let expected = [
         "runners,requests (per second),peak requests (per second),planned rate (per second),plan completed (%),\
-         peak CPU (%),peak memory (bytes),judged rate of http_reqs (per second)",
-        ",21,50,20,95,40,900,10.45",
+         peak CPU (%),peak memory (bytes),judged rate of http_reqs (per second),note",
+        ",21,50,20,95,40,900,10.45,",
     ];
     assert!(
         csv.lines()
