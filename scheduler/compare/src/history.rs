@@ -33,7 +33,7 @@ pub use changes::Change;
 pub use columns::{Cell, Column};
 use gains::lasting_gains;
 pub use past_run::{PastRun, RunStatus, RunnerCount};
-pub use shifts::{SHORTEST_LASTING_HISTORY, Shift};
+pub use shifts::Shift;
 use stored_runs::{StoredRun, stored_runs};
 
 use crate::runs::baseline::{Baseline, Baselines, NewRun, left_out};

@@ -140,7 +140,10 @@ fn bursts_can_be_asked_for_and_are_not_compared_with_turns() {
     let baseline = &summary(&output)["tminus"]["baseline"];
     assert_eq!(baseline.as_array().map(Vec::len), Some(0), "{output}");
     let page = fs::read_to_string(local.directory.path().join("history/history.html"));
-    assert!(page.unwrap().contains("the plan changed"));
+    assert!(
+        page.unwrap()
+            .contains("plan changed (other turns of the runners)")
+    );
 
     let saved = local.directory.path().join("turns.json");
     fs::copy(local.directory.path().join("out/summary.json"), saved).unwrap();

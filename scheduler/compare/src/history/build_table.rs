@@ -7,6 +7,7 @@ use super::builds::Build;
 use super::changes::{Change, changes};
 use super::columns::{Column, columns};
 use super::plans::Plan;
+use super::shifts::SHORTEST_LASTING_HISTORY;
 use crate::values::ValueName;
 
 /// `history.csv` has all.
@@ -71,14 +72,23 @@ impl<'a> TestHistory<'a> {
         run
     }
 
-    /// Those that the page has, in its order: the values of thresholds come first.
+    /// Those that the page has, in its order: the values of thresholds come first, and the figures of capacity last. A
+    /// median that has moved lies beside its metric's p(95).
     pub fn columns_on_page(&self) -> Vec<&Column> {
-        let mut columns: Vec<_> = self
-            .columns
-            .iter()
-            .filter(|column| column.is_on_page())
-            .collect();
+        let on_page = self.columns.iter().filter(|column| column.is_on_page());
+        let (added, mut columns): (Vec<_>, Vec<_>) =
+            on_page.partition(|column| column.is_added_for_change());
         columns.sort_by_key(|column| !column.has_threshold);
+        for column in added {
+            let of_same_metric = columns
+                .iter()
+                .rposition(|other| other.name.metric == column.name.metric);
+            let position = match of_same_metric {
+                Some(neighbour) => neighbour + 1,
+                None => columns.partition_point(|other| !other.is_of_capacity()),
+            };
+            columns.insert(position, column);
+        }
         columns
     }
 
@@ -89,16 +99,26 @@ impl<'a> TestHistory<'a> {
         columns
     }
 
-    /// Whether its run in this build has another plan than the run before it.
-    pub fn has_other_plan(&self, build: usize) -> bool {
+    /// The run before its run in this build. None unless that had another plan.
+    pub fn run_before_other_plan(&self, build: usize) -> Option<&'a PastRun> {
         let plan_of = |wanted: usize| {
             self.plans
                 .iter()
                 .position(|plan| plan.runs.iter().any(|(build, _run)| *build == wanted))
         };
-        let previous = self.runs.range(..build).next_back();
-        self.runs.contains_key(&build)
-            && previous.is_some_and(|(previous, _run)| plan_of(*previous) != plan_of(build))
+        let (previous, run) = self.runs.range(..build).next_back()?;
+        (plan_of(*previous)? != plan_of(build)?).then_some(*run)
+    }
+
+    pub fn has_several_plans(&self) -> bool {
+        self.plans.len() > 1
+    }
+
+    /// Whether any of its plans has had enough runs to show that a value has changed for good.
+    pub fn can_show_lasting_change(&self) -> bool {
+        self.plans
+            .iter()
+            .any(|plan| plan.runs.len() >= SHORTEST_LASTING_HISTORY)
     }
 }
 
@@ -169,8 +189,9 @@ mod tests {
             ("0 0 0", "lasting 4-5"),
             ("9a 80p 32 32 32", "lasting 4-7"),
             ("32 32 32 50 50 50", "lasting 7-8, lasting 4-5"),
-            ("80p 80p 80p 80p 80p", "plan 4-5"),
-            ("20t", "plan 4-5"),
+            ("80p 80p 80p 80p 80p", ""),
+            ("80p 40p 40p 40p", "lasting 5-6"),
+            ("20t", ""),
         ] {
             let nights = format!("40 40 40 40 40 {after_five_nights}");
             let stored = StoredBuilds {
@@ -180,9 +201,8 @@ mod tests {
             let builds = &stored.by_owner()[0];
             let test = &BuildTable::for_page(builds).tests[0];
             let mut texts = Vec::new();
-            for Change { build, previous_build, has_lasted, shifts } in &test.changes {
-                let lasting = if *has_lasted { "lasting" } else { "recent" };
-                let kind = if shifts.is_empty() { "plan" } else { lasting };
+            for Change { build, previous_build, has_lasted, .. } in &test.changes {
+                let kind = if *has_lasted { "lasting" } else { "recent" };
                 texts.push(format!("{kind} {previous_build}-{build}"));
             }
             assert_eq!(texts.join(", "), expected, "{nights}");

@@ -1,15 +1,20 @@
-//! What a history says in words: which values of a test have shifted together, and when its plan changed.
+//! What a history says in words: which values of a test have shifted together.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use results::Topic;
+use protocol::clean::clean_text;
+use results::{Meaning, Topic};
 
+use super::PastRun;
 use super::columns::Column;
 use super::plans::Plan;
-use super::shifts::{LASTING_RUNS, Shift, shifts};
+use super::shifts::{Shift, shifts};
 use crate::values::same_times::{is_time_of_iterations, is_time_of_requests};
 use crate::values::{Role, Value, ValueName};
+
+/// The statistic that has a column speaks for its metric, unless another one has moved this many times as far.
+const WEIGHT_OF_COLUMN: f64 = 1.5;
 
 /// The shifts that began in one build.
 #[derive(Debug)]
@@ -19,31 +24,96 @@ pub struct Change {
     /// That of the last build before it that had the first of these values.
     pub previous_build: usize,
     pub has_lasted: bool,
-    /// Losses come first. Empty if the plan has changed.
+    /// The position of the build in which `--accept` has let one of its losses pass.
+    pub accepted_in: Option<usize>,
+    /// Whether later builds have made up for each of its losses. Also true if it has none.
+    is_undone: bool,
+    /// Losses come first. It is not empty.
     pub shifts: Vec<Shift>,
+}
+
+impl Change {
+    /// Whether it has lasted, or the user has said that it will.
+    pub fn is_for_good(&self) -> bool {
+        self.has_lasted || self.accepted_in.is_some()
+    }
+
+    pub fn has_loss_that_still_lasts(&self) -> bool {
+        self.is_for_good() && !self.is_undone
+    }
+
+    pub fn has_loss(&self) -> bool {
+        self.shifts[0].is_loss
+    }
+
+    /// The factor by which its first value has moved.
+    pub fn size(&self) -> f64 {
+        self.shifts[0].size()
+    }
 }
 
 /// Newest first. `columns`: those that the test has anyway.
 pub fn changes(plans: &[Plan], columns: &[Column]) -> Vec<Change> {
+    let mut changes: Vec<_> = plans
+        .iter()
+        .flat_map(|plan| changes_of_plan(plan, columns))
+        .collect();
+    changes.sort_by_key(|change| Reverse(change.build));
+    changes
+}
+
+fn changes_of_plan(plan: &Plan, columns: &[Column]) -> Vec<Change> {
+    let all = shifts_of_plan(plan);
     let mut by_build: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    for shift in plans.iter().flat_map(shifts_of_plan) {
+    for shift in &all {
         by_build
             .entry((shift.build, shift.has_lasted))
             .or_default()
-            .push(shift);
+            .push(shift.clone());
     }
-    let mut changes = new_plans(plans);
-    for ((build, has_lasted), all) in by_build {
-        let shifts = worth_naming(all, columns);
+    let mut changes = Vec::new();
+    for ((build, has_lasted), together) in by_build {
+        let shifts = worth_naming(&together, columns);
+        let losses = || shifts.iter().filter(|shift| shift.is_loss);
+        let is_undone =
+            losses().all(|loss| later_shifts(loss, &all).any(|later| loss.is_undone_by(later)));
         changes.push(Change {
             build,
             previous_build: shifts[0].previous_build,
             has_lasted,
+            accepted_in: losses()
+                .filter_map(|loss| accepted_in(loss, &all, plan))
+                .min(),
+            is_undone,
             shifts,
         });
     }
-    changes.sort_by_key(|change| Reverse(change.build));
     changes
+}
+
+/// Those of the same value, oldest first.
+fn later_shifts<'a>(shift: &'a Shift, all: &'a [Shift]) -> impl Iterator<Item = &'a Shift> {
+    all.iter()
+        .filter(|other| other.build > shift.build && other.value.name == shift.value.name)
+}
+
+/// A loss is often accepted only after some builds have failed the gate. After the value's next shift, it is another loss.
+fn accepted_in(loss: &Shift, all: &[Shift], plan: &Plan) -> Option<usize> {
+    let end = later_shifts(loss, all)
+        .next()
+        .map_or(usize::MAX, |next| next.build);
+    let (build, _run) = plan.runs.iter().find(|(build, run)| {
+        (loss.build..end).contains(build) && has_accepted(run, &loss.value.name.metric)
+    })?;
+    Some(*build)
+}
+
+fn has_accepted(run: &PastRun, metric: &str) -> bool {
+    let mut rows = run.changed_rows.iter();
+    run.file.tminus.accepted_change.is_some()
+        && rows.any(|row| {
+            row.meaning == Meaning::Worse && clean_text(&row.metric) == clean_text(metric)
+        })
 }
 
 pub(super) fn shifts_of_plan(plan: &Plan) -> Vec<Shift> {
@@ -69,66 +139,51 @@ pub(super) fn shifts_of_plan(plan: &Plan) -> Vec<Shift> {
     shifts(&by_name.into_values().collect::<Vec<_>>())
 }
 
-/// One slow scenario moves many values. This keeps one for each metric that has a column, and the largest loss in any
-/// case. `all` is not empty.
-fn worth_naming(mut all: Vec<Shift>, columns: &[Column]) -> Vec<Shift> {
-    let found = all.clone();
+/// One slow scenario moves many values. This keeps one for each metric that has a column, and in any case the failures and
+/// the other value that have moved most. `all` is not empty.
+fn worth_naming(all: &[Shift], columns: &[Column]) -> Vec<Shift> {
     let is_repeated = |shift: &Shift| {
-        found
-            .iter()
+        all.iter()
             .any(|other| other.is_loss == shift.is_loss && shift.value.repeats(&other.value))
     };
-    all.retain(|shift| !shift.is_flattered(&found) && !is_repeated(shift));
-    let has_requests = all
+    let mut shifts = all.to_vec();
+    shifts.retain(|shift| !shift.is_flattered(all) && !is_repeated(shift));
+    keep_one_for_each_metric(&mut shifts, columns);
+    let has_requests = shifts
         .iter()
         .any(|shift| is_time_of_requests(&shift.value.name.metric));
-    let has_column = |shift: &Shift| columns.iter().any(|column| column.name == shift.value.name);
-    let has_related_column = |shift: &Shift| {
-        columns
-            .iter()
-            .any(|column| column.name.metric == shift.value.name.metric)
-    };
-    all.sort_by(|one, other| other.size().total_cmp(&one.size()));
-    all.sort_by_key(|shift| {
+    shifts.sort_by(|one, other| other.size().total_cmp(&one.size()));
+    shifts.sort_by_key(|shift| {
         // A part says where to look, and the total only follows it.
         let is_part = shift.value.name.metric.contains('{');
         (
             !shift.is_loss,
             has_requests && is_time_of_iterations(&shift.value.name.metric),
-            !has_related_column(shift),
             shift.value.role != Role::Failures,
             !is_part,
-            !has_column(shift),
         )
     });
-    let mut metrics = BTreeSet::new();
-    all.retain(|shift| {
-        (metrics.is_empty() || has_related_column(shift))
-            && metrics.insert(shift.value.name.metric.clone())
+    let mut named_kinds = BTreeSet::new();
+    shifts.retain(|shift| {
+        let is_first_of_its_kind = named_kinds.insert(shift.value.role == Role::Failures);
+        let metric = &shift.value.name.metric;
+        is_first_of_its_kind || columns.iter().any(|column| column.name.metric == *metric)
     });
-    all
+    shifts
 }
 
-/// A plan that was only tried in between is no news.
-fn new_plans(plans: &[Plan]) -> Vec<Change> {
-    let mut runs = Vec::new();
-    for (number, plan) in plans.iter().enumerate() {
-        runs.extend(plan.runs.iter().map(|(build, _run)| (*build, number)));
-    }
-    runs.sort_unstable();
-    let mut changes = Vec::new();
-    let mut previous = runs[0];
-    for period in runs.chunk_by(|(_, one), (_, next)| one == next) {
-        let (build, plan) = period[0];
-        let (previous_build, previous_plan) = previous;
-        let is_news =
-            plan != previous_plan && (period.len() >= LASTING_RUNS || period.last() == runs.last());
-        if is_news {
-            changes.push(Change { build, previous_build, has_lasted: true, shifts: Vec::new() });
+/// A loss comes before a gain.
+fn keep_one_for_each_metric(shifts: &mut Vec<Shift>, columns: &[Column]) {
+    let weight = |shift: &Shift| {
+        let has_column = columns.iter().any(|column| column.name == shift.value.name);
+        if has_column {
+            WEIGHT_OF_COLUMN * shift.size()
+        } else {
+            shift.size()
         }
-        if is_news || plan == previous_plan {
-            previous = period[period.len() - 1];
-        }
-    }
-    changes
+    };
+    shifts.sort_by(|one, other| weight(other).total_cmp(&weight(one)));
+    shifts.sort_by_key(|shift| !shift.is_loss);
+    let mut metrics = BTreeSet::new();
+    shifts.retain(|shift| metrics.insert(shift.value.name.metric.clone()));
 }

@@ -212,6 +212,15 @@ impl Column {
         self.kind > ColumnKind::Threshold
     }
 
+    /// Whether it is a column only because its value has failed the gate, or a change names it.
+    pub fn is_added_for_change(&self) -> bool {
+        matches!(self.kind, ColumnKind::FailedGate | ColumnKind::Shifted)
+    }
+
+    pub fn is_of_capacity(&self) -> bool {
+        matches!(self.kind, ColumnKind::Capacity(_))
+    }
+
     /// False if it only repeats another column. Also if only its threshold made it a column, and that has one of its own.
     pub fn is_on_page(&self) -> bool {
         self.has_threshold || (self.kind != ColumnKind::Threshold && !self.is_repeated)

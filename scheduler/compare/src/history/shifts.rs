@@ -9,16 +9,16 @@ use results::{Meaning, median};
 
 use crate::comparison::chance::{AllParts, PartNoise};
 use crate::comparison::compared_value::ComparedValue;
-use crate::margin::{MIN_FACTOR, Margin};
+use crate::margin::{MIN_FACTOR, Margin, PERCENTILE_FACTOR};
 use crate::values::{Role, TimeKind, Value};
 
 /// A shift lasts if this many runs in a row show it.
 pub const LASTING_RUNS: usize = 3;
-/// The first run of a test may have met a cold target, so it is not enough to say what was usual.
-const MIN_RUNS_BEFORE: usize = 2;
+/// The first run of a test may have met a cold target, so it is not enough to show a gain.
+const MIN_RUNS_BEFORE_GAIN: usize = 2;
 const MAX_RUNS_BEFORE: usize = 10;
-/// How many runs it takes to show a lasting shift.
-pub const SHORTEST_LASTING_HISTORY: usize = MIN_RUNS_BEFORE + LASTING_RUNS;
+/// How many runs it takes to show a lasting shift in either direction.
+pub const SHORTEST_LASTING_HISTORY: usize = MIN_RUNS_BEFORE_GAIN + LASTING_RUNS;
 
 #[derive(Debug, Clone)]
 pub struct Shift {
@@ -28,9 +28,10 @@ pub struct Shift {
     pub build: usize,
     /// That of the last run before it.
     pub previous_build: usize,
-    /// The median of the last runs before it. If the value has crept up to it, that of the first.
+    /// The middle number of the last runs before it. If the value has crept up to it, that of the first.
     pub before: f64,
-    /// The median of its first runs. If the value has crept on since, the latest number.
+    /// The middle number of its first runs, or that of the first until it has lasted. If the value has crept on since, the
+    /// latest number.
     pub after: f64,
     pub is_loss: bool,
     /// False if the latest runs show it, but are too few.
@@ -44,6 +45,13 @@ impl Shift {
             other.build == self.build && other.is_loss && other.value.role == Role::Failures
         };
         !self.is_loss && all.iter().any(is_breakage)
+    }
+
+    /// Whether a `later` shift of the same value has brought it back for good.
+    pub(super) fn is_undone_by(&self, later: &Self) -> bool {
+        let is_still_worse = self.value.quantity.is_loss(self.before, later.after)
+            && are_apart(&self.value, [self.before, later.after], MIN_FACTOR);
+        later.has_lasted && !is_still_worse
     }
 
     /// As a factor of at least 1.
@@ -89,7 +97,7 @@ fn shifts_of_value(
 ) -> Vec<Shift> {
     let mut shifts: Vec<Shift> = Vec::new();
     let mut level_start = 0;
-    let mut position = MIN_RUNS_BEFORE;
+    let mut position = 1;
     let mut is_creeping = false;
     while position < runs.len() {
         let level = runs[level_start..position]
@@ -105,19 +113,34 @@ fn shifts_of_value(
         let is_part = after[0].time_kind == TimeKind::Part;
         let parts =
             is_part.then(|| parts_in(runs[level_start].0, runs[level_start + before.len() - 1].0));
-        let Some(meaning) = shared_meaning(&before, &after, parts) else {
+        let is_telling = |meaning: &Meaning| {
+            before.len() >= MIN_RUNS_BEFORE_GAIN
+                || (*meaning == Meaning::Worse && is_loss_of_its_own(after[0], shifts.last()))
+        };
+        let Some(meaning) = shared_meaning(&before, &after, parts).filter(is_telling) else {
             position += 1;
             continue;
         };
         let numbers: Vec<_> = level.map(|value| value.number).collect();
-        let first_after = median(&after.iter().map(|value| value.number).collect::<Vec<_>>());
+        let is_rise = after[0].number > median(&numbers[..before.len()]);
+        let numbers_after: Vec<_> = after.iter().map(|value| value.number).collect();
+        let has_lasted = after.len() == LASTING_RUNS;
+        let first_after = if has_lasted {
+            middle_number(&numbers_after, is_rise)
+        } else {
+            after[0].number
+        };
         let is_loss = meaning == Meaning::Worse;
         let has_crept = has_crept_to(&numbers, after[0].number);
         let start = if has_crept {
             numbers[0]
         } else {
-            median(&numbers[numbers.len().saturating_sub(MAX_RUNS_BEFORE)..])
+            middle_number(&numbers[numbers.len().saturating_sub(MAX_RUNS_BEFORE)..], is_rise)
         };
+        if let ([only], Some(last)) = (&numbers[..], shifts.last_mut()) {
+            // The runs after its first belong to this shift.
+            last.after = *only;
+        }
         match shifts.last_mut() {
             Some(last) if has_crept && last.is_loss == is_loss => last.after = first_after,
             _ => shifts.push(Shift {
@@ -127,13 +150,12 @@ fn shifts_of_value(
                 before: start,
                 after: first_after,
                 is_loss,
-                has_lasted: after.len() == LASTING_RUNS,
+                has_lasted,
             }),
         }
         is_creeping = has_crept;
         level_start = position;
-        // The third of these runs may already begin the next shift.
-        position += MIN_RUNS_BEFORE;
+        position += 1;
     }
     if is_creeping && let (Some(last), Some((_build, latest))) = (shifts.last_mut(), runs.last()) {
         let has_gone_on = (latest.number > last.after) == (last.after > last.before);
@@ -142,6 +164,28 @@ fn shifts_of_value(
         }
     }
     shifts
+}
+
+/// For a loss against a single run. If that run began the `last` shift, this one may only show how far that has gone.
+fn is_loss_of_its_own(now: &Value, last: Option<&Shift>) -> bool {
+    last.is_none_or(|last| {
+        last.is_loss && are_apart(now, [last.value.number, now.number], PERCENTILE_FACTOR)
+    })
+}
+
+fn are_apart(value: &Value, numbers: [f64; 2], factor: f64) -> bool {
+    let [one, other] = numbers.map(|number| value.quantity.judged_part(number));
+    Margin::new(factor).separates(one, other)
+}
+
+/// The median, but always a number that a run has had. Of two in the middle, it is the one further along the shift.
+fn middle_number(numbers: &[f64], is_rise: bool) -> f64 {
+    let mut sorted = numbers.to_vec();
+    sorted.sort_by(f64::total_cmp);
+    if !is_rise {
+        sorted.reverse();
+    }
+    sorted[sorted.len() / 2]
 }
 
 /// How many of these runs, from the first on, say what was usual. A steady climb or fall is no usual variation.
@@ -237,7 +281,14 @@ mod tests {
     fn a_shift_begins_with_the_first_of_three_runs_that_show_it() {
         for (nights, expected) in [
             ("", ""),
-            ("100 300", ""),
+            ("100 300", "1+?"),
+            ("100 300 300 300 300", "1+"),
+            ("300 100", ""),
+            ("300 100 100 100 100", ""),
+            ("100 100 100 150 550", "3+? 4+?"),
+            ("100 100 100 150 550 550 550", "3+ 4+"),
+            ("100 100 100 150 180 180 180", "3+"),
+            ("100 100 100 40 70 70 70", "3-"),
             ("100 103 98 101 104 97", ""),
             ("100 100 300 300 300", "2+"),
             ("100 100 100 300 100 100", ""),
@@ -270,6 +321,22 @@ mod tests {
         let medians = [&[100.0, 110.0].repeat(5)[..], &[112.0; 10], &[200.0; 3]].concat();
         let [shift] = &shifts(&[nights(&medians)])[..] else { panic!() };
         assert_eq!((shift.before, shift.after), (112.0, 200.0));
+    }
+
+    #[test]
+    fn a_shift_names_numbers_that_runs_have_had() {
+        for (medians, expected) in [
+            (&[100.0, 100.0, 100.0, 150.0, 550.0][..], &[(100.0, 150.0), (150.0, 550.0)][..]),
+            (&[100.0, 100.0, 100.0, 550.0, 150.0], &[(100.0, 550.0)]),
+            (&[100.0, 104.0, 200.0, 210.0], &[(104.0, 200.0)]),
+            (&[104.0, 100.0, 50.0, 54.0], &[(100.0, 50.0)]),
+        ] {
+            let found: Vec<_> = shifts(&[nights(medians)])
+                .iter()
+                .map(|shift| (shift.before, shift.after))
+                .collect();
+            assert_eq!(found, expected, "{medians:?}");
+        }
     }
 
     #[test]

@@ -1,26 +1,21 @@
 //! The page of `--history`: the last builds of each Job or command, what has changed, and since which build.
 
 mod build_rows;
+mod change_list;
 #[cfg(test)]
 mod tests;
 mod value_chart;
 
-use std::cmp::Reverse;
-
-use crate::history::{Build, BuildTable, Change, Column, StoredBuilds, TestHistory};
+use crate::history::{Build, BuildTable, Column, StoredBuilds, TestHistory};
 use maud::{Html, html};
 use program::units::counted;
 use protocol::clean::clean_text;
 use results::Pipeline;
 
 use crate::output::history_text::{
-    build_text, build_verdict, change_text, last_line, no_change_sentence, shortage_sentence,
-    test_labels, time_text, unchanged_text, value_name, with_label,
+    build_text, build_verdict, last_line, test_labels, unchanged_text, value_name, with_label,
 };
 use report::html::{page, scrolling};
-
-/// Older ones are folded, so that the table stays on the first screen.
-const OPEN_CHANGES: usize = 3;
 
 /// A test of a table, with what tells it from the others. That is empty for the only main test.
 type LabelledTest<'a> = (&'a TestHistory<'a>, &'a str);
@@ -76,57 +71,11 @@ fn draw_header(table: &BuildTable, tests: &[LabelledTest]) -> Html {
         [(only, _label)] => only.last_run().name_with_scripts(),
         _ => last.name(),
     };
-    let mut changes = Vec::new();
-    for test in tests {
-        changes.extend(test.0.changes.iter().map(|change| (*test, change)));
-    }
-    changes.sort_by_key(|(_test, change)| Reverse(change.build));
-    let (open, folded) = changes.split_at(changes.len().min(OPEN_CHANGES));
-    let list = |changes: &[(LabelledTest, &Change)]| {
-        html! {
-            ul { @for (test, change) in changes { (draw_change(table, *test, change)) } }
-        }
-    };
     html! {
         header {
             h1 { (clean_text(&name)) " " b class=(verdict.class) { "last build " (verdict.text) } }
             @if let Some(line) = last_line(last) { p { (line) } }
-            @if let Some(sentence) = no_change_sentence(tests.iter().map(|(test, _label)| *test)) { p { (sentence) } }
-            @if !open.is_empty() { (list(open)) }
-            @if !folded.is_empty() {
-                details { summary { (counted(folded.len(), "earlier change")) } (list(folded)) }
-            }
-        }
-    }
-}
-
-fn draw_change(table: &BuildTable, (test, label): LabelledTest, change: &Change) -> Html {
-    let build = &table.builds[change.build];
-    let before = table.builds[change.previous_build].pipeline();
-    let after = build.pipeline();
-    html! {
-        li {
-            b {
-                "Since "
-                @if after.build_number().is_some() { (draw_build(build)) " of " }
-                (time_text(build.time()))
-            }
-            @if !label.is_empty() { ", in " (label) }
-            ": " (change_text(change, test))
-            @if after.commit.is_some() {
-                @if before.commit == after.commit {
-                    "; the commit stayed "
-                } @else if before.commit.is_some() {
-                    "; commit " (draw_commit(&before)) " → "
-                } @else {
-                    "; commit "
-                }
-                (draw_commit(&after))
-            }
-            "."
-            @if let Some(sentence) = shortage_sentence(test.runs[&change.previous_build], test.runs[&change.build]) {
-                " " b { (sentence) }
-            }
+            (change_list::draw(table, tests))
         }
     }
 }

@@ -1,8 +1,8 @@
 //! The words of `history.html` and `history.csv`.
 
 use crate::history::{
-    Build, BuildTable, Cell, Column, PastRun, PlannedLoad, RunStatus, RunnerCount,
-    SHORTEST_LASTING_HISTORY, Shift, TestHistory,
+    Build, BuildTable, Cell, Column, PastRun, PlannedLoad, RunStatus, RunnerCount, Shift,
+    TestHistory,
 };
 use crate::values::ValueName;
 use chrono::{DateTime, Utc};
@@ -18,6 +18,8 @@ use report::wording::load::totals_text::value_text;
 
 /// A sentence only counts any further values, which the table shows.
 const SHIFTS_IN_SENTENCE: usize = 3;
+/// More builds than these are only counted.
+const BUILDS_IN_SENTENCE: usize = 3;
 
 /// What tells each test of a table from the others, such as `test 2, cart.js`. Empty for the only main test.
 pub fn test_labels(table: &BuildTable) -> Vec<String> {
@@ -174,17 +176,6 @@ pub fn unchanged_text(column: &Column) -> String {
 
 /// `throughput at the highest load fell from 40/s to 32/s (-20%)`
 pub fn change_text(change: &crate::history::Change, test: &TestHistory) -> String {
-    if change.shifts.is_empty() {
-        let what = other_plan_text(test.runs[&change.previous_build], test.runs[&change.build]);
-        // A comparison is with runs of the same plan, unless `--baseline` has named others.
-        return match comparison_text(test, change.build) {
-            Some(comparison) => format!("the plan changed ({what}), and the run was {comparison}"),
-            None if test.runs[&change.build].compared_with.is_empty() => {
-                format!("the plan changed ({what}), so a jump says nothing about the target")
-            }
-            None => format!("the plan changed ({what})"),
-        };
-    }
     let named = change.shifts.iter().take(SHIFTS_IN_SENTENCE);
     let mut clauses: Vec<_> = named
         .filter_map(|shift| shift_text(shift, &test.columns))
@@ -193,7 +184,7 @@ pub fn change_text(change: &crate::history::Change, test: &TestHistory) -> Strin
     if others > 0 {
         clauses.push(format!("{} changed", counted(others, "more value")));
     }
-    if change.has_lasted {
+    if change.is_for_good() {
         clauses.join(", and ")
     } else {
         format!("{}, but it is too early to tell whether that lasts", clauses.join(", and "))
@@ -201,7 +192,7 @@ pub fn change_text(change: &crate::history::Change, test: &TestHistory) -> Strin
 }
 
 /// `38 → 57 iterations/s`
-fn other_plan_text(before: &PastRun, after: &PastRun) -> String {
+pub fn other_plan_text(before: &PastRun, after: &PastRun) -> String {
     let files = [&*before.file, &*after.file];
     let mut changes = Vec::new();
     let mut add = |unit: &str, text: fn(&SummaryFile) -> String| {
@@ -232,25 +223,21 @@ fn other_plan_text(before: &PastRun, after: &PastRun) -> String {
 }
 
 /// None if a value has changed for good.
-pub fn no_change_sentence<'a>(
-    tests: impl Iterator<Item = &'a TestHistory<'a>> + Clone,
-) -> Option<&'static str> {
-    let has_enough_runs = tests
-        .clone()
-        .any(|test| test.runs.len() >= SHORTEST_LASTING_HISTORY);
-    let lasting: Vec<_> = tests
-        .flat_map(|test| &test.changes)
-        .filter(|change| change.has_lasted)
-        .collect();
-    if lasting.iter().any(|change| !change.shifts.is_empty()) {
-        None
-    } else if !lasting.is_empty() {
-        Some("Apart from the plan, nothing has changed for good.")
-    } else if has_enough_runs {
-        Some("Nothing has changed for good.")
-    } else {
-        Some("Nothing has changed for good so far, but that takes more builds to tell.")
+pub fn no_change_sentence(tests: &[&TestHistory]) -> Option<String> {
+    let mut changes = tests.iter().flat_map(|test| &test.changes);
+    if changes.any(crate::history::Change::is_for_good) {
+        return None;
     }
+    let start = if tests.iter().any(|test| test.has_several_plans()) {
+        "Between builds with the same plan, nothing"
+    } else {
+        "Nothing"
+    };
+    Some(if tests.iter().any(|test| test.can_show_lasting_change()) {
+        format!("{start} has changed for good.")
+    } else {
+        format!("{start} has changed for good so far, but that takes more builds to tell.")
+    })
 }
 
 fn shift_text(Shift { value, before, after, .. }: &Shift, columns: &[Column]) -> Option<String> {
@@ -312,11 +299,11 @@ pub fn runner_count_text(RunnerCount { wanted, started, lost }: RunnerCount) -> 
 
 /// `short of CPU and ports`. None if the runners lacked nothing.
 pub fn shortage_text(run: &PastRun) -> Option<String> {
-    let names: Vec<_> = run
-        .lacked_resources()
-        .into_iter()
-        .map(resource_name)
-        .collect();
+    short_of(&run.lacked_resources())
+}
+
+fn short_of(resources: &[RunnerResource]) -> Option<String> {
+    let names: Vec<_> = resources.iter().copied().map(resource_name).collect();
     (!names.is_empty()).then(|| format!("short of {}", names.join(" and ")))
 }
 
@@ -328,9 +315,32 @@ fn resource_name(resource: RunnerResource) -> &'static str {
     }
 }
 
-/// Follows the sentence about a change between two runs. None if their runners lacked nothing.
+/// A lack of CPU often lasts for many builds, so the page says it once. None if no main test had one.
+pub fn cpu_sentence(builds: &[Build]) -> Option<String> {
+    let is_starved = |run: &&PastRun| !run.is_warm_up() && run.file.was_short_of_cpu();
+    let names: Vec<_> = builds
+        .iter()
+        .filter(|build| build.runs.iter().any(is_starved))
+        .map(short_build_text)
+        .collect();
+    let which = match names.len() {
+        0 => return None,
+        1..=BUILDS_IN_SENTENCE => names.join(", "),
+        count => format!("{count} of {} builds", builds.len()),
+    };
+    Some(format!(
+        "A runner was short of CPU ({which}), so those times and rates may not be the target's."
+    ))
+}
+
+/// Follows the sentence about a change between two runs. None if their runners lacked nothing that makes requests fail.
 pub fn shortage_sentence(before: &PastRun, after: &PastRun) -> Option<String> {
-    let what = match (shortage_text(before), shortage_text(after)) {
+    let [earlier, now] = [before, after].map(|run| {
+        let mut resources = run.lacked_resources();
+        resources.retain(|resource| *resource != RunnerResource::Cpu);
+        short_of(&resources)
+    });
+    let what = match (earlier, now) {
         (None, None) => return None,
         (None, Some(now)) => format!("{now} in this run"),
         (Some(earlier), None) => format!("{earlier} in the run before"),

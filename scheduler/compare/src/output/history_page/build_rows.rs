@@ -7,8 +7,8 @@ use results::Meaning;
 
 use super::{LabelledTest, draw_build, draw_commit};
 use crate::output::history_text::{
-    build_verdict, cell_text, comparison_text, last_line, runner_count_text, short_value_name,
-    shortage_text, time_text, value_name, with_label,
+    build_verdict, cell_text, comparison_text, last_line, other_plan_text, runner_count_text,
+    short_value_name, shortage_text, time_text, value_name, with_label,
 };
 
 /// A remark with more characters than a line has is folded.
@@ -151,8 +151,8 @@ fn remarks_on_run(test: &TestHistory, position: usize) -> Vec<String> {
     let mut remarks = Vec::from_iter(shortage_text(run));
     if !run.is_warm_up() {
         remarks.extend(comparison_text(test, position));
-        if test.has_other_plan(position) {
-            remarks.push("plan changed".to_owned());
+        if let Some(before) = test.run_before_other_plan(position) {
+            remarks.push(format!("plan changed ({})", other_plan_text(before, run)));
         }
     }
     remarks

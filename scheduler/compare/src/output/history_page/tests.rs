@@ -231,15 +231,31 @@ fn a_suite_is_one_row_with_its_own_verdict_and_columns_for_each_test() {
 }
 
 #[test]
-fn a_change_names_the_shortages_of_both_its_runs() {
-    let cpu = json!({"shortOfCpu": true});
+fn a_change_names_a_lack_of_ports_in_both_its_runs() {
+    let ports = json!({"outOfPorts": true, "shortOfCpu": true});
     for (before, after, expected) in [
-        (&json!({}), &cpu, "short of CPU in this run,"),
-        (&cpu, &json!({}), "short of CPU in the run before,"),
-        (&cpu, &cpu, "short of CPU in this run and the one before,"),
+        (&json!({}), &ports, "short of ports in this run,"),
+        (&ports, &json!({}), "short of ports in the run before,"),
+        (&ports, &ports, "short of ports in this run and the one before,"),
     ] {
         let page = page_of(vec![night(1, 9, &json!({})), night(2, 9, before), night(3, 90, after)]);
         assert!(text_in(&page, "ul").contains(&format!("A runner was {expected}")), "{page}");
+    }
+}
+
+#[test]
+fn a_lack_of_cpu_is_said_once_at_the_top_and_in_each_row() {
+    for (first_starved, which) in [(8, "(build 8, build 9)"), (2, "(8 of 9 builds)")] {
+        let times = [100, 100, 100, 200, 200, 200, 400, 400, 400].into_iter();
+        let runs = times.zip(1..).map(|(pay, number)| {
+            night(number, pay, &json!({"shortOfCpu": number >= first_starved}))
+        });
+        let page = page_of(runs.collect());
+        let header = text_in(&page, "header");
+        assert!(header.contains(&format!("short of CPU {which}")), "{header}");
+        assert_eq!((header.matches("CPU").count(), header.matches("Since").count()), (1, 2));
+        let rows = text_in(&page, "table").matches("short of CPU").count();
+        assert_eq!(rows, 10 - first_starved as usize);
     }
 }
 
@@ -250,8 +266,106 @@ fn another_mode_is_another_plan() {
         night(2, 9, &json!({})),
         night(3, 90, &json!({"startOnly": true})),
     ]);
-    let changes = text_in(&page, "ul");
-    assert!(changes.contains("the plan changed") && !changes.contains("rose"), "{changes}");
+    assert!(!text_in(&page, "header").contains("Since"), "{page}");
+    assert!(
+        text_in(&page, "table").contains("plan changed (default mode → --start-only)"),
+        "{page}"
+    );
+}
+
+#[test]
+fn a_note_is_in_its_row_beside_its_change_and_at_the_end_of_the_csv() {
+    let mut runs = nights(&[100, 100, 100]);
+    runs.push(night(4, 300, &json!({"tested": {"note": "pool 50 → 5"}})));
+    let refused = BuildRecord { note: Some("no pods".to_owned()), ..record(9, 75, "late", &[]) };
+    let stored = StoredBuilds { runs, records: vec![refused] };
+    let page = render(&stored);
+    assert!(text_in(&page, "li").ends_with(". Note: pool 50 → 5."), "{page}");
+    let table = text_in(&page, "table");
+    assert!(table.contains("|pool 50 → 5|") && table.contains("|no pods"), "{table}");
+    let csv = csv_of(&stored);
+    let last_cells: Vec<_> = csv
+        .lines()
+        .filter_map(|line| line.rsplit(',').next())
+        .collect();
+    assert_eq!(last_cells, ["note", "", "", "", "pool 50 → 5", "no pods"]);
+}
+
+#[test]
+fn a_loss_that_was_accepted_says_so() {
+    for (times, accepting, metric, expected) in [
+        (&[100, 100, 100, 200][..], 4, PAY, &[Some(".")][..]),
+        (&[100, 100, 100, 200, 200, 200], 5, PAY, &[Some(" in build 5.")]),
+        (&[100, 100, 100, 200, 200, 200], 5, "checks", &[None]),
+        (&[100, 100, 100, 200, 200, 200, 400], 7, PAY, &[Some("."), None]),
+    ] {
+        let worse = json!([{"metric": metric, "method": "med", "meaning": "worse"}]);
+        let mut runs = nights(times);
+        let fields = json!({"acceptedChange": 0.1, "baseline": worse});
+        runs[accepting - 1] = night(accepting as u32, times[accepting - 1], &fields);
+        let page = page_of(runs);
+        let changes = text_in(&page, "ul");
+        let ends: Vec<_> = changes
+            .lines()
+            .map(|line| Some(line.split_once("The loss was accepted")?.1))
+            .collect();
+        assert_eq!(ends, expected, "{changes}");
+        assert!(!page.contains("too early") && !page.contains("for good"), "{page}");
+    }
+}
+
+#[test]
+fn a_loss_is_folded_only_after_it_was_undone() {
+    for (levels, is_open) in [([100, 800, 550, 350, 200], true), ([100, 800, 400, 200, 100], false)]
+    {
+        let page = page_of(nights(levels.map(|pay| [pay; 3]).as_flattened()));
+        let open = text_in(&page, "ul");
+        assert_eq!(open.matches("fell").count(), 3, "{open}");
+        assert_eq!(open.contains("Since build 4 "), is_open, "{open}");
+        assert_eq!(page.contains("1 more change"), !is_open, "{page}");
+    }
+}
+
+/// Each scenario has its median and its p(95), and a threshold on that.
+fn pack(number: u32, script: &str, scenarios: &[(&str, u32, u32)]) -> PastRun {
+    let mut metrics = json!({"http_req_duration": {"count": 9000, "med": 40, "p(95)": 80}});
+    for (name, median, p95) in scenarios {
+        metrics[format!("http_req_duration{{scenario:{name}}}")] =
+            json!({"count": 300, "med": median, "p(95)": p95, "thresholds": {"p(95)<9000": false}});
+    }
+    let subject = match script {
+        "shop.js" => "Job load in shop".to_owned(),
+        _ => format!("Job load, test 2, {script} in shop"),
+    };
+    let fields = json!({
+        "subject": subject, "stage": "main", "startAt": format!("2026-12-{number:02}T02:00:00Z"), "exitCode": 0,
+        "tested": {"scripts": [script]},
+    });
+    PastRun::read(fixtures::file(json!({"metrics": metrics, "tminus": fields}))).unwrap()
+}
+
+#[test]
+fn a_change_begins_with_the_test_that_moved_most() {
+    let mut of_pack = Vec::new();
+    let mut of_suite = Vec::new();
+    for number in 1..=6 {
+        let [browse, pay] = if number <= 3 {
+            [("browse", 100, 110), ("pay", 100, 600)]
+        } else {
+            [("browse", 200, 220), ("pay", 500, 600)]
+        };
+        of_pack.push(pack(number, "shop.js", &[browse, pay]));
+        of_suite.extend([pack(number, "shop.js", &[browse]), pack(number, "pay.js", &[pay])]);
+    }
+    for runs in [of_pack, of_suite] {
+        let changes = text_in(&page_of(runs), "ul");
+        let (_since, values) = changes.split_once(": ").unwrap();
+        assert!(
+            values.starts_with(&format!("median of {PAY} rose from 100ms to 500ms")),
+            "{changes}"
+        );
+        assert!(values.contains("{scenario:browse} rose from 110ms to 220ms"), "{changes}");
+    }
 }
 
 #[test]
@@ -337,28 +451,25 @@ fn a_loss_against_the_latest_run_names_that_build() {
 }
 
 #[test]
-fn a_changed_plan_says_what_changed_and_excuses_no_loss_at_its_own_load() {
-    let plan = |rate: u32| json!([{"name": "a", "planned": 10 * rate, "plannedSeconds": 10}]);
-    let light = |number| night(number, 90, &json!({"scenarios": plan(38)}));
-    let mut runs =
-        vec![light(1), light(2), light(3), night(4, 90, &json!({"scenarios": plan(57)}))];
-    let head = text_in(&page_of(runs.clone()), "header");
-    assert!(head.contains("(38 → 57 iterations/s), so a jump says nothing"), "{head}");
-    assert!(head.contains("Apart from the plan, nothing has changed for good"), "{head}");
-
-    let earlier = json!([{"startAt": "2026-12-05T02:00:00Z", "pipeline": "https://ci/4/"}]);
-    runs.extend([
-        light(5),
-        night(
-            6,
-            180,
-            &json!({"scenarios": plan(57), "change": "worse", "baselineRuns": earlier}),
-        ),
-    ]);
-    let head = text_in(&page_of(runs), "header");
+fn only_its_row_says_that_a_plan_changed_and_a_loss_in_its_second_run_is_named() {
+    let at_rate = |rate: u32| json!({"scenarios": [{"name": "a", "planned": 10 * rate, "plannedSeconds": 10}]});
+    let light = |number| night(number, 90, &at_rate(38));
+    let mut runs = vec![light(1), light(2), light(3), night(4, 300, &at_rate(57))];
+    let page = page_of(runs.clone());
+    let head = text_in(&page, "header");
+    assert!(!head.contains("Since") && !head.contains("says nothing"), "{head}");
     assert!(
-        head.contains("the run was worse than build 4") && !head.contains("says nothing"),
+        head.contains("Between builds with the same plan, nothing has changed"),
         "{head}"
+    );
+    assert!(page.contains("<span>plan changed (38 → 57 iterations/s)</span>"), "{page}");
+    assert_eq!(page.matches(r#"<line class="change other""#).count(), 2, "{page}");
+
+    runs.extend([light(5), night(6, 600, &at_rate(57))]);
+    let changes = text_in(&page_of(runs), "ul");
+    assert!(
+        changes.starts_with("Since build 6 ") && changes.contains("310ms to 610ms"),
+        "{changes}"
     );
 }
 
@@ -396,13 +507,18 @@ fn the_csv_keeps_its_columns_and_ends_with_capacity_and_with_what_thresholds_saw
 }
 
 #[test]
-fn a_value_that_failed_the_gate_has_a_column_and_a_median_that_only_moved_has_none() {
+fn a_median_that_failed_the_gate_lies_beside_its_p95_and_one_that_only_moved_has_no_column() {
     let failed = json!([{"metric": PAY, "method": "med", "meaning": "worse", "fails": true}]);
     for (fields, has_column) in
         [(json!({}), false), (json!({"exitCode": 99, "baseline": failed}), true)]
     {
         let mut runs = nights(&[100, 100, 100, 300, 300]);
         runs.push(night(6, 300, &fields));
-        assert_eq!(text_in(&page_of(runs), "table").contains("|100ms|"), has_column);
+        let stored = stored(runs);
+        let table = text_in(&render(&stored), "table");
+        assert_eq!(table.contains("|100ms|"), has_column);
+        assert_eq!(table.contains("|pay p(95)|pay median|failed requests|"), has_column, "{table}");
+        let end_of_csv = format!("p(95) of {PAY} (ms),median of {PAY} (ms),note");
+        assert_eq!(csv_of(&stored).contains(&end_of_csv), has_column);
     }
 }

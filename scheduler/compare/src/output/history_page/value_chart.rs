@@ -26,12 +26,12 @@ pub fn draw(title: &str, builds: &[Build], test: &TestHistory, column: &Column) 
         text x="0" y=(AXES.bottom + LABEL_ROW_HEIGHT) { (short_build_text(&builds[0])) }
         text x="100%" y=(AXES.bottom + LABEL_ROW_HEIGHT) text-anchor="end" { (short_build_text(&builds[builds.len() - 1])) }
         (draw_limits(column, &scale))
+        @for position in test.runs.keys() {
+            @if test.run_before_other_plan(*position).is_some() { (draw_border(*position, "other", &scale)) }
+        }
         @for change in &test.changes {
-            @let x = scale.x(change.build as f64);
-            @let shift = change.shifts.iter().find(|shift| shift.value.name.metric == column.name.metric);
-            @if shift.is_some() || change.shifts.is_empty() {
-                @let class = shift.map_or("other", |shift| if shift.is_loss { "worse" } else { "better" });
-                line.change.(class) x1=(x) x2=(x) y1=(AXES.top) y2=(AXES.bottom) {}
+            @if let Some(shift) = change.shifts.iter().find(|shift| shift.value.name.metric == column.name.metric) {
+                (draw_border(change.build, if shift.is_loss { "worse" } else { "better" }, &scale))
             }
         }
         @for (position, cell) in &column.cells {
@@ -58,6 +58,12 @@ pub fn draw(title: &str, builds: &[Build], test: &TestHistory, column: &Column) 
             (AXES.svg(1.0 + added_rows, lowered))
         }
     }
+}
+
+/// The line before the build in which a change or another plan began.
+fn draw_border(build: usize, class: &str, scale: &Scale) -> Html {
+    let x = scale.x(build as f64);
+    html! { line.change.(class) x1=(x) x2=(x) y1=(AXES.top) y2=(AXES.bottom) {} }
 }
 
 fn name_threshold(threshold: &str, scale: &Scale) -> Html {
