@@ -196,13 +196,12 @@ impl Finished {
                     assert!(due <= most_until(latest_end), "{row}");
                     // The row must also agree with itself.
                     assert!(due <= most_until(number(&row["end"])), "{row}");
-                    // Those make up for no dropped iteration.
-                    let least = if dropped > 0.0 { completed + dropped } else { 0.0 };
-                    // What the target has left hanging is no load.
-                    script_completed += completed.min(planned.max(least));
                     // The last iteration of a ramp is due just when its time is over, so k6 may not start it.
                     let optional = if scenario.is_ramping_rate() { copies as f64 } else { 0.0 };
-                    script_planned += due.clamp(planned - optional, planned).max(least);
+                    let judged = due.clamp(planned - optional, planned);
+                    script_planned += judged;
+                    // What the target has left hanging is no load, and an extra iteration makes up for no dropped one.
+                    script_completed += completed.min(judged - dropped).max(0.0);
                 }
             }
             all_completed += script_completed;
