@@ -29,6 +29,25 @@ function faultsInView(area) {
     return faults;
 }
 
+// The reader has scrolled to the last row, with the page and with the table.
+async function faultsAtTheEnd(area) {
+    const rows = [...area.querySelectorAll('tr')];
+    rows.at(-1).scrollIntoView({ block: 'end' });
+    await frame();
+    return rows[0].getBoundingClientRect().top < -1 ? ['the last row is seen without the headings'] : [];
+}
+
+// Each link gets the focus while it lies right under the headings, as after Shift+Tab from the row below.
+function faultsOfFocus(area) {
+    const top = (element) => element.getBoundingClientRect().top;
+    const headings = area.querySelector('tr');
+    return [...area.querySelectorAll('a, summary')].flatMap((link) => {
+        area.scrollBy(0, top(link) - top(area) - 1);
+        link.focus();
+        return top(link) < headings.getBoundingClientRect().bottom - 1 ? [`${link.textContent} has the focus under the headings`] : [];
+    });
+}
+
 async function inspect(area) {
     const faults = area.tabIndex === 0 ? [] : ['the keyboard cannot reach it'];
     const unseen = new Set(area.querySelectorAll('td'));
@@ -40,12 +59,14 @@ async function inspect(area) {
         [...unseen].filter(isShown).forEach((cell) => unseen.delete(cell));
     }
     faults.push(...[...unseen].map((cell) => `${cell.textContent} is never shown`));
-    return { title: area.ariaLabel, scrolls: hiddenWidth > 0, faults: [...new Set(faults)] };
+    faults.push(...(await faultsAtTheEnd(area)), ...faultsOfFocus(area));
+    const isLong = area.querySelector('table').offsetHeight > innerHeight;
+    return { title: area.ariaLabel, scrolls: hiddenWidth > 0, isLong, faults: [...new Set(faults)] };
 }
 
 addEventListener('load', async () => {
     const tables = [];
     for (const table of document.querySelectorAll('table')) tables.push(await inspect(table.parentElement));
     const pageScrolls = document.documentElement.scrollWidth > innerWidth;
-    console.log(`BEGIN${JSON.stringify({ pageScrolls, tables })}END`);
+    console.log(`BEGIN${JSON.stringify({ pageScrolls, tables, text: document.body.innerText })}END`);
 });

@@ -1,4 +1,4 @@
-//! The tables of both pages in Chromium, on a wide and on a narrow screen.
+//! The tables of both pages in Chromium, on a wide and on a narrow screen, and on paper.
 
 use std::fs;
 use std::path::Path;
@@ -22,21 +22,28 @@ const PACK: &str = "import http from 'k6/http';
         if (__ENV.NAME === 'checkout') wait.add(Number(__ENV.SLOW));
     };";
 
-/// What `scroll-tables.js` finds in the page, in a window of this width.
-fn inspect(page: &Path, width: u32) -> Value {
-    let code = fs::read_to_string(script("scroll-tables.js")).unwrap();
-    let copy = page.with_file_name("inspected.html");
-    let html = fs::read_to_string(page).unwrap();
-    fs::write(&copy, format!("{html}<script>{code}</script>")).unwrap();
+/// Chromium with a profile beside this page.
+fn chromium(page: &Path) -> Command {
     let mut command = Command::new(project().join(".tools/chromium/chromium"));
     command
         // The sandbox needs a helper that is installed, and the page is our own.
         .args(["--no-sandbox", "--disable-gpu", "--no-zygote", "--enable-logging=stderr"])
+        .arg(format!("--user-data-dir={}", page.with_file_name("profile").display()))
+        .arg(page);
+    command
+}
+
+/// What `scroll-tables.js` finds in the page, in a window of this width.
+pub fn inspect(page: &Path, width: u32) -> Value {
+    let code = fs::read_to_string(script("scroll-tables.js")).unwrap();
+    let copy = page.with_file_name("inspected.html");
+    let html = fs::read_to_string(page).unwrap();
+    fs::write(&copy, format!("{html}<script>{code}</script>")).unwrap();
+    let mut command = chromium(&copy);
+    command
         // With this, it stays open until it is ended.
         .arg("--remote-debugging-port=0")
-        .arg(format!("--window-size={width},300"))
-        .arg(format!("--user-data-dir={}", page.with_file_name("profile").display()))
-        .arg(&copy);
+        .arg(format!("--window-size={width},300"));
     let mut chromium = Process::start(&mut command);
     let found: Value = until("the script in the page to end", || {
         let has_ended = chromium.has_ended();
@@ -52,13 +59,28 @@ fn inspect(page: &Path, width: u32) -> Value {
     found
 }
 
-fn has_table_that_scrolls(found: &Value) -> bool {
+/// `property`: `scrolls` sideways, or `isLong`er than the window.
+fn has_table_that(property: &str, found: &Value) -> bool {
     let tables = found["tables"].as_array().unwrap();
-    tables.iter().any(|table| table["scrolls"] == true)
+    tables.iter().any(|table| table[property] == true)
+}
+
+/// The page as a PDF, on paper that holds only a few rows. It has the address of each printed link as plain text.
+fn print(page: &Path) -> String {
+    let copy = page.with_file_name("printed.html");
+    let pdf = copy.with_extension("pdf");
+    let html = fs::read_to_string(page).unwrap();
+    // Only the table's links are of interest.
+    let style = "@page { size: 210mm 40mm; margin: 0; } body > :not(.builds) { display: none; }";
+    fs::write(&copy, format!("{html}<style>{style}</style>")).unwrap();
+    let mut command = chromium(&copy);
+    command.arg(format!("--print-to-pdf={}", pdf.display()));
+    Process::start(&mut command).ends_with(0);
+    String::from_utf8_lossy(&fs::read(pdf).unwrap()).into_owned()
 }
 
 #[test]
-fn a_pack_of_five_fits_a_wide_screen_and_scrolls_well_on_a_narrow_one() {
+fn a_pack_of_five_fits_a_wide_screen_scrolls_well_on_a_narrow_one_and_is_printed_whole() {
     let local = Local::default();
     fs::write(local.directory.path().join("pack.js"), PACK).unwrap();
     for (slow, number) in [146, 146, 146, 446, 446, 1460].into_iter().zip(1..) {
@@ -76,8 +98,14 @@ fn a_pack_of_five_fits_a_wide_screen_and_scrolls_well_on_a_narrow_one() {
         "{html}"
     );
 
-    assert!(!has_table_that_scrolls(&inspect(&page, 1280)));
-    assert!(has_table_that_scrolls(&inspect(&page, 400)));
+    assert!(!has_table_that("scrolls", &inspect(&page, 1280)));
+    let narrow = inspect(&page, 400);
+    assert!(has_table_that("scrolls", &narrow) && has_table_that("isLong", &narrow));
+
+    let pdf = print(&page);
+    for number in 1..=6 {
+        assert!(pdf.contains(&format!("/job/load/{number}/")), "build {number} is not printed");
+    }
 }
 
 #[test]
@@ -95,6 +123,6 @@ fn the_tables_of_a_report_scroll_well() {
         .start(&[], "steps.js --runners 2 --results results")
         .ends_with(0);
     let page = local.directory.path().join("results/report.html");
-    inspect(&page, 1280);
-    assert!(has_table_that_scrolls(&inspect(&page, 400)));
+    assert!(has_table_that("isLong", &inspect(&page, 1280)));
+    assert!(has_table_that("scrolls", &inspect(&page, 400)));
 }
