@@ -95,7 +95,8 @@ async fn run_last_stage(
     let (mut last, mut ended, mut has_further_test) =
         run_stage(run, &agenda.options, start, &earlier, target).await?;
     let is_suite = has_further_test || ended.outcome.is_in_suite();
-    let mut suite = is_suite.then(|| Suite::new(run.backend().test_name()));
+    let mut suite =
+        is_suite.then(|| Suite::new(run.backend().test_name(), &earlier, &agenda.options));
     if let Some(suite) = &mut suite {
         suite.deliver_test(&mut last, &ended, agenda);
         let mut stage = start.stage.clone();

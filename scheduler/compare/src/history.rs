@@ -8,10 +8,12 @@ mod changes;
 mod columns;
 mod gains;
 mod judged_numbers;
+mod loads;
 mod past_run;
 mod plans;
 #[cfg(test)]
 mod seeded_tests;
+mod shared_history;
 mod shifts;
 mod stored_runs;
 
@@ -23,7 +25,7 @@ use protocol::WARM_UP;
 use protocol::clean::clean_text;
 use results::summary_file::{SummaryFile, to_json};
 use results::{Mismatch, OtherNames, OutputDirectory, ResultOptions};
-use tracing::warn;
+use tracing::{debug, warn};
 
 pub use build_record::{BUILD_EXTENSION, BuildRecord};
 pub use build_table::{BuildTable, TestHistory};
@@ -32,7 +34,11 @@ pub use capacity::PlannedLoad;
 pub use changes::Change;
 pub use columns::{Cell, Column};
 use gains::lasting_gains;
+#[cfg(test)]
+pub(crate) use loads::tests as load_tests;
+pub use loads::{LoadOutcome, LoadRow, LoadRun, Loads, Peak};
 pub use past_run::{PastRun, RunStatus, RunnerCount};
+pub use shared_history::answer_test;
 pub use shifts::Shift;
 use stored_runs::{StoredRun, stored_runs};
 
@@ -77,8 +83,16 @@ impl History {
         Ok(())
     }
 
-    /// Reads the results in the `--history` directory. If that fails, warns and continues without a history.
+    /// Empty for a test that asks `tminus local` for its earlier runs.
     pub fn from_options(options: &ResultOptions) -> Self {
+        if options.history_socket.is_some() {
+            return Self::default();
+        }
+        Self::load_or_warn(options)
+    }
+
+    /// Reads the results in the `--history` directory. If that fails, warns and continues without a history.
+    fn load_or_warn(options: &ResultOptions) -> Self {
         let Some(directory) = options.history_directory() else {
             return Self::default();
         };
@@ -126,15 +140,25 @@ impl History {
                 has_gate: options.baseline_fail.is_some(),
             };
             Baselines::chosen(chosen_runs(options), &new_run)
-        } else if options.history.is_some() {
-            let mut baselines = self.comparable_runs(now, options.baseline_fail);
-            if now.tminus.stage.as_deref() != Some(WARM_UP) {
-                baselines.runs.extend_from_slice(&self.skipped);
-            }
-            baselines
-        } else {
+        } else if options.history.is_none() {
             Baselines::default()
+        } else if let Some(socket) = &options.history_socket {
+            shared_history::ask(socket, options, now).unwrap_or_else(|error| {
+                debug!("tminus local has not sent the earlier runs: {error}");
+                Self::load_or_warn(options).earlier_runs(now, options.baseline_fail)
+            })
+        } else {
+            self.earlier_runs(now, options.baseline_fail)
         }
+    }
+
+    /// The comparable runs, and the files that the result names as skipped.
+    fn earlier_runs(&self, now: &SummaryFile, allowed_change: Option<f64>) -> Baselines {
+        let mut baselines = self.comparable_runs(now, allowed_change);
+        if now.tminus.stage.as_deref() != Some(WARM_UP) {
+            baselines.runs.extend_from_slice(&self.skipped);
+        }
+        baselines
     }
 
     /// The latest runs of the same test that had a similar load, and passed or failed only at their limit. If there are

@@ -37,5 +37,6 @@ pub use finished::finished_suites::FinishedSuites;
 pub use margin::Margin;
 pub use runs::baseline::{Baseline, Baselines, left_out};
 pub use runs::chosen_runs::{chosen_runs, is_in_suite, read_baselines};
+pub use runs::replaced_baselines::ReplacedBaselines;
 pub use runs::run_files::{is_failed_run, result_in, summary_paths, tests_of_suite};
 pub use test_id::TestId;

@@ -3,5 +3,8 @@
 pub mod baseline;
 pub mod chosen_runs;
 pub mod lasting_gains;
+pub mod replaced_baselines;
 pub mod run_files;
+pub mod sent_file;
+pub mod small_files;
 pub mod usable_runs;

@@ -17,6 +17,7 @@ use std::collections::BTreeMap;
 use protocol::clean::clean_text;
 use results::summary_file::SummaryFile;
 use results::{Quantity, Topic};
+use serde::{Deserialize, Serialize};
 
 pub use basis::Basis;
 
@@ -55,7 +56,7 @@ pub struct Value {
 }
 
 /// Is the same for a value in all runs.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct ValueName {
     pub topic: Topic,
     pub metric: String,

@@ -1,17 +1,17 @@
 //! Gives each call of `tminus` its row in the history, however it ends. The errors are sentences for the verdict.
 
 use std::io;
-use std::path::PathBuf;
 
-use compare::history::{BuildRecord, History};
+use compare::history::{BuildRecord, History, StoredBuilds};
 use model::Error;
 use program::url_text::name_without_secrets;
 use protocol::clean::first_clean_line;
-use report::Pages;
+use report::{HistoryPage, Pages};
 use results::summary_file::SummaryFile;
 use results::{ExitReason, OutputDirectory, ResultOptions, RunId, Verdict};
 
 use crate::files::history_files;
+use crate::unfinished::UnfinishedRecord;
 
 /// What the history must know about a build, besides its verdict.
 pub struct BuildEnd<'a> {
@@ -19,6 +19,8 @@ pub struct BuildEnd<'a> {
     pub subject: String,
     pub runs: Vec<RunId>,
     pub options: &'a ResultOptions,
+    /// What has stood for it in the history so far, if it is a command or a suite.
+    pub unfinished: Option<&'a UnfinishedRecord>,
 }
 
 /// What one delivery has written to the history so far.
@@ -40,14 +42,14 @@ impl HistoryUpdate {
         Ok(())
     }
 
-    /// Call this after the build's runs have been saved. Returns the path of the updated `history.html`, if there is one.
+    /// Call this after the build's runs have been saved. Returns the updated `history.html`, if there is one.
     pub fn end_build(
         &mut self,
         build: &BuildEnd,
         verdict: Verdict,
         last_line: String,
-    ) -> Result<Option<PathBuf>, String> {
-        let BuildEnd { subject, runs, options } = build;
+    ) -> Result<Option<HistoryPage>, String> {
+        let BuildEnd { subject, runs, options, unfinished } = build;
         // A `k6 run` in the user's command is only a part of that command's build.
         let Some(directory) = options
             .history_for_saving()
@@ -57,7 +59,15 @@ impl HistoryUpdate {
         };
         let record = BuildRecord::new(subject.clone(), verdict, last_line, runs.clone(), options);
         let mut names = Vec::new();
-        let page = history_files::end_build(record, &directory, options, &mut names);
+        let saved = StoredBuilds::load(&directory, options)
+            .and_then(|stored| stored.add(record, &directory));
+        let page = saved.and_then(|name| {
+            names.extend(name);
+            if let Some(unfinished) = unfinished {
+                unfinished.remove(&directory)?;
+            }
+            history_files::write_overview(runs, &directory, options, &mut names)
+        });
         self.written
             .extend(names.into_iter().map(|name| (directory.clone(), name)));
         page.map_err(|error| not_in_history_text(&directory, &error))
@@ -83,7 +93,7 @@ pub fn end_with_error(error: &Error, subject: String, options: &ResultOptions) {
         _ => name_without_secrets(&first_clean_line(&error.to_string())),
     };
     let last_line = format!("failed with exit code {}: {why}", verdict.exit_code());
-    let build = BuildEnd { subject, runs: Vec::new(), options };
+    let build = BuildEnd { subject, runs: Vec::new(), options, unfinished: None };
     // The build has failed anyway, perhaps because of this very directory.
     let history = HistoryUpdate::default()
         .end_build(&build, verdict, last_line)

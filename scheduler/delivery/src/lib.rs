@@ -6,6 +6,7 @@
 mod builds;
 mod command_files;
 mod files;
+mod unfinished;
 
 use program::terminal::{print_error_line, print_json};
 use program::{Output, warn_once};
@@ -19,7 +20,7 @@ use files::pod_files::{write_export, write_parts};
 use files::script_files::{has_script_files, show_script_summary};
 
 pub use builds::{BuildEnd, end_with_error};
-pub use command_files::deliver_command;
+pub use command_files::{deliver_command, set_first_result_aside};
 pub use files::directories::{
     check_writable, directory_of_stage, directory_of_test, new_directory, results_directory,
 };
@@ -29,6 +30,7 @@ pub use files::earlier_results::{
 pub use files::file_names::RESULT_FILES;
 pub use files::own_files::add_own_file;
 pub use files::result_files::{remove_page, write_files, write_live, write_trial};
+pub use unfinished::{UnfinishedRecord, write_unfinished};
 
 /// Where a result goes.
 pub struct Delivery<'a> {

@@ -82,6 +82,9 @@ pub struct ResultOptions {
     /// Whether the user's command takes standard output for that of k6, and may pass it on to a program.
     #[arg(skip)]
     pub is_output_of_k6: bool,
+    /// Where a test of a command asks `tminus local` for its earlier runs in `--history`.
+    #[arg(skip)]
+    pub history_socket: Option<PathBuf>,
     /// The path of k6's `--summary-export`, if `tminus` writes that file in place of the pods.
     #[arg(skip)]
     pub summary_export: Option<PathBuf>,

@@ -1,21 +1,24 @@
 //! `tminus compare`: compares runs that are over. It only reads them.
 
-use std::fs;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use compare::{Baseline, FinishedRuns, FinishedSuites, TestId, is_failed_run, tests_of_suite};
 use delivery::{Delivery, check_writable, deliver};
 use model::{Error, check};
 use protocol::clean::clean_text;
 use report::Deliverable;
+use results::summary_file::SharedNames;
 use results::{ComparisonFinding, ExitReason, OutputDirectory};
 
 use crate::cli::CompareOptions;
 
 pub fn compare(options: &CompareOptions) -> Result<ExitReason, Error> {
     let mut before = Vec::new();
+    let mut names = SharedNames::default();
     for path in earlier_paths(options) {
-        before.extend(read_runs(path)?);
+        let runs = Baseline::read_earlier(path, &mut names);
+        before.extend(runs.map_err(|error| wrong_path(path, &error))?);
     }
     if let Some(suite) = new_suite(options, &before) {
         return compare_suites(before, suite, options);
@@ -106,7 +109,11 @@ fn earlier_paths(options: &CompareOptions) -> Vec<&PathBuf> {
 }
 
 fn read_runs(path: &Path) -> Result<Vec<Baseline>, Error> {
-    Baseline::read(path).map_err(|error| Error::Usage(format!("{}: {error}", path.display())))
+    Baseline::read(path).map_err(|error| wrong_path(path, &error))
+}
+
+fn wrong_path(path: &Path, error: &io::Error) -> Error {
+    Error::Usage(format!("{}: {error}", path.display()))
 }
 
 /// A directory without `main` may have the result of one other stage. If it has results of both modes, only the measured

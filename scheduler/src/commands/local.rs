@@ -6,6 +6,7 @@
 mod command_directory;
 mod command_once;
 mod command_signals;
+mod history_socket;
 mod k6_call;
 mod one_test;
 mod per_runner_command;

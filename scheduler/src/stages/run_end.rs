@@ -36,9 +36,7 @@ impl RunEnd {
             );
         }
         match &mut self.suite {
-            Some(suite) => {
-                suite.deliver(&self.last.summary, &self.earlier, &self.aftermath, &agenda.options)
-            }
+            Some(suite) => suite.deliver(&self.last.summary, &self.aftermath, &agenda.options),
             None => deliver_stage(&mut self.last, Place::Last { earlier: &self.earlier }, agenda),
         }
         self

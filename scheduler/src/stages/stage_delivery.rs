@@ -44,7 +44,12 @@ pub fn deliver_stage(stage: &mut StageResult, place: Place, agenda: &Agenda) {
         Place::Last { earlier } => {
             let mut runs = run_ids(earlier);
             runs.extend(summary.run_id());
-            delivery.build = Some(BuildEnd { subject: summary.test_name.clone(), runs, options });
+            delivery.build = Some(BuildEnd {
+                subject: summary.test_name.clone(),
+                runs,
+                options,
+                unfinished: None,
+            });
             stage.is_last = true;
         }
     }

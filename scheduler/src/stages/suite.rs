@@ -4,27 +4,37 @@ use std::mem;
 use std::rc::Rc;
 
 use coordinator::EndedStage;
-use delivery::{deliver_command, results_directory};
+use delivery::{UnfinishedRecord, deliver_command, results_directory, write_unfinished};
 use model::test_label;
 use report::{CommandResult, Deliverable, StageResult, TestOfCommand};
 use results::command::SuiteEnd;
-use results::{Aftermath, ResultOptions, Summary, Verdict, judge_aftermath};
+use results::{Aftermath, ResultOptions, RunId, Summary, Verdict, judge_aftermath};
 
 use super::agenda::Agenda;
 use super::stage_delivery::{Place, deliver_stage, run_ids};
 
-#[derive(Default)]
 pub struct Suite {
     name: String,
+    /// The stages before its first test, until that test has them.
+    earlier_runs: Vec<RunId>,
     tests: Vec<TestOfCommand>,
     end: SuiteEnd,
+    unfinished: UnfinishedRecord,
     /// None until it is delivered.
     pub verdict: Option<Verdict>,
 }
 
 impl Suite {
-    pub fn new(name: String) -> Self {
-        Self { name, ..Self::default() }
+    /// `earlier`: the results of the stages before its first test.
+    pub fn new(name: String, earlier: &[Rc<Summary>], options: &ResultOptions) -> Self {
+        Self {
+            name,
+            earlier_runs: run_ids(earlier),
+            tests: Vec::new(),
+            end: SuiteEnd::default(),
+            unfinished: UnfinishedRecord::new(options),
+            verdict: None,
+        }
     }
 
     pub fn options_of_next_test(&self, options: &ResultOptions) -> ResultOptions {
@@ -58,8 +68,10 @@ impl Suite {
         }
         deliver_stage(test, Place::InSuite(number), agenda);
         let has_gates = !options.gates().is_empty();
-        self.tests
-            .push(TestOfCommand::from_stage(number, script, has_gates, test));
+        let mut of_suite = TestOfCommand::from_stage(number, script, has_gates, test);
+        of_suite.earlier_runs = mem::take(&mut self.earlier_runs);
+        self.tests.push(of_suite);
+        self.write_so_far(&test.summary, options);
         self.end = SuiteEnd {
             started: test.summary.started,
             was_stopped: ended.was_stopped_after_test,
@@ -68,22 +80,26 @@ impl Suite {
         };
     }
 
-    /// `last`: the result of its last test. `earlier`: those of the stages before its first.
-    pub fn deliver(
-        &mut self,
-        last: &Summary,
-        earlier: &[Rc<Summary>],
-        aftermath: &Aftermath,
-        options: &ResultOptions,
-    ) {
+    /// `last`: the result of the test that has just ended.
+    fn write_so_far(&mut self, last: &Summary, options: &ResultOptions) {
+        let result = CommandResult::unfinished(self.name.clone(), mem::take(&mut self.tests));
+        if let Some(directory) = results_directory(options, &last.stage, last.shows_stage) {
+            write_unfinished(&result, &directory);
+        }
+        self.unfinished.save(&result, options);
+        self.tests = result.tests;
+    }
+
+    /// `last`: the result of its last test.
+    pub fn deliver(&mut self, last: &Summary, aftermath: &Aftermath, options: &ResultOptions) {
         self.end.after_k6 = [&aftermath.after_k6[..], &aftermath.shown_by_pods].concat();
         self.end.was_delivered = aftermath.was_delivered;
-        self.tests[0].earlier_runs = run_ids(earlier);
         let mut result =
             CommandResult::for_suite(self.name.clone(), &self.end, mem::take(&mut self.tests));
         deliver_command(
             &mut result,
             results_directory(options, &last.stage, last.shows_stage),
+            &self.unfinished,
             options,
         );
         self.verdict = Some(result.verdict());

@@ -571,6 +571,19 @@ fn a_k6_that_crashes_at_once_is_still_k6(mode: Mode) {
 }
 
 #[test]
+fn each_test_is_compared_with_the_results_that_its_command_replaces() {
+    let local = project();
+    let line = "k6 run orders.js && k6 run with-report.js";
+    Process::start(&mut shell(&local, "", line)).ends_with(0);
+    let field = |test: usize, name: &str| {
+        json(&local, &format!("out/test-{test}/summary.json"))["tminus"][name].clone()
+    };
+    let starts = [1, 2].map(|test| field(test, "startAt"));
+    Process::start(&mut shell(&local, "--baseline out", line)).ends_with(0);
+    assert_eq!([1, 2].map(|test| field(test, "baselineRuns")[0]["startAt"].clone()), starts);
+}
+
+#[test]
 fn the_steps_of_a_command_belong_to_the_main_stage() {
     let local = project();
     let script = "export default () => console.log(`k6 is in ${__ENV.TMINUS_STAGE}`);";

@@ -2,12 +2,16 @@
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::Command;
 
-use tminus_tests::{Local, Mode, Process, project, test_in_both_modes};
+use nix::sys::signal::{Signal, killpg};
+use tminus_tests::{Local, Mode, Process, project, test_in_both_modes, until};
 
 test_in_both_modes!(each_build_has_a_row_with_its_own_verdict);
+test_in_both_modes!(a_command_that_was_killed_has_not_passed);
+test_in_both_modes!(the_tests_of_a_command_share_one_reading_of_the_history);
 test_in_both_modes!(nothing_says_passed_if_the_history_cannot_be_written);
 test_in_both_modes!(a_slow_scenario_is_named_with_the_build_in_which_it_began);
 
@@ -71,6 +75,71 @@ fn each_build_has_a_row_with_its_own_verdict(mode: Mode) {
         })
         .collect();
     assert_eq!(cells, ["1|0|100", "2|107|", "3|107|", "4|3|100", "5|64|"]);
+}
+
+fn a_command_that_was_killed_has_not_passed(mode: Mode) {
+    let local = shop();
+    let directory = local.directory.path();
+    let read = |file: &str| fs::read_to_string(directory.join(file)).unwrap();
+    let script = "for test in $(seq $TESTS); do k6 run shop.js; done; touch between; sleep $PAUSE";
+    fs::write(directory.join("load.sh"), script).unwrap();
+    for tests in [1, 2] {
+        let options = mode.with(&format!("TESTS={tests} PAUSE=300 --history history"));
+        let mut command = local.command(&[], &format!("{options} -- sh load.sh"));
+        let mut killed = Process::start(command.process_group(0));
+        until("the step after the tests", || fs::remove_file(directory.join("between")).ok());
+        killpg(killed.id(), Signal::SIGKILL).unwrap();
+        killed.ends_with(137);
+
+        let sentence =
+            format!("unfinished: tminus is still running, or was killed after {tests} test");
+        for file in ["report.html", "summary.md", "summary.json", "junit.xml"] {
+            assert!(read(&format!("out/{file}")).contains(&sentence), "{tests} {file}");
+        }
+        assert!(read("out/summary.json").contains(r#""exitCode": 78"#));
+        assert!(!read("out/summary.json").contains(r#""exitCode": 0"#));
+        assert!(read("out/junit.xml").contains("<failure"));
+        assert!(read("out/test-1/summary.json").contains(r#""exitCode": 0"#));
+    }
+
+    build(&local, 3, &format!("{} -- sh load.sh", mode.with("TESTS=1 PAUSE=0")), 0);
+    assert!(read("out/summary.json").contains(r#""exitCode": 0"#));
+    assert!(!directory.join("out/test-1").exists());
+    assert_eq!(page(&local).matches(">unfinished<").count(), 2, "{}", page(&local));
+    let rows = rows(&directory.join("history"));
+    let cells: Vec<_> = rows
+        .iter()
+        .map(|row| (row["verdict"] == "unfinished", &*row["exit code"], &*row["runners"]))
+        .collect();
+    assert_eq!(cells, [(true, "78", "1"), (true, "78", "1"), (false, "0", "2")]);
+}
+
+/// The command overwrites the stored runs, but keeps their sizes and times. So only a process that has parsed them before
+/// still knows them.
+fn the_tests_of_a_command_share_one_reading_of_the_history(mode: Mode) {
+    let local = shop();
+    let script = r#"
+        for file in $SPOILED; do
+            touch -r $file time && tr '{' '[' <$file >spoiled && cat spoiled >$file && touch -r time $file
+        done
+        k6 run -e PAY=100 shop.js
+        k6 run shop.js
+        true"#;
+    fs::write(local.directory.path().join("load.sh"), script).unwrap();
+    build(&local, 1, &format!("{} -- sh load.sh", mode.with("")), 0);
+    let options = mode.with("SPOILED=history/*.json PAY=300 --baseline-fail 10%");
+    build(&local, 2, &format!("{options} -- sh load.sh"), 99);
+    for (test, code) in [(1, 0), (2, 99)] {
+        let path = local
+            .directory
+            .path()
+            .join(format!("out/test-{test}/summary.json"));
+        let summary: serde_json::Value = serde_json::from_slice(&fs::read(path).unwrap()).unwrap();
+        assert_eq!(summary["tminus"]["exitCode"], code, "{summary}");
+        assert_eq!(summary["tminus"]["baselineRuns"].as_array().map(Vec::len), Some(1));
+    }
+    // The harness would check the overwritten files against the schema.
+    fs::remove_dir_all(local.directory.path().join("history")).unwrap();
 }
 
 fn a_slow_scenario_is_named_with_the_build_in_which_it_began(mode: Mode) {

@@ -1,6 +1,7 @@
 //! What a history keeps of one call of `tminus`, beside the results of its runs. A build that never got to a run has
 //! nothing else there.
 
+use std::ops::Not;
 use std::path::Path;
 use std::{fs, io};
 
@@ -39,6 +40,9 @@ pub struct BuildRecord {
     /// Whether any of its runs may have got a start time. None before 0.23.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub has_started: Option<bool>,
+    /// Whether it stands for a command or a suite that has not ended. `ended_at` is then when it was last written.
+    #[serde(skip_serializing_if = "Not::not")]
+    pub unfinished: bool,
 }
 
 impl BuildRecord {
@@ -63,22 +67,25 @@ impl BuildRecord {
             // A test whose process was killed has left no word of its start.
             has_started: Some(!runs.is_empty() || verdict.exit_code() == exit::SIGKILLED),
             runs,
+            unfinished: false,
         }
     }
 
     pub(super) fn has_never_started(&self) -> bool {
         let is_code_before_start =
             self.runs.is_empty() && [exit::USAGE, exit::NO_PLAN].contains(&self.exit_code);
-        self.has_started
-            .map_or(is_code_before_start, |has_started| !has_started)
+        let has_started = self.has_started.unwrap_or(!is_code_before_start);
+        !has_started && !self.unfinished
     }
 
-    /// Returns the file's name.
-    pub(super) fn save(&self, directory: &OutputDirectory) -> io::Result<String> {
-        let time = self.ended_at.format("%Y-%m-%dT%H-%M-%S%.3fZ");
-        let name = format!("{time}-{:04x}.{BUILD_EXTENSION}", rand::random::<u16>());
-        directory.write(&name, &serde_json::to_vec_pretty(self)?)?;
-        Ok(name)
+    /// It has a random part, because builds that share the directory may end at the same time.
+    pub fn new_file_name(time: DateTime<Utc>) -> String {
+        let time = time.format("%Y-%m-%dT%H-%M-%S%.3fZ");
+        format!("{time}-{:04x}.{BUILD_EXTENSION}", rand::random::<u16>())
+    }
+
+    pub fn save(&self, name: &str, directory: &OutputDirectory) -> io::Result<()> {
+        directory.write(name, &serde_json::to_vec_pretty(self)?)
     }
 
     /// Oldest first. The runs of a damaged record count as builds of their own.

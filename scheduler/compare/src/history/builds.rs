@@ -22,7 +22,7 @@ pub struct StoredBuilds {
 
 /// It has a record, or runs, or both.
 pub struct Build<'a> {
-    /// None before 0.22, and if `tminus` was killed.
+    /// None before 0.22, and if `tminus` was killed outside a command or a suite.
     record: Option<&'a BuildRecord>,
     /// In their order. Empty if none got far enough to have numbers.
     pub runs: Vec<&'a PastRun>,
@@ -36,15 +36,15 @@ impl StoredBuilds {
 
     /// Saves the record of a build whose runs are saved, and returns its file's name. None if it was no news.
     pub fn add(
-        &mut self,
+        &self,
         record: BuildRecord,
         directory: &OutputDirectory,
     ) -> io::Result<Option<String>> {
         let Some(record) = self.as_news(record) else {
             return Ok(None);
         };
-        let name = record.save(directory)?;
-        self.records.push(record);
+        let name = BuildRecord::new_file_name(record.ended_at);
+        record.save(&name, directory)?;
         Ok(Some(name))
     }
 
@@ -54,7 +54,7 @@ impl StoredBuilds {
         let with_same_runs: Vec<_> = self
             .records
             .iter()
-            .filter(|earlier| earlier.runs == record.runs)
+            .filter(|earlier| earlier.runs == record.runs && !earlier.unfinished)
             .collect();
         let are_all_recorded = record
             .runs
@@ -101,8 +101,10 @@ impl StoredBuilds {
                 .push(run);
         }
         let mut builds = Vec::new();
-        // A command that takes over a run from another one has the last word on it.
-        for record in self.records.iter().rev() {
+        // A command that takes over a run from another one has the last word on it, once it has ended.
+        let mut records: Vec<_> = self.records.iter().rev().collect();
+        records.sort_by_key(|record| record.unfinished);
+        for record in records {
             let take = |id: &RunId| {
                 let candidates = unlisted.get_mut(&Some(id.clone()))?;
                 candidates.sort_by_key(|run| {
@@ -247,6 +249,11 @@ impl<'a> Build<'a> {
         }
     }
 
+    /// Whether its command or suite is still running, or was killed.
+    pub fn is_unfinished(&self) -> bool {
+        self.record.is_some_and(|record| record.unfinished)
+    }
+
     pub fn has_never_started(&self) -> bool {
         self.record.is_some_and(BuildRecord::has_never_started)
     }
@@ -285,6 +292,10 @@ mod tests {
         }
     }
 
+    fn unfinished(minute: u32, runs: &[u32]) -> BuildRecord {
+        BuildRecord { unfinished: true, ..record(minute, exit::INCOMPLETE, runs) }
+    }
+
     #[test]
     fn each_call_and_each_old_file_is_a_build() {
         for (case, records, expected) in [
@@ -296,6 +307,12 @@ mod tests {
                 "a: 0/2 75/0; b: 0/1",
             ),
             ("taken over", vec![record(2, 78, &[1]), record(3, 0, &[1, 2])], "b: 0/1; a: 0/2"),
+            ("killed", vec![unfinished(3, &[1, 2])], "b: 0/1; a: 78/2"),
+            (
+                "killed while it showed a result again",
+                vec![record(3, 0, &[1, 2]), unfinished(4, &[1])],
+                "b: 0/1; a: 0/2",
+            ),
             ("moved away", vec![record(9, 0, &[8])], "b: 0/1; a: 0/1 0/1"),
         ] {
             let stored =
@@ -316,7 +333,7 @@ mod tests {
     fn a_command_that_adds_nothing_is_no_build() {
         let stored = StoredBuilds {
             runs: vec![run("a", 1), run("a", 2), run("a", 3), run("a", 3)],
-            records: vec![record(2, 0, &[1]), record(4, 0, &[3])],
+            records: vec![record(2, 0, &[1]), record(4, 0, &[3]), unfinished(5, &[1, 2])],
         };
         for (case, new, runs) in [
             ("did not wait", record(9, 0, &[8]), None),

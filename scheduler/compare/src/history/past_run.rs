@@ -6,17 +6,17 @@ use chrono::{DateTime, Utc};
 use model::is_named_as_warm_up;
 use protocol::{ExitMeaning, exit};
 use results::summary_file::outage::are_far_more;
-use results::summary_file::{RunFields, SeriesFields, SummaryFile, TminusFields};
+use results::summary_file::{RunFields, SummaryFile};
 use results::{
     COMPLETE_SHARE, CompletedIterations, Difference, EarlierRun, Meaning, Mismatch, Pipeline,
-    RunMetadata, RunnerResource, RunnerRow, StageTotals,
+    RunMetadata, RunnerResource, RunnerRow,
 };
-use serde_json::Value;
 
 use super::capacity::Capacity;
 use super::judged_numbers::JudgedNumbers;
 use crate::comparison::is_within;
 use crate::limits::{has_failed_at_limit, has_limit};
+use crate::runs::small_files::without_details;
 use crate::same_plan::{is_same_plan, is_similar_or_unknown};
 use crate::test_id::{TestId, owner_name, subject_with_name, subject_with_scripts};
 
@@ -89,44 +89,6 @@ fn changed_rows(file: &SummaryFile) -> Arc<[Difference]> {
     let rows = file.tminus.differences().iter();
     let changed = rows.filter(|row| row.fails || row.meaning.is_gain_or_loss());
     changed.cloned().collect()
-}
-
-/// Removes the large parts that no comparison reads.
-fn without_details(file: SummaryFile) -> SummaryFile {
-    let mut run = RunFields {
-        runners: Vec::new(),
-        thresholds: Vec::new(),
-        errors: None,
-        figures: Default::default(),
-        groups: Vec::new(),
-        target: None,
-        ..file.tminus.run
-    };
-    // The metrics have their numbers. What is left only says that the run had them.
-    run.totals = run.totals.map(|_| StageTotals::default());
-    run.series = run.series.map(|_| SeriesFields::default());
-    run.plan = run.plan.map(|_| Vec::new());
-    if let Some(requests) = &mut run.requests {
-        requests.counts = Vec::new();
-    }
-    // With steps, the intervals show whether the target stayed down.
-    if run.steps.is_empty() {
-        run.over_time = Vec::new();
-    }
-    for script in &mut run.scripts {
-        script.over_time = Vec::new();
-    }
-    let tminus = TminusFields {
-        baseline: None,
-        baseline_runs: None,
-        baseline_steps: None,
-        runner_metrics: None,
-        runner_thresholds: None,
-        trials: None,
-        run,
-        ..file.tminus
-    };
-    SummaryFile { root_group: Value::Null, metrics: file.metrics, tminus }
 }
 
 impl PastRun {

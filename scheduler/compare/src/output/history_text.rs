@@ -264,6 +264,7 @@ pub struct BuildVerdict {
 
 pub fn build_verdict(build: &Build) -> BuildVerdict {
     let (text, class) = match build.status() {
+        _ if build.is_unfinished() => ("unfinished", "failed"),
         _ if build.has_never_started() => ("never started", "failed"),
         _ if build.has_only_warmed_up() => ("only warmed up", "unfinished"),
         RunStatus::Passed => ("passed", "passed"),

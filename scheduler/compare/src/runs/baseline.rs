@@ -6,17 +6,20 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use protocol::clean::clean_text;
-use results::summary_file::{FoundRun, SummaryFile};
+use results::summary_file::{FoundRun, SharedNames, SummaryFile};
 use results::{EarlierRun, GateObstacle, LeftOut, Mismatch};
+use serde::{Deserialize, Serialize};
 
 use super::lasting_gains::LastingGains;
-use super::run_files::read_path;
+use super::run_files::{read_earlier_runs, read_path};
+use super::sent_file;
 use crate::limits::has_limit;
 use crate::test_id::{TestId, identify};
 
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Baseline {
     /// The run's result. Empty if the file could not be read as a result.
+    #[serde(with = "sent_file")]
     pub file: Arc<SummaryFile>,
     /// How the user named this run. None if `--history` chose the run.
     pub path: Option<String>,
@@ -176,9 +179,15 @@ impl Baseline {
         Self { path: Some(clean_text(path)), flaw, ..Self::from_history(file) }
     }
 
-    /// The runs that a path of `--baseline` or `tminus compare` names. There is at least one, which may have a flaw.
+    /// The runs that a path of `tminus compare` names. There is at least one, which may have a flaw.
     pub fn read(path: &Path) -> io::Result<Vec<Self>> {
         Ok(read_path(path)?.into_iter().map(Self::found).collect())
+    }
+
+    /// The same with only what a comparison reads of an earlier run.
+    pub fn read_earlier(path: &Path, names: &mut SharedNames) -> io::Result<Vec<Self>> {
+        let runs = read_earlier_runs(path, names)?;
+        Ok(runs.into_iter().map(Self::found).collect())
     }
 
     pub fn found(FoundRun { path, file, has_suite_passed }: FoundRun) -> Self {

@@ -3,16 +3,18 @@
 use std::io;
 
 use results::ResultOptions;
+use results::summary_file::SharedNames;
 
 use super::baseline::Baseline;
-use super::run_files::read_path;
+use super::run_files::read_earlier_runs;
 
 /// Reads the files of `--baseline`. Call this before the test, whose result may replace them.
 pub fn read_baselines(options: &mut ResultOptions) -> io::Result<()> {
     let mut files = Vec::new();
+    let mut names = SharedNames::default();
     for path in &options.baselines {
         let with_path = |error| io::Error::other(format!("--baseline {}: {error}", path.display()));
-        files.extend(read_path(path).map_err(with_path)?);
+        files.extend(read_earlier_runs(path, &mut names).map_err(with_path)?);
     }
     options.baseline_files = files;
     Ok(())

@@ -7,8 +7,9 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use protocol::MAIN;
-use results::summary_file::{FoundRun, SummaryFile};
+use results::summary_file::{FoundRun, SharedNames, SummaryFile};
 
+use super::small_files::small_run;
 use crate::test_id::TestId;
 
 const SUMMARY: &str = "summary.json";
@@ -21,11 +22,26 @@ const NO_SUMMARY: &str = "it has no summary.json: name the --results directory o
 /// Reads what a path names, and returns at least one entry. Only a wrong path is an error: what one bad run has left
 /// must not stop the next.
 pub fn read_path(path: &Path) -> io::Result<Vec<FoundRun>> {
+    read_and_keep(path, |run| run)
+}
+
+/// The same with only what a comparison reads of an earlier run.
+pub fn read_earlier_runs(path: &Path, names: &mut SharedNames) -> io::Result<Vec<FoundRun>> {
+    read_and_keep(path, |run| small_run(run, names))
+}
+
+/// `keep`: gets the runs of each entry before the next one is read.
+fn read_and_keep(
+    path: &Path,
+    mut keep: impl FnMut(FoundRun) -> FoundRun,
+) -> io::Result<Vec<FoundRun>> {
     fs::metadata(path)?;
     if !is_collection(path) {
-        return Ok(with_tests_of_suite(read_run(path.to_owned())));
+        let runs = with_tests_of_suite(read_run(path.to_owned()));
+        return Ok(runs.into_iter().map(keep).collect());
     }
-    let runs = read_collection(path, read_entry, |run| run)?;
+    let read = |entry| read_entry(entry).into_iter().map(&mut keep).collect();
+    let runs = read_collection(path, read, |run| run)?;
     if runs.is_empty() {
         return Ok(vec![FoundRun::new(path.to_owned(), Err(NO_SUMMARY.to_owned()))]);
     }

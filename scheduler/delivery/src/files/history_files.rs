@@ -1,37 +1,33 @@
 //! What a build leaves in the directory of `--history`, besides the results of its runs.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::{fs, io};
 
-use compare::history::{BUILD_EXTENSION, BuildRecord, StoredBuilds};
+use compare::history::{BUILD_EXTENSION, StoredBuilds};
 use compare::output::{history_csv, history_page};
 use program::warn_once;
-use report::HTML_REPORT_FILE;
 use report::html::{STYLES, STYLES_FILE};
-use results::{OutputDirectory, ResultOptions};
+use report::{HTML_REPORT_FILE, HistoryPage};
+use results::{OutputDirectory, ResultOptions, RunId};
 
 use super::file_names::{HISTORY_PAGE, shows_tminus};
 use super::own_files;
 
 const CSV: &str = "history.csv";
 
-/// Records a build whose runs are saved, and writes the page and the CSV about all builds. Returns the page's path, or
-/// None if the history is still empty. `written` gets the name of each file that has this build's verdict, even after an error.
-pub fn end_build(
-    record: BuildRecord,
+/// Writes the page and the CSV about all builds. Returns the page, or None if the history is still empty.
+///
+/// `runs`: those of this build. `written` gets the name of each file that has its verdict, even after an error.
+pub fn write_overview(
+    runs: &[RunId],
     directory: &OutputDirectory,
     options: &ResultOptions,
     written: &mut Vec<String>,
-) -> io::Result<Option<PathBuf>> {
-    let mut unsaved = Some(record);
+) -> io::Result<Option<HistoryPage>> {
     loop {
-        let mut known = count_builds(directory);
-        let mut stored = StoredBuilds::load(directory, options)?;
-        if let Some(record) = unsaved.take() {
-            let name = stored.add(record, directory)?;
-            known += usize::from(name.is_some());
-            written.extend(name);
-        }
+        let known = record_paths(directory);
+        let stored = StoredBuilds::load(directory, options)?;
         if stored.runs.is_empty() && stored.records.is_empty() {
             return Ok(None);
         }
@@ -42,8 +38,9 @@ pub fn end_build(
         directory.write(CSV, &history_csv::render(&stored)?)?;
         written.push(CSV.to_owned());
         // Otherwise another build has ended meanwhile, and these files may have replaced those that had its row.
-        if count_builds(directory) == known {
-            return Ok(Some(directory.path().join(HISTORY_PAGE)));
+        if record_paths(directory) == known {
+            let path = directory.path().join(HISTORY_PAGE);
+            return Ok(Some(HistoryPage { path, how_far: history_page::how_far(&stored, runs) }));
         }
     }
 }
@@ -77,14 +74,15 @@ fn keep_foreign_files(directory: &OutputDirectory) -> io::Result<()> {
     Ok(())
 }
 
-fn count_builds(directory: &OutputDirectory) -> usize {
+fn record_paths(directory: &OutputDirectory) -> BTreeSet<PathBuf> {
     let entries = fs::read_dir(directory.path())
         .into_iter()
         .flatten()
         .flatten();
     entries
-        .filter(|entry| entry.path().extension() == Some(BUILD_EXTENSION.as_ref()))
-        .count()
+        .map(|entry| entry.path())
+        .filter(|path| path.extension() == Some(BUILD_EXTENSION.as_ref()))
+        .collect()
 }
 
 #[cfg(test)]

@@ -1,8 +1,8 @@
 //! The files of a result: HTML and Markdown for people, JUnit for build servers, and JSON for other programs.
 //! `--results` sets their directory.
 
-use std::fs;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use anyhow::{Context, Result};
 use program::warn_once;
@@ -13,7 +13,7 @@ use report::{Deliverable, HTML_REPORT_FILE, TargetParts, json, run_document};
 use results::summary_file::{SummaryFile, to_json};
 use results::{OutputDirectory, Summary};
 
-use super::file_names::{JSON, JUNIT, MARKDOWN, SCRIPT_DIRECTORY};
+use super::file_names::{JSON, JUNIT, MARKDOWN, RESULT_FILES, SCRIPT_DIRECTORY};
 use super::{own_files, part_marker};
 
 /// Writes the HTML report and the JSON for one trial, which is one of the test runs of `--find-limit`. There is no
@@ -91,6 +91,26 @@ pub fn write(directory: &OutputDirectory, name: &str, content: &str) -> Result<(
         .and_then(|()| own_files::write(directory, name.as_ref(), content.as_bytes()));
     // An I/O error does not name its file, so add the path.
     written.with_context(|| directory.path().join(name).display().to_string())
+}
+
+/// Copies what [`write_files`] has written.
+pub fn copy_result(from: &OutputDirectory, to: &OutputDirectory) -> Result<()> {
+    for path in own_files::paths(from) {
+        if is_result_file(&path) {
+            let content = fs::read_to_string(from.path().join(&path))?;
+            write(to, &path.to_string_lossy(), &content)?;
+        }
+    }
+    Ok(())
+}
+
+/// Removes what [`write_files`] has written.
+pub fn remove_result_files(directory: &OutputDirectory) -> io::Result<()> {
+    own_files::remove(directory, is_result_file)
+}
+
+fn is_result_file(path: &Path) -> bool {
+    RESULT_FILES.iter().any(|name| path == *name)
 }
 
 /// Moves a result to another directory, together with those of its parts that `is_its_part` accepts by their names.

@@ -6,6 +6,7 @@ use program::posing::{K6_IS_OUT_OF_REACH, UNSEEN_LOAD};
 use program::units::counted;
 use results::command::{
     CommandEnd, CommandFinding, SuiteEnd, judge_command, judge_list_of_tests, judge_suite,
+    judge_unfinished,
 };
 use results::summary_file::{FileKind, SummaryFile, TestFields, TminusFields};
 use results::{RunId, Severity, Verdict};
@@ -46,6 +47,16 @@ impl CommandResult {
     pub fn for_suite(name: String, end: &SuiteEnd, tests: Vec<TestOfCommand>) -> Self {
         let judged: Vec<_> = tests.iter().map(|test| test.judged).collect();
         Self { name, findings: judge_suite(end, &judged), tests, is_suite: true }
+    }
+
+    /// For a command or a suite that has not ended. It is never printed. `tests`: those that have ended.
+    pub fn unfinished(name: String, tests: Vec<TestOfCommand>) -> Self {
+        let judged: Vec<_> = tests.iter().map(|test| test.judged).collect();
+        Self { name, findings: judge_unfinished(&judged), tests, is_suite: false }
+    }
+
+    fn is_unfinished(&self) -> bool {
+        self.findings.contains(&CommandFinding::Unfinished)
     }
 
     /// What the history calls it. A command without a name goes by that of its first script.
@@ -102,7 +113,8 @@ impl CommandResult {
         };
         let has_refusal = matches!(self.findings[..], [CommandFinding::RefusedK6 { .. }]);
         let has_same_code = test.judged.verdict.exit_code() == self.verdict().exit_code();
-        has_same_code && test.json.is_some() && !has_refusal && self.missing_tests_text().is_none()
+        let may_lack_tests = self.is_unfinished() || self.missing_tests_text().is_some();
+        has_same_code && test.json.is_some() && !has_refusal && !may_lack_tests
     }
 
     /// Such as `2 of 3 tests ran`.
@@ -116,6 +128,9 @@ impl CommandResult {
     }
 
     fn sentence(&self) -> String {
+        if self.is_unfinished() {
+            return self.unfinished_text();
+        }
         let verdict = self.verdict();
         let about_runners = self.findings.iter().filter_map(|finding| match finding {
             CommandFinding::Runner(runner, finding) => Some((runner, finding)),
@@ -132,6 +147,17 @@ impl CommandResult {
             );
         }
         [vec![self.passed_text()], lines].concat().join("; ")
+    }
+
+    fn unfinished_text(&self) -> String {
+        let mut sentence = "unfinished: tminus is still running, or was killed".to_owned();
+        if !self.tests.is_empty() {
+            sentence += &format!(" after {}", counted(self.tests.len(), "test"));
+        }
+        if let Some(failure) = self.first_failure_text() {
+            sentence += &format!("; {failure}");
+        }
+        sentence
     }
 
     fn passed_text(&self) -> String {
@@ -221,6 +247,7 @@ impl CommandResult {
             CommandFinding::FailedTest { test, .. } => {
                 self.failure_of_test_text(&self.tests[*test])?
             }
+            CommandFinding::Unfinished => self.unfinished_text(),
             CommandFinding::AlreadyDelivered => ALREADY_DELIVERED.to_owned(),
             CommandFinding::CutOff => format!(
                 "all pods were removed after test {}, so later tests may be missing",
@@ -337,10 +364,11 @@ impl Deliverable for CommandResult {
         }
     }
 
-    /// The JSON of the only test, or else one without metrics, with the command's verdict and its list of tests.
+    /// The JSON of the only test, or else one without metrics, with the command's verdict and its list of tests. Until
+    /// the end, no test is known to be the only one.
     fn json(&self) -> SummaryFile {
         let mut file = match &self.tests[..] {
-            [TestOfCommand { json: Some(only), .. }] => only.clone(),
+            [TestOfCommand { json: Some(only), .. }] if !self.is_unfinished() => only.clone(),
             _ => SummaryFile {
                 root_group: Map::new().into(),
                 tminus: TminusFields {

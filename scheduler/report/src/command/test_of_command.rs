@@ -52,6 +52,8 @@ pub struct TestOfCommand {
     pub json: Option<SummaryFile>,
     /// The warm-ups that ran before it.
     pub earlier_runs: Vec<RunId>,
+    /// Whether it is a command's first test, and its result was copied to `test-1` to make room for the command's.
+    pub is_set_aside: bool,
 }
 
 /// Where the test with this number has its files.
@@ -140,6 +142,7 @@ impl TestOfCommand {
             suites: Vec::new(),
             json: None,
             earlier_runs: Vec::new(),
+            is_set_aside: false,
         }
     }
 

@@ -78,6 +78,8 @@ pub enum CommandFinding {
     },
     /// What a container did after its last test.
     Runner(RunnerName, RunnerFinding),
+    /// It has not ended. If that is all that a reader finds, it may have been killed.
+    Unfinished,
     /// All pods of a suite were removed, so none can show that its last test has run.
     CutOff,
     /// Another command had already shown this suite's result when this one began.
@@ -143,7 +145,8 @@ impl CommandFinding {
             }
             Self::IgnoredGate { reason, .. } | Self::FailedTest { reason, .. } => reason,
             Self::OnlyNewTests => ExitReason::ThresholdFailed,
-            Self::CutOff
+            Self::Unfinished
+            | Self::CutOff
             | Self::AlreadyDelivered
             | Self::MissingTests { .. }
             | Self::IgnoredMissingTest { .. } => ExitReason::Incomplete,
@@ -203,7 +206,14 @@ pub struct SuiteEnd {
     pub wanted_tests: Option<usize>,
 }
 
-pub fn judge_suite(end: &SuiteEnd, tests: &[JudgedTest]) -> Vec<CommandFinding> {
+/// For a command or a suite that has not ended. `tests`: those that have.
+pub fn judge_unfinished(tests: &[JudgedTest]) -> Vec<CommandFinding> {
+    let mut findings = verdicts_of_tests(tests);
+    findings.push(CommandFinding::Unfinished);
+    findings
+}
+
+fn verdicts_of_tests(tests: &[JudgedTest]) -> Vec<CommandFinding> {
     let mut findings = Vec::new();
     for (test, judged) in tests.iter().enumerate() {
         match judged.verdict {
@@ -213,6 +223,11 @@ pub fn judge_suite(end: &SuiteEnd, tests: &[JudgedTest]) -> Vec<CommandFinding> 
             Verdict::Failed(reason) => findings.push(CommandFinding::FailedTest { test, reason }),
         }
     }
+    findings
+}
+
+pub fn judge_suite(end: &SuiteEnd, tests: &[JudgedTest]) -> Vec<CommandFinding> {
+    let mut findings = verdicts_of_tests(tests);
     if end.was_stopped {
         findings.push(CommandFinding::Stopped("an abort".to_owned()));
     }
@@ -354,6 +369,20 @@ mod tests {
         ] {
             let findings = judge_command(CommandEnd::Exited(0), None, &tests);
             assert_eq!(Verdict::for_command(&findings), expected, "{tests:?}");
+        }
+    }
+
+    #[test]
+    fn an_unfinished_command_has_not_passed() {
+        use Verdict::{Doubtful, Failed, Passed};
+        for (verdicts, code) in [
+            (&[][..], 78),
+            (&[Passed, Doubtful], 78),
+            (&[Passed, Failed(ExitReason::Aborted)], 76),
+        ] {
+            let tests: Vec<_> = verdicts.iter().copied().map(JudgedTest::new).collect();
+            let verdict = Verdict::for_command(&judge_unfinished(&tests));
+            assert_eq!(verdict.exit_code(), code, "{verdicts:?}");
         }
     }
 

@@ -1,5 +1,7 @@
 //! What the user should know about a comparison with earlier runs.
 
+use serde::{Deserialize, Serialize};
+
 use super::difference::Difference;
 use crate::merge::scenario_rows::ScenarioRow;
 use crate::verdict::Severity;
@@ -106,7 +108,7 @@ pub enum GateObstacle {
 }
 
 /// Why the runs of a history cannot be compared with a new one.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Mismatch {
     NoRuns,
     /// The new run is a test of a suite, and the runs of `--baseline` lack that test.

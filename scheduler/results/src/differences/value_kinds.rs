@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 /// 0% of the requests failed before and 0.2% fail now, the change is 0.002 / 0.01 = 20%, and not infinite.
 pub const MIN_DIVISOR: f64 = 0.01;
 
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Topic {
     /// A metric or a request, over the whole run.
     #[default]

@@ -6,6 +6,7 @@
 //! | `bin/k6` | a link to tminus |
 //! | `invocation.json` | how `tminus local` was started. It holds a lock on this file for as long as tests may run |
 //! | `test-N.json` | a test, and later its result. The test holds a lock on this file while it runs |
+//! | `history.socket` | where a test asks `tminus local` for its earlier runs |
 //! | `other-k6.log` | the log of each k6 that the command starts past tminus |
 //! | `refusal.txt` | why tminus has refused to start k6 in a container |
 //!
@@ -17,6 +18,8 @@ use std::io::{self, ErrorKind};
 use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
+use compare::ReplacedBaselines;
+use delivery::UnfinishedRecord;
 use model::Error;
 use program::posing::K6_IS_OUT_OF_REACH;
 use report::TestOfCommand;
@@ -27,6 +30,7 @@ use crate::machine::create_shared_directory;
 
 const LINKS: &str = "bin";
 const INVOCATION: &str = "invocation.json";
+const HISTORY_SOCKET: &str = "history.socket";
 const LOG_OF_OTHER_K6: &str = "other-k6.log";
 const REFUSAL: &str = "refusal.txt";
 /// The variable that tells k6 where to write its log.
@@ -50,6 +54,12 @@ pub struct Invocation {
     pub search_path: OsString,
     /// `--dir`, or the directory that was created instead.
     pub log_directory: OsString,
+    /// `--results`, or else the same directory.
+    pub results_directory: OsString,
+    /// What the command's result is called.
+    pub name: String,
+    pub unfinished: UnfinishedRecord,
+    pub baselines: Option<ReplacedBaselines>,
 }
 
 #[derive(Default, Serialize, Deserialize)]
@@ -82,6 +92,10 @@ impl CommandDirectory {
 
     pub fn links(&self) -> PathBuf {
         self.path.join(LINKS)
+    }
+
+    pub fn history_socket(&self) -> PathBuf {
+        self.path.join(HISTORY_SOCKET)
     }
 
     /// The value of [`LOG_OUTPUT`] for the command. A k6 that is started past tminus refuses to run, and only its log
@@ -140,6 +154,13 @@ impl CommandDirectory {
                 Err(error) => return Err(error),
             }
         }
+    }
+
+    /// Lets one test at a time write about the whole command, until the returned file is closed.
+    pub fn take_turn(&self) -> io::Result<File> {
+        let directory = File::open(&self.path)?;
+        directory.lock()?;
+        Ok(directory)
     }
 
     /// All tests that have begun, in that order.

@@ -7,19 +7,22 @@ use std::io::{self, ErrorKind};
 use std::pin::pin;
 use std::time::Duration;
 
+use compare::ReplacedBaselines;
+use delivery::UnfinishedRecord;
 use model::{Error, on_file};
 use nix::sys::signal::Signal;
 use program::posing::pose_as_k6_in;
 use program::{Output, Signals, signals};
 use protocol::{StageName, exit};
 use report::{CommandResult, Deliverable, TestOfCommand};
-use results::ExitReason;
 use results::command::CommandEnd;
+use results::{ExitReason, ResultOptions};
 use tokio::process::{Child, Command};
 use tokio::time::sleep;
 
 use super::command_directory::{CommandDirectory, Invocation, LOG_OUTPUT, TestRecord};
 use super::command_signals::{pass_on, pause_after_tests};
+use super::history_socket::answer_tests;
 use crate::cli::{LocalOptions, name_of_test};
 
 /// How often to look whether the tests that outlive the command have ended.
@@ -54,8 +57,11 @@ pub async fn run_command_once(
     }
 
     let signals = Signals::listen();
+    let Invocation { name, unfinished, .. } = invocation;
+    let not_ended = CommandResult::unfinished(name.clone(), Vec::new());
+    unfinished.save(&not_ended, &options.test.result);
     let end = match command.spawn() {
-        Ok(process) => follow(process, &shared, permission, signals).await,
+        Ok(process) => follow(process, &shared, permission, signals, &options.test.result).await,
         Err(error) => CommandEnd::CannotRun {
             was_found: error.kind() != ErrorKind::NotFound,
             error: program::why_it_cannot_run(&options.command[0], &error),
@@ -64,15 +70,10 @@ pub async fn run_command_once(
 
     let has_gates = !options.test.result.gates().is_empty();
     let tests = results_of_tests(shared.tests(), has_gates);
-    let mut result = CommandResult::new(
-        name_of_test(&options.command),
-        end,
-        shared.refusal(),
-        tests,
-        options.test.stage.tests,
-    );
+    let mut result =
+        CommandResult::new(name, end, shared.refusal(), tests, options.test.stage.tests);
     let options = &options.test.result;
-    delivery::deliver_command(&mut result, options.results.clone(), options);
+    delivery::deliver_command(&mut result, options.results.clone(), &unfinished, options);
     Ok(result.verdict().reason())
 }
 
@@ -84,16 +85,21 @@ fn invocation(options: &LocalOptions) -> io::Result<Invocation> {
     for (name, value) in &options.env {
         variables.push((name.into(), value.into()));
     }
+    let results = options.test.result.results.as_ref();
     Ok(Invocation {
         arguments: env::args_os().collect(),
         working_directory: env::current_dir()?.into(),
         variables,
         search_path: env::var_os("PATH").unwrap_or_default(),
         log_directory: options.dir.clone().expect("`local` has set it").into(),
+        results_directory: results.expect("`local` has set it").path().into(),
+        name: name_of_test(&options.command),
+        unfinished: UnfinishedRecord::new(&options.test.result),
+        baselines: ReplacedBaselines::from_options(&options.test.result),
     })
 }
 
-/// Waits for the command and for all its tests, and passes signals on to them.
+/// Waits for the command and for all its tests. Passes signals on to them, and answers their questions.
 ///
 /// `permission`: closing this file stops the tests.
 async fn follow(
@@ -101,15 +107,19 @@ async fn follow(
     shared: &CommandDirectory,
     permission: File,
     mut signals: Signals,
+    options: &ResultOptions,
 ) -> CommandEnd {
     let mut permission = Some(permission);
     let mut stopped_by = None;
     let mut ctrl_z = pin!(pause_after_tests(shared));
+    let socket = shared.history_socket();
+    let mut questions = pin!(answer_tests(&socket, options));
     loop {
         let signal = tokio::select! {
             biased;
             signal = signals.next() => signal,
             never = &mut ctrl_z => match never {},
+            never = &mut questions => match never {},
             code = wait_for_command_and_tests(&mut process, shared) => {
                 return stopped_by.map_or(CommandEnd::Exited(code), CommandEnd::Stopped);
             }

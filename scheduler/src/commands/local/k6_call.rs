@@ -12,16 +12,16 @@ use std::process::{self, Command};
 use std::time::Duration;
 use std::{env, fs};
 
-use delivery::directory_of_test;
+use delivery::{directory_of_test, set_first_result_aside, write_unfinished};
 use model::{Error, name_in_suite, on_file};
 use nix::sys::signal::{Signal, raise};
 use program::find_k6::is_other_command_of_k6;
 use program::posing::{self, find_real_program, mistake_with_container, program_posed_as};
 use program::terminal::print_error_line;
-use program::{K6Command, Output, Signals};
+use program::{K6Command, Output, Signals, warn_once};
 use protocol::exit;
 use protocol::parts::resolve;
-use report::TestOfCommand;
+use report::{CommandResult, TestOfCommand};
 use results::command::CallId;
 use results::{ExitReason, OutputDirectory, ResultOptions, VainAttempts};
 use tokio::time::sleep;
@@ -101,7 +101,7 @@ impl K6Call {
     }
 
     /// Runs the test. `options`: those of [`Self::arguments_of_tminus`].
-    pub async fn run(self, mut options: LocalOptions) -> Result<ExitReason, Error> {
+    pub async fn run(mut self, mut options: LocalOptions) -> Result<ExitReason, Error> {
         if !self.shared.allows_tests() {
             return Err(Error::Aborted("tminus was stopped".to_owned()));
         }
@@ -113,8 +113,12 @@ impl K6Call {
             TestRecord { process: Some(process::id()), script: self.script.clone(), end: None };
         test.write(&record).map_err(on_file(&self.shared.path))?;
 
+        if let Some(baselines) = self.invocation.baselines.take() {
+            baselines.restore(&mut options.test.result);
+        }
         let directory = self.adapt_options(&mut options, test.number);
-        let has_gates = !options.test.result.gates().is_empty();
+        let result_options = options.test.result.clone();
+        let has_gates = !result_options.gates().is_empty();
         let result = tokio::select! {
             result = run_test(options, &directory) => result,
             never = stop_with_tminus_local(&self.shared) => match never {},
@@ -133,9 +137,44 @@ impl K6Call {
             Err(error) => TestOfCommand::from_error(test.number, script, has_gates, error),
         };
         end.judged.call = self.id();
+        end.is_set_aside = end.json.is_some() && self.make_room_for_command(&result_options);
         record.end = Some(end);
         test.write(&record).map_err(on_file(&self.shared.path))?;
+        self.write_command_so_far(&result_options)
+            .map_err(on_file(&self.shared.path))?;
         Ok(result?.verdict().reason())
+    }
+
+    fn results_of_command(&self) -> OutputDirectory {
+        OutputDirectory::named_by_user(self.invocation.results_directory.clone().into())
+    }
+
+    /// Sets this test's result aside if it is in the place of the command's, and returns whether it did.
+    fn make_room_for_command(&self, options: &ResultOptions) -> bool {
+        let directory = self.results_of_command();
+        if options.results.as_ref().map(OutputDirectory::path) != Some(directory.path()) {
+            return false;
+        }
+        set_first_result_aside(&directory)
+            .inspect_err(|error| {
+                warn_once(format!(
+                    "the results cannot say that the command is unfinished: {error:#}"
+                ));
+            })
+            .is_ok()
+    }
+
+    /// The test does this, because `tminus local` may have been killed.
+    fn write_command_so_far(&self, options: &ResultOptions) -> io::Result<()> {
+        let _turn = self.shared.take_turn()?;
+        let records = self.shared.tests().into_iter();
+        let ended = records.filter_map(|record| record.end).collect();
+        let command = CommandResult::unfinished(self.invocation.name.clone(), ended);
+        self.invocation.unfinished.save(&command, options);
+        if command.tests.iter().any(|test| test.is_set_aside) {
+            write_unfinished(&command, &self.results_of_command());
+        }
+        Ok(())
     }
 
     /// None if the script comes through a pipe.
@@ -205,6 +244,7 @@ impl K6Call {
         // `tminus local` prints the JSON in the end.
         options.test.result.output = Output::Text;
         options.test.result.is_output_of_k6 = true;
+        options.test.result.history_socket = Some(self.shared.history_socket());
 
         let directory =
             prepare_directories(options, || self.invocation.log_directory.clone().into());

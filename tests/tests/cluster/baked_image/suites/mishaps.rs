@@ -37,12 +37,24 @@ fn a_second_tminus_takes_over_in_the_second_test() {
     let killed = reader.start_line("t first; t endless; t last", "--history history");
     reader.wait_for(2, "/wait");
     killed.signal(Signal::SIGKILL);
+    let unfinished_records = || {
+        let files = fs::read_dir(reader.directory.path().join("history")).unwrap();
+        let texts = files.map(|file| fs::read_to_string(file.unwrap().path()).unwrap());
+        texts
+            .filter(|text| text.contains(r#""unfinished": true"#))
+            .count()
+    };
+    assert_eq!(reader.result()["tminus"]["exitCode"], 78);
+    assert_eq!(unfinished_records(), 1);
     let status = reader.tminus("status --job suite-taken-over").ends_with(0);
     assert!(status.starts_with("test 2: start time"), "{status}");
     let mut second = reader.start("--wait");
     reader.target.end_load();
     let output = second.ends_with(0);
     assert!(!output.contains("old result"), "{output}");
+    let rows = fs::read_to_string(reader.directory.path().join("history/history.csv")).unwrap();
+    assert!(rows.lines().count() == 2 && rows.contains(",passed"), "{rows}");
+    assert_eq!(unfinished_records(), 1, "only that of the killed command");
     for (number, test) in [(1, "first"), (2, "endless"), (3, "last")] {
         reader.assert_whole_load(test, number);
     }
