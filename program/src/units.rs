@@ -96,6 +96,16 @@ pub fn number_text(value: f64) -> String {
     }
 }
 
+/// To 0.25, 2.5 or 43
+pub fn rounded(value: f64) -> f64 {
+    let factor = match value {
+        ..1.0 => 100.0,
+        ..10.0 => 10.0,
+        _ => 1.0,
+    };
+    (factor * value).round() / factor
+}
+
 /// `1 runner`, `6 runners`
 pub fn counted(count: usize, noun: &str) -> String {
     if count == 1 {

@@ -31,6 +31,7 @@ mod row_order;
 #[cfg(test)]
 mod simulated_gate;
 
+pub(crate) use reservations::may_hide_failures;
 use results::summary_file::{Change, SummaryFile};
 use results::{
     Comparison, ComparisonFinding, Difference, EarlierRun, Excuse, GateObstacle, Meaning, Quantity,

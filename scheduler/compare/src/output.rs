@@ -5,6 +5,7 @@
 pub mod history_csv;
 pub mod history_page;
 mod history_text;
+mod load_text;
 mod overlay_charts;
 mod runs_result;
 mod suites_result;

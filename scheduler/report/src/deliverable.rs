@@ -43,7 +43,14 @@ pub trait Deliverable {
 #[derive(Default)]
 pub struct Pages {
     pub report: Option<PathBuf>,
-    pub history: Option<PathBuf>,
+    pub history: Option<HistoryPage>,
+}
+
+#[derive(Clone)]
+pub struct HistoryPage {
+    pub path: PathBuf,
+    /// A sentence for each test of this build that has run with several loads.
+    pub how_far: Vec<String>,
 }
 
 pub enum Printed {
@@ -57,11 +64,15 @@ pub enum Printed {
 impl Pages {
     /// Programs search for these lines.
     pub fn paths(&self) -> Vec<Printed> {
-        let pages = [("report", &self.report), ("history", &self.history)];
-        let lines = pages
-            .into_iter()
-            .filter_map(|(name, path)| Some(format!("{name}: {}", path.as_ref()?.display())));
-        lines.map(Printed::Remark).collect()
+        let mut lines = Vec::new();
+        if let Some(path) = &self.report {
+            lines.push(format!("report: {}", path.display()));
+        }
+        if let Some(HistoryPage { path, how_far }) = &self.history {
+            lines.push(format!("history: {}", path.display()));
+            lines.extend(how_far.iter().map(|sentence| format!("  {sentence}")));
+        }
+        lines.into_iter().map(Printed::Remark).collect()
     }
 }
 

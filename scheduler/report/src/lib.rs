@@ -33,7 +33,7 @@ pub mod wording;
 
 pub use command::command_result::CommandResult;
 pub use command::test_of_command::{TestOfCommand, subdirectory};
-pub use deliverable::{Deliverable, Pages, Printed};
+pub use deliverable::{Deliverable, HistoryPage, Pages, Printed};
 pub use document::{TargetParts, run_document};
 pub use html::{HTML_REPORT_FILE, PAGE_RELOAD_INTERVAL};
 pub use stage_result::StageResult;

@@ -5,3 +5,4 @@ pub mod deciding;
 pub mod failure_counts;
 pub mod finding;
 pub mod runner_finding;
+mod shortfalls;

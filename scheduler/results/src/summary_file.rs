@@ -33,7 +33,7 @@ pub use read_file::FoundRun;
 pub use run_fields::{
     ClusterFields, EventFields, GroupFields, IntervalFields, LatencyFields, NamedRequests,
     PlanFields, RequestCounts, RequestFields, RunFields, RunnersFields, ScenarioFields,
-    ScriptFields, SeriesFields,
+    ScriptFields, SeriesFields, Shortfall,
 };
 pub use search_fields::{LimitFields, TrialFields};
 pub use target_fields::{
@@ -227,16 +227,23 @@ impl SummaryFile {
 
     /// Whether a runner did not start, or ended without its result or its totals.
     pub fn lacks_runners(&self) -> bool {
-        let run = &self.tminus.run;
-        run.wanted.is_some_and(|wanted| run.started < wanted)
-            || !run.unfinished.is_empty()
-            || self.lacks_totals()
+        !self.has_all_runners() || self.lacks_totals()
     }
 
-    /// Whether all runners ran until the test or a threshold ended it, so that its numbers are about the target.
-    pub fn has_finished(&self) -> bool {
+    fn has_all_runners(&self) -> bool {
+        let run = &self.tminus.run;
+        run.wanted.is_none_or(|wanted| run.started >= wanted) && run.unfinished.is_empty()
+    }
+
+    /// Whether all runners ran until the test or a threshold ended it. With `--start-only`, their totals may be missing.
+    pub fn has_run_to_end(&self) -> bool {
         matches!(self.tminus.exit_code, None | Some(0 | protocol::exit::THRESHOLDS))
-            && !self.lacks_runners()
+            && self.has_all_runners()
+    }
+
+    /// Whether it has run to its end and has all numbers, so that these are about the target.
+    pub fn has_finished(&self) -> bool {
+        self.has_run_to_end() && !self.lacks_totals()
     }
 
     pub fn was_short_of_cpu(&self) -> bool {
@@ -275,7 +282,7 @@ impl SummaryFile {
     }
 
     /// When the last scenario was to stop starting iterations, in seconds. None unless each has a duration.
-    fn planned_end(&self) -> Option<f64> {
+    pub fn planned_end(&self) -> Option<f64> {
         let mut latest: f64 = 0.0;
         for scenario in &self.tminus.run.scenarios {
             latest = latest.max(scenario.row.load.planned_end()?);

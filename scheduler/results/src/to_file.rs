@@ -36,6 +36,12 @@ impl Summary {
             runners: self.runners.clone(),
             spread: self.spread,
             old_result: self.is_old,
+            shortfalls: Some(
+                self.findings
+                    .iter()
+                    .filter_map(Finding::shortfall)
+                    .collect(),
+            ),
             short_of_cpu: self.was_short_of_cpu(),
             out_of_ports: self.lacked_connections(Shortage::Ports),
             out_of_open_files: self.lacked_connections(Shortage::OpenFiles),

@@ -84,5 +84,6 @@ mod users_files;
 mod verdict;
 mod warm_up;
 mod warnings;
+mod way_up;
 mod what_happened;
 mod wrong_clocks;

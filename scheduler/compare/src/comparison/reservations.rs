@@ -47,7 +47,7 @@ pub fn reservations(runs: &ComparedRuns) -> Vec<Reservation> {
 }
 
 /// k6's export counts no failed gRPC calls or WebSockets.
-fn may_hide_failures(run: &SummaryFile) -> bool {
+pub fn may_hide_failures(run: &SummaryFile) -> bool {
     let has = |metric| run.metrics.has_samples(metric);
     let count = |metric| run.metrics.samples(metric).unwrap_or(0.0);
     // A file without the iterations' times has only the totals of HTTP, and does not say what else the test used.

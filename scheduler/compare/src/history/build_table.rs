@@ -123,7 +123,7 @@ impl<'a> TestHistory<'a> {
 }
 
 /// A run belongs to the test whose next run is of the same test, so a script can be edited and renamed in turn.
-fn runs_by_test<'a>(builds: &[Build<'a>]) -> Vec<BTreeMap<usize, &'a PastRun>> {
+pub(super) fn runs_by_test<'a>(builds: &[Build<'a>]) -> Vec<BTreeMap<usize, &'a PastRun>> {
     let mut tests: Vec<BTreeMap<usize, &PastRun>> = Vec::new();
     for (position, build) in builds.iter().enumerate().rev() {
         for run in &build.runs {

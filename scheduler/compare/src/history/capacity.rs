@@ -7,6 +7,9 @@ use results::summary_file::SummaryFile;
 /// A scenario's start includes how late its runners were.
 const LATENESS_SECONDS: f64 = 0.5;
 
+/// The names of the figures that say what a load has cost.
+pub const PEAKS: [&str; 3] = ["peak requests", "peak CPU", "peak memory"];
+
 /// What the details of a result say, which a history does not keep.
 #[derive(Clone, Copy)]
 pub struct Capacity {
@@ -46,14 +49,15 @@ impl Capacity {
         let plan = PlannedLoad::new(file);
         let if_any = |amount: f64| (amount > 0.0).then_some(amount);
         let load = file.tminus.run.load.filter(|load| load.planned > 0.0);
+        let [requests, cpu, memory] = PEAKS;
         [
-            ("peak requests", ValueUnit::PerSecond, self.peak_rate),
+            (requests, ValueUnit::PerSecond, self.peak_rate),
             ("planned rate", ValueUnit::PerSecond, if_any(plan.rate)),
             ("planned VUs", ValueUnit::Plain, if_any(plan.vus)),
             ("planned iterations", ValueUnit::Plain, if_any(plan.iterations)),
             ("plan completed", ValueUnit::Share, load.map(|load| load.made_share())),
-            ("peak CPU", ValueUnit::Share, self.cpu),
-            ("peak memory", ValueUnit::Bytes, self.memory),
+            (cpu, ValueUnit::Share, self.cpu),
+            (memory, ValueUnit::Bytes, self.memory),
         ]
     }
 }

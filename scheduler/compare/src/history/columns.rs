@@ -10,6 +10,7 @@ use results::summary_file::SummaryFile;
 use results::{Difference, Meaning, Quantity, Topic, Unit, ValueUnit};
 
 use super::PastRun;
+use super::capacity::PEAKS;
 use super::plans::Plan;
 use crate::margin::{MIN_FACTOR, Margin};
 use crate::values::{Value, ValueName};
@@ -231,6 +232,11 @@ impl Column {
         self.is_on_page() && !(self.kind == ColumnKind::Shifted && self.name.statistic == "med")
     }
 
+    /// Whether it is the highest rate of requests, or the most CPU or memory that a runner has used.
+    pub fn is_peak(&self) -> bool {
+        self.name.topic == Topic::Capacity && PEAKS.contains(&self.name.metric.as_str())
+    }
+
     /// The lowest and the highest number.
     pub fn range(&self) -> (f64, f64) {
         let numbers = || self.cells.values().map(|cell| cell.number);
@@ -276,7 +282,7 @@ impl Cell {
 }
 
 /// None for a threshold such as `p(95)>=0`, which only makes k6 export the value.
-fn limit(expression: &str) -> Option<f64> {
+pub(super) fn limit(expression: &str) -> Option<f64> {
     let condition = Condition::parse(expression)?;
     let always_holds =
         condition.holds(0.0) && condition.holds(f64::MAX) && condition.holds(condition.limit);

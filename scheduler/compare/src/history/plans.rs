@@ -9,7 +9,7 @@ use crate::same_plan::may_have_same_load;
 use crate::values::{Basis, Value, values};
 
 /// A run is held against only this many of the latest plans and of their runs, so that time grows as the history does.
-const MAX_LOOK_BACK: usize = 10;
+pub const MAX_LOOK_BACK: usize = 10;
 
 /// The runs of one test that have one plan, oldest first. Each has the position of its build.
 pub struct Plan<'a> {

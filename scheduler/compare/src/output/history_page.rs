@@ -2,6 +2,8 @@
 
 mod build_rows;
 mod change_list;
+mod load_chart;
+mod load_rows;
 #[cfg(test)]
 mod tests;
 mod value_chart;
@@ -10,7 +12,10 @@ use crate::history::{Build, BuildTable, Column, StoredBuilds, TestHistory};
 use maud::{Html, html};
 use program::units::counted;
 use protocol::clean::clean_text;
-use results::Pipeline;
+use results::{Pipeline, RunId};
+
+use crate::history::Loads;
+use crate::output::load_text::{first_sentence, plain_text};
 
 use crate::output::history_text::{
     build_text, build_verdict, last_line, test_labels, unchanged_text, value_name, with_label,
@@ -23,15 +28,53 @@ type LabelledTest<'a> = (&'a TestHistory<'a>, &'a str);
 pub fn render(stored: &StoredBuilds) -> String {
     let body = html! {
         @for all in stored.by_owner() {
-            (draw_table(&BuildTable::for_page(&all), all.len()))
+            (draw_table(&BuildTable::for_page(&all), &all))
         }
     };
     let is_unfinished = false;
     page("Load tests over time", is_unfinished, &body)
 }
 
-/// `stored_builds`: how many the history has of this Job or command.
-fn draw_table(table: &BuildTable, stored_builds: usize) -> Html {
+/// The sentence that the page begins with, for each test of the build with these runs that has one.
+pub fn how_far(stored: &StoredBuilds, runs: &[RunId]) -> Vec<String> {
+    let is_own = |build: &Build| {
+        let mut ids = build
+            .runs
+            .iter()
+            .filter_map(|run| RunId::from_file(&run.file));
+        ids.any(|id| runs.contains(&id))
+    };
+    let mut sentences = Vec::new();
+    for all in stored.by_owner() {
+        let Some(position) = all.iter().rposition(is_own) else {
+            continue;
+        };
+        let table = BuildTable::new(&all[position..=position], &Default::default());
+        for (label, loads) in labelled_loads(&table, &all[..=position]) {
+            sentences.push(with_label(&label, &plain_text(&first_sentence(&loads))));
+        }
+    }
+    sentences
+}
+
+/// Of those tests of the table that have several loads. `all`: its builds, and all before them.
+fn labelled_loads<'a>(table: &BuildTable, all: &'a [Build<'a>]) -> Vec<(String, Loads<'a>)> {
+    let mut of_all_tests = Loads::for_all_tests(all);
+    let tests = table.tests.iter().zip(test_labels(table));
+    tests
+        .filter_map(|(test, label)| {
+            let position = of_all_tests
+                .iter()
+                .position(|loads| loads.ends_with(test.last_run()))?;
+            Some((label, of_all_tests.swap_remove(position)))
+        })
+        .collect()
+}
+
+/// `all`: the builds that the history has of this Job or command.
+fn draw_table<'a>(table: &BuildTable, all: &'a [Build<'a>]) -> Html {
+    let stored_builds = all.len();
+    let loads = labelled_loads(table, all);
     let labels = test_labels(table);
     let tests: Vec<LabelledTest> = table
         .tests
@@ -43,7 +86,14 @@ fn draw_table(table: &BuildTable, stored_builds: usize) -> Html {
         .copied()
         .partition(|(test, _label)| test.last_run().is_warm_up());
     html! {
-        (draw_header(table, &main_tests))
+        (draw_header(table, &main_tests, &loads))
+        @for (label, of_test) in &loads {
+            @if loads.len() == 1 {
+                (load_rows::draw(of_test))
+            } @else {
+                details.folded { summary { (with_label(label, "each load")) } (load_rows::draw(of_test)) }
+            }
+        }
         section.builds {
             (scrolling("Builds", build_rows::draw(table, &tests)))
             p.legend {
@@ -64,7 +114,7 @@ fn draw_table(table: &BuildTable, stored_builds: usize) -> Html {
     }
 }
 
-fn draw_header(table: &BuildTable, tests: &[LabelledTest]) -> Html {
+fn draw_header(table: &BuildTable, tests: &[LabelledTest], loads: &[(String, Loads)]) -> Html {
     let last = table.last_build();
     let verdict = build_verdict(last);
     let name = match tests {
@@ -74,6 +124,7 @@ fn draw_header(table: &BuildTable, tests: &[LabelledTest]) -> Html {
     html! {
         header {
             h1 { (clean_text(&name)) " " b class=(verdict.class) { "last build " (verdict.text) } }
+            @for (label, loads) in loads { (load_rows::draw_answer(label, loads)) }
             @if let Some(line) = last_line(last) { p { (line) } }
             (change_list::draw(table, tests))
         }

@@ -38,6 +38,14 @@ impl Axes {
         self.bottom - (self.bottom - self.top) * value / axis_end
     }
 
+    /// The same on an axis from the first of these [`powers_of_ten`] to the last. A value of 0 lies at the bottom.
+    pub fn logarithmic_y(&self, value: f64, grid: &[f64]) -> f64 {
+        let [start, .., end] = *grid else {
+            return self.bottom;
+        };
+        self.y((value.max(start) / start).log10(), (end / start).log10())
+    }
+
     /// A horizontal grid line, with its label on the left.
     pub fn line(&self, y: f64, label: &str) -> Html {
         html! {
@@ -73,6 +81,22 @@ impl Axes {
             text x="50%" y=(self.bottom + 2.0 * LABEL_ROW_HEIGHT) text-anchor="middle" { (title) }
         }
     }
+}
+
+/// The values at which a logarithmic axis has labels, from the one below all values to the one above them. Empty if no
+/// value is above 0, which such an axis cannot show.
+pub fn powers_of_ten(values: impl Iterator<Item = f64>) -> Vec<f64> {
+    let shown = values.filter(|value| value.is_normal() && *value > 0.0);
+    let exponents: Vec<_> = shown.map(f64::log10).collect();
+    let Some(lowest) = exponents.iter().copied().reduce(f64::min) else {
+        return Vec::new();
+    };
+    let first = lowest.floor() as i32;
+    let last = exponents.into_iter().fold(lowest, f64::max).ceil() as i32;
+    // Each end of the axis needs its own.
+    (first..=last.max(first + 1))
+        .map(|exponent| 10f64.powi(exponent))
+        .collect()
 }
 
 /// The seconds at which a time axis has labels. They are round numbers on a clock.

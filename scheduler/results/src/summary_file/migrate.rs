@@ -3,6 +3,8 @@
 //! A file has had its `version` only since 0.15, so each step goes by a key that the file lacks. What a release never
 //! stored stays unknown.
 
+mod old_shortfalls;
+
 use program::url_text::file_name_of_segment;
 use protocol::{Attempts, Condition, built_in_kind, exit};
 use serde::Deserialize;

@@ -1,6 +1,6 @@
 //! What only the `summary.json` of a single run has. Latencies are in ms, and times in seconds after the start.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Not;
 
 use protocol::{LoggedErrors, ProtocolCounts};
@@ -54,6 +54,9 @@ pub struct RunFields {
     /// Whether a threshold ended the load early, by `abortOnFail` or `--stop-if-missed`. Missing with `--start-only`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub aborted: Option<bool>,
+    /// What keeps its load from counting as held, even if an option has excused it. Missing before 0.24.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub shortfalls: Option<BTreeSet<Shortfall>>,
     /// Whether any runner was short of CPU. None if that is unknown.
     pub short_of_cpu: Option<bool>,
     /// Whether any runner has reported that it ran out of ports. None if that is unknown.
@@ -116,6 +119,24 @@ impl RunFields {
     }
 }
 
+/// Those that say more about the target come first.
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+)]
+#[serde(rename_all = "camelCase")]
+pub enum Shortfall {
+    /// A threshold was missed, or the script has failed the test.
+    Threshold,
+    /// Responses stopped, or iterations hung.
+    Hang,
+    /// Many requests or checks failed, and no threshold allows that.
+    Failures,
+    /// Iterations threw exceptions.
+    Exceptions,
+    /// Planned iterations were dropped, or did not complete.
+    MissingLoad,
+}
+
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 pub struct EventFields {
@@ -129,9 +150,13 @@ pub struct EventFields {
 }
 
 impl EventFields {
+    pub(super) fn is_stall(&self) -> bool {
+        self.kind == Trouble::STALL_NAME
+    }
+
     /// Whether no request of any name was answered.
     pub fn is_stall_of_all(&self) -> bool {
-        self.kind == Trouble::STALL_NAME && self.request.is_none()
+        self.is_stall() && self.request.is_none()
     }
 }
 

@@ -2,7 +2,7 @@
 //! point, with its load on the horizontal axis and a measured value, such as its latency, as its height.
 
 use maud::{Html, html};
-use report::html::axes::{Axes, percent, ticks};
+use report::html::axes::{Axes, percent, powers_of_ten, ticks};
 
 use super::answer_text::{Mark, amount_text};
 
@@ -57,10 +57,16 @@ impl Chart {
         if max_height <= f64::MIN_POSITIVE || max_load <= f64::MIN_POSITIVE {
             return html! {};
         }
-        let grid_heights = self.grid_heights(max_height);
+        let grid_heights = match self.scale {
+            AxisScale::Linear => ticks(max_height),
+            AxisScale::Logarithmic => powers_of_ten(self.points.iter().map(|point| point.height)),
+        };
         let load_axis_end = MARGIN_FACTOR * max_load;
         let x = |load: f64| percent(load, load_axis_end);
-        let y = |height: f64| self.y(height, &grid_heights, max_height);
+        let y = |height: f64| match self.scale {
+            AxisScale::Linear => AXES.y(height, max_height),
+            AxisScale::Logarithmic => AXES.logarithmic_y(height, &grid_heights),
+        };
         html! {
             section {
                 h2 {
@@ -100,49 +106,6 @@ impl Chart {
             }
         }
     }
-
-    /// The heights that get a grid line and a label, lowest first.
-    fn grid_heights(&self, max_height: f64) -> Vec<f64> {
-        if self.scale == AxisScale::Linear {
-            return ticks(max_height);
-        }
-        let mut min_height = max_height;
-        for point in &self.points {
-            // A logarithmic scale cannot show 0.
-            if point.height > 0.0 {
-                min_height = min_height.min(point.height);
-            }
-        }
-        // Use the powers of ten, from the one below all points to the one above them.
-        let first_exponent = min_height.log10().floor() as i32;
-        let exponent_above_points = max_height.log10().ceil() as i32;
-        // The axis needs at least two grid lines, one for each end.
-        let last_exponent = exponent_above_points.max(first_exponent + 1);
-        (first_exponent..=last_exponent)
-            .map(|exponent| 10f64.powi(exponent))
-            .collect()
-    }
-
-    /// The position of a height in the drawing. A logarithmic axis goes from the first grid line to the last, and a
-    /// linear one from 0 to `max_height`.
-    fn y(&self, height: f64, grid_heights: &[f64], max_height: f64) -> f64 {
-        if self.scale == AxisScale::Logarithmic
-            && let [axis_start, .., axis_end] = *grid_heights
-        {
-            // A height of 0 is drawn at the start of the axis.
-            let height_on_axis = height.max(axis_start);
-            // A decade is a factor of ten.
-            let decades_below_point = (height_on_axis / axis_start).log10();
-            let decades_of_axis = (axis_end / axis_start).log10();
-            return y_of_share(decades_below_point / decades_of_axis);
-        }
-        y_of_share(height / max_height)
-    }
-}
-
-/// The position at this share of the vertical axis: 0 is the bottom, and 1 is the top.
-fn y_of_share(share: f64) -> f64 {
-    AXES.y(share, 1.0)
 }
 
 /// A sample of a colour, followed by what it means. `report.css` draws the empty `i` element as the sample.

@@ -60,7 +60,7 @@ pub fn draw(table: &BuildTable, tests: &[LabelledTest]) -> Html {
 }
 
 /// Each is short, unless that would make two of them alike.
-fn draw_headings(label: &str, columns: &[&Column]) -> Html {
+pub fn draw_headings(label: &str, columns: &[&Column]) -> Html {
     let short_names: Vec<_> = columns
         .iter()
         .map(|column| short_value_name(&column.name))

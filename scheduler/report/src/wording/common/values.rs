@@ -172,12 +172,7 @@ pub fn memory_text(bytes: f64) -> String {
 
 /// `0.25`, `2.5` or `43`
 pub fn rounded_text(value: f64) -> String {
-    let factor = match value {
-        ..1.0 => 100.0,
-        ..10.0 => 10.0,
-        _ => 1.0,
-    };
-    number_text((factor * value).round() / factor)
+    number_text(program::units::rounded(value))
 }
 
 /// `98`, `1200` or `30.38M`

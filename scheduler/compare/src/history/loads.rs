@@ -1,0 +1,299 @@
+//! How far a test has come: the loads that it has run with, and which of them held.
+
+use std::collections::BTreeSet;
+use std::ptr;
+
+use program::units::rounded;
+use results::summary_file::{Shortfall, SummaryFile};
+
+use super::build_table::runs_by_test;
+use super::columns::{columns, limit};
+use super::plans::{MAX_LOOK_BACK, Plan};
+use super::{Build, Column, PastRun, PlannedLoad};
+use crate::comparison::may_hide_failures;
+use crate::same_plan::may_have_same_load;
+use crate::values::basis::limited_statistic;
+
+/// The runs of one test in all stored builds, by their load.
+pub struct Loads<'a> {
+    /// The highest first. Of those with one peak, the latest comes first.
+    pub rows: Vec<LoadRow<'a>>,
+    /// The values of each row's latest run. A cell's key is the position of its row.
+    pub columns: Vec<Column>,
+    /// The test's last run, which may have had a load of another kind.
+    last_run: &'a PastRun,
+}
+
+/// The runs with one plan and one mode.
+pub struct LoadRow<'a> {
+    pub peak: Peak,
+    /// Oldest first, and not empty.
+    pub runs: Vec<LoadRun<'a>>,
+}
+
+/// The most that a test plans at one time, rounded as it is shown. The rate says more than the VUs that loop beside it.
+#[derive(Debug, Clone, Copy, PartialEq, PartialOrd)]
+pub struct Peak {
+    /// Iterations per second.
+    pub rate: f64,
+    pub vus: f64,
+}
+
+pub struct LoadRun<'a> {
+    pub build: &'a Build<'a>,
+    pub run: &'a PastRun,
+    pub outcome: LoadOutcome,
+    /// That of its build.
+    position: usize,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum LoadOutcome {
+    Held,
+    /// Nothing went wrong that is known, but the test has no threshold, or its failures are unknown.
+    Sent,
+    /// The first of its shortfalls.
+    Missed(Shortfall),
+    Unfinished,
+}
+
+/// Each number is the position of a row.
+#[derive(Debug, PartialEq, Eq)]
+pub struct HowFar {
+    /// The highest load that has ever held, or was sent.
+    pub reached: Option<usize>,
+    /// The row of the last build with that peak, if that build has not reached it.
+    pub lost_since: Option<usize>,
+    /// The row of the last build with a higher peak.
+    pub higher: Option<usize>,
+}
+
+impl<'a> Loads<'a> {
+    /// Of the tests that have run with several loads of one kind. `builds`: those of one Job or command, oldest first.
+    pub fn for_all_tests(builds: &'a [Build<'a>]) -> Vec<Self> {
+        let of_test = |runs: Vec<(usize, &'a PastRun)>| {
+            let (_position, last_run) = *runs.last()?;
+            let planned: Vec<_> = runs
+                .into_iter()
+                .filter_map(|(position, run)| {
+                    let outcome = LoadOutcome::new(&run.file);
+                    Some((
+                        Peak::new(run)?,
+                        LoadRun { build: &builds[position], run, outcome, position },
+                    ))
+                })
+                .collect();
+            Some(Self::new(rows(of_latest_kind_that_changed(planned)?), last_run))
+        };
+        runs_by_test(builds)
+            .into_iter()
+            .filter_map(|runs| of_test(runs.into_iter().collect()))
+            .collect()
+    }
+
+    fn new(rows: Vec<LoadRow<'a>>, last_run: &'a PastRun) -> Self {
+        let mut latest: Vec<_> = rows.iter().map(LoadRow::latest).enumerate().collect();
+        latest.sort_by_key(|(_row, latest)| latest.position);
+        let plans = Plan::for_all_runs(latest.into_iter().map(|(row, latest)| (row, latest.run)));
+        Self { columns: columns(&plans, &BTreeSet::new()), rows, last_run }
+    }
+
+    pub fn ends_with(&self, run: &PastRun) -> bool {
+        ptr::eq(self.last_run, run)
+    }
+
+    pub fn how_far(&self) -> HowFar {
+        let rows = || self.rows.iter().enumerate();
+        let peak = rows()
+            .find(|(_position, row)| row.last_reached().is_some())
+            .map(|(_position, row)| row.peak);
+        let reached = rows()
+            .filter(|(_position, row)| Some(row.peak) == peak)
+            .max_by_key(|(_position, row)| row.last_reached().map(|run| run.position));
+        let latest_row_if = |is_wanted: &dyn Fn(Peak) -> bool| {
+            rows()
+                .filter(|(_position, row)| is_wanted(row.peak))
+                .max_by_key(|(_position, row)| row.latest().position)
+                .filter(|(_position, row)| !row.latest().outcome.has_reached_load())
+                .map(|(position, _row)| position)
+        };
+        HowFar {
+            reached: reached.map(|(position, _row)| position),
+            lost_since: latest_row_if(&|other| Some(other) == peak),
+            higher: latest_row_if(&|other| Some(other) > peak),
+        }
+    }
+}
+
+/// Rates and VUs cannot be put in one order. None unless the peak of one kind has changed.
+fn of_latest_kind_that_changed(mut runs: Vec<(Peak, LoadRun)>) -> Option<Vec<(Peak, LoadRun)>> {
+    let has_changed = |is_rate: &bool| {
+        let peaks = runs.iter().map(|(peak, _run)| *peak);
+        let mut of_kind = peaks.filter(|peak| peak.is_rate() == *is_rate);
+        let first = of_kind.next();
+        of_kind.any(|peak| Some(peak) != first)
+    };
+    let is_last_rate = runs.last()?.0.is_rate();
+    let is_rate = [is_last_rate, !is_last_rate]
+        .into_iter()
+        .find(has_changed)?;
+    runs.retain(|(peak, _run)| peak.is_rate() == is_rate);
+    Some(runs)
+}
+
+/// `runs`: oldest first.
+fn rows(runs: Vec<(Peak, LoadRun)>) -> Vec<LoadRow> {
+    // The one that was used last is the last.
+    let mut rows: Vec<LoadRow> = Vec::new();
+    for (peak, run) in runs {
+        let with_peak = (0..rows.len()).rev().filter(|row| rows[*row].peak == peak);
+        let fitting = with_peak.take(MAX_LOOK_BACK).find(|row| {
+            let [earlier, now] = [&rows[*row].latest().run.file, &run.run.file];
+            earlier.is_start_only() == now.is_start_only() && may_have_same_load(earlier, now)
+        });
+        let mut runs = fitting.map_or_default(|row| rows.remove(row).runs);
+        runs.push(run);
+        rows.push(LoadRow { peak, runs });
+    }
+    rows.sort_by(|one, other| {
+        let by_rate = one.peak.rate.total_cmp(&other.peak.rate);
+        by_rate.then(one.peak.vus.total_cmp(&other.peak.vus))
+    });
+    rows.reverse();
+    rows
+}
+
+impl<'a> LoadRow<'a> {
+    pub fn latest(&self) -> &LoadRun<'a> {
+        &self.runs[self.runs.len() - 1]
+    }
+
+    /// The last run in which it held, or was sent.
+    pub fn last_reached(&self) -> Option<&LoadRun<'a>> {
+        self.runs.iter().rfind(|run| run.outcome.has_reached_load())
+    }
+
+    pub fn count(&self, outcome: LoadOutcome) -> usize {
+        self.runs
+            .iter()
+            .filter(|run| run.outcome == outcome)
+            .count()
+    }
+}
+
+impl Peak {
+    /// None for a warm-up, for a search, which has its own answer, and if the plan is unknown.
+    fn new(run: &PastRun) -> Option<Self> {
+        let plan = PlannedLoad::new(&run.file);
+        let peak = Self { rate: rounded(plan.rate), vus: rounded(plan.vus) };
+        let is_known = peak.is_rate() || peak.vus > 0.0;
+        (is_known && !run.is_warm_up() && run.file.tminus.limit.is_none()).then_some(peak)
+    }
+
+    pub fn is_rate(self) -> bool {
+        self.rate > 0.0
+    }
+}
+
+impl LoadOutcome {
+    fn new(run: &SummaryFile) -> Self {
+        match run.shortfalls().first() {
+            _ if !run.has_run_to_end() => Self::Unfinished,
+            Some(shortfall) => Self::Missed(*shortfall),
+            None if has_any_limit(run) && !may_hide_failures(run) => Self::Held,
+            None => Self::Sent,
+        }
+    }
+
+    pub fn has_reached_load(self) -> bool {
+        matches!(self, Self::Held | Self::Sent)
+    }
+}
+
+/// Whether the run could have missed one of its thresholds. A Counter needs no samples for that.
+fn has_any_limit(run: &SummaryFile) -> bool {
+    let mut thresholds = run.metrics.thresholds().into_iter();
+    thresholds.any(|(metric, expression)| {
+        limit(expression).is_some()
+            && (run.metrics.has_samples(metric) || limited_statistic(expression) == Some("count"))
+    })
+}
+
+#[cfg(test)]
+pub(crate) mod tests {
+    use results::fixtures;
+    use serde_json::json;
+
+    use super::*;
+    use crate::history::StoredBuilds;
+
+    /// Each word is a build with this rate. After the number, `m` misses a threshold, `g` fails the gate, `h` hangs, `a` is
+    /// aborted, `n` has no threshold, `v` plans VUs, `l` runs longer, `c` is short of CPU, and `w` is a warm-up.
+    pub(crate) fn builds(words: &str) -> StoredBuilds {
+        let run = |(word, number): (&str, u32)| {
+            let load: f64 = word.trim_end_matches(char::is_alphabetic).parse().unwrap();
+            let has = |letter| word.contains(letter);
+            let seconds = if has('l') { 600.0 } else { 60.0 };
+            let scenario = if has('v') {
+                json!({"name": "pay", "plannedSeconds": seconds, "loopingVus": load})
+            } else {
+                json!({"name": "pay", "plannedSeconds": seconds, "planned": load * seconds})
+            };
+            let thresholds = if has('n') { json!({}) } else { json!({"p(95)<500": has('m')}) };
+            let pay = if has('m') { 1540.0 } else { 100.0 + load };
+            let shortfalls = [('m', "threshold"), ('h', "hang")].into_iter();
+            let shortfalls = shortfalls.filter_map(|(letter, name)| has(letter).then_some(name));
+            let file = fixtures::file(json!({
+                "metrics": {"http_req_duration{scenario:pay}": {"count": 900, "p(95)": pay, "thresholds": thresholds}},
+                "tminus": {
+                    "subject": "shop.js", "stage": if has('w') { "warm-up" } else { "main" }, "wanted": 2, "started": 2,
+                    "startAt": format!("2026-12-01T{:02}:{:02}:00Z", number / 60, number % 60),
+                    "tested": {"pipeline": format!("https://ci/{number}/")},
+                    "exitCode": if has('a') { 105 } else if has('m') || has('g') { 99 } else { 0 },
+                    "scenarios": [scenario], "shortfalls": Vec::from_iter(shortfalls), "shortOfCpu": has('c'),
+                },
+            }));
+            PastRun::read(file).unwrap()
+        };
+        StoredBuilds {
+            runs: words.split(' ').zip(1..).map(run).collect(),
+            records: Vec::new(),
+        }
+    }
+
+    /// Such as `64: 0/1, 48: 2/3`, for the runs that held and all runs of each row.
+    fn rows_text(words: &str) -> String {
+        let stored = builds(words);
+        let owners = stored.by_owner();
+        let all = Loads::for_all_tests(&owners[0]);
+        let rows = all.iter().flat_map(|loads| &loads.rows).map(|row| {
+            let load = row.peak.rate.max(row.peak.vus);
+            format!("{load}: {}/{}", row.count(LoadOutcome::Held), row.runs.len())
+        });
+        Vec::from_iter(rows).join(", ")
+    }
+
+    #[test]
+    fn each_plan_has_a_row() {
+        for (words, expected) in [
+            ("48 48 48m", ""),
+            ("48 48l", ""),
+            ("48 20v", ""),
+            ("10w 20w", ""),
+            ("32 48 48m 48 64m", "64: 0/1, 48: 2/3, 32: 1/1"),
+            ("48g 64h 64a 64n", "64: 0/3, 48: 1/1"),
+            // A comparison takes these for one plan.
+            ("100 104m", "104: 0/1, 100: 1/1"),
+            ("32 48lm 48", "48: 1/1, 48: 0/1, 32: 1/1"),
+            ("32 48 10v 20v", "20: 1/1, 10: 1/1"),
+            ("32 48 10v", "48: 1/1, 32: 1/1"),
+        ] {
+            assert_eq!(rows_text(words), expected, "{words}");
+        }
+    }
+
+    #[test]
+    fn builds_that_the_page_no_longer_lists_count() {
+        assert_eq!(rows_text(&format!("64{}", " 48".repeat(99))), "64: 1/1, 48: 99/99");
+    }
+}
