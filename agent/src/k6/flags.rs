@@ -7,7 +7,7 @@ use nix::sys::signal::Signal;
 use program::{K6Command, signals};
 
 /// Finds the script in the user's command even if the command contains a switch that only a newer k6 knows. In
-/// `k6 run --once script.js`, this program treats the script as the value of `--once` until k6 says otherwise.
+/// `k6 run --new script.js`, this program treats the script as the value of `--new` until k6 says otherwise.
 pub fn with_script_found(command: K6Command) -> K6Command {
     // Ask k6 only if necessary, because it takes about 30 ms.
     if !command.may_have_unknown_switch() {

@@ -65,7 +65,7 @@ impl K6Command {
     }
 
     /// Parses the same words again with the installed k6's `switches`, which are the flags that take no value. By
-    /// default, only the switches of k6 v1 and v2.2 are known.
+    /// default, only the switches of k6 v1 to v2.4 are known.
     #[must_use]
     pub fn with_switches(self, switches: Vec<String>) -> Self {
         Self::read(self.words, self.program, self.action, &switches)
@@ -86,7 +86,7 @@ impl K6Command {
     }
 
     /// Whether this `k6 run` seems to contain a switch of a newer k6. The word after an unknown switch is mistaken for
-    /// its value. So `k6 run --new a.js` seems to have no script, and `--new --vus 3` seems to have the value `--vus`.
+    /// its value. So `k6 run --new a.js` seems to have no script, and `--new --newer` seems to have the value `--newer`.
     pub fn may_have_unknown_switch(&self) -> bool {
         let lacks_script = self.script.is_none();
         let has_flag_as_value = self.flags().any(|(_name, value)| value.starts_with('-'));
@@ -151,9 +151,7 @@ impl K6Command {
             // k6 ignores an empty variable.
             return None;
         }
-        // These are the spellings of false that Go's `strconv.ParseBool` accepts.
-        let is_off = ["0", "f", "F", "false", "False", "FALSE"].contains(&value.as_str());
-        Some(!is_off)
+        Some(!is_false(&value))
     }
 
     /// The script, as the command names it. None if the command is not a `k6 run`.
@@ -248,6 +246,11 @@ pub(crate) fn to_strings(words: &[OsString]) -> Vec<String> {
     words.iter().map(to_text).collect()
 }
 
+/// Whether the value of a switch is one of the spellings of false that Go's `strconv.ParseBool` accepts.
+pub fn is_false(value: &str) -> bool {
+    ["0", "f", "F", "false", "False", "FALSE"].contains(&value)
+}
+
 /// The environment variable that sets the same option as a flag: `K6_SUMMARY_MODE` for `summary-mode`.
 pub fn variable_for_flag(flag: &str) -> String {
     format!("K6_{}", flag.to_uppercase().replace('-', "_"))
@@ -313,12 +316,29 @@ mod tests {
     }
 
     #[test]
+    fn no_switch_takes_the_script_or_a_flag_for_its_value() {
+        for flags in [
+            "-e A=1 --once",
+            "-e A=1 --http-debug-redact",
+            "-e A=1 --log-ns-timestamps",
+            "--once -e A=1",
+            "--new -e A=1",
+            "--new --env=A=1",
+            "--new -1 -e A=1",
+            "--user-agent -e -e A=1",
+        ] {
+            let command = command(&format!("k6 run {flags} a.js"));
+            assert_eq!(command.values("env"), ["A=1"], "{flags}");
+            assert_eq!(command.script(), Some(&"a.js".into()), "{flags}");
+        }
+    }
+
+    #[test]
     fn a_switch_of_a_newer_k6_is_read_once_k6_has_named_it() {
-        for line in ["k6 run --once a.js", "k6 run --once --vus 3 a.js", "nice k6 run --once a.js"]
-        {
+        for line in ["k6 run --new a.js", "k6 run --new --newer=3 a.js", "nice k6 run --new a.js"] {
             let guessed = command(line);
             assert!(guessed.may_have_unknown_switch(), "{line}");
-            let read = guessed.with_switches(vec!["once".to_owned()]);
+            let read = guessed.with_switches(vec!["new".to_owned()]);
             assert!(!read.may_have_unknown_switch(), "{line}");
             assert_eq!(read.script(), Some(&"a.js".into()), "{line}");
             let changed = read.with_action("run", &[], "", |_, _| None);

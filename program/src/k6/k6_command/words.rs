@@ -1,15 +1,17 @@
 //! Sorts the words of a k6 command line into flags and arguments, in the same way as k6 does. The *program* is the word
 //! that names the binary, such as `k6` or `/usr/bin/k6`.
 
-/// The flags of k6 v1 and v2.2 that need no value, such as `--quiet`. They can have one only after a `=`, as in
-/// `--quiet=false`. Every other flag without a `=` uses the next word as its value, unless that would hide `run`.
-const SWITCHES: [&str; 21] = [
+/// The flags of k6 v1 to v2.4 that need no value, such as `--quiet`. They can have one only after a `=`, as in
+/// `--quiet=false`. Every other flag without a `=` uses the next word as its value, unless it [`is_new_switch`].
+const SWITCHES: [&str; 24] = [
     "discard-response-bodies",
     "help",
     "http-debug",
+    "http-debug-redact",
     "include-system-env-vars",
     "insecure-skip-tls-verify",
     "linger",
+    "log-ns-timestamps",
     "new-machine-readable-summary",
     "no-color",
     "no-connection-reuse",
@@ -19,6 +21,7 @@ const SWITCHES: [&str; 21] = [
     "no-thresholds",
     "no-usage-report",
     "no-vu-connection-reuse",
+    "once",
     "paused",
     "profiling-enabled",
     "quiet",
@@ -30,8 +33,8 @@ const SWITCHES: [&str; 21] = [
 /// The other flags of their `k6 run`.
 const FLAGS_WITH_VALUE: &str = "address batch batch-per-host blacklist-ip block-hostnames compatibility-mode config \
     console-output dns duration env execution-segment execution-segment-sequence features iterations local-ips \
-    log-format log-output max-redirects min-iteration-duration out rps secret-source stage summary-export summary-mode \
-    summary-time-unit summary-trend-stats system-tags tag traces-output type user-agent vus";
+    log-format log-output max-redirects min-iteration-duration out rps scenario secret-source stage summary-export \
+    summary-mode summary-time-unit summary-trend-stats system-tags tag traces-output type user-agent vus";
 
 /// k6's flags that also have a one-letter form: `-e A=1` is `--env A=1`.
 const LETTERS: [(char, &str); 15] = [
@@ -91,15 +94,16 @@ impl Words {
                 end_of_flags = Some(position);
             } else {
                 flags.extend(flags_in(word));
+                let is_before_subcommand = argument_positions.is_empty();
                 // Only the last flag in a word can lack its value, which is then the next word.
                 if let Some(last_flag) = flags.last_mut()
                     && last_flag.value.is_none()
                     && !is_switch(&last_flag.name)
-                    && !(argument_positions.is_empty()
-                        && is_new_switch(&last_flag.name, words.get(position + 1)))
-                    && let Some((_position, next_word)) = remaining_words.next()
+                    && let Some(next_word) = words.get(position + 1)
+                    && !is_new_switch(&last_flag.name, next_word, is_before_subcommand)
                 {
                     last_flag.value = Some(next_word.clone());
+                    remaining_words.next();
                 }
             }
         }
@@ -107,11 +111,12 @@ impl Words {
     }
 }
 
-/// Whether a flag before the subcommand is a switch of a newer k6. If `run` were taken for its value, the test would
-/// start without tminus.
-fn is_new_switch(name: &str, next_word: Option<&String>) -> bool {
-    !is_known(name)
-        && next_word.is_some_and(|word| word == "run" || word == "cloud" || word.starts_with('-'))
+/// Whether a flag seems to be a switch of a newer k6. If `run` were taken for its value, the test would start without
+/// tminus. If `-e` were, nobody would hide the secret after that.
+fn is_new_switch(name: &str, next_word: &str, is_before_subcommand: bool) -> bool {
+    let may_hide_subcommand = is_before_subcommand
+        && (next_word == "run" || next_word == "cloud" || next_word.starts_with('-'));
+    !is_known(name) && (may_hide_subcommand || is_flag_of_k6(next_word))
 }
 
 /// Whether a word such as `--vus` or `-u` is a flag of `k6 run`.
