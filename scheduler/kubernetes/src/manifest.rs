@@ -32,7 +32,7 @@ use model::{Error, check};
 use crate::parse_errors::describe_type_error;
 use crate::{JobOptions, job_objects};
 use changes::resources;
-use changes::typed_values::SecretData;
+use changes::typed_values::{SecretData, TypedValue};
 use input::read;
 
 /// The objects to create for a load test.
@@ -51,8 +51,8 @@ pub struct Manifest {
     variables_set_here: BTreeMap<String, Effect>,
     /// For the Job's Secret: the values of `-e NAME`, and the files of `--secret-source`.
     passed_values: SecretData,
-    /// Each `NAME=VALUE` of `-e` whose value goes into that Secret too.
-    typed_variables: Vec<String>,
+    /// The values on the command line that go into that Secret too.
+    typed_values: Vec<TypedValue>,
 }
 
 /// A file on this machine that the pods get.

@@ -39,6 +39,7 @@ struct Objects {
     config_maps: Vec<Value>,
     secrets: Vec<Value>,
     forbids_secrets: bool,
+    has_quota_without_secrets: bool,
     /// The methods and paths of all requests so far.
     requests: HashSet<(String, String)>,
 }
@@ -93,6 +94,10 @@ impl ApiServer {
 
     pub fn forbid_secrets(&self) {
         lock(&self.objects).forbids_secrets = true;
+    }
+
+    pub fn add_quota_without_secrets(&self) {
+        lock(&self.objects).has_quota_without_secrets = true;
     }
 
     /// The Job, if one was created.
@@ -248,6 +253,14 @@ fn answer(request: &Request, objects: &mut Objects) -> Answer {
             Answer { code: 201, body: review }
         }
         "POST" if request.path.ends_with("/secrets") && !objects.forbids_secrets => {
+            if objects.has_quota_without_secrets {
+                let mut answer = refusal(403);
+                answer.body["message"] = json!(
+                    "secrets \"a\" is forbidden: exceeded quota: none, requested: secrets=1, used: secrets=0, \
+                     limited: secrets=0"
+                );
+                return answer;
+            }
             objects.secrets.push(request.body.clone());
             Answer { code: 201, body: request.body.clone() }
         }

@@ -1,4 +1,4 @@
-//! The values of `-e` and the files of `--secret-source` are in a Secret, and nowhere else.
+//! The values of `-e`, the logins in k6's flags and the files of `--secret-source` are in a Secret, and nowhere else.
 
 use std::fs;
 use std::process::Command;
@@ -112,8 +112,13 @@ fn a_printed_manifest_has_no_value_and_runs_only_with_all_of_them() {
 fn only_a_run_with_such_values_needs_the_right_to_create_a_secret() {
     let shop = Shop::new();
     shop.server.forbid_secrets();
-    for options in ["-e PASSWORD", "-e USER=guest -e PASSWORD=marked", "-- -e DB=pg://me:marked@db"]
-    {
+    for options in [
+        "-e PASSWORD",
+        "-e USER=guest -e PASSWORD=marked",
+        "-- -e DB=pg://me:marked@db",
+        "-- -o influxdb=http://me:marked@db",
+        "-- --secret-source mock=a=marked",
+    ] {
         let output = shop.run(&format!("main.js {options}")).ends_with(69);
         assert!(
             output.contains("tminus setup -n test --rights-only | kubectl apply -f -"),
@@ -135,8 +140,63 @@ fn only_a_run_with_such_values_needs_the_right_to_create_a_secret() {
 }
 
 #[test]
+fn a_harmless_flag_needs_no_right_to_create_a_secret() {
+    for (flag, warns) in [
+        ("--out=influxdb=http://db:8086/k6", false),
+        ("--log-output=loki=http://loki,header.X-Scope-OrgID=shop", true),
+    ] {
+        let shop = Shop::new();
+        shop.server.forbid_secrets();
+        let output = shop.run(&format!("main.js -- {flag}")).ends_with(69);
+        assert_eq!(output.contains("sees the values of --log-output"), warns, "{output}");
+        let job = shop.server.job().expect(&output);
+        assert!(job.to_string().contains(flag), "{job}");
+    }
+}
+
+#[test]
+fn the_cure_for_a_quota_without_secrets_needs_none() {
+    let typed = "main.js -e A=marked -- --secret-source mock=a=marked";
+    for (options, must_type) in [(typed, false), ("main.js -e PASSWORD", true)] {
+        let shop = Shop::new();
+        shop.server.add_quota_without_secrets();
+        let output = shop.run(options).ends_with(69);
+        for text in ["exceeded quota: none", "kubectl edit quota -n test", "--dry-run"] {
+            assert!(output.contains(text), "{output}");
+        }
+        assert_eq!(output.contains("-e NAME=VALUE"), must_type, "{output}");
+        assert!(!output.contains("marked"), "{output}");
+    }
+
+    let shop = Shop::new();
+    shop.server.add_quota_without_secrets();
+    let manifest = shop.run(&format!("--dry-run {typed}")).ends_with(0);
+    // This API server takes no ConfigMaps of a manifest.
+    let (_config_map, job) = manifest.split_once("\n---\n").unwrap();
+    shop.write("job.yaml", job);
+    let output = shop.run("-f job.yaml").ends_with(69);
+    assert!(output.contains("created the Job"), "{output}");
+}
+
+#[test]
+fn a_header_beside_a_file_of_a_secret_source_is_in_the_secret() {
+    let shop = Shop::new();
+    shop.write("vault.json", "{}");
+    let flag = "--secret-source=url=config=vault.json,headers.Authorization=marked";
+    let output = shop.run(&format!("main.js -- {flag}")).ends_with(69);
+    let job = shop.server.job().expect(&output).to_string();
+    assert!(
+        job.contains("--secret-source=url=$(TMINUS_VALUE_") && !job.contains("marked"),
+        "{job}"
+    );
+}
+
+#[test]
 fn typed_values_are_only_in_the_secret_however_k6_is_started() {
-    let typed = "--warm-up 25% -e A=marked -- -e B=marked --env=C=marked -qeD=marked";
+    let typed = "--warm-up 25% -e A=marked -- -e B=marked --env=C=marked -qeD=marked \
+        --once -e E=marked --log-ns-timestamps --secret-source mock=a=marked \
+        --out influxdb=http://me:marked@a -o influxdb=http://me:marked@b -qoinfluxdb=http://me:marked@c \
+        --log-output=loki=http://me:marked@loki --traces-output otel=http://tempo,header.X-Team=marked";
     for start in ["main.js", "main.js --start-only", "-f plain.json", "-f shell.json"] {
         let shop = Shop::new();
         shop.write("plain.json", &job_with_command(&["k6", "run", "a.js"]));

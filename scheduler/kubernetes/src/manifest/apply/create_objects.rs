@@ -21,7 +21,6 @@ use tokio::time::timeout;
 
 use super::field_owners::{OWNER, take_over_fields};
 use super::old_job::still_runs;
-use super::passed_secret::create_secret;
 use crate::manifest::changes::pull_secrets::add_pull_secrets;
 use crate::manifest::changes::typed_values::SecretData;
 use crate::manifest::{Manifest, Package, check_namespace};
@@ -104,7 +103,7 @@ impl Manifest {
         if completed.is_err() {
             self.delete_job(client).await;
         }
-        Ok(completed?)
+        completed
     }
 
     /// `job`: `self.job` with the changes for this cluster, such as its pull secrets.
@@ -169,10 +168,10 @@ impl Manifest {
         client: &Client,
         secret: &str,
         data: SecretData,
-    ) -> kube::Result<()> {
+    ) -> Result<(), Error> {
         let jobs = Api::<Job>::default_namespaced(client.clone());
         let job = retry_while_busy(|| jobs.get(self.name())).await?;
-        create_secret(client, secret, data, &job).await
+        self.create_secret(client, secret, data, &job).await
     }
 
     /// Creates the Secret and stores the package for the suspended Job, and then lets the Job create its pods.
@@ -182,10 +181,10 @@ impl Manifest {
         secret: &str,
         data: SecretData,
         package: Option<&Package>,
-    ) -> kube::Result<()> {
+    ) -> Result<(), Error> {
         let jobs = Api::<Job>::default_namespaced(client.clone());
         let job = retry_while_busy(|| jobs.get(self.name())).await?;
-        create_secret(client, secret, data, &job).await?;
+        self.create_secret(client, secret, data, &job).await?;
         if let Some(package) = package {
             package.store(client, &job).await?;
         }

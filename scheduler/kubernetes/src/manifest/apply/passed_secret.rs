@@ -2,7 +2,8 @@
 //!
 //! It is never read or patched, because the right to patch a Secret returns its content.
 
-use bundle::may_be_secret;
+use std::collections::BTreeSet;
+
 use k8s_openapi::ByteString;
 use k8s_openapi::api::authorization::v1::{
     ResourceAttributes, SelfSubjectAccessReview, SelfSubjectAccessReviewSpec,
@@ -18,16 +19,16 @@ use protocol::store::kubernetes::metadata_from_job;
 use protocol::store::retry::retry_while_busy;
 
 use crate::manifest::Manifest;
-use crate::manifest::changes::typed_values::SecretData;
+use crate::manifest::changes::typed_values::{SecretData, TypedValue};
 
 impl Manifest {
-    /// If the user may not create a Secret, this leaves the values of `-e NAME=VALUE` in the Job. It fails if one of them
-    /// looks like a secret, or if there are others.
+    /// If the user may not create a Secret, this leaves the typed values in the Job. It fails if one of them looks
+    /// like a secret, or if there are others.
     pub(super) async fn check_right_to_create_secret(
         &mut self,
         client: &Client,
     ) -> Result<(), Error> {
-        let needs_secret = !self.passed_values.is_empty() || !self.typed_variables.is_empty();
+        let needs_secret = !self.passed_values.is_empty() || !self.typed_values.is_empty();
         if !needs_secret || may_create_secret(client).await? {
             return Ok(());
         }
@@ -41,23 +42,89 @@ impl Manifest {
                 "the values of `-e NAME` and the files of --secret-source go into a Secret, but {advice}"
             )));
         }
-        for (name, value) in self
-            .typed_variables
-            .iter()
-            .filter_map(|variable| variable.split_once('='))
-        {
-            if may_be_secret(name, value) {
-                return Err(Error::Refused(format!(
-                    "the value of `-e {name}` may be confidential, so it goes into a Secret, but {advice}"
-                )));
-            }
+        let mut typed_values = self.typed_values.iter();
+        if let Some(name) = typed_values.find_map(TypedValue::name_if_confidential) {
+            return Err(Error::Refused(format!(
+                "the value of `{name}` may be confidential, so it goes into a Secret, but {advice}"
+            )));
         }
         warn_once(format!(
-            "anyone who can read the Job sees the values of -e. A Secret would hide them, but {advice}"
+            "anyone who can read the Job sees the values of {}. A Secret would hide them, but {advice}",
+            self.options_with_typed_values()
         ));
-        self.typed_variables.clear();
+        self.typed_values.clear();
         Ok(())
     }
+
+    /// Such as `--out and -e`.
+    fn options_with_typed_values(&self) -> String {
+        let options: BTreeSet<_> = self.typed_values.iter().map(TypedValue::option).collect();
+        let options: Vec<_> = options.into_iter().collect();
+        options.join(" and ")
+    }
+
+    /// `job`: the Job as the API server has it. It owns the Secret, so Kubernetes deletes both together.
+    pub(super) async fn create_secret(
+        &self,
+        client: &Client,
+        name: &str,
+        data: SecretData,
+        job: &Job,
+    ) -> Result<(), Error> {
+        if data.is_empty() {
+            return Ok(());
+        }
+        let entries = data
+            .into_iter()
+            .map(|(key, value)| (key, ByteString(value)));
+        let secret = Secret {
+            metadata: ObjectMeta { name: Some(name.to_owned()), ..metadata_from_job(job) },
+            data: Some(entries.collect()),
+            immutable: Some(true),
+            ..Secret::default()
+        };
+        let secrets = Api::<Secret>::default_namespaced(client.clone());
+        let options = PostParams::default();
+        match retry_while_busy(|| secrets.create(&options, &secret)).await {
+            Ok(_) => Ok(()),
+            // An earlier attempt succeeded, but its response was lost. No one else uses this partly random name.
+            Err(kube::Error::Api(status)) if status.reason == reason::ALREADY_EXISTS => Ok(()),
+            // A quota refuses with 403, and an admission policy with any code.
+            Err(kube::Error::Api(status))
+                if status.code == 403 || status.message.contains("denied") =>
+            {
+                let has_passed_values = !self.passed_values.is_empty();
+                let namespace = client.default_namespace();
+                Err(Error::Refused(explain_refusal(&status.message, namespace, has_passed_values)))
+            }
+            Err(error) => Err(error.into()),
+        }
+    }
+}
+
+/// `message`: why the API server has refused the Secret of a user who has the right to create one.
+fn explain_refusal(message: &str, namespace: &str, has_passed_values: bool) -> String {
+    // Such as `exceeded quota: few, requested: secrets=1, used: secrets=5, limited: secrets=5`.
+    let cure = if !message.contains("exceeded quota") {
+        "Ask an administrator to allow it".to_owned()
+    } else if message.contains("secrets=0") {
+        format!("Ask an administrator to raise that quota: `kubectl edit quota -n {namespace}`")
+    } else {
+        format!(
+            "Finished Jobs keep their Secrets: list them with `kubectl get jobs -n {namespace}`, and delete old ones, \
+             or raise that quota"
+        )
+    };
+    let typing = if has_passed_values {
+        "write the values out as `-e NAME=VALUE` or `--secret-source mock=KEY=VALUE`, "
+    } else {
+        ""
+    };
+    format!(
+        "values such as those of -e go into a Secret, which the cluster refuses: {message}. {cure}. Or leave them in \
+         the Job, where anyone who can read it sees them: {typing}add `--dry-run > printed.yaml`, and then run \
+         `tminus run -f printed.yaml` without these values"
+    )
 }
 
 async fn may_create_secret(client: &Client) -> kube::Result<bool> {
@@ -81,31 +148,22 @@ async fn may_create_secret(client: &Client) -> kube::Result<bool> {
     Ok(answer.status.is_some_and(|status| status.allowed))
 }
 
-/// `job`: the Job as the API server has it. It owns the Secret, so Kubernetes deletes both together.
-pub(super) async fn create_secret(
-    client: &Client,
-    name: &str,
-    data: SecretData,
-    job: &Job,
-) -> kube::Result<()> {
-    if data.is_empty() {
-        return Ok(());
-    }
-    let entries = data
-        .into_iter()
-        .map(|(key, value)| (key, ByteString(value)));
-    let secret = Secret {
-        metadata: ObjectMeta { name: Some(name.to_owned()), ..metadata_from_job(job) },
-        data: Some(entries.collect()),
-        immutable: Some(true),
-        ..Secret::default()
-    };
-    let secrets = Api::<Secret>::default_namespaced(client.clone());
-    let options = PostParams::default();
-    match retry_while_busy(|| secrets.create(&options, &secret)).await {
-        Ok(_) => Ok(()),
-        // An earlier attempt succeeded, but its response was lost. No one else uses this partly random name.
-        Err(kube::Error::Api(status)) if status.reason == reason::ALREADY_EXISTS => Ok(()),
-        Err(error) => Err(error),
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn deleting_jobs_is_advised_only_if_it_can_make_room() {
+        for (message, cure) in [
+            (
+                "exceeded quota: a, used: count/secrets=0, limited: count/secrets=0",
+                "kubectl edit",
+            ),
+            ("exceeded quota: a, used: secrets=10, limited: secrets=10", "delete old ones"),
+            ("admission webhook \"a\" denied the request", "to allow it"),
+        ] {
+            let text = explain_refusal(message, "shop", false);
+            assert!(text.contains(cure) && text.contains("--dry-run"), "{text}");
+        }
     }
 }

@@ -1,5 +1,5 @@
-//! The values of `-e` and the files of `--secret-source` may be secrets. They reach the pods in a Secret, and
-//! are in no other object.
+//! The values of `-e`, the logins in k6's flags and the files of `--secret-source` may be secrets. They reach the pods
+//! in a Secret, and are in no other object.
 //!
 //! The [`Manifest`]'s own copy of the Job has the variables' values, because some checks read k6's options. Only
 //! [`Manifest::job_with_secret`] may go to a cluster.
@@ -85,7 +85,7 @@ impl Manifest {
             !missing_variables
                 .iter()
                 .any(|key| key.starts_with(PREFIX_OF_VALUES)),
-            "this Job was exported from a run with -e, whose values are not in it: run the original manifest",
+            "this Job was exported from a run that kept values such as those of -e in a Secret: run the original manifest",
         )?;
         let mut options: Vec<_> = missing_variables
             .iter()
@@ -110,13 +110,13 @@ impl Manifest {
         format!("{NAME_PREFIX}{}-{}", self.name(), random_suffix())
     }
 
-    /// The Job without any value of `-e`, and the data of the Secret with this name, from which it takes them.
+    /// The Job without any of these values, and the data of the Secret with this name, from which it takes them.
     pub fn job_with_secret(&self, secret: &str) -> (Value, SecretData) {
         let mut job = self.job_without_passed_values(secret);
         let mut data = self.passed_values.clone();
         for list in CONTAINER_LISTS {
             for container in items_mut(pod_spec_mut(&mut job), list) {
-                hide_typed_values(container, &self.typed_variables, secret, &mut data);
+                hide_typed_values(container, &self.typed_values, secret, &mut data);
             }
         }
         (job, data)

@@ -14,7 +14,7 @@ use super::objects::{KindField, read_objects};
 use super::placeholder;
 use super::test_run::{job_spec_from_test_run, warn_of_entrypoint};
 use crate::JobOptions;
-use crate::manifest::changes::variables::typed_variables;
+use crate::manifest::changes::typed_values::TypedValue;
 use crate::manifest::{Manifest, random_suffix};
 
 /// Metadata that only the API server sets. `kubectl get -o yaml` prints it, and objects that contain it cannot be
@@ -67,7 +67,7 @@ pub fn read_manifests(options: &JobOptions) -> Result<Vec<Manifest>, Error> {
             script_files: Vec::new(),
             variables_set_here: BTreeMap::new(),
             passed_values: BTreeMap::new(),
-            typed_variables: typed_variables(options),
+            typed_values: TypedValue::all_in_options(options),
         });
     }
     Ok(manifests)

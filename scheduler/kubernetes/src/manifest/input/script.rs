@@ -15,14 +15,15 @@ use crate::manifest::apply::printed::DIRECTORY_OF_CONFIG_MAP;
 use crate::manifest::changes::agent_in_pods::FILES_DIRECTORY;
 use crate::manifest::changes::passed_values::path_of_secret_file;
 use crate::manifest::changes::resources;
+use crate::manifest::changes::typed_values::TypedValue;
 use crate::manifest::changes::variables::{
-    escape, passed_variables, typed_variables, variables_set_here, with_users_flags,
+    escape, passed_variables, variables_set_here, with_users_flags,
 };
 use crate::manifest::{Manifest, ScriptFile};
 
 /// The default image for a script or a TestRun. Keep it the same as in `docker/agent.Dockerfile`.
 pub(crate) const K6_IMAGE: &str =
-    "grafana/k6:2.2.0@sha256:9bd01d6941fca969cb61bb57d2da5ee9b385fe2aa8881df3798c196564d6ace6";
+    "grafana/k6:2.4.0@sha256:d41bb79cd8de5a7ad619b53570e3712633e8bff0937010a5c6c57a4747e7a276";
 
 /// How long after its end Kubernetes deletes the Job, with its logs and its runners' results. Without this, finished
 /// Jobs would stay until the user deletes them.
@@ -98,7 +99,7 @@ async fn make_manifest(
         script_files,
         variables_set_here: variables_set_here(&variables, &k6_here),
         passed_values: BTreeMap::new(),
-        typed_variables: typed_variables(options),
+        typed_values: TypedValue::all_in(&k6_in_pod),
     };
     manifest.add_secret_files(&secret_files)?;
     manifest.mount_secret_files(secret_files.len());
