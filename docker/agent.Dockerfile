@@ -7,7 +7,7 @@
 # Alpine, because a program built there is linked statically against musl and so runs on any base below.
 ARG RUST_IMAGE=rust:1.100-alpine@sha256:8d0e82abfdf9a38071e07cabc5afba4ddbe077631a80e4e742a760c38beadc33
 # Any image with `k6` on its PATH, such as one of your own with extensions.
-ARG K6_IMAGE=grafana/k6:2.2.0@sha256:9bd01d6941fca969cb61bb57d2da5ee9b385fe2aa8881df3798c196564d6ace6
+ARG K6_IMAGE=grafana/k6:2.4.0@sha256:d41bb79cd8de5a7ad619b53570e3712633e8bff0937010a5c6c57a4747e7a276
 
 FROM ${RUST_IMAGE} AS build
 RUN ["apk", "add", "--no-cache", "musl-dev"]

@@ -41,7 +41,7 @@ spec:
       volumes: [{name: script, configMap: {name: load-test-script}}]
       containers:
         - name: k6
-          image: grafana/k6:2.2.0
+          image: grafana/k6:2.4.0
           args: [run, /scripts/script.js]
           env: [{name: TARGET, value: "http://target"}]
           volumeMounts: [{name: script, mountPath: /scripts}]

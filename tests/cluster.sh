@@ -10,7 +10,7 @@
 #   NAME.sh             starts that daemon again
 #   certificate         the CA of the API server, https://10.96.0.1, for kubeconfigs of other users
 # Pods reach the node, and its NTP server, at 10.89.0.1. The images are tminus-k6:1, tminus-scheduler:1, k6 alone under the
-# name of its real image, shop-load-tests:1 with an entrypoint that runs k6, and busybox:1. In them, k6 is the program $K6, or
+# names of its real image, shop-load-tests:1 with an entrypoint that runs k6, and busybox:1. In them, k6 is the program $K6, or
 # else the one of `make test`; tminus is from $TMINUS_PROGRAMS. $TMINUS_AGENT is the agent that `tminus run` brings along.
 # $KUBERNETES chooses another version than that of tools/get.sh, such as 1.29.4.
 # If $TMINUS_ARM64 is the directory of `tools/get.sh arm64`, there is also grafana/k6:arm64, whose programs are emulated.
@@ -126,7 +126,9 @@ buildah=(buildah --root /run/images --storage-driver overlay)
 
 # Nothing can be pulled, so the Dockerfiles are built on images of programs that this machine has.
 build_images() {
-    local name programs archive=oci:archive:docker.io/library
+    local name programs default_image archive=oci:archive:docker.io/library
+    # grafana/k6:VERSION@DIGEST, as `run` names the image of a script. The examples name it without the digest.
+    default_image=$(sed -n 's/^ARG K6_IMAGE=//p' "$root/docker/agent.Dockerfile")
     programs=$(cd "$root" && realpath "${TMINUS_PROGRAMS:?the directory of static programs}")
     # A machine that has buildah has its settings too, and tools/get.sh unpacks neither.
     [[ ! -d $node/etc/containers ]] || cp -r "$node/etc/containers" /etc
@@ -174,7 +176,10 @@ DOCKERFILE
     for name in busybox:1 tminus-k6:1 shop-load-tests:1; do
         "${buildah[@]}" push --disable-compression "$name" "$archive/$name"
     done
-    "${buildah[@]}" push --disable-compression k6:1 "${archive%library}grafana/k6:2.2.0"
+    # The tests' own manifests have a fixed tag.
+    for name in "${default_image%@*}" grafana/k6:2.2.0; do
+        "${buildah[@]}" push --disable-compression k6:1 "${archive%library}$name"
+    done
     if [[ -n ${TMINUS_ARM64-} ]]; then
         (cd "$root" && cp -r "$TMINUS_ARM64/image" /run/build/arm64 && cp "$TMINUS_ARM64/k6" /run/build/arm64/usr/bin)
         install -d -m 1777 arm64/tmp
@@ -191,9 +196,7 @@ DOCKERFILE
     # buildah and containerd look for an image's name in different places.
     sed -i 's/org.opencontainers.image.ref.name/io.containerd.image.name/g' archive/index.json
     tar --create --directory archive . | ctr --namespace k8s.io images import -
-    # `run` names the image of a script by the digest of the real one, which stands in the Dockerfile as well.
-    ctr --namespace k8s.io images tag docker.io/grafana/k6:2.2.0 \
-        "docker.io/grafana/k6@$(sed -n 's/^ARG K6_IMAGE=.*@//p' "$root/docker/agent.Dockerfile")"
+    ctr --namespace k8s.io images tag "docker.io/${default_image%@*}" "docker.io/grafana/k6@${default_image#*@}"
 }
 
 # The API server is at its service's address itself, so nothing has to forward to it. So is metrics-server, at 10.96.0.50,

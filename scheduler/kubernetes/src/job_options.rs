@@ -46,7 +46,7 @@ pub struct JobOptions {
     /// Set an environment variable for the script. NAME alone passes on your shell's variable
     #[arg(short, long, value_name = "NAME[=VALUE]")]
     pub env: Vec<String>,
-    /// The k6 image [default: from the manifest, or grafana/k6:2.2.0]
+    /// The k6 image [default: from the manifest, or grafana/k6:2.4.0]
     #[arg(long, help_heading = PODS)]
     pub image: Option<String>,
     /// Resources to reserve for each pod, such as cpu=500m,memory=512Mi [default: from the manifest, or

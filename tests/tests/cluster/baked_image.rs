@@ -46,7 +46,7 @@ impl Reader {
         BAKED.call_once(|| {
             // Nothing can be pulled, and the test cluster has this image under another name.
             let dockerfile = block(&page, "Dockerfile")
-                .replace("grafana/k6:2.2.0", "k6:1")
+                .replace("grafana/k6:2.4.0", "k6:1")
                 .replace("COPY tminus-agent", COPY_AGENT);
             fs::copy(script("entrypoint.sh"), directory.path().join("run.sh")).unwrap();
             for name in ["a.js", "b.js"] {

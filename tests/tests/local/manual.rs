@@ -241,6 +241,7 @@ fn all_files_name_the_same_version_of_k6() {
     let mut versions = BTreeSet::new();
     for path in [
         "docker/agent.Dockerfile",
+        "docs/baked-image.md",
         "examples/job.yaml",
         "scheduler/kubernetes/src/job_options.rs",
         "scheduler/kubernetes/src/manifest/input/script.rs",
