@@ -12,10 +12,9 @@ use super::api_server::{ApiServer, Trouble};
 fn run(server: &ApiServer, options: &[&str]) -> Process {
     let mut command = Command::new(program("tminus"));
     command
-        .arg("run")
-        .args(options)
         // No pod will run the agent, so any small file will do.
-        .args(["-n", "test", "--agent", "main.js"])
+        .args(["run", "-n", "test", "--agent", "main.js"])
+        .args(options)
         .current_dir(project().join("tests/scripts/bundle/load"))
         .env("KUBECONFIG", server.kubeconfig.path());
     Process::start(&mut command)
@@ -120,6 +119,38 @@ fn what_kubectl_refuses_is_refused_before_anything_is_changed() {
         let output = run(&server, &options).ends_with(64);
         assert!(output.contains(says), "{output}");
         assert!(server.job().is_none() && server.config_maps().is_empty());
+    }
+}
+
+#[test]
+fn a_file_that_nothing_can_take_out_of_the_pod_is_refused() {
+    let command = "--pod={spec: {containers: [{name: k6, command: [./upload.sh, k6]}]}}";
+    let image = "--pod={spec: {containers: [{name: k6, image: own}]}}";
+    let sidecar = "--pod={spec: {containers: [{name: upload, image: upload}]}}";
+    let volume = format!("--pod={}", project().join("examples/volume.yaml").display());
+    let console = "--console-output=orders.log";
+    let dashboard = "--env=K6_WEB_DASHBOARD_EXPORT=report.html";
+    for (option, flag, is_refused) in [
+        ("--runners=2", console, true),
+        ("--start-only", console, true),
+        ("--env=K6_CONSOLE_OUTPUT=orders.log", "--quiet", true),
+        ("--env=K6_WEB_DASHBOARD=true", dashboard, true),
+        ("--runners=2", "--out=web-dashboard=port=-1&export=report.html", true),
+        ("--image=own", "--out=json=samples.json", true),
+        ("--env=K6_WEB_DASHBOARD=false", dashboard, false),
+        ("--runners=2", "--console-output=/dev/stdout", false),
+        ("--image=own", console, false),
+        (image, dashboard, false),
+        (sidecar, console, false),
+        (command, console, false),
+        (command, "--out=json=samples.json", false),
+        (&volume, "--console-output=/samples/$(HOSTNAME).log", false),
+    ] {
+        let server = ApiServer::start(Trouble::None, None);
+        let mut tminus = run(&server, &["part.js", option, "--", flag]);
+        let output = tminus.ends_with(if is_refused { 64 } else { 69 });
+        assert_eq!(output.contains("would be deleted"), is_refused, "{option} {flag}: {output}");
+        assert_eq!(server.job().is_none(), is_refused, "{option} {flag}: {output}");
     }
 }
 

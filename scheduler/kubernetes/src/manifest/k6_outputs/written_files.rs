@@ -9,8 +9,8 @@ use k8s_openapi::api::core::v1::{PodSpec, VolumeMount};
 use model::Error;
 use program::guessed_k6::{read_command, starts_k6_in_shell};
 use program::k6_command::{
-    ADDED_FLAGS, WRITING_FLAGS, WRITING_SETTINGS_WITHOUT_FLAG, is_file, outputs_in_config,
-    variable_for_flag, with_default_path,
+    ADDED_FLAGS, WRITING_FLAGS, WRITING_SETTINGS_WITHOUT_FLAG, is_false, is_file,
+    outputs_in_config, variable_for_flag, with_default_path,
 };
 use program::{K6Command, read_text, warn_once};
 use protocol::{RETURN_VARIABLE, WrittenFile};
@@ -19,9 +19,64 @@ use serde_json::{Value, json};
 use crate::JobOptions;
 use crate::job_objects::{self, PodContainer};
 use crate::manifest::changes::variables::{POD_NAME, escape};
+use crate::manifest::input::script::K6_IMAGE;
 use crate::manifest::input::stage_containers::find_stages;
 use crate::manifest::lists::{append, insert, items, remove_items};
 use crate::manifest::{Manifest, ScriptFile, pod_spec_mut};
+
+/// The name of k6's output for its dashboard, with which the names of its settings begin.
+const DASHBOARD: &str = "web-dashboard";
+
+/// What k6 writes into a file.
+#[derive(Debug, Clone, Copy, PartialEq)]
+enum Content {
+    Summary,
+    Samples,
+    /// What the script logs.
+    Console,
+    Dashboard,
+    Other,
+}
+
+impl Content {
+    /// `value`: the one of the `setting` that names the `file`.
+    fn new(setting: &str, value: &str, file: &WrittenFile) -> Self {
+        if setting == "summary-export" {
+            Self::Summary
+        } else if setting == "console-output" {
+            Self::Console
+        } else if file.has_samples() {
+            Self::Samples
+        } else if setting.starts_with(DASHBOARD) || (setting == "out" && value.contains(DASHBOARD))
+        {
+            Self::Dashboard
+        } else {
+            Self::Other
+        }
+    }
+}
+
+/// What may take a file out of a script's pod.
+#[derive(Debug, Clone, Copy, PartialEq)]
+enum Uploader {
+    Nothing,
+    /// The entrypoint of another image than the default one.
+    Image,
+    /// A second container, or a command that the user has given to the first.
+    Pod,
+}
+
+impl Uploader {
+    fn new(container: &PodContainer, pod: &PodSpec, options: &JobOptions) -> Self {
+        if has_second_container(pod) || container.spec.command.is_some() {
+            Self::Pod
+        } else if options.image.is_some() || container.spec.image.as_deref() != Some(K6_IMAGE) {
+            Self::Image
+        } else {
+            Self::Nothing
+        }
+    }
+}
 
 /// What happens to a file that k6 writes.
 #[derive(Debug, PartialEq)]
@@ -75,7 +130,6 @@ impl Manifest {
         if summaries == Summaries::ByRunner && !is_own_job {
             self.warn_of_summary_files();
         }
-        let may_upload = has_second_container(pod);
         let mut whole_export = None;
         for stage in find_stages(job_objects::containers(pod), &options.stages)? {
             let container = pod_spec_mut(&mut self.job)
@@ -83,7 +137,8 @@ impl Manifest {
                 .expect("the typed Job has the same containers");
             define_pod_name(container);
             let mut returns_files = is_own_job && summaries == Summaries::ByRunner;
-            for (setting, file) in written_files(&stage.container, &self.script_files) {
+            let uploader = Uploader::new(&stage.container, pod, options);
+            for (content, file) in written_files(&stage.container, &self.script_files) {
                 let fate = fate(&file.path, &stage.container, pod, runners);
                 // In a manifest, `$$` stands for `$`.
                 let path = file.path.replace("$$", "$");
@@ -91,16 +146,14 @@ impl Manifest {
                     warn_if_lost(&path, fate);
                     continue;
                 }
-                match rescue(setting, &file, summaries, may_upload) {
+                match rescue(content, &file.path, summaries, uploader) {
                     Rescue::FromResult => whole_export = Some(path.into()),
                     Rescue::FromRunners => returns_files = true,
-                    Rescue::Refuse => return Err(Error::Usage(refusal_of_samples(&path))),
+                    Rescue::Refuse => return Err(Error::Usage(refusal(content, &path))),
                     Rescue::Warn => warn_if_lost(&path, fate),
                 }
             }
-            // An entrypoint script may go on to read the file.
-            let may_have_script = options.image.is_some() || stage.container.spec.command.is_some();
-            if whole_export.is_some() && !may_upload && !may_have_script {
+            if whole_export.is_some() && uploader == Uploader::Nothing {
                 // k6 would keep every sample for it. The last flag counts, and beats the variable too.
                 append(&mut container["args"], json!("--summary-export="));
             }
@@ -126,23 +179,26 @@ impl Manifest {
     }
 }
 
-/// `may_upload`: whether another container could take the file out of the pod.
-fn rescue(setting: &str, file: &WrittenFile, summaries: Summaries, may_upload: bool) -> Rescue {
-    if setting == "summary-export" {
-        let path = Path::new(&file.path);
-        let is_elsewhere = path.is_absolute() && !path.parent().is_some_and(Path::is_dir);
-        let is_meant_for_pod = file.path.contains(POD_NAME) || is_elsewhere;
-        match (summaries, is_meant_for_pod) {
-            (Summaries::Merged | Summaries::OfSearch, false) => Rescue::FromResult,
-            (Summaries::OfSearch, true) => Rescue::Warn,
-            (Summaries::Merged, true) | (Summaries::ByScript | Summaries::ByRunner, _) => {
-                Rescue::FromRunners
-            }
+fn rescue(content: Content, path: &str, summaries: Summaries, uploader: Uploader) -> Rescue {
+    let is_refused = match content {
+        Content::Summary => return rescue_of_summary(path, summaries),
+        Content::Samples => uploader != Uploader::Pod,
+        Content::Console | Content::Dashboard => uploader == Uploader::Nothing,
+        Content::Other => false,
+    };
+    if is_refused { Rescue::Refuse } else { Rescue::Warn }
+}
+
+fn rescue_of_summary(path: &str, summaries: Summaries) -> Rescue {
+    let file = Path::new(path);
+    let is_elsewhere = file.is_absolute() && !file.parent().is_some_and(Path::is_dir);
+    let is_meant_for_pod = path.contains(POD_NAME) || is_elsewhere;
+    match (summaries, is_meant_for_pod) {
+        (Summaries::Merged | Summaries::OfSearch, false) => Rescue::FromResult,
+        (Summaries::OfSearch, true) => Rescue::Warn,
+        (Summaries::Merged, true) | (Summaries::ByScript | Summaries::ByRunner, _) => {
+            Rescue::FromRunners
         }
-    } else if file.has_samples() && !may_upload {
-        Rescue::Refuse
-    } else {
-        Rescue::Warn
     }
 }
 
@@ -161,11 +217,20 @@ fn variable_for_return(container: &PodContainer, pod: &PodSpec) -> Value {
     json!({"name": RETURN_VARIABLE, "value": escape(&json!(lasting).to_string())})
 }
 
-fn refusal_of_samples(path: &str) -> String {
+fn refusal(content: Content, path: &str) -> String {
+    let why = if content == Content::Samples {
+        "samples are too large to bring back"
+    } else {
+        "only summaries come back"
+    };
+    let instead = if content == Content::Console {
+        "the pods' logs then have what the script logs"
+    } else {
+        "--results keeps the result of all runners"
+    };
     format!(
-        "{path} would be deleted with the pod in which k6 writes it, and samples are too large to bring back. Write it \
-         to a persistent volume (--pod), with {POD_NAME} in its name: see docs/kubernetes.md. Or leave out that \
-         output: --results keeps the result of all runners"
+        "{path} would be deleted with the pod in which k6 writes it, and {why}. Write it to a persistent volume \
+         (--pod), with {POD_NAME} in its name: see docs/kubernetes.md. Or leave out that output: {instead}"
     )
 }
 
@@ -200,33 +265,43 @@ fn define_pod_name(container: &mut Value) {
     insert(&mut container["env"], 0, [variable]);
 }
 
-/// The files that a container's k6 writes because of its flags, variables and config file, each with its setting.
+/// The files that a container's k6 writes because of its flags, variables and config file.
 fn written_files(
     container: &PodContainer,
     script_files: &[ScriptFile],
-) -> Vec<(&'static str, WrittenFile)> {
+) -> Vec<(Content, WrittenFile)> {
     let k6 = k6_command(container);
     let config = sent_config(&k6, container, script_files).unwrap_or_default();
     let outputs_of_config = outputs_in_config(&config);
+    let mut outputs = values_of("out", &k6, container);
+    if outputs.is_empty() {
+        outputs.extend(outputs_of_config.iter().map(String::as_str));
+    }
+    let mut settings = WRITING_FLAGS.to_vec();
+    let is_dashboard_off = values_of(DASHBOARD, &k6, container)
+        .pop()
+        .is_some_and(is_false);
+    if !is_dashboard_off || outputs.iter().any(|output| output.contains(DASHBOARD)) {
+        settings.extend(WRITING_SETTINGS_WITHOUT_FLAG);
+    }
     let mut files = Vec::new();
-    for setting in WRITING_FLAGS
-        .into_iter()
-        .chain(WRITING_SETTINGS_WITHOUT_FLAG)
-    {
-        let mut values = values_of(setting, &k6, container);
-        if setting == "out" && values.is_empty() {
-            values.extend(outputs_of_config.iter().map(String::as_str));
-        }
-        if setting != "out" {
+    for setting in settings {
+        let values = if setting == "out" {
+            outputs.clone()
+        } else {
             // k6 takes the last one.
-            values = values.pop().into_iter().collect();
-        }
+            values_of(setting, &k6, container)
+                .pop()
+                .into_iter()
+                .collect()
+        };
         for value in values {
-            let named = WrittenFile::all_in(setting, &with_default_path(setting, value));
-            files.extend(named.into_iter().map(|file| (setting, file)));
+            for file in WrittenFile::all_in(setting, &with_default_path(setting, value)) {
+                files.push((Content::new(setting, value, &file), file));
+            }
         }
     }
-    files.retain(|(_setting, file)| is_file(&file.path));
+    files.retain(|(_content, file)| is_file(&file.path));
     files
 }
 
@@ -335,6 +410,7 @@ mod tests {
     fn written_files_are_found_in_all_spellings() {
         let variable = |name: &str, value: &str| json!([{"name": name, "value": value}]);
         let added = variable(ADDED_FLAGS, r#"["--out","csv=b.csv"]"#);
+        let export = variable("K6_WEB_DASHBOARD_EXPORT", "a.html");
         let shell =
             "cd /a; k6 run -o \"json=a.json\" \\\n a.js --summary-export s.json; curl -o b c";
         for (container, expected) in [
@@ -348,7 +424,12 @@ mod tests {
             (json!({"args": ["run", "--log-output=file=a.log", "a.js"]}), "a.log"),
             (json!({"args": ["run", "a.js", "--env=K6_OUT=json=a.json"]}), "a.json"),
             (json!({"env": variable("K6_OUT", "json=a.json,csv=b.csv")}), "a.json b.csv"),
-            (json!({"env": variable("K6_WEB_DASHBOARD_EXPORT", "a.html")}), "a.html"),
+            (json!({"env": export}), "a.html"),
+            (json!({"args": ["run", "-eK6_WEB_DASHBOARD=false"], "env": export}), ""),
+            (
+                json!({"args": ["run", "-eK6_WEB_DASHBOARD=0", "-oweb-dashboard"], "env": export}),
+                "a.html",
+            ),
             (json!({"command": ["sh", "-c", shell]}), "a.json s.json"),
             (
                 json!({"command": ["sh", "-c", "k6 run -o json=a a.js"], "env": added}),
@@ -361,32 +442,41 @@ mod tests {
             let files = written_files(&job_objects::containers(&pod)[0], &[]);
             let paths: Vec<_> = files
                 .into_iter()
-                .map(|(_setting, file)| file.path)
+                .map(|(_content, file)| file.path)
                 .collect();
             assert_eq!(paths.join(" "), expected, "{container}");
         }
     }
 
     #[test]
-    fn summaries_come_back_and_samples_are_refused() {
+    fn summaries_come_back_and_other_files_are_refused_unless_they_may_be_uploaded() {
+        use Rescue::{FromResult, FromRunners, Refuse, Warn};
         use Summaries::{ByRunner, ByScript, Merged, OfSearch};
-        for (setting, value, summaries, may_upload, expected) in [
-            ("summary-export", "a.json", Merged, false, Rescue::FromResult),
-            ("summary-export", "$(HOSTNAME).json", Merged, false, Rescue::FromRunners),
-            ("summary-export", "/tmp/a.json", Merged, false, Rescue::FromResult),
-            ("summary-export", "/only-in-pods/a.json", Merged, false, Rescue::FromRunners),
-            ("summary-export", "a.json", OfSearch, false, Rescue::FromResult),
-            ("summary-export", "$(HOSTNAME).json", OfSearch, false, Rescue::Warn),
-            ("summary-export", "a.json", ByScript, false, Rescue::FromRunners),
-            ("summary-export", "a.json", ByRunner, true, Rescue::FromRunners),
-            ("out", "json=a.json", Merged, false, Rescue::Refuse),
-            ("out", "csv=saveInterval=1s,fileName=a.csv", ByRunner, false, Rescue::Refuse),
-            ("out", "json=a.json", Merged, true, Rescue::Warn),
-            ("out", "web-dashboard=export=a.html", Merged, false, Rescue::Warn),
-            ("console-output", "a.log", Merged, false, Rescue::Warn),
+        use Uploader::{Image, Nothing, Pod};
+        for (setting, value, summaries, uploader, expected) in [
+            ("summary-export", "a.json", Merged, Nothing, FromResult),
+            ("summary-export", "$(HOSTNAME).json", Merged, Nothing, FromRunners),
+            ("summary-export", "/tmp/a.json", Merged, Nothing, FromResult),
+            ("summary-export", "/only-in-pods/a.json", Merged, Nothing, FromRunners),
+            ("summary-export", "a.json", OfSearch, Nothing, FromResult),
+            ("summary-export", "$(HOSTNAME).json", OfSearch, Nothing, Warn),
+            ("summary-export", "a.json", ByScript, Nothing, FromRunners),
+            ("summary-export", "a.json", ByRunner, Pod, FromRunners),
+            ("out", "json=a.json", Merged, Nothing, Refuse),
+            ("out", "csv=saveInterval=1s,fileName=a.csv", ByRunner, Image, Refuse),
+            ("out", "json=a.json", Merged, Pod, Warn),
+            ("out", "web-dashboard=export=a.html", Merged, Nothing, Refuse),
+            ("out", "other=a=b,url=http://db", Merged, Nothing, Warn),
+            ("web-dashboard-export", "a.html", ByRunner, Nothing, Refuse),
+            ("web-dashboard-export", "a.html", Merged, Image, Warn),
+            ("console-output", "a.log", Merged, Nothing, Refuse),
+            ("console-output", "a.log", Merged, Image, Warn),
+            ("console-output", "a.log", Merged, Pod, Warn),
+            ("log-output", "file=a.log", Merged, Nothing, Warn),
         ] {
             let file = &WrittenFile::all_in(setting, value)[0];
-            assert_eq!(rescue(setting, file, summaries, may_upload), expected, "{value}");
+            let content = Content::new(setting, value, file);
+            assert_eq!(rescue(content, &file.path, summaries, uploader), expected, "{value}");
         }
     }
 
