@@ -18,6 +18,7 @@ use results::OutputDirectory;
 use screen::{Progress, Stream};
 
 use crate::live_page::LivePage;
+pub use stage_lines::print_errors;
 use stage_lines::{fitting_line, hides_progress, print_event};
 
 /// How often a log gets a line, and how often while something is wrong.

@@ -446,7 +446,7 @@ impl Backend for Machine {
             .agents
             .iter()
             .filter(|agent| !reports.iter().any(|report| report.runner == agent.runner))
-            .map(|agent| RunnerState::new(&agent.runner, None, agent.status_without_report()))
+            .map(LocalAgent::state_without_report)
             .collect();
         for report in reports {
             let name = report.runner.clone();

@@ -5,6 +5,8 @@ use std::iter;
 use program::secret_names::is_name_of_secret;
 use program::url_text::without_url_secrets;
 
+use crate::clean::clean_text;
+
 /// Replaces what is left out of a message.
 const GAP: &str = "…";
 /// Only this many characters of a message decide which error it is. The rest is often a response's body.
@@ -113,7 +115,7 @@ fn without_tokens(message: &str) -> String {
         .collect()
 }
 
-/// A line of a script's log, for a result that others will read. Under `set -x`, it is a command with all its secrets.
+/// A line of a script's log, for a pipeline's log that others will read. Under `set -x`, it is a command with all its secrets.
 pub fn quotable_log_line(line: &str) -> String {
     let mut kept = Vec::new();
     let mut is_secret_next = false;
@@ -129,6 +131,15 @@ pub fn quotable_log_line(line: &str) -> String {
             || (is_label && is_name_of_secret(bare.trim_end_matches([':', '"'])));
     }
     kept.join(" ")
+}
+
+/// What a failed command has logged last, which is usually its error. It may still have a password, so no result may
+/// have it.
+pub fn last_log_line(log: &str) -> Option<String> {
+    let line = log
+        .rsplit(['\n', '\r'])
+        .find(|line| !line.trim().is_empty())?;
+    Some(clean_text(&quotable_log_line(line)))
 }
 
 /// A name without the words that look random. Unlike `without_tokens`, this keeps `TC_001_login_works`.

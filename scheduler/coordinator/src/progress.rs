@@ -68,6 +68,9 @@ pub fn status_of_stage(stage: &str, published: &Published, runners: &[RunnerStat
     let mut all = GroupedRunners::default();
     for runner in runners {
         all.add(runner, status_in_stage(runner, published.plan.as_ref()));
+        for end_of_log in &runner.ends_of_logs {
+            all.add(runner, end_of_log);
+        }
     }
     format!("{stage}: {course}; {}", all.lines().join("; "))
 }

@@ -22,5 +22,6 @@ pub use access::login::client;
 pub use cluster_options::{ClusterOptions, ClustersOptions, JobAddress, RunnerCounts};
 pub use job_options::{JobOptions, Resource, parse_resource};
 pub use quantity::{multiply, parse_quantity};
+pub use runner_status::ends_of_logs;
 pub use running_jobs::running_jobs;
 pub use watched_job::{WatchedJob, abort, end_unstarted_job, stored_run};

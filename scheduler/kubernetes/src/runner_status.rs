@@ -28,7 +28,7 @@ use container::{
     slow_init_container,
 };
 use events::{Events, is_warning};
-pub use exit_message::see_log;
+pub use exit_message::{ends_of_logs, see_log};
 use later_steps::status_before_further_test;
 pub use later_steps::{after_k6, after_k6_without_pod};
 use refused_pod::refused_pod_status;
@@ -105,6 +105,13 @@ pub fn runners(stage: &StageName, cluster: &ClusterState) -> Vec<RunnerState> {
             with_reason_to_wait(status_of_container, pod, wait_in_other_stage, &events, cluster.now)
         };
         let mut runner = RunnerState::new(&name, report, status);
+        let has_reported_end = runner
+            .report
+            .as_ref()
+            .is_some_and(|report| report.phase == Phase::Finished);
+        if matches!(runner.status, Status::Ended(_)) && !has_reported_end {
+            runner.ends_of_logs = ends_of_logs(pod);
+        }
         runner.removal_reason = failed_probe(pod, stage, &events);
         runner.can_bypass_agent = can_bypass_agent(pod, stage);
         runner.has_ended_like_k6 =

@@ -39,6 +39,9 @@ pub struct RunnerState {
     pub report: Option<Arc<Report>>,
     /// At first only the status of the pod or process. `update_status` adds what the report says.
     pub status: Status,
+    /// Sentences that quote the end of a log, if it has failed without reporting why. They may have a secret, so they
+    /// are only for the terminal.
+    pub ends_of_logs: Vec<String>,
     /// Why Kubernetes removed the runner's pod, or stopped its container. `None` if it did not.
     pub removal_reason: Option<String>,
     /// Set if a signal has stopped it, and its node may still give a `removal_reason` within this time.
@@ -183,6 +186,7 @@ impl RunnerState {
             script: None,
             report,
             status,
+            ends_of_logs: Vec::new(),
             removal_reason: None,
             reason_comes_within: None,
             was_removed: false,

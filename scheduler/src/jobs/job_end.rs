@@ -8,16 +8,18 @@ use std::time::Duration;
 use coordinator::{CONTAINER_EXIT_TIMEOUT, EndedStage, Run};
 use futures_util::future::join_all;
 use kube::ResourceExt;
-use kubernetes::WatchedJob;
 use kubernetes::job_objects::{
     self, Remainder, containers_with_second_load, failure_after_stages, options_to_find, remainder,
     time_to_end,
 };
 use kubernetes::jobs::{Jobs, Member};
-use model::{AfterK6, Error, Outcome, Status};
+use kubernetes::{WatchedJob, ends_of_logs};
+use model::{AfterK6, Error, GroupedRunners, Outcome, Status};
 use program::terminal::print_error_line;
 use protocol::{ExitMeaning, RunnerName, exit};
 use tokio::time::{Instant, sleep, timeout};
+
+use crate::live_view::print_errors;
 
 /// If the pods take longer than this to finish, the user gets a message that `tminus` is waiting for them.
 const ANNOUNCE_WAIT_AFTER: Duration = Duration::from_secs(2);
@@ -137,7 +139,8 @@ pub fn command_to_delete(member: &Member) -> String {
     format!("kubectl delete job {name}{namespace_and_context}")
 }
 
-/// What only the pods show after the test. Skips runners that are already in `after_k6`.
+/// What only the pods show after the test. Skips runners that are already in `after_k6`. Prints the ends of their logs,
+/// which no result may have.
 pub fn ends_shown_by_pods(jobs: &Jobs, stage: &EndedStage) -> Vec<(RunnerName, AfterK6)> {
     let known: BTreeSet<_> = stage.after_k6.iter().map(|(name, _)| name).collect();
     let outcome = &stage.outcome;
@@ -147,6 +150,7 @@ pub fn ends_shown_by_pods(jobs: &Jobs, stage: &EndedStage) -> Vec<(RunnerName, A
         .filter(|runner| outcome.has_taken_part(runner) && !known.contains(&runner.name))
         .collect();
     let mut ends = Vec::new();
+    let mut logs = GroupedRunners::default();
     for member in jobs.members() {
         let Ok((job, pods)) = member.watched.job_and_pods() else { continue };
         for pod in pods {
@@ -157,10 +161,16 @@ pub fn ends_shown_by_pods(jobs: &Jobs, stage: &EndedStage) -> Vec<(RunnerName, A
                     .iter()
                     .find(|runner| member.pod_of(&runner.name) == name)
             {
+                if matches!(end, AfterK6::Failed(_)) {
+                    for end_of_log in ends_of_logs(&pod) {
+                        logs.add(runner, end_of_log);
+                    }
+                }
                 ends.push((runner.name.clone(), end));
             }
         }
     }
+    print_errors(logs);
     ends
 }
 

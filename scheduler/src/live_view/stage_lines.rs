@@ -65,15 +65,24 @@ pub fn hides_progress(outcome: &Outcome, is_one_of_many: bool) -> bool {
 
 /// Prints the errors that have ended runners, in the script's own words. They may be secret, so no result has them.
 fn print_errors_of_script(outcome: &Outcome) {
+    if outcome.shows_k6 {
+        return;
+    }
     let mut runners = GroupedRunners::default();
     for runner in &outcome.runners {
         if let Some(report) = &runner.report
             && let Some(error) = &report.end.error_of_script
-            && !outcome.shows_k6
         {
             runners.add(runner, error);
         }
+        for end_of_log in &runner.ends_of_logs {
+            runners.add(runner, end_of_log);
+        }
     }
+    print_errors(runners);
+}
+
+pub fn print_errors(runners: GroupedRunners) {
     for line in runners.lines().iter().take(MAX_ERRORS_OF_SCRIPT) {
         print_error_line(format_args!("error: {line}"));
     }

@@ -11,7 +11,7 @@ use model::{RunnerEnd, RunnerState, Status, Waiting};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use program::posing::{K6_IS_OUT_OF_REACH, NEEDS_PLAIN_NAME, UNSEEN_LOAD};
-use protocol::error_message::quotable_log_line;
+use protocol::error_message::last_log_line;
 use protocol::{RunnerName, exit};
 use tokio::process::Child;
 
@@ -90,43 +90,43 @@ impl LocalAgent {
         Some(end)
     }
 
-    /// The status of a runner that never reported, according to its process. If the process has exited, this includes
+    /// The state of a runner that never reported, according to its process. If the process has exited, this includes
     /// the reason.
-    pub fn status_without_report(&self) -> Status {
-        let mut status = self.status();
-        if let Status::Ended(end) = &mut status {
-            if end.code == 0 {
-                // The user's command succeeded, but it cannot have started `k6`, or there would be a report.
-                end.code = exit::USAGE;
-                let log = self.log.display();
-                end.reason = Some(format!(
-                    "the command ended without starting `k6`, which must be on the PATH: see {log}. {UNSEEN_LOAD}"
-                ));
-            } else {
-                end.reason = Some(self.logged_reason());
-            }
+    pub fn state_without_report(&self) -> RunnerState {
+        let Some(end) = &self.end else {
+            return RunnerState::new(&self.runner, None, self.status());
+        };
+        let ended = |code, reason| {
+            let end = RunnerEnd { code, reason: Some(reason), at: end.at };
+            RunnerState::new(&self.runner, None, Status::Ended(end))
+        };
+        if end.code == 0 {
+            // The user's command succeeded, but it cannot have started `k6`, or there would be a report.
+            let log = self.log.display();
+            let reason = format!(
+                "the command ended without starting `k6`, which must be on the PATH: see {log}. {UNSEEN_LOAD}"
+            );
+            return ended(exit::USAGE, reason);
         }
-        status
-    }
-
-    /// Why the process exited: the reason that the agent wrote to its termination log, or else the last line of the
-    /// runner's log, which is usually the error message of the user's command.
-    fn logged_reason(&self) -> String {
         let termination_log = fs::read_to_string(&self.termination_log).unwrap_or_default();
-        if let Some(reason) = termination_log.lines().next() {
-            return reason.to_owned();
+        if let Some(reason_of_agent) = termination_log.lines().next() {
+            return ended(end.code, reason_of_agent.to_owned());
         }
         let log_bytes = fs::read(&self.log).unwrap_or_default();
         let log = String::from_utf8_lossy(&log_bytes);
         // If the command bypasses the agent by starting k6 with a path, the agent makes k6 fail with this message.
         // Search the whole log, because the command may have logged its own failure afterwards.
         if log.contains(NEEDS_PLAIN_NAME) {
-            return K6_IS_OUT_OF_REACH.to_owned();
+            return ended(end.code, K6_IS_OUT_OF_REACH.to_owned());
         }
-        match log.lines().rfind(|line| !line.trim().is_empty()) {
-            Some(line) => quotable_log_line(line),
-            None => format!("see {}", self.log.display()),
+        // The reason names no runner's own log, so that all of them can share a line.
+        let directory = self.log.parent().unwrap_or(&self.log).display();
+        let reason = format!("the command failed before its test: see the logs in {directory}");
+        let mut runner = ended(end.code, reason);
+        if let Some(line) = last_log_line(&log) {
+            runner.ends_of_logs = vec![format!("the log ends with: {line}")];
         }
+        runner
     }
 }
 

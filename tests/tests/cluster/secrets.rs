@@ -112,7 +112,8 @@ fn typed_values_reach_the_script_unchanged_through_the_secret(mode: Mode) {
             .args(mode.option())
             .args(["-e", &format!("PASSWORD={password}"), "-e", &format!("CASE={path}")])
             // As a variable of k6's process, this one would end it.
-            .args(["-e", "GOMEMLIMIT=invalid", "--", "-e", &format!("POD={MARK}-$(HOSTNAME)")]);
+            .args(["-e", "GOMEMLIMIT=invalid", "--", "-e", &format!("POD={MARK}-$(HOSTNAME)")])
+            .args(["--secret-source", &format!("mock=token={MARK}")]);
         Process::start(&mut command).ends_with(0);
         assert_eq!(job.target.bodies(&format!("{path}/password")), [password.clone()].into());
         let pod = job
@@ -128,6 +129,58 @@ fn typed_values_reach_the_script_unchanged_through_the_secret(mode: Mode) {
         );
         assert_no_object_is_marked(&job);
     }
+}
+
+#[test]
+fn the_cure_for_a_quota_without_secrets_works() {
+    let job = Job::new("no-secrets", 1);
+    kubectl(&["-n", &job.name, "create", "quota", "none", "--hard", "count/secrets=0"]);
+    until("the quota's status", || {
+        let used = job.get(&["quota", "none", "-o", "jsonpath={.status.used}"]);
+        used.contains("secrets").then_some(())
+    });
+    let output = Process::start(&mut run(&job, "load.js")).ends_with(69);
+    assert!(
+        output.contains("kubectl edit quota") && output.contains("--dry-run"),
+        "{output}"
+    );
+
+    let manifest = NamedTempFile::new().unwrap();
+    let printed = run(&job, "load.js").arg("--dry-run").output().unwrap();
+    fs::write(&manifest, printed.stdout).unwrap();
+    let mut command = Command::new(program("tminus"));
+    command
+        .args(["run", "-n", &job.name, "--lead", "2s", "-f"])
+        .arg(manifest.path())
+        .env("KUBECONFIG", &job.kubeconfig_path);
+    Process::start(&mut command).ends_with(0);
+}
+
+#[test]
+fn only_the_terminal_has_the_last_line_of_a_failed_entrypoint() {
+    let job = Job::new("last-line", 1);
+    let directory = tempfile::tempdir().unwrap();
+    let pod = "{spec: {containers: [{name: k6, terminationMessagePolicy: FallbackToLogsOnError, args: null, \
+        command: [sh, -c, 'echo no login with $PASSWORD; exit 3; k6 run a.js']}]}}";
+    let mut command = run(&job, "load.js");
+    command
+        .args(["--pod", pod, "-e", "PASSWORD", "--results", "results", "--history", "history"])
+        .env("PASSWORD", MARK)
+        .current_dir(&directory);
+    let output = Process::start(&mut command).ends_with(3);
+    assert!(output.contains(&format!("ends with: no login with {MARK}")), "{output}");
+    // grep exits with 1 if it finds nothing.
+    Process::start(
+        Command::new("grep")
+            .args(["-r", MARK])
+            .arg(directory.path()),
+    )
+    .ends_with(1);
+    let summary = fs::read_to_string(directory.path().join("results/main/summary.md")).unwrap();
+    assert!(
+        summary.contains("exit code 3") && summary.contains("container k6 failed"),
+        "{summary}"
+    );
 }
 
 #[test]

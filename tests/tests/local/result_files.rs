@@ -132,6 +132,29 @@ fn only_the_terminal_has_the_words_of_a_script(mode: Mode) {
     }
 }
 
+test_in_both_modes!(only_the_terminal_has_the_last_line_of_a_failed_command);
+
+fn only_the_terminal_has_the_last_line_of_a_failed_command(mode: Mode) {
+    let local = project("export default function () {}");
+    let directory = local.directory.path();
+    let command = "echo \"no login with $PASSWORD\"; exit 3; k6 run a.js";
+    fs::write(directory.join("load.sh"), command).unwrap();
+    let files = "--results files/results --history files/history";
+    let options =
+        format!("PASSWORD={SECRET} --runners 2 --command-runs per-runner {files} -- sh load.sh");
+    let output = local.start(&[], &mode.with(&options)).ends_with(3);
+    assert!(
+        output.contains(&format!("the log ends with: no login with {SECRET}")),
+        "{output}"
+    );
+    assert!(!output.lines().last().unwrap().contains(SECRET), "{output}");
+    assert_eq!(files_with(SECRET, &directory.join("files")), [""; 0]);
+    for file in ["results/summary.md", "results/junit.xml", "history/history.csv"] {
+        let text = fs::read_to_string(directory.join("files").join(file)).unwrap();
+        assert!(text.contains("the command failed") && text.contains("exit code 3"), "{text}");
+    }
+}
+
 #[test]
 fn a_pods_status_has_only_the_kind_and_the_place() {
     for (place, expected) in [("init", "TypeError at a.js:3"), ("setup", "RangeError at a.js:4")] {

@@ -103,6 +103,11 @@ impl PodContainer<'_> {
         self.is_init && self.spec.restart_policy.as_deref() == Some("Always")
     }
 
+    /// Whether the message of its failure may be the end of its log.
+    pub fn falls_back_to_log(&self) -> bool {
+        self.spec.termination_message_policy.as_deref() == Some("FallbackToLogsOnError")
+    }
+
     pub fn has_variable(&self, name: &str) -> bool {
         let mut variables = self.spec.env.iter().flatten();
         variables.any(|variable| variable.name == name)

@@ -8,7 +8,7 @@ use protocol::error_message::quotable_log_line;
 use protocol::exit;
 
 use super::remainder::{agent_container_statuses, are_all_stages_init_containers};
-use super::{lists_index, termination};
+use super::{containers, lists_index, termination};
 use crate::runner_status::{failure_by_storage, removal_reason, see_log};
 
 /// The names of a pod's containers whose shell tried to start k6 a second time, and was refused.
@@ -37,8 +37,10 @@ pub fn failure_after_stages(pod: &Pod, job: &Job) -> Option<AfterK6> {
             && end.started_at.is_some()
         {
             let message = match &end.message {
-                Some(message) => quotable_log_line(&first_clean_line(message)),
-                None => see_log(pod, &container.name),
+                Some(message) if !may_show_log(pod, &container.name) => {
+                    quotable_log_line(&first_clean_line(message))
+                }
+                _ => see_log(pod, &container.name),
             };
             return Some(AfterK6::Failed(RunnerEnd {
                 code: u8::try_from(end.exit_code).unwrap_or(u8::MAX),
@@ -48,6 +50,11 @@ pub fn failure_after_stages(pod: &Pod, job: &Job) -> Option<AfterK6> {
         }
     }
     None
+}
+
+fn may_show_log(pod: &Pod, name: &str) -> bool {
+    let mut all = pod.spec.iter().flat_map(containers);
+    all.any(|container| container.spec.name == name && container.falls_back_to_log())
 }
 
 /// Whether the Job's `failedIndexes` have the index in a pod's name, such as `load-4-x7k2p`.

@@ -1,15 +1,17 @@
 //! Says why a container has exited, for a runner whose agent has not reported that.
 //!
 //! The pod's status has what the agent wrote to its termination log. If it wrote nothing, and the container has
-//! `terminationMessagePolicy: FallbackToLogsOnError`, it has the end of the container's log instead.
+//! `terminationMessagePolicy: FallbackToLogsOnError`, it has the end of the container's log instead. That may have a
+//! secret, so only the terminal gets it.
 
 use k8s_openapi::api::core::v1::{ContainerStateTerminated, Pod};
 use kube::ResourceExt;
 use program::posing::{K6_IS_OUT_OF_REACH, NEEDS_PLAIN_NAME, UNSEEN_LOAD};
-use protocol::error_message::quotable_log_line;
+use protocol::error_message::last_log_line;
 use protocol::{ExitMeaning, exit};
 
-use crate::job_objects::PodContainer;
+use super::container::status_by_name;
+use crate::job_objects::{PodContainer, UNPACKING, containers, termination};
 
 const WITHOUT_AGENT: &str = "k6 seems to have run without tminus-agent: make the agent the image's entrypoint, remove any `command:`, and begin `args:` with `run`";
 
@@ -25,8 +27,7 @@ pub fn exit_message(
         return Some(mistake);
     }
     let meaning = ExitMeaning::from_code(code);
-    let falls_back =
-        container.spec.termination_message_policy.as_deref() == Some("FallbackToLogsOnError");
+    let falls_back = container.falls_back_to_log();
     let may_be_log = falls_back && meaning != ExitMeaning::Passed;
     if !message.is_empty() && !may_be_log {
         return Some(message.to_owned());
@@ -39,11 +40,33 @@ pub fn exit_message(
         return end.reason.clone();
     }
     let name = &container.spec.name;
-    Some(match message.rsplit(['\n', '\r']).next() {
-        Some("") | None if falls_back => format!("the container {name} failed, and logged nothing"),
-        Some("") | None => format!("the container {name} failed: {}", see_log(pod, name)),
-        Some(last_line) => quotable_log_line(last_line),
-    })
+    if falls_back && message.is_empty() {
+        Some(format!("the container {name} failed, and logged nothing"))
+    } else if name == UNPACKING && falls_back {
+        // Its script is that of tminus.
+        last_log_line(message)
+    } else {
+        Some(format!("the container {name} failed: {}", see_log(pod, name)))
+    }
+}
+
+/// A sentence with the last line of the log, for each of the user's containers that has failed and shows its log.
+pub fn ends_of_logs(pod: &Pod) -> Vec<String> {
+    let all = pod.spec.iter().flat_map(containers);
+    all.filter_map(|container| end_of_log(pod, &container))
+        .collect()
+}
+
+fn end_of_log(pod: &Pod, container: &PodContainer) -> Option<String> {
+    let name = &container.spec.name;
+    let end = termination(status_by_name(pod, name)?)?;
+    let meaning = ExitMeaning::from_code(u8::try_from(end.exit_code).unwrap_or(u8::MAX));
+    let has_failed_by_itself = meaning != ExitMeaning::Passed && meaning != ExitMeaning::Killed;
+    if !has_failed_by_itself || !container.falls_back_to_log() || name == UNPACKING {
+        return None;
+    }
+    let line = last_log_line(end.message.as_deref()?)?;
+    Some(format!("the log of the container {name} ends with: {line}"))
 }
 
 /// The command is the same for all of a Job's pods, so that they can share a line.
@@ -89,57 +112,74 @@ mod tests {
     use serde_json::{from_value, json};
 
     use super::*;
-    use crate::job_objects::containers;
+
+    const FILE: &str = "File";
+    const LOG: &str = "FallbackToLogsOnError";
+
+    /// The reason for a container's end, and what the terminal quotes of its log.
+    fn said(name: &str, program: &str, policy: &str, code: u8, message: &str) -> (String, String) {
+        let container = json!({"name": name, "command": [program], "env": [{"name": "TMINUS_RUN"}], "terminationMessagePolicy": policy});
+        let reason = if code == 137 { "OOMKilled" } else { "Error" };
+        let end = json!({"exitCode": code, "message": message, "reason": reason});
+        let pod: Pod = from_value(json!({
+            "metadata": {"namespace": "shop", "labels": {"job-name": "load"}},
+            "spec": {"containers": [container]},
+            "status": {"containerStatuses": [{"name": name, "state": {"terminated": end}}]},
+        }))
+        .unwrap();
+        let all = containers(pod.spec.as_ref().unwrap());
+        let reason = exit_message(&pod, &all[0], &from_value(end).unwrap());
+        (reason.unwrap_or_default(), ends_of_logs(&pod).concat())
+    }
 
     #[test]
-    fn a_failed_step_is_quoted_and_no_advice_names_what_is_there() {
-        let guard = format!("level=error msg={K6_IS_OUT_OF_REACH}\nthe test failed\n");
-        let no_right =
-            "no access to the run's ConfigMap or Leases: leases.coordination.k8s.io is forbidden";
-        let (file, log) = ("File", "FallbackToLogsOnError");
-        for (program, policy, code, message, expected) in [
-            ("./run.sh", log, 3, "logging in\r\nlogin refused\r\n\n", "login refused"),
-            ("./run.sh", log, 255, "no http://vault/?token=abc\n", "no http://vault/?token=…"),
-            ("./run.sh", log, 3, "", "the container main failed, and logged nothing"),
+    fn the_last_line_of_a_failed_step_is_only_for_the_terminal() {
+        for (code, message, expected) in [
+            (3, "logging in\r\nlogin refused\r\n\n", "login refused"),
+            (255, "no http://vault/?token=abc\n", "no http://vault/?token=…"),
             (
-                "./run.sh",
-                file,
-                3,
-                "",
-                "the container main failed: see `kubectl logs -l job-name=load -c main -n shop`",
-            ),
-            (
-                "./run.sh",
-                log,
                 1,
                 "+ curl -H 'Authorization: Bearer ab/cd' -u a:b x",
                 "+ curl -H 'Authorization: Bearer … -u … x",
             ),
-            (
-                "./run.sh",
-                log,
-                1,
-                "+ PASSWORD=abc login --token abc",
-                "+ PASSWORD=… login --token …",
-            ),
-            ("./run.sh", log, 137, "running (0m01.0s)\n", "OOMKilled"),
-            ("./run.sh", log, 64, "settings\nusing made7Up9x2Qw4Er6Ty8Ui0", "using …"),
-            ("./run.sh", log, 1, &guard, NEEDS_PLAIN_NAME),
-            ("./run.sh", file, 104, "", "no k6 reached tminus-agent"),
-            ("./run.sh", file, 99, "", WITHOUT_AGENT),
-            ("./run.sh", log, 99, "level=error msg=thresholds", WITHOUT_AGENT),
-            ("tminus-agent", file, 255, "", "the container main failed: see `kubectl"),
-            ("tminus-agent", log, 0, "", "no k6 reached tminus-agent"),
-            ("tminus-agent", file, 69, no_right, no_right),
+            (1, "+ PASSWORD=abc login --token abc", "+ PASSWORD=… login --token …"),
+            (64, "settings\nusing made7Up9x2Qw4Er6Ty8Ui0", "using …"),
         ] {
-            let container = json!({"name": "main", "command": [program], "env": [{"name": "TMINUS_RUN"}], "terminationMessagePolicy": policy});
-            let pod: Pod =
-                from_value(json!({"metadata": {"namespace": "shop", "labels": {"job-name": "load"}}, "spec": {"containers": [container]}})).unwrap();
-            let reason = if code == 137 { "OOMKilled" } else { "Error" };
-            let end = from_value(json!({"exitCode": code, "message": message, "reason": reason}));
-            let all = containers(pod.spec.as_ref().unwrap());
-            let said = exit_message(&pod, &all[0], &end.unwrap()).unwrap_or_default();
-            assert!(said.starts_with(expected), "{program} {policy} {code}: {said}");
+            let (reason, quote) = said("main", "./run.sh", LOG, code, message);
+            assert_eq!(
+                reason,
+                "the container main failed: see `kubectl logs -l job-name=load -c main -n shop`"
+            );
+            assert_eq!(quote, format!("the log of the container main ends with: {expected}"));
+        }
+    }
+
+    #[test]
+    fn the_unpacking_container_gives_its_own_reason() {
+        let (reason, quote) =
+            said(UNPACKING, "/bin/sh", LOG, 126, "tar: error\nno agent was sent\n");
+        assert_eq!((&*reason, &*quote), ("no agent was sent", ""));
+    }
+
+    #[test]
+    fn no_advice_names_what_is_there() {
+        let guard = format!("level=error msg={K6_IS_OUT_OF_REACH}\nthe test failed\n");
+        let no_right =
+            "no access to the run's ConfigMap or Leases: leases.coordination.k8s.io is forbidden";
+        for (program, policy, code, message, expected) in [
+            ("./run.sh", LOG, 3, "", "the container main failed, and logged nothing"),
+            ("./run.sh", FILE, 3, "", "the container main failed: see `kubectl logs"),
+            ("./run.sh", LOG, 137, "running (0m01.0s)\n", "OOMKilled"),
+            ("./run.sh", LOG, 1, &guard, NEEDS_PLAIN_NAME),
+            ("./run.sh", FILE, 104, "", "no k6 reached tminus-agent"),
+            ("./run.sh", FILE, 99, "", WITHOUT_AGENT),
+            ("./run.sh", LOG, 99, "level=error msg=thresholds", WITHOUT_AGENT),
+            ("tminus-agent", FILE, 255, "", "the container main failed: see `kubectl"),
+            ("tminus-agent", LOG, 0, "", "no k6 reached tminus-agent"),
+            ("tminus-agent", FILE, 69, no_right, no_right),
+        ] {
+            let (reason, _quote) = said("main", program, policy, code, message);
+            assert!(reason.starts_with(expected), "{program} {policy} {code}: {reason}");
         }
     }
 }
