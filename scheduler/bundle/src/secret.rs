@@ -3,6 +3,7 @@
 
 use std::fs::File;
 use std::io::{self, Read};
+use std::ops::RangeInclusive;
 use std::path::Path;
 
 use program::read_text;
@@ -23,8 +24,9 @@ const SIGNS_OF_CREDENTIALS: [&str; 5] = [
     "extraheader",
     "aws_secret_access_key",
 ];
-/// A file that contains only one word counts as a token if the word is at least this long.
-const MIN_TOKEN_LEN: usize = 20;
+/// A file that contains only one word counts as a token if the word has such a length. A longer one is a generated
+/// payload.
+const TOKEN_LENGTHS: RangeInclusive<usize> = 20..=50_000;
 
 /// Searches a file for a secret. Returns what gave it away, such as `DB_PASSWORD` or `PRIVATE KEY-----`.
 /// `None` if the file contains no secret.
@@ -45,8 +47,8 @@ pub fn secret_in_file(file: &Path) -> Option<String> {
     }
     match serde_json::from_str(&text) {
         Ok(json) => secret_in_json(&json),
-        // This is not JSON, but may be YAML, or lines such as `DB_PASSWORD=…`.
-        Err(_) => text.lines().find_map(secret_in_line),
+        // This is not JSON, but may be YAML, or lines such as `DB_PASSWORD=…`. They may end in CR alone.
+        Err(_) => text.split(['\n', '\r']).find_map(secret_in_line),
     }
 }
 
@@ -77,7 +79,7 @@ pub fn has_private_key_in_archive(archive: &Path) -> io::Result<bool> {
 /// its quotes.
 fn is_token(text: &str) -> bool {
     let without_padding = text.trim_end_matches('=');
-    text.len() >= MIN_TOKEN_LEN && without_padding.chars().all(is_token_character)
+    TOKEN_LENGTHS.contains(&text.len()) && without_padding.chars().all(is_token_character)
 }
 
 fn is_token_character(character: char) -> bool {
@@ -114,7 +116,9 @@ fn secret_in_line(line: &str) -> Option<String> {
         let is_set = value.contains(char::is_alphanumeric);
         // A line such as `/cart?token=…` is test data: a URL that the test requests.
         let is_url = name.contains('?');
-        if is_set && !is_url && is_name_of_secret(without_quotes(name)) {
+        // Megabytes of random bytes, such as a file to upload, contain `key=` by chance.
+        let is_binary = name.contains(char::REPLACEMENT_CHARACTER);
+        if is_set && !is_url && !is_binary && is_name_of_secret(without_quotes(name)) {
             return Some(without_quotes(name).to_owned());
         }
     }
@@ -154,6 +158,8 @@ mod tests {
             ("token", "eyJhbGciOiJSUzI1NiJ9.e30.c2lnbmF0dXJl==\n", Some("a token")),
             ("settings.ini", "[db]\nuser = ann\npassword = a", Some("password")),
             (".env", "URL=http://a\nexport DB_PASSWORD='a'", Some("DB_PASSWORD")),
+            (".env", "URL=http://a\rPASSWORD=a\r", Some("PASSWORD")),
+            (".env", "URL=http://a\r\nPASSWORD=a\r\n", Some("PASSWORD")),
             (".npmrc", "//example.com/:_authToken=a", Some("//example.com/:_authToken")),
             ("values.yaml", "db:\n  apiKey: a", Some("apiKey")),
             ("a.json", r#"{"db": {"user": "ann", "token": "a"}}"#, Some("token")),
@@ -161,6 +167,9 @@ mod tests {
             // Test data
             (".env", "BASE_URL=http://shop.example.com", None),
             (".env", "URL=http://a\nPASSWORD=\n", None),
+            (".env", "PASSWORD=\rURL=http://a\r", None),
+            ("payload.txt", "a".repeat(100_000).as_str(), None),
+            ("upload.bin", "\u{fffd}\u{3}Key=a", None),
             ("address", "https://shop.example.com/", None),
             ("addresses", "/cart?token=a\n/cart?id=1&key=b", None),
             ("users.csv", "user,password\nann,a\nben,b", None),
