@@ -17,10 +17,25 @@ use crate::manifest::{Manifest, pod_spec};
 /// k6 reads its options from variables that begin with this.
 const PREFIX_OF_OPTIONS: &str = "K6_";
 /// These are often set for a whole machine or pipeline, and do not change the test.
-const HARMLESS_OPTIONS: [&str; 3] = ["K6_NO_COLOR", "K6_NO_USAGE_REPORT", "K6_VERSION"];
-/// These set the load.
-const LOAD_OPTIONS: [&str; 5] =
-    ["K6_CONFIG", "K6_DURATION", "K6_ITERATIONS", "K6_STAGES", "K6_VUS"];
+const HARMLESS_OPTIONS: [&str; 2] = ["K6_NO_COLOR", "K6_VERSION"];
+/// These set the load, unless k6 gets one of the flags beside them.
+const LOAD_OPTIONS: [(&str, &[&str]); 5] = [
+    ("K6_CONFIG", &["config"]),
+    ("K6_DURATION", LENGTH_FLAGS),
+    ("K6_ITERATIONS", LENGTH_FLAGS),
+    ("K6_STAGES", LENGTH_FLAGS),
+    ("K6_VUS", &["vus"]),
+];
+/// Each of these makes k6 forget all other settings for a test's length.
+const LENGTH_FLAGS: &[&str] = &["duration", "iterations", "stage"];
+/// Each runner gets these from Kubernetes or from tminus.
+const VARIABLES_OF_PODS: [&str; 2] = ["JOB_COMPLETION_INDEX", "K6_NO_USAGE_REPORT"];
+const PREFIXES_OF_PODS: [&str; 4] = [
+    "KUBERNETES_PORT",
+    "KUBERNETES_SERVICE_HOST",
+    "KUBERNETES_SERVICE_PORT",
+    "TMINUS_",
+];
 /// Each shell or pipeline has these, so a script that reads one may not be meant to get it.
 const SYSTEM_VARIABLES: [&str; 6] = ["CI", "HOME", "HOSTNAME", "PATH", "PWD", "USER"];
 const PREFIXES_OF_PIPELINES: [&str; 3] = ["BUILD_", "CI_", "GITHUB_"];
@@ -30,23 +45,6 @@ pub fn env_flags(options: &JobOptions) -> Vec<String> {
     let with_value = options.env.iter().filter(|variable| variable.contains('='));
     with_value
         .map(|variable| format!("--env={variable}"))
-        .collect()
-}
-
-/// Each `NAME=VALUE` of `-e`, before or after `--`. Those with an empty value have nothing to hide, and are left out.
-pub fn typed_variables(options: &JobOptions) -> Vec<String> {
-    let mut words = vec!["k6".to_owned(), "run".to_owned()];
-    words.extend(env_flags(options));
-    words.extend_from_slice(&options.k6);
-    let k6 = read_command(words.into_iter().map(OsString::from).collect());
-    k6.values("env")
-        .into_iter()
-        .filter(|variable| {
-            variable
-                .split_once('=')
-                .is_some_and(|(_name, value)| !value.is_empty())
-        })
-        .map(str::to_owned)
         .collect()
 }
 
@@ -93,25 +91,44 @@ pub fn variables_set_here(
             .any(|flag| flag.split('=').next() == Some(name))
     };
     env::vars_os()
+        // Pipelines pass a parameter that nobody has filled in as an empty variable.
+        .filter(|(_name, value)| !value.is_empty())
         .map(|(name, _value)| name.to_string_lossy().into_owned())
         .filter(|name| !has_flag(name))
-        .filter_map(|name| Some((name.clone(), effect_of(&name, read_by_script)?)))
+        .filter_map(|name| Some((name.clone(), effect_of(&name, read_by_script, k6)?)))
         .collect()
 }
 
 /// `None` if the test is the same without this variable.
-fn effect_of(name: &str, read_by_script: &BTreeMap<String, Effect>) -> Option<Effect> {
+fn effect_of(
+    name: &str,
+    read_by_script: &BTreeMap<String, Effect>,
+    k6: &K6Command,
+) -> Option<Effect> {
+    let is_set_in_pods = VARIABLES_OF_PODS.contains(&name)
+        || PREFIXES_OF_PODS
+            .iter()
+            .any(|prefix| name.starts_with(prefix));
     let is_set_everywhere = SYSTEM_VARIABLES.contains(&name)
         || PREFIXES_OF_PIPELINES
             .iter()
             .any(|prefix| name.starts_with(prefix));
     let is_option = name.starts_with(PREFIX_OF_OPTIONS) && !HARMLESS_OPTIONS.contains(&name);
-    let on_script = read_by_script.get(name).copied();
-    if name.starts_with("TMINUS_") {
-        // The agent sets these itself.
+    let load_option = LOAD_OPTIONS.iter().find(|(option, _flags)| *option == name);
+    let script_sees_shell = k6.switch("include-system-env-vars") != Some(false);
+    let on_script = read_by_script
+        .get(name)
+        .copied()
+        .filter(|_| script_sees_shell);
+    if is_set_in_pods {
         None
-    } else if LOAD_OPTIONS.contains(&name) {
-        Some(Effect::Certain)
+    } else if let Some((_option, flags)) = load_option {
+        let is_overridden = k6.flag_names().any(|flag| flags.contains(&flag));
+        if is_overridden {
+            on_script.map(|_| Effect::Possible)
+        } else {
+            Some(Effect::Certain)
+        }
     } else if is_set_everywhere {
         on_script.map(|_| Effect::Possible)
     } else {
@@ -181,6 +198,30 @@ mod tests {
     use super::Effect::{Certain, Possible};
     use super::*;
 
+    fn command(flags: &str) -> K6Command {
+        let line = format!("k6 run a.js {flags}");
+        read_command(line.split_whitespace().map(OsString::from).collect())
+    }
+
+    #[test]
+    fn a_flag_overrides_a_variable_that_sets_the_load() {
+        for (name, flags, expected) in [
+            ("K6_VUS", "-u 2", None),
+            ("K6_VUS", "--duration 1s", Some(Certain)),
+            ("K6_DURATION", "--iterations=2", None),
+            ("K6_DURATION", "--vus 2", Some(Certain)),
+            ("K6_STAGES", "-s 1s:2", None),
+            ("K6_CONFIG", "-c a.json", None),
+            ("K6_VUS", "--include-system-env-vars=false", Some(Certain)),
+        ] {
+            assert_eq!(
+                effect_of(name, &BTreeMap::new(), &command(flags)),
+                expected,
+                "{name} {flags}"
+            );
+        }
+    }
+
     #[test]
     fn only_a_variable_that_someone_has_set_for_the_test_has_a_certain_effect() {
         for (name, on_script, expected) in [
@@ -196,12 +237,19 @@ mod tests {
             ("CI_COMMIT_SHA", None, None),
             ("CITY", Some(Certain), Some(Certain)),
             ("TMINUS_RUNNERS", Some(Certain), None),
+            ("K6_NO_USAGE_REPORT", Some(Certain), None),
+            ("KUBERNETES_SERVICE_HOST", Some(Certain), None),
+            ("KUBERNETES_NAMESPACE", Some(Certain), Some(Certain)),
         ] {
             let read_by_script = on_script
                 .map(|effect| (name.to_owned(), effect))
                 .into_iter()
                 .collect();
-            assert_eq!(effect_of(name, &read_by_script), expected, "{name} {on_script:?}");
+            assert_eq!(
+                effect_of(name, &read_by_script, &command("")),
+                expected,
+                "{name} {on_script:?}"
+            );
         }
     }
 }
