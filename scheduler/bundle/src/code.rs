@@ -12,8 +12,9 @@ use program::{K6Command, read_text};
 
 use crate::code_path::{CodePath, matching_files};
 use crate::directory_of;
+use crate::env_helpers::Helpers;
 use crate::env_names::{Effect, variables_of};
-use crate::module::{Module, is_proto, is_url};
+use crate::module::{Module, helpers_of, is_proto, is_url};
 use crate::path_finder::PathFinder;
 use crate::project::Project;
 use crate::value::Value;
@@ -36,6 +37,8 @@ pub struct CodeFacts {
     /// Whether searching the code may miss a file: it computes a path that leaves no clue, as in `open(settings.file)`,
     /// or it hands `open` or a path to code that cannot be followed.
     pub may_open_other_files: bool,
+    /// Whether it opens an absolute path that this machine does not have, such as that of a mounted Secret.
+    pub opens_file_of_pod: bool,
     /// The environment variables that the script may read.
     pub variables: BTreeMap<String, Effect>,
     /// Why k6 will probably not be able to load the script.
@@ -64,8 +67,14 @@ impl<'a> ScriptCode<'a> {
 
     /// The script, and the files that its code and the imported modules may open.
     pub fn opened_files(&self) -> Result<BTreeSet<PathBuf>, Error> {
+        // Whether `-e` overrides the default in `env('KEY', './client.key')` shows only once all modules are found.
+        let with_defaults = self.follow_code(&Helpers::default())?;
+        self.follow_code(&self.helpers_in(&with_defaults)?)
+    }
+
+    fn follow_code(&self, helpers: &Helpers) -> Result<BTreeSet<PathBuf>, Error> {
         let mut files = BTreeSet::from([self.script.to_owned()]);
-        let mut modules = self.read_modules(&files)?;
+        let mut modules = self.read_modules(&files, helpers)?;
         loop {
             let mut new_files = self.files_opened_by(&modules, WantedPaths::All);
             new_files.retain(|file| !files.contains(file));
@@ -74,7 +83,7 @@ impl<'a> ScriptCode<'a> {
             }
             // Search all modules again, because a new one may open more files, or set a variable whose value an earlier
             // module opens.
-            modules.extend(self.read_modules(&new_files)?);
+            modules.extend(self.read_modules(&new_files, helpers)?);
             files.extend(new_files);
         }
     }
@@ -87,7 +96,7 @@ impl<'a> ScriptCode<'a> {
         &self,
         files_of_first: &BTreeSet<PathBuf>,
     ) -> Result<BTreeSet<PathBuf>, Error> {
-        let modules = self.read_modules(files_of_first)?;
+        let modules = self.read_modules(files_of_first, &self.helpers_in(files_of_first)?)?;
         // If a path is fully known, all runners open the same file, and `files_of_first` contains it.
         Ok(self.files_opened_by(&modules, WantedPaths::WithUnknownPart))
     }
@@ -96,10 +105,14 @@ impl<'a> ScriptCode<'a> {
     ///
     /// `files`: the script and the files that it opens.
     pub fn facts(&self, files: &BTreeSet<PathBuf>) -> Result<CodeFacts, Error> {
-        let modules = self.read_modules(files)?;
-        let env_names: Vec<_> = modules.iter().map(|module| &module.env_names).collect();
-        let mut facts = CodeFacts { variables: variables_of(&env_names), ..CodeFacts::default() };
-        facts.imports_urls = self.imports_urls(&modules);
+        let modules = self.read_modules(files, &self.helpers_in(files)?)?;
+        let mut facts = CodeFacts { variables: variables_of(&modules), ..CodeFacts::default() };
+        let paths = self.paths_in(&modules, |module| &module.used_paths);
+        facts.imports_urls = paths.iter().any(|path| is_url(path.known_start()));
+        facts.opens_file_of_pod = paths.iter().any(|path| {
+            let start = Path::new(path.known_start());
+            start.is_absolute() && !start.exists()
+        });
         facts.may_open_other_files = self.opens_unknown_files(&modules)
             || self.hands_on_other_files(&modules, files)
             || modules.iter().any(Module::hands_on_open);
@@ -119,9 +132,8 @@ impl<'a> ScriptCode<'a> {
         Ok(facts)
     }
 
-    fn imports_urls(&self, modules: &[Module]) -> bool {
-        let paths = self.paths_in(modules, |module| &module.used_paths);
-        paths.iter().any(|path| is_url(path.known_start()))
+    fn helpers_in(&self, files: &BTreeSet<PathBuf>) -> Result<Helpers, Error> {
+        Ok(helpers_of(&self.read_modules(files, &Helpers::default())?))
     }
 
     /// Whether a module from a URL gets the path of a file that is not among `files`.
@@ -160,12 +172,20 @@ impl<'a> ScriptCode<'a> {
                 let paths = finder.paths(expression, &module.directory);
                 let is_computed = paths.is_empty() || paths.iter().any(CodePath::has_unknown_part);
                 let has_url = paths.iter().any(|path| is_url(path.known_start()));
-                if is_computed && !has_url && !paths.iter().any(has_file) {
+                let is_in_pod = paths.iter().any(|path| self.is_passed_path_of_pod(path));
+                if is_computed && !has_url && !is_in_pod && !paths.iter().any(has_file) {
                     return true;
                 }
             }
         }
         false
+    }
+
+    /// Whether a path begins with an absolute one from `-e`, such as `KEY=/keys/client.key`.
+    fn is_passed_path_of_pod(&self, path: &CodePath) -> bool {
+        self.variables
+            .values()
+            .any(|value| value.starts_with('/') && path.known_start().starts_with(value))
     }
 
     /// The files that these modules import and open.
@@ -232,11 +252,16 @@ impl<'a> ScriptCode<'a> {
     }
 
     /// Parses the code and `.proto` files, which can refer to other files. Skips data files, such as `users.csv`.
-    fn read_modules(&self, files: &BTreeSet<PathBuf>) -> Result<Vec<Module>, Error> {
+    fn read_modules(
+        &self,
+        files: &BTreeSet<PathBuf>,
+        helpers: &Helpers,
+    ) -> Result<Vec<Module>, Error> {
         let mut modules = Vec::new();
         for file in files {
             if let Some(language) = self.language_of(file) {
-                modules.push(Module::new(file, language, &read_text(file).map_err(on_file(file))?));
+                let code = read_text(file).map_err(on_file(file))?;
+                modules.push(Module::new(file, language, &code, &self.variables, helpers));
             } else if is_proto(file) {
                 modules.push(Module::from_proto(file, &read_text(file).map_err(on_file(file))?));
             }
@@ -286,6 +311,10 @@ mod tests {
                 "shop/load/lib/default.js",
                 "export default function (path) { return open(path) }",
             ),
+            (
+                "shop/load/lib/env.js",
+                "export const env = (name, other) => __ENV[name] ?? other",
+            ),
             ("shop/shared/shop.js", "import 'k6/http'; // open('../kubeconfig')"),
             ("shop/shared/users.csv", ""),
             (
@@ -306,7 +335,9 @@ mod tests {
     fn opened_files(directory: &TempDir, code: &str) -> BTreeSet<PathBuf> {
         let script = directory.path().join("shop/load/main.js");
         fs::write(&script, code).unwrap();
-        let words = "k6 run -e COUNTRY=de -e USERS=../shared/users.csv main.js".split(' ');
+        let words =
+            "k6 run -e COUNTRY=de -e USERS=../shared/users.csv -e KEY=/keys/a -e EMPTY= main.js"
+                .split(' ');
         let k6 = read_command(words.map(OsString::from).collect());
         let project = Project::for_script(&script, &[]);
         let script_code = ScriptCode::new(&script, &project, &k6);
@@ -372,6 +403,66 @@ mod tests {
                 names.push(name.display().to_string());
             }
             assert_eq!(names.join(" "), expected, "{code}");
+        }
+    }
+
+    #[test]
+    fn a_default_is_not_needed_if_its_variable_is_passed() {
+        let directory = create_files();
+        let default = directory.path().join("shop/load/users.csv");
+        for code in [
+            "open(__ENV.KEY || 'users.csv')",
+            "open((__ENV['KEY']) ?? 'users.csv')",
+            "open(__ENV.OTHER || __ENV.KEY || 'users.csv')",
+            "open(__ENV.OTHER ?? __ENV.KEY ?? 'users.csv')",
+            "open(`${__ENV.KEY || '.'}/users.csv`)",
+            "__ENV.KEY || open('users.csv')",
+            "open(__ENV.KEY ? __ENV.KEY : 'users.csv')",
+            "open(__ENV.KEY === undefined ? 'users.csv' : __ENV.KEY)",
+            "open(typeof __ENV.KEY !== 'undefined' ? __ENV.KEY : 'users.csv')",
+            "const key = __ENV.KEY || 'none'; open('/keys/a' === key ? key : 'users.csv')",
+            "if (__ENV.KEY && __ENV.COUNTRY) { open(__ENV.KEY) } else { open('users.csv') }",
+            "if (!__ENV.KEY) open('users.csv')",
+            "const files = { key: __ENV.KEY || 'users.csv' }; open(files.key)",
+            "const { KEY = 'users.csv' } = __ENV; open(KEY)",
+            "const { KEY: path } = __ENV; open(path || 'users.csv')",
+            "const env = __ENV; open(env.KEY || 'users.csv')",
+            "import { env } from './lib/env.js'; open(env('KEY', 'users.csv'))",
+            "const read = (name, path) => open(__ENV[name] || path); read('KEY', 'users.csv')",
+            "function env(n, d) { if (!(n in __ENV)) return d; return __ENV[n] }; open(env('KEY', 'users.csv'))",
+        ] {
+            assert!(!opened_files(&directory, code).contains(&default), "{code}");
+            let not_passed = code.replace("KEY", "CERT");
+            assert!(opened_files(&directory, &not_passed).contains(&default), "{not_passed}");
+        }
+    }
+
+    #[test]
+    fn a_file_that_may_still_be_opened_is_needed() {
+        let directory = create_files();
+        for (code, file) in [
+            ("open(__ENV.EMPTY || 'users.csv')", "load/users.csv"),
+            ("open(settings.KEY || 'users.csv')", "load/users.csv"),
+            ("open(__ENV.KEY || 'users.csv'); open('users.csv')", "load/users.csv"),
+            ("__ENV.KEY && open('users.csv')", "load/users.csv"),
+            ("open(__ENV.KEY && __ENV.OTHER ? 'a' : 'users.csv')", "load/users.csv"),
+            ("open(__ENV.COUNTRY > 'a' ? 'users.csv' : 'a')", "load/users.csv"),
+            (
+                "let path = __ENV.KEY; path = other; open(path || 'users.csv')",
+                "load/users.csv",
+            ),
+            (
+                "const read = (name, path) => __ENV[name] && open(path); read('KEY', 'users.csv')",
+                "load/users.csv",
+            ),
+            ("open(__ENV.USERS || 'users.csv')", "shared/users.csv"),
+            (
+                "import { env } from './lib/env.js'; open(env('USERS', 'users.csv'))",
+                "shared/users.csv",
+            ),
+        ] {
+            let file = directory.path().join("shop").join(file);
+            assert!(opened_files(&directory, code).contains(&file), "{code}");
         }
     }
 

@@ -1,12 +1,17 @@
 //! Finds the files that a script needs, and decides which of them may leave this machine.
 
 mod advised_command;
+mod archived_code;
+mod bindings;
 mod code;
 mod code_path;
+mod env_helpers;
 mod env_names;
 mod flag_files;
+mod git_ignore;
 mod module;
 mod needed_files;
+mod overridden;
 mod packed_by_k6;
 mod path_finder;
 mod project;

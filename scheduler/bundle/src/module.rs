@@ -14,8 +14,11 @@ use oxc_parser::Parser;
 use oxc_semantic::SemanticBuilder;
 use oxc_span::SourceType;
 
+use crate::bindings::Bindings;
 use crate::directory_of;
+use crate::env_helpers::{Calls, Helpers};
 use crate::env_names::EnvNames;
+use crate::overridden::Overridden;
 use crate::value::{Names, Value};
 
 /// A file with code, and what the code shows about the files that it opens.
@@ -35,6 +38,8 @@ pub struct Module {
     calls_of_open: usize,
     /// The environment variables that the code may read.
     pub env_names: EnvNames,
+    /// Its functions that read environment variables, and what it passes to such functions.
+    pub calls: Calls,
     /// Whether the code cannot be parsed.
     pub has_syntax_error: bool,
     /// The directories where a gRPC client looks for `.proto` files.
@@ -54,16 +59,28 @@ fn arguments_of(function: &str) -> String {
 impl Module {
     /// Reads JavaScript or TypeScript. If the code contains a mistake, some of the files that it opens may be missing.
     /// k6 reports the mistake when it runs the script.
-    pub fn new(file: &Path, language: SourceType, code: &str) -> Self {
+    ///
+    /// `variables`: those of `-e`. Code that they keep from running opens no files, also if `helpers` read them.
+    pub fn new(
+        file: &Path,
+        language: SourceType,
+        code: &str,
+        variables: &HashMap<String, String>,
+        helpers: &Helpers,
+    ) -> Self {
         let allocator = Allocator::default();
         let parsed = Parser::new(&allocator, code, language).parse();
         let program = parsed.program;
         // The semantic analysis finds out which declaration each use of a variable refers to.
         let semantic = SemanticBuilder::new().build(&program).semantic;
-        let names = Names { scoping: semantic.scoping(), file: &file.to_string_lossy() };
+        let scoping = semantic.scoping();
+        let bindings = Bindings::new(&program, scoping, file);
+        let overridden = Overridden::from_program(&program, &bindings, variables, helpers);
+        let names = Names { scoping, file: &file.to_string_lossy(), overridden: &overridden };
         let module = Self {
             directory: directory_of(file).to_owned(),
             env_names: EnvNames::from_program(&program),
+            calls: Calls::from_program(&program, &bindings),
             has_syntax_error: parsed.fatal_error,
             ..Self::default()
         };
@@ -90,6 +107,12 @@ impl Module {
         }
         module
     }
+}
+
+/// The functions through which these modules read environment variables.
+pub fn helpers_of(modules: &[Module]) -> Helpers {
+    let calls: Vec<_> = modules.iter().map(|module| &module.calls).collect();
+    Helpers::new(&calls)
 }
 
 /// Whether a file contains code, according to its extension.
@@ -266,6 +289,18 @@ impl ModuleReader<'_> {
 
 /// Each method handles the syntax shown in its comment. It then calls `walk::…` to visit any code nested inside.
 impl<'a> Visit<'a> for ModuleReader<'_> {
+    fn visit_expression(&mut self, expression: &Expression<'a>) {
+        if !self.names.overridden.is_unused(expression) {
+            walk::walk_expression(self, expression);
+        }
+    }
+
+    fn visit_statement(&mut self, statement: &Statement<'a>) {
+        if !self.names.overridden.is_unused(statement) {
+            walk::walk_statement(self, statement);
+        }
+    }
+
     /// `import { read } from './read.js'`
     fn visit_import_declaration(&mut self, import: &ImportDeclaration<'a>) {
         self.add_import(&import.source);
@@ -454,12 +489,12 @@ impl<'a> Visit<'a> for ModuleReader<'_> {
 }
 
 /// None if it is computed.
-fn name_of(key: &PropertyKey) -> Option<String> {
+pub fn name_of(key: &PropertyKey) -> Option<String> {
     Some(key.static_name()?.display().to_string())
 }
 
 /// The parameters of an expression that is a function. `None` for any other expression.
-fn parameters_of<'b, 'a>(expression: &'b Expression<'a>) -> Option<&'b FormalParameters<'a>> {
+pub fn parameters_of<'b, 'a>(expression: &'b Expression<'a>) -> Option<&'b FormalParameters<'a>> {
     match expression {
         Expression::ArrowFunctionExpression(function) => Some(&function.params),
         Expression::FunctionExpression(function) => Some(&function.params),

@@ -12,6 +12,7 @@ use program::{K6Command, check_threads, warn_once};
 use tracing::info;
 
 use crate::advised_command::{archive_command, inspect_command};
+use crate::archived_code::variables_of_archive;
 use crate::code::ScriptCode;
 use crate::env_names::Effect;
 use crate::flag_files::{paths_of_flags, secret_source_files};
@@ -84,11 +85,13 @@ pub async fn find_files(
     }
 
     if is_archive(&script) {
+        // k6 says what is wrong with a damaged archive.
+        let variables = with_large_stack(|| Ok(variables_of_archive(&script).unwrap_or_default()))?;
         // It contains all that its script needs.
         let mut files = files_named_by_user;
         files.insert(script);
         check_files(&files, &project, &allowed_files)?;
-        return Ok(Bundle { files, secret_files, variables: BTreeMap::new(), load_problem: None });
+        return Ok(Bundle { files, secret_files, variables, load_problem: None });
     }
 
     let code = ScriptCode::new(&script, &project, k6);
@@ -126,13 +129,15 @@ pub async fn find_files(
     if !options.no_extensions {
         warn_of_extensions(&facts.extensions);
     }
-    // On this machine, k6 may not download anything, so it rejects such a script even if it is right.
-    let needs_downloads = facts.imports_urls || !facts.extensions.is_empty();
+    // On this machine, k6 may not download anything, and lacks the pods' files. So it rejects such a script even if it
+    // is right.
+    let loads_only_in_pod =
+        facts.imports_urls || !facts.extensions.is_empty() || facts.opens_file_of_pod;
     if !is_accepted_by_k6 && facts.may_open_other_files {
         warn_of_guessed_files(k6, facts.imports_urls);
     }
     let mut load_problem = facts.mistake.filter(|_| !is_accepted_by_k6);
-    if load_problem.is_none() && is_rejected_by_k6 && !needs_downloads {
+    if load_problem.is_none() && is_rejected_by_k6 && !loads_only_in_pod {
         load_problem = Some("k6 rejects it here, with only the variables of -e".to_owned());
     }
     let mut set_by_runner = variables_of_first_runner(runners).to_vec();
@@ -196,7 +201,7 @@ fn check_files(
             has_private_key(file)
         };
         if has_key && !allowed_files.contains(&real_path(file)) {
-            return Err(refusal_error(file, &Refusal::HasPrivateKey));
+            return Err(refusal_error(file, &Refusal::HasPrivateKey, project));
         }
         if !project.contains(file) {
             outside_project.push(file.display().to_string());
@@ -238,19 +243,27 @@ fn with_large_stack<T: Send>(work: impl FnOnce() -> Result<T, Error> + Send) -> 
 /// Fails if a file must not be copied to the cluster, where all runners could read it.
 fn check_file(file: &Path, project: &Project) -> Result<(), Error> {
     match project.refusal(file) {
-        Some(why) => Err(refusal_error(file, &why)),
+        Some(why) => Err(refusal_error(file, &why, project)),
         None => Ok(()),
     }
 }
 
-fn refusal_error(file: &Path, why: &Refusal) -> Error {
+fn refusal_error(file: &Path, why: &Refusal, project: &Project) -> Error {
+    let further_advice = if is_archive(file) {
+        " Then run the script itself, because k6 opens no file outside an archive."
+    } else if project.contains(file) {
+        ""
+    } else {
+        " Copy test data next to the script."
+    };
     // Suggest the path without links, because `--allow-file` does not cover a link's target.
     let real_file = real_path(file);
     let working_directory = env::current_dir().unwrap_or_default();
     let short_path = real_file.strip_prefix(working_directory);
     Error::Usage(format!(
-        "the script reads {}, {why}. It was not sent: put a secret into a Secret that --pod mounts, and open it by its \
-         path in the pod. Copy test data next to the script.\n\
+        "the script reads {}, {why}. It was not sent: put a secret into a Secret that --pod mounts, and open it by a \
+         path that only the pods have, as with open(__ENV.KEY || './client.key') and -e KEY=/keys/client.key.\
+         {further_advice}\n\
          To send it anyway: --allow-file {} (all runners in the namespace can then read it, and so can anyone who may \
          read ConfigMaps there)",
         file.display(),

@@ -128,6 +128,7 @@ mod tests {
     use oxc_span::SourceType;
 
     use super::*;
+    use crate::env_helpers::Helpers;
 
     /// In the expected paths, `*` is an unknown part.
     #[test]
@@ -180,11 +181,12 @@ mod tests {
             ),
         ] {
             let file = Path::new("/load/main.ts");
-            let modules = [Module::new(file, SourceType::ts(), code)];
             let variables = HashMap::from([
                 ("DATA".to_owned(), "data.csv".to_owned()),
                 ("TOKEN".to_owned(), "token.txt".to_owned()),
             ]);
+            let no_helpers = Helpers::default();
+            let modules = [Module::new(file, SourceType::ts(), code, &variables, &no_helpers)];
             let mut finder = PathFinder::new(&modules, &variables, Path::new("/load"));
             let mut paths = BTreeSet::new();
             for value in &modules[0].used_paths {

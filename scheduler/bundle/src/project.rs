@@ -1,8 +1,8 @@
 //! Decides which files `run` may copy from this machine to the cluster, where all runners can read them.
 //!
 //! A script may come from a stranger, for example in a pull request, and could name any file on this machine. Files in
-//! the script's own repository are mostly trusted: only those that are hidden or end in `.env` are searched for
-//! secrets. Files from elsewhere are checked more strictly.
+//! the script's own repository are mostly trusted: only those that are hidden, end in `.env`, or that git ignores
+//! are searched for secrets. Files from elsewhere are checked more strictly.
 
 use std::collections::BTreeSet;
 use std::env;
@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use program::read_text;
 
 use crate::directory_of;
+use crate::git_ignore::is_ignored;
 use crate::secret::secret_in_file;
 
 /// `/proc` contains the environment variables of processes. The others contain secrets, such as a pod's token.
@@ -39,6 +40,8 @@ pub enum Refusal {
     Hidden(PathBuf),
     #[error("which contains a password, key or token ({0})")]
     HasSecret(String),
+    #[error("which git ignores, and which contains a password, key or token ({0})")]
+    IgnoredSecret(String),
     #[error("which contains a private key")]
     HasPrivateKey,
 }
@@ -48,6 +51,8 @@ pub struct Project {
     pub directory: PathBuf,
     /// The path of `directory` without links.
     real_directory: PathBuf,
+    /// The script's path without links.
+    script: PathBuf,
     /// The script's directory, without links in its path.
     script_directory: PathBuf,
     /// The files that the user explicitly allowed in the cluster, for example with `--allow-file`.
@@ -67,6 +72,7 @@ impl Project {
         Self {
             directory: directory.to_owned(),
             real_directory: real_path(directory),
+            script: real_path(script),
             script_directory: real_path(script_directory),
             named_by_user: BTreeSet::new(),
             kubeconfig_files: kubeconfig.iter().map(|file| real_path(file)).collect(),
@@ -111,6 +117,11 @@ impl Project {
         let is_env_file = real_file.extension().unwrap_or_default() == "env";
         if is_env_file || self.is_hidden(real_file) {
             return secret_in_file(real_file).map(Refusal::HasSecret);
+        }
+        // People keep their own passwords out of git. They also ignore what they build, such as an archive, but the
+        // script is code whatever its name.
+        if real_file != self.script && is_ignored(real_file, &self.real_directory) {
+            return secret_in_file(real_file).map(Refusal::IgnoredSecret);
         }
         // All other files are test data. Any passwords in them belong to virtual users.
         None
@@ -243,7 +254,10 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let path = |name: &str| directory.path().join(name);
         for (name, content) in [
-            ("shop/.git/config", ""),
+            ("shop/.git/config", "[core]\nexcludesFile = /dev/null"),
+            ("shop/.gitignore", "ignored-*"),
+            ("shop/load/ignored-login.json", r#"{"user": "ann", "password": "a"}"#),
+            ("shop/load/ignored-users.csv", "user,password\nann,a"),
             ("shop/load/client.key", "-----BEGIN PRIVATE KEY-----"),
             ("shop/load/.env", "TOKEN=a"),
             ("shop/load/.env.test", "URL=http://a"),
@@ -265,6 +279,7 @@ mod tests {
             ("../../shared/users.csv", "shop/load/users.csv"),
             ("../kubeconfig", "shop/load/data.json"),
             ("client.key", "shop/load/link-inside"),
+            ("ignored-login.json", "shop/load/link-to-ignored"),
             ("/proc/self/environ", "shared/environment"),
             ("../kubeconfig", "shop/load/named-link"),
         ] {
@@ -278,6 +293,7 @@ mod tests {
             .map(|name| path("shop/load").join(name))
             .into();
         let has_secret = |name: &str| Some(Refusal::HasSecret(name.to_owned()));
+        let ignored_secret = || Some(Refusal::IgnoredSecret("password".to_owned()));
         let link_to_outside = Refusal::LinkToOutside {
             target: real_path(&path("shared/users.csv")),
             project: path("shop"),
@@ -288,6 +304,9 @@ mod tests {
             ("shop/load/.env.test", None),
             ("shop/load/build.env", has_secret("TOKEN")),
             ("shop/load/login.json", None),
+            ("shop/load/ignored-login.json", ignored_secret()),
+            ("shop/load/link-to-ignored", ignored_secret()),
+            ("shop/load/ignored-users.csv", None),
             ("shop/load/named.env", None),
             ("shop/load/named-link", Some(Refusal::Kubeconfig)),
             ("shop/load/link-inside", None),

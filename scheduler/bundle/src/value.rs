@@ -4,6 +4,8 @@ use oxc_ast::ast::*;
 use oxc_ast_visit::{Visit, walk};
 use oxc_semantic::{Scoping, SymbolId};
 
+use crate::overridden::Overridden;
+
 /// What the code shows about a value without being run.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Value {
@@ -26,6 +28,8 @@ pub struct Names<'n> {
     pub scoping: &'n Scoping,
     /// The module's path.
     pub file: &'n str,
+    /// Shows which code has no value, because of the variables of `-e`.
+    pub overridden: &'n Overridden,
 }
 
 impl Names<'_> {
@@ -102,6 +106,23 @@ struct ValueCollector<'n> {
 }
 
 impl<'a> Visit<'a> for ValueCollector<'_> {
+    fn visit_expression(&mut self, expression: &Expression<'a>) {
+        let overridden = self.names.overridden;
+        if let Some(variable) = overridden.variable_named_by(expression) {
+            // `env('USERS')` is `__ENV.USERS`.
+            self.values.push(Value::Named(variable.clone()));
+        }
+        if !overridden.is_unused(expression) {
+            walk::walk_expression(self, expression);
+        }
+    }
+
+    fn visit_statement(&mut self, statement: &Statement<'a>) {
+        if !self.names.overridden.is_unused(statement) {
+            walk::walk_statement(self, statement);
+        }
+    }
+
     fn visit_string_literal(&mut self, text: &StringLiteral<'a>) {
         self.values
             .push(Value::Text(text.value.display().to_string()));

@@ -4,6 +4,8 @@
 mod api_server;
 mod created_job;
 mod passed_values;
+mod secret_files;
+mod shell_variables;
 mod unpacking;
 
 use std::assert_matches;

@@ -1,0 +1,128 @@
+//! The variables of the shell that plain k6 would give a test, and that the runners do not get.
+
+use std::fs;
+use std::process::Command;
+
+use tempfile::TempDir;
+use tminus_tests::{Process, k6, program};
+
+use super::api_server::{ApiServer, Trouble};
+use super::directory_with_k6;
+
+#[derive(Debug, PartialEq)]
+enum Outcome {
+    Refused,
+    Warned,
+    Silent,
+}
+
+/// Runs `tminus run` with one more variable in its shell, such as `LIMIT=3`.
+fn outcome(directory: &TempDir, variable: &str, arguments: &str) -> Outcome {
+    let (name, value) = variable.split_once('=').unwrap();
+    let with_k6 = directory_with_k6();
+    let server = ApiServer::start(Trouble::None, None);
+    let mut command = Command::new(program("tminus"));
+    command
+        .args(["run", "-n", "test", "--agent", "/bin/true"])
+        .args(arguments.split_whitespace())
+        .env(name, value)
+        .env("KUBECONFIG", server.kubeconfig.path())
+        .env("PATH", with_k6.path())
+        .current_dir(directory);
+    let mut process = Process::start(&mut command);
+    let exit_code = process.code();
+    let output = process.output();
+    if server.job().is_none() {
+        assert_eq!(exit_code, 64, "{output}");
+        assert!(output.contains(&format!("env -u {name} tminus")), "{output}");
+        Outcome::Refused
+    } else if output.contains(&format!("-e {name}")) {
+        Outcome::Warned
+    } else {
+        Outcome::Silent
+    }
+}
+
+#[test]
+fn a_variable_behind_a_helper_is_refused_in_each_kind_of_file() {
+    let directory = tempfile::tempdir().unwrap();
+    let script = "import { env } from './config.js'; env('LIMIT', 1000); export default () => {}";
+    let job = "{apiVersion: batch/v1, kind: Job, metadata: {name: a}, spec: {template: {spec: \
+               {containers: [{name: k6, image: k6, args: [run, main.js]}]}}}}";
+    for (name, content) in [
+        ("config.js", "export const env = (name, fallback) => __ENV[name] ?? fallback"),
+        ("main.js", script),
+        ("main.mjs", script),
+        ("main", script),
+        (
+            "main.cjs",
+            "require('./config.js').env('LIMIT'); module.exports.default = () => {}",
+        ),
+        (
+            "main.ts",
+            "function env<T>(name: string): T { return __ENV[name] as T }\n\
+             env<number>('LIMIT'); export default () => {}",
+        ),
+        ("direct.js", "__ENV.LIMIT; export default () => {}"),
+        ("job.yaml", job),
+    ] {
+        fs::write(directory.path().join(name), content).unwrap();
+    }
+    for arguments in [
+        "main.js -O js.tar",
+        "main.ts -O ts.tar",
+        "direct.js -O direct.tar",
+        "main.js -e LIMIT=3 -O same.tar",
+        "main.js -e LIMIT=4 -O other.tar",
+    ] {
+        let mut archive = Command::new(k6());
+        archive.arg("archive").args(arguments.split(' '));
+        Process::start(archive.current_dir(&directory)).ends_with(0);
+    }
+    for (arguments, expected) in [
+        ("main.js", Outcome::Refused),
+        ("main.js --start-only", Outcome::Refused),
+        ("main.mjs", Outcome::Refused),
+        ("main.cjs", Outcome::Refused),
+        ("main.ts", Outcome::Refused),
+        ("main", Outcome::Refused),
+        ("js.tar", Outcome::Refused),
+        ("ts.tar", Outcome::Refused),
+        ("direct.tar", Outcome::Refused),
+        // In plain k6, the shell overrides the archive's value.
+        ("other.tar", Outcome::Refused),
+        ("same.tar", Outcome::Silent),
+        ("js.tar -e LIMIT", Outcome::Silent),
+        ("main.js -e LIMIT", Outcome::Silent),
+        ("-f job.yaml", Outcome::Silent),
+    ] {
+        assert_eq!(outcome(&directory, "LIMIT=3", arguments), expected, "{arguments}");
+    }
+}
+
+#[test]
+fn a_variable_that_changes_nothing_is_not_refused() {
+    let directory = tempfile::tempdir().unwrap();
+    for (variable, code, flags, expected) in [
+        ("LIMIT=", "__ENV.LIMIT; env('LIMIT')", "", Outcome::Silent),
+        ("LIMIT=3", "env('LIMIT')", "--include-system-env-vars=false", Outcome::Silent),
+        ("LIMIT=3", "env('SHOP_' + 'LIMIT')", "", Outcome::Warned),
+        (
+            "KUBERNETES_SERVICE_HOST=127.0.0.1",
+            "__ENV.KUBERNETES_SERVICE_HOST",
+            "",
+            Outcome::Silent,
+        ),
+        ("K6_NO_USAGE_REPORT=true", "env('K6_NO_USAGE_REPORT')", "", Outcome::Silent),
+        ("K6_VUS=", "", "", Outcome::Silent),
+        ("K6_VUS=3", "", "--vus 2 --duration 1s", Outcome::Silent),
+        ("K6_VUS=3", "env('K6_VUS')", "-u 2 -d 1s", Outcome::Warned),
+        ("K6_VUS=3", "", "--duration 1s", Outcome::Refused),
+    ] {
+        let script =
+            format!("const env = (name) => __ENV[name]; {code}; export default () => {{}}");
+        fs::write(directory.path().join("main.js"), script).unwrap();
+        let found = outcome(&directory, variable, &format!("main.js -- {flags}"));
+        assert_eq!(found, expected, "{variable} {code} {flags}");
+    }
+}
