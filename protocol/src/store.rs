@@ -87,11 +87,25 @@ pub enum StoreError {
         "tminus {0} has started this run. Follow it with that version, or end it with `tminus abort`."
     )]
     OtherFormat(String),
-    /// Data from setup() or handleSummary() is too large or damaged. Contains the reason.
+    #[error("a runner's data {0}")]
+    TooLarge(#[from] TooLarge),
+    /// Data from setup() or handleSummary() is damaged. Contains the reason.
     #[error("a runner's data cannot be shared: {0}")]
     Data(String),
     #[error("this run's shared data is corrupt, so start a new run: {0}")]
     Json(#[from] serde_json::Error),
+}
+
+/// Why a runner's data does not fit. The numbers are bytes.
+#[derive(Debug, thiserror::Error)]
+pub enum TooLarge {
+    #[error("takes up {} MiB, but the limit is {} MiB", .size.div_ceil(1 << 20), .limit >> 20)]
+    Unpacked { size: u64, limit: u64 },
+    #[error(
+        "takes up {} MB when compressed and in Base64, but the limit is {} MB",
+        .size.div_ceil(1_000_000), .limit / 1_000_000
+    )]
+    Packed { size: usize, limit: usize },
 }
 
 impl StoreError {
@@ -114,6 +128,7 @@ impl StoreError {
             Self::MayNotWrite(_)
             | Self::Directory { .. }
             | Self::OtherFormat(_)
+            | Self::TooLarge(_)
             | Self::Data(_)
             | Self::Json(_) => Duration::ZERO,
         }
@@ -208,21 +223,13 @@ impl Store {
     /// Stores data for the scheduler or for the other runners. Returns the number of parts, which is at least 1, even
     /// for empty data.
     pub async fn write_data(&self, key: DataKey<'_>, data: &[u8]) -> Result<usize, StoreError> {
-        let packed = deflate(data).map_err(|error| StoreError::Data(error.to_string()))?;
+        let packed = pack(data, key.of)?;
         // The packed text is Base64, so cutting it at any byte never splits a character, and nothing is lost.
         let parts: Vec<_> = packed
             .as_bytes()
             .chunks(LEASE_CAPACITY)
             .map(String::from_utf8_lossy)
             .collect();
-        if parts.len() > MAX_PARTS {
-            let bytes_per_megabyte = 1_000_000;
-            let size = packed.len() / bytes_per_megabyte;
-            let limit = LEASE_CAPACITY * MAX_PARTS / bytes_per_megabyte;
-            return Err(StoreError::Data(format!(
-                "it takes up {size} MB compressed, but the maximum is {limit} MB"
-            )));
-        }
         for (number, part) in parts.iter().enumerate() {
             match self {
                 Self::Kubernetes(store) => store.write_part(key, number, part).await?,
@@ -270,6 +277,20 @@ impl Store {
             Self::Directory(store) => store.path().into(),
         }
     }
+}
+
+/// Compresses data. Fails if it needs too many parts, or if its reader would cut it off.
+fn pack(data: &[u8], of: DataOf) -> Result<String, StoreError> {
+    let size = data.len() as u64;
+    if size > of.most_bytes() {
+        return Err(TooLarge::Unpacked { size, limit: of.most_bytes() }.into());
+    }
+    let packed = deflate(data).map_err(|error| StoreError::Data(error.to_string()))?;
+    let limit = LEASE_CAPACITY * MAX_PARTS;
+    if packed.len() > limit {
+        return Err(TooLarge::Packed { size: packed.len(), limit }.into());
+    }
+    Ok(packed)
 }
 
 /// Reads one stage's messages from the map that contains all of the run's messages.

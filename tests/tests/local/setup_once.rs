@@ -10,7 +10,7 @@ use nix::unistd::Pid;
 use serde_json::Value;
 use tempfile::TempDir;
 use tminus_tests::run::{add_options, summary};
-use tminus_tests::{Process, Target, k6, program, script, until};
+use tminus_tests::{Local, Process, Target, k6, program, script, until};
 
 struct Run {
     scheduler: Process,
@@ -158,6 +158,27 @@ fn a_threshold_with_abort_on_fail_ends_the_test() {
         assert_eq!(codes[1] == Some(0), started_by_all, "{output}");
         assert!(output.contains("aborted by the threshold ok rate>0.5"), "{output}");
     }
+}
+
+#[test]
+fn data_over_its_limit_is_refused_with_that_limit_and_is_torn_down() {
+    let local = Local::default();
+    let code = "import crypto from 'k6/crypto'; import encoding from 'k6/encoding'; import http from 'k6/http';
+        export const setup = () => encoding.b64encode(crypto.randomBytes(12_000_000));
+        export default () => { http.get(`${__ENV.TARGET}/load`); };
+        export function teardown() { http.get(`${__ENV.TARGET}/teardown`); }";
+    fs::write(local.directory.path().join("a.js"), code).unwrap();
+    let output = local
+        .start(&[], "a.js --runners 2 --setup once")
+        .ends_with(64);
+    let verdict = output.lines().last().unwrap();
+    assert!(verdict.contains("what setup() returns takes up 17 MB"), "{output}");
+    assert!(
+        verdict.contains("the limit is 14 MB") && !output.contains("no access"),
+        "{output}"
+    );
+    assert_eq!(local.target.requests("/load").len(), 0);
+    assert_eq!(local.target.requests("/teardown").len(), 1);
 }
 
 #[test]

@@ -104,7 +104,10 @@ impl Runner<'_> {
             self.setup.skip();
         }
         let key = self.key_of_setup_data(&self.options.runner);
-        let parts = self.store.write_data(key, &self.setup.data()).await?;
+        let parts = match self.store.write_data(key, &self.setup.data()).await {
+            Err(StoreError::TooLarge(excess)) => return Err(EndReason::SetupDataTooLarge(excess)),
+            stored => stored?,
+        };
         // The scheduler learns from this that the data is stored, and tells the other runners.
         self.reporter
             .change(|report| report.setup.parts = Some(parts));

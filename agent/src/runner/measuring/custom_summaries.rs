@@ -98,7 +98,10 @@ impl Runner<'_> {
             Err(error) => ScriptSummary::Failed(format!("{error:#}")),
         };
         if let Err(error) = self.publish_summary(&summary).await {
-            warn!("what handleSummary() returned cannot be sent: {error:#}");
+            let reason = format!("what it returned cannot be sent: {error:#}");
+            warn!("handleSummary() failed: {reason}");
+            // The reason is small, so it may still get through.
+            let _ = self.publish_summary(&ScriptSummary::Failed(reason)).await;
         }
     }
 
