@@ -22,6 +22,7 @@ mod names;
 pub mod parts;
 mod report;
 mod script_errors;
+mod setup_data;
 mod stage_settings;
 mod start_plan;
 pub mod store;
@@ -75,6 +76,7 @@ pub use script_errors::error_message;
 pub use script_errors::logged_errors::{
     ErrorCounter, ErrorSource, LoggedError, LoggedErrors, MAX_ERRORS_OF_RUNNER,
 };
+pub use setup_data::without_setup_data;
 pub use stage_settings::{
     LOAD_VARIABLE, RUNNERS_VARIABLE, SKIP_VARIABLE, SPLIT_VARIABLE, SettingsError, Setup,
     StageSettings, WARM_UP_VARIABLE,

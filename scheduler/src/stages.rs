@@ -192,10 +192,8 @@ async fn run_stage(
     let is_in_history = remove_from_history(&mut history, stage.outcome());
     let mut summary = judge_stage(&mut stage, options, start, earlier, target, &history).await;
     let files = stage.fetch_files().await;
-    if !files.lost.is_empty() {
-        summary
-            .findings
-            .push(Finding::LostFiles(files.lost.into_iter().collect()));
+    if !files.lost.paths.is_empty() {
+        summary.findings.push(Finding::LostFiles(files.lost));
     }
     let script_summaries = call_handle_summaries(&mut stage, &summary).await;
     let mut has_further_test = false;

@@ -87,7 +87,7 @@ pub struct WholeTest<'a> {
     pub summary_export: Option<String>,
 }
 
-/// Returns what the script's handleSummary() returns for the metrics of all runners.
+/// Returns what the script's handleSummary() returns for the metrics of all runners, without the data of setup().
 ///
 /// - `variables`: the agent's environment variables for the script.
 /// - `directory`: where to put temporary files.
@@ -154,13 +154,24 @@ pub async fn summarize(
     let sends_log = test.shows_log && test.summary_of == SummaryOf::AllRunners;
     // A script around k6 may print lines of its own.
     let mut printed_lines = stdout.split(|byte| *byte == b'\n');
-    match printed_lines.find_map(|line| serde_json::from_slice(line).ok()) {
-        Some(summary) if sends_log => Ok(with_log(summary, &log)),
-        Some(summary) => Ok(summary),
-        None => {
-            // k6 printed no summary. The last line of its log is the best explanation.
-            let last_line = log.lines().last().unwrap_or_default();
-            bail!("k6 exited with {status}: {}", logged_message(last_line))
+    let Some(mut summary) = printed_lines.find_map(|line| serde_json::from_slice(line).ok()) else {
+        // k6 printed no summary. The last line of its log is the best explanation.
+        let last_line = log.lines().last().unwrap_or_default();
+        bail!("k6 exited with {status}: {}", logged_message(last_line))
+    };
+    remove_setup_data(&mut summary, test.writes_files);
+    Ok(if sends_log { with_log(summary, &log) } else { summary })
+}
+
+/// `keeps_streams`: whether `stdout` and `stderr` are printed in k6's place, and go through no Lease.
+fn remove_setup_data(summary: &mut ScriptSummary, keeps_streams: bool) {
+    let ScriptSummary::Files(files) = summary else {
+        return;
+    };
+    for (path, content) in files {
+        let is_stream = matches!(path.as_str(), "stdout" | "stderr");
+        if !(is_stream && keeps_streams) {
+            content.remove_setup_data();
         }
     }
 }

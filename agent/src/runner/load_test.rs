@@ -30,6 +30,7 @@ use crate::k6::script::script_thresholds::{
     ScriptThreshold, keep_only_aborting_thresholds, thresholds,
 };
 use crate::k6::summary_export::{SummaryExport, users_export};
+pub use files_to_return::CollectedFiles;
 use files_to_return::FilesToReturn;
 pub use function_timeouts::TOLERANCE;
 pub use read_totals::CountedEnd;

@@ -57,10 +57,19 @@ pub struct ReportedEnd {
     /// The paths of the files that it could not store.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub lost_files: Vec<String>,
+    /// How many those are. None if the list has them all.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lost_file_count: Option<usize>,
 }
 
 impl ReportedEnd {
     pub const MAX_LOST_FILES: usize = 20;
+
+    pub fn set_lost_files(&mut self, mut paths: Vec<String>) {
+        self.lost_file_count = (paths.len() > Self::MAX_LOST_FILES).then_some(paths.len());
+        paths.truncate(Self::MAX_LOST_FILES);
+        self.lost_files = paths;
+    }
 
     pub(super) fn clean(&mut self) {
         self.note_on_teardown = self.note_on_teardown.as_deref().map(first_clean_line);

@@ -2,9 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use base64::Engine;
-use base64::prelude::BASE64_STANDARD;
-
 use crate::measurements::deflate;
 use crate::store::{DataOf, LEASE_CAPACITY};
 use crate::{Content, ScriptSummary};
@@ -22,15 +19,13 @@ pub struct ReturnedFiles(pub BTreeMap<String, Content>);
 impl ReturnedFiles {
     /// Returns false if there is no room for it.
     pub fn add(&mut self, path: &str, bytes: Vec<u8>) -> bool {
-        // Base64 compresses badly.
-        let content = match String::from_utf8(bytes) {
-            Ok(text) => Content::Text(text),
-            Err(binary) => Content::Base64(BASE64_STANDARD.encode(binary.as_bytes())),
-        };
-        self.0.insert(path.to_owned(), content);
+        let most_bytes = DataOf::Files.most_bytes();
+        if self.0.len() >= MAX_FILES || bytes.len() as u64 > most_bytes {
+            return false;
+        }
+        self.0.insert(path.to_owned(), Content::new(bytes));
         let json = self.to_json();
-        let fits = self.0.len() <= MAX_FILES
-            && json.len() as u64 <= DataOf::Files.most_bytes()
+        let fits = json.len() as u64 <= most_bytes
             && deflate(&json).is_ok_and(|packed| packed.len() <= LEASE_CAPACITY);
         if !fits {
             self.0.remove(path);

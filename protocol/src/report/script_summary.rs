@@ -11,6 +11,7 @@ use serde::de::{Error, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::report::clean::clean_text;
+use crate::without_setup_data;
 
 /// How many files handleSummary() can return. All known scripts return fewer than ten.
 const MAX_FILES: usize = 1000;
@@ -85,6 +86,21 @@ fn read_files<'de, D: Deserializer<'de>>(
 }
 
 impl Content {
+    pub fn new(bytes: Vec<u8>) -> Self {
+        // Base64 compresses badly.
+        match String::from_utf8(bytes) {
+            Ok(text) => Self::Text(text),
+            Err(binary) => Self::Base64(BASE64_STANDARD.encode(binary.as_bytes())),
+        }
+    }
+
+    /// Changes only a JSON object. See [`without_setup_data`].
+    pub fn remove_setup_data(&mut self) {
+        if let Some(kept) = without_setup_data(&self.bytes().unwrap_or_default()) {
+            *self = Self::new(kept);
+        }
+    }
+
     /// Cuts off what is too long to be shown.
     fn shorten(&mut self) {
         // Invalid Base64 counts as empty, and so stays unchanged.

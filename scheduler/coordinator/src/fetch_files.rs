@@ -1,8 +1,8 @@
 //! Fetches the files that the runners have sent because their pods would take them away.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
+use model::LostFiles;
 use protocol::store::{DataKey, DataOf};
 use protocol::{ReturnedFiles, RunnerName};
 use tokio::time::{Instant, timeout_at};
@@ -19,8 +19,8 @@ const UNKNOWN_FILES: &str = "a runner's summary";
 #[derive(Default)]
 pub struct FetchedFiles {
     pub by_runner: Vec<(RunnerName, ReturnedFiles)>,
-    /// The paths of those that have not arrived from all runners.
-    pub lost: BTreeSet<String>,
+    /// Those that have not arrived from all runners.
+    pub lost: LostFiles,
 }
 
 impl<P: Backend> StageRun<'_, P> {
@@ -31,7 +31,7 @@ impl<P: Backend> StageRun<'_, P> {
         let outcome = &self.outcome;
         for runner in &outcome.runners {
             let Some(report) = &runner.report else { continue };
-            fetched.lost.extend(report.end.lost_files.iter().cloned());
+            fetched.lost.add_runner(&report.end);
             if !report.end.has_stored_files {
                 continue;
             }
@@ -53,7 +53,7 @@ impl<P: Backend> StageRun<'_, P> {
             bytes += json.len();
             match ReturnedFiles::read(&json).filter(|_| bytes <= MAX_BYTES) {
                 Some(files) => fetched.by_runner.push((runner.name.clone(), files)),
-                None => fetched.lost.extend([UNKNOWN_FILES.to_owned()]),
+                None => fetched.lost.paths.extend([UNKNOWN_FILES.to_owned()]),
             }
         }
         fetched

@@ -7,6 +7,7 @@ mod error;
 #[path = "runner_fixtures.rs"]
 pub mod fixtures;
 mod grouped_runners;
+mod lost_files;
 mod outcome;
 mod reported_metrics;
 mod runner_state;
@@ -18,6 +19,7 @@ mod test_name;
 pub use counted_runners::{CountedRunners, Coverage, SMOOTHED_SECONDS};
 pub use error::{Error, check, on_file};
 pub use grouped_runners::{GroupedRunners, name_with_node};
+pub use lost_files::LostFiles;
 pub use outcome::{ClocksApart, Outcome, ScriptRunners};
 pub use reported_metrics::{MetricsOfRunner, ReportedMetrics, Results};
 pub use runner_state::{

@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use protocol::parts::{Format, PartsDirectory, RunnerFiles, modified, resolve};
+use protocol::without_setup_data;
 use results::OutputDirectory;
 use serde::de::DeserializeOwned;
 use tempfile::TempDir;
@@ -234,7 +235,13 @@ impl Parts {
                 return io::copy(&mut File::open(path)?, &mut kept.create_file(&name)?).map(drop);
             }
             let written = OutputDirectory::named_by_user(self.written.path().to_owned());
-            written.rename(part.file.file_name().unwrap_or_default(), &kept, name.as_ref())
+            let written_name = part.file.file_name().unwrap_or_default();
+            // No agent could remove this, because the user's path may get the same part, with all its bytes.
+            if let Some(summary) = summary_without_setup_data(part) {
+                kept.write(&name, &summary)?;
+                return written.remove(written_name);
+            }
+            written.rename(written_name, &kept, name.as_ref())
         })?;
         Ok(shown(&kept.path().join(name)))
     }
@@ -245,6 +252,14 @@ impl Drop for Parts {
     fn drop(&mut self) {
         let _ = fs::remove_dir_all(&self.directory.0);
     }
+}
+
+/// None unless the part is a report in JSON. A link is not followed, because k6 may be another user.
+fn summary_without_setup_data(part: &Part) -> Option<Vec<u8>> {
+    if part.format != Format::Report || part.file.is_symlink() {
+        return None;
+    }
+    without_setup_data(&fs::read(&part.file).ok()?)
 }
 
 /// The part that belongs at a path whose parts cannot be joined. None if none has the whole content of that path.

@@ -44,6 +44,7 @@ export async function handleSummary(data) {
   return {
     stdout: `${data.metrics.iterations.values.count} iterations of ${__ENV.TMINUS_RUNNER}\n`,
     'data.json': JSON.stringify(data),
+    'user.txt': data.setup_data.user,
     'options.json': JSON.stringify([options.userAgent, exec.test.options.userAgent, exec.test.options.scenarios]),
     '../bytes.bin': b64decode('//8A').slice(0, 3),
     [`${__ENV.ABSOLUTE || '.'}/report.html`]: '<html>',

@@ -128,7 +128,8 @@ fn the_scripts_own_report_comes_back_from_the_cluster() {
     let data = fs::read(files.join("data.json")).unwrap();
     let data: Value = serde_json::from_slice(&data).unwrap();
     assert_eq!(data["metrics"]["orders"]["values"]["count"], 36);
-    assert_eq!(data["setup_data"]["user"], "a");
+    assert_eq!(data.get("setup_data"), None);
+    assert_eq!(fs::read(files.join("user.txt")).unwrap(), b"a");
 }
 
 #[test]

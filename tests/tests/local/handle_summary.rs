@@ -77,9 +77,12 @@ fn handle_summary_gets_the_sum_of_all_runners_in_the_shape_of_k6() {
     for (name, metric) in metrics_of_k6 {
         assert_eq!(shape(&of_all["metrics"][name]), shape(metric), "{name}");
     }
-    for part in ["root_group", "options", "state", "setup_data"] {
+    for part in ["root_group", "options", "state"] {
         assert_eq!(shape(&of_all[part]), shape(&of_k6[part]), "{part}");
     }
+    let at_own_path = data(&directory.path().join("work/data.json"));
+    assert_eq!(at_own_path["metrics"], of_all["metrics"]);
+    assert_eq!(at_own_path["setup_data"], of_k6["setup_data"]);
     for (path, expected) in [
         ("/metrics/orders/values/count", 36),
         ("/metrics/basket{kind:large}/values/count", 18),

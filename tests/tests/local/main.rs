@@ -58,6 +58,7 @@ mod published_time;
 mod random_scripts;
 mod requests_by_load;
 mod result_files;
+mod returned_files;
 mod script_environment;
 mod script_output;
 mod setup_once;

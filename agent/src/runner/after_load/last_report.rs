@@ -6,7 +6,7 @@ use std::time::Duration;
 use measure::SteadyTime;
 use nix::sys::signal::Signal;
 use program::Signals;
-use protocol::{EndedK6, ExitMeaning, LoggedErrors, Report, ReturnedFiles, RunnerResult, exit};
+use protocol::{EndedK6, ExitMeaning, LoggedErrors, Report, RunnerResult, exit};
 use tokio::time::sleep;
 use tracing::{info, warn};
 
@@ -16,6 +16,7 @@ use crate::end::decision::{End, EndFacts, decide_end};
 use crate::k6::K6Exit;
 use crate::runner::Runner;
 use crate::runner::final_numbers::{EndedLoad, FinalNumbers};
+use crate::runner::load_test::CollectedFiles;
 
 /// How long to try to publish the last report after the test. The API server may be unreachable at that moment.
 const TIMEOUT_AFTER_TEST: Duration = Duration::from_mins(2);
@@ -148,7 +149,7 @@ impl Runner<'_> {
     async fn summarize_before_report(
         &self,
         end: &EndReason,
-        files: ReturnedFiles,
+        files: CollectedFiles,
         signals: &mut Signals,
     ) -> Option<Signal> {
         let summarizing = async {

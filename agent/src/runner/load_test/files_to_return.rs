@@ -6,9 +6,7 @@ use std::path::{Path, PathBuf};
 use std::{env, fs, io};
 
 use program::k6_command::is_file;
-use protocol::store::DataOf;
-use protocol::{RETURN_VARIABLE, ReturnedFiles};
-use serde_json::value::RawValue;
+use protocol::{RETURN_VARIABLE, ReturnedFiles, without_setup_data};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -20,6 +18,13 @@ pub struct FilesToReturn {
     lasting_directories: Vec<PathBuf>,
     /// The path of the user's `--summary-export`, and where k6 writes instead.
     export: Option<(String, PathBuf)>,
+}
+
+#[derive(Default)]
+pub struct CollectedFiles {
+    pub to_send: ReturnedFiles,
+    /// The paths of those for which there is no room.
+    pub left_out: Vec<String>,
 }
 
 impl FilesToReturn {
@@ -53,13 +58,12 @@ impl FilesToReturn {
         self.directory.path().join("summary")
     }
 
-    /// Call this after k6 exits. Returns what to send, and the paths of the files for which there is no room.
-    pub fn collect(&self) -> (ReturnedFiles, Vec<String>) {
+    /// Call this after k6 exits.
+    pub fn collect(&self) -> CollectedFiles {
         let mut parts: Vec<_> = self.written_parts().into_iter().collect();
         // One large file must not take the room of all others.
         parts.sort_by_key(|(_path, part)| size(part));
-        let mut files = ReturnedFiles::default();
-        let mut too_large = Vec::new();
+        let mut files = CollectedFiles::default();
         for (path, part) in parts {
             // Another container may wait for it. Its directory may exist only on the user's machine.
             let is_copied = copy_content(&part, &path).is_ok();
@@ -68,12 +72,12 @@ impl FilesToReturn {
             }
             if !self
                 .content(&part)
-                .is_some_and(|content| files.add(&path, content))
+                .is_some_and(|content| files.to_send.add(&path, content))
             {
-                too_large.push(path);
+                files.left_out.push(path);
             }
         }
-        (files, too_large)
+        files
     }
 
     /// By the user's paths.
@@ -96,14 +100,14 @@ impl FilesToReturn {
             .any(|directory| file.starts_with(directory))
     }
 
-    /// None if it cannot be read, or is far too large.
+    /// What may be sent of a file. None if it cannot be read.
     fn content(&self, part: &Path) -> Option<Vec<u8>> {
-        if self.part_of_export() == Some(part) {
-            without_setup_data(&fs::read(part).ok()?)
-        } else if size(part) <= DataOf::Files.most_bytes() {
-            fs::read(part).ok()
-        } else {
-            None
+        let bytes = fs::read(part).ok()?;
+        match without_setup_data(&bytes) {
+            Some(kept) => Some(kept),
+            // An export that was cut off may still have the data.
+            None if self.part_of_export() == Some(part) => None,
+            None => Some(bytes),
         }
     }
 }
@@ -115,11 +119,4 @@ fn size(file: &Path) -> u64 {
 /// Unlike `fs::copy`, this sets no permissions, which some volumes refuse.
 fn copy_content(part: &Path, path: &str) -> io::Result<u64> {
     io::copy(&mut fs::File::open(part)?, &mut fs::File::create(path)?)
-}
-
-/// What setup() returned often has tokens, and every runner in the namespace can read a Lease.
-fn without_setup_data(export: &[u8]) -> Option<Vec<u8>> {
-    let mut fields: BTreeMap<String, &RawValue> = serde_json::from_slice(export).ok()?;
-    fields.remove("setup_data");
-    serde_json::to_vec_pretty(&fields).ok()
 }

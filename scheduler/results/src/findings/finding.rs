@@ -2,7 +2,7 @@
 //! findings alone, and the crate `report` puts them into words.
 
 use chrono::{DateTime, Utc};
-use model::{ClocksApart, StageKind};
+use model::{ClocksApart, LostFiles, StageKind};
 use protocol::{MissingTotals, RunnerName, StageName, Stop, Work};
 
 use crate::differences::comparison_finding::{ComparisonFinding, Mismatch};
@@ -34,8 +34,7 @@ pub enum Finding {
     Progress(String),
     /// This error has kept a part of the result from being written.
     NotSaved(String),
-    /// The paths of summary files that are deleted with their pods, because they could not be sent.
-    LostFiles(Vec<String>),
+    LostFiles(LostFiles),
 
     // The runners.
     Runner(RunnerName, RunnerFinding),

@@ -51,7 +51,7 @@ pub(super) fn line(summary: &Summary, finding: &Finding, names_stage: bool) -> O
         }
         Finding::StageFailed(problem) => format!("{stage} did not start: {}", problem.error),
         Finding::Progress(text) | Finding::NotSaved(text) => text.clone(),
-        Finding::LostFiles(_) => "a runner sends back at most 20 files, of 180 kB in all when compressed, and needs one Lease \
+        Finding::LostFiles(_) => "a runner sends back at most 20 files, of 4 MiB in all, if they compress to 180 kB, and needs one Lease \
              for that. Write others to a persistent volume (--pod): see docs/kubernetes.md".to_owned(),
         Finding::AlreadyDelivered => ALREADY_DELIVERED.to_owned(),
         Finding::TargetNotObserved(note) => target_note_text(note),

@@ -1,6 +1,7 @@
 //! The end of a verdict's sentence: what does not fail the run, but may make its result worthless.
 
 use chrono::{DateTime, Utc};
+use model::LostFiles;
 use program::units::counted;
 use protocol::checks;
 use results::{
@@ -126,7 +127,7 @@ pub fn warning_text(summary: &Summary, finding: &Finding) -> Option<String> {
             }
         }
         Finding::OldResult(start_at) => old_result_text(*start_at),
-        Finding::LostFiles(paths) => lost_files_text(paths),
+        Finding::LostFiles(lost) => lost_files_text(lost),
         Finding::TooManyRunners(count) => {
             format!("{count} runners sent load instead of {}", summary.wanted)
         }
@@ -216,11 +217,14 @@ pub fn warning_text(summary: &Summary, finding: &Finding) -> Option<String> {
     })
 }
 
-fn lost_files_text(paths: &[String]) -> String {
-    let (named, others) = paths.split_at(shown_count(paths.len(), MAX_LOST_FILES));
+fn lost_files_text(lost: &LostFiles) -> String {
+    let shown = shown_count(lost.count(), MAX_LOST_FILES);
+    let named: Vec<_> = lost.paths.iter().take(shown).map(String::as_str).collect();
     let mut names = named.join(", ");
-    if !others.is_empty() {
-        names += &format!(" and {} more files", others.len());
+    let others = lost.count() - named.len();
+    if others > 0 {
+        let at_least = if lost.may_be_more() { "at least " } else { "" };
+        names += &format!(" and {at_least}{others} more files");
     }
     format!("{names} did not come back from the pods")
 }
