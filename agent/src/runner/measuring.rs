@@ -45,7 +45,7 @@ pub struct Measuring<'a> {
     samples: Samples,
     /// The type of each metric, such as Counter or Trend.
     known_metrics: RefCell<KnownMetrics>,
-    /// This runner's metrics for handleSummary(), as JSON. None unless the agent may have to call it in k6's place.
+    /// This runner's metrics for handleSummary(), as JSON. None unless the agent still owes k6's summary.
     own_metrics: Cell<Option<String>>,
 }
 

@@ -146,7 +146,7 @@ impl<'a> Numbers<'a> {
         }
     }
 
-    /// Calls handleSummary() with this runner's numbers, if k6 was kept from doing that.
+    /// Stands in for this runner's own summary, if k6 was kept from writing it.
     pub async fn summarize_own_metrics(&self, setup_data: &[u8]) {
         if let Self::Measured(measuring) = self {
             measuring.summarize_own_metrics(setup_data).await;

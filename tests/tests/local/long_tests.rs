@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use nix::sys::signal::Signal;
 use tempfile::TempDir;
-use tminus_tests::{Process, Run, Target, k6, program, script, until};
+use tminus_tests::{Process, Run, Target, k6, k6_has, program, script, until};
 
 /// Two runners that write their logs into the directory `out`.
 fn two_runners(script_name: &str, directory: &TempDir) -> Command {
@@ -88,6 +88,40 @@ fn in_a_pod_an_output_that_goes_to_a_file_has_the_summary_of_k6() {
     assert!(output.contains("iteration_duration"), "{output}");
     let log = scheduler.ends_with(0);
     assert!(log.contains("may run out of memory"), "{log}");
+}
+
+#[test]
+fn a_kept_output_says_why_it_has_no_summary() {
+    let throws = "export function handleSummary() { throw 'no template'; }";
+    let prints = "export const handleSummary = () => ({ stdout: 'my report' });";
+    let is_v2 = k6_has("--summary-mode=disabled in place of --no-summary", [2, 0]);
+    let summary_off = if is_v2 { "--summary-mode=disabled" } else { "--no-summary" };
+    for (summary, flag, expected) in [
+        ("", "", Some("k6's summary is off")),
+        (throws, "", Some("k6's summary is off")),
+        (prints, "", Some("my report")),
+        ("", "--summary-mode=compact", Some("iteration_duration")),
+        ("", summary_off, None),
+    ] {
+        let run = Run::default();
+        let code = format!(
+            "export const options = {{ scenarios: {{ a: {{ executor: 'shared-iterations', maxDuration: '240h' }} }} }};
+            export default function () {{}} {summary}"
+        );
+        fs::write(run.directory.path().join("long.js"), code).unwrap();
+        let mut scheduler = run.start(&["--runners", "1", "--lead", "1s", "--wait"]);
+        let line =
+            format!(r#""$0" --ntp none --runner a -- "$1" run {flag} long.js | tee kept.txt"#);
+        let mut shell = run.join(Command::new("sh"));
+        shell.args(["-c", &line]).arg(&run.agent).arg(k6());
+        Process::start(shell.current_dir(&run.directory)).ends_with(0);
+        scheduler.ends_with(0);
+        let kept = fs::read_to_string(run.directory.path().join("kept.txt")).unwrap();
+        for text in ["k6's summary is off", "my report", "iteration_duration"] {
+            let count = usize::from(expected == Some(text));
+            assert_eq!(kept.matches(text).count(), count, "{summary}{flag}: {kept}");
+        }
+    }
 }
 
 /// On busy CPUs, k6 makes too few samples to fill the pipe.

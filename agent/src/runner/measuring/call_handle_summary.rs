@@ -1,11 +1,12 @@
 //! Starts k6 again to call the script's handleSummary(): with the metrics of all runners, or with this runner's own if
 //! its k6 has kept no samples.
 
+use std::collections::BTreeMap;
 use std::io::{self, Write};
 
 use anyhow::Result;
 use protocol::measurements::inflate;
-use protocol::{RunnerResult, ScriptSummary, StartPlan};
+use protocol::{Content, RunnerResult, ScriptSummary, StartPlan};
 use serde_json::json;
 use tracing::warn;
 
@@ -17,6 +18,9 @@ use crate::k6::whole_test::{self, SummaryOf, WholeTest};
 
 /// The maximum size of the metrics of all runners, in bytes. Most are about 10 kB.
 const MAX_METRICS_BYTES: u64 = 10 << 20;
+/// Takes the place of k6's summary in its standard output, which somebody may keep with `| tee`.
+const SUMMARY_IS_OFF: &str = "k6's summary is off, because the samples of this long test might not fit into memory. \
+    tminus has the result of all runners. To keep k6's summary, add --summary-mode=compact to k6's flags.";
 
 impl Measuring<'_> {
     /// Whether this runner should call handleSummary() for the whole test: the scheduler chose it, and the script has
@@ -41,30 +45,39 @@ impl Measuring<'_> {
         self.options.settings.script.is_none() && !self.test.is_summary_off()
     }
 
-    /// Keeps this runner's metrics if only the agent's care for memory has kept k6 from calling handleSummary().
+    /// Keeps this runner's metrics if only the agent's care for memory has kept k6 from writing its summary.
     pub(super) fn keep_metrics_for_own_summary(&self, result: &RunnerResult) {
         // A warm-up and a trial of `--find-limit` have a part of the load, and are not meant to be reported.
-        let is_whole_load = self.options.settings.load.is_none();
-        if self.plan.has_no_summary && self.test.script.has_handle_summary && is_whole_load {
+        let settings = &self.options.settings;
+        let is_whole_load = settings.load.is_none() && !settings.is_warm_up;
+        if self.plan.has_no_summary && !self.test.is_summary_off() && is_whole_load {
             let load_seconds = result.load_seconds() - result.skipped().as_secs_f64();
             let metrics = metrics_for_script(result, load_seconds + result.setup_seconds);
             self.own_metrics.set(Some(metrics.to_string()));
         }
     }
 
-    /// Calls handleSummary() as this runner's k6 would have, if it has not.
+    /// If this runner's k6 has written no summary, calls handleSummary() in its place, or says why there is none.
     pub async fn summarize_own_metrics(&self, setup_data: &[u8]) {
         let Some(metrics) = self.own_metrics.take() else {
             return;
         };
-        let writes_files = true;
-        match self
-            .call_handle_summary(setup_data, SummaryOf::ThisRunner, &metrics, writes_files)
-            .await
-        {
-            Ok(summary) => print_streams(&summary),
-            Err(error) => warn!("handleSummary() failed: {error:#}"),
+        if self.test.script.has_handle_summary {
+            let writes_files = true;
+            match self
+                .call_handle_summary(setup_data, SummaryOf::ThisRunner, &metrics, writes_files)
+                .await
+            {
+                Ok(ScriptSummary::Files(files)) if !files.is_empty() => {
+                    return print_streams(&files);
+                }
+                // k6 falls back to its own summary if the function returns nothing, or throws. It has logged that.
+                Ok(_) => {}
+                Err(error) => warn!("handleSummary() failed: {error:#}"),
+            }
         }
+        // An error means that nobody reads the stream.
+        let _ = writeln!(io::stdout(), "\n{SUMMARY_IS_OFF}");
     }
 
     pub async fn summarize_merged(
@@ -127,11 +140,8 @@ impl Measuring<'_> {
     }
 }
 
-/// Prints what handleSummary() has returned for `stdout` and `stderr`. k6 has logged any exception.
-fn print_streams(summary: &ScriptSummary) {
-    let ScriptSummary::Files(files) = summary else {
-        return;
-    };
+/// Prints what handleSummary() has returned for `stdout` and `stderr`.
+fn print_streams(files: &BTreeMap<String, Content>) {
     for (path, content) in files {
         let bytes = content.bytes().unwrap_or_default();
         // An error means that nobody reads the stream.
