@@ -29,8 +29,9 @@ pub struct ExportedMetric {
 /// Why a metric in k6's export seems to have no samples.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Emptiness {
-    RateWithoutSamples,
-    /// A Trend or a Gauge looks the same without samples as with samples of 0.
+    /// A Rate or a Trend has counted none.
+    NoSamples,
+    /// A Gauge, or a Trend without its `count`, looks the same without samples as with samples of 0.
     OnlyZeros,
 }
 
@@ -56,16 +57,15 @@ impl ExportedMetric {
         }
         match self.kind() {
             Kind::Counter => None,
-            Kind::Rate => Some(Emptiness::RateWithoutSamples),
+            Kind::Rate => Some(Emptiness::NoSamples),
+            Kind::Trend if self.statistics.contains_key("count") => Some(Emptiness::NoSamples),
             Kind::Gauge | Kind::Trend => Some(Emptiness::OnlyZeros),
         }
     }
 
     /// Whether its zeros are surely no measurements. k6 exports such a metric if it has a threshold.
     pub fn has_no_samples(&self) -> bool {
-        let has_counted_none =
-            self.kind() == Kind::Trend && self.statistics.get("count") == Some(&0.0);
-        has_counted_none || self.emptiness() == Some(Emptiness::RateWithoutSamples)
+        self.emptiness() == Some(Emptiness::NoSamples)
     }
 
     pub(super) fn clean(&mut self) {
@@ -112,13 +112,13 @@ mod tests {
 
     #[test]
     fn only_a_rate_or_a_trends_count_shows_that_there_are_no_samples() {
-        use Emptiness::{OnlyZeros, RateWithoutSamples};
+        use Emptiness::{NoSamples, OnlyZeros};
         for (statistics, emptiness, is_sure) in [
-            (json!({"passes": 0, "fails": 0, "value": 0}), Some(RateWithoutSamples), true),
+            (json!({"passes": 0, "fails": 0, "value": 0}), Some(NoSamples), true),
             (json!({"passes": 0, "fails": 9, "value": 0}), None, false),
             (json!({"count": 0, "rate": 0}), None, false),
             (json!({"med": 0, "max": 0}), Some(OnlyZeros), false),
-            (json!({"med": 0, "count": 0}), Some(OnlyZeros), true),
+            (json!({"med": 0, "count": 0}), Some(NoSamples), true),
             (json!({"med": 0, "max": 0, "count": 3}), None, false),
             (json!({"value": 0, "min": 0, "max": 0}), Some(OnlyZeros), false),
             (json!({"value": 0, "min": -1, "max": 0}), None, false),

@@ -7,6 +7,7 @@ use results::{Summary, fixtures};
 use screen::{Window, plain_text};
 use serde_json::{Value, json};
 
+use crate::document::shown_metrics::ShownMetrics;
 use crate::document::start_only::thresholds_table;
 use crate::junit::junit_file::CaseStatus;
 use crate::text::{self, MetricForm};
@@ -199,7 +200,20 @@ fn only_a_missed_threshold_with_a_test_of_its_own_spares_all_runners_ran() {
 #[test]
 fn a_threshold_that_judged_nothing_has_no_tick() {
     let (rate, zeros) = (Some(r#"{"passes": 0, "fails": 0, "value": 0}"#), Some(r#"{"max": 0}"#));
+    let none = Some(r#"{"max": 0, "count": 0}"#);
+    let some_zeros = Some(r#"{"max": 0, "count": 3}"#);
     for (metric, expression, of_runners, is_missed, row, is_amber) in [
+        ("wait", "max<9", [none, none], false, "? no samples in 2 runners", true),
+        ("wait", "max<9", [none, zeros], false, "? only zeros in 2 runners", false),
+        ("wait", "max<9", [none, some_zeros], false, "✓ held in 2 of 2 runners", false),
+        (
+            "wait{status:500}",
+            "max<9",
+            [none, none],
+            false,
+            "✓ no samples in 2 runners",
+            false,
+        ),
         ("checks", "rate>0.9", [None, None], false, "✓ held in 2 of 2 runners", false),
         ("checks", "rate>0.9", [rate, None], false, "✓ held in 2 of 2 runners", false),
         ("checks", "rate>0.9", [rate, rate], false, "? no samples in 2 runners", true),
@@ -490,10 +504,24 @@ fn a_threshold_on_errors_has_their_number_among_its_samples_or_the_iterations() 
         ("rate<0.1", [rate(1.0, 0.0), rate(0.0, 0.0)], Some((1, 8000))),
         ("count>5", [counter(1.0), counter(2.0)], None),
         ("p(95)<5", [json!({"p(95)": 1}), json!({"p(95)": 1})], None),
+        ("max<5", [json!({"max": 1, "count": 9}), json!({"max": 1, "count": 9})], None),
     ] {
         let summary = with_threshold("errors", expression, of_runners);
         let failures = summary.counted().unwrap().thresholds[0].failures;
         assert_eq!(failures.map(|all| (all.failed, all.requests)), expected, "{expression}");
+    }
+}
+
+#[test]
+fn the_count_of_a_trend_is_the_sum_of_all_runners_or_unknown() {
+    let trend = |count: u64| json!({"max": count.min(1), "count": count});
+    for (of_runners, expected) in [
+        ([trend(17), trend(17)], "34"),
+        ([trend(17), trend(0)], "17"),
+        ([trend(17), json!({"max": 1})], ""),
+    ] {
+        let summary = with_threshold("wait", "max<5", of_runners);
+        assert_eq!(ShownMetrics::new(&summary).text("wait", "count"), expected);
     }
 }
 

@@ -30,6 +30,29 @@ fn an_upper_limit_on_a_counter_is_for_the_whole_load(mode: Mode) {
 }
 
 #[test]
+fn with_start_only_the_last_line_says_if_the_sum_reaches_a_lower_limit() {
+    let code = "export const options = { vus: 2, iterations: 12, thresholds: { iterations: [__ENV.LIMIT] } };
+        export default function () {}";
+    for (options, is_reached) in [
+        ("--split a.js LIMIT=count>10", true),
+        ("--split LIMIT=count==12 -- sh load", true),
+        ("--split a.js LIMIT=count>12", false),
+        ("a.js LIMIT=count>12", false),
+    ] {
+        let local = Local::default();
+        fs::write(local.directory.path().join("a.js"), code).unwrap();
+        fs::write(local.directory.path().join("load"), "k6 run a.js").unwrap();
+        let output = local
+            .start(&[], &format!("--start-only --runners 2 {options}"))
+            .ends_with(99);
+        let last_line = output.lines().last().unwrap();
+        for text in ["holds for the sum of the runners", "write the limit for one runner"] {
+            assert_eq!(last_line.contains(text), is_reached, "{options}: {output}");
+        }
+    }
+}
+
+#[test]
 fn several_runners_make_the_load_of_one() {
     for (options, iterations) in [(&["--split"][..], 20), (&[], 60)] {
         let directory = tempfile::tempdir().unwrap();

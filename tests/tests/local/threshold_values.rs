@@ -7,6 +7,7 @@ use serde_json::Value;
 use tminus_tests::{Local, Mode, test_in_both_modes};
 
 test_in_both_modes!(each_threshold_shows_its_value_or_that_it_has_no_samples);
+test_in_both_modes!(a_trend_has_the_count_of_all_runners_or_no_samples);
 test_in_both_modes!(the_scripts_own_metrics_and_its_failed_checks_are_shown);
 test_in_both_modes!(a_test_has_all_its_thresholds_in_the_result_or_is_refused_before_the_load);
 
@@ -51,6 +52,24 @@ fn each_threshold_shows_its_value_or_that_it_has_no_samples(mode: Mode) {
     for path in ["out/summary.md", "out/report.html", "out/junit.xml"] {
         assert!(read(&local, path).contains(missed_by), "{path}");
     }
+}
+
+fn a_trend_has_the_count_of_all_runners_or_no_samples(mode: Mode) {
+    let local = Local::default();
+    let code = "import { Trend } from 'k6/metrics'; const order = new Trend('order');
+        export const options = {
+            iterations: 17, summaryTrendStats: ['max', 'count'],
+            thresholds: { order: ['max<1'], 'order{scenario:renamed}': ['max<1'] },
+        };
+        export default () => { order.add(0); };";
+    fs::write(local.directory.path().join("a.js"), code).unwrap();
+    let log = local
+        .start(&[], &mode.with("a.js --runners 3"))
+        .ends_with(0);
+    let row = log.lines().find(|line| line.starts_with("    order..."));
+    assert!(row.is_some_and(|cells| cells.ends_with(" 51")), "{log}");
+    let verdict = log.lines().last().unwrap();
+    assert!(verdict.ends_with("but order{scenario:renamed} has no samples"), "{log}");
 }
 
 #[test]

@@ -15,7 +15,7 @@ const FIRST_STATISTICS: [&str; 4] = ["avg", "min", "med", "max"];
 #[derive(Clone, Copy)]
 pub enum ShownMetrics<'a> {
     Measured(&'a Measured),
-    /// A Trend or a Gauge shows the lowest and the highest value of the runners.
+    /// A Trend or a Gauge shows the lowest and the highest value of the runners, except for a count.
     Counted(&'a Counted),
 }
 
@@ -139,6 +139,9 @@ impl<'a> ShownMetrics<'a> {
         };
         let mut text =
             "Trends and Gauges show the lowest and the highest value of the runners.".to_owned();
+        if exported_statistics(counted).contains(&"count") {
+            text += " A count is their sum.";
+        }
         if counted.omitted_metrics() > 0 {
             text += &format!(
                 " A runner reports at most {} metrics, so {} are left out.",

@@ -144,7 +144,7 @@ pub fn threshold_text(threshold: &RunnerThreshold) -> String {
         format!("missed by the sum of {runners}")
     } else {
         match (threshold.emptiness, threshold.doubt) {
-            (Some(Emptiness::RateWithoutSamples), _) => format!("no samples in {runners}"),
+            (Some(Emptiness::NoSamples), _) => format!("no samples in {runners}"),
             (Some(Emptiness::OnlyZeros), Some(_)) => format!("only zeros in {runners}"),
             (Some(Emptiness::OnlyZeros), None) => format!("no samples above 0 in {runners}"),
             (None, _) => format!("held in {judged_in} of {runners}"),

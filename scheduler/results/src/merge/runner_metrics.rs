@@ -1,5 +1,5 @@
-//! The metrics in the runners' exports, with `--start-only`. Counters and Rates are added up. The statistics of Trends
-//! and Gauges cannot be, so each is a range over the runners.
+//! The metrics in the runners' exports, with `--start-only`. Counters, Rates and the counts of Trends are added up. The
+//! other statistics cannot be, so each is a range over the runners.
 
 use std::collections::BTreeMap;
 
@@ -24,7 +24,7 @@ pub struct RunnerMetric {
     pub kind: Kind,
     /// `plain` also if it is unknown.
     pub unit: Unit,
-    /// Only of a Counter or a Rate: its statistics for all runners together, by k6's names.
+    /// A Counter's or a Rate's statistics for all runners together, by k6's names. Since 0.24, also a Trend's `count`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub sums: BTreeMap<String, f64>,
     /// The statistics of single runners, except of those that surely have no samples.
@@ -97,7 +97,7 @@ impl RunnerMetric {
         Some(*range)
     }
 
-    /// The same for all runners together. None for a Trend or a Gauge.
+    /// The same for all runners together. None if the statistic cannot be added up.
     pub fn sum(&self, statistic: &str) -> Option<f64> {
         self.sums.get(self.name_in_export(statistic)).copied()
     }
@@ -125,6 +125,9 @@ fn sums(kind: Kind, of_runners: &[&ExportedMetric], seconds: Option<f64>) -> BTr
             .filter_map(|own| own.statistics.get(statistic))
             .sum()
     };
+    let have_all_counted = of_runners
+        .iter()
+        .all(|own| own.statistics.contains_key("count"));
     let sums = match kind {
         Kind::Counter => {
             // Without requests and iterations, only k6's own rates tell the time.
@@ -139,6 +142,7 @@ fn sums(kind: Kind, of_runners: &[&ExportedMetric], seconds: Option<f64>) -> BTr
                 ("value", sum("passes") / samples),
             ]
         }
+        Kind::Trend if have_all_counted => vec![("count", sum("count"))],
         Kind::Gauge | Kind::Trend => Vec::new(),
     };
     sums.into_iter()

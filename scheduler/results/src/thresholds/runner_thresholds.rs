@@ -28,6 +28,9 @@ pub struct RunnerThreshold {
     /// Whether it is an upper limit on a Counter that held in each runner, but not for their sum. Only with `--split`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub missed_by_sum: bool,
+    /// Whether it is a lower limit on a Counter that runners missed, but their sum reached. Only with `--split`.
+    #[serde(skip)]
+    pub held_by_sum: bool,
     /// How many runners have reported whether it held.
     pub judged_in: usize,
     /// How many runners of its script may have sent load.
@@ -53,9 +56,9 @@ pub struct RunnerThreshold {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub enum ThresholdDoubt {
-    /// Its Rate has no samples.
+    /// Its Rate or Trend has no samples.
     NoSamples,
-    /// Its Trend or Gauge has no samples, or only samples of 0.
+    /// Its Trend or Gauge has no samples, or only samples of 0. k6's summary does not say which.
     OnlyZeros,
 }
 
@@ -99,12 +102,10 @@ impl RunnerThreshold {
                 continue;
             };
             let missed_in = of_runners.iter().filter(|own| own.is_missed).count();
+            let metric = metrics.0.get(name);
             let emptiness = shared_emptiness(senders, name);
             // k6 exports 0 for a metric without samples. That is no measurement, but it can be why a threshold was missed.
-            let shown = metrics
-                .0
-                .get(name)
-                .filter(|_| emptiness.is_none() || missed_in > 0);
+            let shown = metric.filter(|_| emptiness.is_none() || missed_in > 0);
             let values = shown.and_then(|metric| RunnerValues::new(metric, condition.statistic));
             let is_trend_with_samples =
                 shown.is_some_and(|metric| metric.kind == Kind::Trend && !metric.has_only_zeros());
@@ -116,17 +117,18 @@ impl RunnerThreshold {
                 missed_by_sum: is_split
                     && missed_in == 0
                     && shown.is_some_and(|metric| exceeds_upper_limit(metric, &condition)),
+                held_by_sum: is_split
+                    && missed_in > 0
+                    && shown.is_some_and(|metric| reaches_lower_limit(metric, &condition)),
                 judged_in: of_runners.len(),
                 runners: senders.len(),
                 doubt: emptiness
                     .filter(|_| missed_in == 0)
-                    .and_then(|emptiness| doubt(of_runners[0], emptiness)),
+                    .and_then(|emptiness| doubt(of_runners[0], metric?.kind, emptiness)),
                 emptiness,
                 lacks_statistic: is_trend_with_samples && values.is_none(),
                 values,
-                failures: metrics
-                    .0
-                    .get(name)
+                failures: metric
                     .and_then(|metric| limited_failures(metric, &condition, iterations)),
             });
         }
@@ -149,25 +151,41 @@ fn exceeds_upper_limit(metric: &RunnerMetric, condition: &Condition) -> bool {
     metric.kind == Kind::Counter && is_upper_limit && sum.is_some_and(|sum| !condition.holds(sum))
 }
 
+/// Whether the runners' sum of a Counter is high enough.
+fn reaches_lower_limit(metric: &RunnerMetric, condition: &Condition) -> bool {
+    let is_lower_limit = !condition.holds(0.0);
+    let sum = metric.sum(condition.statistic);
+    metric.kind == Kind::Counter && is_lower_limit && sum.is_some_and(|sum| condition.holds(sum))
+}
+
 /// None unless the metric seems empty in all runners that have it: one runner with samples is enough.
 fn shared_emptiness(senders: &[&Sender], metric: &str) -> Option<Emptiness> {
     let of_runners = senders
         .iter()
         .filter_map(|sender| sender.export()?.metrics.get(metric));
-    let all: Option<Vec<_>> = of_runners.map(|own| own.emptiness()).collect();
-    all?.into_iter().next()
+    let all: Vec<_> = of_runners
+        .map(|own| own.emptiness())
+        .collect::<Option<_>>()?;
+    if all.contains(&Emptiness::OnlyZeros) {
+        return Some(Emptiness::OnlyZeros);
+    }
+    all.first().copied()
 }
 
-fn doubt(threshold: &ExportedThreshold, emptiness: Emptiness) -> Option<ThresholdDoubt> {
+fn doubt(
+    threshold: &ExportedThreshold,
+    kind: Kind,
+    emptiness: Emptiness,
+) -> Option<ThresholdDoubt> {
     if watches_for_errors(&threshold.metric, &threshold.expression) {
         return None;
     }
     let condition = Condition::parse(&threshold.expression)?;
-    match emptiness {
-        Emptiness::RateWithoutSamples if may_record_only_errors(&threshold.metric, &condition) => {
-            None
-        }
-        Emptiness::RateWithoutSamples => Some(ThresholdDoubt::NoSamples),
-        Emptiness::OnlyZeros => Some(ThresholdDoubt::OnlyZeros),
+    if kind == Kind::Rate && may_record_only_errors(&threshold.metric, &condition) {
+        return None;
     }
+    Some(match emptiness {
+        Emptiness::NoSamples => ThresholdDoubt::NoSamples,
+        Emptiness::OnlyZeros => ThresholdDoubt::OnlyZeros,
+    })
 }

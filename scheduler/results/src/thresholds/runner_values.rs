@@ -63,6 +63,9 @@ pub(super) fn limited_failures(
     condition: &Condition,
     iterations: f64,
 ) -> Option<Attempts> {
+    if !matches!(metric.kind, Kind::Counter | Kind::Rate) {
+        return None;
+    }
     let passes = metric.sum("passes");
     let fails = metric.sum("fails");
     let failures = match FailureStatistic::limited_by(condition, metric.kind == Kind::Rate)? {

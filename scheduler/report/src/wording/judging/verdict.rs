@@ -10,7 +10,7 @@ use results::{
     ExitReason, Finding, Measured, RunnerFinding, State, Summary, Threshold, ThresholdVerdict,
 };
 
-use crate::wording::common::phrases::load_text;
+use crate::wording::common::phrases::{first_and_count, load_text};
 use crate::wording::common::request_names::public_metric;
 use crate::wording::comparing::{accept_advice, failed_gate_text};
 use crate::wording::judging::findings::line_of;
@@ -250,6 +250,7 @@ fn failed_metric_text(summary: &Summary) -> Option<String> {
         sums.first()
             .and_then(|missed| problem_text(summary, missed)),
     );
+    reasons.extend(held_by_sum_text(summary));
     reasons.extend(failed_gate_text(&summary.differences));
     if let Some(part) = loads.first()
         && let Some(required_share) = part.iterations.required_share
@@ -277,6 +278,20 @@ fn missed_in_runners_text(summary: &Summary) -> Option<String> {
     let is_missed = |finding: &&Finding| matches!(finding, Finding::Runner(_, of_runner) if of_runner.blames_target());
     let missed = summary.findings.iter().find(is_missed)?;
     problem_text(summary, missed)
+}
+
+/// For the lower limits that runners with `--split --start-only` have missed only because each has a share of the load.
+fn held_by_sum_text(summary: &Summary) -> Option<String> {
+    let thresholds = summary.counted()?.thresholds.iter();
+    let names: Vec<_> = thresholds
+        .filter(|threshold| threshold.held_by_sum)
+        .map(|threshold| public_metric(&threshold.name()))
+        .collect();
+    Some(format!(
+        "{} holds for the sum of the runners, but each k6 judges only its share: write the limit for one runner, or \
+         drop --start-only",
+        first_and_count(&names, "more threshold")?
+    ))
 }
 
 /// Returns a text such as `2 of 3 thresholds failed, on checks, http_req_duration`. `failed` must not be empty.
