@@ -227,15 +227,19 @@ impl<H: Host + Clone> Clock<H> {
         Ok(())
     }
 
-    /// Waits for some seconds at most, until the scheduler can compare this runner's clock with the others. A latecomer
+    /// Waits for its turn and some seconds at most, until the scheduler can compare this runner's clock with the others. A latecomer
     /// has no time for that: once `plan_arrival` is complete, it goes on with a rough time, which then improves.
     pub async fn wait_for_api_server(&self, plan_arrival: impl Future<Output = ()>) {
         let Some(api_server) = &self.api_server else {
             return;
         };
+        let coming_late = async {
+            plan_arrival.await;
+            api_server.get_first_answer().await;
+        };
         tokio::select! {
             () = api_server.finish_measuring() => {}
-            ((), ()) = join(plan_arrival, api_server.wait_for_first_answer()) => {}
+            () = coming_late => {}
         }
     }
 

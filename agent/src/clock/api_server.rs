@@ -42,9 +42,9 @@ const BEFORE_READY: Effort = Effort {
 const EXACT: Effort = Effort { requests_at_tick: usize::MAX, sufficient_width: TimeDelta::zero() };
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 const RETRY_DELAY: Duration = Duration::from_secs(2);
-/// A server that is too slow may have too many runners at once. Their next attempts are spread over this much time for
-/// each runner, so that their reports get through.
-const TIME_FOR_EACH_RUNNER: Duration = Duration::from_millis(50);
+/// More runners take turns. Otherwise their handshakes and requests could keep the server from answering their reports.
+const RUNNERS_AT_ONCE: usize = 100;
+const TIME_FOR_FURTHER_RUNNER: Duration = Duration::from_millis(100);
 /// How long a runner that is otherwise ready waits for this measurement. The first ticks and the check take 3 to 4 s.
 /// k6 loads during a part of that time. With the scheduler's next poll, a start is at most 4 s later.
 const MAX_DELAY: Duration = Duration::from_millis(3700);
@@ -69,7 +69,10 @@ struct State {
     progress: Progress,
     samples_left: usize,
     reconnects_left: usize,
-    last_failure: Option<(NoSample, Instant)>,
+    last_failure: Option<NoSample>,
+    /// When this runner may first ask, or ask again after the server was away.
+    turn: Option<Instant>,
+    is_latecomer: bool,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -86,7 +89,7 @@ impl State {
         let has_failed = self
             .last_failure
             .as_ref()
-            .is_some_and(|(why, _when)| *why != NoSample::OtherServer);
+            .is_some_and(|why| *why != NoSample::OtherServer);
         self.time.server_time().is_some()
             || has_failed
             || self.progress > Progress::FirstMeasurement
@@ -96,18 +99,6 @@ impl State {
         self.samples_left >= requests
             && self.progress != Progress::Stopped
             && !self.time.is_contradicted()
-    }
-}
-
-fn pause_after(failure: &NoSample, runners: usize, random: &mut impl RngExt) -> Duration {
-    match failure {
-        NoSample::OtherServer => Duration::ZERO,
-        NoSample::Away(_) => with_jitter_from(RETRY_DELAY, random),
-        NoSample::Other(_) => {
-            let for_all =
-                TIME_FOR_EACH_RUNNER.saturating_mul(runners.try_into().unwrap_or(u32::MAX));
-            with_jitter_from(RETRY_DELAY, random) + random.random_range(Duration::ZERO..=for_all)
-        }
     }
 }
 
@@ -132,6 +123,7 @@ impl<H: Host> Client<H> {
 
     async fn measure_and_renew(&self) -> ! {
         if self.state.borrow().progress == Progress::FirstMeasurement {
+            self.wait_for_first_turn().await;
             self.measure_for_first_time().await;
             self.state.send_modify(|state| {
                 state.time.end_first_measurement();
@@ -142,6 +134,15 @@ impl<H: Host> Client<H> {
             let pause = pacing::time_until_stale(DEFAULT_MAX_ERROR, &mut self.host.random());
             sleep(pause).await;
             self.renew(WHILE_WAITING).await;
+        }
+    }
+
+    async fn wait_for_first_turn(&self) {
+        let wait = self.random_wait_for_turn();
+        if !wait.is_zero() {
+            self.state
+                .send_modify(|state| state.turn = Some(Instant::now() + wait));
+            let _ = timeout(wait, self.wait_until(|state| state.is_latecomer)).await;
         }
     }
 
@@ -188,28 +189,40 @@ impl<H: Host> Client<H> {
         if state.time.is_contradicted() {
             warn_once("no clock is corrected: the API server's answers contradict each other");
         } else if state.time.server_time().is_none()
-            && let Some((why, _when)) = &state.last_failure
+            && let Some(why) = &state.last_failure
         {
             warn_once(format!("this machine's clock is not measured: {why}"));
         }
     }
 
-    /// Sleeps for [`MAX_DELAY`], which begins anew with each attempt to reach a server that was away.
+    /// Sleeps for [`MAX_DELAY`], which begins anew with this runner's turn.
     async fn wait_out_delay(&self) {
         let mut since = Instant::now();
         loop {
             sleep_until(since + MAX_DELAY).await;
-            match self.state.borrow().last_failure {
-                Some((NoSample::Away(_), when)) if when + RETRY_DELAY > since => {
-                    since = when + RETRY_DELAY;
-                }
+            match self.state.borrow().turn {
+                Some(turn) if turn > since => since = turn,
                 _ => return,
             }
         }
     }
 
+    /// Runners that take turns cannot all do that right before the start, so they keep what they know.
     pub async fn renew_exactly(&self) {
-        self.renew(EXACT).await;
+        if self.time_of_all_turns().is_zero() {
+            self.renew(EXACT).await;
+        }
+    }
+
+    fn time_of_all_turns(&self) -> Duration {
+        let further = self.server.runners.saturating_sub(RUNNERS_AT_ONCE);
+        TIME_FOR_FURTHER_RUNNER * u16::try_from(further).unwrap_or(u16::MAX).into()
+    }
+
+    fn random_wait_for_turn(&self) -> Duration {
+        self.host
+            .random()
+            .random_range(Duration::ZERO..=self.time_of_all_turns())
     }
 
     /// Narrows a range that has grown with time. A first measurement that is still under way does that already.
@@ -258,10 +271,17 @@ impl<H: Host> Client<H> {
     /// Returns false at once if no attempt is left.
     async fn wait_to_reconnect(&self, failure: NoSample) -> bool {
         debug!("API server's time: {failure}");
-        let pause = pause_after(&failure, self.server.runners, &mut self.host.random());
+        let pause = if failure == NoSample::OtherServer {
+            Duration::ZERO
+        } else {
+            with_jitter_from(RETRY_DELAY, &mut self.host.random()) + self.random_wait_for_turn()
+        };
         let is_allowed = self.state.borrow().reconnects_left > 0;
         self.state.send_modify(|state| {
-            state.last_failure = Some((failure, Instant::now()));
+            if matches!(failure, NoSample::Away(_)) {
+                state.turn = Some(Instant::now() + pause);
+            }
+            state.last_failure = Some(failure);
             state.reconnects_left = state.reconnects_left.saturating_sub(1);
         });
         if is_allowed {
@@ -412,7 +432,9 @@ impl<H: Host> Client<H> {
         self.state.borrow().has_first_answer()
     }
 
-    pub async fn wait_for_first_answer(&self) {
+    /// For a latecomer, which has no time to wait for its turn.
+    pub async fn get_first_answer(&self) {
+        self.state.send_modify(|state| state.is_latecomer = true);
         self.wait_until(State::has_first_answer).await;
     }
 

@@ -2,6 +2,7 @@
 //! [`Client`]. Only its [`Host`] is a model: the clocks, the network and the servers.
 
 use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
 use std::ops::Range;
@@ -31,6 +32,7 @@ const LEAD: f64 = 5.0;
 /// All times are true seconds since the runners began.
 #[derive(Debug, Clone)]
 struct Cluster {
+    runners: usize,
     /// How far each node's clock is ahead.
     nodes: [f64; 3],
     /// Each server's name, and how far its clock is ahead. A connection leads to any of them.
@@ -49,6 +51,7 @@ struct Cluster {
 }
 
 const NEAR: Cluster = Cluster {
+    runners: 6,
     nodes: WRONG_NODES,
     servers: &[(NAME, 0.0)],
     way_there: 0.0003..0.001,
@@ -64,9 +67,20 @@ struct World {
     cluster: Cluster,
     origin: Instant,
     random: RefCell<SmallRng>,
+    requests_by_second: RefCell<BTreeMap<u64, usize>>,
 }
 
 impl World {
+    fn new(cluster: Cluster, seed: u64) -> Self {
+        let random = RefCell::new(SmallRng::seed_from_u64(seed));
+        Self {
+            cluster,
+            origin: Instant::now(),
+            random,
+            requests_by_second: RefCell::default(),
+        }
+    }
+
     fn now(&self) -> f64 {
         self.origin.elapsed().as_secs_f64()
     }
@@ -128,6 +142,12 @@ impl Host for &Node<'_> {
     async fn ask_api_server(&self, server: &usize) -> Result<ServerAnswer, NoSample> {
         let World { cluster, .. } = self.world;
         let sent_at = self.world.now();
+        *self
+            .world
+            .requests_by_second
+            .borrow_mut()
+            .entry(sent_at as u64)
+            .or_default() += 1;
         if cluster.outage.contains(&sent_at) || self.world.pick(0.0..1.0) < cluster.breaks {
             return Err(NoSample::Away("connection refused".to_owned()));
         }
@@ -169,6 +189,8 @@ struct Start {
     run_time: Option<DateTime<Utc>>,
     most_requests: usize,
     most_connections: usize,
+    /// Of all runners together.
+    most_requests_in_second: usize,
 }
 
 impl Start {
@@ -192,12 +214,11 @@ impl Start {
     }
 }
 
-/// Uses two clients on each node as runners do.
+/// Uses the clients as runners do.
 async fn start(cluster: Cluster, seed: u64) -> Start {
-    let random = RefCell::new(SmallRng::seed_from_u64(seed));
-    let world = World { cluster, origin: Instant::now(), random };
+    let world = World::new(cluster, seed);
     let cluster = &world.cluster;
-    let nodes: Vec<_> = (0..6)
+    let nodes: Vec<_> = (0..cluster.runners)
         .map(|runner| Node::new(&world, cluster.nodes[runner % 3]))
         .collect();
     let clients: Vec<_> = nodes
@@ -240,6 +261,12 @@ async fn start(cluster: Cluster, seed: u64) -> Start {
     Start {
         case: format!("{cluster:?}, seed {seed}"),
         ready_after,
+        most_requests_in_second: world
+            .requests_by_second
+            .take()
+            .into_values()
+            .max()
+            .unwrap_or(0),
         clocks: clients.iter().zip(&nodes).map(read_clock).collect(),
         run_time: common_offset.map(|offset| utc(world.now() + server_ahead) + offset.middle()),
         most_requests: nodes.iter().map(|node| node.requests.get()).max().unwrap(),
@@ -362,13 +389,12 @@ async fn a_latecomer_corrects_its_clock_unless_its_check_fails() {
         ),
         (&[(NAME, 0.0)], 0.0..100.0, false),
     ] {
-        let random = RefCell::new(SmallRng::seed_from_u64(0));
-        let cluster = Cluster { servers, outage, ..NEAR };
-        let world = World { cluster, origin: Instant::now(), random };
+        let world = World::new(Cluster { servers, outage, ..NEAR }, 0);
         let node = Node::new(&world, -11.0);
-        let client = Client::new(&node, named_server(6));
+        // It does not wait for its turn.
+        let client = Client::new(&node, named_server(1000));
         let coming_late = async {
-            client.wait_for_first_answer().await;
+            client.get_first_answer().await;
             assert!(world.now() < 0.1);
             client.adopt(Some(NodeOffset::from((-2_000, 2_000))));
             sleep(Duration::from_secs(5)).await;
@@ -383,19 +409,13 @@ async fn a_latecomer_corrects_its_clock_unless_its_check_fails() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_thousand_runners_leave_a_server_alone_that_is_too_slow() {
-    let random = RefCell::new(SmallRng::seed_from_u64(0));
-    let cluster = Cluster { way_there: 3.0..4.0, ..NEAR };
-    let world = World { cluster, origin: Instant::now(), random };
-    let nodes: Vec<_> = (0..1000).map(|_| Node::new(&world, 0.0)).collect();
-    let clients: Vec<_> = nodes
-        .iter()
-        .map(|node| Client::new(node, named_server(nodes.len())))
-        .collect();
-    let measuring = join_all(clients.iter().map(Client::keep_measuring));
-    let _ = timeout(Duration::from_secs(10), measuring).await;
-    let retries: usize = nodes.iter().map(|node| node.connections.get() - 1).sum();
-    assert!((1..200).contains(&retries), "{retries}");
+async fn a_thousand_runners_take_turns_and_start_together() {
+    let start = start(Cluster { runners: 1000, ..NEAR }, 0).await;
+    start.assert_bounds_hold();
+    assert!(start.spread() < 20.0, "{} ms", start.spread());
+    assert!(start.ready_after < 94.0, "{} s", start.ready_after);
+    // That is what 100 runners send at their first tick.
+    assert!(start.most_requests_in_second < 1000, "{}", start.most_requests_in_second);
 }
 
 #[tokio::test(start_paused = true)]
