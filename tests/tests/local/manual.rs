@@ -98,16 +98,16 @@ fn the_page_of_options_has_what_help_says() {
     let commands = ["run", "local", "start", "compare", "status", "abort"];
     let page = format!(
         "# Options\n\n\
-         These are the options of all commands, as shown by `--help`; `-h` shows only the most common ones. You can also set each one with an environment \
+         `--help` shows these options, and `-h` the most common ones. Each also has an environment \
          variable, such as `TMINUS_MAX_WAIT` for `--max-wait`.\n\n\
          ## tminus\n\n\
-         `tminus completion SHELL` prints the completion script for a shell, and has no options.\n\n\
+         `tminus completion SHELL` prints the completion script for a shell.\n\n\
          {}\
          ## tminus setup\n\n\
          {}\
          ## tminus-agent\n\n\
-         The agent starts k6 in each runner. In a manifest, set its options with environment variables, such as \
-         `TMINUS_NTP`. `tminus-agent clock` checks a machine's clock. In the table, `runner` means `tminus-agent` run without a subcommand.\n\n\
+         In a manifest, set the agent's options with environment variables, such as \
+         `TMINUS_NTP`. `tminus-agent clock` checks a machine's clock. `runner` means the agent without a subcommand.\n\n\
          {}\n",
         tables("tminus", &commands),
         tables("tminus", &["setup"]),
