@@ -430,6 +430,7 @@ mod tests {
             "import { env } from './lib/env.js'; open(env('KEY', 'users.csv'))",
             "const read = (name, path) => open(__ENV[name] || path); read('KEY', 'users.csv')",
             "function env(n, d) { if (!(n in __ENV)) return d; return __ENV[n] }; open(env('KEY', 'users.csv'))",
+            "function env(n, d) { const v = __ENV[n]; return v === undefined ? d : v.trim() }; open(env('KEY', 'users.csv'))",
         ] {
             assert!(!opened_files(&directory, code).contains(&default), "{code}");
             let not_passed = code.replace("KEY", "CERT");
@@ -453,6 +454,22 @@ mod tests {
             ),
             (
                 "const read = (name, path) => __ENV[name] && open(path); read('KEY', 'users.csv')",
+                "load/users.csv",
+            ),
+            (
+                "const pick = (n, on, off) => __ENV[n] === 'a' ? on : off; open(pick('KEY', 'a', 'users.csv'))",
+                "load/users.csv",
+            ),
+            (
+                "const file = (n, other) => known[__ENV[n]] || other; open(file('KEY', 'users.csv'))",
+                "load/users.csv",
+            ),
+            (
+                "function ifSet(n, path) { if (__ENV[n]) return path }; open(ifSet('KEY', 'users.csv'))",
+                "load/users.csv",
+            ),
+            (
+                "import { env } from './lib/env.js'; env('KEY', open('users.csv'))",
                 "load/users.csv",
             ),
             ("open(__ENV.USERS || 'users.csv')", "shared/users.csv"),

@@ -5,6 +5,7 @@
 //! the code changes on its way, as in `__ENV['SHOP_' + name]`, is not followed.
 
 use std::collections::{HashMap, HashSet};
+use std::mem;
 
 use oxc_ast::ast::*;
 use oxc_ast_visit::{Visit, walk};
@@ -26,7 +27,8 @@ pub enum Place {
 pub struct Calls {
     /// `name` in `__ENV[name]`.
     keys: Vec<Place>,
-    /// `fallback` in `value ?? fallback`, `value ? value : fallback` and `return fallback`.
+    /// `fallback` in `value ?? fallback` and `isSet ? value : fallback`, where `value` is `__ENV[name]`. Likewise in
+    /// `return fallback`, if the function also returns such a value.
     fallbacks: Vec<Place>,
     /// For each place, the places whose values it gets.
     sources: HashMap<Place, Vec<Place>>,
@@ -38,7 +40,12 @@ pub struct Calls {
 
 impl Calls {
     pub fn from_program(program: &Program, bindings: &Bindings) -> Self {
-        let mut reader = CallReader { bindings, calls: Self::default() };
+        let mut reader = CallReader {
+            bindings,
+            calls: Self::default(),
+            env_values: HashSet::new(),
+            returns: Returns::default(),
+        };
         reader.visit_program(program);
         reader.calls
     }
@@ -102,9 +109,38 @@ fn with_sources(mut places: Vec<Place>, modules: &[&Calls]) -> HashSet<Place> {
 struct CallReader<'b> {
     bindings: &'b Bindings<'b>,
     calls: Calls,
+    /// `value` after `const value = __ENV[name]`.
+    env_values: HashSet<Binding>,
+    /// Those of the function that is being read.
+    returns: Returns,
+}
+
+/// What a function's `return` statements return.
+#[derive(Default)]
+struct Returns {
+    has_env_value: bool,
+    variables: Vec<Place>,
 }
 
 impl CallReader<'_> {
+    /// Whether an expression is `__ENV[name]` if that is set, perhaps after a method such as `trim()`.
+    fn is_env_value(&self, expression: &Expression) -> bool {
+        match expression.get_inner_expression() {
+            Expression::ComputedMemberExpression(field) => self.bindings.is_env(&field.object),
+            Expression::LogicalExpression(logical) if !logical.operator.is_and() => {
+                self.is_env_value(&logical.left) || self.is_env_value(&logical.right)
+            }
+            Expression::CallExpression(call) => {
+                let method = call.callee.as_member_expression();
+                method.is_some_and(|method| self.is_env_value(method.object()))
+            }
+            other => {
+                let variable = self.bindings.constant(other);
+                variable.is_some_and(|variable| self.env_values.contains(&variable))
+            }
+        }
+    }
+
     fn variable(&self, expression: &Expression) -> Option<Place> {
         self.bindings.constant(expression).map(Place::Variable)
     }
@@ -162,7 +198,7 @@ impl<'a> Visit<'a> for CallReader<'_> {
 
     /// `value || fallback` or `value ?? fallback`
     fn visit_logical_expression(&mut self, expression: &LogicalExpression<'a>) {
-        if expression.operator != LogicalOperator::And {
+        if !expression.operator.is_and() && self.is_env_value(&expression.left) {
             self.add_fallback(&expression.right);
         }
         walk::walk_logical_expression(self, expression);
@@ -170,15 +206,29 @@ impl<'a> Visit<'a> for CallReader<'_> {
 
     /// `isSet ? value : fallback` or `isMissing ? fallback : value`
     fn visit_conditional_expression(&mut self, expression: &ConditionalExpression<'a>) {
-        self.add_fallback(&expression.consequent);
-        self.add_fallback(&expression.alternate);
+        if self.is_env_value(&expression.consequent) {
+            self.add_fallback(&expression.alternate);
+        } else if self.is_env_value(&expression.alternate) {
+            self.add_fallback(&expression.consequent);
+        }
         walk::walk_conditional_expression(self, expression);
     }
 
-    /// `return fallback`
+    /// `{ if (isMissing) return fallback; return value }`
+    fn visit_function_body(&mut self, body: &FunctionBody<'a>) {
+        let of_outer_function = mem::take(&mut self.returns);
+        walk::walk_function_body(self, body);
+        let returns = mem::replace(&mut self.returns, of_outer_function);
+        if returns.has_env_value {
+            self.calls.fallbacks.extend(returns.variables);
+        }
+    }
+
+    /// `return value` or `return fallback`
     fn visit_return_statement(&mut self, statement: &ReturnStatement<'a>) {
         if let Some(value) = &statement.argument {
-            self.add_fallback(value);
+            self.returns.has_env_value |= self.is_env_value(value);
+            self.returns.variables.extend(self.variable(value));
         }
         walk::walk_return_statement(self, statement);
     }
@@ -205,12 +255,15 @@ impl<'a> Visit<'a> for CallReader<'_> {
         walk::walk_function(self, function, flags);
     }
 
-    /// `const env = (name) => …` or `const read = config.env`
+    /// `const env = (name) => …`, `const read = config.env` or `const value = __ENV[name]`
     fn visit_variable_declarator(&mut self, variable: &VariableDeclarator<'a>) {
         if let BindingPattern::BindingIdentifier(name) = &variable.id
             && let Some(name) = self.bindings.declared(name)
             && let Some(value) = &variable.init
         {
+            if self.is_env_value(value) {
+                self.env_values.insert(name.clone());
+            }
             self.add_value(name, value);
         }
         walk::walk_variable_declarator(self, variable);

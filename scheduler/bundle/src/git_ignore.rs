@@ -14,7 +14,11 @@ use program::read_text;
 /// Whether the rules ignore a file in `project`, or a directory on the way to it. Neither path may contain links.
 ///
 /// The `.gitignore` files count even if `project` is no repository, such as a copy of one without its `.git`.
-pub fn is_ignored(file: &Path, project: &Path) -> bool {
+///
+/// An ignored directory does not count if it contains the script too, like a hidden one. The files that a bundler has
+/// copied to `dist/` beside the script are no more private than their sources. Nor does the script itself count, which
+/// may be an archive.
+pub fn is_ignored(file: &Path, project: &Path, script: &Path) -> bool {
     let Ok(path_in_project) = file.strip_prefix(project) else {
         return false;
     };
@@ -28,7 +32,7 @@ pub fn is_ignored(file: &Path, project: &Path) -> bool {
         rules.add_gitignore_of(&path);
         path.push(name);
         // git does not enter an ignored directory, so no rule can include one of its files again.
-        if rules.ignore(&path) {
+        if !script.starts_with(&path) && rules.ignore(&path) {
             return true;
         }
     }
@@ -202,7 +206,26 @@ mod tests {
             ("copy/users.json", false),
         ] {
             let (project, _path_in_project) = file.split_once('/').unwrap();
-            assert_eq!(is_ignored(&path(file), &path(project)), expected, "{file}");
+            let script = path("shop/load/main.js");
+            assert_eq!(is_ignored(&path(file), &path(project), &script), expected, "{file}");
+        }
+    }
+
+    #[test]
+    fn a_directory_with_the_script_makes_no_file_ignored() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = |name: &str| directory.path().join(name);
+        fs::write(path(".gitignore"), "dist\nprivate\nmine.json\n*.tar").unwrap();
+        for (file, script, expected) in [
+            ("dist/login.json", "dist/main.js", false),
+            ("dist/data/login.json", "dist/tests/main.js", false),
+            ("dist/login.json", "main.js", true),
+            ("dist/mine.json", "dist/main.js", true),
+            ("dist/private/login.json", "dist/main.js", true),
+            ("archive.tar", "archive.tar", false),
+        ] {
+            let found = is_ignored(&path(file), directory.path(), &path(script));
+            assert_eq!(found, expected, "{file} {script}");
         }
     }
 }

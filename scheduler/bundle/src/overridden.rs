@@ -16,8 +16,10 @@ use crate::module::name_of;
 /// What the variables of `-e` change in one module.
 #[derive(Default)]
 pub struct Overridden {
-    /// The expressions and statements whose values are never used.
+    /// The expressions and statements that never run.
     unused: HashSet<Span>,
+    /// The defaults that a helper does not return. Like any argument, they still run, and so may open a file.
+    defaults_of_helpers: HashSet<Span>,
     /// The literals that make a helper read such a variable: `'KEY'` in `env('KEY', './client.key')`.
     variables_of_helpers: HashMap<Span, String>,
 }
@@ -42,6 +44,10 @@ impl Overridden {
 
     pub fn is_unused(&self, code: &impl GetSpan) -> bool {
         self.unused.contains(&code.span())
+    }
+
+    pub fn has_unused_value(&self, expression: &Expression) -> bool {
+        self.is_unused(expression) || self.defaults_of_helpers.contains(&expression.span())
     }
 
     /// The variable of `-e` that a helper reads because of this argument.
@@ -242,7 +248,7 @@ impl<'a> Visit<'a> for ConditionReader<'_> {
         }
         for (place, argument) in others {
             if has_all_variables && self.helpers.fallbacks.contains(&place) {
-                self.mark_unused(argument);
+                self.overridden.defaults_of_helpers.insert(argument.span());
             }
         }
         walk::walk_call_expression(self, call);

@@ -118,9 +118,8 @@ impl Project {
         if is_env_file || self.is_hidden(real_file) {
             return secret_in_file(real_file).map(Refusal::HasSecret);
         }
-        // People keep their own passwords out of git. They also ignore what they build, such as an archive, but the
-        // script is code whatever its name.
-        if real_file != self.script && is_ignored(real_file, &self.real_directory) {
+        // People keep their own passwords out of git.
+        if is_ignored(real_file, &self.real_directory, &self.script) {
             return secret_in_file(real_file).map(Refusal::IgnoredSecret);
         }
         // All other files are test data. Any passwords in them belong to virtual users.

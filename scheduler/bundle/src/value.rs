@@ -112,7 +112,7 @@ impl<'a> Visit<'a> for ValueCollector<'_> {
             // `env('USERS')` is `__ENV.USERS`.
             self.values.push(Value::Named(variable.clone()));
         }
-        if !overridden.is_unused(expression) {
+        if !overridden.has_unused_value(expression) {
             walk::walk_expression(self, expression);
         }
     }
