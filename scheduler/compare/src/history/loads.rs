@@ -11,6 +11,7 @@ use super::columns::{columns, limit};
 use super::plans::{MAX_LOOK_BACK, Plan};
 use super::{Build, Column, PastRun, PlannedLoad};
 use crate::comparison::may_hide_failures;
+use crate::limits::has_limit;
 use crate::same_plan::may_have_same_load;
 use crate::values::basis::limited_statistic;
 
@@ -54,6 +55,8 @@ pub enum LoadOutcome {
     Sent,
     /// The first of its shortfalls.
     Missed(Shortfall),
+    /// The totals are fine, because the lighter steps outweigh those at the peak.
+    GaveWay,
     Unfinished,
 }
 
@@ -200,6 +203,7 @@ impl LoadOutcome {
         match run.shortfalls().first() {
             _ if !run.has_run_to_end() => Self::Unfinished,
             Some(shortfall) => Self::Missed(*shortfall),
+            None if has_limit(run) => Self::GaveWay,
             None if has_any_limit(run) && !may_hide_failures(run) => Self::Held,
             None => Self::Sent,
         }
@@ -228,7 +232,8 @@ pub(crate) mod tests {
     use crate::history::StoredBuilds;
 
     /// Each word is a build with this rate. After the number, `m` misses a threshold, `g` fails the gate, `h` hangs, `a` is
-    /// aborted, `n` has no threshold, `v` plans VUs, `l` runs longer, `c` is short of CPU, and `w` is a warm-up.
+    /// aborted, `n` has no threshold, `v` plans VUs, `l` runs longer, `c` is short of CPU, `w` is a warm-up, and
+    /// `s` misses a threshold only in its highest step.
     pub(crate) fn builds(words: &str) -> StoredBuilds {
         let run = |(word, number): (&str, u32)| {
             let load: f64 = word.trim_end_matches(char::is_alphabetic).parse().unwrap();
@@ -243,6 +248,7 @@ pub(crate) mod tests {
             let pay = if has('m') { 1540.0 } else { 100.0 + load };
             let shortfalls = [('m', "threshold"), ('h', "hang")].into_iter();
             let shortfalls = shortfalls.filter_map(|(letter, name)| has(letter).then_some(name));
+            let steps = fixtures::steps(if has('s') { "✓10 ✗30" } else { "✓10 ✓30" });
             let file = fixtures::file(json!({
                 "metrics": {"http_req_duration{scenario:pay}": {"count": 900, "p(95)": pay, "thresholds": thresholds}},
                 "tminus": {
@@ -251,6 +257,7 @@ pub(crate) mod tests {
                     "tested": {"pipeline": format!("https://ci/{number}/")},
                     "exitCode": if has('a') { 105 } else if has('m') || has('g') { 99 } else { 0 },
                     "scenarios": [scenario], "shortfalls": Vec::from_iter(shortfalls), "shortOfCpu": has('c'),
+                    "steps": steps,
                 },
             }));
             PastRun::read(file).unwrap()

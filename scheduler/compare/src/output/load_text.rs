@@ -22,7 +22,10 @@ pub fn first_sentence<'a>(loads: &Loads<'a>) -> Vec<Phrase<'a>> {
     let how_far = loads.how_far();
     let row = how_far.reached.map(|position| &loads.rows[position]);
     let Some((row, last)) = row.zip(row.and_then(LoadRow::last_reached)) else {
-        return vec![Phrase::Answer("No load has held so far".to_owned()), plain(".")];
+        return vec![
+            Phrase::Answer("No build has held its whole load so far".to_owned()),
+            plain("."),
+        ];
     };
     let load = peak_text(row.peak, " iterations/s");
     let answer = if last.outcome == LoadOutcome::Held {
@@ -91,6 +94,7 @@ pub fn miss_text(loads: &Loads, position: usize) -> Option<String> {
     let text = match loads.rows[position].latest().outcome {
         LoadOutcome::Held | LoadOutcome::Sent => return None,
         LoadOutcome::Unfinished => "the test did not finish",
+        LoadOutcome::GaveWay => "the target gave way in its highest steps",
         LoadOutcome::Missed(Shortfall::Threshold) => {
             return missed_threshold_text(loads, position)
                 .or_else(|| Some("a threshold was missed".to_owned()));
@@ -206,6 +210,10 @@ mod tests {
                 "32 48 64h",
                 format!("{held}. At 64/s, in build 3, requests or iterations hung."),
             ),
+            (
+                "32 48 64s",
+                format!("{held}. At 64/s, in build 3, the target gave way in its highest steps."),
+            ),
             ("32 48 64a", format!("{held}. At 64/s, in build 3, the test did not finish.")),
             ("32 48 48m", format!("{held}, but at that load, in build 3, {missed}.")),
             (
@@ -220,7 +228,10 @@ mod tests {
                     "{held}. At 64/s, in build 3, {missed}; a runner was short of CPU, so the runners may be the limit."
                 ),
             ),
-            ("32m 48m", format!("No load has held so far. At 48/s, in build 2, {missed}.")),
+            (
+                "32m 48m",
+                format!("No build has held its whole load so far. At 48/s, in build 2, {missed}."),
+            ),
             (
                 "10vn 20vn",
                 "A load of 20 VUs was sent, last in build 2, with 2 runners.".to_owned(),

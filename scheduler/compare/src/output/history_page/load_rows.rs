@@ -86,7 +86,7 @@ fn draw_table(loads: &Loads) -> Html {
 fn class_of_outcome(outcome: LoadOutcome) -> &'static str {
     match outcome {
         LoadOutcome::Held => "passed",
-        LoadOutcome::Missed(_) => "failed",
+        LoadOutcome::Missed(_) | LoadOutcome::GaveWay => "failed",
         LoadOutcome::Sent | LoadOutcome::Unfinished => "unfinished",
     }
 }
