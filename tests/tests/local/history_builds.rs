@@ -11,6 +11,7 @@ use tminus_tests::{Local, Mode, Process, project, test_in_both_modes, until};
 
 test_in_both_modes!(each_build_has_a_row_with_its_own_verdict);
 test_in_both_modes!(a_command_that_was_killed_has_not_passed);
+test_in_both_modes!(a_later_step_of_a_command_finds_the_numbers_of_its_test);
 test_in_both_modes!(the_tests_of_a_command_share_one_reading_of_the_history);
 test_in_both_modes!(nothing_says_passed_if_the_history_cannot_be_written);
 test_in_both_modes!(a_slow_scenario_is_named_with_the_build_in_which_it_began);
@@ -112,6 +113,22 @@ fn a_command_that_was_killed_has_not_passed(mode: Mode) {
         .map(|row| (row["verdict"] == "unfinished", &*row["exit code"], &*row["runners"]))
         .collect();
     assert_eq!(cells, [(true, "78", "1"), (true, "78", "1"), (false, "0", "2")]);
+}
+
+fn a_later_step_of_a_command_finds_the_numbers_of_its_test(mode: Mode) {
+    let local = shop();
+    let directory = local.directory.path();
+    let script = "k6 run shop.js && cp out/summary.json copy.json";
+    fs::write(directory.join("load.sh"), script).unwrap();
+    build(&local, 1, &format!("{} -- sh load.sh", mode.with("")), 0);
+    let [copy, last] = ["copy.json", "out/summary.json"].map(|file| {
+        let content = fs::read(directory.join(file)).unwrap();
+        serde_json::from_slice::<serde_json::Value>(&content).unwrap()
+    });
+    assert_eq!(copy["tminus"]["exitCode"], 78);
+    for numbers in ["/metrics", "/tminus/totals", "/tminus/startAt"] {
+        assert_eq!(copy.pointer(numbers), last.pointer(numbers), "{numbers}");
+    }
 }
 
 /// The command overwrites the stored runs, but keeps their sizes and times. So only a process that has parsed them before

@@ -364,11 +364,10 @@ impl Deliverable for CommandResult {
         }
     }
 
-    /// The JSON of the only test, or else one without metrics, with the command's verdict and its list of tests. Until
-    /// the end, no test is known to be the only one.
+    /// The JSON of the only test, or else one without metrics, with the command's verdict and its list of tests.
     fn json(&self) -> SummaryFile {
         let mut file = match &self.tests[..] {
-            [TestOfCommand { json: Some(only), .. }] if !self.is_unfinished() => only.clone(),
+            [TestOfCommand { json: Some(only), .. }] => only.clone(),
             _ => SummaryFile {
                 root_group: Map::new().into(),
                 tminus: TminusFields {
@@ -395,6 +394,12 @@ impl Deliverable for CommandResult {
         fields.verdict = self.sentence();
         fields.amber = verdict == Verdict::Doubtful;
         fields.tests = Some(tests);
+        if self.is_unfinished() {
+            // Whoever searches the text for an exit code must find no 0.
+            for runner in &mut fields.run.runners {
+                runner.exit_code = None;
+            }
+        }
         let has_own_failure = verdict.has_failed() && self.failed_tests_text().is_none();
         if has_own_failure || self.missing_tests_text().is_some() {
             fields.failed_at_limit = fields.failed_at_limit.and(Some(false));
