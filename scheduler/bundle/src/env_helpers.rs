@@ -32,7 +32,7 @@ pub struct Calls {
     fallbacks: Vec<Place>,
     /// For each place, the places whose values it gets.
     sources: HashMap<Place, Vec<Place>>,
-    /// For each function, the other names by which the code can call it.
+    /// The aliases of each function.
     other_names: HashMap<Binding, Vec<Binding>>,
     /// The arguments that are string literals.
     literals: Vec<(Place, String)>,
@@ -64,7 +64,7 @@ impl Calls {
 pub struct Helpers {
     /// The places whose values become keys of `__ENV`.
     pub keys: HashSet<Place>,
-    /// The places whose values may stand in for a variable that is not set.
+    /// The places that may hold the default for an unset variable.
     pub fallbacks: HashSet<Place>,
 }
 

@@ -15,7 +15,7 @@ use tracing::debug;
 
 use crate::files::result_files::write_files;
 
-/// The file that stands for a command or a suite in its history until it has ended.
+/// The history's record of a command or a suite that has not ended yet.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct UnfinishedRecord {
     /// `--history`

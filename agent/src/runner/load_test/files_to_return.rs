@@ -23,7 +23,7 @@ pub struct FilesToReturn {
 #[derive(Default)]
 pub struct CollectedFiles {
     pub to_send: ReturnedFiles,
-    /// The paths of those for which there is no room.
+    /// The paths of the files that do not fit.
     pub left_out: Vec<String>,
 }
 

@@ -18,7 +18,7 @@ use crate::k6::whole_test::{self, SummaryOf, WholeTest};
 
 /// The maximum size of the metrics of all runners, in bytes. Most are about 10 kB.
 const MAX_METRICS_BYTES: u64 = 10 << 20;
-/// Takes the place of k6's summary in its standard output, which somebody may keep with `| tee`.
+/// Printed instead of k6's summary, because users may save that output with `| tee`.
 const SUMMARY_IS_OFF: &str = "k6's summary is off, because the samples of this long test might not fit into memory. \
     tminus has the result of all runners. To keep k6's summary, add --summary-mode=compact to k6's flags.";
 
@@ -76,7 +76,7 @@ impl Measuring<'_> {
                 Err(error) => warn!("handleSummary() failed: {error:#}"),
             }
         }
-        // An error means that nobody reads the stream.
+        // Writing fails if the stream is closed.
         let _ = writeln!(io::stdout(), "\n{SUMMARY_IS_OFF}");
     }
 
@@ -144,7 +144,7 @@ impl Measuring<'_> {
 fn print_streams(files: &BTreeMap<String, Content>) {
     for (path, content) in files {
         let bytes = content.bytes().unwrap_or_default();
-        // An error means that nobody reads the stream.
+        // Writing fails if the stream is closed.
         let _ = match path.as_str() {
             "stdout" | "/dev/stdout" => io::stdout().write_all(&bytes),
             "stderr" | "/dev/stderr" => io::stderr().write_all(&bytes),

@@ -112,7 +112,7 @@ impl Words {
 }
 
 /// Whether a flag seems to be a switch of a newer k6. If `run` were taken for its value, the test would start without
-/// tminus. If `-e` were, nobody would hide the secret after that.
+/// tminus. If `-e` were taken for it, the secret after `-e` would stay in the Job.
 fn is_new_switch(name: &str, next_word: &str, is_before_subcommand: bool) -> bool {
     let may_hide_subcommand = is_before_subcommand
         && (next_word == "run" || next_word == "cloud" || next_word.starts_with('-'));

@@ -40,7 +40,7 @@ pub struct BuildRecord {
     /// Whether any of its runs may have got a start time. None before 0.23.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub has_started: Option<bool>,
-    /// Whether it stands for a command or a suite that has not ended. `ended_at` is then when it was last written.
+    /// Whether its command or suite has not ended. `ended_at` is then when it was last written.
     #[serde(skip_serializing_if = "Not::not")]
     pub unfinished: bool,
 }

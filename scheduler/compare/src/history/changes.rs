@@ -46,7 +46,7 @@ impl Change {
         self.shifts[0].is_loss
     }
 
-    /// The factor by which its first value has moved.
+    /// How far its first value has moved, as a factor.
     pub fn size(&self) -> f64 {
         self.shifts[0].size()
     }

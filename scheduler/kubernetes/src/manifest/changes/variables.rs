@@ -91,7 +91,7 @@ pub fn variables_set_here(
             .any(|flag| flag.split('=').next() == Some(name))
     };
     env::vars_os()
-        // Pipelines pass a parameter that nobody has filled in as an empty variable.
+        // Pipelines pass a blank parameter as an empty variable.
         .filter(|(_name, value)| !value.is_empty())
         .map(|(name, _value)| name.to_string_lossy().into_owned())
         .filter(|name| !has_flag(name))
