@@ -193,12 +193,9 @@ impl PastRun {
 
     /// A stress test is meant to miss its thresholds.
     pub(super) fn has_failed_only_gate(&self) -> bool {
-        let mut metrics = self.file.metrics.0.values();
-        let has_missed_threshold =
-            metrics.any(|fields| fields.thresholds.values().any(|is_missed| *is_missed));
         let has_failed_gate =
             self.exit_code == exit::THRESHOLDS && self.changed_rows.iter().any(|row| row.fails);
-        has_failed_gate && (!has_missed_threshold || has_limit(&self.file))
+        has_failed_gate && (!self.file.metrics.has_missed_threshold() || has_limit(&self.file))
     }
 
     /// Whether it has passed, without far more failures than the new run.

@@ -8,19 +8,17 @@ mod load_rows;
 mod tests;
 mod value_chart;
 
-use crate::history::{Build, BuildTable, Column, StoredBuilds, TestHistory};
 use maud::{Html, html};
 use program::units::counted;
 use protocol::clean::clean_text;
+use report::html::{page, scrolling};
 use results::{Pipeline, RunId};
 
-use crate::history::Loads;
-use crate::output::load_text::{first_sentence, plain_text};
-
+use crate::history::{Build, BuildTable, Column, Loads, StoredBuilds, TestHistory};
 use crate::output::history_text::{
     build_text, build_verdict, last_line, test_labels, unchanged_text, value_name, with_label,
 };
-use report::html::{page, scrolling};
+use crate::output::load_text::{first_sentence, plain_text};
 
 /// A test of a table, with what tells it from the others. That is empty for the only main test.
 type LabelledTest<'a> = (&'a TestHistory<'a>, &'a str);

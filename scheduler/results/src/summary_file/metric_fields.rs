@@ -85,6 +85,11 @@ impl Metrics {
         self.0.get(metric)?.value(statistic)
     }
 
+    pub fn has_missed_threshold(&self) -> bool {
+        let mut metrics = self.0.values();
+        metrics.any(|fields| fields.thresholds.values().any(|is_missed| *is_missed))
+    }
+
     /// The count of a Trend or a Counter, or all samples of a Rate.
     pub fn samples(&self, metric: &str) -> Option<f64> {
         let of_rate = || Some(self.value(metric, "passes")? + self.value(metric, "fails")?);

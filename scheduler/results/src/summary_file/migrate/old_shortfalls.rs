@@ -32,13 +32,10 @@ fn shortfalls_by_numbers(file: &SummaryFile) -> BTreeSet<Shortfall> {
 }
 
 fn has_missed_threshold(file: &SummaryFile) -> bool {
-    let mut metrics = file.metrics.0.values();
     // Then only the exit code tells.
     let has_failed_without_totals =
         file.lacks_totals() && file.tminus.exit_code == Some(exit::THRESHOLDS);
-    metrics.any(|fields| fields.thresholds.values().any(|is_missed| *is_missed))
-        || file.tminus.stop.is_some()
-        || has_failed_without_totals
+    file.metrics.has_missed_threshold() || file.tminus.stop.is_some() || has_failed_without_totals
 }
 
 fn lacks_load(file: &SummaryFile) -> bool {
