@@ -106,7 +106,7 @@ pub fn compare_and_list_runs(
 
     findings.extend(circumstances(&compared));
     findings.extend(losses(&differences));
-    let short_history = gate.and_then(|gate| gate.short_history);
+    let short_history = gate.and_then(Gate::short_history);
     findings.extend(short_history.map(ComparisonFinding::ShortHistory));
     if compared.follow_outage() && !compared.basis.is_of_stress_tests() {
         findings.extend(gate.map(|_| ComparisonFinding::Outage(before[0].failed_share())));

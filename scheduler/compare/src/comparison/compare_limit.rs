@@ -32,7 +32,7 @@ pub fn compare_searches(
     let differences: Vec<_> = difference.into_iter().collect();
     let mut findings = losses(&differences);
     if !differences.is_empty() {
-        let short_history = gate.and_then(|gate| gate.short_history);
+        let short_history = gate.and_then(Gate::short_history);
         findings.extend(short_history.map(ComparisonFinding::ShortHistory));
     }
     let is_of_totals = false;

@@ -132,7 +132,7 @@ impl<'a> ComparedRuns<'a> {
         if self.basis.is_of_stress_tests() {
             weigh_overload(&mut compared, self.now, before, self.gains);
         } else {
-            weigh_totals(&mut compared, self.now, before);
+            weigh_totals(&mut compared, self.now, before, self.allowed_change.is_some());
         }
         compared
     }
@@ -168,7 +168,12 @@ pub fn are_unlike(now: &SummaryFile, before: &[&SummaryFile]) -> bool {
 }
 
 /// Neither a broken target nor another load makes a gain, and neither sets the bar for a later run.
-fn weigh_totals(values: &mut [ComparedValue], now: &SummaryFile, before: &[&SummaryFile]) {
+fn weigh_totals(
+    values: &mut [ComparedValue],
+    now: &SummaryFile,
+    before: &[&SummaryFile],
+    has_gate: bool,
+) {
     let is_broken = |run: &SummaryFile, other| run.is_outage() || run.is_outage_beside(other);
     let is_broken_now = before.iter().all(|old| is_broken(now, old));
     let was_broken = before.iter().all(|old| is_broken(old, now));
@@ -187,16 +192,19 @@ fn weigh_totals(values: &mut [ComparedValue], now: &SummaryFile, before: &[&Summ
         if (is_broken_now && !is_outage) || are_unlike {
             value.can_gain = false;
         }
-        let is_excused_by_outage = was_broken && (role != Role::Failures || is_broken_now);
-        let is_other_work = role == Role::Work && (are_unlike || was_inflated);
-        // A heavier load explains longer times. A target that begins to fail under it has still got worse.
-        let is_explained_by_load = was_lighter && role != Role::Failures;
-        if (is_excused_by_outage && !is_outage) || is_other_work || is_explained_by_load {
-            value.can_lose = false;
-        }
         let is_other_rate = quantity == Quantity::Throughput && (!have_same_plan || was_inflated);
         if is_other_rate || (quantity == Quantity::Time && follow_outage) {
             value.now.is_watched = false;
+        }
+        let is_excused_by_outage =
+            was_broken && !is_outage && (role != Role::Failures || is_broken_now);
+        let is_other_work = role == Role::Work && (are_unlike || was_inflated);
+        // A heavier load explains longer times. A target that begins to fail under it has still got worse.
+        let is_explained_by_load = was_lighter && role != Role::Failures;
+        // Otherwise a raised load would open the gate, and a test of a rate limit would have none.
+        let is_gated = has_gate && value.now.is_watched;
+        if is_other_work || ((is_excused_by_outage || is_explained_by_load) && !is_gated) {
+            value.can_lose = false;
         }
     }
     deny_gains_beside_failures(values);

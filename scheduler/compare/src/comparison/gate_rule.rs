@@ -12,35 +12,42 @@ const MIN_CHANGE_IN_SHORT_HISTORY: f64 = 0.3;
 pub struct Gate {
     /// The user's percentage, as a share of the earlier value.
     asked_change: f64,
-    pub short_history: Option<ShortHistory>,
+    /// The runs that the user has named keep the user's percentage, however few they are.
+    is_of_history: bool,
+    runs: usize,
 }
 
 impl Gate {
-    /// The runs that the user has named keep the user's percentage, however few they are.
     pub fn new(asked_change: f64, runs: &[Baseline]) -> Self {
-        let is_short = runs.len() < ENOUGH_RUNS && runs.iter().all(|run| run.path.is_none());
-        let short_history = is_short.then_some(ShortHistory {
-            runs: runs.len(),
-            asked_change,
-            allowed_change: asked_change.max(MIN_CHANGE_IN_SHORT_HISTORY),
-        });
-        Self { asked_change, short_history }
+        let is_of_history = runs.iter().all(|run| run.path.is_none());
+        Self { asked_change, is_of_history, runs: runs.len() }
     }
 
     /// A gate with this percentage against any runs.
     pub fn exactly(asked_change: f64) -> Self {
-        Self { asked_change, short_history: None }
+        Self { asked_change, is_of_history: false, runs: 0 }
+    }
+
+    pub fn short_history(self) -> Option<ShortHistory> {
+        let Self { asked_change, is_of_history, runs } = self;
+        (is_of_history && runs < ENOUGH_RUNS).then_some(ShortHistory {
+            runs,
+            asked_change,
+            allowed_change: asked_change.max(MIN_CHANGE_IN_SHORT_HISTORY),
+        })
     }
 
     /// How much a value may lose, as a share of the earlier runs' median.
     pub fn allowed_change(self) -> f64 {
-        self.short_history
+        self.short_history()
             .map_or(self.asked_change, |history| history.allowed_change)
     }
 
     pub fn fails(self, value: &ComparedValue) -> bool {
+        // A new endpoint has a short history of its own.
+        let of_value = Self { runs: value.before.all.len(), ..self };
         value.meaning() == Meaning::Worse
-            && value.has_lost_more_than(self.allowed_change())
+            && value.has_lost_more_than(of_value.allowed_change())
             && value.excuse.is_none()
     }
 

@@ -223,10 +223,46 @@ fn quick_failures_set_no_bar() {
         (vec![run(30, 490, 14)], run(0, 500, 10), GREEN, ""),
         (vec![run(30, 100, 14)], run(0, 500, 10), RED, "Regression"),
         // All requests of this test are meant to be refused.
-        (vec![outage()], run(100, 500, 900), AMBER, "UnclearLoss"),
+        (vec![outage()], run(100, 500, 900), RED, "Regression"),
     ] {
         let runs: Vec<_> = before.into_iter().map(chosen).collect();
         check(now, runs.into(), Some(0.1), verdict, finding);
+    }
+}
+
+#[test]
+fn a_check_that_always_fails_opens_no_gate() {
+    let run = |failed: u64, p95: u64| {
+        let mut file = latency(p95);
+        file["metrics"]["checks"] = json!({"passes": 50, "fails": 950, "value": 0.05});
+        file["metrics"]["http_req_failed"] =
+            json!({"passes": failed, "fails": 1000 - failed, "value": failed as f64 / 1e3});
+        file
+    };
+    for (now, verdict, finding) in [
+        (run(0, 100), GREEN, ""),
+        (run(300, 100), RED, "Regression"),
+        (run(0, 1000), RED, "Regression"),
+    ] {
+        check(now, vec![chosen(run(0, 100))].into(), Some(0.1), verdict, finding);
+    }
+}
+
+#[test]
+fn a_lighter_baseline_opens_no_gate() {
+    let run = |vus: u64, p95: u64| {
+        let mut file = latency(p95);
+        file["tminus"] =
+            json!({"scenarios": [{"name": "a", "loopingVus": vus, "plannedSeconds": 10}]});
+        file
+    };
+    for (p95, limit, verdict) in [
+        (1000, Some(0.1), RED),
+        (125, Some(0.1), AMBER),
+        (140, Some(0.5), AMBER),
+        (1000, None, GREEN),
+    ] {
+        check(run(10, p95), vec![chosen(run(9, 100))].into(), limit, verdict, "OtherLoad");
     }
 }
 
@@ -387,6 +423,26 @@ fn only_a_short_history_allows_30_percent() {
         (vec![stored(accepted)], 129.0, AMBER, "Loss"),
         (vec![chosen(run(100.0))], 116.0, RED, "Regression"),
     ] {
+        check(run(median), before.into(), Some(0.1), verdict, finding);
+    }
+}
+
+#[test]
+fn a_value_that_is_new_in_a_long_history_is_allowed_30_percent_too() {
+    let without_pay = requests(500, 100.0, 900.0);
+    let run = |median: u64| {
+        let mut file = without_pay.clone();
+        let times = |median| json!({"requests": 250, "med": median, "p(95)": median});
+        file["tminus"] = json!({"byRequest": {"GET /": times(100), "GET pay": times(median)}});
+        file
+    };
+    for (runs_with_pay, median, verdict, finding) in [
+        (2, 128, AMBER, "Loss"),
+        (2, 160, RED, "Regression"),
+        (3, 128, RED, "Regression"),
+    ] {
+        let mut before = vec![stored(without_pay.clone()); 5];
+        before.extend(vec![stored(run(100)); runs_with_pay]);
         check(run(median), before.into(), Some(0.1), verdict, finding);
     }
 }

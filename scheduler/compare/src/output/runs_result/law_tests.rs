@@ -182,6 +182,10 @@ fn the_gate_fails_only_what_is_worse_without_it() {
         let random = &mut StdRng::seed_from_u64(seed);
         let plan = one_of(random, &PLANS);
         let [before, now] = [Target::any(random), Target::any(random)];
+        // Only a gate holds one outage against another, because the failures may be what the test is about.
+        if before.run(plan).file.is_outage() && now.run(plan).file.is_outage() {
+            continue;
+        }
         let [plain, gated] = [None, Some(0.1)].map(|gate| compared(before, now, plan, gate));
         assert_eq!(change(&plain), change(&gated), "seed {seed}");
         let rows = plain.comparison.differences.iter();

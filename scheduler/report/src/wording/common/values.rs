@@ -145,7 +145,7 @@ pub fn comparison_text(difference: &Difference) -> String {
         Meaning::Worse => format!("{change}, worse"),
         _ if !difference.is_within_noise => change,
         _ if difference.excuse == Some(Excuse::OneSample) => format!("{change}, one sample"),
-        _ => format!("{change}, within noise"),
+        _ => format!("{change}, may be chance"),
     }
 }
 
