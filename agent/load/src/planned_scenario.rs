@@ -62,14 +62,11 @@ impl ScriptLoad {
     /// - `runners`: how many runners share that part. k6 deals it out in whole VUs, so only the sum of their plans is
     ///   exact.
     pub fn plan(&self, part: f64, runners: u32) -> Vec<PlannedScenario> {
-        self.scenarios
-            .iter()
-            .map(|load| {
-                let mut plan = load.plan_share(load.share_in_part(part) / f64::from(runners));
-                plan.scenario.due_at_end /= f64::from(runners);
-                plan
-            })
-            .collect()
+        self.plan_each(|load| {
+            let mut plan = load.plan_share(load.share_in_part(part) / f64::from(runners));
+            plan.scenario.due_at_end /= f64::from(runners);
+            plan
+        })
     }
 
     /// What a runner should do in each scenario, if it generates the whole load, or the user's own execution segment.
@@ -77,18 +74,33 @@ impl ScriptLoad {
         let Some(segment) = self.users_segment() else {
             return self.plan(1.0, 1);
         };
-        self.scenarios
-            .iter()
-            .map(|load| {
-                let all_vus = load.most_vus();
-                let mut plan = load.plan_share(segment.own_vus(all_vus) as f64 / all_vus as f64);
-                if let Some(all_iterations) = load.iterations() {
-                    let own_iterations = segment.own_iterations(all_iterations as u64, all_vus);
-                    plan.scenario.planned = Some(own_iterations as f64);
-                }
-                plan
-            })
-            .collect()
+        self.plan_each(|load| {
+            let all_vus = load.most_vus();
+            let mut plan = load.plan_share(segment.own_vus(all_vus) as f64 / all_vus as f64);
+            if let Some(all_iterations) = load.iterations() {
+                let own_iterations = segment.own_iterations(all_iterations as u64, all_vus);
+                plan.scenario.planned = Some(own_iterations as f64);
+            }
+            plan
+        })
+    }
+
+    /// Adds to each scenario's plan what it contributes to the script's highest load.
+    fn plan_each(&self, plan: impl Fn(&ScenarioLoad) -> PlannedScenario) -> Vec<PlannedScenario> {
+        let whole = |load: &ScenarioLoad| load.plan_share(1.0).shape();
+        let shapes: Vec<_> = self.scenarios.iter().map(whole).collect();
+        let sum = LoadShape::sum(&shapes).unwrap_or_default();
+        let mut plans: Vec<_> = self.scenarios.iter().map(plan).collect();
+        for (plan, own) in plans.iter_mut().zip(&shapes) {
+            let (sum, own) = if plan.load.has_rate() {
+                (&sum.rate, &own.rate)
+            } else {
+                (&sum.vus, &own.vus)
+            };
+            let share = sum.part_at_top(own).map(|load| load / own.highest());
+            plan.scenario.share_at_top = share.filter(|share| share.is_finite());
+        }
+        plans
     }
 }
 
@@ -141,6 +153,35 @@ mod tests {
             let script = ScriptLoad::from_options(&json!({"scenarios": {"a": scenario}}));
             let shape = script.plan(1.0, 2)[0].shape();
             assert_eq!((&shape.vus.0[..], &shape.rate.0[..]), (vus, rate), "{scenario}");
+        }
+    }
+
+    #[test]
+    fn each_scenario_knows_its_part_of_the_highest_load() {
+        let ramp = |from: u32, to: u32| {
+            let stages = json!([{"duration": "10s", "target": to}]);
+            json!({"executor": "ramping-arrival-rate", "startRate": from, "stages": stages})
+        };
+        let constant = |start: &str| json!({"executor": "constant-arrival-rate", "rate": 8, "duration": "5s", "startTime": start});
+        let vus = json!({"executor": "constant-vus", "vus": 4, "duration": "1s"});
+        let iterations = json!({"executor": "shared-iterations", "vus": 4});
+        for (a, b, expected) in [
+            (ramp(0, 50), ramp(0, 20), [Some(1.0), Some(1.0)]),
+            (ramp(0, 50), ramp(40, 10), [Some(1.0), Some(0.25)]),
+            (ramp(0, 50), constant("0s"), [Some(1.0), Some(0.0)]),
+            (ramp(0, 50), constant("5s"), [Some(1.0), Some(1.0)]),
+            (ramp(10, 0), constant("5s"), [Some(0.5), Some(1.0)]),
+            (ramp(0, 5), constant("10s"), [Some(0.0), Some(1.0)]),
+            (ramp(0, 50), vus.clone(), [Some(1.0), Some(1.0)]),
+            (iterations, vus, [None, Some(1.0)]),
+        ] {
+            let options = json!({"scenarios": {"a": a, "b": b}});
+            let plans = ScriptLoad::from_options(&options).plan(0.5, 3);
+            let shares: Vec<_> = plans
+                .iter()
+                .map(|plan| plan.scenario.share_at_top)
+                .collect();
+            assert_eq!(shares, expected, "{options}");
         }
     }
 

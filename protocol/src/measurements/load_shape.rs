@@ -114,6 +114,14 @@ impl Corners {
         self.0.iter().map(|(_, load)| *load).fold(0.0, f64::max)
     }
 
+    /// The load of a part of this sum, when the sum first reaches its highest. None if the sum is empty.
+    pub fn part_at_top(&self, part: &Self) -> Option<f64> {
+        let highest = self.highest();
+        let (second, _load) = *self.0.iter().find(|(_second, load)| *load == highest)?;
+        let has_jumped = self.before(second) < self.after(second);
+        Some(if has_jumped { part.after(second) } else { part.before(second) })
+    }
+
     pub fn plus(&self, other: &Self) -> Self {
         let mut corners = Vec::new();
         for second in times_of_both(self, other) {

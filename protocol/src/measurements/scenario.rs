@@ -36,6 +36,10 @@ pub struct Scenario {
     /// before 0.9.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub average_of_peak: Option<f64>,
+    /// Its VUs or arrival rate when all scenarios of its script have the most of them, as a share of its highest. None
+    /// before 0.24, and if it ends after a number of iterations.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub share_at_top: Option<f64>,
 
     /// When its last iteration ended, or its time was over.
     pub end: f64,
@@ -74,6 +78,7 @@ impl Scenario {
         self.due_at_end += other.due_at_end;
         self.looping_vus = add_known(self.looping_vus, other.looping_vus);
         self.average_of_peak = self.average_of_peak.or(other.average_of_peak);
+        self.share_at_top = self.share_at_top.or(other.share_at_top);
         self.end = self.end.max(other.end);
         self.requests = self.requests.saturating_add(other.requests);
         self.completed = self.completed.saturating_add(other.completed);
@@ -163,9 +168,9 @@ impl Scenario {
             *number = clean_number(*number).max(0.0);
         }
         self.due_at_end = clean_number(self.due_at_end).max(0.0);
-        self.average_of_peak = self
-            .average_of_peak
-            .map(|share| clean_number(share).clamp(0.0, 1.0));
+        for share in [&mut self.average_of_peak, &mut self.share_at_top] {
+            *share = share.map(|share| clean_number(share).clamp(0.0, 1.0));
+        }
         self.start = clean_number(self.start).max(0.0);
         self.end = clean_number(self.end).max(self.start);
         for count in [

@@ -147,6 +147,7 @@ fn plan_fields(row: &ScenarioRow) -> PlanFields {
         planned: row.load.planned,
         looping_vus: row.load.looping_vus,
         average_of_peak: row.load.average_of_peak,
+        share_at_top: row.load.share_at_top,
     }
 }
 

@@ -28,6 +28,8 @@ pub struct PlannedLoad {
     pub vus: f64,
     /// In all scenarios that have a number of them instead of a rate.
     pub iterations: f64,
+    /// Whether it adds up the peaks of ramps, without knowing that they come at one time.
+    pub may_be_less: bool,
 }
 
 impl Capacity {
@@ -72,7 +74,11 @@ impl PlannedLoad {
             .map(|scenario| scenario.row.load)
             .collect();
         let with_vus = loads.iter().filter(|load| load.looping_vus.is_some());
+        let is_unknown_ramp = |load: &Scenario| {
+            load.share_at_top.is_none() && load.average_of_peak.is_some_and(|share| share < 1.0)
+        };
         Self {
+            may_be_less: loads.len() > 1 && loads.iter().any(is_unknown_ramp),
             rate: highest_sum(&loads, highest_rate),
             vus: highest_sum(&loads, |load| load.looping_vus),
             iterations: with_vus.filter_map(|load| load.planned).sum(),
@@ -95,7 +101,7 @@ fn highest_sum(loads: &[Scenario], amount: fn(&Scenario) -> Option<f64>) -> f64 
         loads
             .iter()
             .filter(is_running)
-            .filter_map(amount)
+            .filter_map(|load| Some(amount(load)? * load.share_at_top.unwrap_or(1.0)))
             .sum::<f64>()
     };
     loads
@@ -120,6 +126,14 @@ mod tests {
             {"name": "smoke", "start": 0, "planned": 6, "loopingVus": 2},
         ]);
         let plan = PlannedLoad::new(&fixtures::file(json!({"tminus": {"scenarios": scenarios}})));
-        assert_eq!(plan, PlannedLoad { rate: 38.0, vus: 2.0, iterations: 6.0 });
+        assert_eq!(plan, PlannedLoad { rate: 38.0, vus: 2.0, iterations: 6.0, may_be_less: true });
+    }
+
+    #[test]
+    fn the_peaks_of_crossing_ramps_do_not_add_up() {
+        let ramp = |name: &str, share: f64| json!({"name": name, "planned": 250, "plannedSeconds": 10, "averageOfPeak": 0.5, "shareAtTop": share});
+        let scenarios = [ramp("up", 0.0), ramp("down", 1.0)];
+        let plan = PlannedLoad::new(&fixtures::file(json!({"tminus": {"scenarios": scenarios}})));
+        assert_eq!((plan.rate, plan.may_be_less), (50.0, false));
     }
 }

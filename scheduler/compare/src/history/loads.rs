@@ -1,6 +1,6 @@
 //! How far a test has come: the loads that it has run with, and which of them held.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ptr;
 
 use program::units::rounded;
@@ -74,31 +74,27 @@ pub struct HowFar {
 impl<'a> Loads<'a> {
     /// Of the tests that have run with several loads of one kind. `builds`: those of one Job or command, oldest first.
     pub fn for_all_tests(builds: &'a [Build<'a>]) -> Vec<Self> {
-        let of_test = |runs: Vec<(usize, &'a PastRun)>| {
-            let (_position, last_run) = *runs.last()?;
-            let planned: Vec<_> = runs
-                .into_iter()
-                .filter_map(|(position, run)| {
-                    let outcome = LoadOutcome::new(&run.file);
-                    Some((
-                        Peak::new(run)?,
-                        LoadRun { build: &builds[position], run, outcome, position },
-                    ))
-                })
-                .collect();
-            Some(Self::new(rows(of_latest_kind_that_changed(planned)?), last_run))
-        };
         runs_by_test(builds)
-            .into_iter()
-            .filter_map(|runs| of_test(runs.into_iter().collect()))
+            .iter()
+            .filter_map(|runs| Self::new(builds, runs))
             .collect()
     }
 
-    fn new(rows: Vec<LoadRow<'a>>, last_run: &'a PastRun) -> Self {
+    /// `runs`: those of one test, by the position of their build.
+    fn new(builds: &'a [Build<'a>], runs: &BTreeMap<usize, &'a PastRun>) -> Option<Self> {
+        let last_run = *runs.values().next_back()?;
+        let mut planned = Vec::new();
+        for (&position, &run) in runs {
+            if let Some(peak) = Peak::new(run) {
+                let outcome = LoadOutcome::new(&run.file);
+                planned.push((peak, LoadRun { build: &builds[position], run, outcome, position }));
+            }
+        }
+        let rows = rows(of_latest_kind_that_changed(planned)?);
         let mut latest: Vec<_> = rows.iter().map(LoadRow::latest).enumerate().collect();
         latest.sort_by_key(|(_row, latest)| latest.position);
         let plans = Plan::for_all_runs(latest.into_iter().map(|(row, latest)| (row, latest.run)));
-        Self { columns: columns(&plans, &BTreeSet::new()), rows, last_run }
+        Some(Self { columns: columns(&plans, &BTreeSet::new()), rows, last_run })
     }
 
     pub fn ends_with(&self, run: &PastRun) -> bool {
@@ -189,7 +185,7 @@ impl Peak {
     fn new(run: &PastRun) -> Option<Self> {
         let plan = PlannedLoad::new(&run.file);
         let peak = Self { rate: rounded(plan.rate), vus: rounded(plan.vus) };
-        let is_known = peak.is_rate() || peak.vus > 0.0;
+        let is_known = (peak.is_rate() || peak.vus > 0.0) && !plan.may_be_less;
         (is_known && !run.is_warm_up() && run.file.tminus.limit.is_none()).then_some(peak)
     }
 

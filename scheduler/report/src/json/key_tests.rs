@@ -98,7 +98,7 @@ fn optional_parts() -> Value {
     let mut group = requests.clone();
     group["duration"] = latency;
     let mut scenario = requests.clone();
-    for key in ["failed", "dueAtEnd", "averageOfPeak", "stuck"] {
+    for key in ["failed", "dueAtEnd", "averageOfPeak", "shareAtTop", "stuck"] {
         scenario[key] = 1.into();
     }
     scenario["name"] = "a".into();

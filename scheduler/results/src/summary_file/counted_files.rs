@@ -128,6 +128,7 @@ fn planned_scenario(plan: &PlanFields) -> ScenarioFields {
         planned: plan.planned,
         looping_vus: plan.looping_vus,
         average_of_peak: plan.average_of_peak,
+        share_at_top: plan.share_at_top,
         ..Scenario::default()
     };
     let row = ScenarioRow {

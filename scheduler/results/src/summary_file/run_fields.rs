@@ -226,6 +226,7 @@ pub struct PlanFields {
     pub planned: Option<f64>,
     pub looping_vus: Option<f64>,
     pub average_of_peak: Option<f64>,
+    pub share_at_top: Option<f64>,
 }
 
 /// A `group()` of the script.
