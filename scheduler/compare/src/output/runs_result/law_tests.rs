@@ -182,8 +182,9 @@ fn the_gate_fails_only_what_is_worse_without_it() {
         let random = &mut StdRng::seed_from_u64(seed);
         let plan = one_of(random, &PLANS);
         let [before, now] = [Target::any(random), Target::any(random)];
-        // Only a gate holds one outage against another, because the failures may be what the test is about.
-        if before.run(plan).file.is_outage() && now.run(plan).file.is_outage() {
+        // Only a gate judges a run beside an outage that goes on, because the failures may be what the test is about.
+        let [earlier, later] = [before, now].map(|target| target.run(plan).file);
+        if earlier.is_outage() && (later.is_outage() || !earlier.is_outage_beside(&later)) {
             continue;
         }
         let [plain, gated] = [None, Some(0.1)].map(|gate| compared(before, now, plan, gate));
