@@ -1,5 +1,5 @@
 //! A test that follows vain attempts at its script is either their retry, and takes their place in the order, or another
-//! test of that script. The other runs show which.
+//! test of that script. With the same flags, it is a retry. Otherwise, the earlier runs show which.
 
 use super::TestId;
 
@@ -9,17 +9,13 @@ pub fn count_unstarted_tests(tests: &mut [&mut TestId]) {
         let Some(attempts) = tests[position].vain_attempts else {
             continue;
         };
-        let (earlier, [test, later @ ..]) = tests.split_at_mut(position) else {
+        let (earlier, [test, ..]) = tests.split_at_mut(position) else {
             continue;
         };
         let is_own = |run: &&mut TestId| is_run_of_test_after(attempts.count, test, run);
-        let is_retry = if earlier.iter().any(is_own) {
-            false
-        } else if earlier.iter().any(|run| is_run_of_attempt(test, run)) {
-            true
-        } else {
-            attempts.had_same_flags && !later.iter().any(is_own)
-        };
+        let has_only_runs_of_attempt =
+            !earlier.iter().any(is_own) && earlier.iter().any(|run| is_run_of_attempt(test, run));
+        let is_retry = attempts.had_same_flags || has_only_runs_of_attempt;
         test.unstarted_before = if is_retry { 0 } else { attempts.count };
     }
 }
@@ -83,9 +79,7 @@ mod tests {
     fn a_test_takes_the_runs_of_a_vain_attempt_only_if_it_has_none() {
         // For each test of the last build that ran, its number in each earlier build, or 0.
         for (builds, expected) in [
-            (&["a a", "a! a"][..], &["2"][..]),
-            (&["a a a", "a a! a"], &["1", "3"]),
-            (&["a a", "a! a", "a a"], &["1 0", "2 2"]),
+            (&["a b", "a! b"][..], &["2"][..]),
             (&["a b", "a! b", "a b"], &["1 0", "2 2"]),
             // Retries.
             (&["a", "a! a"], &["1"]),
@@ -93,11 +87,11 @@ mod tests {
             (&["a", "a! a", "a! a! a", "a! a"], &["1 2 3"]),
             (&["a", "a! b", "a"], &["1 2"]),
             (&["a a b", "a a! a b"], &["1", "2", "3"]),
-            // In the first build, the flags decide, until a later build shows more.
+            (&["a a", "a! a a"], &["1", "2"]),
+            // In the first build, the flags decide.
             (&["a! a", "a"], &["2"]),
             (&["a! b", "a"], &["0"]),
             (&["a! b", "a! b"], &["2"]),
-            (&["a! a", "a a"], &["0", "2"]),
             // A new test inherits no retry.
             (&["a", "a! a", "a a"], &["1 2", "0 0"]),
         ] {
