@@ -38,11 +38,18 @@ pub struct Bindings<'s> {
     file: Rc<Path>,
     /// Variables such as `env` in `const env = __ENV`.
     other_names_of_env: HashSet<Binding>,
+    /// Such as `secrets` in `import secrets from 'k6/secrets'`. Their methods are none of the script's.
+    imports_from_k6: HashSet<Binding>,
 }
 
 impl<'s> Bindings<'s> {
     pub fn new(program: &Program, scoping: &'s Scoping, file: &Path) -> Self {
-        let mut bindings = Self { scoping, file: file.into(), other_names_of_env: HashSet::new() };
+        let mut bindings = Self {
+            scoping,
+            file: file.into(),
+            other_names_of_env: HashSet::new(),
+            imports_from_k6: HashSet::new(),
+        };
         bindings.visit_program(program);
         bindings
     }
@@ -96,6 +103,10 @@ impl<'s> Bindings<'s> {
         if field.is_specific_member_access("module", "exports") {
             return Some(self.own_export("default"));
         }
+        let object = self.constant(field.object());
+        if object.is_some_and(|object| self.imports_from_k6.contains(&object)) {
+            return None;
+        }
         Some(Binding::Field(field.static_property_name()?.as_str()?.to_owned()))
     }
 
@@ -106,6 +117,15 @@ impl<'s> Bindings<'s> {
 }
 
 impl<'a> Visit<'a> for Bindings<'_> {
+    fn visit_import_declaration(&mut self, import: &ImportDeclaration<'a>) {
+        if import.source.value.display().to_string().starts_with("k6/") {
+            for specifier in import.specifiers.iter().flatten() {
+                self.imports_from_k6
+                    .extend(self.declared(specifier.local()));
+            }
+        }
+    }
+
     /// `const env = __ENV`
     fn visit_variable_declarator(&mut self, variable: &VariableDeclarator<'a>) {
         if let BindingPattern::BindingIdentifier(name) = &variable.id

@@ -444,6 +444,7 @@ mod tests {
         for (code, file) in [
             ("open(__ENV.EMPTY || 'users.csv')", "load/users.csv"),
             ("open(settings.KEY || 'users.csv')", "load/users.csv"),
+            ("__ENV.KEY = other; open(__ENV.KEY || 'users.csv')", "load/users.csv"),
             ("open(__ENV.KEY || 'users.csv'); open('users.csv')", "load/users.csv"),
             ("__ENV.KEY && open('users.csv')", "load/users.csv"),
             ("open(__ENV.KEY && __ENV.OTHER ? 'a' : 'users.csv')", "load/users.csv"),

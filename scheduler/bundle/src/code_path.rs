@@ -11,8 +11,8 @@ pub struct CodePath<'a> {
     /// The known texts, such as `data/` and `.json`, with an unknown part between each two. A fully known path has one
     /// text.
     pub texts: Vec<String>,
-    /// The directory of the module whose code contains the path. For a path that the user passes with `-e`, this is the
-    /// script's directory.
+    /// The directory of the module whose code contains the path. For a path that the user passes with `-e`, this may
+    /// also be the script's directory.
     pub module_directory: &'a Path,
 }
 

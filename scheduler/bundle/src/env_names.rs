@@ -182,6 +182,7 @@ mod tests {
             "const env = (name) => __ENV[name]; function f(env) { env('A') }; env(...list, 'B')",
             "function env(name) { return list.map((name) => __ENV[name]) }; env('A')",
             "const name = 'A'; __ENV[name]",
+            "import secrets from 'k6/secrets'; const c = { get: (n) => __ENV[n] }; secrets.get('A')",
         ] {
             assert_eq!(certain_variables("", code), "", "{code}");
         }

@@ -36,6 +36,7 @@ impl Overridden {
             variables,
             helpers,
             constants: HashMap::new(),
+            assigned: HashSet::new(),
             overridden: Self::default(),
         };
         reader.visit_program(program);
@@ -63,6 +64,8 @@ struct ConditionReader<'r> {
     helpers: &'r Helpers,
     /// The module's own variables that hold a value of `-e`, as after `const key = __ENV.KEY`.
     constants: HashMap<Binding, &'r str>,
+    /// The variables to which the code has given another value.
+    assigned: HashSet<String>,
     overridden: Overridden,
 }
 
@@ -87,14 +90,17 @@ impl<'r> ConditionReader<'r> {
                 }
             }
             other => {
-                let field = other.as_member_expression()?;
-                if !self.bindings.is_env(field.object()) {
-                    return None;
-                }
-                let name = field.static_property_name()?.as_str()?;
-                self.variables.get(name).map(String::as_str)
+                let name = self.variable_in(other.as_member_expression()?)?;
+                let value = self.variables.get(name)?;
+                (!self.assigned.contains(name)).then_some(value)
             }
         }
+    }
+
+    /// `KEY` for `__ENV.KEY`.
+    fn variable_in<'a>(&self, field: &MemberExpression<'a>) -> Option<&'a str> {
+        let name = field.static_property_name()?.as_str()?;
+        self.bindings.is_env(field.object()).then_some(name)
     }
 
     /// Whether an expression is certainly not `undefined`.
@@ -197,6 +203,14 @@ impl<'a> Visit<'a> for ConditionReader<'_> {
             }
         }
         walk::walk_variable_declarator(self, variable);
+    }
+
+    /// `__ENV.SIZE = __ENV.SIZE.toLowerCase()`
+    fn visit_assignment_expression(&mut self, assignment: &AssignmentExpression<'a>) {
+        walk::walk_assignment_expression(self, assignment);
+        let field = assignment.left.as_member_expression();
+        let name = field.and_then(|field| self.variable_in(field));
+        self.assigned.extend(name.map(str::to_owned));
     }
 
     /// `__ENV.KEY || './client.key'`, and the same with `??` or `&&`

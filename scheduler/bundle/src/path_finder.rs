@@ -45,7 +45,12 @@ impl<'a> PathFinder<'a> {
         match value {
             Value::Text(text) => BTreeSet::from([CodePath::known(text, module_directory)]),
             Value::Named(name) => {
-                let paths = self.paths_of_name(name);
+                let mut paths = self.paths_of_name(name);
+                // The name may be a field of `__ENV` that the user sets, such as `USERS` with `-e USERS=users.csv`.
+                if let Some(value) = self.variables.get(name) {
+                    let directories = [self.script_directory, module_directory];
+                    paths.extend(directories.map(|directory| CodePath::known(value, directory)));
+                }
                 if paths.is_empty() {
                     // The code does not show the value of this name, such as `__ENV.TMINUS_INDEX`.
                     return BTreeSet::from([CodePath::unknown(module_directory)]);
@@ -103,10 +108,6 @@ impl<'a> PathFinder<'a> {
                 }
             }
         }
-        // The name may be a field of `__ENV` that the user sets, such as `USERS` with `-e USERS=users.csv`.
-        if let Some(value) = self.variables.get(name) {
-            paths.insert(CodePath::known(value, self.script_directory));
-        }
         self.paths_of_names.insert(name, paths.clone());
         paths
     }
@@ -129,6 +130,17 @@ mod tests {
 
     use super::*;
     use crate::env_helpers::Helpers;
+
+    #[test]
+    fn a_path_of_the_user_may_start_at_the_module_that_reads_it() {
+        let variables = HashMap::from([("USERS".to_owned(), "../users.csv".to_owned())]);
+        let file = Path::new("/load/lib/users.js");
+        let code = "open(__ENV.USERS || '../users.csv')";
+        let modules = [Module::new(file, SourceType::mjs(), code, &variables, &Helpers::default())];
+        let mut finder = PathFinder::new(&modules, &variables, Path::new("/load"));
+        let paths = finder.paths(&modules[0].used_paths[0], &modules[0].directory);
+        assert!(paths.contains(&CodePath::known("../users.csv", Path::new("/load/lib"))));
+    }
 
     /// In the expected paths, `*` is an unknown part.
     #[test]

@@ -21,6 +21,10 @@ const SECRET_DIRECTORIES: [&str; 3] = ["/proc", "/run/secrets", "/var/run/secret
 const WORDS_IN_SECRET_VARIABLES: [&str; 6] =
     ["AUTH", "CREDENTIAL", "KEY", "PASSWORD", "SECRET", "TOKEN"];
 
+/// Tables, lists and queries, which hold no settings. Git often ignores them because they are generated.
+const EXTENSIONS_OF_TEST_DATA: [&str; 7] =
+    ["csv", "gql", "graphql", "jsonl", "ndjson", "sql", "tsv"];
+
 /// Why a file must not be copied to the cluster. Each text completes the sentence `the script reads FILE, …`.
 #[derive(Debug, PartialEq, thiserror::Error)]
 pub enum Refusal {
@@ -114,12 +118,15 @@ impl Project {
             }
         }
         // Pipelines write secrets into files such as `build.env`.
-        let is_env_file = real_file.extension().unwrap_or_default() == "env";
-        if is_env_file || self.is_hidden(real_file) {
+        let extension = real_file.extension().unwrap_or_default();
+        if extension == "env" || self.is_hidden(real_file) {
             return secret_in_file(real_file).map(Refusal::HasSecret);
         }
         // People keep their own passwords out of git.
-        if is_ignored(real_file, &self.real_directory, &self.script) {
+        let is_test_data = EXTENSIONS_OF_TEST_DATA
+            .iter()
+            .any(|known| extension == *known);
+        if !is_test_data && is_ignored(real_file, &self.real_directory, &self.script) {
             return secret_in_file(real_file).map(Refusal::IgnoredSecret);
         }
         // All other files are test data. Any passwords in them belong to virtual users.
@@ -256,7 +263,8 @@ mod tests {
             ("shop/.git/config", "[core]\nexcludesFile = /dev/null"),
             ("shop/.gitignore", "ignored-*"),
             ("shop/load/ignored-login.json", r#"{"user": "ann", "password": "a"}"#),
-            ("shop/load/ignored-users.csv", "user,password\nann,a"),
+            ("shop/load/ignored-users.csv", "user,cookie\nann,token=a"),
+            ("shop/load/ignored-events.ndjson", "{\"key\": \"a\"}\n{\"key\": \"b\"}"),
             ("shop/load/client.key", "-----BEGIN PRIVATE KEY-----"),
             ("shop/load/.env", "TOKEN=a"),
             ("shop/load/.env.test", "URL=http://a"),
@@ -306,6 +314,7 @@ mod tests {
             ("shop/load/ignored-login.json", ignored_secret()),
             ("shop/load/link-to-ignored", ignored_secret()),
             ("shop/load/ignored-users.csv", None),
+            ("shop/load/ignored-events.ndjson", None),
             ("shop/load/named.env", None),
             ("shop/load/named-link", Some(Refusal::Kubeconfig)),
             ("shop/load/link-inside", None),
