@@ -12,7 +12,7 @@ use bundle::may_be_secret;
 use program::K6Command;
 use program::guessed_k6::read_command;
 use program::k6_command::ADDED_FLAGS;
-use program::secret_names::is_name_of_secret;
+use program::secret_names::{is_name_of_secret, may_be_name_of_secret};
 use serde_json::{Value, json};
 
 use super::variables::{POD_NAME, env_flags, escape};
@@ -69,9 +69,18 @@ impl TypedValue {
             let (name, value) = self.text.split_once('=')?;
             may_be_secret(name, value).then(|| format!("-e {name}"))
         } else {
-            may_be_secret(&self.flag, &self.text).then(|| self.option())
+            let mut settings = self.text.split([',', '&', '?']);
+            (self.flag == "secret-source" || settings.any(may_be_login)).then(|| self.option())
         }
     }
+}
+
+/// `setting`: such as `influxdb=http://me:abc@db` or `header.Authorization=abc`.
+fn may_be_login(setting: &str) -> bool {
+    let has_password = setting
+        .split_once('@')
+        .is_some_and(|(login, _host)| login.contains(':'));
+    has_password || setting.rsplit('=').skip(1).any(may_be_name_of_secret)
 }
 
 fn is_for_secret(flag: &str, text: &str) -> bool {
@@ -208,6 +217,20 @@ mod tests {
             ("traces-output", "otel=http://tempo,proto=http", false),
         ] {
             assert_eq!(is_for_secret(flag, text), expected, "{flag} {text}");
+        }
+    }
+
+    #[test]
+    fn only_a_login_is_too_confidential_for_a_job() {
+        for (text, expected) in [
+            ("loki=http://me:abc@loki/push", true),
+            ("loki=http://loki/push,header.Authorization=Basic YQ==", true),
+            ("loki=http://loki/push?token=abc", true),
+            ("loki=http://loki/push,header.X-Scope-OrgID=shipping", false),
+            ("loki=http://loki/push,label.job=shop@main", false),
+        ] {
+            let value = TypedValue { flag: "log-output".to_owned(), text: text.to_owned() };
+            assert_eq!(value.name_if_confidential().is_some(), expected, "{text}");
         }
     }
 
