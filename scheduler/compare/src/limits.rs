@@ -87,12 +87,7 @@ pub fn load_limit(run: &SummaryFile) -> Option<LoadLimit<'_>> {
     }
 }
 
-/// Whether its thresholds show which load held, if any did.
-pub fn shows_held_load(run: &SummaryFile) -> bool {
-    is_judged(run) && load_limit(run).is_some()
-}
-
 /// Whether thresholds have marked any of its steps.
-fn is_judged(run: &SummaryFile) -> bool {
+pub fn is_judged(run: &SummaryFile) -> bool {
     run.tminus.run.steps.iter().any(|step| step.holds.is_some())
 }

@@ -85,7 +85,7 @@ pub use output_directory::OutputDirectory;
 pub use result_options::{OtherNames, ResultOptions, parse_percent};
 pub use run_metadata::pipeline::Pipeline;
 pub use run_metadata::{EarlierTest, Order, RunMetadata, VainAttempts};
-pub use steps::load_limit::{LimitRange, LoadLimit, gave_way_to_new_function};
+pub use steps::load_limit::{LimitRange, LoadLimit};
 pub use steps::load_measure::LoadMeasure;
 pub use steps::request_courses::{CoursePoint, RequestCourse, request_courses};
 pub use steps::step::{

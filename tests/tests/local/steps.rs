@@ -74,7 +74,6 @@ fn the_start_or_end_of_a_test_in_a_pack_says_nothing_about_capacity() {
             for claim in [" held", "missed at", "highest load"] {
                 assert!(!log.contains(claim), "{log}");
             }
-            assert_eq!(log.contains("These steps show no limit"), start == "4s", "{log}");
         }
     }
 }
@@ -106,8 +105,6 @@ fn a_stress_test_keeps_its_steps_beside_scenarios_with_other_functions() {
     let text = fs::read_to_string(local.directory.path().join("out/summary.json")).unwrap();
     let summary: Value = serde_json::from_str(&text).unwrap();
     let steps = summary["tminus"]["steps"].as_array().unwrap();
-    let mut rates: Vec<_> = steps.iter().map(|step| number(&step["rate"][0])).collect();
-    // A backlog would cut the recovery in two.
-    rates.dedup();
-    assert_eq!(rates, [25.0, 20.0, 60.0, 15.0], "{log}");
+    let rates: Vec<_> = steps.iter().map(|step| number(&step["rate"][0])).collect();
+    assert_eq!(rates, [25.0, 20.0, 60.0], "{log}");
 }

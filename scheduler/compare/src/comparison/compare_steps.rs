@@ -3,7 +3,7 @@
 use results::summary_file::SummaryFile;
 use results::{ComparedSteps, LoadMeasure, Step, StepPair, median};
 
-use crate::limits::{load_limit, shows_held_load};
+use crate::limits::{is_judged, load_limit};
 
 /// Pairs the new run's steps with the earlier runs' steps. None unless both sides have steps.
 pub fn compare_steps(now: &SummaryFile, before: &[&SummaryFile]) -> Option<ComparedSteps> {
@@ -39,7 +39,7 @@ pub fn compare_steps(now: &SummaryFile, before: &[&SummaryFile]) -> Option<Compa
     let held = StepPair { before: last_held(typical).cloned(), now: last_held(now).cloned() };
     Some(ComparedSteps {
         steps,
-        last_held: (shows_held_load(typical) && shows_held_load(now)).then_some(held),
+        last_held: (is_judged(typical) && is_judged(now)).then_some(held),
         has_other_thresholds: typical.metrics.thresholds() != now.metrics.thresholds(),
     })
 }

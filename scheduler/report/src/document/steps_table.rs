@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use program::units::{percent_text, short_duration_text};
-use results::{Measured, Step, TurningPoints, gave_way_to_new_function};
+use results::{Measured, Step, TurningPoints};
 use screen::LongNames;
 use screen::Need::{Essential, Spare, Usual};
 
@@ -14,7 +14,6 @@ use crate::wording::common::marks::{FAILED, PASSED};
 use crate::wording::load::step_text::{step_load_text, step_time_text, steps_sentence};
 
 const STEPS_IN_LOG: usize = 12;
-const NO_LIMIT: &str = "These steps show no limit, because the trouble began when one of the test's functions first ran.";
 
 pub fn steps_table(measured: &Measured) -> Table {
     let steps = &measured.steps;
@@ -46,9 +45,6 @@ fn conclusion(measured: &Measured) -> Option<String> {
     let mut sentences: Vec<_> = steps_sentence(&measured.steps, &measured.thresholds)
         .into_iter()
         .collect();
-    if gave_way_to_new_function(&measured.steps) {
-        sentences.push(NO_LIMIT.to_owned());
-    }
     // Otherwise, the lack of that table would say that no request changed.
     if RequestsByLoad::new(measured).is_none() {
         sentences.extend(missing_names_text(measured));

@@ -103,7 +103,7 @@ fn optional_parts() -> Value {
     }
     scenario["name"] = "a".into();
     let workload = json!({"pods": [{}], "atCpuLimit": [{}], "cpu": {}, "memory": {}, "events": [{"exitCode": 1}]});
-    let step = json!({"byRequest": {"a": {}}, "startsFunction": true});
+    let step = json!({"byRequest": {"a": {}}});
     let script = json!({"metrics": run()["metrics"], "overTime": [{}]});
     to_json(&fixtures::file(json!({"tminus": {
         "version": protocol::VERSION, "wanted": 1, "oldResult": true, "acceptedChange": 0.1, "units": {"a": "time"}, "steps": [step], "coarserSteps": [step],

@@ -8,7 +8,7 @@ use protocol::{Kind, Stop};
 
 use crate::findings::finding::{Finding, Unexcused};
 use crate::findings::runner_finding::RunnerFinding;
-use crate::steps::load_limit::{LimitRange, LoadLimit, gave_way_to_new_function};
+use crate::steps::load_limit::{LimitRange, LoadLimit};
 use crate::steps::step::Step;
 use crate::summary::Summary;
 use crate::summary::measured::Measured;
@@ -160,8 +160,8 @@ impl Measured {
 
 /// If the test reaches its peak several times, the overload ends with the last one.
 fn overload(steps: &[Step]) -> Result<Vec<&Step>, Unexcused> {
-    let mut above = steps_above_held_load(steps)?;
     let LoadLimit { measure, peak, .. } = LoadLimit::from_steps(steps).ok_or(Unexcused::NoLimit)?;
+    let mut above = steps_above_held_load(steps)?;
     let last_peak = above
         .iter()
         .rposition(|step| !step.is_falling() && measure.order(step, peak).is_eq());
@@ -170,9 +170,6 @@ fn overload(steps: &[Step]) -> Result<Vec<&Step>, Unexcused> {
 }
 
 fn steps_above_held_load(steps: &[Step]) -> Result<Vec<&Step>, Unexcused> {
-    if gave_way_to_new_function(steps) {
-        return Err(Unexcused::NewFunction);
-    }
     let Some(LoadLimit { measure, range: LimitRange::Between { low, .. }, .. }) =
         LoadLimit::from_steps(steps)
     else {
@@ -245,7 +242,7 @@ mod tests {
 
     #[test]
     fn a_threshold_needs_samples_in_the_overload_and_a_miss_from_then_on() {
-        use Unexcused::{MissedElsewhere, NewFunction, NoLimit, NoSamplesInOverload};
+        use Unexcused::{MissedElsewhere, NoLimit, NoSamplesInOverload};
         for (case, marks, outcomes, expected) in [
             ("at the peak", "✓10 ✗30", "+x", Ok(())),
             ("only below the peak", "✓10 ✗20 ✗30", "+x ", Ok(())),
@@ -255,7 +252,6 @@ mod tests {
             ("a recovery's own", "✓19→20 ✗50 ✗20", "  x", Err(NoSamplesInOverload)),
             ("a smoke test's own", "✗1 ✓10 ✗30", "x  ", Err(NoSamplesInOverload)),
             ("a cold start", "✗1 ✓10 ✗30", "x++", Err(MissedElsewhere)),
-            ("of a test that starts later", "✓10* ✗30*", " x", Err(NewFunction)),
             ("at every load", "✗10 ✗30", "xx", Err(NoLimit)),
             ("after a peak that held", "✓10 ✓30", "++x", Err(NoLimit)),
         ] {

@@ -20,7 +20,7 @@ use crate::merge::load_phase::{LoadPhase, load_phases};
 use crate::steps::load_limit::LoadLimit;
 use crate::steps::step::{MIN_SAMPLES, Step};
 use crate::summary::measured::Measured;
-use step_functions::note_first_runs;
+use step_functions::{functions_in, functions_of_steps};
 use step_marks::StepJudge;
 use step_times::StepTimes;
 
@@ -46,15 +46,24 @@ pub(crate) fn find_steps(
     if times.is_pack_of_tests(&measured.scenarios) {
         return (Vec::new(), Vec::new());
     }
+    let all_parts = parts_at(&load.shape, times.usual());
+    let Some(functions) = functions_of_steps(&all_parts, &measured.scenarios) else {
+        return (Vec::new(), Vec::new());
+    };
+    let steps_at = |times| {
+        let mut parts = parts_at(&load.shape, times);
+        parts.retain(|part| functions.contains(&functions_in(part, &measured.scenarios)));
+        parts
+    };
     let mut judge = StepJudge::new(measured, findings, load);
 
-    let mut parts: Vec<_> = parts_at(&load.shape, times.usual())
+    let mut parts: Vec<_> = steps_at(times.usual())
         .into_iter()
         .flat_map(|part| cut_at_recovery(part, &phases, &load.shape, &judge))
         .collect();
     judge.adapt_to(&parts);
     if let Some(plateau) = first_broken_plateau(&parts, &judge) {
-        let on_way_up = parts_at(&load.shape, times.for_ramp_up_to(plateau.time.start));
+        let on_way_up = steps_at(times.for_ramp_up_to(plateau.time.start));
         let samples: u64 = on_way_up.iter().map(|part| judge.samples_in(part)).sum();
         if samples >= MIN_SAMPLES * on_way_up.len() as u64 {
             parts.extend(on_way_up);
@@ -62,9 +71,7 @@ pub(crate) fn find_steps(
         parts.sort_by(|one, other| one.time.start.total_cmp(&other.time.start));
         judge.adapt_to(&parts);
     }
-    let mut steps = judge.steps(&parts);
-    note_first_runs(&mut steps, &measured.scenarios);
-    (steps, judge.steps(&parts_at(&load.shape, times.coarser())))
+    (judge.steps(&parts), judge.steps(&steps_at(times.coarser())))
 }
 
 /// How long a step must be to have enough samples for a mark, at the test's average pace.

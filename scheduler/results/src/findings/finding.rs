@@ -190,8 +190,6 @@ pub enum Unexcused {
     Counter,
     UnknownLoad,
     NoLimit,
-    /// The target gave way just when one of several functions began to run.
-    NewFunction,
     NoSamplesInOverload,
     MissedElsewhere,
     /// By `--stop-if-missed`.

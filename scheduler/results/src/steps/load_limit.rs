@@ -6,9 +6,6 @@
 //! | ✓ ✗ ✗ ✓ ✗ | lies between 10 and 50 |
 //! | ✓ ✗ ✓ ✓ ✓ | was not reached |
 //! | ✗ ✗ ✗ ✗ ✗ | is unknown |
-//!
-//! A test has no limit at all if the target gave way just when one of several functions began to run, because that
-//! function may fail at any load.
 
 use super::load_measure::LoadMeasure;
 use super::step::MIN_SAMPLES;
@@ -42,9 +39,9 @@ pub enum LimitRange<'a> {
 }
 
 impl<'a> LoadLimit<'a> {
-    /// None without steps, if all of them fall, or if [a new function](gave_way_to_new_function) may be the cause.
+    /// None without steps, or if all of them fall.
     pub fn from_steps(steps: &'a [Step]) -> Option<Self> {
-        Self::new(steps, has_mark_of_holding)
+        Self::new(steps, |step| step.holds == Some(true))
     }
 
     /// For steps without marks, which held if the target served their load.
@@ -56,12 +53,6 @@ impl<'a> LoadLimit<'a> {
     }
 
     fn new(steps: &'a [Step], has_held: fn(&Step) -> bool) -> Option<Self> {
-        let limit = Self::by_load_alone(steps, has_held)?;
-        (!limit.range.begins_with_new_function(steps, has_held)).then_some(limit)
-    }
-
-    fn by_load_alone(steps: &'a [Step], has_held: fn(&Step) -> bool) -> Option<Self> {
-        let steps = without_preparation(steps);
         let measure = LoadMeasure::for_steps(steps);
         let loads: Vec<_> = steps.iter().filter(|step| !step.is_falling()).collect();
         let peak = first_highest(loads.iter().copied(), measure)?;
@@ -111,53 +102,6 @@ impl<'a> LimitRange<'a> {
         }
         Self::Between { low: highest_held, first_given_way: high, highest_held, high }
     }
-
-    fn begins_with_new_function(self, steps: &[Step], has_held: fn(&Step) -> bool) -> bool {
-        let first_given_way = match self {
-            // This passes over a cold start.
-            Self::Between { first_given_way, .. } => {
-                steps.iter().position(|step| step == first_given_way)
-            }
-            Self::Unknown { .. } | Self::NotReached { .. } => {
-                steps.iter().position(Step::has_given_way)
-            }
-        };
-        let Some(last) = first_given_way else {
-            return false;
-        };
-        // A function's first steps may have too few of its samples for a mark.
-        let held_before = steps[..last].iter().rposition(has_held);
-        let first = held_before.map_or(last, |position| position + 1);
-        steps[first..=last].iter().any(|step| step.starts_function)
-    }
-}
-
-/// Whether the target first gave way just when one of the test's several functions began to run.
-pub fn gave_way_to_new_function(steps: &[Step]) -> bool {
-    LoadLimit::by_load_alone(steps, has_mark_of_holding).is_some_and(|limit| {
-        limit
-            .range
-            .begins_with_new_function(steps, has_mark_of_holding)
-    })
-}
-
-/// Leaves out a constant first load, such as that of a cache warmer, if another function then ramps up from below it.
-/// That it held says nothing about the ramp.
-fn without_preparation(steps: &[Step]) -> &[Step] {
-    let Some(next_function) = steps.iter().skip(1).position(|step| step.starts_function) else {
-        return steps;
-    };
-    let (first_part, rest) = steps.split_at(next_function + 1);
-    let is_preparation = !LoadMeasure::any_varies_in(first_part)
-        && LoadMeasure::any_varies_in(rest)
-        && LoadMeasure::for_steps(steps)
-            .order(&first_part[0], &rest[0])
-            .is_gt();
-    if is_preparation { rest } else { steps }
-}
-
-fn has_mark_of_holding(step: &Step) -> bool {
-    step.holds == Some(true)
 }
 
 fn first_highest<'a>(
@@ -210,34 +154,6 @@ mod tests {
             ("✓1 ✓50+", "50.."),
         ] {
             assert_eq!(text(LoadLimit::from_steps(&steps(marks))), expected, "{marks}");
-        }
-    }
-
-    #[test]
-    fn a_miss_that_begins_with_a_function_is_no_limit() {
-        for (marks, expected) in [
-            ("✓10* ✓20 ✗30", Some("20..30")),
-            ("✓1* ✓10* ✗20 ✓5*", Some("10..20")),
-            ("✓10* ✗20 ✗30*", Some("10..20")),
-            ("✗10* ✓20 ✗30", Some("20..30")),
-            // A cache warmer, a smoke test before VUs, and a background load.
-            ("✓100* ✓10* ✗20 ✗40", Some("10..20")),
-            ("✓1* ✓10+* ✗20+ ✓5*", Some("10..20")),
-            ("✓5* ✓15* ✗25 ✓5", Some("15..25")),
-            ("✓10* ✓20*", Some("20..")),
-            ("10* !20", Some("unknown")),
-            ("✓6* ✗8*", None),
-            ("✓6* !8*", None),
-            ("✓6* 7* ✗8", None),
-            ("✗6* ✗8*", None),
-            ("✗6* ✓8*", None),
-            ("✓8* ✗6*", None),
-            ("✗6* ✓7* ✗8*", None),
-        ] {
-            let steps = steps(marks);
-            let limit = LoadLimit::from_steps(&steps);
-            assert_eq!(limit.map(|_| text(limit)).as_deref(), expected, "{marks}");
-            assert_eq!(gave_way_to_new_function(&steps), expected.is_none(), "{marks}");
         }
     }
 

@@ -38,10 +38,6 @@ impl LoadMeasure {
         }
     }
 
-    pub(super) fn any_varies_in(steps: &[Step]) -> bool {
-        Self::Rate.varies_in(steps) || Self::Vus.varies_in(steps)
-    }
-
     fn varies_in(self, steps: &[Step]) -> bool {
         let loads: Vec<_> = steps
             .iter()

@@ -1,7 +1,6 @@
 //! What was measured at one load, as `summary.json` has it.
 
 use std::collections::BTreeMap;
-use std::ops::Not;
 
 use protocol::measurements::LoadShape;
 use protocol::{Attempts, Interval};
@@ -53,9 +52,6 @@ pub struct Step {
     pub held: Vec<String>,
     /// Why `holds` is None.
     pub doubt: Option<StepDoubt>,
-    /// Whether the test has several functions (`exec`), and one of them first runs in this step.
-    #[serde(skip_serializing_if = "Not::not")]
-    pub starts_function: bool,
     /// Whether the plan falls, even if by less than a whole VU.
     #[serde(skip)]
     pub is_ramp_down: bool,

@@ -166,9 +166,6 @@ fn unexcused_text(why: Unexcused) -> &'static str {
         Unexcused::NoLimit => {
             "the test has found no limit: a load must hold, and a higher one fail"
         }
-        Unexcused::NewFunction => {
-            "the trouble began when one of the test's functions first ran, so the load may not be its cause"
-        }
         Unexcused::NoSamplesInOverload => {
             "it has no samples above the load that held, up to the peak"
         }

@@ -6,7 +6,7 @@ use program::units::counted;
 use protocol::checks;
 use results::{
     Attempted, ExitReason, Failures, Finding, Numbers, RunnerFinding, Severity, Summary, Trouble,
-    Verdict, gave_way_to_new_function,
+    Verdict,
 };
 
 use crate::wording::common::phrases::{
@@ -87,7 +87,6 @@ fn is_failed_stress_test(summary: &Summary) -> bool {
     summary.verdict().reason() == ExitReason::ThresholdFailed
         && summary.findings.iter().any(is_own_failure)
         && summary.steps().iter().any(|step| step.holds == Some(false))
-        && !gave_way_to_new_function(summary.steps())
 }
 
 /// Whether a finding counts the same failures as the burst that the verdict names: the requests themselves, or the

@@ -2,8 +2,7 @@
 
 use program::units::{clock_text, counted, number_text, percent_text};
 use results::{
-    LimitRange, LoadLimit, LoadMeasure, Step, StepDoubt, Threshold, ThresholdVerdict,
-    TurningPoints, gave_way_to_new_function,
+    LimitRange, LoadLimit, LoadMeasure, Step, StepDoubt, Threshold, ThresholdVerdict, TurningPoints,
 };
 
 use crate::wording::common::request_names::public_metric;
@@ -90,9 +89,6 @@ fn next_load_text(step: &Step, previous: &Step) -> String {
 
 /// `checks rate>0.99 held at 30 iter./s, and was missed at 45.` None if there is nothing to say of any load.
 pub fn steps_sentence(steps: &[Step], thresholds: &[Threshold]) -> Option<String> {
-    if gave_way_to_new_function(steps) {
-        return None;
-    }
     let points = TurningPoints::from_steps(steps)?;
     let held = points.highest_held.map(|position| &steps[position]);
     let mut sentences = Vec::new();
