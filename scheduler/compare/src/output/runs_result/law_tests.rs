@@ -183,12 +183,12 @@ fn the_gate_fails_only_what_is_worse_without_it() {
         let plan = one_of(random, &PLANS);
         let [before, now] = [Target::any(random), Target::any(random)];
         // Only a gate judges a run beside an outage that goes on, because the failures may be what the test is about.
-        let [earlier, later] = [before, now].map(|target| target.run(plan).file);
-        if earlier.is_outage() && (later.is_outage() || !earlier.is_outage_beside(&later)) {
+        let is_broken = |target: Target| results::are_most(target.run(plan).file.failed_share());
+        if is_broken(before) && is_broken(now) {
             continue;
         }
         let [plain, gated] = [None, Some(0.1)].map(|gate| compared(before, now, plan, gate));
-        assert_eq!(change(&plain), change(&gated), "seed {seed}");
+        assert_eq!(change(&plain), change(&gated), "seed {seed}: {before:?}, {now:?}");
         let rows = plain.comparison.differences.iter();
         for (row, gated_row) in rows.zip(&gated.comparison.differences) {
             let has_lost = row.meaning == Meaning::Worse && row.size() > 0.1;
