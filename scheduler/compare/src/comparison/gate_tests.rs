@@ -488,6 +488,12 @@ fn the_rate_of_a_small_test_must_halve() {
 }
 
 #[test]
+fn the_rate_of_a_few_milliseconds_fails_nothing() {
+    let run = |rate: u64| json!({"metrics": {"iterations": {"count": 200, "rate": rate}}});
+    check(run(4_000), vec![stored(run(40_000)); 3].into(), Some(0.1), GREEN, "");
+}
+
+#[test]
 fn a_percentage_under_ten_counts_against_three_runs() {
     let iterations = |rate: u64| json!({"metrics": {"iterations": {"count": 900, "rate": rate}}});
     for (before, now, verdict_against_one) in [

@@ -22,6 +22,8 @@ pub const THROUGHPUTS: [&str; 8] = [
 /// The rates that count as work. Requests do not, because polling, retries and redirects raise them too.
 const WORK: [&str; 3] = ["iterations", "ws_msgs_received", "grpc_streams_msgs_received"];
 
+/// The rate of a shorter load halves if k6 waits a moment for the CPU.
+const MIN_SECONDS_OF_RATE: f64 = 0.1;
 pub const DROPPED_ITERATIONS: &str = "dropped_iterations";
 /// k6 drops an iteration for each VU that it adds, so a few say nothing.
 const MARGIN_OF_DROPS: Margin = Margin { factor: 1.5, distance: 0.05, can_shrink: false };
@@ -60,11 +62,16 @@ fn rate(metric: &str, run: &SummaryFile, basis: &Basis) -> Option<Value> {
     } else {
         (samples >= SAMPLES_FOR_MEDIAN || has_hung).then_some(THROUGHPUT_FACTOR)
     };
+    let is_long_enough = samples >= number * MIN_SECONDS_OF_RATE;
     Some(Value {
-        role: if WORK.contains(&metric) { Role::Work } else { Role::Shown },
+        role: if WORK.contains(&metric) && is_long_enough {
+            Role::Work
+        } else {
+            Role::Shown
+        },
         samples,
         margin: factor.map(Margin::new),
-        is_watched: true,
+        is_watched: is_long_enough,
         ..Value::new(metric, "rate", Quantity::Throughput, number)
     })
 }
