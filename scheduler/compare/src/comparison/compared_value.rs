@@ -56,7 +56,7 @@ impl ComparedValue {
             smallest.margin
         };
         let has_few_samples = margin.is_none();
-        margin = margin.or_else(|| margin_in_small_test(now, earlier.len()));
+        margin = margin.or_else(|| margin_in_small_test(now, earlier));
         if let Some(margin) = &mut margin {
             margin.distance = margin.distance.max(min_distance(smallest));
         }
@@ -189,17 +189,23 @@ impl ComparedValue {
 }
 
 /// For a value with too few samples for its own margin. A small test has little else than its main percentile and its rate
-/// of work, so these count if they move far.
-fn margin_in_small_test(value: &Value, earlier_runs: usize) -> Option<Margin> {
+/// of work, so these count if they move far, unless only the slowest sample has moved.
+fn margin_in_small_test(value: &Value, earlier: &[&Value]) -> Option<Margin> {
+    if value.quantity == Quantity::Throughput && value.name.topic == Topic::Total {
+        return (value.role == Role::Work).then_some(Margin::SMALL_RATE);
+    }
     let is_main_percentile =
         value.is_watched && value.role != Role::Shown && value.time_kind == TimeKind::Main;
-    if value.quantity == Quantity::Throughput && value.name.topic == Topic::Total {
-        (value.role == Role::Work).then_some(Margin::SMALL_RATE)
-    } else if earlier_runs >= ENOUGH_RUNS {
-        is_main_percentile.then_some(Margin::SMALL_TAIL)
+    let margin = if earlier.len() >= ENOUGH_RUNS {
+        Margin::SMALL_TAIL
     } else {
-        is_main_percentile.then_some(Margin::JUMP)
-    }
+        Margin::JUMP
+    };
+    let without_slowest = |time: &Value| time.second_slowest.unwrap_or(time.number);
+    let has_moved = |old: &&Value| {
+        Margin::for_time(MIN_FACTOR).separates(without_slowest(value), without_slowest(old))
+    };
+    (is_main_percentile && earlier.iter().all(has_moved)).then_some(margin)
 }
 
 /// How far a time must move because it has few samples, whatever its margin says.

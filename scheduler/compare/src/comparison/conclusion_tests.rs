@@ -115,6 +115,17 @@ fn each_value_counts_and_the_largest_loss_is_named() {
 }
 
 #[test]
+fn one_slow_request_changes_no_small_test() {
+    let run = |second_slowest: f64, slowest: f64| {
+        let p95 = 0.45 * second_slowest + 0.55 * slowest;
+        json!({"metrics": {"http_req_duration": {"count": 10, "med": 300, "p(95)": p95, "max": slowest}}})
+    };
+    check(&run(305.0, 310.0), &run(305.0, 1400.0), Same, "");
+    let twice = compared(&run(305.0, 310.0), &run(1300.0, 1400.0), None);
+    assert_eq!(twice.conclusion.unwrap().change, Worse);
+}
+
+#[test]
 fn a_target_that_stops_answering_is_worse_however_quick_it_was() {
     let run = |p95: u64, completed: u64, stuck: u64| {
         let mut run =
