@@ -70,8 +70,8 @@ pub struct Order {
 #[serde(default, rename_all = "camelCase")]
 pub struct VainAttempts {
     pub count: usize,
-    /// Whether all of them had that test's `-e` and `--scenario`.
-    pub had_same_flags: bool,
+    /// Whether all of them had that test's `-e`, `--scenario` and environment.
+    pub were_same_call: bool,
 }
 
 #[derive(Debug, Clone)]

@@ -9,6 +9,7 @@ test_in_both_modes!(
     the_flag_scenario_tells_tests_apart,
     a_test_keeps_its_history_if_the_one_before_it_never_starts,
     a_retry_continues_the_history_of_its_first_attempt,
+    a_retry_in_a_loop_does_not_take_the_history_of_the_next_test,
 );
 
 /// It records its own times, so that they name the test.
@@ -80,6 +81,24 @@ fn a_test_keeps_its_history_if_the_one_before_it_never_starts(mode: Mode) {
     assert_eq!(build(""), [None, None]);
     assert_eq!(build("DOWN=browse").last(), Some(&Some(900.0)));
     assert_eq!(build(""), [Some(5.0), Some(900.0)]);
+}
+
+fn a_retry_in_a_loop_does_not_take_the_history_of_the_next_test(mode: Mode) {
+    let local = shop();
+    let script = SCRIPT.replace("__ENV.DOWN === __ENV.TEST", "state === 'down'");
+    fs::write(
+        local.directory.path().join("shop.js"),
+        format!("const state = open('state'); {script}"),
+    )
+    .unwrap();
+    let line = "printf $STATE >state
+        for TEST in browse pay; do
+            export TEST
+            k6 run shop.js || { printf up >state && k6 run shop.js; }
+        done";
+    let build = |variable| build(&local, &mode.with(variable), line, 0);
+    assert_eq!(build("STATE=up"), [None, None]);
+    assert_eq!(build("STATE=down")[1..], [Some(5.0), Some(900.0)]);
 }
 
 fn a_retry_continues_the_history_of_its_first_attempt(mode: Mode) {

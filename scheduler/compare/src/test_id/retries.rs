@@ -1,5 +1,5 @@
 //! A test that follows vain attempts at its script is either their retry, and takes their place in the order, or another
-//! test of that script. With the same flags, it is a retry. Otherwise, the earlier runs show which.
+//! test of that script. With the same flags and variables, it is a retry. Otherwise, the earlier runs show which.
 
 use super::TestId;
 
@@ -15,7 +15,7 @@ pub fn count_unstarted_tests(tests: &mut [&mut TestId]) {
         let is_own = |run: &&mut TestId| is_run_of_test_after(attempts.count, test, run);
         let has_only_runs_of_attempt =
             !earlier.iter().any(is_own) && earlier.iter().any(|run| is_run_of_attempt(test, run));
-        let is_retry = attempts.had_same_flags || has_only_runs_of_attempt;
+        let is_retry = attempts.were_same_call || has_only_runs_of_attempt;
         test.unstarted_before = if is_retry { 0 } else { attempts.count };
     }
 }
@@ -61,8 +61,8 @@ mod tests {
                 attempts.push(value);
                 continue;
             }
-            let had_same_flags = attempts.iter().all(|value| *value == word);
-            let vain_attempts = json!({"count": attempts.len(), "hadSameFlags": had_same_flags});
+            let were_same_call = attempts.iter().all(|value| *value == word);
+            let vain_attempts = json!({"count": attempts.len(), "wereSameCall": were_same_call});
             let tested = json!({
                 "scripts": ["a.js"], "content": "a", "order": {"byName": tests.len(), "byContent": tests.len()},
                 "vainAttempts": (!attempts.is_empty()).then_some(vain_attempts),
@@ -88,7 +88,7 @@ mod tests {
             (&["a", "a! b", "a"], &["1 2"]),
             (&["a a b", "a a! a b"], &["1", "2", "3"]),
             (&["a a", "a! a a"], &["1", "2"]),
-            // In the first build, the flags decide.
+            // In the first build, only the same call is a retry.
             (&["a! a", "a"], &["2"]),
             (&["a! b", "a"], &["0"]),
             (&["a! b", "a! b"], &["2"]),

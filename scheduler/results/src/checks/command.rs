@@ -29,6 +29,8 @@ pub struct CallId {
     pub script: u64,
     /// The values of `-e` and `--scenario`, with which one script can be several tests.
     pub choices: u64,
+    /// Its variables may choose a test too, or only count the attempts.
+    pub environment: u64,
 }
 
 /// What a command's verdict needs to know about one of its tests.
@@ -306,10 +308,11 @@ fn hidden_by_success(tests: &[JudgedTest]) -> Vec<CommandFinding> {
 ///
 /// With other choices, a later run may be another test. That must not pass the gates for this one.
 fn is_made_up_for(test: &JudgedTest, later_tests: &[JudgedTest]) -> bool {
+    let choices = |test: &JudgedTest| test.call.map(|call| call.choices);
     later_tests
         .iter()
         .filter(|later| later.has_run && test.is_vain_attempt_at(later.call))
-        .any(|later| !test.has_gates || later.call == test.call)
+        .any(|later| !test.has_gates || choices(later) == choices(test))
 }
 
 #[cfg(test)]
@@ -351,9 +354,9 @@ mod tests {
         let unstarted = |call| JudgedTest { call, ..JudgedTest::new(crash) };
         let passed = |call| JudgedTest { has_run: true, call, ..JudgedTest::new(Passed) };
         let gated = |test| JudgedTest { has_gates: true, has_passed_gates: false, ..test };
-        let a = Some(CallId { script: 1, choices: 1 });
-        let other_test_of_a = Some(CallId { script: 1, choices: 2 });
-        let b = Some(CallId { script: 2, choices: 1 });
+        let a = Some(CallId { script: 1, choices: 1, environment: 1 });
+        let other_test_of_a = Some(CallId { script: 1, choices: 2, environment: 1 });
+        let b = Some(CallId { script: 2, choices: 1, environment: 1 });
         let missing = Failed(ExitReason::Incomplete);
         for (tests, expected) in [
             (vec![unstarted(a), unstarted(a), passed(b), passed(a)], Doubtful),

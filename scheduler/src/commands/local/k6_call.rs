@@ -195,6 +195,7 @@ impl K6Call {
         Some(CallId {
             script: hasher.hash_one(path),
             choices: hasher.hash_one((variables, command.selected_scenarios())),
+            environment: hasher.hash_one(env::vars_os().collect::<BTreeMap<_, _>>()),
         })
     }
 
@@ -214,7 +215,7 @@ impl K6Call {
             .collect();
         options.vain_attempts = (!attempts.is_empty()).then(|| VainAttempts {
             count: attempts.len(),
-            had_same_flags: attempts.iter().all(|test| test.judged.call == call),
+            were_same_call: attempts.iter().all(|test| test.judged.call == call),
         });
     }
 
