@@ -444,6 +444,10 @@ mod tests {
         for (code, file) in [
             ("open(__ENV.EMPTY || 'users.csv')", "load/users.csv"),
             ("open(settings.KEY || 'users.csv')", "load/users.csv"),
+            (
+                "const list = (n, all) => __ENV[n] ? __ENV[n].split(',') : all; list('KEY', ['users.csv']).map((f) => open(f))",
+                "load/users.csv",
+            ),
             ("__ENV.KEY = other; open(__ENV.KEY || 'users.csv')", "load/users.csv"),
             ("open(__ENV.KEY || 'users.csv'); open('users.csv')", "load/users.csv"),
             ("__ENV.KEY && open('users.csv')", "load/users.csv"),

@@ -261,7 +261,9 @@ impl<'a> Visit<'a> for ConditionReader<'_> {
             }
         }
         for (place, argument) in others {
-            if has_all_variables && self.helpers.fallbacks.contains(&place) {
+            // A variable that stands for a list is split, so it is no path.
+            let is_list = matches!(argument, Expression::ArrayExpression(_));
+            if has_all_variables && !is_list && self.helpers.fallbacks.contains(&place) {
                 self.overridden.defaults_of_helpers.insert(argument.span());
             }
         }
