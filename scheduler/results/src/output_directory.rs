@@ -16,6 +16,7 @@ use nix::errno::Errno;
 use nix::fcntl::{OFlag, openat, renameat};
 use nix::sys::stat::{Mode, mkdirat};
 use nix::unistd::{UnlinkatFlags, unlinkat};
+use rustix::fs::{RenameFlags, renameat_with};
 
 /// Flags that make `openat` open a directory, but fail on a link to one.
 const DIRECTORY_BUT_NO_LINK: OFlag = OFlag::O_DIRECTORY
@@ -129,6 +130,24 @@ impl OutputDirectory {
             let _ = unlinkat(&directory, temporary.as_str(), UnlinkatFlags::NoRemoveDir);
         }
         written
+    }
+
+    /// The same, but a file that it replaces is kept. Returns that file's new name.
+    pub fn swap_in(&self, name: &OsStr, content: &[u8]) -> io::Result<Option<String>> {
+        let directory = self.open(IfMissing::Create)?;
+        let temporary = temporary_name();
+        self.write(&temporary, content)?;
+        let rename = |flags| renameat_with(&directory, &temporary, &directory, name, flags).is_ok();
+        if rename(RenameFlags::NOREPLACE) {
+            return Ok(None);
+        }
+        if !self.path().join(name).is_dir() && rename(RenameFlags::EXCHANGE) {
+            return Ok(Some(temporary));
+        }
+        // Some file systems, such as NFS, have neither kind of renaming.
+        let renamed = self.rename(temporary.as_ref(), self, name);
+        self.remove(&temporary)?;
+        renamed.map(|()| None)
     }
 
     /// Removes a file or a link in this directory. Does nothing if there is none.

@@ -1,7 +1,7 @@
 //! Each directory of a result has a list of the files that tminus has written there. Only those are ever removed or
 //! replaced, and only while their content is unchanged. Any other file that is in the way gets another name.
 
-use std::ffi::OsStr;
+use std::ffi::{OsStr, OsString};
 use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::{Component, Path, PathBuf};
@@ -43,11 +43,11 @@ impl Listed {
 
 /// `path`: only names, never `..`.
 pub fn write(directory: &OutputDirectory, path: &Path, content: &[u8]) -> io::Result<()> {
-    let (parent, name) = parent_and_name(directory, path)?;
+    let (_parent, name) = parent_and_name(directory, path)?;
     let mut list = read_list(directory);
     list.retain(|file| file.path != path || file.is_unchanged(directory));
     if !list.iter().any(|file| file.path == path) {
-        move_aside(directory, path)?;
+        move_aside(directory, path, name)?;
     }
     // The list comes first, and keeps the old content too, so that it is right whenever tminus is killed.
     let new = Listed::new(path, content)?;
@@ -55,7 +55,29 @@ pub fn write(directory: &OutputDirectory, path: &Path, content: &[u8]) -> io::Re
         list.push(new);
         write_list(directory, &list)?;
     }
-    parent.write(name, content)
+    replace(directory, path, content, &list)
+}
+
+/// k6 may write a file of the script at any moment, so only what has been replaced shows for sure whose it was.
+fn replace(
+    directory: &OutputDirectory,
+    path: &Path,
+    content: &[u8],
+    list: &[Listed],
+) -> io::Result<()> {
+    let (parent, name) = parent_and_name(directory, path)?;
+    let Some(replaced) = parent.swap_in(name, content)? else {
+        return Ok(());
+    };
+    let file = File::open(parent.path().join(&replaced));
+    if file
+        .and_then(|file| Listed::new(path, file))
+        .is_ok_and(|old| list.contains(&old))
+    {
+        parent.remove(replaced)
+    } else {
+        move_aside(directory, path, replaced.as_ref())
+    }
 }
 
 /// The same for a file that `put` moves or copies into the directory, because it may not fit into memory.
@@ -115,35 +137,43 @@ fn remove_file(directory: &OutputDirectory, path: &Path) -> io::Result<()> {
 
 /// Renames a file or directory as `mv --backup=numbered` does, such as to `junit.xml.~1~`. Returns the new path.
 pub fn back_up(directory: &OutputDirectory, name: &OsStr) -> io::Result<Option<PathBuf>> {
-    let exists = |name: &OsStr| fs::symlink_metadata(directory.path().join(name)).is_ok();
-    if !exists(name) {
+    if fs::symlink_metadata(directory.path().join(name)).is_err() {
         return Ok(None);
     }
+    let backup = name_of_backup(directory, name);
+    directory.rename(name, directory, &backup)?;
+    Ok(Some(directory.path().join(backup)))
+}
+
+fn name_of_backup(directory: &OutputDirectory, name: &OsStr) -> OsString {
     let mut number = 1;
     loop {
         let mut backup = name.to_owned();
         backup.push(format!(".~{number}~"));
-        if !exists(&backup) {
-            directory.rename(name, directory, &backup)?;
-            return Ok(Some(directory.path().join(backup)));
+        if fs::symlink_metadata(directory.path().join(&backup)).is_err() {
+            return backup;
         }
         number += 1;
     }
 }
 
-/// Keeps another program's file, if there is one at this path.
-fn move_aside(directory: &OutputDirectory, path: &Path) -> io::Result<()> {
+/// Keeps another program's file, if there is one. It was written to `path`, and has `current_name` by now.
+fn move_aside(directory: &OutputDirectory, path: &Path, current_name: &OsStr) -> io::Result<()> {
     let old_path = directory.path().join(path);
-    if !fs::symlink_metadata(&old_path).is_ok_and(|metadata| !metadata.is_dir()) {
+    let (parent, name) = parent_and_name(directory, path)?;
+    if !fs::symlink_metadata(parent.path().join(current_name))
+        .is_ok_and(|metadata| !metadata.is_dir())
+    {
         return Ok(());
     }
-    let (parent, name) = parent_and_name(directory, path)?;
     let new_path = if path.starts_with(SCRIPT_DIRECTORY) {
-        back_up(&parent, name)?.unwrap_or_default()
+        let backup = name_of_backup(&parent, name);
+        parent.rename(current_name, &parent, &backup)?;
+        parent.path().join(backup)
     } else {
         let of_script = directory.join(SCRIPT_DIRECTORY);
         back_up(&of_script, name)?;
-        parent.rename(name, &of_script, name)?;
+        parent.rename(current_name, &of_script, name)?;
         of_script.path().join(name)
     };
     warn_once(format!(
@@ -215,6 +245,22 @@ mod tests {
         }
         assert_eq!(fs::read_dir(path("")).unwrap().count(), 2);
         assert_eq!(fs::read_dir(path("handleSummary")).unwrap().count(), 2);
+    }
+
+    #[test]
+    fn a_file_that_appears_at_the_last_moment_is_kept() {
+        let temporary = tempfile::tempdir().unwrap();
+        let results = OutputDirectory::named_by_user(temporary.path().to_owned());
+        let read = |name: &str| fs::read_to_string(temporary.path().join(name)).unwrap();
+        let page = Path::new("report.html");
+        write(&results, page, b"waiting").unwrap();
+        let list = read_list(&results);
+        fs::write(temporary.path().join(page), "of the script").unwrap();
+        replace(&results, page, b"running", &list).unwrap();
+        assert_eq!(
+            [read("report.html"), read("handleSummary/report.html")],
+            ["running", "of the script"]
+        );
     }
 
     #[test]
