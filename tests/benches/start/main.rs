@@ -202,6 +202,8 @@ fn run_with(programs: &Path, job: &Job, ntp: &str, options: &[&str]) {
         .arg(script("load.js"))
         .args(["--name", &job.name, "-n", &job.name, "--runners", &PODS.to_string()])
         .args(["--ntp", ntp, "--requests", "cpu=250m"])
+        // The cluster has only today's default image, and the last release may have another.
+        .args(["--image", "grafana/k6:2.2.0"])
         .args(["-e", "DURATION=2s", "-e", &format!("TARGET={}", job.target.url)])
         .args(options)
         .env("TMINUS_AGENT", programs.join("tminus-agent"));
