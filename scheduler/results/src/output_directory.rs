@@ -132,7 +132,8 @@ impl OutputDirectory {
         written
     }
 
-    /// The same, but a file that it replaces is kept. Returns that file's new name.
+    /// Writes a file atomically, and keeps the one that it replaces under a temporary name. Returns that name, or None
+    /// if there was no file, or the file system cannot swap two files.
     pub fn swap_in(&self, name: &OsStr, content: &[u8]) -> io::Result<Option<String>> {
         let directory = self.open(IfMissing::Create)?;
         let temporary = temporary_name();
@@ -141,7 +142,9 @@ impl OutputDirectory {
         if rename(RenameFlags::NOREPLACE) {
             return Ok(None);
         }
-        if !self.path().join(name).is_dir() && rename(RenameFlags::EXCHANGE) {
+        // A swap would move a directory away. The plain renaming below fails on one.
+        let is_directory = self.path().join(name).is_dir();
+        if !is_directory && rename(RenameFlags::EXCHANGE) {
             return Ok(Some(temporary));
         }
         // Some file systems, such as NFS, have neither kind of renaming.

@@ -69,11 +69,9 @@ fn replace(
     let Some(replaced) = parent.swap_in(name, content)? else {
         return Ok(());
     };
-    let file = File::open(parent.path().join(&replaced));
-    if file
-        .and_then(|file| Listed::new(path, file))
-        .is_ok_and(|old| list.contains(&old))
-    {
+    let old = File::open(parent.path().join(&replaced)).and_then(|file| Listed::new(path, file));
+    let was_own = old.is_ok_and(|old| list.contains(&old));
+    if was_own {
         parent.remove(replaced)
     } else {
         move_aside(directory, path, replaced.as_ref())
@@ -137,7 +135,7 @@ fn remove_file(directory: &OutputDirectory, path: &Path) -> io::Result<()> {
 
 /// Renames a file or directory as `mv --backup=numbered` does, such as to `junit.xml.~1~`. Returns the new path.
 pub fn back_up(directory: &OutputDirectory, name: &OsStr) -> io::Result<Option<PathBuf>> {
-    if fs::symlink_metadata(directory.path().join(name)).is_err() {
+    if !is_taken(directory, name) {
         return Ok(None);
     }
     let backup = name_of_backup(directory, name);
@@ -150,20 +148,25 @@ fn name_of_backup(directory: &OutputDirectory, name: &OsStr) -> OsString {
     loop {
         let mut backup = name.to_owned();
         backup.push(format!(".~{number}~"));
-        if fs::symlink_metadata(directory.path().join(&backup)).is_err() {
+        if !is_taken(directory, &backup) {
             return backup;
         }
         number += 1;
     }
 }
 
+/// A link counts, even if it leads nowhere.
+fn is_taken(directory: &OutputDirectory, name: &OsStr) -> bool {
+    fs::symlink_metadata(directory.path().join(name)).is_ok()
+}
+
 /// Keeps another program's file, if there is one. It was written to `path`, and has `current_name` by now.
 fn move_aside(directory: &OutputDirectory, path: &Path, current_name: &OsStr) -> io::Result<()> {
     let old_path = directory.path().join(path);
     let (parent, name) = parent_and_name(directory, path)?;
-    if !fs::symlink_metadata(parent.path().join(current_name))
-        .is_ok_and(|metadata| !metadata.is_dir())
-    {
+    let metadata = fs::symlink_metadata(parent.path().join(current_name));
+    let is_file_or_link = metadata.is_ok_and(|metadata| !metadata.is_dir());
+    if !is_file_or_link {
         return Ok(());
     }
     let new_path = if path.starts_with(SCRIPT_DIRECTORY) {
