@@ -10,7 +10,7 @@ mod runner_logs;
 mod script_lines;
 mod start_agents;
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::sync::Arc;
@@ -54,6 +54,8 @@ pub struct Machine {
     pub messages: Messages,
     /// The current stage's agents, grouped by script. Empty for commands with `--store`, where the user starts them.
     agents: Vec<LocalAgent>,
+    /// With `--store`: the exit code of each command that had ended at the last poll, by its ID.
+    codes_of_commands: HashMap<u32, u8>,
     /// The directory with the agents' logs, as the user named it.
     log_directory: PathBuf,
     /// Whether there is only one runner, whose k6 judges the whole test.
@@ -86,6 +88,7 @@ impl Machine {
             store,
             messages,
             agents: Vec::new(),
+            codes_of_commands: HashMap::new(),
             log_directory: PathBuf::new(),
             is_like_plain_k6: false,
             shows_all_k6_output: false,
@@ -181,14 +184,14 @@ impl Machine {
         failures
     }
 
-    /// With `--store`: the runners of the main test whose commands have not ended as their k6 did.
+    /// With `--store`: the runners of the main test whose commands had not ended as their k6 did at the last poll.
     fn reported_ends_of_commands(&self, outcome: &Outcome) -> Vec<(RunnerName, AfterK6)> {
         let after_k6 = |runner: &RunnerState| {
             runner
                 .code_after_test()
                 .filter(|_| outcome.is_main_test())?;
             let command_id = runner.report.as_ref()?.process.command_id?;
-            let Some(code) = self.store.exit_code_of_command(command_id) else {
+            let Some(&code) = self.codes_of_commands.get(&command_id) else {
                 return Some(AfterK6::StillRunning("the command".to_owned()));
             };
             let reason = Some("the command failed after k6 had finished".to_owned());
@@ -428,7 +431,14 @@ impl Backend for Machine {
         }
         let reports = self.store.reports(stage).await?;
         let published = self.messages.for_stage(stage);
-        // An agent refuses a second `k6 run` in its command, and reports that for the next test.
+        // An agent refuses a second `k6 run` in its command, and reports that for the next test. Read the ends of the
+        // commands first, so that no command counts as ended without that report.
+        self.codes_of_commands = reports
+            .iter()
+            .filter(|report| report.end.exit_code.is_some())
+            .filter_map(|report| report.process.command_id)
+            .filter_map(|id| Some((id, self.store.exit_code_of_command(id)?)))
+            .collect();
         let mut of_next_test = Vec::new();
         if reports
             .iter()
@@ -487,5 +497,37 @@ impl Backend for Machine {
 
     fn publish_to_run(&self, message: RunMessage) -> Publishing<()> {
         self.messages.publish_to_run(message)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use protocol::{Refusal, Report};
+    use results::fixtures;
+    use serde_json::json;
+
+    use super::*;
+
+    /// Otherwise, `k6 run a.js; k6 run b.js; true` could pass without its second test.
+    #[tokio::test]
+    async fn a_command_has_ended_only_with_the_poll_that_has_its_last_report() {
+        let directory = tempfile::tempdir().unwrap();
+        let mut machine = Machine::open(directory.path(), "r").unwrap();
+        let store = Store::Directory(machine.store.clone());
+        let main = StageName::main();
+        let mut first = Arc::unwrap_or_clone(fixtures::finished("a", 0, json!({})).report.unwrap());
+        first.process.command_id = Some(1);
+        store.publish_report(&first).await.unwrap();
+        let before = fixtures::outcome(machine.poll(&main).await.unwrap().runners);
+
+        let mut second = Report::new(&main.for_next_test(), &first.runner);
+        second.end.refusal = Some(Refusal::SeveralJobs);
+        store.publish_report(&second).await.unwrap();
+        machine.store.write_end_of_command(1, 0).unwrap();
+        assert_eq!(machine.awaited_containers(&before, Duration::ZERO).len(), 1);
+
+        let after = fixtures::outcome(machine.poll(&main).await.unwrap().runners);
+        assert_eq!(machine.awaited_containers(&after, Duration::ZERO), []);
+        assert_eq!(after.refusals(), [(first.runner, Refusal::SeveralJobs)]);
     }
 }
