@@ -63,11 +63,22 @@ black_box() {
     alone_tests
 }
 
-# name_failures LOG COMMAND: prints the name of each test that failed in a log, and the command that runs only that test.
+# message_of TEST LOG: where a test has failed, and why. The whole output of its programs is further up.
+message_of() {
+    awk -v heading="---- $1 stdout ----" '
+        /^(---- |failures:$)/ { is_of_test = $0 == heading }
+        is_of_test && / panicked at / { lines_left = 4 }
+        is_of_test && (lines_left-- > 0 || /^ +(left|right): /) { print "  | " $0 }' "$2"
+}
+
+# name_failures LOG COMMAND: prints the name of each test that failed in a log, the beginning of its message, and the
+# command that runs only that test.
 name_failures() {
     local name
     sed --quiet --regexp-extended 's/^---- (\S+) stdout ----$/\1/p' "$1" | while read -r name; do
-        printf '\nFAILED: %s\n  %s -- --exact %s\n' "$name" "$2" "$name"
+        printf '\nFAILED: %s\n' "$name"
+        message_of "$name" "$1"
+        printf '  %s -- --exact %s\n' "$2" "$name"
     done
 }
 
