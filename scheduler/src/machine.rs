@@ -433,7 +433,7 @@ impl Backend for Machine {
         let published = self.messages.for_stage(stage);
         // An agent refuses a second `k6 run` in its command, and reports that for the next test. Read the ends of the
         // commands first, so that no command counts as ended without that report.
-        self.codes_of_commands = reports
+        let codes_of_commands = reports
             .iter()
             .filter(|report| report.end.exit_code.is_some())
             .filter_map(|report| report.process.command_id)
@@ -446,6 +446,7 @@ impl Backend for Machine {
         {
             of_next_test = self.store.reports(&stage.for_next_test()).await?;
         }
+        self.codes_of_commands = codes_of_commands;
         self.show_output(&published);
         if reports.iter().any(|report| report.end.exit_code.is_some()) {
             // Keep k6's output in one piece: lines about the result come next.

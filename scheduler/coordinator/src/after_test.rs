@@ -138,7 +138,7 @@ impl<P: Backend> StageRun<'_, P> {
         let began = Instant::now();
         let mut timer = ConditionTimer::default();
         let mut say_after = SAY_WAIT_AFTER;
-        // This fails only if a Job was deleted.
+        // This fails only if a Job was deleted, or the directory of `--store` stays unreadable.
         while self.read_what_follows_k6().await.is_ok() && !self.run.is_cancelled {
             if self.has_further_test() {
                 return true;
