@@ -16,7 +16,9 @@ use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use program::check_threads;
 use tokio::sync::watch;
+use tokio::task::spawn_blocking;
 
 use kubernetes::connection::certificate_out_of_date;
 pub use messages::{Entries, Message, Published, RunMessage};
@@ -222,8 +224,13 @@ impl Store {
 
     /// Stores data for the scheduler or for the other runners. Returns the number of parts, which is at least 1, even
     /// for empty data.
-    pub async fn write_data(&self, key: DataKey<'_>, data: &[u8]) -> Result<usize, StoreError> {
-        let packed = pack(data, key.of)?;
+    pub async fn write_data(
+        &self,
+        key: DataKey<'_>,
+        data: impl AsRef<[u8]> + Send + 'static,
+    ) -> Result<usize, StoreError> {
+        let of = key.of;
+        let packed = on_other_thread(move || pack(data.as_ref(), of)).await?;
         // The packed text is Base64, so cutting it at any byte never splits a character, and nothing is lost.
         let parts: Vec<_> = packed
             .as_bytes()
@@ -293,6 +300,18 @@ fn pack(data: &[u8], of: DataOf) -> Result<String, StoreError> {
     Ok(packed)
 }
 
+/// Neither a slow share nor packing megabytes may block the agent's only async thread, which also renews its report,
+/// measures the clock and prepares the start.
+async fn on_other_thread<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
+    if check_threads().is_err() {
+        // Only `tminus` gets this far without threads, and it can wait.
+        return work();
+    }
+    spawn_blocking(work)
+        .await
+        .expect("packing, reading and writing do not panic")
+}
+
 /// Reads one stage's messages from the map that contains all of the run's messages.
 struct MessageReader<'a> {
     stage: &'a StageName,
@@ -320,5 +339,32 @@ impl MessageReader<'_> {
     /// Whether the start plan has been read.
     fn has_plan(&self) -> bool {
         self.published.borrow().plan.is_some()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::thread::{self, ThreadId};
+
+    use super::*;
+
+    /// Data that the thread with this ID must not read.
+    struct NotFor(ThreadId);
+
+    impl AsRef<[u8]> for NotFor {
+        fn as_ref(&self) -> &[u8] {
+            assert_ne!(thread::current().id(), self.0);
+            b"token"
+        }
+    }
+
+    #[tokio::test]
+    async fn packing_leaves_the_thread_free_that_renews_the_report() {
+        let directory = tempfile::tempdir().unwrap();
+        let store = Store::Directory(directory::Store::open(directory.path(), "run").unwrap());
+        let key = DataKey { of: DataOf::Setup, stage: &StageName::main(), runner: &"a".into() };
+        let data = NotFor(thread::current().id());
+        let parts = store.write_data(key, data).await.unwrap();
+        assert_eq!(store.read_data(key, parts).await.unwrap(), b"token");
     }
 }

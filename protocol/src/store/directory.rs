@@ -7,14 +7,12 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use program::check_threads;
 use tempfile::{NamedTempFile, PathPersistError, TempPath};
 use tokio::sync::Mutex;
-use tokio::task::spawn_blocking;
 use tokio::time::Instant;
 
 use super::retry::retry;
-use super::{DataKey, Entries, MessageReader, Published, StoreError};
+use super::{DataKey, Entries, MessageReader, Published, StoreError, on_other_thread};
 use crate::{Report, StageName};
 
 /// How often a runner reads the messages.
@@ -202,17 +200,6 @@ where
         failing_for >= READ_TIMEOUT || matches!(error, StoreError::OtherFormat(_))
     };
     retry(read, is_final).await
-}
-
-/// A slow share must not block the agent's only async thread, which also measures the clock and prepares the start.
-async fn on_other_thread<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
-    if check_threads().is_err() {
-        // Only `tminus` gets this far without threads, and it can wait.
-        return work();
-    }
-    spawn_blocking(work)
-        .await
-        .expect("reading or writing a file does not panic")
 }
 
 fn read_files(directory: &Path) -> io::Result<Entries> {

@@ -33,7 +33,7 @@ impl Runner<'_> {
         }
         let options = self.options;
         let key = DataKey { of: DataOf::Files, stage: &options.stage, runner: &options.runner };
-        match timeout(SEND_TIMEOUT, self.store.write_data(key, &to_send.to_json())).await {
+        match timeout(SEND_TIMEOUT, self.store.write_data(key, to_send.to_json())).await {
             Ok(Ok(_parts)) => self.reporter.change(|report| {
                 report.end.has_stored_files = true;
                 report.end.set_lost_files(left_out);

@@ -104,7 +104,7 @@ impl Runner<'_> {
             self.setup.skip();
         }
         let key = self.key_of_setup_data(&self.options.runner);
-        let parts = match self.store.write_data(key, &self.setup.data()).await {
+        let parts = match self.store.write_data(key, self.setup.data()).await {
             Err(StoreError::TooLarge(excess)) => return Err(EndReason::SetupDataTooLarge(excess)),
             stored => stored?,
         };

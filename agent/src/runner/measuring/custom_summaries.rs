@@ -135,7 +135,7 @@ impl Runner<'_> {
         let json = serde_json::to_vec(summary)?;
         let options = self.options;
         let key = DataKey { of: DataOf::Summary, stage: &options.stage, runner: &options.runner };
-        let parts = self.store.write_data(key, &json).await?;
+        let parts = self.store.write_data(key, json).await?;
         // The summary is stored in parts. Repeat the last status report with their number, so the scheduler reads them.
         let add_part_count = |report: &mut Report| report.end.summary_parts = Some(parts);
         self.reporter
