@@ -42,10 +42,10 @@ pub fn after_k6(
             container.final_sleep() == Some(FinalSleep::RightAfterK6) && !expects_further_test;
         return (!only_sleeps).then(|| AfterK6::StillRunning(format!("the container {name}")));
     };
-    let end = runner_end(terminated);
-    // A second `k6 run` has a finding of its own.
+    let mut end = runner_end(terminated);
+    // A refused `k6 run` fails the run, even if the Lease with its reason comes late, or never.
     if containers_with_second_load(pod).contains(name) {
-        return None;
+        end.code = exit::INCOMPLETE;
     }
     let why = match (&runner.removal_reason, terminated.reason.as_deref()) {
         (_, Some("OOMKilled")) => "OOMKilled".to_owned(),
@@ -135,12 +135,15 @@ mod tests {
     fn a_container_fails_with_a_code_that_its_k6_does_not_explain() {
         let ended = |code: u8| json!({"state": {"terminated": {"exitCode": code}}});
         let restarted = |at: &str| json!({"restartCount": 1, "state": {"running": {}}, "lastState": {"terminated": {"exitCode": 3, "finishedAt": at}}});
+        let hidden_refusal =
+            json!({"state": {"terminated": {"exitCode": 0, "message": exit::DOES_NOT_REPEAT}}});
         for (reported, status, expected) in [
             (0, ended(0), ""),
             (0, ended(3), "3"),
             (0, ended(99), "99"),
             (0, ended(137), "137"),
-            (0, ended(77), ""),
+            (0, ended(77), "78"),
+            (0, hidden_refusal, "78"),
             (99, ended(0), ""),
             (99, ended(99), ""),
             (99, ended(3), "3"),
