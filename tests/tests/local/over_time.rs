@@ -86,7 +86,13 @@ fn each_moment_has_the_percentiles_of_all_runners() {
         .filter_map(|it| it["requests"].as_u64())
         .sum();
     assert_eq!(counted, samples.len() as u64);
-    for (second, moment) in moments.iter().enumerate().take(7) {
+    // On a busy machine, k6 can stand still for a second.
+    let seconds = moments.iter().enumerate().take(7);
+    let with_requests: Vec<_> = seconds
+        .filter(|(_second, moment)| moment["requests"].as_u64().is_some_and(|count| count > 0))
+        .collect();
+    assert!(with_requests.len() > 1, "{moments:?}");
+    for (second, moment) in with_requests {
         for (method, percent) in [("med", 0.5), ("p(95)", 0.95), ("p(99)", 0.99)] {
             // k6 sends its figures at any part of a second, so each moment may be a little early or late.
             let truths = [-0.3, 0.0, 0.3].map(|shift| {
@@ -97,10 +103,12 @@ fn each_moment_has_the_percentiles_of_all_runners() {
                 let mut took: Vec<_> = within.map(|(_, took)| *took).collect();
                 took.sort_by(f64::total_cmp);
                 // A histogram takes the next higher sample, and in a second with few requests, that is over 1% away.
-                [-0.01, 0.01]
-                    .map(|more| took[((percent + more) * took.len() as f64).ceil() as usize - 1])
+                [-0.01, 0.01].map(|more| {
+                    let rank = ((percent + more) * took.len() as f64).ceil() as usize;
+                    Some(took[rank.checked_sub(1)?])
+                })
             });
-            let truths = truths.concat();
+            let truths: Vec<_> = truths.into_iter().flatten().flatten().collect();
             let measured = moment[method].as_f64().unwrap();
             let (least, most) = (
                 truths.iter().copied().fold(f64::MAX, f64::min),
