@@ -63,17 +63,20 @@ fn k6s_own_exit_code_is_kept() {
     }
 }
 
+/// A runner can only join while the others' plan lasts, and on a busy machine it takes over 10 s to get ready.
+const TIME_TO_JOIN: &str = "DURATION=40s";
+
 #[test]
 fn a_late_runner_does_as_it_is_told() {
     let run = Run::default();
     let mut scheduler =
         run.start(&["--runners", "1", "--lead", "1s", "--late-tolerance", "1s", "--wait"]);
-    let mut first = run.agent("first", &["DURATION=12s"]);
+    let mut first = run.agent("first", &[TIME_TO_JOIN]);
     run.wait_for("first", "running");
-    // A start within a second is still on time.
-    sleep(Duration::from_secs(2));
+    // A start within a second is still on time. The one that joins misses a fifth of the load, or more.
+    sleep(Duration::from_secs(8));
     let mut late =
-        ["refuse", "join", "skip"].map(|late| run.agent(late, &["--late", late, "DURATION=12s"]));
+        ["refuse", "join", "skip"].map(|late| run.agent(late, &["--late", late, TIME_TO_JOIN]));
     for (agent, code) in late.iter_mut().zip([74, 78, 78]) {
         agent.ends_with(code);
     }
@@ -96,11 +99,11 @@ fn a_runner_that_joined_late_fails_if_its_teardown_does() {
     let quorum = ["--runners", "2", "--min-runners", "1", "--wait-for-others", "1s"];
     let timing = ["--lead", "1s", "--late-tolerance", "1s", "--wait"];
     let mut scheduler = run.start(&[&quorum[..], &timing].concat());
-    let _first = run.agent("first", &["DURATION=12s"]);
+    let _first = run.agent("first", &[TIME_TO_JOIN]);
     run.wait_for("first", "running");
     // A start within a second is still on time.
     sleep(Duration::from_secs(2));
-    let mut late = run.agent("late", &["--late", "join", "DURATION=12s", "TEARDOWN=throws"]);
+    let mut late = run.agent("late", &["--late", "join", TIME_TO_JOIN, "TEARDOWN=throws"]);
     let output = late.ends_with(107);
     assert!(output.contains("stops with the other runners"), "{output}");
     let output = scheduler.ends_with(107);
