@@ -17,14 +17,14 @@ use std::os::fd::AsRawFd;
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::PathBuf;
 use std::process;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, Mutex};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use nix::fcntl::{FcntlArg, fcntl};
 use nix::sys::stat::Mode;
 use nix::unistd::mkfifo;
-use program::lock;
+use parking_lot::{FairMutex, FairMutexGuard};
 use program::steady_clock::sum_of_steps;
 use protocol::LoggedError;
 use tokio::time::Instant;
@@ -51,9 +51,10 @@ pub type NewestErrors = Arc<Mutex<Vec<LoggedError>>>;
 
 /// The samples of one k6 process.
 pub struct Samples {
-    /// The totals of all samples so far. The reader thread adds to them.
-    metrics: Arc<Mutex<Metrics>>,
-    times: Arc<Mutex<SampleTimes>>,
+    /// The totals of all samples so far. The reader thread adds to them. While it is behind, it would take an unfair
+    /// lock again at once, and the agent could neither report nor hear an abort.
+    metrics: Arc<FairMutex<Metrics>>,
+    times: Arc<FairMutex<SampleTimes>>,
     /// k6 has no samples for these, so the reader of its log adds them.
     pub newest_errors: NewestErrors,
     pipe: PathBuf,
@@ -79,17 +80,17 @@ impl Samples {
         let write_end = File::options().read(true).write(true).open(&pipe)?;
         // This does not block, because the pipe now has a writer.
         let read_end = File::open(&pipe)?;
-        let metrics = Arc::new(Mutex::new(metrics));
+        let metrics = Arc::new(FairMutex::new(metrics));
         let metrics_of_reader = metrics.clone();
-        let times = Arc::new(Mutex::new(SampleTimes::new(nanoseconds_of_steps())));
+        let times = Arc::new(FairMutex::new(SampleTimes::new(nanoseconds_of_steps())));
         let times_of_reader = times.clone();
         let reader = thread::spawn(move || {
             if let Err(error) = read_all(read_end, &metrics_of_reader, &times_of_reader) {
                 warn!("k6's metrics are incomplete: {error}");
             }
             // No more samples can arrive, so the last seconds of the timeline are now complete.
-            lock(&metrics_of_reader).over_time.end();
-            end_of_measuring(&lock(&times_of_reader))
+            metrics_of_reader.lock().over_time.end();
+            end_of_measuring(&times_of_reader.lock())
         });
         Ok(Self {
             metrics,
@@ -142,13 +143,13 @@ impl Samples {
         reader.join().expect("the reader does not panic")
     }
 
-    pub fn metrics(&self) -> MutexGuard<'_, Metrics> {
-        lock(&self.metrics)
+    pub fn metrics(&self) -> FairMutexGuard<'_, Metrics> {
+        self.metrics.lock()
     }
 
     /// Do not call [`metrics`](Self::metrics) while holding this: the reader thread locks them in the other order.
-    pub fn times(&self) -> MutexGuard<'_, SampleTimes> {
-        lock(&self.times)
+    pub fn times(&self) -> FairMutexGuard<'_, SampleTimes> {
+        self.times.lock()
     }
 }
 
@@ -161,8 +162,8 @@ impl Drop for Samples {
 /// Adds up the samples until k6 closes the pipe.
 fn read_all(
     mut pipe: File,
-    metrics: &Mutex<Metrics>,
-    times: &Mutex<SampleTimes>,
+    metrics: &FairMutex<Metrics>,
+    times: &FairMutex<SampleTimes>,
 ) -> io::Result<()> {
     // Linux refuses this once a user's pipes have 64 MB in total.
     let is_large = fcntl(&pipe, FcntlArg::F_SETPIPE_SZ(LARGE_PIPE_SIZE)).is_ok();
@@ -175,7 +176,7 @@ fn read_all(
             Err(error) if error.kind() == ErrorKind::Interrupted => continue,
             Err(error) => return Err(error),
         };
-        add_batch(&buffer[..length], &mut rows, &mut lock(metrics), &mut lock(times));
+        add_batch(&buffer[..length], &mut rows, &mut metrics.lock(), &mut times.lock());
         let is_emptied = length < BUFFER_SIZE;
         if is_large && is_emptied {
             thread::sleep(PAUSE_BETWEEN_READS);
