@@ -64,32 +64,37 @@ fn the_duration_and_the_vus_are_those_that_k6_plans() {
     }
 }
 
-#[test]
-fn the_planned_iterations_are_those_that_k6_starts() {
-    let mut scenarios = scenarios();
-    // These would only keep the CPUs busy.
-    for looping in ["constant", "ramp"] {
-        scenarios.as_object_mut().unwrap().remove(looping);
-    }
-    for (options, copies) in [("--runners 2", 2.0), ("--runners 3 --split", 1.0)] {
-        let local = Local::default();
-        let script = write_script(local.directory.path(), &json!({"scenarios": scenarios}));
-        let options = format!("{options} --output json");
-        let summary = summary(&local.start(&[&script], &options).ends_with(0));
-        let rows = summary["tminus"]["scenarios"].as_array().unwrap();
-        assert_eq!(rows.len(), 4);
-        // The rate has 3.75 iterations, and the ramp 5.75.
-        for (row, (name, planned)) in
-            rows.iter()
-                .zip([("each", 10.0), ("rate", 4.0), ("rates", 5.0), ("shared", 7.0)])
-        {
-            assert_eq!(row["name"], name);
-            assert_eq!(number(&row["planned"]), copies * planned, "{row}");
-            assert_eq!(
-                number(&row["completed"]) + number(&row["dropped"]),
-                copies * planned,
-                "{row}"
-            );
+/// A k6 that stands still past the end of a rate finds both its next iteration and that end due, and takes either.
+mod alone {
+    use super::*;
+
+    #[test]
+    fn the_planned_iterations_are_those_that_k6_starts() {
+        let mut scenarios = scenarios();
+        // These would only keep the CPUs busy.
+        for looping in ["constant", "ramp"] {
+            scenarios.as_object_mut().unwrap().remove(looping);
+        }
+        for (options, copies) in [("--runners 2", 2.0), ("--runners 3 --split", 1.0)] {
+            let local = Local::default();
+            let script = write_script(local.directory.path(), &json!({"scenarios": scenarios}));
+            let options = format!("{options} --output json");
+            let summary = summary(&local.start(&[&script], &options).ends_with(0));
+            let rows = summary["tminus"]["scenarios"].as_array().unwrap();
+            assert_eq!(rows.len(), 4);
+            // The rate has 3.75 iterations, and the ramp 5.75.
+            for (row, (name, planned)) in
+                rows.iter()
+                    .zip([("each", 10.0), ("rate", 4.0), ("rates", 5.0), ("shared", 7.0)])
+            {
+                assert_eq!(row["name"], name);
+                assert_eq!(number(&row["planned"]), copies * planned, "{row}");
+                assert_eq!(
+                    number(&row["completed"]) + number(&row["dropped"]),
+                    copies * planned,
+                    "{row}"
+                );
+            }
         }
     }
 }
