@@ -66,6 +66,21 @@ fn samples(directory: &Path, start_at: DateTime<Utc>) -> Vec<(f64, f64)> {
     points.collect()
 }
 
+/// How long the requests took that ended in the second after `from`.
+fn sorted_times(samples: &[(f64, f64)], from: f64) -> Vec<f64> {
+    let within = samples
+        .iter()
+        .filter(|(at, _took)| (from..from + 1.0).contains(at));
+    let mut times: Vec<_> = within.map(|(_at, took)| *took).collect();
+    times.sort_by(f64::total_cmp);
+    times
+}
+
+/// A histogram takes the next higher sample, and in a second with few requests, that is over 1% away.
+fn samples_around(sorted: &[f64], percent: f64) -> [f64; 2] {
+    [-0.01, 0.01].map(|more| sorted[((percent + more) * sorted.len() as f64).ceil() as usize - 1])
+}
+
 #[test]
 fn each_moment_has_the_percentiles_of_all_runners() {
     let (directory, target) = (tempfile::tempdir().unwrap(), Target::start("127.0.0.1:0", latency));
@@ -86,29 +101,22 @@ fn each_moment_has_the_percentiles_of_all_runners() {
         .filter_map(|it| it["requests"].as_u64())
         .sum();
     assert_eq!(counted, samples.len() as u64);
-    // On a busy machine, k6 can stand still for a second.
-    let seconds = moments.iter().enumerate().take(7);
-    let with_requests: Vec<_> = seconds
-        .filter(|(_second, moment)| moment["requests"].as_u64().is_some_and(|count| count > 0))
-        .collect();
-    assert!(with_requests.len() > 1, "{moments:?}");
-    for (second, moment) in with_requests {
+    let mut compared_seconds = 0;
+    for (second, moment) in moments.iter().enumerate().take(7) {
+        // k6 sends its figures at any part of a second, so each moment may be a little early or late.
+        let windows = [-0.3, 0.0, 0.3].map(|shift| sorted_times(&samples, second as f64 + shift));
+        if moment["requests"].as_u64().unwrap_or(0) == 0 {
+            // On a busy machine, k6 can stand still for a second. Its own samples must show that.
+            assert!(windows.iter().any(Vec::is_empty), "second {second} has lost its requests");
+            continue;
+        }
+        compared_seconds += 1;
         for (method, percent) in [("med", 0.5), ("p(95)", 0.95), ("p(99)", 0.99)] {
-            // k6 sends its figures at any part of a second, so each moment may be a little early or late.
-            let truths = [-0.3, 0.0, 0.3].map(|shift| {
-                let from = second as f64 + shift;
-                let within = samples
-                    .iter()
-                    .filter(|(at, _)| (from..from + 1.0).contains(at));
-                let mut took: Vec<_> = within.map(|(_, took)| *took).collect();
-                took.sort_by(f64::total_cmp);
-                // A histogram takes the next higher sample, and in a second with few requests, that is over 1% away.
-                [-0.01, 0.01].map(|more| {
-                    let rank = ((percent + more) * took.len() as f64).ceil() as usize;
-                    Some(took[rank.checked_sub(1)?])
-                })
-            });
-            let truths: Vec<_> = truths.into_iter().flatten().flatten().collect();
+            let truths: Vec<_> = windows
+                .iter()
+                .filter(|times| !times.is_empty())
+                .flat_map(|times| samples_around(times, percent))
+                .collect();
             let measured = moment[method].as_f64().unwrap();
             let (least, most) = (
                 truths.iter().copied().fold(f64::MAX, f64::min),
@@ -119,6 +127,7 @@ fn each_moment_has_the_percentiles_of_all_runners() {
             assert!(is_right, "second {second}, {method}: {measured}, and really {truths:?}");
         }
     }
+    assert!(compared_seconds > 1, "{moments:?}");
 }
 
 #[test]
