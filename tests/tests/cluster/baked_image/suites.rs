@@ -70,9 +70,11 @@ fn each_test_after_a_warm_up_has_its_start_its_result_and_its_verdict() {
     let line =
         "t first; t failing; t broken; [ $JOB_COMPLETION_INDEX = 0 ] || sleep 10; t last b.js";
     reader.save(&reader.job_with_line(line));
-    let output = reader
-        .tminus("run -f job.yaml --history history")
-        .ends_with(99);
+    let mut run = reader.tminus("run -f job.yaml --history history");
+    // One wait is too short for a warm-up and four tests on a busy machine.
+    reader.wait_for(2, "/first/returned/0");
+    reader.wait_for(2, "/failing/returned/99");
+    let output = run.ends_with(99);
     assert!(output.contains("2 of 4 tests failed"), "{output}");
     assert_eq!(reader.target.rows("warmup"), (0..40).collect::<Vec<_>>());
     reader.assert_whole_load("first", 1);
