@@ -446,6 +446,7 @@ impl Backend for Machine {
         {
             of_next_test = self.store.reports(&stage.for_next_test()).await?;
         }
+        // Keep them only now, because that read can fail.
         self.codes_of_commands = codes_of_commands;
         self.show_output(&published);
         if reports.iter().any(|report| report.end.exit_code.is_some()) {

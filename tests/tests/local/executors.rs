@@ -64,7 +64,7 @@ fn the_duration_and_the_vus_are_those_that_k6_plans() {
     }
 }
 
-/// A k6 that stands still past the end of a rate finds both its next iteration and that end due, and takes either.
+/// On busy CPUs, k6 can be held up past the end of a rate, and then starts more or fewer iterations than it planned.
 mod alone {
     use super::*;
 
