@@ -9,7 +9,7 @@ use super::{SummaryFile, to_json};
 use crate::fixtures;
 
 /// Those with a result of each kind. The others have one measured run.
-const RELEASES: [&str; 5] = ["0.13.0", "0.18.0", "0.21.0", "0.22.0", "0.23.0"];
+const RELEASES: [&str; 6] = ["0.13.0", "0.18.0", "0.21.0", "0.22.0", "0.23.0", "0.24.0"];
 
 #[test]
 fn each_value_of_each_recorded_file_is_read() {
