@@ -1,16 +1,12 @@
-//! Finds the current time in UTC, and its possible error: the earliest and the latest time that it can be now.
+//! Finds the time of the run, and its possible error: the earliest and the latest time that it can be now.
 //!
-//! The clock is measured regularly, by asking NTP servers or the kernel, which also report their possible error. All
-//! measurements are combined: the true time is in the range where they overlap. If the NTP servers have no majority
-//! before the start, the range that spans their answers replaces all earlier measurements.
-//!
-//! If chronyd or a PTP daemon sets this machine's own clock, that clock is more exact than any NTP server's answer.
-//! Runners then use it unless the servers contradict it, so all pods on a node use the same clock.
-//!
-//! If no NTP server is named or found, the runners of a cluster agree on a time through its [API server](api_server).
-//! That time is never combined with these measurements. It takes their place once the start plan is there.
+//! There are two [sources](Source) of that time. [One](utc_source) has UTC from NTP servers or the kernel, or else this
+//! machine's unchecked clock. If no NTP server is named or found, the runners of a cluster also agree on a time through
+//! its [API server](api_server). That time takes the place of the first once the start plan is there. The two are never
+//! combined.
 
 mod addresses;
+mod api_request;
 mod api_server;
 mod common_time;
 mod error_parts;
@@ -25,27 +21,26 @@ mod pacing;
 mod simulated_nodes;
 #[cfg(test)]
 mod simulated_starts;
+mod source;
 mod ticks;
+mod utc_source;
 
 use std::future::pending;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use chrono::TimeDelta;
 use futures_util::future::join;
 use program::lock;
-use program::steady_clock::sum_of_steps;
-use program::warn_once;
-use protocol::store::jitter::with_jitter_from;
-use protocol::{NodeClock, StartPlan};
-use tokio::time::{Instant, sleep, timeout};
-use tracing::debug;
+use protocol::{Phase, ReportedClock, StartPlan};
 
-use crate::agent_options::{ClockSource, TimeSource};
-use host::{Host, RealHost};
+use crate::agent_options::ClockSource;
+use host::RealHost;
 pub use measurement::{Bounds, ClockError, Measurement, largest_drift};
-use ntp::Effort;
-use pacing::Occasion;
+use source::Source;
+use utc_source::UtcSource;
+
+/// The largest clock error with which a runner may start, unless the user sets another one.
+const DEFAULT_MAX_ERROR: Duration = Duration::from_millis(50);
 
 /// What the clock showed when this runner resumed its paused k6. Empty before that.
 #[derive(Debug, Clone, Default)]
@@ -63,450 +58,122 @@ impl ResumedAt {
     }
 }
 
-const SERVER_TIMEOUT: Duration = Duration::from_secs(1);
-/// All runners get their settings at the same moment, and must not ask in step.
-const MAX_FIRST_REQUEST_DELAY: Duration = Duration::from_millis(500);
-const RETRY_DELAY: Duration = Duration::from_secs(2);
-/// How long to wait for the clock to be accurate enough. A node that has just booted needs a few seconds to set it.
-const PATIENCE: Duration = Duration::from_secs(30);
-/// Forty runners behind one address need up to three minutes to get an answer each from NTPsec.
-const PATIENCE_WITH_BUSY_SERVER: Duration = Duration::from_mins(4);
-/// Resuming k6 takes about as long.
-const USEFUL_GAIN_AT_START: Duration = Duration::from_micros(100);
-/// The largest clock error with which a runner may start, unless the user sets another one.
-const DEFAULT_MAX_ERROR: Duration = Duration::from_millis(50);
-/// The scheduler does not notice a smaller difference between two runners' clocks.
-const MIN_STEP: TimeDelta = TimeDelta::milliseconds(500);
-const STEP_CHECK_INTERVAL: Duration = Duration::from_millis(250);
-/// How long after the last runner is ready the start plan usually arrives, at the latest.
-const MAX_PLAN_DELAY: Duration = Duration::from_secs(1);
-
 /// A clock that is measured regularly. Clones share their measurements.
 #[derive(Debug, Clone)]
-pub struct Clock<H = RealHost> {
-    host: H,
-    ntp: Arc<ntp::Client<H>>,
-    /// None if this runner is not to ask the API server.
-    api_server: Option<Arc<api_server::Client<H>>>,
-    source: TimeSource,
-    /// The largest error with which a runner may start.
-    pub max_error: Duration,
-    /// Whether a runner may start with an unknown clock error.
-    error_bound: ErrorBound,
-    /// The measurement in use, or why there is none.
-    measurement: Arc<Mutex<Result<Measurement, ClockError>>>,
-    /// Set while the NTP servers have no majority, and are too far apart. No runner starts meanwhile.
-    tie: Arc<Mutex<Option<ClockError>>>,
-    /// See [`Clock::follow_steps`].
-    followed_steps: Arc<Mutex<TimeDelta>>,
-}
-
-/// Whether a runner needs an upper bound for its clock's error.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum ErrorBound {
-    /// No runner may start unless its clock's error is known.
-    Required,
-    /// If there is no measurement with a known and small error, use this machine's clock, whatever its error.
-    Preferred,
-    /// The user chose this machine's clock, whatever its error.
-    NotNeeded,
+pub struct Clock {
+    utc: Arc<UtcSource<RealHost>>,
+    api_server: Arc<api_server::Client<RealHost>>,
+    pub resumed_at: ResumedAt,
 }
 
 impl Clock {
     pub fn new(options: &ClockSource) -> Self {
-        Self::with_host(options, RealHost)
-    }
-}
-
-impl<H: Host + Clone> Clock<H> {
-    fn with_host(options: &ClockSource, host: H) -> Self {
-        let error_bound = if options.require_ntp {
-            ErrorBound::Required
-        } else if options.ntp == TimeSource::None {
-            ErrorBound::NotNeeded
-        } else if matches!(options.ntp, TimeSource::Auto | TimeSource::ApiServer)
-            && options.max_clock_error.is_none()
-        {
-            ErrorBound::Preferred
-        } else {
-            // The user set NTP servers or `--max-clock-error`, and so expects the clock to be checked.
-            ErrorBound::Required
-        };
-        let api_server = options
-            .api_server
-            .as_ref()
-            .filter(|server| server.runners > 1 && error_bound == ErrorBound::Preferred)
-            .map(|server| api_server::Client::new(host.clone(), server.clone()));
+        let resumed_at = ResumedAt::default();
         Self {
-            ntp: Arc::new(ntp::Client::new(host.clone())),
-            api_server: api_server.map(Arc::new),
-            host,
-            source: options.ntp.clone(),
-            max_error: options.max_clock_error.unwrap_or(DEFAULT_MAX_ERROR),
-            error_bound,
-            measurement: Arc::new(Mutex::new(Err(ClockError::NotReadYet))),
-            tie: Arc::default(),
-            followed_steps: Arc::new(Mutex::new(sum_of_steps())),
+            utc: Arc::new(UtcSource::new(options, RealHost, resumed_at.clone())),
+            api_server: Arc::new(api_server::Client::new(RealHost, options.api_server.clone())),
+            resumed_at,
         }
     }
 
-    /// Call this before k6 starts. A reply that has to wait for the CPU has a large error.
+    /// The largest error with which a runner may start.
+    pub fn max_error(&self) -> Duration {
+        self.utc.max_error
+    }
+
+    /// Call this before k6 starts.
     pub async fn measure_for_first_time(&self) {
-        if matches!(self.source, TimeSource::Servers(_)) {
-            sleep(self.with_jitter(MAX_FIRST_REQUEST_DELAY)).await;
-        }
-        self.measure_roughly().await.ok();
+        self.utc.measure_for_first_time().await;
+        self.choose_source();
     }
 
-    /// Keeps the clock accurate enough to start, with as few requests as possible.
-    pub async fn keep_measuring(&self, resumed_at: &ResumedAt) -> ! {
+    /// Leaves the API server alone, unless the time is to come from there.
+    fn choose_source(&self) {
+        if !self.utc.needs_substitute() {
+            self.api_server.abandon();
+        }
+    }
+
+    /// See [`Source::keep_measuring`].
+    pub async fn keep_measuring(&self) -> ! {
         tokio::select! {
-            never = self.keep_asking_source(resumed_at) => never,
-            never = self.keep_asking_api_server() => never,
+            never = self.utc.keep_measuring() => never,
+            never = self.api_server.keep_measuring() => never,
         }
     }
 
-    async fn keep_asking_api_server(&self) -> ! {
-        match &self.api_server {
-            Some(api_server) => api_server.keep_measuring().await,
-            None => pending().await,
-        }
-    }
-
-    async fn keep_asking_source(&self, resumed_at: &ResumedAt) -> ! {
-        let mut is_fresh = self.measurement().is_ok();
-        loop {
-            let pause = if resumed_at.get().is_some() {
-                self.with_jitter(pacing::MAX_INTERVAL)
-            } else if !is_fresh && self.error_bound == ErrorBound::Required {
-                // A busy server is not asked until its own pause is over.
-                self.with_jitter(RETRY_DELAY)
-            } else {
-                let headroom = self
-                    .max_error
-                    .saturating_sub(self.possible_error(&self.measurement()));
-                pacing::time_until_stale(headroom, &mut self.host.random())
-            };
-            sleep(pause).await;
-            let latest = self.ask_source(self.rough_effort()).await;
-            let is_tie = matches!(latest, Err(ClockError::NoMajority { .. }));
-            if is_tie && resumed_at.get().is_some() {
-                // It must not move the time of a running test.
-                continue;
-            }
-            is_fresh = self.take_in(latest).is_ok();
-        }
-    }
-
-    /// Waits until the clock is accurate enough to start. [`keep_measuring`](Self::keep_measuring) must run meanwhile.
-    ///
-    /// `explain`: gets each new reason why it is not.
-    pub async fn wait_until_accurate(
+    /// See [`Source::wait_until_ready`]. Once `plan_arrival` is complete, this runner is a latecomer, and hurries.
+    pub async fn wait_until_ready(
         &self,
-        explain: impl Fn(&ClockError),
+        plan_arrival: impl Future<Output = ()>,
+        explain: impl Fn(&str),
     ) -> Result<(), ClockError> {
-        let began = Instant::now();
-        let mut patience = PATIENCE;
-        let mut explained = None;
-        while let Err(error) = self.make_accurate().await {
-            if matches!(
-                error,
-                ClockError::Busy(_) | ClockError::TooFewAnswers { may_be_busy: true, .. }
-            ) {
-                patience = PATIENCE_WITH_BUSY_SERVER;
-            }
-            if began.elapsed() > patience {
-                return Err(error);
-            }
-            if explained.as_ref() != Some(&error) {
-                explain(&error);
-            }
-            explained = Some(error);
-            sleep(self.with_jitter(RETRY_DELAY)).await;
-        }
-        Ok(())
-    }
-
-    /// Waits for its turn and some seconds at most, until the scheduler can compare this runner's clock with the others. A latecomer
-    /// has no time for that: once `plan_arrival` is complete, it goes on with a rough time, which then improves.
-    pub async fn wait_for_api_server(&self, plan_arrival: impl Future<Output = ()>) {
-        let Some(api_server) = &self.api_server else {
-            return;
-        };
+        self.utc.wait_until_ready(&explain).await?;
         let coming_late = async {
             plan_arrival.await;
-            api_server.get_first_answer().await;
+            self.api_server.hurry();
+            pending().await
         };
         tokio::select! {
-            () = api_server.finish_measuring() => {}
-            () = coming_late => {}
+            ready = self.api_server.wait_until_ready(&explain) => ready,
+            never = coming_late => never,
         }
-    }
-
-    /// Whether this clock may be about to turn out wrong by any amount.
-    pub fn awaits_api_server(&self) -> bool {
-        self.api_server
-            .as_ref()
-            .is_some_and(|api_server| !api_server.has_first_answer())
-    }
-
-    /// What the API server has shown about this machine's clock, until this clock has [adopted](Self::adopt) a plan.
-    pub fn node_clock(&self) -> Option<NodeClock> {
-        self.api_server.as_ref()?.node_clock()
     }
 
     /// Makes this clock show the time that the start plan is meant by.
     pub fn adopt(&self, plan: &StartPlan) {
-        if let Some(api_server) = &self.api_server {
-            api_server.adopt(plan.common_offset);
-        }
+        self.api_server.adopt(plan.common_offset);
     }
 
-    /// Measures the clock once more, within `time_left`. From then on, the start does not need the API server.
+    /// See [`Source::measure_before_start`].
     pub async fn measure_before_start(&self, time_left: Duration) {
-        let by_api_server = async {
-            if let Some(api_server) = &self.api_server {
-                let _ = timeout(time_left, api_server.renew_exactly()).await;
-            }
-        };
-        if !time_left.is_zero() {
-            // If no server responds in time, the earlier measurements still count.
-            join(self.measure_exactly(time_left), by_api_server).await;
-        }
-        if let Some(api_server) = &self.api_server {
-            api_server.stop();
-        }
+        let by_utc = self.utc.measure_before_start(time_left);
+        join(by_utc, self.api_server.measure_before_start(time_left)).await;
+        self.choose_source();
     }
 
-    /// Replaces a measurement whose error is too large.
-    async fn make_accurate(&self) -> Result<Bounds, ClockError> {
-        if matches!(self.check(), Err(ClockError::TooUncertain { .. })) {
-            self.measure_roughly().await?;
-        }
-        self.check()
+    /// Measures the clock for a caller that will not keep measuring, and fails if it is not accurate enough for a start.
+    pub async fn measure_once(&self) -> Result<Bounds, ClockError> {
+        self.utc.measure_once().await;
+        self.utc.check()
     }
 
-    /// Measures the clock as exactly as the start needs it. That takes at most a second, and at most `time_left`.
-    async fn measure_exactly(&self, time_left: Duration) {
-        let effort = Effort {
-            occasion: Occasion::LastBeforeStart,
-            useful_gain: USEFUL_GAIN_AT_START,
-            timeout: SERVER_TIMEOUT.min(time_left),
-        };
-        self.take_in(self.ask_source(effort).await).ok();
-    }
-
-    /// Measures the clock for a caller that will not keep measuring, and so would never get past a silent address.
-    pub async fn measure_once(&self) {
-        self.measure_exactly(Duration::MAX).await;
-        if self.measurement().is_err() && self.ntp.has_another_address_to_try() {
-            self.measure_exactly(Duration::MAX).await;
-        }
-    }
-
-    async fn measure_roughly(&self) -> Result<(), ClockError> {
-        self.take_in(self.ask_source(self.rough_effort()).await)
-    }
-
-    fn rough_effort(&self) -> Effort {
-        Effort {
-            occasion: Occasion::Regular,
-            useful_gain: self.max_error / 2,
-            timeout: SERVER_TIMEOUT,
-        }
-    }
-
-    /// Fails if the source has not given the time. An earlier measurement then stays in use.
-    fn take_in(&self, latest: Result<Measurement, ClockError>) -> Result<(), ClockError> {
-        debug!(?latest, "clock");
-        if let Err(ClockError::NoMajority { span, .. }) = &latest
-            && self.now_by(span).within(self.max_error).is_ok()
-        {
-            *lock(&self.tie) = None;
-            // An earlier measurement may be from a wrong server alone, so it must not narrow the span.
-            *lock(&self.measurement) = Ok(Measurement::clone(span));
-            return Ok(());
-        }
-        match &latest {
-            Ok(_) => *lock(&self.tie) = None,
-            Err(tie @ ClockError::NoMajority { .. }) => *lock(&self.tie) = Some(tie.clone()),
-            Err(_) => {}
-        }
-        let mut measurement = lock(&self.measurement);
-        let outcome = latest.clone().map(drop);
-        *measurement = self.choose(latest, &measurement);
-        outcome
-    }
-
-    async fn ask_source(&self, effort: Effort) -> Result<Measurement, ClockError> {
-        match &self.source {
-            TimeSource::Servers(servers) => self.ntp.measure(servers, effort).await,
-            // Ask the cloud provider's NTP server. Without one, ask the kernel how exact this machine's clock is.
-            TimeSource::Auto => match self.ntp.measure_by_cloud(effort).await {
-                Some(measurement) => {
-                    if let Some(api_server) = &self.api_server {
-                        api_server.abandon();
-                    }
-                    Ok(measurement)
-                }
-                None => kernel::measure(),
-            },
-            TimeSource::ApiServer => kernel::measure(),
-            TimeSource::None => {
-                let measurement = self.unchecked_clock()?;
-                if self.error_bound == ErrorBound::Required {
-                    // The user combined `--ntp none` with `--require-ntp`, but this reading's error is unknown.
-                    return Err(ClockError::NotMeasured);
-                }
-                Ok(measurement)
-            }
-        }
-    }
-
-    /// Returns the measurement to use from now on, given the `latest` one and the `previous` one that was in use.
-    fn choose(
-        &self,
-        latest: Result<Measurement, ClockError>,
-        previous: &Result<Measurement, ClockError>,
-    ) -> Result<Measurement, ClockError> {
-        if self.error_bound == ErrorBound::NotNeeded {
-            // This is only a reading of this machine's clock, so there is nothing to combine.
-            return latest;
-        }
-        let combined = match (latest, previous) {
-            (Ok(latest), Ok(previous)) => Ok(latest.combined_with(previous)),
-            // Keep the previous measurement if no server answers this time.
-            (Err(_), Ok(previous)) if previous.reference.is_some() => Ok(previous.clone()),
-            // There is no previous measurement, or its error is unknown, so it is not worth keeping.
-            (latest, _) => latest,
-        };
-        // A runner refuses to start if its error exceeds `max_error`, and the error keeps growing after a measurement.
-        // So fall back to this machine's unchecked clock a little earlier, at 90% of `max_error`.
-        let may_fall_back = self.error_bound == ErrorBound::Preferred;
-        if may_fall_back && self.possible_error(&combined) > self.max_error * 9 / 10 {
-            let reason = match combined {
-                Ok(measurement) => {
-                    // Leave out the numbers, or the warning would be a new one each time.
-                    let cause = self.now_by(&measurement).largest_error_part().cause;
-                    format!("its error is too large, mostly from {cause}")
-                }
-                Err(error) => error.to_string(),
-            };
-            if !self.relies_on_api_server() {
-                warn_once(format!("this machine's clock is not measured: {reason}"));
-            }
-            return self.unchecked_clock();
-        }
-        combined
-    }
-
-    pub fn relies_on_api_server(&self) -> bool {
-        self.awaits_api_server() || self.node_clock().is_some() || self.run_time().is_some()
-    }
-
-    /// The time that the API server has carried here.
-    fn run_time(&self) -> Option<Measurement> {
-        self.api_server.as_ref()?.run_time()
-    }
-
-    /// This machine's clock, without the steps since the last call of [`follow_steps`](Self::follow_steps).
-    fn unchecked_clock(&self) -> Result<Measurement, ClockError> {
-        let followed_steps = *lock(&self.followed_steps);
-        kernel::clock_as_it_is(sum_of_steps() - followed_steps)
-    }
-
-    /// Makes an unchecked clock show what this machine's clock shows now, even if that has been set.
-    ///
-    /// Call this only when the scheduler is told the time. It compares the runners' clocks, and chooses the start time
-    /// by them, so a runner that followed a step in secret would start apart from the others.
-    pub fn follow_steps(&self) {
-        *lock(&self.followed_steps) = sum_of_steps();
-        let mut measurement = lock(&self.measurement);
-        let is_unchecked = measurement
-            .as_ref()
-            .is_ok_and(|used| used.reference.is_none());
-        if is_unchecked {
-            *measurement = self.unchecked_clock();
-        }
-    }
-
-    /// Waits until this machine's clock has been set since the last call of [`follow_steps`](Self::follow_steps), and
-    /// then for a start time that the scheduler may just have chosen by the old clock.
-    pub async fn wait_for_step(&self) {
-        while (sum_of_steps() - *lock(&self.followed_steps)).abs() < MIN_STEP {
-            sleep(STEP_CHECK_INTERVAL).await;
-        }
-        sleep(MAX_PLAN_DELAY).await;
-    }
-
-    /// The measurement to start by. There is none while the NTP servers are too far apart.
+    /// See [`Source::measurement`].
     pub fn measurement(&self) -> Result<Measurement, ClockError> {
-        if let Some(tie) = lock(&self.tie).clone() {
-            return Err(tie);
-        }
-        self.measurement_in_use()
+        self.api_server
+            .measurement()
+            .or_else(|_| self.utc.measurement())
     }
 
-    fn measurement_in_use(&self) -> Result<Measurement, ClockError> {
-        match self.run_time() {
-            Some(run_time) => Ok(run_time),
-            None => lock(&self.measurement).clone(),
-        }
-    }
-
-    /// The earliest and the latest time that it can be now, for reports and waits. NTP servers that are too far apart
-    /// do not affect it, because they may have a majority again before the start.
+    /// The earliest and the latest time that it can be now, for reports and waits.
     pub fn now(&self) -> Result<Bounds, ClockError> {
-        Ok(self.now_by(&self.measurement_in_use()?))
+        let in_use = self
+            .api_server
+            .measurement()
+            .or_else(|_| self.utc.measurement_in_use());
+        Ok(in_use?.now())
     }
 
-    /// Reads the clock, and fails if it is not accurate enough to start the test.
-    pub fn check(&self) -> Result<Bounds, ClockError> {
-        self.now_by(&self.measurement()?).within(self.max_error)
-    }
-
-    fn now_by(&self, measurement: &Measurement) -> Bounds {
-        let (raw, machine_time) = self.host.read_both_clocks();
-        measurement.at(raw, machine_time)
-    }
-
-    /// How far off the current time can be according to this measurement. [`Duration::MAX`] if that is unknown, or if
-    /// there is no measurement.
-    fn possible_error(&self, measurement: &Result<Measurement, ClockError>) -> Duration {
-        match measurement {
-            Ok(measurement) => self.now_by(measurement).error().unwrap_or(Duration::MAX),
-            Err(_) => Duration::MAX,
+    /// What the report of a runner in this `phase` says about its clock. Call this only for a report that is then sent.
+    pub fn read_for_report(&self, phase: Phase) -> ReportedClock {
+        let waits_for_start_time = phase <= Phase::Ready;
+        if waits_for_start_time {
+            self.utc.follow_steps();
         }
+        let mut reported = self.api_server.findings();
+        // Without the API server's answer, the scheduler would take a clock for wrong that is about to be corrected.
+        let is_time_premature = phase == Phase::Starting && !self.api_server.has_first_answer();
+        if !is_time_premature && let Ok(now) = self.now() {
+            let time = now.best_guess();
+            reported.written_at = Some(time);
+            reported.moved_milliseconds = Some((time - now.steady_time).num_milliseconds());
+            reported.correction_milliseconds = Some((time - now.machine_time).num_milliseconds());
+        }
+        reported
     }
 
-    fn with_jitter(&self, longest: Duration) -> Duration {
-        with_jitter_from(longest, &mut self.host.random())
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use chrono::DateTime;
-    use protocol::ClockReference;
-
-    use super::*;
-
-    #[test]
-    fn a_measurement_without_an_answer_changes_nothing() {
-        let clock = Clock::new(&ClockSource {
-            ntp: TimeSource::Servers(Vec::new()),
-            max_clock_error: Some(Duration::from_millis(50)),
-            require_ntp: false,
-            api_server: None,
-        });
-        let zero_time = DateTime::UNIX_EPOCH;
-        let previous = Ok(Measurement {
-            made_at: TimeDelta::zero(),
-            zero_time: zero_time..=zero_time,
-            reference: Some(ClockReference::Utc),
-            is_machine_exact: false,
-            error_parts: error_parts::ErrorParts::default(),
-        });
-        assert_eq!(clock.choose(Err(ClockError::Outvoted), &previous), previous);
+    /// See [`UtcSource::wait_for_step`].
+    pub async fn wait_for_step(&self) {
+        self.utc.wait_for_step().await;
     }
 }

@@ -80,9 +80,9 @@ impl<'a> Reporter<'a> {
         let report = watch::Sender::new(report);
         Self {
             store,
+            resumed_at: clock.resumed_at.clone(),
             clock,
             requested_at: RequestedAt::default(),
-            resumed_at: ResumedAt::default(),
             confirmed_at: ConfirmedAt::default(),
             live_numbers,
             resources,
@@ -335,23 +335,10 @@ impl<'a> Reporter<'a> {
         mut report: Report,
         plan: Option<&StartPlan>,
     ) -> Result<(), StoreError> {
-        let waits_for_start_time = report.phase <= Phase::Ready;
-        if waits_for_start_time {
-            self.clock.follow_steps();
-        }
         // Read this before the clock, so that it is never too long.
         let armed_for = self.armed_at.get().map(|armed_at| armed_at.elapsed());
+        report.clock = self.clock.read_for_report(report.phase);
         report.clock.armed_for = armed_for.unwrap_or_default();
-        report.clock.node_clock = self.clock.node_clock();
-        // Without the API server's answer, the scheduler would take a clock for wrong that is about to be corrected.
-        let is_time_premature = report.phase == Phase::Starting && self.clock.awaits_api_server();
-        if !is_time_premature && let Ok(now) = self.clock.now() {
-            report.clock.written_at = Some(now.best_guess());
-            let moved = now.best_guess() - now.steady_time;
-            report.clock.moved_milliseconds = Some(moved.num_milliseconds());
-            let correction = now.best_guess() - now.machine_time;
-            report.clock.correction_milliseconds = Some(correction.num_milliseconds());
-        }
         let resumed_at = self.resumed_at.get();
         report.start = resumed_at.map(|time| Start {
             at: time.best_guess(),

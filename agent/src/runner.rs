@@ -251,7 +251,7 @@ impl Runner<'_> {
             error = wait_for_error(message_reader) => EndReason::Store(error),
             error = self.reporter.keep_publishing(self.messages.clone()) => EndReason::Store(error),
             // This keeps the clock accurate, and never returns.
-            never = self.clock.keep_measuring(&self.reporter.resumed_at) => match never {},
+            never = self.clock.keep_measuring() => match never {},
         }
     }
 

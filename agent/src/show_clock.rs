@@ -19,9 +19,8 @@ pub async fn show_clock(options: &ClockOptions) -> u8 {
         return exit::USAGE;
     }
     let clock = Clock::new(&options.source);
-    clock.measure_once().await;
     // This is an error if the clock is not accurate enough to start a test.
-    let reading = clock.check();
+    let reading = clock.measure_once().await;
     let machine_ahead = clock.now().ok().and_then(seconds_of_machine_ahead);
     match options.output {
         Output::Json => println!("{}", as_json(&reading, machine_ahead)),

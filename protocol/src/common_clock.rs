@@ -12,17 +12,47 @@ use serde::{Deserialize, Serialize};
 /// The value of `TMINUS_NTP` that asks for this.
 pub const API_SERVER_SOURCE: &str = "api-server";
 
+/// How far apart the clocks of servers that share a name can be, if runners have found only a small difference.
+pub const MAX_SERVER_DISTANCE: TimeDelta = TimeDelta::milliseconds(50);
+
 /// An offset is capped at a century, so that adding it to a time cannot overflow.
 const MAX_OFFSET_MICROSECONDS: i64 = 100 * 365 * 86_400_000_000;
 
 /// The API server by which a stage's runners compare their clocks.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ApiServerClock {
     /// A control plane has several servers, whose clocks can differ. Only the answers of this one count.
     pub server_name: String,
-    /// How many runners all Jobs of the run have together. A single one has nobody to agree with.
+    /// How many runners compare their clocks: those of all Jobs of the run, or none after a `failure`. A single one has
+    /// nobody to agree with.
     pub runners: usize,
+    /// Why the scheduler could not find out a server's name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failure: Option<Uncompared>,
+}
+
+impl ApiServerClock {
+    pub fn new(server_name: Result<String, Uncompared>, runners: usize) -> Self {
+        match server_name {
+            Ok(server_name) => Self { server_name, runners, failure: None },
+            Err(why) => Self { server_name: String::new(), runners: 0, failure: Some(why) },
+        }
+    }
+}
+
+/// Why a runner that was to compare its clock through the API server has not done so. Of several reasons, the last
+/// one here tells most.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Uncompared {
+    NoAnswer,
+    /// `GET /api` got this HTTP status.
+    Status(u16),
+    /// Only servers with other names than the scheduler's have answered.
+    OtherServers,
+    /// See [`NodeClock::Contradictory`].
+    Contradictory,
 }
 
 /// What a runner has found out about its node's clock from the API server.
@@ -47,12 +77,25 @@ impl NodeOffset {
         self.at_least + (self.at_most - self.at_least) / 2
     }
 
+    pub fn width(self) -> TimeDelta {
+        self.at_most - self.at_least
+    }
+
+    pub fn moved_by(self, change: TimeDelta) -> Self {
+        Self { at_least: self.at_least + change, at_most: self.at_most + change }
+    }
+
+    /// With `margin` more on each side.
+    pub fn widened_by(self, margin: TimeDelta) -> Self {
+        Self { at_least: self.at_least - margin, at_most: self.at_most + margin }
+    }
+
     /// What to add to this node's clock, so that it shows the time of the nodes with the `common` offset. Zero if it
     /// may show that time already, so a right clock is never changed, or if the correction could make it worse.
     pub fn correction_to(self, common: Self) -> TimeDelta {
         let may_be_same = self.at_least <= common.at_most && common.at_least <= self.at_most;
         let correction = common.middle() - self.middle();
-        let could_harm = correction.abs() < self.at_most - self.at_least;
+        let could_harm = correction.abs() < self.width();
         if may_be_same || could_harm { TimeDelta::zero() } else { correction }
     }
 }

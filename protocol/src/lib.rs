@@ -31,7 +31,10 @@ mod written_file;
 
 use chrono::{DateTime, Datelike, Utc};
 
-pub use common_clock::{API_SERVER_SOURCE, ApiServerClock, ClockReference, NodeClock, NodeOffset};
+pub use common_clock::{
+    API_SERVER_SOURCE, ApiServerClock, ClockReference, MAX_SERVER_DISTANCE, NodeClock, NodeOffset,
+    Uncompared,
+};
 pub use exit::ExitMeaning;
 pub use format::Format;
 pub use further_tests::{FurtherTests, MAX_TESTS, Refusal};

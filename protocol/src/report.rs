@@ -30,8 +30,9 @@ use crate::report::clean::{clean_texts, first_clean_line};
 use crate::report::sent_report::SentReport;
 use crate::store::MAX_PARTS;
 use crate::{
-    ClockReference, Format, Health, MAX_OFFSET, NodeClock, ReportedEnd, ReportedNumbers,
-    RunnerName, ScriptPlan, StageName, StartPlan, StoreError, VERSION, exit, is_plausible,
+    ClockReference, Format, Health, MAX_OFFSET, NodeClock, NodeOffset, ReportedEnd,
+    ReportedNumbers, RunnerName, ScriptPlan, StageName, StartPlan, StoreError, Uncompared, VERSION,
+    exit, is_plausible,
 };
 
 /// About three years after the start, when no test is still running. Metrics from this second on are dropped.
@@ -129,6 +130,16 @@ pub struct ReportedClock {
     /// None unless the runner measures by the API server, and has not yet taken the start plan's offset into account.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub node_clock: Option<NodeClock>,
+    /// Whether servers of one name have differed, but by less than [`MAX_SERVER_DISTANCE`](crate::MAX_SERVER_DISTANCE).
+    #[serde(skip_serializing_if = "is_false")]
+    pub are_servers_apart: bool,
+    /// How far the runner's clock, with its correction, is ahead of the API server's. It takes the place of
+    /// `node_clock`, and stays as it was at the last measurement before the start.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub corrected_offset: Option<NodeOffset>,
+    /// None unless the runner was to compare its clock through the API server, and that has failed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub uncompared: Option<Uncompared>,
     /// How long before `written_at` the runner had the start plan, at least. Zero until it is armed.
     #[serde(skip_serializing_if = "Duration::is_zero")]
     pub armed_for: Duration,

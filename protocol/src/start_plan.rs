@@ -7,7 +7,7 @@ use std::time::Duration;
 use chrono::{DateTime, TimeDelta, Utc};
 use serde::{Deserialize, Serialize};
 
-use crate::{Format, NodeOffset, RunnerName};
+use crate::{Format, MAX_SERVER_DISTANCE, NodeOffset, RunnerName};
 
 /// No runner starts later than this after the start time, however low its arrival rate is.
 pub const MAX_OFFSET: Duration = Duration::from_secs(1);
@@ -35,6 +35,9 @@ pub struct StartPlan {
     /// clock by the API server.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub common_offset: Option<NodeOffset>,
+    /// Whether the runners have measured servers whose clocks differ slightly. See [`StartPlan::server_distance`].
+    #[serde(default)]
+    pub are_servers_apart: bool,
     /// The runner that runs teardown() for all. None without `--setup once`.
     #[serde(rename = "tearsDown", default, skip_serializing_if = "Option::is_none")]
     pub runner_for_teardown: Option<RunnerName>,
@@ -85,6 +88,16 @@ pub struct StartPlan {
 }
 
 impl StartPlan {
+    /// How far apart the clocks of the API servers can be. `common_offset` includes that on each side, but no runner's
+    /// own range does.
+    pub fn server_distance(&self) -> TimeDelta {
+        if self.are_servers_apart {
+            MAX_SERVER_DISTANCE
+        } else {
+            TimeDelta::zero()
+        }
+    }
+
     /// Whether a runner is to call handleSummary(). The plan names one for the whole test, or one for each script.
     pub fn is_chosen_for_summary(&self, runner: &RunnerName) -> bool {
         self.runner_for_summary.as_ref() == Some(runner)

@@ -94,6 +94,7 @@ fn plan() -> StartPlan {
         late_tolerance: Duration::ZERO,
         wrong_clocks: vec!["a".into()],
         common_offset: Some((-2_000, 3_000).into()),
+        are_servers_apart: true,
         ..fixtures::plan()
     }
 }

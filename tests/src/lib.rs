@@ -4,7 +4,7 @@ pub mod api_server;
 pub mod busy_machine;
 pub mod clusters;
 pub mod daemon;
-pub mod forgetful;
+pub mod gateway;
 pub mod job;
 pub mod limited;
 pub mod local;

@@ -1,7 +1,10 @@
 //! Asks the API server for its time, which carries the time of the run from node to node.
 //!
+//! Most nodes have the server's time, so a runner first tries to confirm its own clock. That takes less than a second.
+//! Only a clock in doubt is measured over several ticks.
+//!
 //! Each connection may lead to another server of the control plane. An answer counts only if it has the name that the
-//! scheduler has published. Servers can also share a name, so two more connections check the result.
+//! scheduler has published. Servers can also share a name, so further connections check a clock in doubt.
 
 use std::future::pending;
 use std::time::Duration;
@@ -10,44 +13,53 @@ use chrono::TimeDelta;
 use futures_util::future::{join, join_all};
 use program::warn_once;
 use protocol::store::jitter::with_jitter_from;
-use protocol::{ApiServerClock, NodeClock, NodeOffset};
+use protocol::{ApiServerClock, NodeOffset, ReportedClock, Uncompared};
 use rand::RngExt;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tracing::debug;
 
-use super::common_time::{BothClocks, CommonTime};
+use super::api_request::NoSample;
+use super::common_time::CommonTime;
 use super::host::Host;
-use super::measurement::Measurement;
-use super::ticks::{MIN_REQUESTS, NoSample, Sample, Tick, next_tick};
+use super::measurement::{BothClocks, ClockError, Measurement};
+use super::source::Source;
+use super::ticks::{MIN_REQUESTS, REQUESTS_OF_CHECK, Sample, Tick, next_tick, own_tick};
 use super::{DEFAULT_MAX_ERROR, pacing};
 
-/// Until the runner is ready. With one renewal right before the start, a start takes at most 40 samples.
-const FIRST_SAMPLES: usize = 30;
-const SAMPLES_OF_RENEWAL: usize = 10;
+/// Until the runner is ready.
+const FIRST_SAMPLES: usize = 100;
+const SAMPLES_OF_RENEWAL: usize = 12;
 const MAX_RECONNECTS: usize = 20;
+/// A server that refuses the request will most likely go on doing so.
+const RECONNECTS_AFTER_REFUSAL: usize = 2;
+/// The second one is for a request that had to wait for the CPU.
+const TICKS_TO_CONFIRM: usize = 2;
 /// These narrow a second to 2 ms.
 const FIRST_TICKS: usize = 3;
-const CHECKING_CONNECTIONS: usize = 2;
-/// One on each side of the range.
-const REQUESTS_OF_CHECK: usize = 2;
+/// Runners whose clocks are confirmed check no other connection, so these may be the only checks of a start.
+const CHECKING_CONNECTIONS: usize = 6;
 /// While a runner waits for others, the requests at one tick are nearly always enough.
 const WHILE_WAITING: Effort =
-    Effort { requests_at_tick: 6, sufficient_width: TimeDelta::milliseconds(20) };
+    Effort { requests_at_tick: 8, sufficient_width: TimeDelta::milliseconds(20) };
 /// A narrower range is not worth delaying the start.
 const BEFORE_READY: Effort = Effort {
     requests_at_tick: usize::MAX,
     sufficient_width: TimeDelta::milliseconds(8),
 };
 const EXACT: Effort = Effort { requests_at_tick: usize::MAX, sufficient_width: TimeDelta::zero() };
+/// A clock that is confirmed this closely needs no second look once k6 has loaded.
+const CLOSELY_CONFIRMED: TimeDelta = TimeDelta::milliseconds(16);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 const RETRY_DELAY: Duration = Duration::from_secs(2);
+const RETRY_DELAY_AFTER_REFUSAL: Duration = Duration::from_millis(250);
 /// More runners take turns. Otherwise their handshakes and requests could keep the server from answering their reports.
 const RUNNERS_AT_ONCE: usize = 100;
 const TIME_FOR_FURTHER_RUNNER: Duration = Duration::from_millis(100);
-/// How long a runner that is otherwise ready waits for this measurement. The first ticks and the check take 3 to 4 s.
-/// k6 loads during a part of that time. With the scheduler's next poll, a start is at most 4 s later.
-const MAX_DELAY: Duration = Duration::from_millis(3700);
+/// Confirming a clock takes a fraction of the requests, so its turns are shorter by this factor.
+const SHORTER_TURNS_TO_CONFIRM: u32 = 6;
+/// How long a runner that is otherwise ready waits for this measurement. A clock in doubt usually takes 5 s.
+const MAX_DELAY: Duration = Duration::from_secs(15);
 
 /// How hard to try for a narrow range.
 #[derive(Debug, Clone, Copy)]
@@ -70,29 +82,40 @@ struct State {
     samples_left: usize,
     reconnects_left: usize,
     last_failure: Option<NoSample>,
-    /// When this runner may first ask, or ask again after the server was away.
+    /// When this runner may next ask: for its turn, or after the server was away.
     turn: Option<Instant>,
     is_latecomer: bool,
+    /// Why this runner has given up, or has not even begun.
+    uncompared: Option<Uncompared>,
+    /// [`CommonTime::corrected_offset`] at the last measurement before the start.
+    offset_at_start: Option<NodeOffset>,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 enum Progress {
     #[default]
-    FirstMeasurement,
+    Confirming,
+    InDoubt,
     Renewals,
     /// No further requests are sent.
     Stopped,
 }
 
 impl State {
+    fn stopped(uncompared: Option<Uncompared>) -> Self {
+        Self { progress: Progress::Stopped, uncompared, ..Self::default() }
+    }
+
+    fn is_past_first_measurement(&self) -> bool {
+        self.progress >= Progress::Renewals
+    }
+
     fn has_first_answer(&self) -> bool {
         let has_failed = self
             .last_failure
             .as_ref()
             .is_some_and(|why| *why != NoSample::OtherServer);
-        self.time.server_time().is_some()
-            || has_failed
-            || self.progress > Progress::FirstMeasurement
+        self.time.server_time().is_some() || has_failed || self.is_past_first_measurement()
     }
 
     fn may_ask(&self, requests: usize) -> bool {
@@ -100,20 +123,23 @@ impl State {
             && self.progress != Progress::Stopped
             && !self.time.is_contradicted()
     }
+
+    /// None if this runner's clock has been compared, or still can be.
+    fn why_uncompared(&self) -> Option<Uncompared> {
+        if self.uncompared.is_some() || self.time.run_time().is_some() {
+            self.uncompared
+        } else if self.time.is_contradicted() {
+            Some(Uncompared::Contradictory)
+        } else if self.time.server_time().is_none() {
+            self.last_failure.as_ref().map(Uncompared::from)
+        } else {
+            None
+        }
+    }
 }
 
-impl<H: Host> Client<H> {
-    pub fn new(host: H, server: ApiServerClock) -> Self {
-        let state = State {
-            samples_left: FIRST_SAMPLES,
-            reconnects_left: MAX_RECONNECTS,
-            ..State::default()
-        };
-        Self { host, server, state: watch::Sender::new(state) }
-    }
-
-    /// Measures, and renews the result now and then, until [`stop`](Self::stop) is called.
-    pub async fn keep_measuring(&self) -> ! {
+impl<H: Host> Source for Client<H> {
+    async fn keep_measuring(&self) -> ! {
         tokio::select! {
             biased;
             () = self.wait_until(|state| state.progress == Progress::Stopped) => pending().await,
@@ -121,14 +147,63 @@ impl<H: Host> Client<H> {
         }
     }
 
+    /// Never fails, because this source only improves a clock that the user is content with.
+    async fn wait_until_ready(&self, explain: impl Fn(&str)) -> Result<(), ClockError> {
+        if !self.state.borrow().is_past_first_measurement() {
+            explain("measuring its clock");
+        }
+        tokio::select! {
+            () = self.finish_measuring() => {}
+            () = self.wait_out_delay() => {}
+            // A latecomer goes on with a rough time, which then improves.
+            () = self.wait_until(|state| state.is_latecomer && state.has_first_answer()) => {}
+        }
+        self.warn_of_failure();
+        Ok(())
+    }
+
+    /// From then on, the start does not need the API server.
+    async fn measure_before_start(&self, time_left: Duration) {
+        // Runners that take turns cannot all do that right before the start, so they keep what they know.
+        if !time_left.is_zero() && self.time_of_all_turns().is_zero() {
+            let _ = timeout(time_left, self.renew(EXACT)).await;
+        }
+        let now = self.host.read_both_clocks();
+        self.state.send_modify(|state| {
+            state.progress = Progress::Stopped;
+            state.offset_at_start = state.time.corrected_offset(now);
+        });
+    }
+
+    /// See [`CommonTime::run_time`].
+    fn measurement(&self) -> Result<Measurement, ClockError> {
+        let run_time = self.state.borrow().time.run_time();
+        run_time.ok_or(ClockError::NotReadYet)
+    }
+}
+
+impl<H: Host> Client<H> {
+    /// It asks nothing without a `server`, or without other runners.
+    pub fn new(host: H, server: Option<ApiServerClock>) -> Self {
+        let server = server.unwrap_or_default();
+        let state = if server.runners > 1 {
+            State {
+                samples_left: FIRST_SAMPLES,
+                reconnects_left: MAX_RECONNECTS,
+                ..State::default()
+            }
+        } else {
+            State::stopped(server.failure)
+        };
+        Self { host, server, state: watch::Sender::new(state) }
+    }
+
     async fn measure_and_renew(&self) -> ! {
-        if self.state.borrow().progress == Progress::FirstMeasurement {
-            self.wait_for_first_turn().await;
+        if !self.state.borrow().is_past_first_measurement() {
             self.measure_for_first_time().await;
-            self.state.send_modify(|state| {
-                state.time.end_first_measurement();
-                state.progress = state.progress.max(Progress::Renewals);
-            });
+            self.state
+                .send_modify(|state| state.time.end_first_measurement());
+            self.advance_to(Progress::Renewals);
         }
         loop {
             let pause = pacing::time_until_stale(DEFAULT_MAX_ERROR, &mut self.host.random());
@@ -137,7 +212,29 @@ impl<H: Host> Client<H> {
         }
     }
 
-    async fn wait_for_first_turn(&self) {
+    async fn measure_for_first_time(&self) {
+        self.wait_for_turn().await;
+        let confirming = self.on_some_connection(|connection| async move {
+            self.confirm_own_clock(&connection).await
+        });
+        let is_in_doubt = confirming.await == Some(false);
+        if is_in_doubt {
+            self.advance_to(Progress::InDoubt);
+            self.wait_for_turn().await;
+            self.narrow_and_check().await;
+        }
+    }
+
+    fn advance_to(&self, progress: Progress) {
+        self.state.send_modify(|state| {
+            state.progress = state.progress.max(progress);
+            if state.time.server_time().is_some() {
+                state.reconnects_left = MAX_RECONNECTS;
+            }
+        });
+    }
+
+    async fn wait_for_turn(&self) {
         let wait = self.random_wait_for_turn();
         if !wait.is_zero() {
             self.state
@@ -146,45 +243,85 @@ impl<H: Host> Client<H> {
         }
     }
 
-    /// Begins again on a new connection if one breaks.
-    async fn measure_for_first_time(&self) {
-        while let Some(connection) = self.connect().await {
-            let Err(failure) = self.narrow_and_check(&connection).await else {
-                return;
+    /// Takes a `step`, and begins it again on a new connection if one breaks. None if no attempt is left.
+    async fn on_some_connection<T, F>(&self, step: impl Fn(H::ApiConnection) -> F) -> Option<T>
+    where
+        F: Future<Output = Result<T, NoSample>>,
+    {
+        loop {
+            let failure = match step(self.connect().await?).await {
+                Ok(value) => return Some(value),
+                Err(failure) => failure,
             };
             if !self.wait_to_reconnect(failure).await {
-                return;
+                return None;
             }
         }
     }
 
-    async fn narrow_and_check(&self, connection: &H::ApiConnection) -> Result<(), NoSample> {
+    /// Returns whether this machine's own clock has the server's time.
+    async fn confirm_own_clock(&self, connection: &H::ApiConnection) -> Result<bool, NoSample> {
+        // The connection's first round trip had a handshake.
+        let sample = self.ask(connection).await?;
+        self.spend_samples(1);
+        self.change_time(|time, now| time.take_in(&[sample], now));
+
+        for _ in 0..TICKS_TO_CONFIRM {
+            let tick = {
+                let time = &self.state.borrow().time;
+                let now = self.host.read_both_clocks();
+                if !time.allows_own_clock(now) || time.confirms_own_clock(now) {
+                    break;
+                }
+                own_tick(now, time.round_trip())
+            };
+            self.ask_at(connection, &tick).await?;
+        }
+        let now = self.host.read_both_clocks();
+        Ok(self.state.borrow().time.confirms_own_clock(now))
+    }
+
+    async fn narrow_and_check(&self) {
+        let narrowing = self.on_some_connection(|connection| async move {
+            self.narrow(&connection, FIRST_TICKS, EXACT).await?;
+            Ok(connection)
+        });
         // The other connections open meanwhile, so that they are ready for the next tick.
-        let narrowing = self.narrow(connection, FIRST_TICKS, EXACT);
         let connecting = join_all((0..CHECKING_CONNECTIONS).map(|_| self.connect()));
-        let (narrowed, others) = join(narrowing, connecting).await;
-        narrowed?;
+        let (Some(connection), others) = join(narrowing, connecting).await else {
+            return;
+        };
 
         // At that tick, they check the range, and the first connection narrows it once more.
         let others = others.iter().flatten();
-        let checking = join_all(others.map(|other| self.ask_at_tick(other, REQUESTS_OF_CHECK)));
-        let narrowing_again = self.narrow(connection, 1, EXACT);
+        let checking =
+            join_all(others.map(|other| self.ask_at_next_tick(other, REQUESTS_OF_CHECK)));
+        let narrowing_again = self.narrow(&connection, 1, EXACT);
         // The range stays as it is if these fail.
         let _ = join(checking, narrowing_again).await;
-        Ok(())
     }
 
-    /// Waits until the range is good enough to report as ready, but not for long.
-    pub async fn finish_measuring(&self) {
-        let finishing = async {
-            self.wait_for_first_measurement().await;
-            // While k6 was loading, the range has grown, or the agent had no CPU time at the right moments.
-            self.reconnect_and_narrow(BEFORE_READY).await;
-        };
-        tokio::select! {
-            () = finishing => {}
-            () = self.wait_out_delay() => {}
+    /// Waits for the first measurement, and improves it. While k6 was loading, the range may have grown, or the agent had
+    /// no CPU time at the right moments.
+    async fn finish_measuring(&self) {
+        self.wait_until(State::is_past_first_measurement).await;
+        let now = self.host.read_both_clocks();
+        let is_confirmed = self
+            .state
+            .borrow()
+            .time
+            .proves_own_clock(CLOSELY_CONFIRMED, now);
+        let is_good_enough = is_confirmed || !self.can_gain(BEFORE_READY);
+        if !is_good_enough
+            && let Some(connection) = self.connect().await
+            && self.confirm_own_clock(&connection).await == Ok(false)
+        {
+            // The earlier range stays in use if this fails.
+            let _ = self.narrow(&connection, usize::MAX, BEFORE_READY).await;
         }
+    }
+
+    fn warn_of_failure(&self) {
         let state = self.state.borrow();
         if state.time.is_contradicted() {
             warn_once("no clock is corrected: the API server's answers contradict each other");
@@ -207,37 +344,28 @@ impl<H: Host> Client<H> {
         }
     }
 
-    /// Runners that take turns cannot all do that right before the start, so they keep what they know.
-    pub async fn renew_exactly(&self) {
-        if self.time_of_all_turns().is_zero() {
-            self.renew(EXACT).await;
-        }
-    }
-
     fn time_of_all_turns(&self) -> Duration {
         let further = self.server.runners.saturating_sub(RUNNERS_AT_ONCE);
         TIME_FOR_FURTHER_RUNNER * u16::try_from(further).unwrap_or(u16::MAX).into()
     }
 
     fn random_wait_for_turn(&self) -> Duration {
-        self.host
-            .random()
-            .random_range(Duration::ZERO..=self.time_of_all_turns())
+        let mut all_turns = self.time_of_all_turns();
+        if self.state.borrow().progress == Progress::Confirming {
+            all_turns /= SHORTER_TURNS_TO_CONFIRM;
+        }
+        self.host.random().random_range(Duration::ZERO..=all_turns)
     }
 
     /// Narrows a range that has grown with time. A first measurement that is still under way does that already.
     async fn renew(&self, effort: Effort) {
-        if self.state.borrow().progress == Progress::FirstMeasurement {
-            return self.wait_for_first_measurement().await;
+        if !self.state.borrow().is_past_first_measurement() {
+            return self.wait_until(State::is_past_first_measurement).await;
         }
         self.state.send_modify(|state| {
             state.samples_left = SAMPLES_OF_RENEWAL;
             state.reconnects_left = MAX_RECONNECTS;
         });
-        self.reconnect_and_narrow(effort).await;
-    }
-
-    async fn reconnect_and_narrow(&self, effort: Effort) {
         if self.can_gain(effort)
             && let Some(connection) = self.connect().await
         {
@@ -271,18 +399,23 @@ impl<H: Host> Client<H> {
     /// Returns false at once if no attempt is left.
     async fn wait_to_reconnect(&self, failure: NoSample) -> bool {
         debug!("API server's time: {failure}");
-        let pause = if failure == NoSample::OtherServer {
-            Duration::ZERO
-        } else {
-            with_jitter_from(RETRY_DELAY, &mut self.host.random()) + self.random_wait_for_turn()
+        let pause = match failure {
+            NoSample::OtherServer => Duration::ZERO,
+            NoSample::Refused(_) => RETRY_DELAY_AFTER_REFUSAL,
+            NoSample::Away(_) | NoSample::Busy | NoSample::Other(_) => {
+                with_jitter_from(RETRY_DELAY, &mut self.host.random()) + self.random_wait_for_turn()
+            }
         };
         let is_allowed = self.state.borrow().reconnects_left > 0;
         self.state.send_modify(|state| {
             if matches!(failure, NoSample::Away(_)) {
                 state.turn = Some(Instant::now() + pause);
             }
-            state.last_failure = Some(failure);
+            if matches!(failure, NoSample::Refused(_)) {
+                state.reconnects_left = state.reconnects_left.min(RECONNECTS_AFTER_REFUSAL);
+            }
             state.reconnects_left = state.reconnects_left.saturating_sub(1);
+            state.last_failure = Some(failure);
         });
         if is_allowed {
             sleep(pause).await;
@@ -301,7 +434,7 @@ impl<H: Host> Client<H> {
             if !self.can_gain(effort) {
                 break;
             }
-            self.ask_at_tick(connection, effort.requests_at_tick)
+            self.ask_at_next_tick(connection, effort.requests_at_tick)
                 .await?;
         }
         Ok(())
@@ -312,9 +445,8 @@ impl<H: Host> Client<H> {
         state.may_ask(MIN_REQUESTS) && state.time.can_gain(effort.sufficient_width, self.raw_now())
     }
 
-    /// Sends up to `max_requests` around the server's next tick. Their samples count only together, because only the
-    /// first or the last one may show that the server's clock was set.
-    async fn ask_at_tick(
+    /// Sends up to `max_requests` around the server's next tick.
+    async fn ask_at_next_tick(
         &self,
         connection: &H::ApiConnection,
         max_requests: usize,
@@ -328,16 +460,20 @@ impl<H: Host> Client<H> {
             let requests = max_requests.min(state.samples_left);
             next_tick(server_time, self.raw_now(), state.time.round_trip(), requests)
         };
+        self.ask_at(connection, &tick).await
+    }
+
+    /// If the connection breaks, the samples from before still count.
+    async fn ask_at(&self, connection: &H::ApiConnection, tick: &Tick) -> Result<(), NoSample> {
         // Other connections may ask at the same tick, so these are set aside at once.
         self.spend_samples(tick.aims.len());
         let mut samples = Vec::new();
-        let asked = self.ask_until_tick(connection, &tick, &mut samples).await;
+        let asked = self.ask_until_tick(connection, tick, &mut samples).await;
         let unused = tick.aims.len() - samples.len();
         self.state.send_modify(|state| state.samples_left += unused);
         debug!(?samples, ?asked, "API server's time");
-        asked?;
         self.change_time(|time, now| time.take_in(&samples, now));
-        Ok(())
+        asked
     }
 
     async fn ask_until_tick(
@@ -396,35 +532,25 @@ impl<H: Host> Client<H> {
 
     /// Takes the start plan's offset into account. Without one, no clock is corrected.
     pub fn adopt(&self, common_offset: Option<NodeOffset>) {
-        let Some(offset) = common_offset else {
-            return self.abandon();
-        };
         let now = self.host.read_both_clocks();
-        self.state
-            .send_modify(|state| state.time.adopt(offset, now));
+        self.state.send_modify(|state| match common_offset {
+            Some(offset) => state.time.adopt(offset, now),
+            None => {
+                // The scheduler drops the runners' offsets only if they are not from one clock.
+                let of_others = state.time.server_time().map(|_| Uncompared::Contradictory);
+                *state = State::stopped(state.why_uncompared().or(of_others));
+            }
+        });
     }
 
-    /// Asks no more, and keeps what is known.
-    pub fn stop(&self) {
-        self.state
-            .send_modify(|state| state.progress = Progress::Stopped);
-    }
-
-    /// Asks no more, and forgets what is known.
+    /// Asks no more, and forgets what is known, because there is a better source.
     pub fn abandon(&self) {
-        self.state
-            .send_replace(State { progress: Progress::Stopped, ..State::default() });
+        self.state.send_replace(State::stopped(None));
     }
 
-    /// See [`CommonTime::run_time`].
-    pub fn run_time(&self) -> Option<Measurement> {
-        self.state.borrow().time.run_time()
-    }
-
-    /// See [`CommonTime::node_clock`].
-    pub fn node_clock(&self) -> Option<NodeClock> {
-        let now = self.host.read_both_clocks();
-        self.state.borrow().time.node_clock(now)
+    /// Call this if the start plan is there before this runner is ready. It then has no time to wait for its turn.
+    pub fn hurry(&self) {
+        self.state.send_modify(|state| state.is_latecomer = true);
     }
 
     /// Whether the server's time is known to about a second, or will not be soon.
@@ -432,15 +558,19 @@ impl<H: Host> Client<H> {
         self.state.borrow().has_first_answer()
     }
 
-    /// For a latecomer, which has no time to wait for its turn.
-    pub async fn get_first_answer(&self) {
-        self.state.send_modify(|state| state.is_latecomer = true);
-        self.wait_until(State::has_first_answer).await;
-    }
-
-    async fn wait_for_first_measurement(&self) {
-        self.wait_until(|state| state.progress > Progress::FirstMeasurement)
-            .await;
+    /// What the scheduler needs to know of this measurement.
+    pub fn findings(&self) -> ReportedClock {
+        let now = self.host.read_both_clocks();
+        let state = self.state.borrow();
+        ReportedClock {
+            node_clock: state.time.node_clock(now),
+            are_servers_apart: state.time.are_servers_apart(),
+            corrected_offset: state
+                .offset_at_start
+                .or_else(|| state.time.corrected_offset(now)),
+            uncompared: state.why_uncompared(),
+            ..ReportedClock::default()
+        }
     }
 
     async fn wait_until(&self, condition: impl Fn(&State) -> bool) {

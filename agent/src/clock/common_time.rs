@@ -1,21 +1,25 @@
 //! What a runner knows about the API server's time, and the time of the run that follows from it.
 
-use chrono::{DateTime, TimeDelta, Utc};
+use chrono::TimeDelta;
 use protocol::{NodeClock, NodeOffset};
 
-use super::measurement::Measurement;
-use super::ticks::{Sample, narrowest_width};
+use super::measurement::{BothClocks, Measurement};
+use super::ticks::{Sample, confirmed_width, narrowest_width};
 
-/// What the raw clock and this machine's own clock show at the same moment.
-pub type BothClocks = (TimeDelta, DateTime<Utc>);
+/// Samples that miss a range by less are from another server of the same name, whose clock is nearly the same.
+const MAX_NARROW_MISS: TimeDelta = TimeDelta::milliseconds(40);
 
 #[derive(Debug, Default)]
 pub struct CommonTime {
     /// What all samples together prove.
     server_time: Option<Measurement>,
+    /// The node's offset as it was right after the latest samples.
+    measured_offset: Option<NodeOffset>,
     /// The shortest one of the latest samples. It follows the server's load, so that a busy one gets few requests.
     round_trip: TimeDelta,
-    /// Whether a sample has contradicted `server_time`.
+    /// Whether samples have missed `server_time` narrowly, before the start plan.
+    are_servers_apart: bool,
+    /// Whether samples have missed it in any other way.
     is_contradicted: bool,
     /// From the start plan.
     common_offset: Option<NodeOffset>,
@@ -46,33 +50,45 @@ impl CommonTime {
         Some(run_time)
     }
 
-    /// Takes in all of these samples, or none of them if they are not from the clock of the earlier ones.
+    /// Takes in the samples of one connection at one tick. They count only together, because only the first or the last
+    /// one may show that they are from another clock.
     pub fn take_in(&mut self, samples: &[Sample], now: BothClocks) {
-        let mut combined = self.server_time.clone();
-        for sample in samples {
-            combined = match &combined {
-                Some(earlier) => sample.measurement().overlap_with(earlier),
-                None => Some(sample.measurement()),
-            };
-            self.is_contradicted |= combined.is_none();
-        }
-        if self.is_contradicted {
+        let Some(round_trip) = samples.iter().map(Sample::round_trip).min() else {
             return;
-        }
-        self.server_time = combined;
-        let shortest = samples.iter().map(Sample::round_trip).min();
-        self.round_trip = shortest.unwrap_or(self.round_trip);
+        };
+        let Some(combined) = self.combine_with(samples) else {
+            return;
+        };
+        self.measured_offset = Some(node_offset(&combined, now));
+        self.server_time = Some(combined);
+        self.round_trip = round_trip;
         self.update_run_time(now);
     }
 
     /// Such a sample has a handshake in its round trip, and may be from another server. So it narrows no range.
     pub fn take_in_first_of_connection(&mut self, sample: Sample, now: BothClocks) {
-        match &self.server_time {
-            Some(known) => {
-                self.is_contradicted |= sample.measurement().overlap_with(known).is_none()
-            }
-            None => self.take_in(&[sample], now),
+        if self.server_time.is_some() {
+            self.combine_with(&[sample]);
+        } else {
+            self.take_in(&[sample], now);
         }
+    }
+
+    /// Records a miss, and returns what is known of the server's time with these samples. None after a contradiction.
+    fn combine_with(&mut self, samples: &[Sample]) -> Option<Measurement> {
+        let combined = match (overlap_of(samples), &self.server_time) {
+            (None, _) => None,
+            (Some(new), None) => Some(new),
+            (Some(new), Some(known)) if let Some(both) = new.overlap_with(known) => Some(both),
+            // A server that is set after the plan must not move the run's time.
+            (Some(_), Some(_)) if self.common_offset.is_some() => None,
+            (Some(new), Some(known)) => {
+                self.are_servers_apart = true;
+                stretched_to_narrow_miss(known, &new)
+            }
+        };
+        self.is_contradicted |= combined.is_none();
+        combined.filter(|_| !self.is_contradicted)
     }
 
     /// Takes the start plan's offset into account.
@@ -97,8 +113,49 @@ impl CommonTime {
         } else if self.is_contradicted {
             Some(NodeClock::Contradictory)
         } else {
-            Some(NodeClock::Offset(node_offset(self.server_time.as_ref()?, now)))
+            self.vote(now).map(NodeClock::Offset)
         }
+    }
+
+    /// The node's offset as it was measured. A range that grows while the runner waits would soon allow any clock.
+    fn vote(&self, now: BothClocks) -> Option<NodeOffset> {
+        let measured = self.measured_offset?;
+        let grown = node_offset(self.server_time.as_ref()?, now);
+        // Drift alone cannot move the range away from the measured one.
+        let was_node_set = measured.at_least < grown.at_least || grown.at_most < measured.at_most;
+        Some(if was_node_set { grown } else { measured })
+    }
+
+    pub fn are_servers_apart(&self) -> bool {
+        self.are_servers_apart
+    }
+
+    /// How far the time of the run, as this runner has it, is ahead of the server's. None if nothing proves that.
+    pub fn corrected_offset(&self, now: BothClocks) -> Option<NodeOffset> {
+        let (raw, machine_time) = now;
+        let run_time = self.run_time.as_ref().filter(|_| !self.is_contradicted)?;
+        let best_guess = run_time.at(raw, machine_time).best_guess();
+        Some(node_offset(self.server_time.as_ref()?, (raw, best_guess)))
+    }
+
+    /// Whether the samples allow that this machine's own clock has the server's time.
+    pub fn allows_own_clock(&self, now: BothClocks) -> bool {
+        let has_zero =
+            |offset: NodeOffset| (offset.at_least..=offset.at_most).contains(&TimeDelta::zero());
+        !self.is_contradicted && self.vote(now).is_some_and(has_zero)
+    }
+
+    /// Whether they prove that, with a range of at most `max_width`.
+    pub fn proves_own_clock(&self, max_width: TimeDelta, now: BothClocks) -> bool {
+        let is_narrow = self
+            .vote(now)
+            .is_some_and(|offset| offset.width() <= max_width);
+        is_narrow && self.allows_own_clock(now)
+    }
+
+    /// Whether they prove it as closely as the latest round trip allows.
+    pub fn confirms_own_clock(&self, now: BothClocks) -> bool {
+        self.proves_own_clock(confirmed_width(self.round_trip), now)
     }
 
     /// Whether further requests can narrow the range, unless it is within `sufficient` already.
@@ -113,9 +170,28 @@ impl CommonTime {
 
     fn update_run_time(&mut self, now: BothClocks) {
         if let (Some(server_time), Some(common_offset)) = (&self.server_time, self.common_offset) {
-            self.run_time = Some(run_time(server_time, common_offset, now));
+            self.run_time = Some(run_time(server_time, common_offset, self.round_trip, now));
         }
     }
+}
+
+/// What all of these samples allow. None if they contradict each other.
+fn overlap_of(samples: &[Sample]) -> Option<Measurement> {
+    let (first, others) = samples.split_first()?;
+    others
+        .iter()
+        .try_fold(first.measurement(), |earlier, sample| {
+            sample.measurement().overlap_with(&earlier)
+        })
+}
+
+/// The `known` range, stretched until it touches a `new` one that has missed it. None if that miss is wide.
+fn stretched_to_narrow_miss(known: &Measurement, new: &Measurement) -> Option<Measurement> {
+    let range = known.zero_time_at(new.made_at);
+    let start = *range.start().min(new.zero_time.end());
+    let end = *range.end().max(new.zero_time.start());
+    let miss = (*range.start() - start).max(end - *range.end());
+    (miss < MAX_NARROW_MISS).then_some(Measurement { zero_time: start..=end, ..*new })
 }
 
 fn node_offset(server_time: &Measurement, (raw, machine_time): BothClocks) -> NodeOffset {
@@ -125,11 +201,18 @@ fn node_offset(server_time: &Measurement, (raw, machine_time): BothClocks) -> No
 }
 
 /// The run's time is the server's, plus the middle of the common offset. All runners count their errors from it.
-fn run_time(server_time: &Measurement, common_offset: NodeOffset, now: BothClocks) -> Measurement {
+///
+/// The error includes a `round_trip`, because no check can tell servers of one name apart whose clocks differ by less.
+fn run_time(
+    server_time: &Measurement,
+    common_offset: NodeOffset,
+    round_trip: TimeDelta,
+    now: BothClocks,
+) -> Measurement {
     let (raw, machine_time) = now;
     let server = server_time.zero_time_at(raw);
-    let mut earliest = *server.start() + common_offset.middle();
-    let mut latest = *server.end() + common_offset.middle();
+    let mut earliest = *server.start() + common_offset.middle() - round_trip;
+    let mut latest = *server.end() + common_offset.middle() + round_trip;
     let correction = node_offset(server_time, now).correction_to(common_offset);
     let keeps_clock = correction.is_zero();
     if keeps_clock {
@@ -142,5 +225,69 @@ fn run_time(server_time: &Measurement, common_offset: NodeOffset, now: BothClock
         zero_time: earliest..=latest,
         is_machine_exact: keeps_clock,
         ..*server_time
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use chrono::DateTime;
+
+    use super::*;
+
+    fn ms(milliseconds: i64) -> TimeDelta {
+        TimeDelta::milliseconds(milliseconds)
+    }
+
+    /// The raw clock shows `raw`, and the node's clock is `ahead` of it.
+    fn clocks(raw: i64, ahead: i64) -> BothClocks {
+        (ms(raw), DateTime::UNIX_EPOCH + ms(raw + ahead))
+    }
+
+    /// The samples of a server that is `ahead` of the raw clock, at these times of that clock.
+    fn samples(ahead: i64, times: &[i64]) -> Vec<Sample> {
+        let sample = |time: &i64| Sample {
+            sent_at: ms(*time),
+            received_at: ms(*time),
+            date: DateTime::from_timestamp_secs((time + ahead) / 1000).unwrap(),
+        };
+        times.iter().map(sample).collect()
+    }
+
+    /// The node has the server's time, to within 2 ms.
+    fn measured() -> CommonTime {
+        let mut time = CommonTime::default();
+        time.take_in(&samples(0, &[998, 1002]), clocks(1002, 0));
+        time
+    }
+
+    #[test]
+    fn only_a_narrow_miss_before_the_plan_is_no_contradiction() {
+        for (server_ahead, has_plan, is_apart, is_contradicted) in [
+            (0, false, false, false),
+            (10, false, true, false),
+            (-39, false, true, false),
+            (60, false, true, true),
+            (-300, false, true, true),
+            (10, true, false, true),
+        ] {
+            let mut time = measured();
+            if has_plan {
+                time.adopt(NodeOffset::from((-2_000, 2_000)), clocks(1500, 0));
+            }
+            time.take_in(&samples(server_ahead, &[1945, 1995, 2004, 2053]), clocks(2053, 0));
+            let found = (time.are_servers_apart(), time.is_contradicted());
+            assert_eq!(found, (is_apart, is_contradicted), "{server_ahead}");
+        }
+    }
+
+    #[test]
+    fn a_vote_does_not_grow_but_follows_a_clock_that_is_set() {
+        let time = measured();
+        for (ahead, expected) in [(0, (-2, 2)), (5, (-2, 2)), (700, (648, 752)), (-60, (-112, -8))]
+        {
+            let vote = time.vote(clocks(101_002, ahead)).unwrap();
+            let rounded = |end: TimeDelta| (end.as_seconds_f64() * 1e3).round() as i64;
+            assert_eq!((rounded(vote.at_least), rounded(vote.at_most)), expected, "{ahead}");
+        }
     }
 }

@@ -5,15 +5,14 @@ use std::net::SocketAddr;
 
 use chrono::{DateTime, TimeDelta, Utc};
 use program::check_threads;
-use protocol::store::kubernetes::in_short;
-use protocol::store::kubernetes::server_answer::{ServerAnswer, ask_server};
+use protocol::store::kubernetes::server_answer::ServerAnswer;
 use rand::RngExt;
 use tokio::net::{UdpSocket, lookup_host};
 
+use super::api_request::{NoSample, ask_for_time};
 use super::measurement::read_both_clocks;
 use super::ntp_answer::{self, Answer};
 use super::pacing::NoTime;
-use super::ticks::NoSample;
 use crate::pod;
 
 pub trait Host {
@@ -83,9 +82,6 @@ impl Host for RealHost {
     }
 
     async fn ask_api_server(&self, client: &kube::Client) -> Result<ServerAnswer, NoSample> {
-        ask_server(client).await.map_err(|error| match &error {
-            kube::Error::Api(status) if status.code < 500 => NoSample::Other(in_short(&error)),
-            _ => NoSample::Away(in_short(&error)),
-        })
+        ask_for_time(client).await
     }
 }

@@ -23,6 +23,9 @@ pub(super) const DRIFT_PPM: i32 = 500;
 /// What time it was in UTC when the raw clock was at zero: the earliest and the latest possible time.
 pub type ZeroTime = RangeInclusive<DateTime<Utc>>;
 
+/// What the raw clock and this machine's own clock show at the same moment.
+pub type BothClocks = (TimeDelta, DateTime<Utc>);
+
 /// Why the clock is not accurate enough to start the test. These texts are shown after `clock: `.
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
 pub enum ClockError {
@@ -213,8 +216,7 @@ pub fn raw_now() -> TimeDelta {
     read_clock(ClockId::CLOCK_MONOTONIC_RAW)
 }
 
-/// What the raw clock and this machine's own clock show at the same moment.
-pub fn read_both_clocks() -> (TimeDelta, DateTime<Utc>) {
+pub fn read_both_clocks() -> BothClocks {
     read_with_machine_time(ClockId::CLOCK_MONOTONIC_RAW)
 }
 

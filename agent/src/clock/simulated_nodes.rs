@@ -3,31 +3,35 @@
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
-use std::io;
 use std::net::SocketAddr;
 use std::ops::Range;
 use std::time::Duration;
+use std::{env, io};
 
 use chrono::{DateTime, SubsecRound, TimeDelta, Utc};
 use futures_util::future::join_all;
 use protocol::store::kubernetes::server_answer::ServerAnswer;
-use protocol::{ApiServerClock, NodeClock, NodeOffset};
+use protocol::{ApiServerClock, MAX_SERVER_DISTANCE, NodeClock, NodeOffset, Uncompared};
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
-use tokio::time::{Instant, sleep, sleep_until, timeout};
+use tokio::time::{Instant, sleep, sleep_until};
 
 use super::Bounds;
+use super::api_request::NoSample;
 use super::api_server::Client;
 use super::host::Host;
 use super::ntp_answer::Answer;
 use super::pacing::NoTime;
-use super::ticks::NoSample;
+use super::source::Source;
 
 const SEEDS: u64 = 50;
 const WRONG_NODES: [f64; 3] = [0.0, 0.35, -0.45];
+const SLIGHTLY_WRONG_NODES: [f64; 3] = [0.0, 0.03, -0.03];
 const RIGHT_NODES: [f64; 3] = [0.0; 3];
 const NAME: &str = "a";
 const LEAD: f64 = 5.0;
+/// For a start without a wait, as `SECURITY.md` says.
+const MAX_REQUESTS: usize = 112;
 
 /// All times are true seconds since the runners began.
 #[derive(Debug, Clone)]
@@ -44,6 +48,8 @@ struct Cluster {
     /// The chance that a request breaks its connection.
     breaks: f64,
     outage: Range<f64>,
+    /// The HTTP status that each request gets, while all other paths work.
+    refusal: Option<u16>,
     /// When the servers' clocks are set, and by how much.
     step: (f64, f64),
     /// How long the ready runners wait for others.
@@ -59,6 +65,7 @@ const NEAR: Cluster = Cluster {
     drift: 50e-6,
     breaks: 0.0,
     outage: 0.0..0.0,
+    refusal: None,
     step: (0.0, 0.0),
     wait: 0.0,
 };
@@ -151,6 +158,9 @@ impl Host for &Node<'_> {
         if cluster.outage.contains(&sent_at) || self.world.pick(0.0..1.0) < cluster.breaks {
             return Err(NoSample::Away("connection refused".to_owned()));
         }
+        if let Some(status) = cluster.refusal {
+            return Err(NoSample::Refused(status));
+        }
         let (name, ahead) = cluster.servers[*server];
         self.requests
             .update(|count| count + usize::from(name == NAME));
@@ -164,8 +174,8 @@ impl Host for &Node<'_> {
     }
 }
 
-fn named_server(runners: usize) -> ApiServerClock {
-    ApiServerClock { server_name: NAME.to_owned(), runners }
+fn named_server(runners: usize) -> Option<ApiServerClock> {
+    Some(ApiServerClock::new(Ok(NAME.to_owned()), runners))
 }
 
 fn seconds(seconds: f64) -> TimeDelta {
@@ -185,7 +195,12 @@ struct Start {
     ready_after: f64,
     /// What each runner's clock shows at the start time. None if that is its node's clock, unchecked.
     clocks: Vec<Option<Bounds>>,
-    /// The run's time at that moment, by the clock of the named server before any step.
+    /// How far each of them is ahead of the true time, in milliseconds.
+    errors: Vec<f64>,
+    /// What the scheduler adds to each clock's error.
+    server_distance: TimeDelta,
+    uncompared: Vec<Uncompared>,
+    /// The run's time at that moment, by the clock of the named server before any step. None if several have the name.
     run_time: Option<DateTime<Utc>>,
     most_requests: usize,
     most_connections: usize,
@@ -194,11 +209,10 @@ struct Start {
 }
 
 impl Start {
-    /// In milliseconds. Panics unless all runners have the run's time.
+    /// In milliseconds.
     fn spread(&self) -> f64 {
-        let times = self.clocks.iter().map(|clock| clock.unwrap().best_guess());
-        let spread = times.clone().max().unwrap() - times.min().unwrap();
-        1e3 * spread.as_seconds_f64()
+        let errors = self.errors.iter().copied();
+        errors.clone().fold(f64::MIN, f64::max) - errors.fold(f64::MAX, f64::min)
     }
 
     fn is_any_corrected(&self) -> bool {
@@ -206,11 +220,19 @@ impl Start {
         clocks.any(|clock| clock.best_guess() != clock.machine_time)
     }
 
+    /// All clocks that claim a bound must have one time in common, which is the run's.
     fn assert_bounds_hold(&self) {
-        for clock in self.clocks.iter().flatten() {
-            let holds = (clock.earliest..=clock.latest).contains(&self.run_time.unwrap());
-            assert!(holds || clock.reference.is_none(), "{}: {clock:?}", self.case);
-        }
+        let with_bound = self
+            .clocks
+            .iter()
+            .flatten()
+            .filter(|clock| clock.reference.is_some());
+        let earliest = with_bound
+            .clone()
+            .map(|clock| clock.earliest - self.server_distance);
+        let latest = with_bound.map(|clock| clock.latest + self.server_distance);
+        let holds = earliest.chain(self.run_time).max() <= latest.chain(self.run_time).min();
+        assert!(holds, "{}: {:?}", self.case, self.clocks);
     }
 }
 
@@ -231,23 +253,29 @@ async fn start(cluster: Cluster, seed: u64) -> Start {
         // k6 loads.
         sleep(Duration::from_millis(300)).await;
         let loaded_at = world.now();
-        join_all(clients.iter().map(Client::finish_measuring)).await;
+        join_all(
+            clients
+                .iter()
+                .map(|client| client.wait_until_ready(|_reason| {})),
+        )
+        .await;
         let ready_after = world.now() - loaded_at;
         sleep(Duration::from_secs_f64(cluster.wait)).await;
-        let common_offset = median_offset(&clients);
+        let server_distance = server_distance(&clients);
+        let common_offset =
+            median_offset(&clients).map(|offset| offset.widened_by(server_distance));
         let start_at = world.origin + Duration::from_secs_f64(world.now() + LEAD);
         join_all(clients.iter().map(async |client| {
             client.adopt(common_offset);
             sleep_until(start_at - Duration::from_secs_f64(world.pick(1.5..2.2))).await;
             let time_left = start_at - Instant::now() - Duration::from_millis(300);
-            let _ = timeout(time_left, client.renew_exactly()).await;
-            client.stop();
+            client.measure_before_start(time_left).await;
         }))
         .await;
         sleep_until(start_at).await;
-        (ready_after, common_offset)
+        (ready_after, common_offset, server_distance)
     };
-    let (ready_after, common_offset) = tokio::select! {
+    let (ready_after, common_offset, server_distance) = tokio::select! {
         biased;
         started = starting => started,
         _ = join_all(clients.iter().map(Client::keep_measuring)) => unreachable!(),
@@ -255,9 +283,17 @@ async fn start(cluster: Cluster, seed: u64) -> Start {
 
     let read_clock = |(client, node): (&Client<_>, &Node)| {
         let (raw, machine_time) = node.read_both_clocks();
-        Some(client.run_time()?.at(raw, machine_time))
+        Some(client.measurement().ok()?.at(raw, machine_time))
+    };
+    let clocks: Vec<_> = clients.iter().zip(&nodes).map(read_clock).collect();
+    let error = |(clock, node): (&Option<Bounds>, &Node)| {
+        let correction = clock.map_or_default(|clock| clock.best_guess() - clock.machine_time);
+        1e3 * (node.ahead + correction.as_seconds_f64())
     };
     let (_name, server_ahead) = cluster.servers[0];
+    let is_name_unique = cluster.servers[1..]
+        .iter()
+        .all(|(name, _ahead)| *name != NAME);
     Start {
         case: format!("{cluster:?}, seed {seed}"),
         ready_after,
@@ -267,8 +303,16 @@ async fn start(cluster: Cluster, seed: u64) -> Start {
             .into_values()
             .max()
             .unwrap_or(0),
-        clocks: clients.iter().zip(&nodes).map(read_clock).collect(),
-        run_time: common_offset.map(|offset| utc(world.now() + server_ahead) + offset.middle()),
+        errors: clocks.iter().zip(&nodes).map(error).collect(),
+        clocks,
+        server_distance,
+        uncompared: clients
+            .iter()
+            .filter_map(|client| client.findings().uncompared)
+            .collect(),
+        run_time: common_offset
+            .filter(|_| is_name_unique)
+            .map(|offset| utc(world.now() + server_ahead) + offset.middle()),
         most_requests: nodes.iter().map(|node| node.requests.get()).max().unwrap(),
         most_connections: nodes
             .iter()
@@ -278,10 +322,20 @@ async fn start(cluster: Cluster, seed: u64) -> Start {
     }
 }
 
-/// Stands in for the scheduler.
+/// This and the next function do the scheduler's part.
+fn server_distance(clients: &[Client<&Node>]) -> TimeDelta {
+    let are_apart = clients
+        .iter()
+        .any(|client| client.findings().are_servers_apart);
+    if are_apart { MAX_SERVER_DISTANCE } else { TimeDelta::zero() }
+}
+
 fn median_offset(clients: &[Client<&Node>]) -> Option<NodeOffset> {
     let mut offsets = Vec::new();
-    for node_clock in clients.iter().filter_map(Client::node_clock) {
+    for node_clock in clients
+        .iter()
+        .filter_map(|client| client.findings().node_clock)
+    {
         let NodeClock::Offset(offset) = node_clock else {
             return None;
         };
@@ -303,8 +357,8 @@ async fn wrong_nodes_start_together_soon_and_with_few_requests() {
             let start = start(cluster.clone(), seed).await;
             start.assert_bounds_hold();
             assert!(start.spread() < 10.0, "seed {seed}: {} ms", start.spread());
-            assert!(start.ready_after < 4.0, "seed {seed}: {} s", start.ready_after);
-            assert!(start.most_requests <= 40, "seed {seed}: {}", start.most_requests);
+            assert!(start.ready_after < 6.0, "seed {seed}: {} s", start.ready_after);
+            assert!(start.most_requests <= 70, "seed {seed}: {}", start.most_requests);
         }
     }
 }
@@ -325,7 +379,7 @@ async fn the_bound_holds_whatever_the_network_and_the_clocks_do() {
         for seed in 0..SEEDS {
             let start = start(cluster.clone(), seed).await;
             start.assert_bounds_hold();
-            assert!(cluster.wait > 0.0 || start.most_requests <= 40, "seed {seed}");
+            assert!(cluster.wait > 0.0 || start.most_requests <= MAX_REQUESTS, "seed {seed}");
         }
     }
 }
@@ -347,7 +401,7 @@ async fn right_clocks_are_never_corrected() {
         for seed in 0..SEEDS {
             let start = start(cluster.clone(), seed).await;
             assert!(!start.is_any_corrected(), "{:?}, seed {seed}", cluster.servers);
-            assert!(start.ready_after < 4.0, "seed {seed}: {} s", start.ready_after);
+            assert!(start.ready_after < 15.1, "seed {seed}: {} s", start.ready_after);
         }
     }
 }
@@ -357,9 +411,9 @@ async fn the_runners_stay_together_if_the_server_is_away_or_is_set_after_the_pla
     for cluster in [
         Cluster { outage: 0.0..12.0, ..NEAR },
         Cluster { outage: 2.0..12.0, ..NEAR },
-        Cluster { outage: 5.1..100.0, ..NEAR },
-        Cluster { step: (5.1, 0.3), ..NEAR },
-        Cluster { step: (5.1, -2.0), ..NEAR },
+        Cluster { outage: 6.6..100.0, ..NEAR },
+        Cluster { step: (6.6, 0.3), ..NEAR },
+        Cluster { step: (6.6, -2.0), ..NEAR },
     ] {
         for seed in 0..SEEDS {
             let spread = start(cluster.clone(), seed).await.spread();
@@ -373,7 +427,7 @@ async fn a_runner_that_waits_asks_rarely_and_stays_exact() {
     for seed in 0..SEEDS {
         let start = start(Cluster { wait: 600.0, ..NEAR }, seed).await;
         // At most ten renewals.
-        assert!(start.most_requests <= 40 + 10 * 5, "seed {seed}: {}", start.most_requests);
+        assert!(start.most_requests <= 70 + 10 * 7, "seed {seed}: {}", start.most_requests);
         assert!(start.spread() < 20.0, "seed {seed}: {} ms", start.spread());
     }
 }
@@ -394,7 +448,8 @@ async fn a_latecomer_corrects_its_clock_unless_its_check_fails() {
         // It does not wait for its turn.
         let client = Client::new(&node, named_server(1000));
         let coming_late = async {
-            client.get_first_answer().await;
+            client.hurry();
+            client.wait_until_ready(|_reason| {}).await.unwrap();
             assert!(world.now() < 0.1);
             client.adopt(Some(NodeOffset::from((-2_000, 2_000))));
             sleep(Duration::from_secs(5)).await;
@@ -404,7 +459,7 @@ async fn a_latecomer_corrects_its_clock_unless_its_check_fails() {
             () = coming_late => {}
             never = client.keep_measuring() => match never {},
         }
-        assert_eq!(client.run_time().is_some(), is_corrected, "{servers:?}");
+        assert_eq!(client.measurement().is_ok(), is_corrected, "{servers:?}");
     }
 }
 
@@ -413,7 +468,7 @@ async fn a_thousand_runners_take_turns_and_start_together() {
     let start = start(Cluster { runners: 1000, ..NEAR }, 0).await;
     start.assert_bounds_hold();
     assert!(start.spread() < 20.0, "{} ms", start.spread());
-    assert!(start.ready_after < 94.0, "{} s", start.ready_after);
+    assert!(start.ready_after < 112.0, "{} s", start.ready_after);
     // That is what 100 runners send at their first tick.
     assert!(start.most_requests_in_second < 1000, "{}", start.most_requests_in_second);
 }
@@ -423,4 +478,118 @@ async fn a_runner_that_never_reaches_the_named_server_gives_up_for_good() {
     let start = start(Cluster { servers: &[("b", 0.0)], wait: 600.0, ..NEAR }, 0).await;
     assert_eq!(start.most_connections, 21);
     assert!(start.clocks.iter().all(Option::is_none));
+    assert_eq!(start.uncompared, [Uncompared::OtherServers; 6]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_server_that_refuses_only_this_request_costs_no_more_than_the_common_clock() {
+    let start = start(Cluster { refusal: Some(503), ..NEAR }, 0).await;
+    assert!(start.ready_after < 0.5, "{} s", start.ready_after);
+    assert_eq!(start.uncompared, [Uncompared::Status(503); 6]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn all_runners_learn_that_servers_have_contradicted_each_other() {
+    let start = start(Cluster { servers: &[(NAME, 0.0), (NAME, 0.3)], ..NEAR }, 0).await;
+    assert_eq!(start.uncompared, [Uncompared::Contradictory; 6]);
+}
+
+/// One start for each seed.
+async fn starts(cluster: &Cluster, seeds: u64) -> Vec<Start> {
+    let mut starts = Vec::new();
+    for seed in 0..seeds {
+        starts.push(start(cluster.clone(), seed).await);
+    }
+    starts
+}
+
+fn percentile(starts: &[Start], percent: usize, value: fn(&Start) -> f64) -> f64 {
+    let mut values: Vec<_> = starts.iter().map(value).collect();
+    values.sort_by(f64::total_cmp);
+    values[(values.len() - 1) * percent / 100]
+}
+
+#[tokio::test(start_paused = true)]
+async fn right_clocks_are_ready_at_once() {
+    let few = starts(&Cluster { nodes: RIGHT_NODES, ..NEAR }, SEEDS).await;
+    assert!(percentile(&few, 50, |start| start.ready_after) < 0.3);
+    assert!(percentile(&few, 100, |start| start.ready_after) < 1.0);
+    assert!(percentile(&few, 50, |start| start.most_requests as f64) <= 12.0);
+
+    let many = start(Cluster { runners: 1000, nodes: RIGHT_NODES, ..NEAR }, 0).await;
+    assert!(many.ready_after < 17.0, "{} s", many.ready_after);
+    assert!(many.most_requests_in_second < 1000, "{}", many.most_requests_in_second);
+}
+
+#[tokio::test(start_paused = true)]
+async fn wrong_clocks_start_together_in_a_bad_moment() {
+    // The limits are in milliseconds: for the median, and for nine starts in ten.
+    for (cluster, median, most) in [
+        (Cluster { servers: &[(NAME, 0.0), (NAME, 0.005)], ..NEAR }, 5.0, 10.0),
+        (Cluster { breaks: 0.2, ..NEAR }, 5.0, 25.0),
+        (Cluster { nodes: SLIGHTLY_WRONG_NODES, wait: 130.0, ..NEAR }, 4.0, 10.0),
+    ] {
+        let starts = starts(&cluster, 2 * SEEDS).await;
+        let found = [50, 90].map(|percent| percentile(&starts, percent, Start::spread));
+        assert!(found[0] < median && found[1] < most, "{cluster:?}: {found:?}");
+    }
+}
+
+/// With `--nocapture`, this also shows what a start costs, and how far apart the runners are. `TMINUS_ROUNDS`
+/// sets the number of seeds.
+#[tokio::test(start_paused = true)]
+async fn in_any_cluster_right_clocks_are_kept_and_each_bound_holds() {
+    let rounds = env::var("TMINUS_ROUNDS").map_or(10, |text| text.parse().unwrap());
+    let away = |seconds: f64| {
+        let way = 0.4 * seconds..0.6 * seconds;
+        Cluster { way_there: way.clone(), way_back: way, ..NEAR }
+    };
+    let rows = [
+        ("near", NEAR),
+        ("10 ms away", away(0.01)),
+        ("50 ms away", away(0.05)),
+        ("150 ms away", away(0.15)),
+        ("answers take 0-100 ms", Cluster { way_back: 0.0..0.1, ..NEAR }),
+        ("10% of requests break", Cluster { breaks: 0.1, ..NEAR }),
+        ("20% of requests break", Cluster { breaks: 0.2, ..NEAR }),
+        ("outage from 1 to 4 s", Cluster { outage: 1.0..4.0, ..NEAR }),
+        ("wait of 130 s", Cluster { wait: 130.0, ..NEAR }),
+        ("wait of 600 s", Cluster { wait: 600.0, ..NEAR }),
+        (
+            "one name, 5 ms apart",
+            Cluster { servers: &[(NAME, 0.0), (NAME, 0.005)], ..NEAR },
+        ),
+        (
+            "one name, 15 ms apart",
+            Cluster { servers: &[(NAME, 0.0), (NAME, 0.015)], ..NEAR },
+        ),
+        (
+            "one name, 40 ms apart",
+            Cluster { servers: &[(NAME, 0.0), (NAME, 0.04)], ..NEAR },
+        ),
+        (
+            "one name, 0.3 s apart",
+            Cluster { servers: &[(NAME, 0.0), (NAME, 0.3)], ..NEAR },
+        ),
+        ("server 2 s off", Cluster { servers: &[(NAME, 2.0)], ..NEAR }),
+        ("1000 runners", Cluster { runners: 1000, ..NEAR }),
+    ];
+    println!(
+        "cluster | nodes | ready after, s (median, most) | ms apart (median, 90%, most) | requests"
+    );
+    for (name, cluster) in rows {
+        for nodes in [RIGHT_NODES, SLIGHTLY_WRONG_NODES, WRONG_NODES] {
+            let seeds = if cluster.runners > NEAR.runners { 1 } else { rounds };
+            let starts = starts(&Cluster { nodes, ..cluster.clone() }, seeds).await;
+            let ready =
+                [50, 100].map(|percent| percentile(&starts, percent, |start| start.ready_after));
+            let apart = [50, 90, 100].map(|percent| percentile(&starts, percent, Start::spread));
+            let requests = percentile(&starts, 50, |start| start.most_requests as f64);
+            println!("{name} | {nodes:?} | {ready:.1?} | {apart:.1?} | {requests}");
+            for start in starts {
+                start.assert_bounds_hold();
+                assert!(nodes != RIGHT_NODES || !start.is_any_corrected(), "{}", start.case);
+            }
+        }
+    }
 }

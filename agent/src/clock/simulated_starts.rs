@@ -1,4 +1,4 @@
-//! Runners wait for their start in simulated time. Each has the agent's own [`Clock`]. Only its [`Host`] is a model: the
+//! Runners wait for their start in simulated time. Each has the agent's own [`UtcSource`]. Only its [`Host`] is a model: the
 //! raw clock, the network and the servers.
 
 use std::cell::RefCell;
@@ -16,12 +16,14 @@ use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 use tokio::time::{Instant, sleep_until};
 
+use super::api_request::NoSample;
 use super::error_parts::ErrorParts;
 use super::host::Host;
 use super::ntp_answer::Answer;
 use super::pacing::NoTime;
-use super::ticks::NoSample;
-use super::{Bounds, Clock, ClockError, DEFAULT_MAX_ERROR, ResumedAt};
+use super::source::Source;
+use super::utc_source::UtcSource;
+use super::{Bounds, ClockError, DEFAULT_MAX_ERROR, ResumedAt};
 use crate::agent_options::{ClockSource, TimeSource};
 
 const STARTS: u64 = 500;
@@ -146,7 +148,7 @@ impl World {
         if self.now() < self.change_at { before } else { after }
     }
 
-    fn new_clock(&self) -> Clock<SimulatedHost<'_>> {
+    fn new_clock(&self, resumed_at: ResumedAt) -> UtcSource<SimulatedHost<'_>> {
         let names = (0..self.servers.len()).map(|position| format!("127.0.0.{position}"));
         let options = ClockSource {
             ntp: TimeSource::Servers(names.collect()),
@@ -155,7 +157,7 @@ impl World {
             api_server: None,
         };
         let speed = 1.0 + self.pick(-499e-6..499e-6);
-        Clock::with_host(&options, SimulatedHost { world: self, speed })
+        UtcSource::new(&options, SimulatedHost { world: self, speed }, resumed_at)
     }
 }
 
@@ -251,20 +253,19 @@ async fn wait_for_start(world: &World) -> Result<(), ClockError> {
 
 /// Uses a clock as a runner does.
 async fn read_clock_at_start(world: &World) -> Result<Bounds, ClockError> {
-    let clock = world.new_clock();
+    let clock = world.new_clock(ResumedAt::default());
     world.sleep_until(world.pick(0.0..5.0)).await;
     clock.measure_for_first_time().await;
-    let resumed_at = ResumedAt::default();
     let last_measurement = async {
         world
             .sleep_until(world.start_at - world.pick(1.5..2.2))
             .await;
-        clock.measure_exactly(Duration::MAX).await;
+        clock.measure_before_start(Duration::MAX).await;
     };
     tokio::select! {
         biased;
         () = last_measurement => {}
-        never = clock.keep_measuring(&resumed_at) => match never {},
+        never = clock.keep_measuring() => match never {},
     }
     // The trigger keeps the last measurement.
     world.sleep_until(world.start_at).await;
@@ -305,9 +306,15 @@ async fn a_start_survives_lost_packets_and_a_rate_limit() {
 #[tokio::test(start_paused = true)]
 async fn only_an_exact_measurement_repeats_its_request_to_a_near_server() {
     let world = World::new(Network::Works, 0.001, 0);
-    world.new_clock().measure_for_first_time().await;
+    world
+        .new_clock(ResumedAt::default())
+        .measure_for_first_time()
+        .await;
     assert_eq!(world.requests.take().count, 1);
-    world.new_clock().measure_exactly(Duration::MAX).await;
+    world
+        .new_clock(ResumedAt::default())
+        .measure_before_start(Duration::MAX)
+        .await;
     assert!(world.requests.take().count > 1);
 }
 
@@ -320,7 +327,7 @@ async fn one_address_that_leads_to_the_server_is_enough() {
         (&[Route::Refused, Route::Silent], false, 1),
     ] {
         let world = World { routes, ..World::new(Network::Works, 0.030, 0) };
-        let clock = world.new_clock();
+        let clock = world.new_clock(ResumedAt::default());
         clock.measure_once().await;
         assert_eq!(clock.check().is_ok(), is_fit, "{routes:?}");
         assert_eq!(world.origin.elapsed().as_secs(), seconds, "{routes:?}");
@@ -435,14 +442,14 @@ async fn a_wrong_answer_never_moves_the_time_of_a_running_test() {
         &[RIGHT, (Right, Ahead(12))],
     ] {
         let world = World { servers, change_at: 10.0, ..World::new(Network::Works, 0.001, 0) };
-        let clock = world.new_clock();
+        let resumed_at = ResumedAt::default();
+        let clock = world.new_clock(resumed_at.clone());
         clock.measure_for_first_time().await;
         let at_start = clock.measurement();
-        let resumed_at = ResumedAt::default();
-        *resumed_at.lock() = clock.now().ok();
+        *resumed_at.lock() = Some(clock.check().unwrap());
         tokio::select! {
             () = world.sleep_until(600.0) => {}
-            never = clock.keep_measuring(&resumed_at) => match never {},
+            never = clock.keep_measuring() => match never {},
         }
         assert!(world.requests.take().count > servers.len(), "{servers:?}");
         assert_eq!(clock.measurement(), at_start, "{servers:?}");

@@ -5,22 +5,26 @@
 //! around one tick cut the range to an eighth: from a second to 125 ms, 16 ms and 2 ms.
 
 use chrono::{DateTime, SubsecRound, TimeDelta, Utc};
-use protocol::ClockReference;
+use protocol::{ClockReference, MAX_SERVER_DISTANCE};
 
 use super::error_parts::ErrorParts;
-use super::measurement::{Measurement, largest_drift};
+use super::measurement::{BothClocks, Measurement, largest_drift};
 
 const SECOND: TimeDelta = TimeDelta::seconds(1);
 /// tokio wakes a task up to this late.
 const TIMER_RESOLUTION: TimeDelta = TimeDelta::milliseconds(1);
 /// More parts would save a second, but need twice the requests.
 const MAX_PARTS: usize = 8;
-/// Besides one request for each part: one at the end of the last part, and one on each side of the whole range.
-const REQUESTS_BESIDE_PARTS: usize = 3;
+/// Two on each side of a range.
+pub const REQUESTS_OF_CHECK: usize = 4;
+/// Besides one request for each part: one at the end of the last part, and those of the check.
+const REQUESTS_BESIDE_PARTS: usize = 1 + REQUESTS_OF_CHECK;
 /// With fewer, the requests at a tick cannot narrow a range.
 pub const MIN_REQUESTS: usize = REQUESTS_BESIDE_PARTS + 1;
 /// A real clock drifts by about a tenth of what it could.
 const DRIFT_MARGIN: i32 = 10;
+/// A node's clock that is this close to the server's counts as right.
+const OWN_CLOCK_MARGIN: TimeDelta = TimeDelta::milliseconds(3);
 
 /// One response of the server.
 #[derive(Debug, Clone, Copy)]
@@ -51,29 +55,33 @@ impl Sample {
     }
 }
 
-/// Why a request gave no sample.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum NoSample {
-    #[error("only other API servers have answered than the one that tminus has reached")]
-    OtherServer,
-    /// No test could start meanwhile.
-    #[error("{0}")]
-    Away(String),
-    #[error("{0}")]
-    Other(String),
-}
-
 /// A coming tick of the server, and when to ask for it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Tick {
     /// What the server's clock shows from then on. No further request is needed once a response has it.
     pub date: DateTime<Utc>,
-    /// When to send each request, by the raw clock. The first and the last one lie outside the range. They narrow
-    /// nothing, but contradict the range if it is that of another clock.
+    /// When to send each request, by the raw clock.
     pub aims: Vec<TimeDelta>,
 }
 
+/// The next whole second of this machine's own clock, with one request on each side. Most nodes have the server's time,
+/// and these two prove it.
+pub fn own_tick((raw, machine_time): BothClocks, round_trip: TimeDelta) -> Tick {
+    let lead = round_trip + OWN_CLOCK_MARGIN;
+    let date = (machine_time + lead).trunc_subsecs(0) + SECOND;
+    let at = raw + (date - machine_time);
+    Tick { date, aims: vec![at - lead, at + OWN_CLOCK_MARGIN] }
+}
+
+/// The requests of [`own_tick`] leave a range of two round trips and margins. A third allows for their variation.
+pub fn confirmed_width(round_trip: TimeDelta) -> TimeDelta {
+    (round_trip + OWN_CLOCK_MARGIN) * 3
+}
+
 /// The next tick that at most `requests` requests can enclose. With fewer than [`MIN_REQUESTS`], they only check the range.
+///
+/// The requests of the check lie outside the range. They narrow nothing, but miss it if it is that of another clock. A
+/// miss just outside does not say how far off that clock is, so each side has a second request further out.
 ///
 /// `now`: what the raw clock shows.
 pub fn next_tick(
@@ -83,7 +91,7 @@ pub fn next_tick(
     requests: usize,
 ) -> Tick {
     let gap = round_trip + TIMER_RESOLUTION;
-    let date = next_date(server_time, now, gap * 2);
+    let date = next_date(server_time, now, gap * 2 + MAX_SERVER_DISTANCE);
     // The later the server's clock was at the raw clock's zero, the sooner it ticks.
     let measured_first = date - *server_time.zero_time.end();
     let measured_last = date - *server_time.zero_time.start();
@@ -99,11 +107,12 @@ pub fn next_tick(
         .into_iter()
         .filter(|cut| *cut - first > gap / 2 && last - *cut > gap / 2);
 
-    let mut aims = vec![first - gap * 2];
+    let before = first - gap * 2;
+    let mut aims = vec![before - MAX_SERVER_DISTANCE, before];
     // The server most likely reads its clock in the middle of a round trip.
     aims.extend(useful_cuts.map(|cut| cut - round_trip / 2));
     aims.retain(|aim| *aim >= now);
-    aims.push(last + TIMER_RESOLUTION);
+    aims.extend([last + TIMER_RESOLUTION, last + MAX_SERVER_DISTANCE]);
     Tick { date, aims }
 }
 
@@ -175,26 +184,35 @@ mod tests {
     #[test]
     fn the_requests_cut_a_range_evenly_and_check_both_sides() {
         let aims = aims_in_ms(&ticks_between(400, 560), 0, 40);
-        assert_eq!(aims, [393, 418, 438, 458, 479, 499, 519, 539, 561]);
-        assert_eq!(aims_in_ms(&ticks_between(400, 560), 0, 5), [393, 479, 561]);
-        assert_eq!(aims_in_ms(&ticks_between(400, 560), 0, 2), [393, 561]);
+        assert_eq!(aims, [343, 393, 418, 438, 458, 479, 499, 519, 539, 561, 610]);
+        assert_eq!(aims_in_ms(&ticks_between(400, 560), 0, 7), [343, 393, 479, 561, 610]);
+        assert_eq!(aims_in_ms(&ticks_between(400, 560), 0, 4), [343, 393, 561, 610]);
     }
 
     #[test]
     fn a_tick_that_may_have_begun_is_left_for_the_next_one() {
-        assert_eq!(aims_in_ms(&ticks_between(400, 404), 398, 2), [1393, 1405]);
+        assert_eq!(aims_in_ms(&ticks_between(400, 404), 350, 4), [1343, 1393, 1405, 1454]);
     }
 
     #[test]
     fn the_first_response_is_followed_by_requests_within_the_same_second() {
         let sample = Sample { sent_at: ms(0), received_at: ms(2), date: date(100) };
         let tick = next_tick(&sample.measurement(), ms(2), ms(2), 40);
-        assert_eq!((tick.date, tick.aims.len()), (date(101), 8));
+        assert_eq!((tick.date, tick.aims.len()), (date(101), 9));
+    }
+
+    #[test]
+    fn two_requests_enclose_the_next_second_of_the_own_clock_that_they_can_reach() {
+        for (milliseconds, second, aims) in [(900, 101, [5_095, 5_103]), (996, 102, [5_999, 6_007])]
+        {
+            let tick = own_tick((ms(5_000), date(100) + ms(milliseconds)), ms(2));
+            assert_eq!(tick, Tick { date: date(second), aims: aims.map(ms).into() });
+        }
     }
 
     #[test]
     fn an_old_range_is_asked_for_where_it_was() {
-        let aims = aims_in_ms(&ticks_between(400, 404), 80_000, 5);
-        assert_eq!(aims, [80_353, 80_391, 80_401, 80_410, 80_445]);
+        let aims = aims_in_ms(&ticks_between(400, 404), 80_000, 7);
+        assert_eq!(aims, [80_303, 80_353, 80_391, 80_401, 80_410, 80_445, 80_494]);
     }
 }

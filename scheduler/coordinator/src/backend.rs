@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use model::{AfterK6, Error, Outcome, RunnerState, ScriptRunners, Stage, StageKind};
-use protocol::{Message, Published, RunMessage, RunnerName, StageName, StartPlan, Store};
+use protocol::{
+    Message, Published, RunMessage, RunnerName, StageName, StartPlan, Store, Uncompared,
+};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
@@ -83,9 +85,9 @@ pub trait Backend {
         false
     }
 
-    /// Asks the runners' API server for its name. None unless they are all in one cluster, or if it does not tell.
-    fn api_server_name(&self) -> BoxFuture<'static, Option<String>> {
-        Box::pin(async { None })
+    /// Asks the runners' API server for its name. None unless they are all in one cluster.
+    fn api_server_name(&self) -> Option<BoxFuture<'static, Result<String, Uncompared>>> {
+        None
     }
 
     /// The runners whose commands did not end as their k6 did. This first waits for any agents of `start_agents`.

@@ -105,7 +105,9 @@ impl<P: Backend> StageRun<'_, P> {
             // Add the metrics that are new in the runners' reports.
             self.outcome.reported.collect(&runners);
         }
-        self.outcome.clocks_apart = self.proven_offsets.clocks_apart(&runners);
+        if let Some(plan) = &self.outcome.plan {
+            self.outcome.clocks_apart = self.proven_offsets.clocks_apart(&runners, plan);
+        }
         self.outcome.runners = runners;
         self.outcome.is_login_rejected = self.run.backend.is_login_rejected();
         self.published = snapshot.published;

@@ -19,7 +19,7 @@ use futures_util::future::{BoxFuture, join_all};
 use kube::ResourceExt;
 use model::{AfterK6, Error, Outcome, RunnerState, ScriptRunners, Stage, StageKind, check};
 use program::guessed_k6::{ignores_failure_of_k6, starts_k6_in_shell};
-use protocol::{Message, Published, RunMessage, RunnerName, StageName, StartPlan};
+use protocol::{Message, Published, RunMessage, RunnerName, StageName, StartPlan, Uncompared};
 use tokio::time::timeout;
 
 use crate::{JobAddress, WatchedJob, job_objects};
@@ -389,13 +389,11 @@ impl Backend for Jobs {
         matches!(&self.members[..], [only] if only.cluster_name().is_none())
     }
 
-    fn api_server_name(&self) -> BoxFuture<'static, Option<String>> {
+    fn api_server_name(&self) -> Option<BoxFuture<'static, Result<String, Uncompared>>> {
         let first = &self.members[0];
         // A cluster has a name only if the user specified several.
-        if first.cluster_name().is_some() {
-            return Box::pin(async { None });
-        }
-        Box::pin(first.watched.api_server_name())
+        let is_only_cluster = first.cluster_name().is_none();
+        is_only_cluster.then(|| first.watched.api_server_name())
     }
 
     async fn ends_of_commands(

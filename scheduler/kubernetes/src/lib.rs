@@ -16,6 +16,7 @@ mod quantity;
 mod reports;
 mod runner_status;
 mod running_jobs;
+mod server_name;
 mod watched_job;
 
 pub use access::login::client;

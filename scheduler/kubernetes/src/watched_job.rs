@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use coordinator::{Messages, Snapshot, machine_now};
 use futures_util::StreamExt;
+use futures_util::future::BoxFuture;
 use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::{Event, Pod};
 use kube::api::{ListParams, Patch, PatchParams};
@@ -20,10 +21,9 @@ use model::{Error, LOST_AFTER, Status, Waiting};
 use program::{lock, warn_if_it_lasts};
 use protocol::store::Entries;
 use protocol::store::kubernetes;
-use protocol::store::kubernetes::server_answer::ask_server;
 use protocol::store::kubernetes::{pause_after_watch_error, watch_config};
 use protocol::store::retry::{retry_unless_refused, retry_while_busy};
-use protocol::{Published, RunMessage, RunnerName, StageName, Store, StoreError};
+use protocol::{Published, RunMessage, RunnerName, StageName, Store, StoreError, Uncompared};
 use serde::de::DeserializeOwned;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
@@ -32,7 +32,7 @@ use super::runner_status::{self, ClusterState};
 use crate::job_expiry::JobExpiry;
 use crate::known_pods::KnownPods;
 use crate::reports::Reports;
-use crate::{JobAddress, client, job_objects};
+use crate::{JobAddress, client, job_objects, server_name};
 
 const JOB_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -161,19 +161,9 @@ impl WatchedJob {
         Ok(!retry_unless_refused(|| store.entries()).await?.is_empty())
     }
 
-    /// The name of the API server that answers. None if it refuses to tell. This waits for one that is away, because no
-    /// test could start meanwhile.
-    pub(crate) fn api_server_name(&self) -> impl Future<Output = Option<String>> + use<> {
-        let client = self.client.clone();
-        async move {
-            let ask = async || match ask_server(&client).await {
-                Ok(answer) => Ok(Some(answer.name)),
-                // A gateway may pass on only some paths.
-                Err(kube::Error::Api(status)) if status.code == 404 => Ok(None),
-                Err(error) => Err(error),
-            };
-            retry_unless_refused(ask).await.ok()?
-        }
+    /// See [`server_name::ask_for_name`].
+    pub(crate) fn api_server_name(&self) -> BoxFuture<'static, Result<String, Uncompared>> {
+        Box::pin(server_name::ask_for_name(self.client.clone()))
     }
 
     /// Ends the Job. This deletes all pods that are still running or waiting, and no more are created.

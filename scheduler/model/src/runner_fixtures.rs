@@ -29,6 +29,7 @@ pub fn plan() -> StartPlan {
         scheduler_judges_thresholds: true,
         wrong_clocks: Vec::new(),
         common_offset: None,
+        are_servers_apart: false,
         runner_for_teardown: None,
         announces_teardown: true,
         announces_verdict: true,

@@ -144,6 +144,7 @@ fn covers_finding(finding: &Finding) -> Vec<Excuse> {
         | Finding::SetupFailedInSome { .. }
         | Finding::SetupAfterStart
         | Finding::ClocksCorrected(_)
+        | Finding::ClocksUncompared { .. }
         | Finding::ClocksApart(_)
         | Finding::AbortedBeforeLoad
         | Finding::IgnoredThreshold(_)

@@ -4,6 +4,8 @@
     reason = "the bench needs only a part of each of the agent's files"
 )]
 
+#[path = "../../../agent/src/clock/api_request.rs"]
+pub mod api_request;
 #[path = "../../../agent/src/clock/api_server.rs"]
 pub mod api_server;
 #[path = "../../../agent/src/clock/common_time.rs"]
@@ -14,8 +16,10 @@ mod error_parts;
 pub mod measurement;
 #[path = "../../../agent/src/clock/pacing.rs"]
 mod pacing;
+#[path = "../../../agent/src/clock/source.rs"]
+pub mod source;
 #[path = "../../../agent/src/clock/ticks.rs"]
-pub mod ticks;
+mod ticks;
 
 use std::time::Duration;
 
@@ -26,7 +30,7 @@ pub mod host {
     use protocol::store::kubernetes::server_answer::ServerAnswer;
     use rand::rngs::StdRng;
 
-    use super::ticks::NoSample;
+    use super::api_request::NoSample;
 
     /// The agent's trait of this name, without NTP.
     pub trait Host {

@@ -9,8 +9,8 @@ use std::time::{Duration, Instant};
 use chrono::{DateTime, TimeDelta, Utc};
 use kube::{Client, Config};
 use protocol::store::jitter::with_jitter;
-use protocol::store::kubernetes::server_answer::{ServerAnswer, ask_server};
-use protocol::store::kubernetes::{self, in_short};
+use protocol::store::kubernetes;
+use protocol::store::kubernetes::server_answer::ServerAnswer;
 use protocol::{Phase, Published, RENEW_INTERVAL, Report, RunnerName, StageName, StartPlan, Store};
 use rand::random_range;
 use tminus_tests::{Daemon, percentile, until};
@@ -18,9 +18,10 @@ use tokio::runtime::Runtime;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
+use crate::clock::api_request::{NoSample, ask_for_time};
 use crate::clock::api_server;
 use crate::clock::host::Host;
-use crate::clock::ticks::NoSample;
+use crate::clock::source::Source;
 use crate::{agent_config, job_without_nodes, processor_time, start_time};
 
 /// The longest time for which an agent puts off a report, after an error or once it has the start plan.
@@ -141,15 +142,12 @@ impl Runner {
         asks_api_server: bool,
     ) {
         let server = wait_for(&mut published, |news| news.api_server_clock.clone()).await;
-        let clock = api_server::Client::new(self.clone(), server);
-        if !asks_api_server {
-            clock.stop();
-        }
+        let clock = api_server::Client::new(self.clone(), asks_api_server.then_some(server));
         let steps = async {
-            clock.finish_measuring().await;
+            clock.wait_until_ready(|_reason| {}).await.unwrap();
             report.send_modify(|report| {
                 report.phase = Phase::Ready;
-                report.clock.node_clock = clock.node_clock();
+                report.clock = clock.findings();
             });
             let plan = wait_for(&mut published, |news| news.plan.clone()).await;
             clock.adopt(plan.common_offset);
@@ -157,7 +155,7 @@ impl Runner {
             sleep(REPORT_DELAY.mul_f64(random_range(0.0..1.0))).await;
             report.send_modify(|report| {
                 report.phase = Phase::Armed;
-                report.clock.node_clock = clock.node_clock();
+                report.clock = clock.findings();
             });
             self.measure_before_start(&clock, &plan).await;
             pending::<()>().await;
@@ -171,9 +169,14 @@ impl Runner {
     async fn measure_before_start(&self, clock: &api_server::Client<Self>, plan: &StartPlan) {
         let before_start = |milliseconds| plan.start_at - TimeDelta::milliseconds(milliseconds);
         sleep(time_until(before_start(random_range(1500..2200)))).await;
-        let _ = timeout(time_until(before_start(300)), clock.renew_exactly()).await;
-        clock.stop();
-        let Some(run_time) = clock.run_time().filter(|time| time.reference.is_some()) else {
+        clock
+            .measure_before_start(time_until(before_start(300)))
+            .await;
+        let Some(run_time) = clock
+            .measurement()
+            .ok()
+            .filter(|time| time.reference.is_some())
+        else {
             return;
         };
         let mut seen = self.seen.lock().unwrap();
@@ -209,10 +212,7 @@ impl Host for Runner {
 
     async fn ask_api_server(&self, client: &Client) -> Result<ServerAnswer, NoSample> {
         self.seen.lock().unwrap().clock_requests += 1;
-        ask_server(client).await.map_err(|error| match &error {
-            kube::Error::Api(status) if status.code < 500 => NoSample::Other(in_short(&error)),
-            _ => NoSample::Away(in_short(&error)),
-        })
+        ask_for_time(client).await
     }
 }
 

@@ -118,10 +118,17 @@ fn measure_without_ntp() {
             job.delete();
         }
     }
-    println!("From the command to the first request, on one node");
+    let [(_, without), (_, with)] = &waits;
+    let delays = with
+        .iter()
+        .zip(without)
+        .map(|(with, without)| with.saturating_sub(*without))
+        .collect();
+    println!("From the command to the first request, on one node with a right clock");
     for (ntp, waits) in waits {
         print_row(&format!("--ntp {ntp}"), waits);
     }
+    print_row("  later than with none, in each round", delays);
 }
 
 /// The shipped Job with 1,000 VUs in each of two pods, so that each pod can have a core.

@@ -3,7 +3,7 @@
 use std::sync::atomic::Ordering;
 use std::thread;
 
-use tminus_tests::forgetful::Forgetful;
+use tminus_tests::gateway::{Gateway, GatewayFault};
 use tminus_tests::job::kubectl;
 use tminus_tests::{Job, until};
 
@@ -20,12 +20,12 @@ fn no_run_depends_on_a_single_event() {
         ("jobs", r#""type":"MODIFIED""#),
     ];
     let run = |number: usize, (kind, text): (&'static str, &'static str)| {
-        let forgetful = Forgetful::new(kind, text);
+        let gateway = Gateway::new(GatewayFault::LosesEvent { kind, text });
         let mut job = Job::new(&format!("event-{number}"), 2).without_warm_up();
         for field in ["parallelism", "completions"] {
             job = job.with(&format!("{field}: 6"), &format!("{field}: 2"));
         }
-        job.kubeconfig_path = forgetful.kubeconfig.path().to_owned();
+        job.kubeconfig_path = gateway.kubeconfig.path().to_owned();
         // The scheduler is there first, and sees all events.
         let mut scheduler = job.scheduler(&["start", "--wait"]);
         job.create();
@@ -35,13 +35,13 @@ fn no_run_depends_on_a_single_event() {
             until("a change of the Job", || {
                 let change = format!("change={}", changes.next()?);
                 kubectl(&["-n", &job.name, "annotate", "--overwrite", "job", &job.name, &change]);
-                forgetful.has_lost.load(Ordering::Relaxed).then_some(())
+                gateway.has_failed.load(Ordering::Relaxed).then_some(())
             });
         }
         let output = scheduler.ends_with(0);
         assert!(output.contains("2 of 2 runners"), "{kind} {text}: {output}");
         assert!(
-            forgetful.has_lost.load(Ordering::Relaxed),
+            gateway.has_failed.load(Ordering::Relaxed),
             "{kind} {text}: there was no such event"
         );
         assert_eq!(job.target.loads().len(), 2, "{kind} {text}");

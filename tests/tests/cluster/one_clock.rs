@@ -10,6 +10,7 @@ use chrono::{DateTime, TimeDelta, Utc};
 use serde_json::Value;
 use tempfile::TempDir;
 use tminus_tests::api_server::{FIRST_ADDRESS, FIRST_NAME, load_balancer};
+use tminus_tests::gateway::{Gateway, GatewayFault};
 use tminus_tests::job::{kubeconfig, kubectl, try_kubectl};
 use tminus_tests::schema::assert_valid_summaries;
 use tminus_tests::{Job, Node, Process, Relay, number, script, until};
@@ -104,6 +105,29 @@ fn a_time_of_day_is_refused_before_a_job_is_created() {
     let output = job.command(&words).ends_with(64);
     assert!(output.contains("api-server") && output.contains("--at"), "{output}");
     assert_eq!(job.get(&["jobs", "-o", "name"]), "");
+}
+
+#[test]
+fn a_gateway_that_fails_only_this_request_costs_only_the_common_clock() {
+    for (status, ntp, mode) in [
+        (301, "none", None),
+        (403, "api-server", None),
+        (503, "api-server", Some("--start-only")),
+    ] {
+        let gateway = Gateway::new(GatewayFault::RefusesApi(status));
+        let mut job = Job::new(&format!("gateway-{status}"), 2)
+            .without_warm_up()
+            .with(": 6\n", ": 2\n")
+            .with_ntp(ntp);
+        job.kubeconfig_path = gateway.kubeconfig.path().to_owned();
+        job.create();
+        let Outcome { output, .. } = Tminus::start(&job, mode.as_slice()).passes();
+        assert_eq!(job.target.loads().len(), 2, "{output}");
+        let note = format!(
+            "the clocks of 2 runners were not compared, because GET /api got the status {status}"
+        );
+        assert_eq!(output.contains(&note), ntp != "none", "{output}");
+    }
 }
 
 /// Two pods on nodes whose clocks are 7 s apart. They and tminus reach the API server only through the relay.

@@ -12,14 +12,10 @@ use crate::runner::Runner;
 impl Runner<'_> {
     /// Does everything that must be done before the test.
     pub async fn get_ready(&self) -> Result<(), EndReason> {
-        self.clock
-            .wait_until_accurate(|error| self.reporter.set_reason(&format!("clock: {error}")))
-            .await?;
-        if self.clock.relies_on_api_server() {
-            self.reporter.set_reason("measuring its clock");
-        }
         let plan_arrival = self.wait_until(|messages| messages.plan.is_some());
-        self.clock.wait_for_api_server(plan_arrival).await;
+        self.clock
+            .wait_until_ready(plan_arrival, |reason| self.reporter.set_reason(reason))
+            .await?;
         self.run_setup().await?;
         self.reporter.set_phase(Phase::Ready);
         Ok(())

@@ -181,8 +181,8 @@ fn check_split(options: &RunOptions) -> Result<(), EndReason> {
 fn check_time_source(clock: &ClockSource) -> Result<(), EndReason> {
     if clock.ntp == TimeSource::ApiServer && clock.api_server.is_none() {
         return Err(EndReason::Usage(
-            "TMINUS_NTP=api-server works only in one cluster, without --at, and with a tminus from 0.24 on that may \
-             GET /api: name NTP servers"
+            "TMINUS_NTP=api-server works only in one cluster, without --at, and with a tminus from 0.24 on: name \
+             NTP servers"
                 .to_owned(),
         ));
     }

@@ -53,7 +53,7 @@ impl Runner<'_> {
         end_if_not_needed(&self.messages.borrow(), self.options)?;
         // The runner's offset is not chosen yet.
         plan.late_tolerance = plan.late_tolerance.saturating_add(plan.offsets.largest());
-        check_start(&plan, &self.clock.now()?, self.clock.max_error)
+        check_start(&plan, &self.clock.now()?, self.clock.max_error())
     }
 
     /// Sets this runner's clock by the start plan, and returns the plan with this runner's own `--late`.
@@ -131,7 +131,7 @@ impl Runner<'_> {
         let trigger = Trigger {
             k6: self.k6.api().address,
             clock: self.clock.measurement()?,
-            max_error: self.clock.max_error,
+            max_error: self.clock.max_error(),
             plan: StartPlan { start_at: resume_at, ..plan },
             spin: self.options.spin,
             marker: self.test.marker.clone(),

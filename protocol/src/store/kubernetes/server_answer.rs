@@ -3,10 +3,11 @@
 use chrono::{DateTime, Utc};
 use http::Request;
 use http::header::{ACCEPT, DATE};
+use k8s_openapi::api::core::v1::ConfigMap;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::APIVersions;
 use kube::client::Body;
 use kube::core::Status;
-use kube::{Client, Error};
+use kube::{Api, Client, Error};
 
 use crate::is_plausible;
 
@@ -37,6 +38,14 @@ pub async fn ask_server(client: &Client) -> Result<ServerAnswer, Error> {
         name: name_in(&json).unwrap_or_default(),
         date: date.and_then(parse_date),
     })
+}
+
+/// Succeeds if a test could start now, because messages can be read. After a failure of [`ask_server`], this tells an
+/// outage from a gateway that does not pass on that one path.
+pub async fn check_store(client: &Client) -> Result<(), Error> {
+    let config_maps: Api<ConfigMap> = Api::default_namespaced(client.clone());
+    // It does not matter that there is none of this name.
+    config_maps.get_metadata_opt("tminus").await.map(drop)
 }
 
 fn name_in(json: &[u8]) -> Option<String> {

@@ -4,10 +4,12 @@ use std::collections::BTreeMap;
 
 use chrono::TimeDelta;
 use model::RunnerState;
-use protocol::{NodeClock, NodeOffset, Phase};
+use protocol::{MAX_SERVER_DISTANCE, NodeClock, NodeOffset, Phase};
 
 /// The offset of most nodes with ready runners. None if no runner has measured one, or if any runner has found that the
 /// API server's answers are not from one clock.
+///
+/// If servers of one name differ slightly, a right clock can seem to be off by that much, so the range is wider.
 pub fn common_offset(runners: &[RunnerState]) -> Option<NodeOffset> {
     let mut offsets_by_node: BTreeMap<&str, Vec<NodeOffset>> = BTreeMap::new();
     for runner in runners {
@@ -29,7 +31,18 @@ pub fn common_offset(runners: &[RunnerState]) -> Option<NodeOffset> {
         .values()
         .filter_map(|offsets| offset_of_most(offsets))
         .collect();
-    offset_of_most(&votes)
+    let margin = if are_servers_apart(runners) {
+        MAX_SERVER_DISTANCE
+    } else {
+        TimeDelta::zero()
+    };
+    Some(offset_of_most(&votes)?.widened_by(margin))
+}
+
+/// Whether any runner has found a small difference between servers of one name.
+pub fn are_servers_apart(runners: &[RunnerState]) -> bool {
+    let mut reports = runners.iter().flat_map(|runner| &runner.report);
+    reports.any(|report| report.clock.are_servers_apart)
 }
 
 /// What more than half of the ranges allow, or else their median. Between equals, the API server's own clock decides.
@@ -136,6 +149,11 @@ mod tests {
         let still_measuring = NodeClock::Offset(offset((300, 400)));
         runners.extend(["c", "d"].map(|node| runner(node, Phase::Starting, still_measuring)));
         assert_eq!(common_offset(&runners), Some(offset((-1, 2))));
+
+        Arc::make_mut(runners[0].report.as_mut().unwrap())
+            .clock
+            .are_servers_apart = true;
+        assert_eq!(common_offset(&runners), Some(offset((-51, 52))));
 
         runners.push(runner("e", Phase::Starting, NodeClock::Contradictory));
         assert_eq!(common_offset(&runners), None);

@@ -13,12 +13,15 @@
 //! | so the runner's clock is ahead by | 6.8 s to 7.0 s |
 //!
 //! A runner that will correct its clock by the start plan's common offset counts as if it had done that already.
+//!
+//! A report that arrives late makes a clock seem behind. But the runners that have measured their offsets will all have
+//! one time, however late their reports are. The report that was held up least shows that time for all of them.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
 use chrono::{DateTime, TimeDelta, Utc};
 use model::{RunnerState, Status};
-use protocol::{NodeClock, NodeOffset, Phase, RunnerName};
+use protocol::{NodeClock, NodeOffset, Phase, Report, RunnerName};
 
 /// A runner does not start if its clock differs from the median by more than this. `compare_clocks` adds an allowance
 /// for delayed reports.
@@ -46,6 +49,8 @@ pub struct RunnersTime {
     /// The runners whose clocks agreed when they were ready. Their agents ignore later steps of the clock, so they need
     /// not be compared again.
     agreed: HashSet<RunnerName>,
+    /// The clock of all runners that have measured their offsets. `None` without a common offset.
+    common_clock: Option<RunnerClock>,
     /// The offset of the median clock. `None` until a runner has written a new report.
     median: Option<ClockOffset>,
     /// How much a clock may differ from the median.
@@ -65,6 +70,8 @@ struct LastReport {
     /// How far the runner's clock is ahead of its node's.
     clock_correction: TimeDelta,
     node_clock: Option<NodeClock>,
+    /// Whether the runner has measured its offset from the API server.
+    is_measured: bool,
 }
 
 impl LastReport {
@@ -161,6 +168,7 @@ impl RunnersTime {
                 clock_moved_milliseconds: report.clock.moved_milliseconds.unwrap_or(0),
                 clock_correction: report.clock_correction(),
                 node_clock: report.clock.node_clock,
+                is_measured: is_measured(report, last_report),
             };
             if last_report.is_some_and(|last| !last.has_same_clock_as(&new_report)) {
                 // Otherwise, a clock that was set back would look like a delayed report, and be ignored.
@@ -193,6 +201,19 @@ impl RunnersTime {
 
     /// The runner's clock as it will be at the start.
     fn corrected_clock(&self, runner: &RunnerName) -> Option<RunnerClock> {
+        let by_own_reports = self.clock_by_own_reports(runner)?;
+        let common_clock = self.common_clock.filter(|_| self.has_measured(runner));
+        Some(common_clock.unwrap_or(by_own_reports))
+    }
+
+    fn has_measured(&self, runner: &RunnerName) -> bool {
+        self.last_reports
+            .get(runner)
+            .is_some_and(|last| last.is_measured)
+    }
+
+    /// The same as it seems by the arrival of the runner's reports.
+    fn clock_by_own_reports(&self, runner: &RunnerName) -> Option<RunnerClock> {
         let clock = self.clocks.get(runner)?;
         let correction = self
             .last_reports
@@ -218,26 +239,30 @@ impl RunnersTime {
         }
     }
 
-    /// Takes this offset for the start plan, unless it would move a clock away that agrees with the others. The runners
-    /// have then measured different servers of one name, as each does if a balancer keeps a client with one server.
+    /// Takes this offset for the start plan, unless it would move a clock far away that agrees with the others. The
+    /// runners have then measured different servers of one name, as each does if a balancer keeps a client with one.
     pub fn propose_common_offset(&mut self, offset: Option<NodeOffset>) {
         self.set_common_offset(None);
         if offset.is_none() {
             return;
         }
+        let moves_far = |last: &LastReport| last.coming_correction(offset).abs() > BASE_TOLERANCE;
         let agreeing: Vec<_> = self
-            .clocks
-            .keys()
-            .filter(|runner| self.contradiction(runner).is_none())
-            .cloned()
+            .last_reports
+            .iter()
+            .filter(|(runner, last)| moves_far(last) && self.contradiction(runner).is_none())
+            .map(|(runner, _last)| runner.clone())
             .collect();
-        self.set_common_offset(offset);
+        // Only their own reports can show that, so there is no common clock yet.
+        self.common_offset = offset;
+        self.find_median();
         if agreeing
             .iter()
             .any(|runner| self.contradiction(runner).is_some())
         {
-            self.set_common_offset(None);
+            self.common_offset = None;
         }
+        self.compare_clocks();
     }
 
     /// Call this when the start time is set. From then on, the clocks of the runners that take part define the time,
@@ -268,12 +293,26 @@ impl RunnersTime {
         }
     }
 
-    /// Finds the median clock, and how much the others may differ from it.
     fn compare_clocks(&mut self) {
-        let mut clocks: Vec<_> = self
-            .clocks
+        self.common_clock = self
+            .counting_runners()
+            .filter(|runner| self.common_offset.is_some() && self.has_measured(runner))
+            .filter_map(|runner| self.clock_by_own_reports(runner))
+            .max_by_key(|clock| clock.offset().at_least);
+        self.find_median();
+    }
+
+    /// The runners whose clocks define the time.
+    fn counting_runners(&self) -> impl Iterator<Item = &RunnerName> {
+        self.clocks
             .keys()
             .filter(|runner| self.reference.is_empty() || self.reference.contains(*runner))
+    }
+
+    /// Finds the median clock, and how much the others may differ from it.
+    fn find_median(&mut self) {
+        let mut clocks: Vec<_> = self
+            .counting_runners()
             .filter_map(|runner| self.corrected_clock(runner))
             .map(|clock| clock.offset())
             .collect();
@@ -418,6 +457,18 @@ impl RunnersTime {
     }
 }
 
+fn is_measured(report: &Report, before: Option<&LastReport>) -> bool {
+    match report.clock.node_clock {
+        // Before that, a range may still be a second wide.
+        Some(NodeClock::Offset(_)) => report.phase >= Phase::Ready,
+        Some(NodeClock::Contradictory) => false,
+        // The runner has taken the start plan's offset into account, or does not measure at all.
+        None => {
+            report.clock.corrected_offset.is_some() || before.is_some_and(|last| last.is_measured)
+        }
+    }
+}
+
 fn has_been_ready(runner: &RunnerState) -> bool {
     let report = runner.report.as_ref();
     report.is_some_and(|report| report.phase >= Phase::Ready)
@@ -519,6 +570,38 @@ mod tests {
                 assert_eq!(time.contradiction(&runner.name), None, "{of_server:?}");
             }
         }
+    }
+
+    #[test]
+    fn a_measured_offset_overrules_the_arrival_of_a_report() {
+        // In milliseconds: how far a node is ahead, if the runner has measured that, and how late its report is.
+        let nodes = [
+            (Some(0), 0),
+            (Some(-450), 9_000),
+            (Some(350), 5_000),
+            (Some(350), 1_200),
+            (None, 9_000),
+        ];
+        let offset =
+            |milliseconds: i64| NodeOffset::from((milliseconds * 1000, milliseconds * 1000));
+        let mut runners = Vec::new();
+        for (number, (ahead, late)) in nodes.into_iter().enumerate() {
+            let mut runner = runner(&number.to_string(), 100_000 + ahead.unwrap_or(0) - late);
+            let report = Arc::make_mut(runner.report.as_mut().unwrap());
+            report.clock.node_clock = ahead.map(|ahead| NodeClock::Offset(offset(ahead)));
+            runners.push(runner);
+        }
+        let mut time = RunnersTime::default();
+        time.observe(&[], at(99_800));
+        time.observe(&runners, at(100_000));
+        time.propose_common_offset(Some(offset(0)));
+
+        let contradictions = runners
+            .iter()
+            .map(|runner| time.contradiction(&runner.name));
+        let expected = [None, None, None, None, Some(TimeDelta::seconds(-9))];
+        assert_eq!(contradictions.collect::<Vec<_>>(), expected);
+        assert_eq!(time.runners_now(at(100_000)), Some(at(100_200)), "the lead is not shortened");
     }
 
     #[test]

@@ -64,5 +64,11 @@ impl<P: Backend> StageRun<'_, P> {
 fn clock_text(ahead: TimeDelta) -> String {
     // The difference is accurate only to some tenths of a second.
     let difference = ahead_or_behind(ahead.as_seconds_f64().round());
-    format!("its clock is {difference}, compared with the others")
+    // A report that is held up looks the same as one from a clock that is behind.
+    let other_cause = if ahead < TimeDelta::zero() {
+        ", or its reports are late"
+    } else {
+        ""
+    };
+    format!("its clock is {difference}, compared with the others{other_cause}")
 }

@@ -9,12 +9,12 @@ use tokio::time::sleep;
 use crate::{Backend, Publishing, StageRun, machine_now};
 
 impl<P: Backend> StageRun<'_, P> {
-    /// The name of the API server that is to carry the time between the runners. None with `--at`, whose time is UTC.
-    pub(super) fn choose_api_server(&self) -> BoxFuture<'static, Option<String>> {
-        if self.run.settings.options.at.is_some() {
-            return Box::pin(async { None });
-        }
-        self.run.backend.api_server_name()
+    /// The API server that is to carry the time between the runners. None with `--at`, whose time is UTC.
+    pub(super) fn choose_api_server(&self) -> BoxFuture<'static, Option<ApiServerClock>> {
+        let is_by_utc = self.run.settings.options.at.is_some();
+        let asking = self.run.backend.api_server_name().filter(|_| !is_by_utc);
+        let runners = self.run.settings.quorum.wanted;
+        Box::pin(async move { Some(ApiServerClock::new(asking?.await, runners)) })
     }
 
     /// Returns a future that first waits for `delay`. Then it tells the runners how long this scheduler waits for them.
@@ -22,12 +22,10 @@ impl<P: Backend> StageRun<'_, P> {
     pub(super) fn greet_runners_after(
         &self,
         delay: Duration,
-        api_server: Option<&str>,
+        api_server: Option<ApiServerClock>,
     ) -> Publishing<Published> {
         let stage = &self.outcome.stage;
-        let send_api_server = api_server.map(|name| {
-            let runners = self.run.settings.quorum.wanted;
-            let clock = ApiServerClock { server_name: name.to_owned(), runners };
+        let send_api_server = api_server.map(|clock| {
             self.run
                 .backend
                 .publish(stage, Message::ApiServerClock(clock))

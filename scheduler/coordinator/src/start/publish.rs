@@ -13,6 +13,7 @@ use protocol::{
 use tokio::time::timeout;
 use tracing::info;
 
+use crate::clocks::common_offset::are_servers_apart;
 use crate::handle_summary::choose_runner_for_summary;
 use crate::start::interleave;
 use crate::start::quorum::count_ready;
@@ -90,6 +91,7 @@ impl<P: Backend> StageRun<'_, P> {
             scheduler_judges_thresholds,
             wrong_clocks,
             common_offset: self.time.common_offset(),
+            are_servers_apart: are_servers_apart(runners),
             runner_for_teardown: setup_turns::choose_runner_for_teardown(runners),
             announces_teardown: self.start.wait_for == WaitFor::AllEnded,
             announces_verdict: scheduler_judges_thresholds && self.outcome.is_main_test(),

@@ -52,14 +52,14 @@ impl<P: Backend> StageRun<'_, P> {
             }
 
             tokio::select! {
-                name = &mut choosing_api_server => {
-                    api_server = name;
-                    greeting = self.greet_runners_after(Duration::ZERO, api_server.as_deref());
+                chosen = &mut choosing_api_server => {
+                    api_server = chosen;
+                    greeting = self.greet_runners_after(Duration::ZERO, api_server.clone());
                 }
                 sent = &mut greeting => {
                     sent?;
                     // Repeat it, in case the ConfigMap with the messages is deleted.
-                    greeting = self.greet_runners_after(RENEW_INTERVAL, api_server.as_deref());
+                    greeting = self.greet_runners_after(RENEW_INTERVAL, api_server.clone());
                 }
                 result = self.wait_for_next_poll() => result?,
             }

@@ -6,6 +6,7 @@ use model::Outcome;
 
 use crate::findings::finding::{CorrectedClock, Finding};
 use crate::merge::runner_row::RunnerRow;
+use crate::merge::start_spread::have_one_reference;
 
 /// Smaller corrections are everyday ones, which no administrator needs to hear about.
 const MIN_NAMED_MILLISECONDS: f64 = 100.0;
@@ -16,8 +17,22 @@ pub fn findings_about_clocks(outcome: &Outcome, runners: &[RunnerRow]) -> Vec<Fi
     if !corrected.is_empty() {
         findings.push(Finding::ClocksCorrected(corrected));
     }
+    // Their kernels may know that the nodes' clocks are right.
+    if runners.len() > 1 && !have_one_reference(runners) {
+        findings.extend(uncompared_clocks(outcome));
+    }
     findings.extend(outcome.clocks_apart.clone().map(Finding::ClocksApart));
     findings
+}
+
+fn uncompared_clocks(outcome: &Outcome) -> Option<Finding> {
+    let reports = outcome.runners.iter().flat_map(|runner| &runner.report);
+    let reasons: Vec<_> = reports
+        .filter(|report| report.start.is_some())
+        .filter_map(|report| report.clock.uncompared)
+        .collect();
+    let why = reasons.iter().max()?;
+    Some(Finding::ClocksUncompared { runners: reasons.len(), why: *why })
 }
 
 /// Each machine once, the worst clock first.

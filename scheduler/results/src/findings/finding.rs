@@ -3,7 +3,7 @@
 
 use chrono::{DateTime, Utc};
 use model::{ClocksApart, LostFiles, StageKind};
-use protocol::{MissingTotals, RunnerName, StageName, Stop, Work};
+use protocol::{MissingTotals, RunnerName, StageName, Stop, Uncompared, Work};
 
 use crate::differences::comparison_finding::{ComparisonFinding, Mismatch};
 use crate::events::TestEvent;
@@ -55,6 +55,11 @@ pub enum Finding {
     AbortedFor(String),
     /// These machines' clocks are wrong, and their runners have made up for that.
     ClocksCorrected(Vec<CorrectedClock>),
+    /// This many runners were to compare their clocks through the API server, and have started without that.
+    ClocksUncompared {
+        runners: usize,
+        why: Uncompared,
+    },
     /// The runners did not start together, because each started by its own clock.
     ClocksApart(ClocksApart),
 
@@ -285,6 +290,7 @@ impl Finding {
             | Self::SetupFailedInSome { .. }
             | Self::SetupAfterStart
             | Self::ClocksCorrected(_)
+            | Self::ClocksUncompared { .. }
             | Self::AbortedBeforeLoad
             | Self::UnlistedStatus(_)
             | Self::PartialRows(_)

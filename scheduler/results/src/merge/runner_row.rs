@@ -6,7 +6,7 @@ use chrono::{DateTime, TimeDelta, Utc};
 use model::{Outcome, RunnerState, Status};
 use protocol::{
     Attempts, ClockReference, CpuSpike, CpuUse, ExitMeaning, FailureCause, Health, MemoryUse,
-    RunnerName, RunnerResult, RunnerTotals, Shortage, StartPlan, Work,
+    RunnerName, RunnerResult, RunnerTotals, Shortage, Start, StartPlan, Work,
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -184,7 +184,7 @@ impl RunnerRow {
             ..Self::default()
         };
         if let Some(start) = runner.reported_start() {
-            row.clock_error = start.clock_error.map(|error| error.as_secs_f64() * 1e3);
+            row.clock_error = clock_error(&start, outcome.plan.as_ref());
             row.clock_reference = start.clock_error.map(|_| start.clock_reference);
             row.clock_correction = Some(start.clock_correction_microseconds as f64 / 1e3);
         }
@@ -254,6 +254,17 @@ impl RunnerRow {
 /// How long after the start time something happened. `plan` contains the start time that `tminus` published.
 fn milliseconds_after_start(time: DateTime<Utc>, plan: &StartPlan) -> f64 {
     (time - plan.start_at).as_seconds_f64() * 1e3
+}
+
+/// In milliseconds. A runner does not know that others have measured another API server than its own.
+fn clock_error(start: &Start, plan: Option<&StartPlan>) -> Option<f64> {
+    let mut seconds = start.clock_error?.as_secs_f64();
+    if start.clock_reference == ClockReference::ApiServer {
+        seconds += plan
+            .map_or_default(StartPlan::server_distance)
+            .as_seconds_f64();
+    }
+    Some(seconds * 1e3)
 }
 
 /// Whether the status of a runner shows a problem.

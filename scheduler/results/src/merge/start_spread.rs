@@ -89,7 +89,7 @@ pub fn spread(runners: &[RunnerRow], agreement: ClockAgreement) -> Option<Spread
 }
 
 /// Whether the clock errors of all runners that reported their start are known, and counted from the same time.
-fn have_one_reference(runners: &[RunnerRow]) -> bool {
+pub fn have_one_reference(runners: &[RunnerRow]) -> bool {
     let started = runners.iter().filter(|runner| runner.behind_plan.is_some());
     let mut references = started.map(|runner| runner.clock_reference);
     let first = references.next().flatten();

@@ -10,7 +10,9 @@ use crate::wording::comparing::comparison_line;
 use crate::wording::judging::obstacle_text::{not_evaluated_text, target_note_text};
 use crate::wording::judging::warnings::exceptions_text;
 use crate::wording::load::totals_text::{ADVICE_ON_DROPS, no_totals_text};
-use crate::wording::runners::clock_text::{ADVICE_ON_CLOCKS, corrected_clocks_text};
+use crate::wording::runners::clock_text::{
+    advice_on_clocks, corrected_clocks_text, uncompared_clocks_text,
+};
 use crate::wording::runners::runner_text::line_of_finding;
 
 pub(crate) const ALREADY_DELIVERED: &str = "no test ran now, and an earlier command has already delivered this old result. \
@@ -71,7 +73,8 @@ pub(super) fn line(summary: &Summary, finding: &Finding, names_stage: bool) -> O
              and no active VUs: give the threshold a delayAbortEval".to_owned(),
         Finding::AbortedFor(cause) => format!("aborted: {cause}"),
         Finding::ClocksCorrected(clocks) => corrected_clocks_text(clocks),
-        Finding::ClocksApart(_) => ADVICE_ON_CLOCKS.to_owned(),
+        Finding::ClocksUncompared { runners, why } => uncompared_clocks_text(*runners, *why),
+        Finding::ClocksApart(_) => advice_on_clocks(summary),
         Finding::AtLimit(excused) => line(summary, excused, names_stage)?,
         Finding::NotAtLimit { threshold, why } => format!("--pass-at-limit does not excuse {}, because {}", public_metric(threshold), unexcused_text(*why)),
         Finding::Stopped(stop) => stop.to_string(),

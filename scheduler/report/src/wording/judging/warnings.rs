@@ -192,6 +192,7 @@ pub fn warning_text(summary: &Summary, finding: &Finding) -> Option<String> {
         | Finding::SetupFailedInSome { .. }
         | Finding::SetupAfterStart
         | Finding::ClocksCorrected(_)
+        | Finding::ClocksUncompared { .. }
         | Finding::AbortedBeforeLoad
         | Finding::AbortedFor(_)
         | Finding::Stopped(_)

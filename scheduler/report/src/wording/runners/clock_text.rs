@@ -1,17 +1,49 @@
-//! The words for clocks that were corrected, or were far apart.
+//! The words for clocks that were corrected, were not compared, or were far apart.
 
 use model::{ClocksApart, name_with_node};
 use program::units::{counted, duration_text, short_duration_text};
-use protocol::RunnerName;
-use results::{CorrectedClock, RunnerRow};
+use protocol::{ClockReference, RunnerName, Uncompared};
+use results::{CorrectedClock, Finding, RunnerRow, Summary};
 
 use crate::wording::common::phrases::shown_count;
 
 /// A line only counts the clocks beyond these.
 const MAX_NAMED_CLOCKS: usize = 3;
 
-pub const ADVICE_ON_CLOCKS: &str = "the runners did not start together: give all of them the same NTP servers in \
-    TMINUS_NTP. In one cluster without --at, it is enough to leave that unset, with an agent of 0.24 or later";
+/// What to do about clocks that were far apart.
+pub fn advice_on_clocks(summary: &Summary) -> String {
+    let advice =
+        "the runners did not start together: give all of them the same NTP servers in TMINUS_NTP";
+    let has_compared = |row: &RunnerRow| row.clock_reference == Some(ClockReference::ApiServer);
+    let has_failed = |finding: &Finding| matches!(finding, Finding::ClocksUncompared { .. });
+    if summary.runners.iter().any(has_compared) || summary.findings.iter().any(has_failed) {
+        return advice.to_owned();
+    }
+    format!(
+        "{advice}. In one cluster without --at, it is enough to leave that unset, with an agent of 0.24 or later"
+    )
+}
+
+/// `the clocks of 6 runners were not compared, because GET /api got the status 403 from the API server`
+pub fn uncompared_clocks_text(runners: usize, why: Uncompared) -> String {
+    let reason = match why {
+        Uncompared::NoAnswer => "the API server did not tell its time".to_owned(),
+        Uncompared::Status(status) => {
+            format!("GET /api got the status {status} from the API server")
+        }
+        Uncompared::OtherServers => {
+            "only other API servers answered than the one that tminus reached".to_owned()
+        }
+        Uncompared::Contradictory => {
+            "the API servers contradict each other about the time".to_owned()
+        }
+    };
+    if runners == 1 {
+        format!("the clock of 1 runner was not compared, because {reason}")
+    } else {
+        format!("the clocks of {runners} runners were not compared, because {reason}")
+    }
+}
 
 /// `corrected for 2 wrong clocks: node3 is 450ms behind, node2 is 350ms ahead`
 pub fn corrected_clocks_text(clocks: &[CorrectedClock]) -> String {
@@ -53,8 +85,8 @@ mod tests {
 
     use chrono::TimeDelta;
     use model::{Outcome, RunnerState};
-    use protocol::{ClockReference, Phase};
-    use results::{Summary, Verdict, fixtures};
+    use protocol::Phase;
+    use results::{Verdict, fixtures};
     use serde_json::json;
 
     use super::*;
@@ -125,9 +157,42 @@ mod tests {
             let warning =
                 "the clock of load-1 on node1 was at least 1.74s ahead of load-0 on node0";
             assert!(verdict(&summary).ends_with(warning), "{}", verdict(&summary));
-            assert!(notes(&summary).contains(&ADVICE_ON_CLOCKS.to_owned()));
+            // The user has left TMINUS_NTP unset already.
+            let advice = "the runners did not start together: give all of them the same NTP servers in TMINUS_NTP";
+            assert_eq!(notes(&summary), [advice]);
             assert!(runners_line(&summary).ends_with("of its start time by its own clock"));
         }
+    }
+
+    #[test]
+    fn one_note_says_why_clocks_were_not_compared() {
+        for start_only in [false, true] {
+            let mut outcome = outcome(start_only, &[0, 0, 0]);
+            let reasons = [Uncompared::NoAnswer, Uncompared::Status(403)];
+            for (runner, why) in outcome.runners.iter_mut().zip(reasons) {
+                start_of(runner).clock_error = None;
+                Arc::make_mut(runner.report.as_mut().unwrap())
+                    .clock
+                    .uncompared = Some(why);
+            }
+            let summary = fixtures::summary(&outcome);
+            let note = "the clocks of 2 runners were not compared, because GET /api got the status 403 from the API server";
+            assert_eq!(notes(&summary), [note]);
+            assert_eq!(summary.verdict(), Verdict::Passed);
+        }
+    }
+
+    #[test]
+    fn the_bound_includes_the_distance_between_servers_of_one_name() {
+        let mut outcome = outcome(false, &[0, 0]);
+        let error = |outcome: &Outcome| {
+            fixtures::summary(outcome).runners[0]
+                .clock_error
+                .map(f64::round)
+        };
+        assert_eq!(error(&outcome), Some(2.0));
+        outcome.plan.as_mut().unwrap().are_servers_apart = true;
+        assert_eq!(error(&outcome), Some(52.0));
     }
 
     #[test]

@@ -144,9 +144,10 @@ fn text(finding: &RunnerFinding, known_code: Option<u8>) -> Option<String> {
         }
         RunnerFinding::ClockSet(steps) => clock_steps_text(steps),
         RunnerFinding::WrongClock { seconds_ahead } => format!(
-            "its clock is {}, compared with the others, so its load is missing from the charts: set NTP servers with \
-             --ntp",
-            ahead_or_behind(seconds_ahead.round())
+            "its clock is {}, compared with the others, {}so its load is missing from the charts: set NTP servers \
+             with --ntp",
+            ahead_or_behind(seconds_ahead.round()),
+            if *seconds_ahead < 0.0 { "or its reports were late, " } else { "" }
         ),
         RunnerFinding::Remark(remark) => remark.clone(),
     })

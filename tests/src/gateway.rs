@@ -1,4 +1,4 @@
-//! Stands between a scheduler and the API server, and loses one event of a watch.
+//! Stands between a scheduler and the API server, and has one fault.
 
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
@@ -11,19 +11,25 @@ use tempfile::NamedTempFile;
 
 use crate::until;
 
-pub struct Forgetful {
+pub struct Gateway {
     pub kubeconfig: NamedTempFile,
-    /// The event has come, and was lost.
-    pub has_lost: Arc<AtomicBool>,
+    /// Whether the fault has occurred.
+    pub has_failed: Arc<AtomicBool>,
     proxy: Child,
 }
 
-impl Forgetful {
-    /// Loses the first event on this kind of objects in which this text stands.
-    ///
+#[derive(Debug, Clone, Copy)]
+pub enum GatewayFault {
+    /// Loses the first event of a watch on this kind of objects that contains this text.
+    LosesEvent { kind: &'static str, text: &'static str },
+    /// Answers each `GET /api` itself, with this status.
+    RefusesApi(u16),
+}
+
+impl Gateway {
     /// # Panics
     /// Outside of a cluster.
-    pub fn new(kind: &'static str, text: &'static str) -> Self {
+    pub fn new(fault: GatewayFault) -> Self {
         // It has the rights of the cluster's administrator.
         let mut proxy = Command::new("kubectl");
         let mut proxy = proxy
@@ -42,17 +48,12 @@ impl Forgetful {
             .to_owned();
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = listener.local_addr().unwrap();
-        let has_lost = Arc::new(AtomicBool::new(false));
-        let lost = has_lost.clone();
+        let has_failed = Arc::new(AtomicBool::new(false));
+        let shared = has_failed.clone();
         thread::spawn(move || {
             for client in listener.incoming().flatten() {
-                let (server, lost) = (server.clone(), lost.clone());
-                let is_meant = move |path: &str, event: &str| {
-                    path.contains(kind)
-                        && event.contains(text)
-                        && !lost.swap(true, Ordering::Relaxed)
-                };
-                thread::spawn(move || serve(client, &server, is_meant));
+                let (server, has_failed) = (server.clone(), shared.clone());
+                thread::spawn(move || serve(client, &server, fault, &has_failed));
             }
         });
         let mut kubeconfig = NamedTempFile::new().unwrap();
@@ -62,11 +63,11 @@ impl Forgetful {
         );
         kubeconfig.write_all(config.as_bytes()).unwrap();
         until("the proxy", || TcpStream::connect(address).ok());
-        Self { kubeconfig, has_lost, proxy }
+        Self { kubeconfig, has_failed, proxy }
     }
 }
 
-impl Drop for Forgetful {
+impl Drop for Gateway {
     fn drop(&mut self) {
         let _ = self.proxy.kill();
         let _ = self.proxy.wait();
@@ -77,7 +78,8 @@ impl Drop for Forgetful {
 fn serve(
     mut client: TcpStream,
     server: &str,
-    is_lost: impl Fn(&str, &str) -> bool,
+    fault: GatewayFault,
+    has_failed: &AtomicBool,
 ) -> io::Result<()> {
     let mut reader = BufReader::new(client.try_clone()?);
     let (mut head, mut length) = (String::new(), 0);
@@ -93,13 +95,22 @@ fn serve(
     let mut body = vec![0; length];
     reader.read_exact(&mut body)?;
     let path = head.lines().next().unwrap_or_default().to_owned();
+    if let GatewayFault::RefusesApi(status) = fault
+        && path.starts_with("GET /api ")
+    {
+        has_failed.store(true, Ordering::Relaxed);
+        return write!(client, "HTTP/1.0 {status} No\r\nLocation: /api/\r\n\r\n");
+    }
     let mut server = TcpStream::connect(server)?;
     server.write_all(head.replacen(" HTTP/1.1", " HTTP/1.0", 1).as_bytes())?;
     server.write_all(&body)?;
     let (mut answer, mut line) = (BufReader::new(server), Vec::new());
     while answer.read_until(b'\n', &mut line)? > 0 {
         let is_event = path.contains("watch=true") && line.starts_with(b"{");
-        if !is_event || !is_lost(&path, &String::from_utf8_lossy(&line)) {
+        let is_meant = matches!(fault, GatewayFault::LosesEvent { kind, text }
+            if is_event && path.contains(kind) && String::from_utf8_lossy(&line).contains(text));
+        let is_lost = is_meant && !has_failed.swap(true, Ordering::Relaxed);
+        if !is_lost {
             client.write_all(&line)?;
         }
         line.clear();
