@@ -12,7 +12,7 @@ use program::warn_once;
 use protocol::store::jitter::with_jitter;
 use protocol::store::retry::Patience;
 use protocol::{
-    Phase, Published, RENEW_INTERVAL, Report, Start, StartPlan, Store, StoreError,
+    Phase, Published, RENEW_INTERVAL, Report, ReportedNumbers, Start, StartPlan, Store, StoreError,
     report_interval_during_load,
 };
 use rand::random_range;
@@ -37,13 +37,15 @@ const MAX_DELAY_OF_SECOND: Duration = Duration::from_millis(300);
 pub trait LiveNumbers {
     /// - `plan`: says what the scheduler can read of the live metrics.
     /// - `reported_seconds`: how many seconds of the test the earlier reports have covered.
-    fn add_to_report(
+    fn so_far(
         &self,
-        report: &mut Report,
-        resumed_at: Option<Bounds>,
+        phase: Phase,
         plan: Option<&StartPlan>,
         reported_seconds: u32,
-    );
+    ) -> ReportedNumbers;
+
+    /// Adds what is known of the beginning of the load.
+    fn with_first_load(&self, start: Start, resumed_at: Bounds) -> Start;
 
     /// How long it takes until another second of the test is complete.
     fn time_until_next_second(&self) -> Duration;
@@ -164,12 +166,6 @@ impl<'a> Reporter<'a> {
     pub fn owes_summary(&self) -> bool {
         let report = self.report.borrow();
         report.end.awaits_metrics && report.end.summary_parts.is_none()
-    }
-
-    /// See [`protocol::MeasuredNumbers::thresholds_unknown`].
-    pub fn thresholds_unknown(&self) -> Option<String> {
-        let report = self.report.borrow();
-        report.numbers.measured()?.thresholds_unknown.clone()
     }
 
     /// Changes the report. [`keep_publishing`](Self::keep_publishing) notices that, and publishes it.
@@ -316,7 +312,7 @@ impl<'a> Reporter<'a> {
                 }
                 // In a cluster, the report is a Lease's annotation. The result may be too large for that, so omit it.
                 self.change(|report| {
-                    report.numbers.make_measured().result = None;
+                    report.numbers.drop_result();
                     report.reason = Some(error.to_string());
                 });
             }
@@ -340,19 +336,26 @@ impl<'a> Reporter<'a> {
         report.clock = self.clock.read_for_report(report.phase);
         report.clock.armed_for = armed_for.unwrap_or_default();
         let resumed_at = self.resumed_at.get();
-        report.start = resumed_at.map(|time| Start {
-            at: time.best_guess(),
-            clock_error: time.error(),
-            clock_reference: time.reference.unwrap_or_default(),
-            clock_correction_microseconds: (time.best_guess() - time.machine_time)
-                .num_microseconds()
-                .unwrap_or_default(),
-            confirmed_at: self.confirmed_at.get().copied(),
-            ..Start::default()
+        report.start = resumed_at.map(|time| {
+            let start = Start {
+                at: time.best_guess(),
+                clock_error: time.error(),
+                clock_reference: time.reference.unwrap_or_default(),
+                clock_correction_microseconds: (time.best_guess() - time.machine_time)
+                    .num_microseconds()
+                    .unwrap_or_default(),
+                confirmed_at: self.confirmed_at.get().copied(),
+                ..Start::default()
+            };
+            self.live_numbers.with_first_load(start, time)
         });
         report.process.health = resumed_at.is_some().then(|| self.resources.health());
-        self.live_numbers
-            .add_to_report(&mut report, resumed_at, plan, self.reported_seconds.get());
+        // Only the last report comes with its numbers.
+        if report.numbers == ReportedNumbers::NoneYet {
+            report.numbers =
+                self.live_numbers
+                    .so_far(report.phase, plan, self.reported_seconds.get());
+        }
         self.store.publish_report(&report).await?;
         if let Some(measured) = report.numbers.measured()
             && let Some(second) = measured.recent.keys().next_back()

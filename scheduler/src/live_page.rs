@@ -104,7 +104,7 @@ mod tests {
         report.phase = phase;
         for second in seconds {
             let interval = Interval { requests: 1, ..Interval::default() };
-            let numbers = report.numbers.make_measured();
+            let numbers = fixtures::measured_in(&mut report);
             numbers.recent.insert(second, interval);
         }
         fixtures::from_report(report)
@@ -120,7 +120,7 @@ mod tests {
         let result = RunnerResult { live, ..RunnerResult::default() };
         let mut report = Report::new(&StageName::main(), &"a".into());
         report.phase = Phase::Finished;
-        report.numbers.make_measured().result = Some(result.pack().unwrap());
+        fixtures::measured_in(&mut report).result = Some(result.pack().unwrap());
         let runners = [fixtures::from_report(report)];
         reported.collect(&runners);
         let results = results_so_far(&Outcome { reported, ..fixtures::outcome(runners.into()) });

@@ -9,7 +9,7 @@ use std::future::pending;
 use std::time::Duration;
 
 use chrono::TimeDelta;
-use protocol::{Report, Work};
+use protocol::{Work, WorkOverTime};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::k6::api::NoAnswer;
@@ -132,11 +132,9 @@ impl K6Counters {
         (!self.is_off.get()).then(|| self.readings.borrow().counters().total().failed)
     }
 
-    pub fn add_to_report(&self, report: &mut Report) {
-        if !self.is_off.get() {
-            let counted = report.numbers.make_counted();
-            counted.counters = Some(self.readings.borrow().counters().clone());
-        }
+    /// None if k6 counts nothing.
+    pub fn work_over_time(&self) -> Option<WorkOverTime> {
+        (!self.is_off.get()).then(|| self.readings.borrow().counters().clone())
     }
 
     pub fn time_until_next_second(&self) -> Duration {

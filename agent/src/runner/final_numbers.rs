@@ -3,10 +3,9 @@
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
-use protocol::{RunnerResult, RunnerShortage};
+use protocol::{ReportedNumbers, RunnerShortage};
 use tokio::time::Instant;
 
-use super::load_test::CountedEnd;
 use crate::k6::K6Exit;
 
 /// What the result needs to know about the load, besides its samples.
@@ -21,17 +20,15 @@ pub struct EndedLoad<'a> {
     /// Each is zero unless the agent ran that function.
     pub setup_took: Duration,
     pub teardown_took: Duration,
-    /// See [`protocol::MeasuredNumbers::thresholds_unknown`].
-    pub thresholds_unknown: Option<String>,
 }
 
 /// The default is for a runner that has no numbers.
 #[derive(Default)]
 pub struct FinalNumbers {
-    pub result: Option<RunnerResult>,
-    /// In place of `result`.
-    pub counted: Option<CountedEnd>,
-    /// Only beside `counted`, because a result has its own.
+    /// For the last report.
+    pub reported: ReportedNumbers,
+    /// Why they lack the result.
+    pub packing_error: Option<String>,
     pub shortage_of_connections: Option<RunnerShortage>,
     /// The thresholds with abortOnFail that fail for this runner's samples, such as `checks rate>0.9`.
     pub failed_aborting_thresholds: Vec<String>,

@@ -33,7 +33,6 @@ use crate::k6::summary_export::{SummaryExport, users_export};
 pub use files_to_return::CollectedFiles;
 use files_to_return::FilesToReturn;
 pub use function_timeouts::TOLERANCE;
-pub use read_totals::CountedEnd;
 use setup_and_teardown::when_setup_runs;
 pub use start_k6::K6Changes;
 use users_variables::with_users_variables;

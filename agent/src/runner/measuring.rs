@@ -47,6 +47,8 @@ pub struct Measuring<'a> {
     known_metrics: RefCell<KnownMetrics>,
     /// This runner's metrics for handleSummary(), as JSON. None unless the agent still owes k6's summary.
     own_metrics: Cell<Option<String>>,
+    /// See [`protocol::MeasuredNumbers::thresholds_unknown`].
+    thresholds_unknown: RefCell<Option<String>>,
 }
 
 impl<'a> Measuring<'a> {
@@ -66,10 +68,11 @@ impl<'a> Measuring<'a> {
             samples,
             known_metrics: RefCell::new(plan.known_metrics.clone()),
             own_metrics: Cell::default(),
+            thresholds_unknown: RefCell::default(),
         })
     }
 
-    pub async fn learn_from_paused_k6(&self, api: &Api, reporter: &Reporter<'_>) {
+    pub async fn learn_from_paused_k6(&self, api: &Api) {
         // k6 has opened the pipe for its samples by now, so the agent no longer needs to hold it open.
         self.samples.leave_pipe_to_k6();
         // A paused k6 can already report the types of the metrics whose thresholds it evaluates.
@@ -78,9 +81,7 @@ impl<'a> Measuring<'a> {
         if let Some(reason) = &self.test.script.unknown_because
             && api.may_have_thresholds().await
         {
-            reporter.change(|report| {
-                report.numbers.make_measured().thresholds_unknown = Some(reason.clone());
-            });
+            self.thresholds_unknown.replace(Some(reason.clone()));
         }
     }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 use measure::health::ResourceWatch;
-use protocol::{Report, StartPlan};
+use protocol::{CountedNumbers, LoggedErrors, Phase, ReportedNumbers, Start, StartPlan};
 use tokio::time::sleep;
 
 use super::counting::K6Counters;
@@ -64,9 +64,9 @@ impl<'a> Numbers<'a> {
         }
     }
 
-    pub async fn learn_from_paused_k6(&self, api: &Api, reporter: &Reporter<'_>) {
+    pub async fn learn_from_paused_k6(&self, api: &Api) {
         match self {
-            Self::Measured(measuring) => measuring.learn_from_paused_k6(api, reporter).await,
+            Self::Measured(measuring) => measuring.learn_from_paused_k6(api).await,
             Self::Counted(counters) => counters.learn_from_paused_k6(api).await,
         }
     }
@@ -124,6 +124,7 @@ impl<'a> Numbers<'a> {
         test: &LoadTest,
         options: &RunOptions,
         load: Option<&EndedLoad>,
+        logged_errors: LoggedErrors,
         plan: Option<&StartPlan>,
     ) -> FinalNumbers {
         match self {
@@ -138,7 +139,9 @@ impl<'a> Numbers<'a> {
                 FinalNumbers {
                     agent_finds_failed_threshold: counted.has_k6_overlooked_miss,
                     has_k6_missed_wrongly: counted.has_k6_missed_wrongly,
-                    counted: Some(counted),
+                    reported: ReportedNumbers::Counted(Box::new(
+                        counted.into_numbers(counters.work_over_time(), logged_errors),
+                    )),
                     shortage_of_connections,
                     ..FinalNumbers::default()
                 }
@@ -155,18 +158,25 @@ impl<'a> Numbers<'a> {
 }
 
 impl LiveNumbers for Numbers<'_> {
-    fn add_to_report(
+    fn so_far(
         &self,
-        report: &mut Report,
-        resumed_at: Option<Bounds>,
+        phase: Phase,
         plan: Option<&StartPlan>,
         reported_seconds: u32,
-    ) {
+    ) -> ReportedNumbers {
         match self {
-            Self::Measured(measuring) => {
-                measuring.add_to_report(report, resumed_at, plan, reported_seconds);
-            }
-            Self::Counted(counters) => counters.add_to_report(report),
+            Self::Measured(measuring) => measuring.so_far(phase, plan, reported_seconds),
+            Self::Counted(counters) => ReportedNumbers::Counted(Box::new(CountedNumbers {
+                counters: counters.work_over_time(),
+                ..CountedNumbers::default()
+            })),
+        }
+    }
+
+    fn with_first_load(&self, start: Start, resumed_at: Bounds) -> Start {
+        match self {
+            Self::Measured(measuring) => measuring.with_first_load(start, resumed_at),
+            Self::Counted(_) => start,
         }
     }
 

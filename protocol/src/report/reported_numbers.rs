@@ -88,27 +88,15 @@ impl ReportedNumbers {
         if let Self::Counted(numbers) = self { Some(numbers) } else { None }
     }
 
-    /// Begins with empty numbers, unless these are measured already.
-    pub fn make_measured(&mut self) -> &mut MeasuredNumbers {
-        let Self::Measured(numbers) = self else {
-            *self = Self::Measured(Box::default());
-            return self.make_measured();
-        };
-        numbers
-    }
-
-    /// Begins with empty numbers, unless these are counted already.
-    pub fn make_counted(&mut self) -> &mut CountedNumbers {
-        let Self::Counted(numbers) = self else {
-            *self = Self::Counted(Box::default());
-            return self.make_counted();
-        };
-        numbers
-    }
-
     /// See [`MeasuredNumbers::result`].
     pub fn result(&self) -> Option<&str> {
         self.measured()?.result.as_deref()
+    }
+
+    pub fn drop_result(&mut self) {
+        if let Self::Measured(numbers) = self {
+            numbers.result = None;
+        }
     }
 
     pub(super) fn clean(&mut self) {

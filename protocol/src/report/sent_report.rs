@@ -116,25 +116,22 @@ impl From<Report> for SentReport {
 
 impl From<SentReport> for Report {
     fn from(sent: SentReport) -> Self {
-        let measured = MeasuredNumbers {
-            recent: sent.packed_recent.map_or(sent.recent, unpack),
-            highlights: sent.packed_highlights.map_or(sent.highlights, unpack),
-            ..sent.measured
-        };
-        let counted = CountedNumbers {
-            counters: sent.counters,
-            totals: sent.totals.map(Ok).or(sent.missing_totals.map(Err)),
-            failure_thresholds: sent.failure_thresholds,
-            load_details: sent.load_details,
-            logged_errors: sent.logged_errors,
-        };
-        // Only a forged report has both.
-        let numbers = if counted != CountedNumbers::default() {
-            ReportedNumbers::Counted(Box::new(counted))
-        } else if measured != MeasuredNumbers::default() {
-            ReportedNumbers::Measured(Box::new(measured))
+        let totals = sent.totals.map(Ok).or(sent.missing_totals.map(Err));
+        // A runner that counts sends its counters, and in its last report its totals or why it has none.
+        let numbers = if sent.counters.is_some() || totals.is_some() {
+            ReportedNumbers::Counted(Box::new(CountedNumbers {
+                counters: sent.counters,
+                totals,
+                failure_thresholds: sent.failure_thresholds,
+                load_details: sent.load_details,
+                logged_errors: sent.logged_errors,
+            }))
         } else {
-            ReportedNumbers::NoneYet
+            measured_if_any(MeasuredNumbers {
+                recent: sent.packed_recent.map_or(sent.recent, unpack),
+                highlights: sent.packed_highlights.map_or(sent.highlights, unpack),
+                ..sent.measured
+            })
         };
         Self {
             version: sent.version,
@@ -153,6 +150,14 @@ impl From<SentReport> for Report {
             end: sent.end,
         }
     }
+}
+
+/// Until a runner has measured something, its reports look the same as those of one that will count.
+fn measured_if_any(numbers: MeasuredNumbers) -> ReportedNumbers {
+    if numbers == MeasuredNumbers::default() {
+        return ReportedNumbers::NoneYet;
+    }
+    ReportedNumbers::Measured(Box::new(numbers))
 }
 
 fn pack(metrics: impl Serialize) -> Option<String> {

@@ -152,7 +152,7 @@ mod tests {
         for number in 0..10 {
             let runner = RunnerName::new(number.to_string());
             let mut report = Report::new(&StageName::main(), &runner);
-            report.numbers.make_measured().result = Some("a".repeat(240_000));
+            model::fixtures::measured_in(&mut report).result = Some("a".repeat(240_000));
             // The second report replaces the first one, and needs no more room.
             reports.insert(report.clone());
             reports.insert(report);
@@ -175,7 +175,9 @@ mod tests {
         }
         let mut report = Report::new(&StageName::main(), &"a".into());
         let recent = (0..60).map(|second| (second, interval.clone()));
-        report.numbers.make_measured().recent.extend(recent);
+        model::fixtures::measured_in(&mut report)
+            .recent
+            .extend(recent);
         for (most_bytes, seconds) in [(1_000_000, 0), (100_000_000, 60)] {
             let mut reports = LastReports::new(most_bytes);
             reports.insert(report.clone());

@@ -313,11 +313,11 @@ mod tests {
             let mut reported = ReportedMetrics::default();
             let mut report = Report::new(&StageName::main(), &"a".into());
             report.phase = Phase::Running;
-            report.numbers.make_measured().requests = 9;
+            crate::fixtures::measured_in(&mut report).requests = 9;
             reported.collect(&[fixtures::from_report(report.clone())]);
             report.phase = phase;
-            report.numbers.make_measured().requests = reported_now;
-            report.numbers.make_measured().result =
+            crate::fixtures::measured_in(&mut report).requests = reported_now;
+            crate::fixtures::measured_in(&mut report).result =
                 result.map(|result| result.clone().pack().unwrap());
             reported.collect(&[fixtures::from_report(report)]);
             let metrics = reported.for_runner(&"a".into()).unwrap();

@@ -6,8 +6,8 @@ use std::time::Duration;
 use chrono::{DateTime, TimeDelta, Utc};
 use protocol::measurements::{ALL_SCENARIOS, Scenario};
 use protocol::{
-    LatePolicy, Offsets, Phase, Report, RunnerResult, StageName, Start, StartPlan, VERSION, Work,
-    WorkOverTime,
+    CountedNumbers, LatePolicy, MeasuredNumbers, Offsets, Phase, Report, ReportedNumbers,
+    RunnerResult, StageName, Start, StartPlan, VERSION, Work, WorkOverTime,
 };
 use serde_json::Value;
 
@@ -15,6 +15,34 @@ use crate::{Outcome, ReportedMetrics, RunnerState, StageKind, Status, Waiting};
 
 pub fn start_at() -> DateTime<Utc> {
     DateTime::from_timestamp_secs(1_800_000_000).expect("it is a time")
+}
+
+/// The numbers of a runner that measures. They begin empty.
+///
+/// # Panics
+/// If the runner counts.
+pub fn measured_in(report: &mut Report) -> &mut MeasuredNumbers {
+    if report.numbers == ReportedNumbers::NoneYet {
+        report.numbers = ReportedNumbers::Measured(Box::default());
+    }
+    let ReportedNumbers::Measured(numbers) = &mut report.numbers else {
+        panic!("the runner counts");
+    };
+    numbers
+}
+
+/// The numbers of a runner that counts. They begin empty.
+///
+/// # Panics
+/// If the runner measures.
+pub fn counted_in(report: &mut Report) -> &mut CountedNumbers {
+    if report.numbers == ReportedNumbers::NoneYet {
+        report.numbers = ReportedNumbers::Counted(Box::default());
+    }
+    let ReportedNumbers::Counted(numbers) = &mut report.numbers else {
+        panic!("the runner measures");
+    };
+    numbers
 }
 
 /// The start plan of a stage.
@@ -97,7 +125,7 @@ pub fn finished(name: &str, exit_code: u8, metrics: Value) -> RunnerState {
     complete(&mut result);
     let mut report = last_report(name, exit_code);
     report.start = Some(Start { at: start_at(), ..Start::default() });
-    report.numbers.make_measured().result = Some(result.pack().expect("it is small"));
+    measured_in(&mut report).result = Some(result.pack().expect("it is small"));
     from_report(report)
 }
 
@@ -157,7 +185,7 @@ pub fn counting(name: &str, phase: Phase, load: &[(usize, u64)]) -> RunnerState 
         start: Some(Start { at: start_at(), ..Start::default() }),
         ..Report::new(&StageName::main(), &name.into())
     };
-    report.numbers.make_counted().counters = Some(counters);
+    counted_in(&mut report).counters = Some(counters);
     report.end.exit_code = (phase == Phase::Finished).then_some(0);
     from_report(report)
 }

@@ -44,7 +44,7 @@ impl Shop {
             report.end.exit_code = Some(0);
             let mut result = self.result();
             model::fixtures::complete(&mut result);
-            report.numbers.make_measured().result = Some(result.pack().unwrap());
+            fixtures::measured_in(&mut report).result = Some(result.pack().unwrap());
             fixtures::from_report(report)
         }))
     }
@@ -55,7 +55,7 @@ impl Shop {
             let mut report = running_report(name);
             report.clock.written_at =
                 Some(fixtures::start_at() + TimeDelta::seconds(seconds.into()));
-            let numbers = report.numbers.make_measured();
+            let numbers = fixtures::measured_in(&mut report);
             numbers.recent = (0..seconds)
                 .map(|second| (second, self.interval(second)))
                 .collect();

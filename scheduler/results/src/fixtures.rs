@@ -80,6 +80,6 @@ pub fn with_tallies(
             }
         }
     }
-    report.numbers.make_measured().result = Some(result.pack().expect("it is small"));
+    measured_in(&mut report).result = Some(result.pack().expect("it is small"));
     from_report(report)
 }

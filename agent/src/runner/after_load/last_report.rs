@@ -6,7 +6,7 @@ use std::time::Duration;
 use measure::SteadyTime;
 use nix::sys::signal::Signal;
 use program::Signals;
-use protocol::{EndedK6, ExitMeaning, LoggedErrors, Report, RunnerResult, exit};
+use protocol::{EndedK6, ExitMeaning, LoggedErrors, Report, exit};
 use tokio::time::sleep;
 use tracing::{info, warn};
 
@@ -38,7 +38,6 @@ impl Runner<'_> {
         let numbers = self.finish_numbers(&k6_exit, signals).await;
         self.resources
             .set_shortage_of_connections(numbers.shortage_of_connections);
-        let logged_errors = self.with_times_after_start(k6_exit.logged_errors.clone());
         let is_aborted_by_k6 = k6_exit.code == exit::THRESHOLDS && k6_exit.ended_by_threshold;
         let End { reason: end, exit_code, mut reason_in_report, k6_error } = decide_end(EndFacts {
             cause,
@@ -69,22 +68,17 @@ impl Runner<'_> {
             has_got_signal: signal.is_some(),
         };
 
-        // Compress the result, so that it fits into the report.
-        let mut packed_result = None;
-        match numbers.result.map(RunnerResult::pack) {
-            Some(Ok(packed)) => packed_result = Some(packed),
-            Some(Err(error)) => {
-                warn!("{error:#}");
-                // The report has only one reason. If the runner failed, that is more important than this error.
-                if meaning == ExitMeaning::Passed {
-                    reason_in_report = Some(format!("{error:#}"));
-                }
+        if let Some(error) = numbers.packing_error {
+            warn!("{error}");
+            // The report has only one reason. If the runner failed, that is more important than this error.
+            if meaning == ExitMeaning::Passed {
+                reason_in_report = Some(error);
             }
-            None => {}
         }
 
         // One runner calls the script's handleSummary() for the whole test, and needs the metrics of all for that.
-        let awaits_merged_metrics = packed_result.is_some() && numbers.is_chosen_for_summary;
+        let awaits_merged_metrics =
+            numbers.reported.result().is_some() && numbers.is_chosen_for_summary;
         let add_end = |report: &mut Report| {
             report.end.exit_code = Some(exit_code);
             report.reason = reason_in_report;
@@ -93,11 +87,7 @@ impl Runner<'_> {
                 is_aborted_by_k6 || matches!(end, EndReason::Threshold(_));
             report.end.has_setup_failed = self.has_setup_failed(&end, numbers.has_iterations);
             report.end.awaits_metrics = awaits_merged_metrics;
-            if let Some(counted) = numbers.counted {
-                counted.add_to_report(report, logged_errors);
-            } else {
-                report.numbers.make_measured().result = packed_result;
-            }
+            report.numbers = numbers.reported;
         };
         // If nothing stopped the runner from outside, there is time to wait for the API server.
         let has_ended_by_itself = matches!(
@@ -137,11 +127,16 @@ impl Runner<'_> {
                 share_of_time: self.share_of_time(),
                 setup_took: self.setup.took().unwrap_or_default(),
                 teardown_took: self.teardown.took(),
-                thresholds_unknown: self.reporter.thresholds_unknown(),
             });
+        let logged_errors = self.with_times_after_start(k6_exit.logged_errors.clone());
         let messages = self.messages.borrow();
-        self.numbers
-            .finish(self.test, self.options, load.as_ref(), messages.plan.as_ref())
+        self.numbers.finish(
+            self.test,
+            self.options,
+            load.as_ref(),
+            logged_errors,
+            messages.plan.as_ref(),
+        )
     }
 
     /// Writes this runner's own summary before its last report, as k6 does in a short test, and sends its `files`, because

@@ -49,9 +49,7 @@ impl Runner<'_> {
         if timeout(limit, until_paused).await.is_err() {
             return Err(EndReason::NotReady(limit));
         }
-        self.numbers
-            .learn_from_paused_k6(self.k6.api(), &self.reporter)
-            .await;
+        self.numbers.learn_from_paused_k6(self.k6.api()).await;
         Ok(())
     }
 }

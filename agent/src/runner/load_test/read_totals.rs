@@ -1,7 +1,8 @@
 //! With `--start-only`, reads what the runner's last report needs from k6's export and log.
 
 use protocol::{
-    FailureThreshold, LoadDetails, LoggedErrors, MissingTotals, Report, RunnerTotals, exit,
+    CountedNumbers, FailureThreshold, LoadDetails, LoggedErrors, MissingTotals, RunnerTotals,
+    WorkOverTime, exit,
 };
 
 use super::LoadTest;
@@ -118,12 +119,18 @@ impl CountedEnd {
         self.totals.as_ref().ok()?.counts.failed_requests
     }
 
-    pub fn add_to_report(self, report: &mut Report, logged_errors: LoggedErrors) {
-        let counted = report.numbers.make_counted();
-        counted.totals = Some(self.totals);
-        counted.failure_thresholds = self.failure_thresholds;
-        counted.load_details = Some(self.details);
-        counted.logged_errors = logged_errors;
+    pub fn into_numbers(
+        self,
+        counters: Option<WorkOverTime>,
+        logged_errors: LoggedErrors,
+    ) -> CountedNumbers {
+        CountedNumbers {
+            counters,
+            totals: Some(self.totals),
+            failure_thresholds: self.failure_thresholds,
+            load_details: Some(self.details),
+            logged_errors,
+        }
     }
 }
 

@@ -10,7 +10,7 @@ use measure::{SteadyTime, TENTH_OF_SECOND};
 use program::k6_command::NAMES_OF_ENV_FLAGS;
 use program::steady_clock::steady_now;
 use protocol::measurements::MadeWith;
-use protocol::{Kind, Metric, RunnerResult, StartPlan, Timeline, has_failed};
+use protocol::{Kind, Metric, ReportedNumbers, RunnerResult, StartPlan, Timeline, has_failed};
 use tokio::time::Instant;
 
 use super::Measuring;
@@ -55,16 +55,23 @@ impl Measuring<'_> {
             .scenarios
             .has_interrupted_iterations();
         let shortage_of_connections = self.samples.metrics().shortage_of_connections();
-        FinalNumbers {
+        let mut numbers = FinalNumbers {
             failed_aborting_thresholds: failed_aborting_thresholds(&result),
             agent_finds_failed_threshold: self.agent_finds_failed_threshold(&result),
             has_iterations: Some(iterations > 0 || was_any_interrupted),
             is_chosen_for_summary: self.is_chosen_for_summary(plan),
             has_k6_missed_wrongly: has_k6_missed && !has_failed_threshold(&result),
-            result: Some(result),
-            counted: None,
             shortage_of_connections,
+            ..FinalNumbers::default()
+        };
+        let mut measured = self.lasting_numbers();
+        // Compress the result, so that it fits into the report.
+        match result.pack() {
+            Ok(packed) => measured.result = Some(packed),
+            Err(error) => numbers.packing_error = Some(format!("{error:#}")),
         }
+        numbers.reported = ReportedNumbers::Measured(Box::new(measured));
+        numbers
     }
 
     /// What k6 measured, in total and over time, and what the scheduler needs to show it.
@@ -112,7 +119,7 @@ impl Measuring<'_> {
                 }
             }
         }
-        result.thresholds_unknown = load.thresholds_unknown.clone();
+        result.thresholds_unknown = self.thresholds_unknown.borrow().clone();
         // The k6 version, the names of the `--env` variables, and the container's limits.
         result.made_with = Some(self.made_with());
         result.cpu_use = load.time_since_start().and_then(cpu_use_of_k6);

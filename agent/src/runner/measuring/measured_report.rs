@@ -3,32 +3,39 @@
 use std::time::Duration;
 
 use measure::live_numbers::{add_live_numbers, time_until_next_second};
-use protocol::{Phase, Report, Start, StartPlan};
+use protocol::{MeasuredNumbers, Phase, ReportedNumbers, Start, StartPlan};
 
 use super::Measuring;
 use crate::clock::{Bounds, largest_drift};
 
 impl Measuring<'_> {
-    pub fn add_to_report(
+    /// Without those of the last seconds, and without the result.
+    pub(super) fn lasting_numbers(&self) -> MeasuredNumbers {
+        let longest_lag = self.samples.times().longest_lag();
+        let clock_steps = self.samples.times().clock_steps();
+        MeasuredNumbers {
+            thresholds_unknown: self.thresholds_unknown.borrow().clone(),
+            samples_may_not_fit: self.plan.samples_may_not_fit,
+            has_no_summary: self.plan.has_no_summary,
+            has_many_series: self.samples.metrics().series_count.has_many(),
+            longest_lag,
+            clock_steps,
+            ..MeasuredNumbers::default()
+        }
+    }
+
+    pub fn so_far(
         &self,
-        report: &mut Report,
-        resumed_at: Option<Bounds>,
+        phase: Phase,
         plan: Option<&StartPlan>,
         reported_seconds: u32,
-    ) {
-        if let (Some(start), Some(time)) = (report.start, resumed_at) {
-            report.start = Some(self.with_first_load(start, time));
-        }
-        let numbers = report.numbers.make_measured();
-        numbers.samples_may_not_fit = self.plan.samples_may_not_fit;
-        numbers.has_no_summary = self.plan.has_no_summary;
-        numbers.longest_lag = self.samples.times().longest_lag();
-        numbers.has_many_series = self.samples.metrics().series_count.has_many();
-        numbers.clock_steps = self.samples.times().clock_steps();
-        if report.phase == Phase::Running {
+    ) -> ReportedNumbers {
+        let mut numbers = self.lasting_numbers();
+        if phase == Phase::Running {
             let is_each_second = plan.is_some_and(|plan| plan.wants_each_second);
-            add_live_numbers(numbers, &self.samples, is_each_second, reported_seconds);
+            add_live_numbers(&mut numbers, &self.samples, is_each_second, reported_seconds);
         }
+        ReportedNumbers::Measured(Box::new(numbers))
     }
 
     pub fn time_until_next_second(&self) -> Duration {
@@ -36,7 +43,7 @@ impl Measuring<'_> {
     }
 
     /// Adds when k6 sent its first request, and got its first response.
-    fn with_first_load(&self, start: Start, resumed_at: Bounds) -> Start {
+    pub fn with_first_load(&self, start: Start, resumed_at: Bounds) -> Start {
         let at = start.at;
         // The samples have the steady time, which may be off. Shift them by the offset at the start.
         let clock_offset = at - resumed_at.steady_time;

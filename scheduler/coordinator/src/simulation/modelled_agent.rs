@@ -224,7 +224,7 @@ impl ModelledAgent {
         }
         if self.load_began_at.is_some() {
             self.finish(exit::ALREADY_STARTED, now);
-            self.report.numbers.make_measured().result = None;
+            self.report.numbers.drop_result();
         } else {
             self.life.ready_at = self.life.ready_at.max(now + RESTART_TAKES);
             self.setup_began_at = None;
@@ -314,9 +314,7 @@ impl ModelledAgent {
             } else {
                 &PACKED_RESULT
             };
-            self.report
-                .numbers
-                .make_measured()
+            fixtures::measured_in(&mut self.report)
                 .result
                 .clone_from(result);
         }

@@ -275,7 +275,7 @@ mod tests {
         let mut runner = fixtures::finished(&format!("load-{index}"), 0, json!({}));
         let report = Arc::make_mut(runner.report.as_mut().unwrap());
         // Runners with equal counts have read the same export.
-        let counted = report.numbers.make_counted();
+        let counted = fixtures::counted_in(report);
         counted.load_details =
             serde_json::from_value(json!({"k6Seconds": totals["requests"]})).unwrap();
         counted.totals = serde_json::from_value::<Option<_>>(totals).unwrap().map(Ok);

@@ -268,6 +268,6 @@ fn runner_with(metrics: Value, is_aborted: bool) -> RunnerState {
         fixtures::finished("b", if is_aborted { exit::THRESHOLDS } else { 0 }, json!({}));
     let mut report = Report::clone(&finished.report.unwrap());
     report.end.ended_by_threshold = is_aborted;
-    report.numbers.make_measured().result = Some(result.pack().unwrap());
+    fixtures::measured_in(&mut report).result = Some(result.pack().unwrap());
     fixtures::from_report(report)
 }

@@ -133,7 +133,7 @@ fn start_only() -> Value {
     let threshold = json!({"metric": "checks", "expression": "rate>0.9"});
     let details = json!({"thresholds": [threshold], "metrics": metrics, "plan": {"a": {}}});
     let report = Arc::make_mut(runner.report.as_mut().unwrap());
-    let counted = report.numbers.make_counted();
+    let counted = fixtures::counted_in(report);
     counted.totals = Some(Ok(totals.unwrap()));
     counted.load_details = serde_json::from_value(details).unwrap();
     runner.script = Some("a".to_owned());

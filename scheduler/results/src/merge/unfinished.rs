@@ -124,7 +124,7 @@ mod tests {
         let mut report = Report::new(&StageName::main(), &"a".into());
         report.phase = Phase::Running;
         report.start = Some(Start { at: fixtures::start_at(), ..Start::default() });
-        report.numbers.make_measured().iterations = Some(50);
+        fixtures::measured_in(&mut report).iterations = Some(50);
         let mut killed = fixtures::from_report(report);
         killed.status = Status::Ended(RunnerEnd::killed(None));
         let summary = fixtures::summary(&fixtures::outcome(vec![killed]));

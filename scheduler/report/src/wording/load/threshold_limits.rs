@@ -138,7 +138,7 @@ mod tests {
         };
         let mut runner = fixtures::finished("a", 99, json!({}));
         let mut report = Report::clone(runner.report.as_ref().unwrap());
-        report.numbers.make_measured().result = Some(result.pack().unwrap());
+        fixtures::measured_in(&mut report).result = Some(result.pack().unwrap());
         runner.report = Some(report.into());
         let summary = fixtures::summary(&fixtures::outcome(vec![runner]));
         assert_eq!(
@@ -191,7 +191,7 @@ mod tests {
         };
         let finished = fixtures::finished("a", 99, json!({}));
         let mut report = Report::clone(finished.report.as_ref().unwrap());
-        report.numbers.make_measured().result = Some(result.pack().unwrap());
+        fixtures::measured_in(&mut report).result = Some(result.pack().unwrap());
         let without_tallies = fixtures::from_report(report);
         let with_tallies =
             fixtures::with_tallies(without_tallies.clone(), 8, |metric, second| match metric {

@@ -102,7 +102,7 @@ impl Fixture {
         };
         let finished = fixtures::finished(name, self.exit_code, json!({}));
         let mut report = Report::clone(finished.report.as_ref().unwrap());
-        report.numbers.make_measured().result = Some(result.pack().unwrap());
+        fixtures::measured_in(&mut report).result = Some(result.pack().unwrap());
         fixtures::from_report(report)
     }
 }
