@@ -13,10 +13,10 @@ use program::{K6Command, read_text};
 use crate::code_path::{CodePath, matching_files};
 use crate::directory_of;
 use crate::env_helpers::Helpers;
-use crate::env_names::{Effect, variables_of};
 use crate::module::{Module, helpers_of, is_proto, is_url};
 use crate::path_finder::PathFinder;
 use crate::project::Project;
+use crate::read_variables::{Effect, variables_of};
 use crate::value::Value;
 
 /// A script whose code is searched for files.

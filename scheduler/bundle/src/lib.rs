@@ -15,11 +15,13 @@ mod overridden;
 mod packed_by_k6;
 mod path_finder;
 mod project;
+mod read_variables;
 mod secret;
+mod syntax;
 mod value;
 
 pub use advised_command::may_be_secret;
 pub use code_path::{absolute_without_dots, directory_of};
-pub use env_names::Effect;
 pub use flag_files::{rewrite_paths, secret_source_files, with_file_of_variable};
 pub use needed_files::{Bundle, BundleOptions, find_files};
+pub use read_variables::Effect;

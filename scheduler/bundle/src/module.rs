@@ -19,6 +19,7 @@ use crate::directory_of;
 use crate::env_helpers::{Calls, Helpers};
 use crate::env_names::EnvNames;
 use crate::overridden::Overridden;
+use crate::syntax::{name_of, parameters_of};
 use crate::value::{Names, Value};
 
 /// A file with code, and what the code shows about the files that it opens.
@@ -485,20 +486,6 @@ impl<'a> Visit<'a> for ModuleReader<'_> {
             self.add_function(&name, &method.value);
         }
         walk::walk_method_definition(self, method);
-    }
-}
-
-/// None if it is computed.
-pub fn name_of(key: &PropertyKey) -> Option<String> {
-    Some(key.static_name()?.display().to_string())
-}
-
-/// The parameters of an expression that is a function. `None` for any other expression.
-pub fn parameters_of<'b, 'a>(expression: &'b Expression<'a>) -> Option<&'b FormalParameters<'a>> {
-    match expression {
-        Expression::ArrowFunctionExpression(function) => Some(&function.params),
-        Expression::FunctionExpression(function) => Some(&function.params),
-        _ => None,
     }
 }
 

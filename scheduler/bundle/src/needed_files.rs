@@ -14,10 +14,10 @@ use tracing::info;
 use crate::advised_command::{archive_command, inspect_command};
 use crate::archived_code::variables_of_archive;
 use crate::code::ScriptCode;
-use crate::env_names::Effect;
 use crate::flag_files::{paths_of_flags, secret_source_files};
 use crate::packed_by_k6::{NotListed, variables_of_first_runner};
 use crate::project::{Project, Refusal, real_path};
+use crate::read_variables::Effect;
 use crate::secret::{has_private_key, has_private_key_in_archive};
 use crate::{absolute_without_dots, packed_by_k6};
 

@@ -11,7 +11,7 @@ use oxc_span::{GetSpan, Span};
 
 use crate::bindings::{Binding, Bindings, literal_text};
 use crate::env_helpers::{Helpers, places_of_arguments};
-use crate::module::name_of;
+use crate::syntax::name_of;
 
 /// What the variables of `-e` change in one module.
 #[derive(Default)]

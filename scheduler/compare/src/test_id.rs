@@ -221,10 +221,22 @@ impl TestId {
 /// Adds what only all tests together show about each of them. `tests`: oldest first.
 pub fn identify<'a>(tests: impl Iterator<Item = &'a mut TestId>) {
     let mut all: Vec<_> = tests.collect();
-    variants::add_variants(&mut all);
+    add_variants(&mut all);
     retries::count_unstarted_tests(&mut all);
     all.retain(|test| test.stage.as_deref() != Some(protocol::WARM_UP));
     migrate::add_missing_orders(&mut all);
+}
+
+fn add_variants(tests: &mut [&mut TestId]) {
+    let mut by_name: BTreeMap<_, Vec<&mut TestId>> = BTreeMap::new();
+    for test in tests.iter_mut().filter(|test| test.digests.is_some()) {
+        let name = (test.files.clone(), test.stage.clone());
+        by_name.entry(name).or_default().push(test);
+    }
+    for mut namesakes in by_name.into_values() {
+        migrate::add_missing_scenarios(&mut namesakes);
+        variants::tell_apart(&mut namesakes);
+    }
 }
 
 /// The parts of a result's name, such as `Job load, test 2, search.js in shop of eu, us`.

@@ -112,6 +112,11 @@ pub fn container_statuses(pod: &Pod) -> Vec<&ContainerStatus> {
     all
 }
 
+pub fn status_by_name<'a>(pod: &'a Pod, container: &str) -> Option<&'a ContainerStatus> {
+    let mut statuses = container_statuses(pod).into_iter();
+    statuses.find(|status| status.name == container)
+}
+
 /// How a container exited. `None` if it is waiting or running.
 pub fn termination(container: &ContainerStatus) -> Option<&ContainerStateTerminated> {
     container.state.as_ref()?.terminated.as_ref()

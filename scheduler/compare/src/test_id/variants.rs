@@ -5,7 +5,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::TestId;
-use super::migrate::add_missing_scenarios;
 
 /// A test's value changes with each build if it was new in this many builds in a row.
 const BUILDS_OF_CHANGE: usize = 3;
@@ -16,18 +15,6 @@ pub struct Variant {
     pub digests: Vec<Option<String>>,
     /// Whether another test of its suite has the same digests, so that their order decides.
     pub has_twin: bool,
-}
-
-pub fn add_variants(tests: &mut [&mut TestId]) {
-    let mut by_name: BTreeMap<_, Vec<&mut TestId>> = BTreeMap::new();
-    for test in tests.iter_mut().filter(|test| test.digests.is_some()) {
-        let name = (test.files.clone(), test.stage.clone());
-        by_name.entry(name).or_default().push(test);
-    }
-    for mut namesakes in by_name.into_values() {
-        add_missing_scenarios(&mut namesakes);
-        tell_apart(&mut namesakes);
-    }
 }
 
 /// Gives each test of one name its variant.
@@ -132,6 +119,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::test_id::add_variants;
 
     /// Each word has the digests of one test of `api.js`: that of its API, and then that of another variable.
     fn suite(day: usize, words: &str) -> Vec<TestId> {

@@ -13,7 +13,7 @@ use super::exit_message::exit_message;
 use super::image_pull::status_of_pull;
 use super::{ended_without_code, waiting_or_stuck};
 use crate::job_objects::{
-    Bypass, PodContainer, UNPACKING, container_statuses, containers, is_from_run, probes_of_k6,
+    Bypass, PodContainer, UNPACKING, containers, is_from_run, probes_of_k6, status_by_name,
     termination,
 };
 
@@ -114,11 +114,6 @@ pub fn has_ended_like_k6(pod: &Pod, stage: &StageName) -> bool {
     let status = status_by_name(pod, &container.spec.name);
     let end = status.and_then(termination);
     end.is_some_and(|end| may_be_end_of_test(end, container.bypass()))
-}
-
-pub fn status_by_name<'a>(pod: &'a Pod, container: &str) -> Option<&'a ContainerStatus> {
-    let mut statuses = container_statuses(pod).into_iter();
-    statuses.find(|status| status.name == container)
 }
 
 fn may_be_end_of_test(end: &ContainerStateTerminated, bypass: Bypass) -> bool {

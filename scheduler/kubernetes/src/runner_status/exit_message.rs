@@ -10,8 +10,7 @@ use program::posing::{K6_IS_OUT_OF_REACH, NEEDS_PLAIN_NAME, UNSEEN_LOAD};
 use protocol::error_message::last_log_line;
 use protocol::{ExitMeaning, exit};
 
-use super::container::status_by_name;
-use crate::job_objects::{PodContainer, UNPACKING, containers, termination};
+use crate::job_objects::{PodContainer, UNPACKING, containers, status_by_name, termination};
 
 const WITHOUT_AGENT: &str = "k6 seems to have run without tminus-agent: make the agent the image's entrypoint, remove any `command:`, and begin `args:` with `run`";
 

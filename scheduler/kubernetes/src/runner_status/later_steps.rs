@@ -7,10 +7,10 @@ use program::guessed_k6::FinalSleep;
 use protocol::clean::first_clean_line;
 use protocol::{Phase, Report, StageName, exit};
 
-use super::container::{NodeTime, end_before_restart, runner_end, stage_container, status_by_name};
+use super::container::{NodeTime, end_before_restart, runner_end, stage_container};
 use super::{failure_by_storage, see_log, waiting_because};
 use crate::job_objects::{
-    containers_with_second_load, has_finished, has_index_failed, termination,
+    containers_with_second_load, has_finished, has_index_failed, status_by_name, termination,
 };
 
 /// `None` if the container has ended as its k6 did, or if its agent has not reported its end.
