@@ -41,7 +41,7 @@ use before_load::claim_test::Claim;
 use before_load::read_test::{end_without_test, read_test};
 use before_load::single_runner::wait_for_start_time;
 use load_test::LoadTest;
-use numbers::{Numbers, NumbersPlan};
+use numbers::{NumberSource, NumbersPlan};
 use read_messages::{read_messages, wait_for_error};
 
 /// How long to try to report why k6 cannot run.
@@ -125,7 +125,7 @@ async fn run_k6(
         Scope::Container
     };
     let resources = ResourceWatch::new(scope);
-    let numbers = match Numbers::begin(plan, test, options, &resources) {
+    let numbers = match NumberSource::begin(plan, test, options, &resources) {
         Ok(numbers) => numbers,
         Err(error) => {
             return ExitOrRestart::ExitWith(end_without_k6(&test.cannot_run(error), options));
@@ -158,7 +158,7 @@ async fn run_k6(
 async fn start_paused_k6<'a>(
     options: &'a RunOptions,
     test: &'a LoadTest,
-    numbers: &'a Numbers<'a>,
+    numbers: &'a NumberSource<'a>,
     reporter: Reporter<'a>,
     store: &'a Store,
     messages: watch::Receiver<Published>,
@@ -221,7 +221,7 @@ pub struct Runner<'a> {
     k6: K6,
     setup: SetupFunction,
     teardown: Teardown,
-    numbers: &'a Numbers<'a>,
+    numbers: &'a NumberSource<'a>,
     resources: &'a ResourceWatch,
 
     /// The messages that the scheduler has published so far.
@@ -279,11 +279,11 @@ impl Runner<'_> {
         // Report this runner's result first, because the summary below needs the results of all runners.
         let ended = self.report_end(cause, k6_exit, has_k6_died, signals).await;
         let exit_code = match self.numbers {
-            Numbers::Measured(measuring) => {
+            NumberSource::Measured(measuring) => {
                 self.summarize_and_return(measuring, ended, has_setup_failed, signals)
                     .await
             }
-            Numbers::Counted(_) => wait_for_return(ended, self.messages.clone()).await,
+            NumberSource::Counted(_) => wait_for_return(ended, self.messages.clone()).await,
         };
         self.wait_for_joined_files(ended, signals).await;
         exit_code

@@ -1,4 +1,4 @@
-//! What goes in and out of [`Numbers::finish`](super::numbers::Numbers::finish), after k6 has exited.
+//! What goes in and out of [`NumberSource::finish`](super::numbers::NumberSource::finish), after k6 has exited.
 
 use std::time::Duration;
 

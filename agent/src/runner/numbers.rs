@@ -34,14 +34,14 @@ impl NumbersPlan {
     }
 }
 
-pub enum Numbers<'a> {
+pub enum NumberSource<'a> {
     /// From each of k6's samples.
     Measured(Measuring<'a>),
     /// From k6's own counters, with `--start-only`.
     Counted(K6Counters),
 }
 
-impl<'a> Numbers<'a> {
+impl<'a> NumberSource<'a> {
     /// Call this before k6 starts.
     pub fn begin(
         plan: &'a NumbersPlan,
@@ -157,7 +157,7 @@ impl<'a> Numbers<'a> {
     }
 }
 
-impl LiveNumbers for Numbers<'_> {
+impl LiveNumbers for NumberSource<'_> {
     fn so_far(
         &self,
         phase: Phase,

@@ -22,7 +22,7 @@ struct Tminus {
 }
 
 /// What a tminus has printed and written.
-struct Outcome {
+struct Delivered {
     output: String,
     /// The `summary.json` of each stage, in the order of their starts.
     stages: Vec<Value>,
@@ -41,7 +41,7 @@ impl Tminus {
     }
 
     #[track_caller]
-    fn passes(mut self) -> Outcome {
+    fn passes(mut self) -> Delivered {
         let output = self.process.ends_with(0);
         assert_valid_summaries(self.results.path());
         let mut stages: Vec<Value> = Vec::new();
@@ -52,7 +52,7 @@ impl Tminus {
         }
         assert!(!stages.is_empty(), "{output}");
         stages.sort_by_key(start_time);
-        Outcome { output, stages }
+        Delivered { output, stages }
     }
 }
 
@@ -76,7 +76,7 @@ fn corrections(result: &Value) -> Vec<f64> {
 }
 
 #[track_caller]
-fn assert_api_server_is_the_reference(Outcome { output, stages }: &Outcome) {
+fn assert_api_server_is_the_reference(Delivered { output, stages }: &Delivered) {
     for result in stages {
         for runner in result["tminus"]["runners"].as_array().unwrap() {
             assert_eq!(runner["clockReference"], "api-server", "{output}");
@@ -121,7 +121,7 @@ fn a_gateway_that_fails_only_this_request_costs_only_the_common_clock() {
             .with_ntp(ntp);
         job.kubeconfig_path = gateway.kubeconfig.path().to_owned();
         job.create();
-        let Outcome { output, .. } = Tminus::start(&job, mode.as_slice()).passes();
+        let Delivered { output, .. } = Tminus::start(&job, mode.as_slice()).passes();
         assert_eq!(job.target.loads().len(), 2, "{output}");
         let note = format!(
             "the clocks of 2 runners were not compared, because GET /api got the status {status}"
@@ -145,7 +145,7 @@ fn job_behind_relay(name: &str, node_number: u8) -> (Node, Relay, Job) {
 }
 
 #[track_caller]
-fn assert_the_7_s_were_corrected(job: &Job, outcome: &Outcome) {
+fn assert_the_7_s_were_corrected(job: &Job, outcome: &Delivered) {
     assert_api_server_is_the_reference(outcome);
     let output = &outcome.output;
     let corrections = corrections(&outcome.stages[0]);

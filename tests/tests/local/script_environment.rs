@@ -196,7 +196,7 @@ fn run_plain(script: &Path, flags: &[&str], directory: &Path) -> (i32, String) {
 }
 
 /// How a test went with one runner.
-struct Measured {
+struct SingleRun {
     code: i32,
     /// What k6 and the agent have written. `local` also shows the script's part of it on the terminal.
     log: String,
@@ -205,7 +205,7 @@ struct Measured {
 }
 
 /// Runs a test with one runner.
-fn run_measured(k6: &Path, script: &Path, flags: &[&str], directory: &Path) -> Measured {
+fn run_measured(k6: &Path, script: &Path, flags: &[&str], directory: &Path) -> SingleRun {
     let mut command = Command::new(program("tminus"));
     command
         .args(["local", "--runners", "1", "--lead", "1s", "--dir", "out", "--"])
@@ -214,7 +214,7 @@ fn run_measured(k6: &Path, script: &Path, flags: &[&str], directory: &Path) -> M
     let mut process = Process::start(&mut command);
     let code = process.code();
     let log = fs::read_to_string(directory.join("out/runner-1.log")).unwrap_or_default();
-    Measured { code, output: process.output() + &log, log }
+    SingleRun { code, output: process.output() + &log, log }
 }
 
 /// The lines that a script of these tests prints. k6 logs some of them as `… msg="> bought" source=console`.
@@ -254,7 +254,7 @@ fn difference(case: &Case) -> Option<String> {
     let (plain, measured) = (directory(), directory());
     let script = script("script_environment").join(name);
     let (plain_code, plain_output) = run_plain(&script, flags, plain.path());
-    let Measured { code: measured_code, log, output } =
+    let SingleRun { code: measured_code, log, output } =
         run_measured(&k6(), &script, flags, measured.path());
     let is_same = plain_code == *code
         && measured_code == *code
@@ -294,7 +294,7 @@ fn a_script_may_have_any_name() {
     }
     fs::copy(scripts.join("typescript.ts"), directory.path().join(name)).unwrap();
 
-    let Measured { code, log, output } = run_measured(&k6(), name, &[], directory.path());
+    let SingleRun { code, log, output } = run_measured(&k6(), name, &[], directory.path());
     assert_eq!(code, 0, "{output}");
     assert_eq!(lines_of_script(&log).len(), 2, "{output}");
     assert!(output.contains("> hello summary"), "{output}");
@@ -312,7 +312,7 @@ fn an_archive_of_k6_is_run_like_its_script() {
 
     let archive = Path::new("shop.tar");
     let (plain_code, plain_output) = run_plain(archive, &[], directory.path());
-    let Measured { code, log, output } = run_measured(&k6(), archive, &[], directory.path());
+    let SingleRun { code, log, output } = run_measured(&k6(), archive, &[], directory.path());
     assert_eq!((plain_code, code), (0, 0), "{output}");
     assert_eq!(lines_of_script(&plain_output), lines_of_script(&log));
 }
@@ -330,7 +330,7 @@ fn a_program_that_cannot_start_k6_says_why() {
     write_program(&broken_k6, "#!/bin/sh\necho 'this machine has no licence' >&2\nexit 3\n");
 
     let script = script("script_environment/without-default.js");
-    let Measured { code, output, .. } = run_measured(&broken_k6, &script, &[], directory.path());
+    let SingleRun { code, output, .. } = run_measured(&broken_k6, &script, &[], directory.path());
     assert_eq!(code, 3, "{output}");
     // A line that is not in k6's format may be the script's, so it is not in the verdict.
     assert!(output.contains("this machine has no licence"), "{output}");
@@ -356,7 +356,7 @@ exec {} "$@"
     write_program(&newer_k6, program);
 
     let script = script("script_environment/without-default.js");
-    let Measured { code, output, .. } =
+    let SingleRun { code, output, .. } =
         run_measured(&newer_k6, &script, &["--newer"], directory.path());
     assert_eq!(code, 0, "{output}");
     assert!(output.contains("> bought"), "{output}");

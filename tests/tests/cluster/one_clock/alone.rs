@@ -9,7 +9,7 @@ use tminus_tests::api_server::{FIRST_ADDRESS, FIRST_NAME, load_balancer};
 use tminus_tests::node::spread_over;
 use tminus_tests::{ApiServer, Job, Mode, Node, assert_median_start_is_together, script};
 
-use super::{Outcome, Tminus, assert_api_server_is_the_reference, corrections, start_time};
+use super::{Delivered, Tminus, assert_api_server_is_the_reference, corrections, start_time};
 
 const OTHER_NAME: &str = "10.89.0.200:443";
 
@@ -19,7 +19,7 @@ fn job(name: &str, ntp: &str) -> Job {
 }
 
 /// Runs the Job once.
-fn start(job: &Job, mode: Mode) -> Outcome {
+fn start(job: &Job, mode: Mode) -> Delivered {
     job.target.forget();
     job.create();
     let mut options = vec!["--lead", "3s"];
@@ -31,9 +31,9 @@ fn start(job: &Job, mode: Mode) -> Outcome {
 
 /// The nodes' clocks are right, `ahead` and `behind`, in milliseconds. Each node has two runners.
 #[track_caller]
-fn assert_wrong_nodes_are_corrected(outcome: &Outcome, ahead: f64, behind: f64) {
+fn assert_wrong_nodes_are_corrected(outcome: &Delivered, ahead: f64, behind: f64) {
     assert_api_server_is_the_reference(outcome);
-    let Outcome { output, stages } = outcome;
+    let Delivered { output, stages } = outcome;
     let expected = [-ahead, -ahead, 0.0, 0.0, behind, behind];
     for corrections in stages.iter().map(corrections) {
         for (found, expected) in corrections.iter().zip(expected) {
@@ -50,8 +50,8 @@ fn assert_wrong_nodes_are_corrected(outcome: &Outcome, ahead: f64, behind: f64) 
 
 /// `first_requests` are those of the main test.
 #[track_caller]
-fn assert_right_clocks_are_kept(outcome: &Outcome, first_requests: &Range<Instant>) {
-    let Outcome { output, stages } = outcome;
+fn assert_right_clocks_are_kept(outcome: &Delivered, first_requests: &Range<Instant>) {
+    let Delivered { output, stages } = outcome;
     for result in stages {
         assert_eq!(corrections(result), [0.0; 6], "{output}");
     }
@@ -86,7 +86,7 @@ fn the_same_nodes_are_amber_if_nothing_checks_their_clocks() {
         .without_warm_up()
         .on_nodes(&nodes);
     for mode in [Mode::Measuring, Mode::StartOnly] {
-        let Outcome { output, stages } = start(&job, mode);
+        let Delivered { output, stages } = start(&job, mode);
         let first_requests = job.target.start_of_spike("main", 6);
         assert!((first_requests.end - first_requests.start).as_millis() > 500, "{output}");
         let verdict = verdict(&output);

@@ -10,14 +10,14 @@ use super::api_server::{ApiServer, Trouble};
 use super::directory_with_k6;
 
 #[derive(Debug, PartialEq)]
-enum Outcome {
+enum Treatment {
     Refused,
     Warned,
     Silent,
 }
 
 /// Runs `tminus run` with one more variable in its shell, such as `LIMIT=3`.
-fn outcome(directory: &TempDir, variable: &str, arguments: &str) -> Outcome {
+fn treatment(directory: &TempDir, variable: &str, arguments: &str) -> Treatment {
     let (name, value) = variable.split_once('=').unwrap();
     let with_k6 = directory_with_k6();
     let server = ApiServer::start(Trouble::None, None);
@@ -35,11 +35,11 @@ fn outcome(directory: &TempDir, variable: &str, arguments: &str) -> Outcome {
     if server.job().is_none() {
         assert_eq!(exit_code, 64, "{output}");
         assert!(output.contains(&format!("env -u {name} tminus")), "{output}");
-        Outcome::Refused
+        Treatment::Refused
     } else if output.contains(&format!("-e {name}")) {
-        Outcome::Warned
+        Treatment::Warned
     } else {
-        Outcome::Silent
+        Treatment::Silent
     }
 }
 
@@ -80,23 +80,23 @@ fn a_variable_behind_a_helper_is_refused_in_each_kind_of_file() {
         Process::start(archive.current_dir(&directory)).ends_with(0);
     }
     for (arguments, expected) in [
-        ("main.js", Outcome::Refused),
-        ("main.js --start-only", Outcome::Refused),
-        ("main.mjs", Outcome::Refused),
-        ("main.cjs", Outcome::Refused),
-        ("main.ts", Outcome::Refused),
-        ("main", Outcome::Refused),
-        ("js.tar", Outcome::Refused),
-        ("ts.tar", Outcome::Refused),
-        ("direct.tar", Outcome::Refused),
+        ("main.js", Treatment::Refused),
+        ("main.js --start-only", Treatment::Refused),
+        ("main.mjs", Treatment::Refused),
+        ("main.cjs", Treatment::Refused),
+        ("main.ts", Treatment::Refused),
+        ("main", Treatment::Refused),
+        ("js.tar", Treatment::Refused),
+        ("ts.tar", Treatment::Refused),
+        ("direct.tar", Treatment::Refused),
         // In plain k6, the shell overrides the archive's value.
-        ("other.tar", Outcome::Refused),
-        ("same.tar", Outcome::Silent),
-        ("js.tar -e LIMIT", Outcome::Silent),
-        ("main.js -e LIMIT", Outcome::Silent),
-        ("-f job.yaml", Outcome::Silent),
+        ("other.tar", Treatment::Refused),
+        ("same.tar", Treatment::Silent),
+        ("js.tar -e LIMIT", Treatment::Silent),
+        ("main.js -e LIMIT", Treatment::Silent),
+        ("-f job.yaml", Treatment::Silent),
     ] {
-        assert_eq!(outcome(&directory, "LIMIT=3", arguments), expected, "{arguments}");
+        assert_eq!(treatment(&directory, "LIMIT=3", arguments), expected, "{arguments}");
     }
 }
 
@@ -104,25 +104,25 @@ fn a_variable_behind_a_helper_is_refused_in_each_kind_of_file() {
 fn a_variable_that_changes_nothing_is_not_refused() {
     let directory = tempfile::tempdir().unwrap();
     for (variable, code, flags, expected) in [
-        ("LIMIT=", "__ENV.LIMIT; env('LIMIT')", "", Outcome::Silent),
-        ("LIMIT=3", "env('LIMIT')", "--include-system-env-vars=false", Outcome::Silent),
-        ("LIMIT=3", "env('SHOP_' + 'LIMIT')", "", Outcome::Warned),
+        ("LIMIT=", "__ENV.LIMIT; env('LIMIT')", "", Treatment::Silent),
+        ("LIMIT=3", "env('LIMIT')", "--include-system-env-vars=false", Treatment::Silent),
+        ("LIMIT=3", "env('SHOP_' + 'LIMIT')", "", Treatment::Warned),
         (
             "KUBERNETES_SERVICE_HOST=127.0.0.1",
             "__ENV.KUBERNETES_SERVICE_HOST",
             "",
-            Outcome::Silent,
+            Treatment::Silent,
         ),
-        ("K6_NO_USAGE_REPORT=true", "env('K6_NO_USAGE_REPORT')", "", Outcome::Silent),
-        ("K6_VUS=", "", "", Outcome::Silent),
-        ("K6_VUS=3", "", "--vus 2 --duration 1s", Outcome::Silent),
-        ("K6_VUS=3", "env('K6_VUS')", "-u 2 -d 1s", Outcome::Warned),
-        ("K6_VUS=3", "", "--duration 1s", Outcome::Refused),
+        ("K6_NO_USAGE_REPORT=true", "env('K6_NO_USAGE_REPORT')", "", Treatment::Silent),
+        ("K6_VUS=", "", "", Treatment::Silent),
+        ("K6_VUS=3", "", "--vus 2 --duration 1s", Treatment::Silent),
+        ("K6_VUS=3", "env('K6_VUS')", "-u 2 -d 1s", Treatment::Warned),
+        ("K6_VUS=3", "", "--duration 1s", Treatment::Refused),
     ] {
         let script =
             format!("const env = (name) => __ENV[name]; {code}; export default () => {{}}");
         fs::write(directory.path().join("main.js"), script).unwrap();
-        let found = outcome(&directory, variable, &format!("main.js -- {flags}"));
+        let found = treatment(&directory, variable, &format!("main.js -- {flags}"));
         assert_eq!(found, expected, "{variable} {code} {flags}");
     }
 }

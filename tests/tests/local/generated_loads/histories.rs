@@ -17,7 +17,7 @@ const GATE: &str = "2000%";
 
 /// What makes a run one of another test.
 #[derive(Debug, Clone, Copy, PartialEq)]
-enum Change {
+enum OtherTest {
     Script,
     MoreLoad,
     RampDown,
@@ -33,16 +33,16 @@ struct HistoryPlan {
     is_in_command: bool,
     /// The metric that gets worse.
     regression: &'static str,
-    change: Change,
+    change: OtherTest,
     earlier_runs: usize,
 }
 
 impl HistoryPlan {
     fn new(choices: &mut Choices) -> Self {
         let executor = choices.one_of("executor", &EXECUTORS);
-        let mut changes = vec![Change::Script, Change::MoreLoad, Change::LaterScenario];
+        let mut changes = vec![OtherTest::Script, OtherTest::MoreLoad, OtherTest::LaterScenario];
         if executor.starts_with("ramping") {
-            changes.push(Change::RampDown);
+            changes.push(OtherTest::RampDown);
         }
         let change = choices.one_of("change", &changes);
         Self {
@@ -50,20 +50,20 @@ impl HistoryPlan {
             runners: choices.one_of("--runners", &[1, 2]),
             is_split: choices.one_in("--split", 3),
             // Otherwise, the test would have another name anyway.
-            is_in_command: change == Change::Script || choices.one_in("command", 3),
+            is_in_command: change == OtherTest::Script || choices.one_in("command", 3),
             regression: choices.one_of("regression", &["http_req_failed", "checks", "queue_time"]),
             change,
             earlier_runs: choices.one_of("earlier runs", &[1, 3]),
         }
     }
 
-    fn options_of_k6(&self, change: Option<Change>) -> Value {
-        let load = if change == Some(Change::MoreLoad) { 8 } else { 4 };
+    fn options_of_k6(&self, change: Option<OtherTest>) -> Value {
+        let load = if change == Some(OtherTest::MoreLoad) { 8 } else { 4 };
         let mut stages = vec![
             json!({"duration": "0s", "target": load}),
             json!({"duration": "1s", "target": load}),
         ];
-        if change == Some(Change::RampDown) {
+        if change == Some(OtherTest::RampDown) {
             stages.push(json!({"duration": "1s", "target": 0}));
         }
         // Each iteration of a rate has a VU of its own, so that k6 drops none.
@@ -78,7 +78,7 @@ impl HistoryPlan {
         };
         shop["executor"] = self.executor.into();
         let mut options = json!({"scenarios": {"shop": shop}});
-        if self.change == Change::LaterScenario {
+        if self.change == OtherTest::LaterScenario {
             let start = if change.is_some() { "3s" } else { "0s" };
             options["scenarios"]["report"] =
                 json!({"executor": "per-vu-iterations", "startTime": start});
@@ -87,7 +87,7 @@ impl HistoryPlan {
     }
 
     /// Runs the test with its own copy of a history, and returns its `summary.json`.
-    fn run(&self, history: &[Value], regression: &str, change: Option<Change>) -> Value {
+    fn run(&self, history: &[Value], regression: &str, change: Option<OtherTest>) -> Value {
         let local = Local::with_latency(|_path| Duration::from_millis(200));
         let write = |file: &str, content: &str| {
             fs::write(local.directory.path().join(file), content).unwrap();
@@ -96,7 +96,7 @@ impl HistoryPlan {
         for (night, summary) in history.iter().enumerate() {
             write(&format!("history/{night}.json"), &summary.to_string());
         }
-        let name = if change == Some(Change::Script) { "cart" } else { "shop" };
+        let name = if change == Some(OtherTest::Script) { "cart" } else { "shop" };
         let code = fs::read_to_string(script("generated-history.js")).unwrap();
         let options_of_k6 = format!("= /* {name} */ {}", self.options_of_k6(change));
         write(&format!("{name}.js"), &code.replace("= OPTIONS", &options_of_k6));
