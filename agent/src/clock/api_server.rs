@@ -42,6 +42,8 @@ const CHECKING_CONNECTIONS: usize = 6;
 /// While a runner waits for others, the requests at one tick are nearly always enough.
 const WHILE_WAITING: Effort =
     Effort { requests_at_tick: 8, sufficient_width: TimeDelta::milliseconds(20) };
+/// The last measurement has time for only one or two ticks, which would not be enough for a wider range.
+const AFTER_PLAN: Effort = Effort { requests_at_tick: usize::MAX, ..WHILE_WAITING };
 /// A narrower range is not worth delaying the start.
 const BEFORE_READY: Effort = Effort {
     requests_at_tick: usize::MAX,
@@ -164,8 +166,7 @@ impl<H: Host> Source for Client<H> {
 
     /// From then on, the start does not need the API server.
     async fn measure_before_start(&self, time_left: Duration) {
-        // Runners that take turns cannot all do that right before the start, so they keep what they know.
-        if !time_left.is_zero() && self.time_of_all_turns().is_zero() {
+        if !time_left.is_zero() && !self.takes_turns() {
             let _ = timeout(time_left, self.renew(EXACT)).await;
         }
         let now = self.host.read_both_clocks();
@@ -207,8 +208,13 @@ impl<H: Host> Client<H> {
         }
         loop {
             let pause = pacing::time_until_stale(DEFAULT_MAX_ERROR, &mut self.host.random());
-            sleep(pause).await;
-            self.renew(WHILE_WAITING).await;
+            let has_plan = self.state.borrow().time.has_plan();
+            let is_plan_new = |state: &State| !has_plan && state.time.has_plan();
+            if timeout(pause, self.wait_until(is_plan_new)).await.is_err() {
+                self.renew(WHILE_WAITING).await;
+            } else if !self.takes_turns() {
+                self.renew(AFTER_PLAN).await;
+            }
         }
     }
 
@@ -344,6 +350,11 @@ impl<H: Host> Client<H> {
         }
     }
 
+    /// Such runners cannot all measure between the start plan and the start, so they keep what they know.
+    fn takes_turns(&self) -> bool {
+        self.server.runners > RUNNERS_AT_ONCE
+    }
+
     fn time_of_all_turns(&self) -> Duration {
         let further = self.server.runners.saturating_sub(RUNNERS_AT_ONCE);
         TIME_FOR_FURTHER_RUNNER * u16::try_from(further).unwrap_or(u16::MAX).into()
@@ -366,9 +377,13 @@ impl<H: Host> Client<H> {
             state.samples_left = SAMPLES_OF_RENEWAL;
             state.reconnects_left = MAX_RECONNECTS;
         });
-        if self.can_gain(effort)
-            && let Some(connection) = self.connect().await
-        {
+        // Only a new answer can show whether the server has become quicker, and so allows a narrower range.
+        let is_wide = self
+            .state
+            .borrow()
+            .time
+            .is_wider_than(effort.sufficient_width, self.raw_now());
+        if is_wide && let Some(connection) = self.connect().await {
             // The earlier range stays in use if this fails.
             let _ = self.narrow(&connection, usize::MAX, effort).await;
         }

@@ -36,6 +36,10 @@ impl CommonTime {
         self.round_trip
     }
 
+    pub fn has_plan(&self) -> bool {
+        self.common_offset.is_some()
+    }
+
     pub fn is_contradicted(&self) -> bool {
         self.is_contradicted
     }
@@ -69,6 +73,7 @@ impl CommonTime {
     pub fn take_in_first_of_connection(&mut self, sample: Sample, now: BothClocks) {
         if self.server_time.is_some() {
             self.combine_with(&[sample]);
+            self.round_trip = self.round_trip.min(sample.round_trip());
         } else {
             self.take_in(&[sample], now);
         }
@@ -81,7 +86,7 @@ impl CommonTime {
             (Some(new), None) => Some(new),
             (Some(new), Some(known)) if let Some(both) = new.overlap_with(known) => Some(both),
             // A server that is set after the plan must not move the run's time.
-            (Some(_), Some(_)) if self.common_offset.is_some() => None,
+            (Some(_), Some(_)) if self.has_plan() => None,
             (Some(new), Some(known)) => {
                 self.are_servers_apart = true;
                 stretched_to_narrow_miss(known, &new)
@@ -160,12 +165,16 @@ impl CommonTime {
 
     /// Whether further requests can narrow the range, unless it is within `sufficient` already.
     pub fn can_gain(&self, sufficient: TimeDelta, raw: TimeDelta) -> bool {
+        self.is_wider_than(sufficient.max(narrowest_width(self.round_trip)), raw)
+    }
+
+    /// False as long as there is no range.
+    pub fn is_wider_than(&self, width: TimeDelta, raw: TimeDelta) -> bool {
         let Some(server_time) = &self.server_time else {
             return false;
         };
         let zero_time = server_time.zero_time_at(raw);
-        let width = *zero_time.end() - *zero_time.start();
-        width > sufficient.max(narrowest_width(self.round_trip))
+        *zero_time.end() - *zero_time.start() > width
     }
 
     fn update_run_time(&mut self, now: BothClocks) {

@@ -31,7 +31,7 @@ const RIGHT_NODES: [f64; 3] = [0.0; 3];
 const NAME: &str = "a";
 const LEAD: f64 = 5.0;
 /// For a start without a wait, as `SECURITY.md` says.
-const MAX_REQUESTS: usize = 112;
+const MAX_REQUESTS: usize = 124;
 
 /// All times are true seconds since the runners began.
 #[derive(Debug, Clone)]
@@ -48,6 +48,8 @@ struct Cluster {
     /// The chance that a request breaks its connection.
     breaks: f64,
     outage: Range<f64>,
+    /// What each way takes in addition, until the start plan.
+    delay_before_plan: f64,
     /// The HTTP status that each request gets, while all other paths work.
     refusal: Option<u16>,
     /// When the servers' clocks are set, and by how much.
@@ -65,6 +67,7 @@ const NEAR: Cluster = Cluster {
     drift: 50e-6,
     breaks: 0.0,
     outage: 0.0..0.0,
+    delay_before_plan: 0.0,
     refusal: None,
     step: (0.0, 0.0),
     wait: 0.0,
@@ -74,6 +77,7 @@ struct World {
     cluster: Cluster,
     origin: Instant,
     random: RefCell<SmallRng>,
+    has_plan: Cell<bool>,
     requests_by_second: RefCell<BTreeMap<u64, usize>>,
 }
 
@@ -84,6 +88,7 @@ impl World {
             cluster,
             origin: Instant::now(),
             random,
+            has_plan: Cell::new(false),
             requests_by_second: RefCell::default(),
         }
     }
@@ -164,8 +169,13 @@ impl Host for &Node<'_> {
         let (name, ahead) = cluster.servers[*server];
         self.requests
             .update(|count| count + usize::from(name == NAME));
-        let way_there = self.world.pick(cluster.way_there.clone());
-        let way_back = self.world.pick(cluster.way_back.clone());
+        let delay = if self.world.has_plan.get() {
+            0.0
+        } else {
+            cluster.delay_before_plan
+        };
+        let way_there = self.world.pick(cluster.way_there.clone()) + delay;
+        let way_back = self.world.pick(cluster.way_back.clone()) + delay;
         sleep(Duration::from_secs_f64(way_there + way_back)).await;
         let (set_at, step) = cluster.step;
         let answered_at = sent_at + way_there;
@@ -200,6 +210,8 @@ struct Start {
     /// What the scheduler adds to each clock's error.
     server_distance: TimeDelta,
     uncompared: Vec<Uncompared>,
+    /// What the runners report of their last measurements.
+    offsets: Vec<NodeOffset>,
     /// The run's time at that moment, by the clock of the named server before any step. None if several have the name.
     run_time: Option<DateTime<Utc>>,
     most_requests: usize,
@@ -261,6 +273,7 @@ async fn start(cluster: Cluster, seed: u64) -> Start {
         .await;
         let ready_after = world.now() - loaded_at;
         sleep(Duration::from_secs_f64(cluster.wait)).await;
+        world.has_plan.set(true);
         let server_distance = server_distance(&clients);
         let common_offset =
             median_offset(&clients).map(|offset| offset.widened_by(server_distance));
@@ -306,6 +319,10 @@ async fn start(cluster: Cluster, seed: u64) -> Start {
         errors: clocks.iter().zip(&nodes).map(error).collect(),
         clocks,
         server_distance,
+        offsets: clients
+            .iter()
+            .filter_map(|client| client.findings().corrected_offset)
+            .collect(),
         uncompared: clients
             .iter()
             .filter_map(|client| client.findings().uncompared)
@@ -492,6 +509,31 @@ async fn a_server_that_refuses_only_this_request_costs_no_more_than_the_common_c
 async fn all_runners_learn_that_servers_have_contradicted_each_other() {
     let start = start(Cluster { servers: &[(NAME, 0.0), (NAME, 0.3)], ..NEAR }, 0).await;
     assert_eq!(start.uncompared, [Uncompared::Contradictory; 6]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_last_measurements_show_how_far_apart_a_slow_server_has_left_the_clocks() {
+    let cluster = Cluster { nodes: [0.0, 0.12, -0.12], delay_before_plan: 0.15, ..NEAR };
+    for start in starts(&cluster, SEEDS).await {
+        let highest = start
+            .offsets
+            .iter()
+            .map(|offset| offset.at_least)
+            .max()
+            .unwrap();
+        let lowest = start
+            .offsets
+            .iter()
+            .map(|offset| offset.at_most)
+            .min()
+            .unwrap();
+        let proven = 1e3 * (highest - lowest).as_seconds_f64();
+        assert!(
+            (start.spread() - 50.0..=start.spread()).contains(&proven),
+            "{}: {proven} ms",
+            start.case
+        );
+    }
 }
 
 /// One start for each seed.
