@@ -5,6 +5,7 @@ pub mod compared_steps;
 pub mod comparison_finding;
 pub mod conclusion;
 pub mod difference;
+pub mod difference_fields;
 pub mod earlier_run;
 pub mod earlier_values;
 pub mod value_kinds;

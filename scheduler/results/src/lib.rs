@@ -51,9 +51,10 @@ pub use differences::comparison_finding::{
 };
 pub use differences::conclusion::{Conclusion, Reservation, RunnerResource, Side};
 pub use differences::difference::{Difference, main_latency};
+pub use differences::difference_fields::{DifferenceFields, Differences, Meaning};
 pub use differences::earlier_run::{EarlierRun, RunId};
 pub use differences::earlier_values::{ENOUGH_RUNS, EarlierValues};
-pub use differences::value_kinds::{Excuse, MIN_DIVISOR, Meaning, Quantity, Topic};
+pub use differences::value_kinds::{Excuse, MIN_DIVISOR, Quantity, Topic};
 pub use events::{Medians, TestEvent, Trouble, Unanswered, unanswered_times};
 pub use findings::failure_counts::{Attempted, Failures};
 pub use findings::finding::{

@@ -2,7 +2,6 @@
 //! or k6's own summaries. So no key may change, and each may be missing.
 
 mod counted_files;
-mod differences;
 mod k6_files;
 mod metric_fields;
 mod migrate;
@@ -27,7 +26,16 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
 
-pub use differences::Differences;
+use crate::differences::compared_steps::ComparedSteps;
+use crate::differences::difference_fields::{DifferenceFields, Differences};
+use crate::differences::earlier_run::EarlierRun;
+use crate::merge::runner_metrics::RunnerMetrics;
+use crate::merge::scenario_rows::ScenarioRow;
+use crate::merge::unit::{Unit, built_in_unit};
+use crate::run_metadata::RunMetadata;
+use crate::run_metadata::pipeline::Pipeline;
+use crate::thresholds::runner_thresholds::RunnerThreshold;
+
 pub use metric_fields::{MetricFields, Metrics, SharedNames};
 pub use read_file::FoundRun;
 pub use run_fields::{
@@ -40,16 +48,6 @@ pub use target_fields::{
     PodCountFields, PodEventFields, QueryFields, TargetFields, TimeAtLimit, UsageFields,
     WorkloadFields,
 };
-
-use crate::differences::compared_steps::ComparedSteps;
-use crate::differences::difference::Difference;
-use crate::differences::earlier_run::EarlierRun;
-use crate::merge::runner_metrics::RunnerMetrics;
-use crate::merge::scenario_rows::ScenarioRow;
-use crate::merge::unit::{Unit, built_in_unit};
-use crate::run_metadata::RunMetadata;
-use crate::run_metadata::pipeline::Pipeline;
-use crate::thresholds::runner_thresholds::RunnerThreshold;
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
@@ -106,7 +104,7 @@ pub struct TminusFields {
     /// The conclusion of the comparison with earlier runs. None if nothing was compared.
     pub change: Option<Change>,
     /// The compared values, with the largest change first. A search has a single one, or null.
-    #[schemars(schema_with = "one_or_many::<Difference>")]
+    #[schemars(schema_with = "one_or_many::<DifferenceFields>")]
     pub baseline: Option<Differences>,
     /// The earlier runs that `baseline` is about. Missing if a run was compared with none, and in a search.
     #[schemars(with = "Vec<EarlierRun>")]
@@ -147,7 +145,7 @@ impl TminusFields {
     }
 
     /// The rows of its comparison with earlier runs.
-    pub fn differences(&self) -> &[Difference] {
+    pub fn differences(&self) -> &[DifferenceFields] {
         match &self.baseline {
             Some(Differences::OfRun(rows)) => rows,
             Some(Differences::OfSearch(row)) => slice::from_ref(row),

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use protocol::{Failure, Interval, Kind, Shortage, Timeline, built_in_kind};
 
+use crate::differences::difference_fields::{DifferenceFields, Differences};
 use crate::findings::finding::Finding;
 use crate::findings::runner_finding::RunnerFinding;
 use crate::merge::group::{RunnerGroup, groups_by_cluster, groups_by_script};
@@ -17,8 +18,8 @@ use crate::summary::counted::Counted;
 use crate::summary::measured::Measured;
 use crate::summary::{Numbers, Summary};
 use crate::summary_file::{
-    ClusterFields, Differences, FileKind, GroupFields, IntervalFields, LatencyFields, MetricFields,
-    Metrics, NamedRequests, PlanFields, RequestCounts, RequestFields, RunFields, RunnersFields,
+    ClusterFields, FileKind, GroupFields, IntervalFields, LatencyFields, MetricFields, Metrics,
+    NamedRequests, PlanFields, RequestCounts, RequestFields, RunFields, RunnersFields,
     ScenarioFields, ScriptFields, SeriesFields, SummaryFile, TminusFields,
 };
 use crate::thresholds::Threshold;
@@ -48,6 +49,7 @@ impl Summary {
             iterations_that_threw: self.iterations_that_threw(),
             ..file.tminus.run
         };
+        let rows = self.differences.iter().map(DifferenceFields::from);
         file.tminus = TminusFields {
             subject: Some(self.test_name.clone()),
             stage: Some(self.stage.to_string()),
@@ -60,7 +62,7 @@ impl Summary {
             stop: self.stop().cloned(),
             accepted_change: self.accepted_change(),
             change: self.conclusion.as_ref().map(|conclusion| conclusion.change),
-            baseline: Some(Differences::OfRun(self.differences.clone())),
+            baseline: Some(Differences::OfRun(rows.collect())),
             baseline_runs: (!self.earlier_runs.is_empty()).then(|| self.earlier_runs.clone()),
             ..file.tminus
         };

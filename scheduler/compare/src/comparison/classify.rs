@@ -180,6 +180,7 @@ pub mod tests {
     fn a_share_changes_by_points_from_the_median_of_the_earlier_runs() {
         let found = difference(PassedShare { attempts: 4.0 }, 0.25, &[1.0, 0.5, 0.75], 0.1);
         assert_eq!(found.points, Some(-50.0));
-        assert_eq!(<[f64; 3]>::from(found.before), [0.5, 0.75, 1.0]);
+        let before = found.before;
+        assert_eq!([before.lowest, before.median, before.highest], [0.5, 0.75, 1.0]);
     }
 }

@@ -7,7 +7,7 @@ use std::mem;
 use protocol::clean::clean_text;
 use protocol::{Condition, Protocol, without_tags};
 use results::summary_file::SummaryFile;
-use results::{Difference, Meaning, Quantity, Topic, Unit, ValueUnit};
+use results::{DifferenceFields, Meaning, Quantity, Topic, Unit, ValueUnit};
 
 use super::PastRun;
 use super::capacity::PEAKS;
@@ -165,7 +165,7 @@ fn other_judged_number(value: &Value, run: &PastRun) -> Option<f64> {
     ((judged - value.number).abs() > SAME_NUMBER * value.number.abs()).then_some(judged)
 }
 
-fn stored_row<'a>(value: &Value, run: &'a PastRun) -> Option<&'a Difference> {
+fn stored_row<'a>(value: &Value, run: &'a PastRun) -> Option<&'a DifferenceFields> {
     let ValueName { metric, statistic, .. } = &value.name;
     let clean_metric = LazyCell::new(|| clean_text(metric));
     run.changed_rows.iter().find(|row| {

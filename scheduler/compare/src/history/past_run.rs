@@ -8,8 +8,8 @@ use protocol::{ExitMeaning, exit};
 use results::summary_file::outage::are_far_more;
 use results::summary_file::{RunFields, SummaryFile};
 use results::{
-    COMPLETE_SHARE, CompletedIterations, Difference, EarlierRun, Meaning, Mismatch, Pipeline,
-    RunMetadata, RunnerResource, RunnerRow,
+    COMPLETE_SHARE, CompletedIterations, Difference, DifferenceFields, EarlierRun, Meaning,
+    Mismatch, Pipeline, RunMetadata, RunnerResource, RunnerRow,
 };
 
 use super::capacity::Capacity;
@@ -37,7 +37,7 @@ pub struct PastRun {
     pub(super) capacity: Capacity,
     pub(super) judged_numbers: JudgedNumbers,
     /// The rows of its own comparison that were worse or better.
-    pub(crate) changed_rows: Arc<[Difference]>,
+    pub(crate) changed_rows: Arc<[DifferenceFields]>,
     /// The runs that it was compared with, oldest first.
     pub compared_with: Arc<[EarlierRun]>,
     /// Only what its values and its plan come from, because there may be thousands of runs.
@@ -85,7 +85,7 @@ fn was_lost(row: &RunnerRow) -> bool {
             .is_none_or(|code| ExitMeaning::from_code(code).was_stopped())
 }
 
-fn changed_rows(file: &SummaryFile) -> Arc<[Difference]> {
+fn changed_rows(file: &SummaryFile) -> Arc<[DifferenceFields]> {
     let rows = file.tminus.differences().iter();
     let changed = rows.filter(|row| row.fails || row.meaning.is_gain_or_loss());
     changed.cloned().collect()

@@ -2,8 +2,8 @@
 
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
-use results::summary_file::{Differences, SummaryFile};
-use results::{Context, ExitReason, Verdict, fixtures};
+use results::summary_file::SummaryFile;
+use results::{Context, DifferenceFields, Differences, ExitReason, Verdict, fixtures};
 use serde_json::{Map, Value, json};
 
 use super::{History, PastRun};
@@ -109,7 +109,8 @@ impl Team {
         let verdict = summary.verdict();
         file.tminus.exit_code = Some(verdict.exit_code());
         file.tminus.accepted_change = summary.accepted_change();
-        file.tminus.baseline = Some(Differences::OfRun(summary.differences));
+        let rows = summary.differences.iter().map(DifferenceFields::from);
+        file.tminus.baseline = Some(Differences::OfRun(rows.collect()));
         self.history.runs.push(PastRun::read(file).unwrap());
         self.story += &format!("\n{:.0?} at {}, {build:?}: {verdict:?}", self.times, self.load);
         verdict

@@ -5,19 +5,10 @@ mod law_tests;
 #[cfg(test)]
 mod start_only_tests;
 
-use crate::{Baseline, FinishedRuns};
 use model::Error;
 use program::Output;
 use program::units::number_text;
 use protocol::clean::clean_text;
-use results::summary_file::{
-    Change, ComparedPaths, Differences, FileKind, SummaryFile, TminusFields,
-};
-use results::{Comparison, ComparisonFinding, Conclusion, Excuse, Severity, Topic, Verdict};
-use screen::Need::{Spare, Usual};
-use screen::{LongNames, Stream, Window};
-
-use crate::output::overlay_charts::overlay_charts;
 use report::document::compared_steps_table::compared_steps_table;
 use report::document::table_builder::TableBuilder;
 use report::document::tables::differences_table;
@@ -31,6 +22,16 @@ use report::wording::comparing::{
     comparison_line, comparison_warning, conclusion_text, failed_gate_text, reservations_text,
 };
 use report::{Deliverable, Pages, Printed};
+use results::summary_file::{Change, ComparedPaths, FileKind, SummaryFile, TminusFields};
+use results::{
+    Comparison, ComparisonFinding, Conclusion, DifferenceFields, Differences, Excuse, Severity,
+    Topic, Verdict,
+};
+use screen::Need::{Spare, Usual};
+use screen::{LongNames, Stream, Window};
+
+use crate::output::overlay_charts::overlay_charts;
+use crate::{Baseline, FinishedRuns};
 
 const EARLIER_RUNS_IN_LOG: usize = 5;
 
@@ -99,6 +100,11 @@ impl FinishedRuns {
 
     pub fn summary_file(&self) -> SummaryFile {
         let before = self.before.iter().map(|run| run.name().to_owned());
+        let rows = self
+            .comparison
+            .differences
+            .iter()
+            .map(DifferenceFields::from);
         let tminus = TminusFields {
             subject: Some(title(self)),
             exit_code: Some(self.verdict().exit_code()),
@@ -107,7 +113,7 @@ impl FinishedRuns {
             problems: problems(self),
             notes: self.notes(),
             change: change(self),
-            baseline: Some(Differences::OfRun(self.comparison.differences.clone())),
+            baseline: Some(Differences::OfRun(rows.collect())),
             baseline_runs: Some(self.comparison.earlier_runs.clone()),
             baseline_steps: self.comparison.steps.clone().map(Box::new),
             compared: Some(ComparedPaths {

@@ -1,7 +1,7 @@
 //! The answer to "did my change help?".
 
 use super::difference::Difference;
-use super::value_kinds::Meaning;
+use crate::differences::difference_fields::Meaning;
 use crate::summary_file::{Change, SummaryFile};
 
 #[derive(Debug, Clone)]

@@ -1,8 +1,5 @@
 //! How much a number varies between runs although nothing has changed.
 
-use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
-
 use crate::merge::percentile::median;
 
 /// How many earlier runs it takes to know how much results usually vary.
@@ -13,8 +10,7 @@ pub const ENOUGH_RUNS: usize = 3;
 const DEVIATIONS: f64 = 4.0;
 
 /// A number's values in the earlier runs.
-#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
-#[serde(from = "[Option<f64>; 3]", into = "[f64; 3]")]
+#[derive(Debug, Clone, Default)]
 pub struct EarlierValues {
     pub all: Vec<f64>,
     pub lowest: f64,
@@ -22,19 +18,6 @@ pub struct EarlierValues {
     pub highest: f64,
     /// How far from the median a value may be by noise alone. 0 for a single run, and 40 for 90, 100 and 120.
     pub noise: f64,
-}
-
-impl From<[Option<f64>; 3]> for EarlierValues {
-    fn from(stored: [Option<f64>; 3]) -> Self {
-        let [lowest, median, highest] = stored.map(|number| number.unwrap_or(f64::NAN));
-        Self { lowest, median, highest, ..Self::default() }
-    }
-}
-
-impl From<EarlierValues> for [f64; 3] {
-    fn from(values: EarlierValues) -> Self {
-        [values.lowest, values.median, values.highest]
-    }
 }
 
 impl EarlierValues {

@@ -1,6 +1,5 @@
-//! What a compared value is about, what it measures, and what its change means.
+//! What a compared value is about, what it measures, and why its loss may pass the gate.
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// To get a relative change, the difference is divided by the earlier value, but by no less than this. For example, if
@@ -55,18 +54,6 @@ pub enum Quantity {
     Other,
 }
 
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "lowercase")]
-pub enum Meaning {
-    /// It is within its margin.
-    #[default]
-    Usual,
-    Better,
-    Worse,
-    /// It has changed, but that is neither a gain nor a loss.
-    Different,
-}
-
 /// Why a value passes `--baseline-fail`, although it lost more than the percentage.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Excuse {
@@ -107,11 +94,5 @@ impl Quantity {
     /// How large the change is in either direction, as `--baseline-fail` measures it.
     pub fn size_of_change(self, before: f64, now: f64) -> f64 {
         (now - before).abs() / self.judged_part(before).max(MIN_DIVISOR)
-    }
-}
-
-impl Meaning {
-    pub fn is_gain_or_loss(self) -> bool {
-        matches!(self, Self::Better | Self::Worse)
     }
 }

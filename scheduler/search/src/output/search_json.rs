@@ -1,11 +1,10 @@
 //! A `--find-limit` search as JSON, in the format of k6's summary, so that the same programs can read it. The metrics
 //! come from the trial with the highest sustained load. The maximum load and all trials are under the key `tminus`.
 
-use results::Verdict;
-use results::summary_file::Change;
 use results::summary_file::{
-    Differences, FileKind, LimitFields, SummaryFile, TminusFields, TrialFields,
+    Change, FileKind, LimitFields, SummaryFile, TminusFields, TrialFields,
 };
+use results::{Differences, Verdict};
 
 use super::answer_text::{answer_text, note, trial_text};
 use crate::{Search, Trial, TrialVerdict};
@@ -42,8 +41,8 @@ pub fn summary_file(search: &Search) -> SummaryFile {
         change: search.difference.as_ref().map(Change::from_difference),
         baseline: search
             .difference
-            .clone()
-            .map(|row| Differences::OfSearch(Box::new(row))),
+            .as_ref()
+            .map(|row| Differences::OfSearch(Box::new(row.into()))),
         limit: Some(limit_fields(search)),
         trials: Some(trials.collect()),
         ..identity(search)
