@@ -17,8 +17,9 @@ use observe::output::target_parts;
 use program::terminal::print_error_line;
 use program::{Signals, warn_once};
 use protocol::LoadPart;
+use record::RunId;
 use report::Deliverable;
-use results::{ExitReason, OutputDirectory, RunId, Summary};
+use results::{ExitReason, OutputDirectory, Summary};
 use search::{
     LoadUnit, Measurements, RecoveryGoal, Search, SearchEnding, SearchStep, Trial, TrialVerdict,
     judge_all, lightest_that_holds, next_step, output,

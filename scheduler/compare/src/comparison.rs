@@ -31,11 +31,11 @@ mod row_order;
 #[cfg(test)]
 mod simulated_gate;
 
+use record::summary_file::{Change, SummaryFile};
+use record::{EarlierRun, Meaning};
 pub(crate) use reservations::may_hide_failures;
-use results::summary_file::{Change, SummaryFile};
 use results::{
-    Comparison, ComparisonFinding, Difference, EarlierRun, Excuse, GateObstacle, Meaning, Quantity,
-    main_latency,
+    Comparison, ComparisonFinding, Difference, Excuse, GateObstacle, Quantity, main_latency,
 };
 
 use crate::ending::RunEnding;

@@ -1,8 +1,8 @@
 //! Whether the target was still serving when a run's steps ended. A target's capacity cannot show that the target fell
 //! over afterwards.
 
-use results::MIN_MISSES;
-use results::summary_file::SummaryFile;
+use record::MIN_MISSES;
+use record::summary_file::SummaryFile;
 
 /// A target is down if its rate of successful requests is at most this share of the rate in its best step.
 const DOWN_SHARE: f64 = 0.1;

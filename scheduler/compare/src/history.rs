@@ -23,9 +23,15 @@ use std::{io, ptr};
 use program::warn_once;
 use protocol::WARM_UP;
 use protocol::clean::clean_text;
-use results::summary_file::{SummaryFile, to_json};
-use results::{Mismatch, OtherNames, OutputDirectory, ResultOptions};
+use record::summary_file::{SummaryFile, to_json};
+use results::{ENOUGH_RUNS, Mismatch, OtherNames, OutputDirectory, ResultOptions};
 use tracing::{debug, warn};
+
+use crate::runs::baseline::{Baseline, Baselines, NewRun, left_out};
+use crate::runs::chosen_runs::{chosen_runs, is_in_suite};
+use crate::test_id::{TestId, identify};
+use gains::lasting_gains;
+use stored_runs::{StoredRun, stored_runs};
 
 pub use build_record::{BUILD_EXTENSION, BuildRecord};
 pub use build_table::{BuildTable, TestHistory};
@@ -33,19 +39,12 @@ pub use builds::{Build, StoredBuilds};
 pub use capacity::PlannedLoad;
 pub use changes::Change;
 pub use columns::{Cell, Column};
-use gains::lasting_gains;
 #[cfg(test)]
 pub(crate) use loads::tests as load_tests;
 pub use loads::{LoadOutcome, LoadRow, LoadRun, Loads, Peak};
 pub use past_run::{PastRun, RunStatus, RunnerCount};
 pub use shared_history::answer_test;
 pub use shifts::Shift;
-use stored_runs::{StoredRun, stored_runs};
-
-use crate::runs::baseline::{Baseline, Baselines, NewRun, left_out};
-use crate::runs::chosen_runs::{chosen_runs, is_in_suite};
-use crate::test_id::{TestId, identify};
-use results::ENOUGH_RUNS;
 
 /// How many earlier runs a new run is compared with, unless the user chooses them with `--baseline`.
 const RUNS_IN_BASELINE: usize = 10;

@@ -1,6 +1,6 @@
 //! Where the target of a stress test gave way. The totals of such a run measure mostly the overshoot.
 
-use results::summary_file::SummaryFile;
+use record::summary_file::SummaryFile;
 use results::{LimitRange, LoadLimit};
 
 use crate::margin::MIN_FACTOR;

@@ -3,7 +3,7 @@
 //! Times are taken to be log-normal, so each variance is that of a logarithm.
 
 use protocol::percent_of;
-use results::summary_file::{LatencyFields, Metrics};
+use record::summary_file::{LatencyFields, Metrics};
 use statrs::distribution::{Continuous, ContinuousCDF, Normal};
 
 /// The standard deviation of a time whose file lacks the median or the p(95).

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use protocol::measurements::Scenario;
-use results::ScenarioRow;
-use results::summary_file::SummaryFile;
+use record::ScenarioRow;
+use record::summary_file::SummaryFile;
 
 /// Two runs are comparable if their loads differ by at most this share.
 const MAX_LOAD_DIFFERENCE: f64 = 0.05;

@@ -11,8 +11,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use chrono::{DateTime, Utc};
 use protocol::{ScriptPlan, exit};
-use results::summary_file::SummaryFile;
-use results::{Order, RunMetadata, VainAttempts};
+use record::summary_file::SummaryFile;
+use record::{Order, RunMetadata, VainAttempts};
 
 use variants::Variant;
 
@@ -310,7 +310,7 @@ fn split_label(name: &str) -> Option<(&str, usize, &str)> {
 
 #[cfg(test)]
 mod tests {
-    use results::EarlierTest;
+    use record::EarlierTest;
 
     use super::*;
 

@@ -15,14 +15,14 @@ pub(crate) mod work_values;
 use std::collections::BTreeMap;
 
 use protocol::clean::clean_text;
-use results::summary_file::SummaryFile;
+use record::summary_file::SummaryFile;
 use results::{Quantity, Topic};
 use serde::{Deserialize, Serialize};
 
-pub use basis::Basis;
-
 use crate::margin::{MIN_FACTOR, Margin};
 use crate::percentiles::Percentiles;
+
+pub use basis::Basis;
 
 #[derive(Debug, Clone)]
 pub struct Value {

@@ -6,9 +6,10 @@ use compare::history::{BuildRecord, History, StoredBuilds};
 use model::Error;
 use program::url_text::name_without_secrets;
 use protocol::clean::first_clean_line;
+use record::RunId;
+use record::summary_file::SummaryFile;
 use report::{HistoryPage, Pages};
-use results::summary_file::SummaryFile;
-use results::{ExitReason, OutputDirectory, ResultOptions, RunId, Verdict};
+use results::{ExitReason, OutputDirectory, ResultOptions, Verdict};
 
 use crate::files::history_files;
 use crate::unfinished::UnfinishedRecord;

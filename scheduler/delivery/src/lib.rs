@@ -11,8 +11,8 @@ mod unfinished;
 use program::terminal::{print_error_line, print_json};
 use program::{Output, warn_once};
 use protocol::{ReturnedFiles, RunnerName, ScriptSummary};
+use record::summary_file::to_json;
 use report::{Deliverable, Pages, Printed};
-use results::summary_file::to_json;
 use results::{OutputDirectory, ResultOptions};
 
 use builds::HistoryUpdate;

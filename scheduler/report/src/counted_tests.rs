@@ -564,7 +564,7 @@ fn a_comparison_reads_the_sums_and_the_slowest_runner() {
     let written = json::render(&with_details([export(1.0), export(2.0)]));
     assert_eq!(written["metrics"], json!({}));
     assert_eq!(written["root_group"]["checks"]["::pay::order is paid"]["fails"], 2);
-    let file = serde_json::from_value::<results::summary_file::SummaryFile>(written)
+    let file = serde_json::from_value::<record::summary_file::SummaryFile>(written)
         .unwrap()
         .for_comparison();
     for (metric, statistic, expected) in [
@@ -577,7 +577,7 @@ fn a_comparison_reads_the_sums_and_the_slowest_runner() {
     ] {
         assert_eq!(file.metrics.value(metric, statistic), expected, "{metric} {statistic}");
     }
-    assert_eq!(file.unit("order_time"), Some(results::Unit::Time));
+    assert_eq!(file.unit("order_time"), Some(record::Unit::Time));
     assert!(file.metrics.0["order_time"].thresholds["p(99)<500"]);
 }
 

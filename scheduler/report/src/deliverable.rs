@@ -3,8 +3,8 @@
 use std::path::PathBuf;
 
 use program::Output;
+use record::summary_file::SummaryFile;
 use results::Verdict;
-use results::summary_file::SummaryFile;
 use screen::{Line, Stream};
 
 use crate::document::{Document, VerdictKind};

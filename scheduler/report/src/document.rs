@@ -19,7 +19,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use maud::Html;
-use results::summary_file::TargetFields;
+use record::summary_file::TargetFields;
 use results::{RequestRow, Verdict};
 use screen::{Column, LongNames, Need};
 

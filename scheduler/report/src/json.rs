@@ -4,7 +4,7 @@
 #[cfg(test)]
 mod key_tests;
 
-use results::summary_file::{EventFields, SummaryFile, to_json};
+use record::summary_file::{EventFields, SummaryFile, to_json};
 use results::{Measured, Summary};
 use serde_json::Value;
 

@@ -9,10 +9,8 @@ use std::time::Duration;
 
 use protocol::checks;
 use quick_junit::SerializeError;
-use results::{
-    Counted, Difference, EarlierRun, Finding, Measured, Numbers, RunnerFinding, RunnerThreshold,
-    Summary, Threshold, ThresholdVerdict,
-};
+use record::{EarlierRun, RunnerThreshold, Threshold, ThresholdVerdict};
+use results::{Counted, Difference, Finding, Measured, Numbers, RunnerFinding, Summary};
 
 use crate::document::errors;
 use crate::document::facts::{Fact, facts};

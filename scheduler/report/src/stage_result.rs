@@ -3,7 +3,7 @@
 use model::StageKind;
 use program::{Output, warn_once};
 use protocol::{ReturnedFiles, RunnerName, ScriptSummary};
-use results::summary_file::SummaryFile;
+use record::summary_file::SummaryFile;
 use results::{Finding, OutputDirectory, Summary, Verdict};
 use screen::Stream;
 

@@ -21,19 +21,21 @@ use std::ops::Range;
 
 use protocol::measurements::Scenario;
 use protocol::{Attempts, LiveMetrics, Timeline};
+use record::summary_file::EventFields;
 
 use crate::merge::percentile::median;
 use crate::merge::test_load::TestLoad;
-pub(crate) use failure_bursts::MIN_FAILURES as FEWEST_FAILURES_OF_BURST;
 use failure_bursts::find_failure_bursts;
 use lasting_rises::find_lasting_rises;
 use message_stalls::find_message_stalls;
-pub use message_stalls::{Unanswered, unanswered_times};
-pub(crate) use named_latencies::far_above;
 use named_latencies::{leave_out_events, names};
 use request_series::Requests;
 use slow_times::find_slow_times;
 use stalls::find_stalls;
+
+pub(crate) use failure_bursts::MIN_FAILURES as FEWEST_FAILURES_OF_BURST;
+pub use message_stalls::{Unanswered, unanswered_times};
+pub(crate) use named_latencies::far_above;
 
 /// If the runners waited for a CPU for this share of an event's time, they may have caused it themselves.
 const LONG_CPU_WAIT_SHARE: f64 = 0.25;
@@ -87,13 +89,10 @@ pub struct Medians {
 }
 
 impl Trouble {
-    /// The [name](Self::name) of both kinds of stalls.
-    pub(crate) const STALL_NAME: &str = "stall";
-
     /// Its name in JSON and in charts.
     pub fn name(self) -> &'static str {
         match self {
-            Self::Stall { .. } | Self::Unanswered { .. } => Self::STALL_NAME,
+            Self::Stall { .. } | Self::Unanswered { .. } => EventFields::STALL,
             Self::Failures { .. } => "failures",
             Self::Slow(_) => "slow",
             Self::Slowing(_) => "slowing",

@@ -5,16 +5,17 @@ mod step_fixtures;
 
 pub use finding_fixtures::{findings, many_failed};
 pub use model::fixtures::*;
+pub use record::file_fixtures::*;
+pub use step_fixtures::{steps, steps_with_requests};
+
 use model::{Outcome, RunnerState, ScriptRunners};
 use protocol::{Condition, Report, RunnerResult, TallyRule};
-pub use step_fixtures::{steps, steps_with_requests};
 
 use crate::checks::context::Context;
 use crate::checks::runner_checks::assess_runners;
 use crate::judging::judge;
 use crate::summary::measured::Measured;
 use crate::summary::{Numbers, Summary};
-use crate::summary_file::SummaryFile;
 
 /// The result of a stage whose runners were followed to their ends.
 pub fn summary(outcome: &Outcome) -> Summary {
@@ -46,12 +47,6 @@ pub fn outcome_of_scripts(mut runners: Vec<RunnerState>) -> Outcome {
         scripts.push(ScriptRunners { name: runner.name.to_string(), wanted: 1 });
     }
     Outcome { scripts, ..outcome(runners) }
-}
-
-pub fn file(json: serde_json::Value) -> SummaryFile {
-    let (file, unknown) = SummaryFile::migrate(json).expect("it is a summary.json");
-    assert!(unknown.is_empty(), "these have an unknown form: {unknown:?}");
-    file
 }
 
 /// Gives a finished runner the tallies of its thresholds. `values`: a metric's samples in one of the `seconds`.

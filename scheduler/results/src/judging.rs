@@ -5,6 +5,7 @@ use std::rc::Rc;
 use chrono::Utc;
 use model::{AfterK6, Error, Outcome, RunnerState, StageKind};
 use protocol::{RunnerName, RunnerResult};
+use record::{CompletedIterations, RunMetadata, RunnerRow, ScenarioRow};
 
 use crate::checks::accept::accept_regressions;
 use crate::checks::clock_checks::findings_about_clocks;
@@ -15,17 +16,16 @@ use crate::checks::excuses::apply_excuses;
 use crate::checks::find_steps::find_steps;
 use crate::checks::option_checks::check_demands;
 use crate::checks::runner_checks::Assessment;
-use crate::differences::Comparison;
-use crate::differences::comparison_finding::ComparisonFinding;
+use crate::circumstances::{run_metadata, unreachable_localhost};
+use crate::compared::Comparison;
+use crate::compared::comparison_finding::ComparisonFinding;
 use crate::findings::finding::{EarlierStage, Finding, StageProblem};
 use crate::findings::runner_finding::RunnerFinding;
+use crate::merge::describe_runner::{measured_by_runner, runner_row};
 use crate::merge::group::{groups_by_cluster, groups_by_script};
 use crate::merge::merged_result::MergedResult;
-use crate::merge::runner_row::{MeasuredByRunner, RunnerRow};
-use crate::merge::scenario_rows::{CompletedIterations, ScenarioRow};
 use crate::merge::start_spread::{ClockAgreement, spread};
 use crate::merge::test_load::TestLoad;
-use crate::run_metadata::{RunMetadata, unreachable_localhost};
 use crate::summary::counted::Counted;
 use crate::summary::measured::Measured;
 use crate::summary::{Numbers, State, Summary};
@@ -125,8 +125,7 @@ fn judge_alone(outcome: &Outcome, assessment: Assessment, context: &Context) -> 
         target,
         followed_to_end,
     } = assessment;
-    let run_metadata =
-        RunMetadata::new(&results, &merged.live_metrics, context).with_identity(outcome, context);
+    let run_metadata = run_metadata(outcome, &results, &merged.live_metrics, context);
     // In a cluster, failed requests to localhost suggest a wrong address. With `tminus local`, it is a valid target.
     let unreachable = unreachable_localhost(&merged.live_metrics).filter(|_| outcome.is_in_cluster);
     let mut numbers = Numbers::new(outcome, followed_to_end, || Measured {
@@ -219,7 +218,7 @@ fn add_numbers_of_runner(row: &mut RunnerRow, numbers: &Numbers, results: &[Runn
             let seconds_per_interval = measured.merged.live_metrics.timeline.step;
             let result = results.iter().find(|result| result.runner == row.runner);
             row.measured = result
-                .map(|result| MeasuredByRunner::new(result, &row.shortages, seconds_per_interval));
+                .map(|result| measured_by_runner(result, &row.shortages, seconds_per_interval));
         }
         Numbers::Counted(counted) => row.totals = counted.totals_of(&row.runner),
     }
@@ -302,7 +301,7 @@ pub fn summarize_so_far(outcome: &Outcome, results: &[RunnerResult]) -> Summary 
     let runners: Vec<_> = outcome
         .runners
         .iter()
-        .map(|runner| RunnerRow::new(runner, outcome))
+        .map(|runner| runner_row(runner, outcome))
         .collect();
     let all_results: Vec<_> = results.iter().collect();
     let followed_to_end = false;

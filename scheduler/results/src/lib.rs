@@ -1,29 +1,30 @@
 //! The result of a test stage: what all runners measured together, what went wrong, and the exit code.
 //!
 //! [`assess_runners`] evaluates each runner. [`judge`] then evaluates the whole stage, and returns a [`Summary`]. That
-//! is plain data, which the crate `report` formats. Its [`Verdict`] is a function of its [`Finding`]s.
+//! is plain data, which the crate `report` formats. Its [`Verdict`] is a function of its [`Finding`]s. The rows
+//! that a file stores are defined in the crate `record`.
 //!
 //! The modules are layers. Each builds on those before it:
 //!
 //! - `verdict`: passed, amber or failed, and the exit code
 //! - `output_directory`: where results are written
-//! - `run_metadata`: what was tested, and in which build
 //! - `merge`: the runners' numbers, added up
 //! - `thresholds`: which thresholds hold, and which failures they allow
 //! - `observed`: what the crate `observe` finds
 //! - `events`: stalls, bursts of failures, and slow times
 //! - `steps`: the result at each load
-//! - `summary_file`: the content of `summary.json`
-//! - `differences`: what the crate `compare` finds
+//! - `compared`: what the crate `compare` finds
 //! - `findings`: what the user should know, and how severe that is
 //! - `summary`: the whole result of a stage
 //! - `checks`: the rules that make findings and steps
+//! - `circumstances`: what was tested, and in which build
 //! - `to_file`: puts a summary into the form of `summary.json`
 //! - `judging`: applies all rules to a stage
 //! - `result_options`: the options that ask for all this
 
 mod checks;
-mod differences;
+mod circumstances;
+mod compared;
 mod events;
 mod findings;
 #[cfg(any(test, feature = "fixtures"))]
@@ -33,10 +34,8 @@ mod merge;
 mod observed;
 mod output_directory;
 mod result_options;
-mod run_metadata;
 mod steps;
 mod summary;
-pub mod summary_file;
 mod thresholds;
 mod to_file;
 mod verdict;
@@ -44,17 +43,15 @@ mod verdict;
 pub use checks::command;
 pub use checks::context::{Context, Excuses};
 pub use checks::runner_checks::{Assessment, assess_runners};
-pub use differences::Comparison;
-pub use differences::compared_steps::{ComparedSteps, StepPair};
-pub use differences::comparison_finding::{
+pub use circumstances::build_server::pipeline_from_environment;
+pub use compared::Comparison;
+pub use compared::comparison_finding::{
     ComparisonFinding, GateObstacle, LeftOut, Mismatch, ShortHistory,
 };
-pub use differences::conclusion::{Conclusion, Reservation, RunnerResource, Side};
-pub use differences::difference::{Difference, main_latency};
-pub use differences::difference_fields::{DifferenceFields, Differences, Meaning};
-pub use differences::earlier_run::{EarlierRun, RunId};
-pub use differences::earlier_values::{ENOUGH_RUNS, EarlierValues};
-pub use differences::value_kinds::{Excuse, MIN_DIVISOR, Quantity, Topic};
+pub use compared::conclusion::{Conclusion, Reservation, RunnerResource, Side};
+pub use compared::difference::{Difference, main_latency};
+pub use compared::earlier_values::{ENOUGH_RUNS, EarlierValues};
+pub use compared::value_kinds::{Excuse, MIN_DIVISOR, Quantity, Topic};
 pub use events::{Medians, TestEvent, Trouble, Unanswered, unanswered_times};
 pub use findings::failure_counts::{Attempted, Failures};
 pub use findings::finding::{
@@ -64,18 +61,12 @@ pub use findings::runner_finding::{AbortingThreshold, Loss, RunnerFinding};
 pub use judging::{Aftermath, judge, judge_aftermath, summarize_not_started, summarize_so_far};
 pub use merge::dropped_iterations::DroppedIterations;
 pub use merge::group::RunnerGroup;
-pub use merge::load_over_time::{CountedRunner, LoadOverTime, Peak};
+pub use merge::load_over_time::{CountedRunner, LoadOverTime};
 pub use merge::merged_result::{MergedResult, RequestRow, TREND_STATISTICS};
 pub use merge::percentile::median;
-pub use merge::runner_metrics::{RunnerMetric, RunnerMetrics};
-pub use merge::runner_row::{MeasuredByRunner, RunnerRow};
-pub use merge::scenario_rows::{
-    COMPLETE_SHARE, CompletedIterations, PartOfLoad, ScenarioRow, idle_scenarios,
-};
+pub use merge::scenario_rows::{PartOfLoad, idle_scenarios};
 pub use merge::silence::{Afterwards, Silence};
-pub use merge::stage_totals::{RangeOfRunners, StageTotals};
 pub use merge::test_load::TestLoad;
-pub use merge::unit::Unit;
 pub use observed::series::{Allowance, AtLimit, Reading, UsageSeries};
 pub use observed::target_activity::{Query, TargetActivity};
 pub use observed::target_notes::TargetNote;
@@ -84,26 +75,16 @@ pub use observed::target_threshold::is_about_target;
 pub use observed::target_workload::{EventKind, Workload, WorkloadEvent};
 pub use output_directory::OutputDirectory;
 pub use result_options::{OtherNames, ResultOptions, parse_percent};
-pub use run_metadata::pipeline::Pipeline;
-pub use run_metadata::{EarlierTest, Order, RunMetadata, VainAttempts};
 pub use steps::load_limit::{LimitRange, LoadLimit};
 pub use steps::load_measure::LoadMeasure;
 pub use steps::request_courses::{CoursePoint, RequestCourse, request_courses};
-pub use steps::step::{
-    MIN_MISSES, MIN_SAMPLES as MIN_SAMPLES_OF_STEP, Step, StepDoubt, StepRequests,
-};
 pub use steps::turning_points::TurningPoints;
 pub use summary::by_script::ScenarioWithRequests;
 pub use summary::counted::Counted;
 pub use summary::measured::Measured;
 pub use summary::script_data::metrics_for_script;
 pub use summary::{Numbers, State, Summary};
-pub use thresholds::allowed_failures::{CHECKS, FailureAllowance, MANY_FAILED_REQUESTS, are_most};
 pub use thresholds::obstacle::Obstacle;
 pub use thresholds::request_limits::{Limit, LimitedMetric, is_named, limit};
-pub use thresholds::runner_thresholds::RunnerThreshold;
-pub use thresholds::runner_values::{RunnerValues, ValueUnit};
-pub use thresholds::threshold_course::ThresholdCourse;
-pub use thresholds::{Threshold, ThresholdVerdict};
 pub use verdict::exit_reason::ExitReason;
 pub use verdict::{Severity, Verdict};

@@ -13,13 +13,12 @@ use clap::{ArgGroup, Args};
 use model::{Error, check};
 use program::{Output, warn_once};
 use protocol::{AddedThreshold, Condition, built_in_kind};
+use record::summary_file::FoundRun;
+use record::{EarlierTest, VainAttempts};
 
-use crate::observed::target_threshold::check_target_threshold;
-use crate::observed::target_threshold::is_about_target;
+use crate::circumstances::note::clean_note;
+use crate::observed::target_threshold::{check_target_threshold, is_about_target};
 use crate::output_directory::OutputDirectory;
-use crate::run_metadata::note::clean_note;
-use crate::run_metadata::{EarlierTest, VainAttempts};
-use crate::summary_file::FoundRun;
 
 /// The ID of the clap group with `--baseline` and `--history`. `--baseline-fail` requires one of them.
 const EARLIER_RUNS: &str = "earlier runs";

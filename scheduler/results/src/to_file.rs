@@ -3,26 +3,22 @@
 use std::collections::BTreeMap;
 
 use protocol::{Failure, Interval, Kind, Shortage, Timeline, built_in_kind};
+use record::summary_file::{
+    ClusterFields, FileKind, GroupFields, IntervalFields, LatencyFields, MetricFields, Metrics,
+    NamedRequests, PlanFields, RequestCounts, RequestFields, RunFields, RunnersFields,
+    ScenarioFields, ScriptFields, SeriesFields, SummaryFile, TminusFields,
+};
+use record::{DifferenceFields, Differences, RunnerRow, ScenarioRow, Threshold, Unit};
 
-use crate::differences::difference_fields::{DifferenceFields, Differences};
 use crate::findings::finding::Finding;
 use crate::findings::runner_finding::RunnerFinding;
 use crate::merge::group::{RunnerGroup, groups_by_cluster, groups_by_script};
 use crate::merge::load_over_time::LoadOverTime;
 use crate::merge::merged_result::{Latency, MergedResult, RequestRow, TREND_STATISTICS};
-use crate::merge::runner_row::RunnerRow;
-use crate::merge::scenario_rows::ScenarioRow;
-use crate::merge::unit::Unit;
 use crate::summary::by_script::ScenarioWithRequests;
 use crate::summary::counted::Counted;
 use crate::summary::measured::Measured;
 use crate::summary::{Numbers, Summary};
-use crate::summary_file::{
-    ClusterFields, FileKind, GroupFields, IntervalFields, LatencyFields, MetricFields, Metrics,
-    NamedRequests, PlanFields, RequestCounts, RequestFields, RunFields, RunnersFields,
-    ScenarioFields, ScriptFields, SeriesFields, SummaryFile, TminusFields,
-};
-use crate::thresholds::Threshold;
 use crate::verdict::Verdict;
 
 impl Summary {

@@ -2,7 +2,7 @@
 
 use compare::history::History;
 use compare::{Baselines, compare_searches};
-use results::summary_file::SummaryFile;
+use record::summary_file::SummaryFile;
 use results::{ComparisonFinding, Mismatch, ResultOptions};
 
 use crate::Search;

@@ -27,8 +27,9 @@ use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 use protocol::LoadPart;
-use results::summary_file::SummaryFile;
-use results::{Difference, Mismatch, RunMetadata, ShortHistory};
+use record::RunMetadata;
+use record::summary_file::SummaryFile;
+use results::{Difference, Mismatch, ShortHistory};
 use serde::Serialize;
 
 pub use answer::{Answer, Bound, SearchEnding};

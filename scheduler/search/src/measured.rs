@@ -2,9 +2,10 @@
 
 use protocol::measurements::{Scenario, peak_rate};
 use protocol::{Attempts, ExitMeaning, Kind, Protocol, RunnerName, Shortage, exit};
+use record::{FailureAllowance, MeasuredByRunner, RunnerRow, Threshold, ThresholdVerdict};
 use results::{
-    EventKind, FailureAllowance, Finding, Measured, MeasuredByRunner, RunnerFinding, RunnerRow,
-    Summary, TargetActivity, Threshold, ThresholdVerdict, idle_scenarios, is_about_target,
+    EventKind, Finding, Measured, RunnerFinding, Summary, TargetActivity, idle_scenarios,
+    is_about_target,
 };
 
 use crate::failures::{FailedShares, TrialFailure};

@@ -10,10 +10,10 @@ mod search_junit;
 pub mod search_table;
 
 use program::Output;
+use record::summary_file::SummaryFile;
 use report::document::Document;
 use report::junit::junit_file::Suite;
 use report::{Deliverable, Pages, Printed, TestOfCommand, ruled_out_text};
-use results::summary_file::SummaryFile;
 use results::{Mismatch, Verdict};
 use screen::{Line, Stream};
 

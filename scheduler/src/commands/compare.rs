@@ -7,8 +7,8 @@ use compare::{Baseline, FinishedRuns, FinishedSuites, TestId, is_failed_run, tes
 use delivery::{Delivery, check_writable, deliver};
 use model::{Error, check};
 use protocol::clean::clean_text;
+use record::summary_file::SharedNames;
 use report::Deliverable;
-use results::summary_file::SharedNames;
 use results::{ComparisonFinding, ExitReason, OutputDirectory};
 
 use crate::cli::CompareOptions;

@@ -9,8 +9,8 @@ use observe::Observation;
 use program::warn_once;
 use protocol::exit;
 use results::{
-    Aftermath, Assessment, Context, Excuses, Pipeline, ResultOptions, Summary, TargetActivity,
-    assess_runners, judge, judge_aftermath,
+    Aftermath, Assessment, Context, Excuses, ResultOptions, Summary, TargetActivity,
+    assess_runners, judge, judge_aftermath, pipeline_from_environment,
 };
 
 use crate::live_view;
@@ -116,7 +116,7 @@ fn context<'a>(
 ) -> Context<'a> {
     let earlier_tests = &options.earlier_tests;
     let history_name = options.history_name.as_deref();
-    let pipeline = Pipeline::from_environment();
+    let pipeline = pipeline_from_environment();
     let mut context = Context {
         earlier_stages,
         earlier_tests,

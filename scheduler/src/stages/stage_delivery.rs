@@ -4,8 +4,9 @@ use std::mem;
 use std::rc::Rc;
 
 use delivery::{BuildEnd, Delivery, deliver, results_directory};
+use record::RunId;
 use report::{StageResult, subdirectory};
-use results::{RunId, Summary};
+use results::Summary;
 
 use super::agenda::Agenda;
 

@@ -6,9 +6,10 @@ use std::rc::Rc;
 use coordinator::EndedStage;
 use delivery::{UnfinishedRecord, deliver_command, results_directory, write_unfinished};
 use model::test_label;
+use record::RunId;
 use report::{CommandResult, Deliverable, StageResult, TestOfCommand};
 use results::command::SuiteEnd;
-use results::{Aftermath, ResultOptions, RunId, Summary, Verdict, judge_aftermath};
+use results::{Aftermath, ResultOptions, Summary, Verdict, judge_aftermath};
 
 use super::agenda::Agenda;
 use super::stage_delivery::{Place, deliver_stage, run_ids};

@@ -4,8 +4,9 @@ use std::f64::consts::TAU;
 
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
-use results::summary_file::SummaryFile;
-use results::{Comparison, Meaning, fixtures};
+use record::Meaning;
+use record::summary_file::SummaryFile;
+use results::{Comparison, fixtures};
 use serde_json::{Map, Value, json};
 
 use super::compare;

@@ -65,7 +65,7 @@ pub fn mark_leading_part(
 
 #[cfg(test)]
 pub mod tests {
-    use results::Meaning;
+    use record::Meaning;
     use results::Quantity::{self, FailedShare, Other, PassedShare, Throughput, Time};
 
     use super::*;

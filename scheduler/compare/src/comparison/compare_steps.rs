@@ -1,7 +1,8 @@
 //! Compares runs with the same plan load by load. Totals hide a gain at one load behind the overload at the next.
 
-use results::summary_file::SummaryFile;
-use results::{ComparedSteps, LoadMeasure, Step, StepPair, median};
+use record::summary_file::SummaryFile;
+use record::{ComparedSteps, Step, StepPair};
+use results::{LoadMeasure, median};
 
 use crate::limits::{is_judged, load_limit};
 

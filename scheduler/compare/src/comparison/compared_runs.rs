@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::iter;
 
-use results::summary_file::SummaryFile;
-use results::summary_file::outage::are_far_more;
+use record::summary_file::SummaryFile;
+use record::summary_file::outage::are_far_more;
 use results::{Quantity, Topic};
 
 use super::chance::{AllParts, PartNoise};

@@ -1,6 +1,7 @@
 //! One value of the new run, beside its numbers in the earlier runs.
 
-use results::{ENOUGH_RUNS, EarlierValues, Excuse, Meaning, Quantity, Topic, median};
+use record::Meaning;
+use results::{ENOUGH_RUNS, EarlierValues, Excuse, Quantity, Topic, median};
 
 use super::chance::{has_jumped, have_others_followed, is_beyond_sampling, times_chance};
 use crate::margin::{

@@ -1,7 +1,8 @@
 //! Answers "did my change help?".
 
-use results::summary_file::Change;
-use results::{Conclusion, Difference, Meaning, Reservation};
+use record::Meaning;
+use record::summary_file::Change;
+use results::{Conclusion, Difference, Reservation};
 
 /// None without rows. `rows`: the largest change first.
 pub fn conclude(

@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
+use record::summary_file::Change::{Better, Mixed, Same, Worse};
+use record::summary_file::{Change, SummaryFile};
 use results::Comparison;
-use results::summary_file::Change::{self, Better, Mixed, Same, Worse};
-use results::summary_file::SummaryFile;
 use serde_json::{Value, json};
 
 use crate::{Baseline, compare};

@@ -1,8 +1,9 @@
 //! The metrics that a gate should judge, but cannot.
 
 use protocol::clean::clean_text;
-use results::summary_file::Metrics;
-use results::{ComparisonFinding, GateObstacle, Unit};
+use record::Unit;
+use record::summary_file::Metrics;
+use results::{ComparisonFinding, GateObstacle};
 
 use super::compared_runs::ComparedRuns;
 use crate::values::failure_values::SHARES;

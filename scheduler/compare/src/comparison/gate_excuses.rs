@@ -2,7 +2,7 @@
 //! tests.
 
 use protocol::tags_of_metric;
-use results::summary_file::SummaryFile;
+use record::summary_file::SummaryFile;
 use results::{Excuse, Quantity, RunnerResource};
 
 use super::compared_value::ComparedValue;

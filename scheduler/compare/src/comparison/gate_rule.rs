@@ -1,6 +1,7 @@
 //! `--baseline-fail` fails a value that the comparison calls worse, if it lost more than the percentage.
 
-use results::{ENOUGH_RUNS, Excuse, Meaning, ShortHistory};
+use record::Meaning;
+use results::{ENOUGH_RUNS, Excuse, ShortHistory};
 
 use super::compared_value::ComparedValue;
 use crate::runs::baseline::Baseline;

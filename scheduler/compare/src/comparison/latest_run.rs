@@ -4,8 +4,9 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use results::summary_file::SummaryFile;
-use results::{Difference, Meaning, median};
+use record::Meaning;
+use record::summary_file::SummaryFile;
+use results::{Difference, median};
 
 use super::compared_runs::ComparedRuns;
 use super::compared_value::ComparedValue;

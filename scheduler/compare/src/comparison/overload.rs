@@ -1,9 +1,10 @@
 //! Which values count between stress tests, whose totals measure mostly the overshoot, and which the gate excuses.
 
 use protocol::{Protocol, without_tags};
-use results::summary_file::SummaryFile;
-use results::summary_file::outage::FAR_MORE_FAILURES;
-use results::{Excuse, MANY_FAILED_REQUESTS, Meaning, Topic};
+use record::summary_file::SummaryFile;
+use record::summary_file::outage::FAR_MORE_FAILURES;
+use record::{MANY_FAILED_REQUESTS, Meaning};
+use results::{Excuse, Topic};
 
 use super::compared_value::{ComparedValue, deny_gains_beside_failures};
 use crate::ending::RunEnding;

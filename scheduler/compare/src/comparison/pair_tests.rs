@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
-use results::summary_file::{SummaryFile, to_json};
+use record::summary_file::{SummaryFile, to_json};
 use serde_json::{Value, json};
 
 use crate::{Baseline, FinishedRuns};

@@ -1,6 +1,6 @@
 //! What a conclusion must admit: why its values may not be the target's.
 
-use results::summary_file::SummaryFile;
+use record::summary_file::SummaryFile;
 use results::{Reservation, RunnerResource, Side};
 
 use super::compared_runs::{ComparedRuns, are_unlike};

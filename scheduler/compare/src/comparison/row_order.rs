@@ -48,9 +48,9 @@ fn weight(row: &Difference, requests: &[Difference]) -> f64 {
 
 #[cfg(test)]
 mod tests {
+    use record::summary_file::SummaryFile;
     use report::wording::comparing::{conclusion_text, failed_gate_text};
     use results::fixtures;
-    use results::summary_file::SummaryFile;
     use serde_json::{Value, json};
 
     use crate::{Baseline, compare};

@@ -1,6 +1,6 @@
 //! Compares a run that is over with earlier ones.
 
-use results::summary_file::SummaryFile;
+use record::summary_file::SummaryFile;
 use results::{Comparison, ComparisonFinding, Verdict};
 
 use crate::comparison::compare_and_list_runs;

@@ -7,7 +7,8 @@ use std::{fs, io};
 
 use chrono::{DateTime, Utc};
 use protocol::exit;
-use results::{OutputDirectory, Pipeline, ResultOptions, RunId, Verdict};
+use record::{Pipeline, RunId};
+use results::{OutputDirectory, ResultOptions, Verdict, pipeline_from_environment};
 use serde::{Deserialize, Serialize};
 
 /// The file is JSON, but must not pass for a result in `--baseline history/*.json`.
@@ -62,7 +63,7 @@ impl BuildRecord {
             exit_code: verdict.exit_code(),
             amber: verdict == Verdict::Doubtful,
             verdict: last_line,
-            pipeline: Pipeline::from_environment(),
+            pipeline: pipeline_from_environment(),
             note: options.note(),
             // A test whose process was killed has left no word of its start.
             has_started: Some(!runs.is_empty() || verdict.exit_code() == exit::SIGKILLED),

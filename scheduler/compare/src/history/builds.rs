@@ -6,7 +6,8 @@ use std::io;
 
 use chrono::{DateTime, Utc};
 use protocol::exit;
-use results::{OutputDirectory, Pipeline, ResultOptions, RunId, RunMetadata};
+use record::{Pipeline, RunId, RunMetadata};
+use results::{OutputDirectory, ResultOptions};
 
 use super::build_record::BuildRecord;
 use super::{History, PastRun, RunStatus};
@@ -73,7 +74,7 @@ impl StoredBuilds {
     fn count_runs(&self, id: &RunId) -> usize {
         let started_then = self.runs.iter().filter(|run| run.start_at == id.start_at);
         started_then
-            .filter(|run| RunId::from_file(&run.file).as_ref() == Some(id))
+            .filter(|run| run.file.tminus.run_id().as_ref() == Some(id))
             .count()
     }
 
@@ -96,7 +97,7 @@ impl StoredBuilds {
         let mut unlisted: BTreeMap<_, Vec<&PastRun>> = BTreeMap::new();
         for run in &self.runs {
             unlisted
-                .entry(RunId::from_file(&run.file))
+                .entry(run.file.tminus.run_id())
                 .or_default()
                 .push(run);
         }
@@ -286,7 +287,7 @@ mod tests {
             exit_code,
             runs: runs
                 .iter()
-                .filter_map(|minute| RunId::from_file(&run("a", *minute).file))
+                .filter_map(|minute| run("a", *minute).file.tminus.run_id())
                 .collect(),
             ..BuildRecord::default()
         }

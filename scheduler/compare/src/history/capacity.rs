@@ -1,8 +1,8 @@
 //! How much load a run planned and sent, and what that cost its runners. A history shows these, and judges none of them.
 
 use protocol::measurements::Scenario;
-use results::ValueUnit;
-use results::summary_file::SummaryFile;
+use record::ValueUnit;
+use record::summary_file::SummaryFile;
 
 /// A scenario's start includes how late its runners were.
 const LATENESS_SECONDS: f64 = 0.5;

@@ -4,7 +4,8 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use protocol::clean::clean_text;
-use results::{Meaning, Topic};
+use record::Meaning;
+use results::Topic;
 
 use super::PastRun;
 use super::columns::Column;

@@ -6,8 +6,9 @@ use std::mem;
 
 use protocol::clean::clean_text;
 use protocol::{Condition, Protocol, without_tags};
-use results::summary_file::SummaryFile;
-use results::{DifferenceFields, Meaning, Quantity, Topic, Unit, ValueUnit};
+use record::summary_file::SummaryFile;
+use record::{DifferenceFields, Meaning, Unit, ValueUnit};
+use results::{Quantity, Topic};
 
 use super::PastRun;
 use super::capacity::PEAKS;

@@ -1,6 +1,6 @@
 //! Finds the gains that raise the bar. The median of ten runs would otherwise let a tuned target fall back to where it was.
 
-use results::summary_file::SummaryFile;
+use record::summary_file::SummaryFile;
 
 use super::PastRun;
 use super::changes::shifts_of_plan;
@@ -52,7 +52,8 @@ fn is_end_of_shortage(gain: &Shift, runs: &[&PastRun]) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use results::{Meaning, fixtures};
+    use record::Meaning;
+    use results::fixtures;
     use serde_json::json;
 
     use super::*;

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use protocol::Condition;
-use results::RunnerValues;
-use results::summary_file::SummaryFile;
+use record::RunnerValues;
+use record::summary_file::SummaryFile;
 
 use crate::values::basis::limited_statistic;
 

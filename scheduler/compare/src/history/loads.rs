@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ptr;
 
 use program::units::rounded;
-use results::summary_file::{Shortfall, SummaryFile};
+use record::summary_file::{Shortfall, SummaryFile};
 
 use super::build_table::runs_by_test;
 use super::columns::{columns, limit};

@@ -5,12 +5,13 @@ use std::sync::Arc;
 use chrono::{DateTime, Utc};
 use model::is_named_as_warm_up;
 use protocol::{ExitMeaning, exit};
-use results::summary_file::outage::are_far_more;
-use results::summary_file::{RunFields, SummaryFile};
-use results::{
-    COMPLETE_SHARE, CompletedIterations, Difference, DifferenceFields, EarlierRun, Meaning,
-    Mismatch, Pipeline, RunMetadata, RunnerResource, RunnerRow,
+use record::summary_file::outage::are_far_more;
+use record::summary_file::{RunFields, SummaryFile};
+use record::{
+    COMPLETE_SHARE, CompletedIterations, DifferenceFields, EarlierRun, Meaning, Pipeline,
+    RunMetadata, RunnerRow,
 };
+use results::{Difference, Mismatch, RunnerResource};
 
 use super::capacity::Capacity;
 use super::judged_numbers::JudgedNumbers;

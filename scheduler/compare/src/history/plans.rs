@@ -1,6 +1,6 @@
 //! Which runs of a test can be held against each other, and their values.
 
-use results::summary_file::{LimitFields, SummaryFile};
+use record::summary_file::{LimitFields, SummaryFile};
 
 use super::PastRun;
 use crate::limits::{StressTest, has_limit};

@@ -2,8 +2,9 @@
 
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
-use results::summary_file::SummaryFile;
-use results::{Context, DifferenceFields, Differences, ExitReason, Verdict, fixtures};
+use record::summary_file::SummaryFile;
+use record::{DifferenceFields, Differences};
+use results::{Context, ExitReason, Verdict, fixtures};
 use serde_json::{Map, Value, json};
 
 use super::{History, PastRun};

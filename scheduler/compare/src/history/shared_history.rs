@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
-use results::summary_file::SummaryFile;
+use record::summary_file::SummaryFile;
 use results::{Mismatch, ResultOptions};
 use serde::{Deserialize, Serialize};
 

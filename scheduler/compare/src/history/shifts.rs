@@ -5,7 +5,8 @@
 
 use std::collections::BTreeMap;
 
-use results::{Meaning, median};
+use record::Meaning;
+use results::median;
 
 use crate::comparison::chance::{AllParts, PartNoise};
 use crate::comparison::compared_value::ComparedValue;

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::SystemTime;
 
-use results::summary_file::{FoundRun, SharedNames};
+use record::summary_file::{FoundRun, SharedNames};
 
 use super::PastRun;
 use crate::runs::run_files::{read_collection, read_entry};

@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 use std::io;
 
-use crate::history::{Build, BuildTable, Column, StoredBuilds};
-use crate::values::ValueName;
 use csv::Writer;
 use protocol::clean::clean_text;
-use results::ValueUnit;
+use record::ValueUnit;
 
+use crate::history::{Build, BuildTable, Column, StoredBuilds};
 use crate::output::history_text::{build_verdict, test_labels, value_name, with_label};
+use crate::values::ValueName;
 
 const FIRST_HEADINGS: [&str; 11] = [
     "time (UTC)",

@@ -11,8 +11,8 @@ mod value_chart;
 use maud::{Html, html};
 use program::units::counted;
 use protocol::clean::clean_text;
+use record::{Pipeline, RunId};
 use report::html::{page, scrolling};
-use results::{Pipeline, RunId};
 
 use crate::history::{Build, BuildTable, Column, Loads, StoredBuilds, TestHistory};
 use crate::output::history_text::{
@@ -36,10 +36,7 @@ pub fn render(stored: &StoredBuilds) -> String {
 /// The sentence that the page begins with, for each test of the build with these runs that has one.
 pub fn how_far(stored: &StoredBuilds, runs: &[RunId]) -> Vec<String> {
     let is_own = |build: &Build| {
-        let mut ids = build
-            .runs
-            .iter()
-            .filter_map(|run| RunId::from_file(&run.file));
+        let mut ids = build.runs.iter().filter_map(|run| run.file.tminus.run_id());
         ids.any(|id| runs.contains(&id))
     };
     let mut sentences = Vec::new();

@@ -1,20 +1,21 @@
 //! The words of `history.html` and `history.csv`.
 
+use chrono::{DateTime, Utc};
+use program::units::{self, counted, duration_text};
+use protocol::clean::clean_text;
+use protocol::{MAIN, exit};
+use record::summary_file::{Change, SummaryFile};
+use record::{EarlierRun, Meaning, Pipeline, ValueUnit};
+use report::wording::common::request_names::{public_metric, public_name};
+use report::wording::common::values::rounded_text;
+use report::wording::load::totals_text::value_text;
+use results::{RunnerResource, Topic};
+
 use crate::history::{
     Build, BuildTable, Cell, Column, PastRun, PlannedLoad, RunStatus, RunnerCount, Shift,
     TestHistory,
 };
 use crate::values::ValueName;
-use chrono::{DateTime, Utc};
-use program::units::{self, counted, duration_text};
-use protocol::clean::clean_text;
-use protocol::{MAIN, exit};
-use report::wording::common::values::rounded_text;
-use results::summary_file::{Change, SummaryFile};
-use results::{EarlierRun, Meaning, Pipeline, RunnerResource, Topic, ValueUnit};
-
-use report::wording::common::request_names::{public_metric, public_name};
-use report::wording::load::totals_text::value_text;
 
 /// A sentence only counts any further values, which the table shows.
 const SHIFTS_IN_SENTENCE: usize = 3;

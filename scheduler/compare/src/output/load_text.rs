@@ -3,8 +3,8 @@
 use program::units::{counted, duration_text, number_text};
 use protocol::clean::clean_text;
 use protocol::{Condition, tags_of_metric, without_tags};
+use record::summary_file::Shortfall;
 use report::wording::common::request_names::public_metric;
-use results::summary_file::Shortfall;
 
 use super::history_text::{cell_text, short_build_text, shortage_text};
 use crate::history::{Build, LoadOutcome, LoadRow, LoadRun, Loads, PastRun, Peak};

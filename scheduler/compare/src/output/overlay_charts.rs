@@ -1,14 +1,14 @@
 //! Charts with a line for each of several finished runs, all from their own start.
 
-use crate::{Baseline, FinishedRuns};
 use maud::{Html, html};
 use program::units::duration_text;
 use protocol::Timeline;
 use protocol::clean::clean_number;
-use results::summary_file::{IntervalFields, RunFields};
-
+use record::summary_file::{IntervalFields, RunFields};
 use report::html::line_chart::{BLUE, Chart, ChartLine, GREY, VIOLET, YELLOW};
 use report::wording::common::values::short_number_text;
+
+use crate::{Baseline, FinishedRuns};
 
 /// A chart has at most this many values, whatever the files say.
 const MAX_VALUES: usize = 1000;

@@ -9,6 +9,8 @@ use model::Error;
 use program::Output;
 use program::units::number_text;
 use protocol::clean::clean_text;
+use record::summary_file::{Change, ComparedPaths, FileKind, SummaryFile, TminusFields};
+use record::{DifferenceFields, Differences};
 use report::document::compared_steps_table::compared_steps_table;
 use report::document::table_builder::TableBuilder;
 use report::document::tables::differences_table;
@@ -22,11 +24,7 @@ use report::wording::comparing::{
     comparison_line, comparison_warning, conclusion_text, failed_gate_text, reservations_text,
 };
 use report::{Deliverable, Pages, Printed};
-use results::summary_file::{Change, ComparedPaths, FileKind, SummaryFile, TminusFields};
-use results::{
-    Comparison, ComparisonFinding, Conclusion, DifferenceFields, Differences, Excuse, Severity,
-    Topic, Verdict,
-};
+use results::{Comparison, ComparisonFinding, Conclusion, Excuse, Severity, Topic, Verdict};
 use screen::Need::{Spare, Usual};
 use screen::{LongNames, Stream, Window};
 

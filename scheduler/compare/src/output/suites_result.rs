@@ -4,13 +4,13 @@ use model::{Error, test_label};
 use program::Output;
 use program::units::counted;
 use protocol::clean::clean_text;
+use record::summary_file::{Change, ComparedPaths, FileKind, SummaryFile, TminusFields};
 use report::document::{Document, MarkedLine, Part, Table, VerdictKind};
 use report::junit::junit_file::{Case, CaseStatus, Suite};
 use report::marks::NOTE;
 use report::text::marked_sentence;
 use report::{Deliverable, Pages, Printed, subdirectory};
 use results::Verdict;
-use results::summary_file::{Change, ComparedPaths, FileKind, SummaryFile, TminusFields};
 use screen::Stream;
 
 use super::runs_result;

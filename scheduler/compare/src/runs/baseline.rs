@@ -6,8 +6,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use protocol::clean::clean_text;
-use results::summary_file::{FoundRun, SharedNames, SummaryFile};
-use results::{EarlierRun, GateObstacle, LeftOut, Mismatch};
+use record::EarlierRun;
+use record::summary_file::{FoundRun, SharedNames, SummaryFile};
+use results::{GateObstacle, LeftOut, Mismatch};
 use serde::{Deserialize, Serialize};
 
 use super::lasting_gains::LastingGains;

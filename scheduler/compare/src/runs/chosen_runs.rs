@@ -2,8 +2,8 @@
 
 use std::io;
 
+use record::summary_file::SharedNames;
 use results::ResultOptions;
-use results::summary_file::SharedNames;
 
 use super::baseline::Baseline;
 use super::run_files::read_earlier_runs;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use chrono::{DateTime, Utc};
-use results::summary_file::SummaryFile;
+use record::summary_file::SummaryFile;
 
 use crate::values::ValueName;
 use crate::values::limit_values::limit_of_search;

@@ -4,8 +4,8 @@
 use std::ffi::OsString;
 use std::sync::Arc;
 
+use record::summary_file::{FoundRun, SummaryFile};
 use results::ResultOptions;
-use results::summary_file::{FoundRun, SummaryFile};
 use serde::{Deserialize, Serialize};
 
 use super::sent_file;

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use protocol::MAIN;
-use results::summary_file::{FoundRun, SharedNames, SummaryFile};
+use record::summary_file::{FoundRun, SharedNames, SummaryFile};
 
 use super::small_files::small_run;
 use crate::test_id::TestId;
@@ -59,7 +59,7 @@ pub fn read_collection<Run>(
     // A pipeline may keep `--results` inside `--history`, so that the history has the run twice.
     runs.retain(|run| {
         let FoundRun { path, file, .. } = found(run);
-        let identity = file.as_ref().ok().and_then(|file| file.identity());
+        let identity = file.as_ref().ok().and_then(|file| file.tminus.run_id());
         identity.is_none_or(|identity| seen.insert(identity)) || !path.is_dir()
     });
     Ok(runs)

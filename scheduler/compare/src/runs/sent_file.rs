@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use results::summary_file::{RunFields, SummaryFile};
+use record::summary_file::{RunFields, SummaryFile};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 pub fn serialize<S: Serializer>(file: &SummaryFile, serializer: S) -> Result<S::Ok, S::Error> {

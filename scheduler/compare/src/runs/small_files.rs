@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use results::StageTotals;
-use results::summary_file::{
+use record::StageTotals;
+use record::summary_file::{
     FoundRun, RunFields, SeriesFields, SharedNames, SummaryFile, TminusFields,
 };
 use serde_json::Value;

@@ -1,6 +1,6 @@
 //! Which of the earlier runs a result is compared with.
 
-use results::summary_file::SummaryFile;
+use record::summary_file::SummaryFile;
 use results::{ComparisonFinding, GateObstacle};
 
 use super::baseline::{Baseline, Baselines, left_out};

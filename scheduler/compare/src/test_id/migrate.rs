@@ -4,7 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use protocol::ScriptPlan;
-use results::{Order, OtherNames};
+use record::Order;
+use results::OtherNames;
 
 use super::TestId;
 use super::variants::tell_apart;
@@ -127,7 +128,7 @@ pub fn add_missing_scenarios(namesakes: &mut [&mut TestId]) {
 
 #[cfg(test)]
 mod tests {
-    use results::RunMetadata;
+    use record::RunMetadata;
 
     use super::*;
 

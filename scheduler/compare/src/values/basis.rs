@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use protocol::{Condition, without_tags};
-use results::Unit;
-use results::summary_file::SummaryFile;
-use results::summary_file::own_failures::{FailureMetric, failure_metrics};
+use record::Unit;
+use record::summary_file::SummaryFile;
+use record::summary_file::own_failures::{FailureMetric, failure_metrics};
 
 use super::throughput::{has_sent_planned_rate, sending_seconds};
 use crate::limits::StressTest;

@@ -1,9 +1,10 @@
 //! What failed or hung in the whole run.
 
 use protocol::{Attempts, Protocol, SCRIPT_EXCEPTIONS, without_tags};
-use results::summary_file::own_failures::{FailureMetric, exceptions};
-use results::summary_file::{Metrics, SummaryFile};
-use results::{CHECKS, Quantity, Topic};
+use record::CHECKS;
+use record::summary_file::own_failures::{FailureMetric, exceptions};
+use record::summary_file::{Metrics, SummaryFile};
+use results::{Quantity, Topic};
 
 use super::{Basis, Role, Value};
 

@@ -4,8 +4,9 @@ use std::collections::BTreeSet;
 use std::iter;
 
 use protocol::Attempts;
-use results::summary_file::{RequestFields, SummaryFile};
-use results::{LoadMeasure, MIN_SAMPLES_OF_STEP, Quantity, Step, StepRequests, Topic};
+use record::summary_file::{RequestFields, SummaryFile};
+use record::{MIN_SAMPLES_OF_STEP, Step, StepRequests};
+use results::{LoadMeasure, Quantity, Topic};
 
 use super::failure_values::failed_share;
 use super::time_values::request_times;

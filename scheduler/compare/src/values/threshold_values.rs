@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use protocol::{built_in_kind, without_tags};
-use results::summary_file::SummaryFile;
+use record::summary_file::SummaryFile;
 use results::{Quantity, Topic};
 
 use super::basis::limited_statistic;

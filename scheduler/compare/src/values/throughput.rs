@@ -5,8 +5,8 @@
 //! looping VUs finish their last iterations after that time, so the work that they did then is left out too.
 
 use protocol::measurements::Scenario;
-use results::summary_file::SummaryFile;
-use results::{CompletedIterations, ScenarioRow};
+use record::summary_file::SummaryFile;
+use record::{CompletedIterations, ScenarioRow};
 
 use super::Basis;
 

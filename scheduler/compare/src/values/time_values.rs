@@ -6,8 +6,9 @@ use protocol::clean::clean_text;
 use protocol::{
     Protocol, built_in_kind, duration_metric, percent_of, tags_of_metric, without_tags,
 };
-use results::summary_file::{Metrics, RequestFields, SummaryFile};
-use results::{Quantity, Topic, Unit, are_most};
+use record::summary_file::{Metrics, RequestFields, SummaryFile};
+use record::{Unit, are_most};
+use results::{Quantity, Topic};
 
 use super::{Basis, Role, TimeKind, Value};
 use crate::margin::{

@@ -1,7 +1,7 @@
 //! How much a run got done. Work is a rate, so that runs of different lengths can be compared.
 
+use record::summary_file::SummaryFile;
 use results::Quantity;
-use results::summary_file::SummaryFile;
 
 use super::failure_values::hung_iterations;
 use super::throughput::rate_of;

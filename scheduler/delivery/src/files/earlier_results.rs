@@ -5,10 +5,10 @@ use std::{fs, io};
 
 use compare::result_in;
 use program::terminal::print_error_line;
+use record::summary_file::SummaryFile;
 use report::HTML_REPORT_FILE;
 use report::html::STYLES_FILE;
 use results::OutputDirectory;
-use results::summary_file::SummaryFile;
 
 use super::file_names::{JSON, RESULT_FILES, SCRIPT_DIRECTORY, shows_tminus};
 use super::own_files;

@@ -7,9 +7,10 @@ use std::{fs, io};
 use compare::history::{BUILD_EXTENSION, StoredBuilds};
 use compare::output::{history_csv, history_page};
 use program::warn_once;
+use record::RunId;
 use report::html::{STYLES, STYLES_FILE};
 use report::{HTML_REPORT_FILE, HistoryPage};
-use results::{OutputDirectory, ResultOptions, RunId};
+use results::{OutputDirectory, ResultOptions};
 
 use super::file_names::{HISTORY_PAGE, shows_tminus};
 use super::own_files;

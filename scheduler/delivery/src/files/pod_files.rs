@@ -7,8 +7,8 @@ use std::{fs, io};
 use anyhow::{Context, Result};
 use program::terminal::print_error_line;
 use protocol::{ReturnedFiles, RunnerName};
+use record::summary_file::SummaryFile;
 use results::OutputDirectory;
-use results::summary_file::SummaryFile;
 use serde_json::json;
 
 use super::own_files;

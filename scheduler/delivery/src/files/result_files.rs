@@ -6,11 +6,11 @@ use std::{fs, io};
 
 use anyhow::{Context, Result};
 use program::warn_once;
+use record::summary_file::{SummaryFile, to_json};
 use report::document::Document;
 use report::html::{self, STYLES, STYLES_FILE};
 use report::junit::junit_file;
 use report::{Deliverable, HTML_REPORT_FILE, TargetParts, json, run_document};
-use results::summary_file::{SummaryFile, to_json};
 use results::{OutputDirectory, Summary};
 
 use super::file_names::{JSON, JUNIT, MARKDOWN, RESULT_FILES, SCRIPT_DIRECTORY};

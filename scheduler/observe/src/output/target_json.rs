@@ -1,6 +1,6 @@
 //! What the target did during the test, for `summary.json`.
 
-use results::summary_file::{
+use record::summary_file::{
     PodCountFields, PodEventFields, QueryFields, TargetFields, TimeAtLimit, UsageFields,
     WorkloadFields,
 };

@@ -4,12 +4,13 @@
 use program::Output;
 use program::posing::{K6_IS_OUT_OF_REACH, UNSEEN_LOAD};
 use program::units::counted;
+use record::RunId;
+use record::summary_file::{FileKind, SummaryFile, TestFields, TminusFields};
 use results::command::{
     CommandEnd, CommandFinding, SuiteEnd, judge_command, judge_list_of_tests, judge_suite,
     judge_unfinished,
 };
-use results::summary_file::{FileKind, SummaryFile, TestFields, TminusFields};
-use results::{RunId, Severity, Verdict};
+use results::{Severity, Verdict};
 use screen::{Line, Stream};
 use serde_json::Map;
 
@@ -71,7 +72,7 @@ impl CommandResult {
         let mut runs = Vec::new();
         for test in &self.tests {
             runs.extend_from_slice(&test.earlier_runs);
-            runs.extend(test.json.as_ref().and_then(RunId::from_file));
+            runs.extend(test.json.as_ref().and_then(|file| file.tminus.run_id()));
         }
         runs
     }

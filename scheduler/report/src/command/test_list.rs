@@ -1,6 +1,6 @@
 //! The list of a command's tests.
 
-use results::RunMetadata;
+use record::RunMetadata;
 use screen::Need::{Essential, Usual};
 
 use super::test_of_command::TestOfCommand;

@@ -4,12 +4,10 @@ use model::{Error, UNNAMED_SCRIPT, test_label};
 use program::units::{counted, number_text, short_duration_text};
 use protocol::measurements::{Corners, LoadShape, Scenario};
 use protocol::{Stop, exit};
+use record::summary_file::SummaryFile;
+use record::{EarlierTest, RunId, RunMetadata, ScenarioRow};
 use results::command::JudgedTest;
-use results::summary_file::SummaryFile;
-use results::{
-    EarlierTest, ExitReason, Finding, Measured, Numbers, RunId, RunMetadata, ScenarioRow, Summary,
-    Verdict,
-};
+use results::{ExitReason, Finding, Measured, Numbers, Summary, Verdict};
 use serde::{Deserialize, Serialize};
 
 use crate::document::start_only::p95_range_text;

@@ -1,7 +1,7 @@
 //! The table with each load's result before and now.
 
 use program::units::{percent_text, short_duration_text};
-use results::{ComparedSteps, Step, StepPair};
+use record::{ComparedSteps, Step, StepPair};
 use screen::LongNames;
 use screen::Need::{Essential, Usual};
 

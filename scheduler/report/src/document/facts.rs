@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use program::units::number_text;
-use results::RunMetadata;
+use record::RunMetadata;
 
 use crate::wording::common::values::memory_text;
 

@@ -2,7 +2,8 @@
 
 use program::units::{number_text, percent_text};
 use protocol::Protocol;
-use results::{Finding, MANY_FAILED_REQUESTS, Measured, ScenarioRow, State, Summary};
+use record::{MANY_FAILED_REQUESTS, ScenarioRow};
+use results::{Finding, Measured, State, Summary};
 
 use crate::wording::common::values::{GOOD_REQUESTS, failed_share};
 

@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 use program::units::number_text;
 use protocol::{Check, Kind, checks, percent_of};
-use results::{Counted, Measured, Numbers, RunnerMetric, RunnerValues, Summary};
+use record::{RunnerMetric, RunnerValues};
+use results::{Counted, Measured, Numbers, Summary};
 
 use crate::wording::common::values::failed_share;
 use crate::wording::load::totals_text::{runner_values_text, value_text};

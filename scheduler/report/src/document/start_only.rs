@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 
 use program::units::{self, percent_text, short_duration_text};
 use protocol::{Attempts, Condition, Emptiness, TotalCounts};
-use results::{Counted, LoadOverTime, Peak, RunnerRow, RunnerThreshold, StageTotals, Summary};
+use record::{Peak, RunnerRow, RunnerThreshold, StageTotals};
+use results::{Counted, LoadOverTime, Summary};
 use screen::LongNames;
 use screen::Need::{Essential, Spare, Usual};
 

@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 
 use program::units::{percent_text, short_duration_text};
-use results::{Measured, Step, TurningPoints};
+use record::Step;
+use results::{Measured, TurningPoints};
 use screen::LongNames;
 use screen::Need::{Essential, Spare, Usual};
 

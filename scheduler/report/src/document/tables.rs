@@ -6,22 +6,16 @@ mod failure_table;
 mod health_table;
 pub(crate) mod load_parts;
 
-use protocol::measurements::Check;
 use std::cmp::Reverse;
 use std::ops::Range;
 
 use program::units::{duration_text, number_text, percent_text, short_duration_text};
 use protocol::Kind;
-use results::{
-    Measured, Numbers, RequestRow, RunnerGroup, RunnerRow, Summary, Threshold, ThresholdVerdict,
-};
+use protocol::measurements::Check;
+use record::{RunnerRow, Threshold, ThresholdVerdict};
+use results::{Measured, Numbers, RequestRow, RunnerGroup, Summary};
 use screen::LongNames;
 use screen::Need::{Essential, Spare, Usual};
-
-pub use comparison_table::{comparison, differences_table};
-pub use failure_table::failures;
-pub use health_table::health;
-use load_parts::add_request_columns;
 
 use crate::document::shown_metrics::ShownMetrics;
 use crate::document::table_builder::TableBuilder;
@@ -34,6 +28,11 @@ use crate::wording::common::request_names::{
 use crate::wording::common::stretches::stretches_text;
 use crate::wording::common::values::{measured_text, missing_runners_text};
 use crate::wording::load::threshold_limits;
+use load_parts::add_request_columns;
+
+pub use comparison_table::{comparison, differences_table};
+pub use failure_table::failures;
+pub use health_table::health;
 
 /// How many runners are shown. Those with a problem are always shown, even if there are more.
 const SHOWN_RUNNERS: usize = 20;

@@ -6,8 +6,8 @@ use std::rc::Rc;
 use model::{AfterK6, Outcome, RunnerState, Stage};
 use protocol::measurements::{Corners, LoadShape, Scenario};
 use protocol::{Interval, LiveMetrics, Report, RunnerResult, Stop, exit};
+use record::summary_file::TminusFields;
 use results::command::{CommandEnd, SuiteEnd};
-use results::summary_file::TminusFields;
 use results::{
     ComparisonFinding, Context, Excuses, Finding, Mismatch, Summary, assess_runners, fixtures,
     judge,

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use compare::{Baseline, FinishedRuns};
 use model::Status;
 use protocol::{CpuUse, MemoryUse};
-use results::summary_file::to_json;
+use record::summary_file::to_json;
 use results::{Context, fixtures};
 use serde_json::{Value, json};
 
@@ -58,7 +58,7 @@ fn run() -> Value {
         compare: Some(Box::new(|now, gate| compare::compare(now, &baselines, gate))),
         history_name: Some("a"),
         note: Some("a".to_owned()),
-        vain_attempts: Some(results::VainAttempts::default()),
+        vain_attempts: Some(record::VainAttempts::default()),
         ..Context::default()
     };
     let mut summary = fixtures::summary_in(&context, &outcome);

@@ -8,7 +8,8 @@
 
 use program::units::duration_text;
 use protocol::{Kind, without_tags};
-use results::{MergedResult, Unit};
+use record::Unit;
+use results::MergedResult;
 use screen::{Line, Tone};
 
 /// Even the longest name is followed by this many dots.

@@ -6,9 +6,10 @@ use program::units::{clock_text, counted, duration_text, number_text, percent_te
 use protocol::clean::clean_text;
 use protocol::measurements::Scenario;
 use protocol::{Protocol, without_tags};
+use record::{EarlierRun, ScenarioRow};
 use results::{
-    ComparisonFinding, Difference, EarlierRun, Excuse, Finding, GateObstacle, LeftOut, Quantity,
-    ScenarioRow, Severity, ShortHistory, Topic,
+    ComparisonFinding, Difference, Excuse, Finding, GateObstacle, LeftOut, Quantity, Severity,
+    ShortHistory, Topic,
 };
 
 use crate::wording::common::request_names::{public_metric, public_name};
@@ -17,6 +18,7 @@ use crate::wording::judging::obstacle_text::{
     mismatches_text, ruled_out_text, unused_history_text,
 };
 use conclusion_text::fact_text;
+
 pub use conclusion_text::{conclusion_text, load_unit, reservations_text};
 
 /// A plan with more is only counted.

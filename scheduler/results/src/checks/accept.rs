@@ -1,6 +1,6 @@
 //! `--accept`: a test that fails only the gate passes, and becomes the start of its history's baseline.
 
-use crate::differences::comparison_finding::ComparisonFinding;
+use crate::compared::comparison_finding::ComparisonFinding;
 use crate::findings::finding::Finding;
 use crate::summary::Summary;
 

@@ -5,15 +5,13 @@
 //! ends: the peak's timeouts end in the ramp-down, or after the planned end.
 
 use protocol::{Kind, Stop};
+use record::{Step, Threshold, ThresholdCourse, ThresholdVerdict};
 
 use crate::findings::finding::{Finding, Unexcused};
 use crate::findings::runner_finding::RunnerFinding;
 use crate::steps::load_limit::{LimitRange, LoadLimit};
-use crate::steps::step::Step;
 use crate::summary::Summary;
 use crate::summary::measured::Measured;
-use crate::thresholds::threshold_course::ThresholdCourse;
-use crate::thresholds::{Threshold, ThresholdVerdict};
 
 /// Applies `--pass-at-limit`. Call this when all else is judged.
 pub(crate) fn excuse_limit(mut findings: Vec<Finding>, measured: &Measured) -> Vec<Finding> {

@@ -3,9 +3,9 @@
 use std::collections::HashSet;
 
 use model::Outcome;
+use record::RunnerRow;
 
 use crate::findings::finding::{CorrectedClock, Finding};
-use crate::merge::runner_row::RunnerRow;
 use crate::merge::start_spread::have_one_reference;
 
 /// Smaller corrections are everyday ones, which no administrator needs to hear about.

@@ -4,12 +4,11 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use protocol::{AddedThreshold, RunnerName};
+use record::summary_file::SummaryFile;
+use record::{EarlierTest, Pipeline, VainAttempts};
 
-use crate::differences::Comparison;
-use crate::run_metadata::pipeline::Pipeline;
-use crate::run_metadata::{EarlierTest, VainAttempts};
+use crate::compared::Comparison;
 use crate::summary::Summary;
-use crate::summary_file::SummaryFile;
 
 /// Compares a result with earlier runs, and applies a gate that allows this change.
 pub type Compare<'a> = Box<dyn Fn(&SummaryFile, Option<f64>) -> Comparison + 'a>;

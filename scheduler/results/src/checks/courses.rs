@@ -4,14 +4,12 @@ use std::collections::BTreeMap;
 use std::mem;
 
 use protocol::{Condition, Kind, Protocol, RunnerResult, Tallies, TallyRule};
+use record::{RunnerRow, Threshold, ThresholdCourse};
 
 use crate::merge::group::results_of;
 use crate::merge::merged_result::MergedResult;
-use crate::merge::runner_row::RunnerRow;
 use crate::summary::measured::Measured;
-use crate::thresholds::Threshold;
 use crate::thresholds::request_limits::limit;
-use crate::thresholds::threshold_course::ThresholdCourse;
 
 /// Gives each threshold its course, if it can be judged for a part of the test.
 pub(crate) fn add_courses(

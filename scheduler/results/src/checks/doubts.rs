@@ -1,11 +1,11 @@
 //! Finds what k6 lets pass, but what can make a result worthless. None of it fails a run.
 
 use model::{Outcome, StageKind};
+use record::RunnerRow;
 
 use super::quality_checks::measured_doubts;
 use super::totals_checks::counted_doubts;
 use crate::findings::finding::Finding;
-use crate::merge::runner_row::RunnerRow;
 use crate::observed::target_activity::TargetActivity;
 use crate::observed::target_workload::Workload;
 use crate::summary::Numbers;

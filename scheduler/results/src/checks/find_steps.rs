@@ -14,11 +14,11 @@ use std::ops::Range;
 
 use model::StageKind;
 use protocol::measurements::LoadShape;
+use record::{MIN_SAMPLES_OF_STEP, Step};
 
 use crate::findings::finding::Finding;
 use crate::merge::load_phase::{LoadPhase, load_phases};
 use crate::steps::load_limit::LoadLimit;
-use crate::steps::step::{MIN_SAMPLES, Step};
 use crate::summary::measured::Measured;
 use step_functions::{functions_in, functions_of_steps};
 use step_marks::StepJudge;
@@ -65,7 +65,7 @@ pub(crate) fn find_steps(
     if let Some(plateau) = first_broken_plateau(&parts, &judge) {
         let on_way_up = steps_at(times.for_ramp_up_to(plateau.time.start));
         let samples: u64 = on_way_up.iter().map(|part| judge.samples_in(part)).sum();
-        if samples >= MIN_SAMPLES * on_way_up.len() as u64 {
+        if samples >= MIN_SAMPLES_OF_STEP * on_way_up.len() as u64 {
             parts.extend(on_way_up);
         }
         parts.sort_by(|one, other| one.time.start.total_cmp(&other.time.start));

@@ -2,10 +2,10 @@
 //! them: from 1% on, what failed or is missing is worth a warning.
 
 use protocol::Attempts;
+use record::are_many_failed;
 
 use crate::findings::failure_counts::Failures;
 use crate::findings::finding::{EmptyThreshold, Finding};
-use crate::thresholds::allowed_failures::are_many_failed;
 
 /// What is known about a stage's load. What a source cannot know stays empty.
 #[derive(Default)]

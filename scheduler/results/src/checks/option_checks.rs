@@ -7,18 +7,18 @@ mod exceptions_threshold;
 use model::Outcome;
 use protocol::measurements::ALL_SCENARIOS;
 use protocol::{AddedThreshold, Kind, RunnerResult, tags_of_metric};
+use record::{CompletedIterations, RunnerRow, Threshold, ThresholdVerdict};
 
 use crate::checks::context::Context;
 use crate::findings::finding::{Demand, Finding};
 use crate::findings::runner_finding::RunnerFinding;
-use crate::merge::runner_row::RunnerRow;
-use crate::merge::scenario_rows::{CompletedIterations, too_small_parts};
+use crate::merge::scenario_rows::too_small_parts;
 use crate::observed::target_activity::TargetActivity;
 use crate::observed::target_threshold::{is_about_target, judge_target_threshold};
 use crate::summary::Numbers;
 use crate::summary::measured::Measured;
+use crate::thresholds::judge_added_threshold;
 use crate::thresholds::obstacle::Obstacle;
-use crate::thresholds::{Threshold, ThresholdVerdict, judge_added_threshold};
 use crate::verdict::Verdict;
 use exceptions_threshold::judge_exceptions_threshold;
 

@@ -8,15 +8,14 @@ mod many_failures;
 mod stalls_of_parts;
 
 use model::StageKind;
+use record::{CompletedIterations, RunnerRow, ScenarioRow, ThresholdVerdict};
 
 use super::load_checks::{Levels, LoadFacts, MissingIterations, check_load};
 use crate::events::find_events;
 use crate::findings::finding::{EmptyThreshold, Finding};
 use crate::findings::runner_finding::RunnerFinding;
-use crate::merge::runner_row::RunnerRow;
-use crate::merge::scenario_rows::{CompletedIterations, PartOfLoad, ScenarioRow, parts_of_load};
+use crate::merge::scenario_rows::{PartOfLoad, parts_of_load};
 use crate::summary::measured::Measured;
-use crate::thresholds::ThresholdVerdict;
 use expected_statuses::{advice_on_statuses, mark_expected_bursts};
 use failing_runners::failing_runners;
 use many_failures::{failed_checks, failed_requests};

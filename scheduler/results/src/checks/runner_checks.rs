@@ -10,17 +10,18 @@ use std::ops::Range;
 
 use model::{Outcome, Results, RunnerState, Status};
 use protocol::{ExitMeaning, Health, RunnerName, RunnerResult};
+use record::{RunnerRow, ScenarioRow, UnfinishedRunner};
 
 use crate::checks::runner_timing::{correct_times, finding_about_absences, findings_about_timing};
 use crate::checks::unknown_types::findings_about_types;
 use crate::findings::finding::Finding;
 use crate::findings::runner_finding::RunnerFinding;
+use crate::merge::describe_runner::{lateness, runner_row, was_aborted_because_of_another};
 use crate::merge::group::results_of;
 use crate::merge::merge_metrics::metrics_of_mixed_types;
 use crate::merge::merged_result::MergedResult;
-use crate::merge::runner_row::{RunnerRow, lateness, was_aborted_because_of_another};
-use crate::merge::scenario_rows::{ScenarioRow, idle_scenarios, scenario_rows};
-use crate::merge::unfinished::{UnfinishedRunner, add_partial_results};
+use crate::merge::scenario_rows::{idle_scenarios, scenario_rows};
+use crate::merge::unfinished::add_partial_results;
 use crate::observed::target_activity::TargetActivity;
 use crate::summary::unix_seconds;
 use runner_end::{assess_end, late_resume};
@@ -170,7 +171,7 @@ impl Assessment {
         outcome: &Outcome,
         finding: Option<RunnerFinding>,
     ) {
-        let mut row = RunnerRow::new(runner, outcome);
+        let mut row = runner_row(runner, outcome);
         if let Some(finding) = finding {
             let about_runner = Finding::Runner(runner.name.clone(), finding);
             row.has_problem |= about_runner.is_failure();

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use model::StageKind;
 use protocol::{Attempts, Protocol, RunnerName, TotalCounts, Work};
+use record::{CHECKS, ThresholdDoubt, allows_failures, are_many_failed};
 
 use super::load_checks::{LoadFacts, MissingIterations, check_load};
 use crate::findings::failure_counts::{Attempted, Failures};
@@ -11,10 +12,7 @@ use crate::findings::finding::{EmptyThreshold, Finding};
 use crate::merge::sender::Sender;
 use crate::merge::silence::Silence;
 use crate::summary::counted::Counted;
-use crate::thresholds::allowed_failures::{
-    CHECKS, allows_failures, are_many_failed, covered_attempts,
-};
-use crate::thresholds::runner_thresholds::ThresholdDoubt;
+use crate::thresholds::covered_attempts::covered_attempts;
 
 /// A runner is weaker if it has dropped this many times the share that the strongest has.
 const WEAKER_FACTOR: f64 = 1.25;

@@ -1,8 +1,7 @@
 //! How many requests or checks failed in a part of a test.
 
 use protocol::{Attempts, Protocol};
-
-use crate::thresholds::allowed_failures::are_many_failed;
+use record::are_many_failed;
 
 #[derive(Debug, Clone)]
 pub struct Failures {

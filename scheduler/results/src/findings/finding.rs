@@ -4,15 +4,15 @@
 use chrono::{DateTime, Utc};
 use model::{ClocksApart, LostFiles, StageKind};
 use protocol::{MissingTotals, RunnerName, StageName, Stop, Uncompared, Work};
+use record::Threshold;
 
-use crate::differences::comparison_finding::{ComparisonFinding, Mismatch};
+use crate::compared::comparison_finding::{ComparisonFinding, Mismatch};
 use crate::events::TestEvent;
 use crate::findings::failure_counts::Failures;
 use crate::findings::runner_finding::RunnerFinding;
 use crate::merge::scenario_rows::PartOfLoad;
 use crate::merge::silence::Silence;
 use crate::observed::target_notes::TargetNote;
-use crate::thresholds::Threshold;
 use crate::thresholds::obstacle::Obstacle;
 use crate::verdict::exit_reason::ExitReason;
 use crate::verdict::{Severity, Verdict};

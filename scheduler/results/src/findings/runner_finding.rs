@@ -4,8 +4,8 @@ use std::ops::Range;
 
 use model::{AfterK6, RunnerEnd, Status};
 use protocol::{Attempts, ClockSteps, ExitMeaning, Refusal, RunnerShortage};
+use record::Threshold;
 
-use crate::thresholds::Threshold;
 use crate::verdict::exit_reason::ExitReason;
 use crate::verdict::{Severity, Verdict};
 

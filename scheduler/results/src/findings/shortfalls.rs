@@ -1,8 +1,9 @@
 //! Which findings keep a load from counting as held. A comparison with earlier runs never does.
 
+use record::summary_file::Shortfall;
+
 use super::finding::{Demand, Finding};
 use super::runner_finding::RunnerFinding;
-use crate::summary_file::Shortfall;
 
 impl Finding {
     /// An excuse changes the verdict, but not what the target did.

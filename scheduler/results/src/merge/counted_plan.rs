@@ -2,9 +2,9 @@
 
 use model::{Outcome, RunnerState};
 use protocol::{RunnerResult, Work};
+use record::ScenarioRow;
 
 use super::scenario_rows::scenario_rows;
-use crate::merge::scenario_rows::ScenarioRow;
 use crate::merge::sender::Sender;
 
 /// The scenarios of all runners together, script by script. Empty unless each script's plan is known.

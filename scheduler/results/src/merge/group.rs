@@ -4,9 +4,9 @@
 use std::collections::{BTreeMap, HashSet};
 
 use protocol::RunnerResult;
+use record::RunnerRow;
 
 use crate::merge::merged_result::MergedResult;
-use crate::merge::runner_row::RunnerRow;
 
 /// The runners of one script, or of one cluster.
 #[derive(Debug, Clone)]

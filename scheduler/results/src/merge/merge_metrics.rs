@@ -7,9 +7,10 @@ use protocol::measurements::{SET_AT, in_one_group, is_in_one_group};
 use protocol::{
     Kind, LiveMetrics, Metric, RunnerResult, Timeline, checks, keep_worst_checks, percent_of,
 };
+use record::Estimate;
 use serde_json::{Value, json};
 
-use crate::merge::percentile::{Estimate, decided_by_counts, max, min, percentile};
+use crate::merge::percentile::{decided_by_counts, max, min, percentile};
 
 /// How many checks are listed by name at most. The rest are added up into one. A test can have thousands of checks, for
 /// instance if their names contain an order number.

@@ -9,17 +9,17 @@ use std::time::Duration;
 use program::units::{bytes_text, duration_text, number_text, percent_text};
 use protocol::measurements::USUAL_STATS;
 use protocol::{Kind, LiveMetrics, RunnerResult, without_tags};
+use record::Unit;
 use serde_json::Value;
-
-use group_rows::{GroupRow, group_rows};
-pub use request_rows::{Latency, RequestRow, all_requests};
-use request_rows::{counts_by_protocol, rows_by_name, rows_by_scenario};
 
 use crate::merge::merge_metrics::{
     common_setting, load_seconds, merged_live_metrics, merged_value, metric_kind, metric_names,
     root_group, seconds_of_counters,
 };
-use crate::merge::unit::{Unit, metric_unit};
+use group_rows::{GroupRow, group_rows};
+use request_rows::{counts_by_protocol, rows_by_name, rows_by_scenario};
+
+pub use request_rows::{Latency, RequestRow, all_requests};
 
 /// The statistics of a Trend that each result contains, in addition to those that the user chose.
 pub const TREND_STATISTICS: [&str; 9] =
@@ -197,6 +197,16 @@ fn statistics(kind: Kind, chosen: &[String]) -> Vec<&str> {
             statistics
         }
     }
+}
+
+fn metric_unit(runners: &[&RunnerResult], metric: &str) -> Unit {
+    // A metric with tags, such as `http_req_duration{status:200}`, has the same unit as without them.
+    let base_name = without_tags(metric);
+    // Runners list only the metrics with times or sizes.
+    let unit = runners
+        .iter()
+        .find_map(|runner| runner.units.get(base_name));
+    unit.map_or(Unit::Plain, |name| Unit::from_name(name))
 }
 
 #[cfg(test)]

@@ -5,7 +5,7 @@ use model::{Outcome, RunnerState, Status};
 use protocol::measurements::LoadShape;
 use protocol::{ExitMeaning, RunnerResult};
 
-use crate::merge::runner_row::lateness;
+use crate::merge::describe_runner::lateness;
 
 /// An abort reaches all runners within this time.
 const ABORT_SECONDS: f64 = 3.0;

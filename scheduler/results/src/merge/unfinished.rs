@@ -5,23 +5,7 @@ use std::collections::BTreeMap;
 
 use model::{MetricsOfRunner, ReportedMetrics};
 use protocol::{Interval, LiveMetrics, Metric, Protocol, RunnerName, RunnerResult};
-use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
-
-/// A runner that started, but ended without reporting a result.
-#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
-#[serde(default, rename_all = "camelCase")]
-pub struct UnfinishedRunner {
-    #[schemars(with = "String")]
-    #[serde(rename = "runner")]
-    pub name: RunnerName,
-    /// Whether this runner has a partial result, which the merged result then includes.
-    #[serde(rename = "isKnownInPart")]
-    pub has_partial_result: bool,
-    /// The names of the metrics in the partial result.
-    #[serde(skip)]
-    pub metrics: Vec<String>,
-}
+use record::UnfinishedRunner;
 
 /// Builds a partial result for each runner that ended without a result, if it had reported any load. Returns an entry
 /// for each of these runners, whether or not it got a partial result.

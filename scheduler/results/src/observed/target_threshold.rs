@@ -1,11 +1,10 @@
 //! `--threshold 'target_restarts: count==0'`. tminus measures this metric itself, so k6 never sees such a threshold.
 
 use protocol::{AddedThreshold, Condition, without_tags};
+use record::{Estimate, Threshold, ThresholdVerdict};
 
-use crate::merge::percentile::Estimate;
 use crate::observed::target_activity::TargetActivity;
 use crate::thresholds::obstacle::Obstacle;
-use crate::thresholds::{Threshold, ThresholdVerdict};
 
 const TARGET_RESTARTS: &str = "target_restarts";
 
@@ -69,6 +68,7 @@ fn tagged_workload(metric: &str) -> Option<&str> {
 
 #[cfg(test)]
 mod tests {
+    use record::ThresholdVerdict::{Failed, NotEvaluated, Passed};
     use serde_json::json;
 
     use super::*;
@@ -78,7 +78,6 @@ mod tests {
     use crate::judging::judge;
     use crate::observed::target_workload::Workload;
     use crate::result_options::parse_threshold;
-    use crate::thresholds::ThresholdVerdict::{Failed, NotEvaluated, Passed};
 
     #[test]
     fn a_threshold_on_restarts_passes_only_if_they_were_counted() {

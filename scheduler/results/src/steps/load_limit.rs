@@ -7,9 +7,9 @@
 //! | ✓ ✗ ✓ ✓ ✓ | was not reached |
 //! | ✗ ✗ ✗ ✗ ✗ | is unknown |
 
+use record::{MIN_SAMPLES_OF_STEP, Step};
+
 use super::load_measure::LoadMeasure;
-use super::step::MIN_SAMPLES;
-use super::step::Step;
 
 /// Needs only what `summary.json` has. A falling ramp is no load, so it is none of these steps.
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -48,7 +48,7 @@ impl<'a> LoadLimit<'a> {
     pub fn without_thresholds(steps: &'a [Step]) -> Option<Self> {
         Self::new(steps, |step| {
             let successes = step.requests.saturating_sub(step.failed);
-            successes >= MIN_SAMPLES && !step.has_given_way()
+            successes >= MIN_SAMPLES_OF_STEP && !step.has_given_way()
         })
     }
 
@@ -160,7 +160,7 @@ mod tests {
     #[test]
     fn without_thresholds_a_load_holds_if_it_is_served() {
         let mut steps = steps("10 20 !30");
-        steps[0].requests = MIN_SAMPLES;
+        steps[0].requests = MIN_SAMPLES_OF_STEP;
         assert_eq!(text(LoadLimit::without_thresholds(&steps)), "10..30");
     }
 }

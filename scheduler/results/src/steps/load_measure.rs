@@ -2,7 +2,7 @@
 
 use std::cmp::Ordering;
 
-use super::step::Step;
+use record::Step;
 
 /// What a test raises. VUs cannot be converted to a rate, so one of them ranks the steps of a test that has both.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

@@ -4,8 +4,8 @@
 
 use std::collections::BTreeSet;
 
-use super::step::are_too_many_failed;
-use super::step::{Step, StepRequests};
+use record::{Step, StepRequests, are_too_many_failed};
+
 use crate::events::far_above;
 
 /// The median of fewer requests shows no change.

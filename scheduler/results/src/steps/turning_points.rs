@@ -1,7 +1,8 @@
 //! The steps that tell a test's story: those around its [limit](LoadLimit), and those that show whether it recovered.
 
+use record::Step;
+
 use super::load_limit::{LimitRange, LoadLimit};
-use super::step::Step;
 
 /// Positions in a test's steps.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]

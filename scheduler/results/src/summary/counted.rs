@@ -6,17 +6,17 @@ use protocol::{
     ExitMeaning, LoggedErrors, MissingTotals, Phase, RunnerName, RunnerTotals, TotalCounts, Work,
     WorkOverTime, keep_worst_checks,
 };
+use record::{CompletedIterations, RunnerMetrics, RunnerThreshold, ScenarioRow, StageTotals};
 use serde_json::Value;
 
+use crate::merge::add_exports::add_up_exports;
+use crate::merge::add_totals::add_up_totals;
 use crate::merge::counted_plan::{counted_plan, scripts_with_plan};
+use crate::merge::describe_runner::too_late_by;
 use crate::merge::load_over_time::LoadOverTime;
 use crate::merge::merge_metrics::MAX_NAMED_CHECKS;
-use crate::merge::runner_metrics::RunnerMetrics;
-use crate::merge::runner_row::too_late_by;
-use crate::merge::scenario_rows::{CompletedIterations, ScenarioRow};
 use crate::merge::sender::{Sender, counted};
-use crate::merge::stage_totals::StageTotals;
-use crate::thresholds::runner_thresholds::RunnerThreshold;
+use crate::thresholds::runner_thresholds::runner_thresholds;
 
 #[derive(Debug)]
 pub struct Counted {
@@ -88,14 +88,14 @@ impl Counted {
                     .iter()
                     .all(|sender| has_run_to_end(&sender.runner, outcome)),
             plan: scenarios,
-            thresholds: RunnerThreshold::for_all_runners(judging),
+            thresholds: runner_thresholds(judging),
             with_only_missed_thresholds,
             finished: followed.iter().filter(has_finished).count(),
             command_for_log: None,
             is_log_in_cluster: outcome.is_in_cluster,
             errors: LoggedErrors::from_runners(numbers.map(|counted| &counted.logged_errors)),
             totals: add_up(&senders),
-            metrics: RunnerMetrics::new(&senders.iter().collect::<Vec<_>>()),
+            metrics: add_up_exports(&senders.iter().collect::<Vec<_>>()),
             root_group: add_up_checks(&senders),
             senders,
             load: LoadOverTime::new(&outcome.runners, plan),
@@ -220,7 +220,7 @@ fn reported_totals(runner: &RunnerState) -> Result<&RunnerTotals, MissingTotals>
 
 fn add_up(senders: &[Sender]) -> Option<StageTotals> {
     let known: Vec<_> = senders.iter().flat_map(|sender| &sender.totals).collect();
-    let sum = StageTotals::new(&known)?;
+    let sum = add_up_totals(&known)?;
     let with_totals = senders.iter().filter(|sender| sender.totals.is_ok());
     let counted = with_totals.map(|sender| counted(&sender.runner)).sum();
     Some(StageTotals { counts: without_deleted(sum.counts, counted), ..sum })

@@ -1,13 +1,10 @@
 //! What a result has if the runners' samples were measured.
 
-use crate::differences::compared_steps::ComparedSteps;
+use record::{ComparedSteps, CompletedIterations, ScenarioRow, Step, Threshold, UnfinishedRunner};
+
 use crate::merge::group::RunnerGroup;
 use crate::merge::merged_result::MergedResult;
-use crate::merge::scenario_rows::{CompletedIterations, ScenarioRow};
 use crate::merge::test_load::TestLoad;
-use crate::merge::unfinished::UnfinishedRunner;
-use crate::steps::step::Step;
-use crate::thresholds::Threshold;
 
 #[derive(Debug, Default)]
 pub struct Measured {

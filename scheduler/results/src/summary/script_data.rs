@@ -1,11 +1,10 @@
 //! The metrics of all runners, in the form that k6 passes to the script's handleSummary().
 
 use protocol::Kind;
+use record::{Threshold, Unit};
 use serde_json::{Map, Value, json};
 
 use crate::merge::merged_result::MergedResult;
-use crate::merge::unit::Unit;
-use crate::thresholds::Threshold;
 
 /// Returns the measured part of handleSummary()'s argument. The runner that calls handleSummary() adds the rest, such
 /// as what setup() returned.

@@ -1,8 +1,7 @@
 //! The thresholds that are about what a timeline has: the latency or the failures of requests.
 
 use protocol::{Condition, Interval, LatencyHistogram, Tally, TallyRule};
-
-use crate::thresholds::Threshold;
+use record::Threshold;
 
 /// A threshold on the latency or on the failures of requests.
 pub struct Limit<'a> {

@@ -1,10 +1,9 @@
 //! A `--find-limit` search as JSON, in the format of k6's summary, so that the same programs can read it. The metrics
 //! come from the trial with the highest sustained load. The maximum load and all trials are under the key `tminus`.
 
-use results::summary_file::{
-    Change, FileKind, LimitFields, SummaryFile, TminusFields, TrialFields,
-};
-use results::{Differences, Verdict};
+use record::Differences;
+use record::summary_file::{FileKind, LimitFields, SummaryFile, TminusFields, TrialFields};
+use results::{Difference, Verdict};
 
 use super::answer_text::{answer_text, note, trial_text};
 use crate::{Search, Trial, TrialVerdict};
@@ -38,7 +37,7 @@ pub fn summary_file(search: &Search) -> SummaryFile {
         accepted_change: search
             .accepted_change
             .filter(|_| !search.verdict().has_failed()),
-        change: search.difference.as_ref().map(Change::from_difference),
+        change: search.difference.as_ref().map(Difference::as_conclusion),
         baseline: search
             .difference
             .as_ref()

@@ -21,9 +21,10 @@ use program::terminal::print_error_line;
 use program::{K6Command, Output, Signals, warn_once};
 use protocol::exit;
 use protocol::parts::resolve;
+use record::VainAttempts;
 use report::{CommandResult, TestOfCommand};
 use results::command::CallId;
-use results::{ExitReason, OutputDirectory, ResultOptions, VainAttempts};
+use results::{ExitReason, OutputDirectory, ResultOptions};
 use tokio::time::sleep;
 
 use super::command_directory::{CommandDirectory, Invocation, LOG_OUTPUT, TestRecord};

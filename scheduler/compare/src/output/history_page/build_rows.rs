@@ -1,11 +1,11 @@
 //! The table with a row for each build, newest first.
 
-use crate::history::{Build, BuildTable, Cell, Column, TestHistory};
 use maud::{Html, html};
 use protocol::clean::clean_text;
-use results::Meaning;
+use record::Meaning;
 
 use super::{LabelledTest, draw_build, draw_commit};
+use crate::history::{Build, BuildTable, Cell, Column, TestHistory};
 use crate::output::history_text::{
     build_verdict, cell_text, comparison_text, last_line, other_plan_text, runner_count_text,
     short_value_name, shortage_text, time_text, value_name, with_label,

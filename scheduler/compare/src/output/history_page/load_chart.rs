@@ -3,9 +3,9 @@
 
 use maud::{Html, html};
 use program::units::{duration_text, number_text};
+use record::ValueUnit;
 use report::html::axes::{Axes, percent, powers_of_ten, ticks};
 use report::html::line_chart::{COLOURS, GREY};
-use results::ValueUnit;
 
 use crate::history::{Cell, Column, Loads, Peak};
 use crate::output::history_text::{cell_text, short_value_name};

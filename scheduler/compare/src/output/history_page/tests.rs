@@ -1,10 +1,10 @@
 //! Renders the page and the CSV from stored results, and reads their text.
 
-use crate::history::{BuildRecord, PastRun};
-use results::{RunId, fixtures};
+use results::fixtures;
 use serde_json::{Value, json};
 
 use super::*;
+use crate::history::{BuildRecord, PastRun};
 use crate::output::history_csv;
 
 const PAY: &str = "http_req_duration{scenario:pay}";
@@ -73,7 +73,7 @@ fn record(day: u32, exit_code: u8, verdict: &str, runs: &[PastRun]) -> BuildReco
         verdict: verdict.to_owned(),
         runs: runs
             .iter()
-            .filter_map(|run| RunId::from_file(&run.file))
+            .filter_map(|run| run.file.tminus.run_id())
             .collect(),
         ..BuildRecord::default()
     }

@@ -1,14 +1,14 @@
 //! Draws one value over the builds: a point for each, its thresholds, and where a change began.
 
-use crate::history::{Build, Cell, Column, TestHistory};
 use maud::{Html, html};
 use protocol::Condition;
 use protocol::clean::clean_text;
-use results::Meaning;
-
-use crate::output::history_text::{cell_text, long_build_text, number_text, short_build_text};
+use record::Meaning;
 use report::html::axes::{Axes, LABEL_ROW_HEIGHT, percent, ticks};
 use report::html::chart_labels::{Label, draw_labels, stack};
+
+use crate::history::{Build, Cell, Column, TestHistory};
+use crate::output::history_text::{cell_text, long_build_text, number_text, short_build_text};
 
 const AXES: Axes = Axes { top: 16.0, bottom: 100.0 };
 /// A limit or a single point is drawn to scale up to this multiple of the lasting values, so that it does not flatten them.

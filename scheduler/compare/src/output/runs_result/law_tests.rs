@@ -3,10 +3,10 @@
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
-use results::{Meaning, fixtures};
+use record::Meaning;
+use record::summary_file::to_json;
+use results::fixtures;
 use serde_json::{Value, json};
-
-use results::summary_file::to_json;
 
 use super::*;
 
@@ -183,7 +183,7 @@ fn the_gate_fails_only_what_is_worse_without_it() {
         let plan = one_of(random, &PLANS);
         let [before, now] = [Target::any(random), Target::any(random)];
         // Only a gate judges a run beside an outage that goes on, because the failures may be what the test is about.
-        let is_broken = |target: Target| results::are_most(target.run(plan).file.failed_share());
+        let is_broken = |target: Target| record::are_most(target.run(plan).file.failed_share());
         if is_broken(before) && is_broken(now) {
             continue;
         }

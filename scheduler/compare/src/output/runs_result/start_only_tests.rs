@@ -3,10 +3,11 @@
 use std::assert_matches;
 use std::path::Path;
 
-use crate::{Baseline, FinishedRuns};
-use results::summary_file::{Change, Metrics, SummaryFile, TminusFields};
+use record::summary_file::{Change, Metrics, SummaryFile, TminusFields};
 use serde::Deserialize;
 use serde_json::{Value, json};
+
+use crate::{Baseline, FinishedRuns};
 
 /// 1,000 requests in 10 s, as planned, except for these `changes`. Each replaces a key of `totals`, or else of `tminus`.
 /// `export` has further metrics.

@@ -2,7 +2,8 @@
 
 use std::ptr;
 
-use results::{Difference, EarlierRun, Meaning, Quantity, Summary, Topic, main_latency};
+use record::{EarlierRun, Meaning};
+use results::{Difference, Quantity, Summary, Topic, main_latency};
 use screen::Need::{Essential, Spare, Usual};
 
 use crate::document::table_builder::TableBuilder;

@@ -1,6 +1,6 @@
 //! The CPU and memory of each runner. The log has only the busiest.
 
-use results::RunnerRow;
+use record::RunnerRow;
 
 use crate::document::{Row, Table};
 use crate::wording::runners::health_text::{busiest_first, cpu_use_text, memory_use_text};

@@ -1,6 +1,7 @@
 //! Marks that show at a glance how something went. k6 uses the same `✓` and `✗`.
 
-use results::{Difference, Meaning, ThresholdVerdict};
+use record::{Meaning, ThresholdVerdict};
+use results::Difference;
 use screen::{Line, Tone};
 
 pub const PASSED: &str = "✓";

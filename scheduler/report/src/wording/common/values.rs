@@ -3,10 +3,8 @@
 use chrono::{DateTime, Utc};
 use program::units::{counted, duration_text, number_text, percent_text};
 use protocol::RunnerName;
-use results::{
-    Difference, Excuse, MIN_DIVISOR, Meaning, Measured, Quantity, Summary, Threshold,
-    ThresholdVerdict, is_about_target,
-};
+use record::{Meaning, Threshold, ThresholdVerdict};
+use results::{Difference, Excuse, MIN_DIVISOR, Measured, Quantity, Summary, is_about_target};
 
 /// k6's metric with the durations of the requests that did not fail.
 pub const GOOD_REQUESTS: &str = "http_req_duration{expected_response:true}";
@@ -201,7 +199,8 @@ pub fn date_text(time: DateTime<Utc>) -> String {
 
 #[cfg(test)]
 mod tests {
-    use results::{MeasuredByRunner, RunnerRow, fixtures};
+    use record::{MeasuredByRunner, RunnerRow};
+    use results::fixtures;
     use serde_json::json;
 
     use super::*;

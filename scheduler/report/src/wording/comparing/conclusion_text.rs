@@ -1,9 +1,10 @@
 //! Says whether a run is better or worse than earlier ones, in one sentence.
 
 use program::units::{clock_text, number_text, percent_text, short_duration_text};
-use results::ENOUGH_RUNS;
-use results::summary_file::Change;
-use results::{Conclusion, Difference, Quantity, Reservation, RunnerResource, Side, Topic};
+use record::summary_file::Change;
+use results::{
+    Conclusion, Difference, ENOUGH_RUNS, Quantity, Reservation, RunnerResource, Side, Topic,
+};
 
 use super::value_name;
 use crate::wording::common::values::{quantity_text, rounded_text};

@@ -6,9 +6,8 @@ use std::collections::BTreeSet;
 use model::Status;
 use program::units::{counted, number_text};
 use protocol::exit;
-use results::{
-    ExitReason, Finding, Measured, RunnerFinding, State, Summary, Threshold, ThresholdVerdict,
-};
+use record::{Threshold, ThresholdVerdict};
+use results::{ExitReason, Finding, Measured, RunnerFinding, State, Summary};
 
 use crate::wording::common::phrases::{first_and_count, load_text};
 use crate::wording::common::request_names::public_metric;

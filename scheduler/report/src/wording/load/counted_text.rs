@@ -3,9 +3,8 @@
 use model::Coverage;
 use program::units::{clock_text, number_text, percent_text};
 use protocol::RunnerName;
-use results::{
-    Afterwards, Counted, CountedRunner, LoadOverTime, MANY_FAILED_REQUESTS, Peak, Silence, Summary,
-};
+use record::{MANY_FAILED_REQUESTS, Peak};
+use results::{Afterwards, Counted, CountedRunner, LoadOverTime, Silence, Summary};
 
 use crate::wording::load::totals_text::{count_text, names_text};
 

@@ -1,9 +1,8 @@
 //! Says at what load the thresholds held, and at what load they were missed.
 
 use program::units::{clock_text, counted, number_text, percent_text};
-use results::{
-    LimitRange, LoadLimit, LoadMeasure, Step, StepDoubt, Threshold, ThresholdVerdict, TurningPoints,
-};
+use record::{Step, StepDoubt, Threshold, ThresholdVerdict};
+use results::{LimitRange, LoadLimit, LoadMeasure, TurningPoints};
 
 use crate::wording::common::request_names::public_metric;
 use crate::wording::common::values::rounded_text;

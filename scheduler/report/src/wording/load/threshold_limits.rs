@@ -3,7 +3,8 @@
 use std::ops::Range;
 
 use program::units::{duration_text, number_text};
-use results::{LimitedMetric, Measured, Summary, Threshold, ThresholdCourse, limit};
+use record::{Threshold, ThresholdCourse};
+use results::{LimitedMetric, Measured, Summary, limit};
 
 use crate::wording::common::request_names::public_metric;
 

@@ -2,7 +2,7 @@
 
 use program::units::{bytes_text, counted, number_text, percent_text, short_duration_text};
 use protocol::{MissingTotals, RunnerName, Work};
-use results::{RangeOfRunners, RunnerValues, ValueUnit};
+use record::{RangeOfRunners, RunnerValues, ValueUnit};
 
 use crate::wording::common::phrases::shown_count;
 

@@ -3,7 +3,8 @@
 use model::{ClocksApart, name_with_node};
 use program::units::{counted, duration_text, short_duration_text};
 use protocol::{ClockReference, RunnerName, Uncompared};
-use results::{CorrectedClock, Finding, RunnerRow, Summary};
+use record::RunnerRow;
+use results::{CorrectedClock, Finding, Summary};
 
 use crate::wording::common::phrases::shown_count;
 

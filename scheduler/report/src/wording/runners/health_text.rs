@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use program::units::{clock_text, counted, number_text, short_duration_text};
 use protocol::{CpuUse, MemoryUse, SPIKE_DURATION};
-use results::RunnerRow;
+use record::RunnerRow;
 
 use crate::wording::common::values::{GIBIBYTE, MEBIBYTE, rounded_text};
 
@@ -164,7 +164,8 @@ mod tests {
 
     use model::{RunnerEnd, RunnerState, Status};
     use protocol::exit;
-    use results::{MeasuredByRunner, Summary, Verdict, fixtures};
+    use record::MeasuredByRunner;
+    use results::{Summary, Verdict, fixtures};
     use serde_json::{Value, json};
 
     use super::*;

@@ -6,7 +6,8 @@ use std::ops::Range;
 use model::{GroupedRunners, RunnerEnd, Status};
 use program::units::{ahead_or_behind, clock_text, counted, duration_text};
 use protocol::{Attempts, ClockSteps, RunnerName, exit};
-use results::{AbortingThreshold, Loss, RunnerFinding, RunnerRow};
+use record::RunnerRow;
+use results::{AbortingThreshold, Loss, RunnerFinding};
 
 use super::cpu_warnings::{ShortRunner, cpu_warnings};
 use crate::wording::common::phrases::in_plural;

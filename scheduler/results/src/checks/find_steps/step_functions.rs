@@ -3,8 +3,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use record::ScenarioRow;
+
 use crate::merge::load_phase::LoadPhase;
-use crate::merge::scenario_rows::ScenarioRow;
 
 /// Two loads of a function are the same if they differ by at most this share.
 const ROUNDING: f64 = 0.01;

@@ -4,18 +4,18 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use protocol::{Attempts, Interval, Timeline, without_tags};
+use record::{
+    CHECKS, FailureAllowance, MAX_DROPPED_SHARE, MIN_MISSES, MIN_SAMPLES_OF_STEP, Step, StepDoubt,
+    Threshold, ThresholdCourse, are_most, are_too_many_failed,
+};
 
 use super::partial_hang::hung_from;
 use crate::findings::finding::Finding;
 use crate::merge::load_phase::LoadPhase;
 use crate::merge::test_load::TestLoad;
-use crate::steps::step::{
-    MAX_DROPPED_SHARE, MIN_MISSES, MIN_SAMPLES, Step, StepDoubt, are_too_many_failed,
-};
+use crate::steps::unjudged_step::unjudged_step;
 use crate::summary::measured::Measured;
-use crate::thresholds::Threshold;
-use crate::thresholds::allowed_failures::{CHECKS, FailureAllowance, are_most, covered_attempts};
-use crate::thresholds::threshold_course::ThresholdCourse;
+use crate::thresholds::covered_attempts::covered_attempts;
 
 pub struct StepJudge<'a> {
     load: &'a TestLoad,
@@ -89,7 +89,7 @@ impl<'a> StepJudge<'a> {
             return None;
         }
         let total = self.total(&seconds);
-        let mut step = Step::new(part, &self.load.shape, &total, seconds.len());
+        let mut step = unjudged_step(part, &self.load.shape, &total, seconds.len());
         if step.vus.is_none() && step.rate.is_none() {
             return None;
         }
@@ -107,7 +107,7 @@ impl<'a> StepJudge<'a> {
             };
             if holds {
                 step.held.push(watched.threshold.name());
-                has_enough_samples |= tally.samples >= MIN_SAMPLES;
+                has_enough_samples |= tally.samples >= MIN_SAMPLES_OF_STEP;
             } else if watched.is_missed_in(&judged) {
                 missed.push(watched);
             } else {

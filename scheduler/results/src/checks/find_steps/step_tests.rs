@@ -6,13 +6,13 @@ use chrono::TimeDelta;
 use model::{Outcome, RunnerState, StageKind};
 use protocol::measurements::{Corners, LoadShape, Scenario};
 use protocol::{Interval, LatencyHistogram, LiveMetrics, Report, RunnerResult, Timeline, exit};
+use record::StepDoubt;
 use serde_json::{Value, json};
 
 use super::*;
 use crate::events::{TestEvent, Trouble};
 use crate::findings::finding::Finding;
 use crate::fixtures;
-use crate::steps::step::StepDoubt;
 
 const STAIRS: &[(u32, u32)] = &[(0, 0), (5, 10), (20, 10), (25, 20), (40, 20), (45, 0)];
 

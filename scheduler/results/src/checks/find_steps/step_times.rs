@@ -5,8 +5,9 @@
 
 use std::ops::Range;
 
+use record::ScenarioRow;
+
 use crate::merge::load_phase::LoadPhase;
-use crate::merge::scenario_rows::ScenarioRow;
 
 /// A rising ramp that lasts for the whole test is cut into this many steps.
 const STEPS_OF_LONGEST_RAMP: f64 = 10.0;

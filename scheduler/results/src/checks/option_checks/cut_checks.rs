@@ -6,14 +6,13 @@ use std::time::Duration;
 use model::is_named_as_warm_up;
 use protocol::measurements::SETUP;
 use protocol::{Kind, RunnerResult};
+use record::{ScenarioRow, Threshold, ThresholdVerdict};
 
 use super::DemandCheck;
 use crate::findings::finding::{Demand, Finding};
 use crate::findings::runner_finding::RunnerFinding;
 use crate::merge::merge_metrics::metric_kind;
-use crate::merge::scenario_rows::ScenarioRow;
 use crate::thresholds::obstacle::Obstacle;
-use crate::thresholds::{Threshold, ThresholdVerdict};
 
 impl DemandCheck<'_> {
     /// `wanted`: the user's `--skip-first`. The runners may have a cut without it.

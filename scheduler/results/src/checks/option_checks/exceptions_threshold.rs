@@ -1,11 +1,10 @@
 //! `--threshold 'script_exceptions: count==0'`. The runners count exceptions in k6's log, because k6 has no such metric.
 
 use protocol::{AddedThreshold, Condition, SCRIPT_EXCEPTIONS};
+use record::{Estimate, Threshold, ThresholdVerdict};
 
-use crate::merge::percentile::Estimate;
 use crate::summary::measured::Measured;
 use crate::thresholds::obstacle::Obstacle;
-use crate::thresholds::{Threshold, ThresholdVerdict};
 
 impl Measured {
     /// Whether a threshold's metric stands for the exceptions that the runners count. A script's own metric wins.

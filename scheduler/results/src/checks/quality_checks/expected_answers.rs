@@ -4,11 +4,11 @@
 //! which failed, got what it asked for.
 
 use protocol::{FailureCause, Protocol, checks};
+use record::{CHECKS, are_many_failed};
 
 use super::failure_limits::is_limited;
 use crate::merge::merged_result::MergedResult;
 use crate::summary::measured::Measured;
-use crate::thresholds::allowed_failures::{CHECKS, are_many_failed};
 
 const GRPC_NOT_FOUND: u16 = 5;
 const GRPC_ALREADY_EXISTS: u16 = 6;

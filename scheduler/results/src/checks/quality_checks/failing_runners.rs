@@ -4,10 +4,10 @@
 //! is named only for failures that may depend on the sender.
 
 use protocol::Attempts;
+use record::{MeasuredByRunner, RunnerRow};
 
 use crate::findings::finding::Finding;
 use crate::findings::runner_finding::RunnerFinding;
-use crate::merge::runner_row::{MeasuredByRunner, RunnerRow};
 use crate::summary::measured::Measured;
 
 /// Fewer failures can be in one runner by chance.
@@ -73,6 +73,7 @@ mod tests {
     use protocol::{LiveMetrics, RunnerResult};
 
     use super::*;
+    use crate::merge::describe_runner::measured_by_runner;
 
     /// The positions of the runners that are named if all failures have this reason.
     fn named(runners: &[(u64, u64)], reason: &str) -> Vec<usize> {
@@ -81,7 +82,7 @@ mod tests {
             let failures = [(format!("GET /: {reason}").into(), failed)].into();
             let live = Some(LiveMetrics { failures, ..LiveMetrics::default() });
             let of_result =
-                MeasuredByRunner::new(&RunnerResult { live, ..RunnerResult::default() }, &[], 1);
+                measured_by_runner(&RunnerResult { live, ..RunnerResult::default() }, &[], 1);
             measured
                 .push(MeasuredByRunner { attempts: Attempts { requests, failed }, ..of_result });
         }

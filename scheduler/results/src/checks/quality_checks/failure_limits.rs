@@ -1,10 +1,9 @@
 //! Which of a measured test's thresholds allow a script's failures.
 
 use protocol::tags_of_metric;
+use record::{Threshold, allows_failures};
 
 use crate::summary::measured::Measured;
-use crate::thresholds::Threshold;
-use crate::thresholds::allowed_failures::allows_failures;
 
 /// The thresholds that allow any of a script's failures in this metric, whatever their tags.
 pub fn allowing_thresholds<'a>(

@@ -2,6 +2,7 @@
 
 use protocol::measurements::ALL_SCENARIOS;
 use protocol::{Attempts, Protocol, checks};
+use record::CHECKS;
 
 use super::expected_answers::are_grpc_failures_expected;
 use super::failure_limits::{allowing_thresholds, is_limited};
@@ -9,7 +10,7 @@ use crate::checks::load_checks::Levels;
 use crate::findings::failure_counts::{Attempted, Failures};
 use crate::merge::merged_result::MergedResult;
 use crate::summary::measured::Measured;
-use crate::thresholds::allowed_failures::{CHECKS, covered_attempts};
+use crate::thresholds::covered_attempts::covered_attempts;
 
 /// All checks together, and each single one.
 pub fn failed_checks(measured: &Measured) -> Levels<Failures> {

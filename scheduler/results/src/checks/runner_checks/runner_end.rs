@@ -3,11 +3,12 @@
 use chrono::{DateTime, Utc};
 use model::{Outcome, RunnerEnd, RunnerState, Status};
 use protocol::{ExitMeaning, RunnerResult, StartPlan};
+use record::Threshold;
 
 use crate::findings::runner_finding::{AbortingThreshold, Loss, RunnerFinding};
+use crate::merge::describe_runner::{late_tolerance, too_late_by, was_aborted_because_of_another};
 use crate::merge::merged_result::MergedResult;
-use crate::merge::runner_row::{late_tolerance, too_late_by, was_aborted_because_of_another};
-use crate::thresholds::{Threshold, confirms_failed_threshold, failed_aborting_thresholds};
+use crate::thresholds::{confirms_failed_threshold, failed_aborting_thresholds};
 
 /// If a threshold with abortOnFail stopped at most this many runners, each one's message shows when it stopped, and at
 /// which value. With more runners, the messages omit that, so that they are identical and can be shown as one line.
