@@ -10,10 +10,12 @@ pub use step_fixtures::{steps, steps_with_requests};
 
 use model::{Outcome, RunnerState, ScriptRunners};
 use protocol::{Condition, Report, RunnerResult, TallyRule};
+use record::summary_file::SummaryFile;
 
 use crate::checks::context::Context;
-use crate::checks::runner_checks::assess_runners;
-use crate::judging::judge;
+use crate::checks::runner_checks::{Assessment, assess_runners};
+use crate::compared::Comparison;
+use crate::judging::{decide_stage, measure_stage};
 use crate::summary::measured::Measured;
 use crate::summary::{Numbers, Summary};
 
@@ -23,9 +25,32 @@ pub fn summary(outcome: &Outcome) -> Summary {
 }
 
 pub fn summary_in(context: &Context, outcome: &Outcome) -> Summary {
+    judge(outcome, assessment(outcome), context)
+}
+
+/// The result of a stage that has no earlier runs.
+pub fn judge(outcome: &Outcome, assessment: Assessment, context: &Context) -> Summary {
+    let alone = measure_stage(outcome, assessment, context);
+    decide_stage(alone, Comparison::default(), outcome, context)
+}
+
+/// `compare`: gets the stage, and the change that its gate allows.
+pub fn compared_summary(
+    context: &Context,
+    outcome: &Outcome,
+    compare: impl FnOnce(&SummaryFile, Option<f64>) -> Comparison,
+) -> Summary {
+    let alone = measure_stage(outcome, assessment(outcome), context);
+    let comparison = alone
+        .to_compare()
+        .map_or_default(|now| compare(&now, context.gate_for(&alone)));
+    decide_stage(alone, comparison, outcome, context)
+}
+
+fn assessment(outcome: &Outcome) -> Assessment {
     let results = outcome.reported.results.clone();
     let waited = true;
-    judge(outcome, assess_runners(outcome, results, waited), context)
+    assess_runners(outcome, results, waited)
 }
 
 pub fn measured(summary: &Summary) -> &Measured {

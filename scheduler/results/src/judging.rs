@@ -26,90 +26,17 @@ use crate::merge::group::{groups_by_cluster, groups_by_script};
 use crate::merge::merged_result::MergedResult;
 use crate::merge::start_spread::{ClockAgreement, spread};
 use crate::merge::test_load::TestLoad;
-use crate::summary::counted::Counted;
 use crate::summary::measured::Measured;
 use crate::summary::{Numbers, State, Summary};
 use crate::thresholds::judge_own_thresholds;
 use crate::verdict::Verdict;
 use crate::verdict::exit_reason::ExitReason;
 
-/// Evaluates a stage after `tminus` stopped following its runners.
+/// The first step of judging a stage, after `tminus` stopped following its runners: merges their numbers, and applies each
+/// rule that needs no earlier run. Each rule returns its findings, and may read those before it. Nothing is excused yet.
 ///
 /// `outcome` is how the stage and its runners ended, and `assessment` is what the runners measured and reported.
-pub fn judge(outcome: &Outcome, assessment: Assessment, context: &Context) -> Summary {
-    let alone = judge_alone(outcome, assessment, context);
-    let comparison = compare_with_baselines(&alone, context);
-    let Summary { mut findings, mut numbers, .. } = alone;
-    findings.extend(comparison.findings.into_iter().map(Finding::Comparison));
-    if let Numbers::Measured(measured) = &mut numbers {
-        measured.compared_steps = comparison.steps;
-    }
-    let mut summary = Summary {
-        findings: apply_excuses(findings, outcome, &numbers, context),
-        numbers,
-        earlier_runs: comparison.earlier_runs,
-        differences: comparison.differences,
-        conclusion: comparison.conclusion,
-        ..alone
-    };
-    if let Some(allowed_change) = context
-        .allowed_change
-        .filter(|_| context.accepts_regression)
-    {
-        accept_regressions(&mut summary, allowed_change, comparison.flaw);
-    }
-    summary
-}
-
-/// What is known only after the scripts around k6 have got their verdict.
-#[derive(Default)]
-pub struct Aftermath {
-    /// What the runners' commands did after k6, as their agents have reported it.
-    pub after_k6: Vec<(RunnerName, AfterK6)>,
-    /// The same for the other runners, as their pods show it.
-    pub shown_by_pods: Vec<(RunnerName, AfterK6)>,
-    /// Whether an earlier command has delivered this result.
-    pub was_delivered: bool,
-    /// Whether the test belongs to a suite that goes on. Its result is then no old one, even if it had ended before this
-    /// command.
-    pub is_of_running_suite: bool,
-}
-
-/// The last step of judging a stage. It is apart from [`judge`], because the commands around k6 wait for that verdict.
-pub fn judge_aftermath(summary: &mut Summary, aftermath: &Aftermath) {
-    let findings = &mut summary.findings;
-    if summary.start_at.is_some() {
-        findings.extend(findings_after_k6(&aftermath.after_k6, findings));
-        findings.extend(findings_after_k6(&aftermath.shown_by_pods, findings));
-    }
-    // This comes last, because a result that fails for another reason keeps its exit code.
-    if aftermath.was_delivered && summary.kind == StageKind::Main {
-        findings.push(Finding::AlreadyDelivered);
-    }
-    if aftermath.is_of_running_suite {
-        summary.is_old = false;
-        findings.retain(|finding| !matches!(finding, Finding::OldResult(_)));
-    }
-}
-
-/// What the runners' commands did after k6, as far as the `known` findings do not say it.
-fn findings_after_k6(ends: &[(RunnerName, AfterK6)], known: &[Finding]) -> Vec<Finding> {
-    let verdict = Verdict::from_findings(known);
-    let mut news = Vec::new();
-    for (runner, after) in ends {
-        let Some(new) = RunnerFinding::after_k6(after, verdict) else {
-            continue;
-        };
-        let is_same = |old: &Finding| matches!(old, Finding::Runner(name, old) if name == runner && *old == new);
-        if !known.iter().chain(&news).any(is_same) {
-            news.push(Finding::Runner(runner.clone(), new));
-        }
-    }
-    news
-}
-
-/// The result without earlier runs, and without excuses. Each step returns its findings, and may read those before it.
-fn judge_alone(outcome: &Outcome, assessment: Assessment, context: &Context) -> Summary {
+pub fn measure_stage(outcome: &Outcome, assessment: Assessment, context: &Context) -> Summary {
     let mut thresholds = Vec::new();
     for script in outcome.script_names() {
         let results = assessment.results_of_script(script);
@@ -178,6 +105,88 @@ fn judge_alone(outcome: &Outcome, assessment: Assessment, context: &Context) -> 
     }
 }
 
+/// Adds the comparison with earlier runs to what [`measure_stage`] has returned, and applies the excuses. The verdict
+/// follows from the findings that are left.
+pub fn decide_stage(
+    alone: Summary,
+    mut comparison: Comparison,
+    outcome: &Outcome,
+    context: &Context,
+) -> Summary {
+    if alone.kind.is_warm_up() {
+        // A cold target is no news, and only the test itself says why its history has nothing to compare with.
+        comparison.findings.retain(|finding| {
+            use ComparisonFinding::{Loss, NothingCompared, OnlyPoorRuns};
+            !matches!(finding, Loss(_) | NothingCompared { .. } | OnlyPoorRuns { .. })
+        });
+    }
+    let mut findings = alone.findings;
+    findings.extend(comparison.findings.into_iter().map(Finding::Comparison));
+    let mut summary = Summary {
+        findings: apply_excuses(findings, outcome, &alone.numbers, context),
+        compared_steps: comparison.steps,
+        earlier_runs: comparison.earlier_runs,
+        differences: comparison.differences,
+        conclusion: comparison.conclusion,
+        ..alone
+    };
+    if let Some(allowed_change) = context
+        .allowed_change
+        .filter(|_| context.accepts_regression)
+    {
+        accept_regressions(&mut summary, allowed_change, comparison.flaw);
+    }
+    summary
+}
+
+/// What is known only after the scripts around k6 have got their verdict.
+#[derive(Default)]
+pub struct Aftermath {
+    /// What the runners' commands did after k6, as their agents have reported it.
+    pub after_k6: Vec<(RunnerName, AfterK6)>,
+    /// The same for the other runners, as their pods show it.
+    pub shown_by_pods: Vec<(RunnerName, AfterK6)>,
+    /// Whether an earlier command has delivered this result.
+    pub was_delivered: bool,
+    /// Whether the test belongs to a suite that goes on. Its result is then no old one, even if it had ended before this
+    /// command.
+    pub is_of_running_suite: bool,
+}
+
+/// The last step of judging a stage. It is apart from [`decide_stage`], because the commands around k6 wait for that
+/// verdict.
+pub fn judge_aftermath(summary: &mut Summary, aftermath: &Aftermath) {
+    let findings = &mut summary.findings;
+    if summary.start_at.is_some() {
+        findings.extend(findings_after_k6(&aftermath.after_k6, findings));
+        findings.extend(findings_after_k6(&aftermath.shown_by_pods, findings));
+    }
+    // This comes last, because a result that fails for another reason keeps its exit code.
+    if aftermath.was_delivered && summary.kind == StageKind::Main {
+        findings.push(Finding::AlreadyDelivered);
+    }
+    if aftermath.is_of_running_suite {
+        summary.is_old = false;
+        findings.retain(|finding| !matches!(finding, Finding::OldResult(_)));
+    }
+}
+
+/// What the runners' commands did after k6, as far as the `known` findings do not say it.
+fn findings_after_k6(ends: &[(RunnerName, AfterK6)], known: &[Finding]) -> Vec<Finding> {
+    let verdict = Verdict::from_findings(known);
+    let mut news = Vec::new();
+    for (runner, after) in ends {
+        let Some(new) = RunnerFinding::after_k6(after, verdict) else {
+            continue;
+        };
+        let is_same = |old: &Finding| matches!(old, Finding::Runner(name, old) if name == runner && *old == new);
+        if !known.iter().chain(&news).any(is_same) {
+            news.push(Finding::Runner(runner.clone(), new));
+        }
+    }
+    news
+}
+
 /// The scripts must not be told that a run with a refused test has passed.
 fn refused_tests(outcome: &Outcome, known: &[Finding]) -> Vec<Finding> {
     if outcome.plan.is_none() {
@@ -188,28 +197,6 @@ fn refused_tests(outcome: &Outcome, known: &[Finding]) -> Vec<Finding> {
         .map(|(runner, why)| (runner, AfterK6::Refused(why)))
         .collect();
     findings_after_k6(&refused, known)
-}
-
-/// Evaluates `--baseline-fail`. It needs a whole summary, because it compares everything that `summary.json` has.
-fn compare_with_baselines(summary: &Summary, context: &Context) -> Comparison {
-    let Some(compare) = &context.compare else {
-        return Comparison::default();
-    };
-    if summary.finished_runners() == 0 && !summary.counted().is_some_and(Counted::has_numbers) {
-        return Comparison::default();
-    }
-    // Fewer runners send fewer requests, however fast the target is. Missing measurements fail the run anyway.
-    let lacks_results = summary.measured().is_some() && summary.complete_results() < summary.wanted;
-    let allowed_change = context.allowed_change.filter(|_| !lacks_results);
-    let mut comparison = compare(&summary.file_without_words().for_comparison(), allowed_change);
-    if summary.kind.is_warm_up() {
-        // A cold target is no news, and only the test itself says why its history has nothing to compare with.
-        comparison.findings.retain(|finding| {
-            use ComparisonFinding::{Loss, NothingCompared, OnlyPoorRuns};
-            !matches!(finding, Loss(_) | NothingCompared { .. } | OnlyPoorRuns { .. })
-        });
-    }
-    comparison
 }
 
 fn add_numbers_of_runner(row: &mut RunnerRow, numbers: &Numbers, results: &[RunnerResult]) {
@@ -341,6 +328,7 @@ fn summary_without_findings(
         earlier_stages: Vec::new(),
         differences: Vec::new(),
         earlier_runs: Vec::new(),
+        compared_steps: None,
         conclusion: None,
         run_metadata: RunMetadata::default(),
         target: None,

@@ -1,8 +1,8 @@
 //! The result of a test stage: what all runners measured together, what went wrong, and the exit code.
 //!
-//! [`assess_runners`] evaluates each runner. [`judge`] then evaluates the whole stage, and returns a [`Summary`]. That
-//! is plain data, which the crate `report` formats. Its [`Verdict`] is a function of its [`Finding`]s. The rows
-//! that a file stores are defined in the crate `record`.
+//! [`assess_runners`] evaluates each runner, and [`measure_stage`] the whole stage. After the crate `compare` has held
+//! that against earlier runs, [`decide_stage`] returns the final [`Summary`]. That is plain data, which the crate `report`
+//! formats. Its [`Verdict`] is a function of its [`Finding`]s. The crate `record` defines the rows that a file stores.
 //!
 //! The modules are layers. Each builds on those before it:
 //!
@@ -58,7 +58,10 @@ pub use findings::finding::{
     CorrectedClock, Demand, EarlierStage, EmptyThreshold, Finding, StageProblem, Unexcused,
 };
 pub use findings::runner_finding::{AbortingThreshold, Loss, RunnerFinding};
-pub use judging::{Aftermath, judge, judge_aftermath, summarize_not_started, summarize_so_far};
+pub use judging::{
+    Aftermath, decide_stage, judge_aftermath, measure_stage, summarize_not_started,
+    summarize_so_far,
+};
 pub use merge::dropped_iterations::DroppedIterations;
 pub use merge::group::RunnerGroup;
 pub use merge::load_over_time::{CountedRunner, LoadOverTime};

@@ -11,7 +11,7 @@ use std::rc::Rc;
 use chrono::{DateTime, SubsecRound, Utc};
 use model::{Outcome, StageKind};
 use protocol::{StageName, Stop};
-use record::{EarlierRun, RunId, RunMetadata, RunnerRow, Spread, Step};
+use record::{ComparedSteps, EarlierRun, RunId, RunMetadata, RunnerRow, Spread, Step};
 
 use crate::compared::conclusion::Conclusion;
 use crate::compared::difference::Difference;
@@ -60,6 +60,8 @@ pub struct Summary {
     pub differences: Vec<Difference>,
     /// The runs of that comparison, oldest first.
     pub earlier_runs: Vec<EarlierRun>,
+    /// None unless both sides have steps and the same plan.
+    pub compared_steps: Option<ComparedSteps>,
     /// None if nothing was compared.
     pub conclusion: Option<Conclusion>,
     /// What was tested, and with what: the hosts, the versions of k6, and the pipeline.

@@ -22,6 +22,13 @@ use crate::summary::{Numbers, Summary};
 use crate::verdict::Verdict;
 
 impl Summary {
+    /// The stage as a comparison reads it, like any stored run. None if no runner has finished or counted anything.
+    pub fn to_compare(&self) -> Option<SummaryFile> {
+        let has_anything =
+            self.finished_runners() > 0 || self.counted().is_some_and(Counted::has_numbers);
+        has_anything.then(|| self.file_without_words().for_comparison())
+    }
+
     pub fn file_without_words(&self) -> SummaryFile {
         let mut file = match &self.numbers {
             Numbers::Measured(measured) => measured_file(measured),
@@ -60,6 +67,7 @@ impl Summary {
             change: self.conclusion.as_ref().map(|conclusion| conclusion.change),
             baseline: Some(Differences::OfRun(rows.collect())),
             baseline_runs: (!self.earlier_runs.is_empty()).then(|| self.earlier_runs.clone()),
+            baseline_steps: self.compared_steps.clone().map(Box::new),
             ..file.tminus
         };
         file
@@ -96,7 +104,6 @@ fn measured_file(measured: &Measured) -> SummaryFile {
         metrics: metrics(&measured.merged, &thresholds),
         tminus: TminusFields {
             skipped_seconds: Some(measured.merged.skipped().as_secs_f64()),
-            baseline_steps: measured.compared_steps.clone().map(Box::new),
             run: measured_fields(measured),
             ..TminusFields::new(FileKind::Run)
         },

@@ -1,4 +1,4 @@
-//! Judges a stage whose runners have ended: gathers their results, the options and the earlier runs for `results`.
+//! Judges a stage whose runners have ended: measures it, compares it with earlier runs, and decides.
 
 use std::rc::Rc;
 
@@ -9,8 +9,8 @@ use observe::Observation;
 use program::warn_once;
 use protocol::exit;
 use results::{
-    Aftermath, Assessment, Context, Excuses, ResultOptions, Summary, TargetActivity,
-    assess_runners, judge, judge_aftermath, pipeline_from_environment,
+    Aftermath, Assessment, Comparison, Context, Excuses, ResultOptions, Summary, TargetActivity,
+    assess_runners, decide_stage, judge_aftermath, measure_stage, pipeline_from_environment,
 };
 
 use crate::live_view;
@@ -48,7 +48,7 @@ pub async fn judge_stage(
     if target.is_wanted() && start.wait_for == WaitFor::AllEnded {
         assessment.target = target_activity(stage, &assessment, target).await;
     }
-    let mut context = context(stage.outcome(), options, history, earlier);
+    let mut context = context(stage.outcome(), options, earlier);
     context.is_split = stage.is_split();
     context.command_for_log = command_for_log(stage);
     context.excuses = Some(Excuses {
@@ -56,7 +56,24 @@ pub async fn judge_stage(
         min_runners: stage.run().settings().options.min_runners,
         replaced_runners: stage.replaced_runners(),
     });
-    judge(stage.outcome(), assessment, &context)
+    let alone = measure_stage(stage.outcome(), assessment, &context);
+    let comparison = compare_stage(&alone, context.gate_for(&alone), options, history);
+    decide_stage(alone, comparison, stage.outcome(), &context)
+}
+
+/// Empty without `--baseline` and `--history`. `allowed_change`: None without a gate.
+fn compare_stage(
+    summary: &Summary,
+    allowed_change: Option<f64>,
+    options: &ResultOptions,
+    history: &History,
+) -> Comparison {
+    let is_wanted = options.history.is_some() || !options.baselines.is_empty();
+    if is_wanted && let Some(now) = summary.to_compare() {
+        compare::compare(&now, &history.baselines(options, &now), allowed_change)
+    } else {
+        Comparison::default()
+    }
 }
 
 /// What the runners have reported since a stage was judged.
@@ -107,11 +124,10 @@ async fn target_activity(
     Some(activity)
 }
 
-/// What the options demand of a stage, and the earlier runs to compare it with.
+/// What the options demand of a stage.
 fn context<'a>(
     outcome: &Outcome,
     options: &'a ResultOptions,
-    history: &'a History,
     earlier_stages: &'a [Rc<Summary>],
 ) -> Context<'a> {
     let earlier_tests = &options.earlier_tests;
@@ -126,11 +142,6 @@ fn context<'a>(
         note: options.note(),
         ..Context::default()
     };
-    if options.history.is_some() || !options.baselines.is_empty() {
-        context.compare = Some(Box::new(|now, allowed_change| {
-            compare::compare(now, &history.baselines(options, now), allowed_change)
-        }));
-    }
     // The user's requirements apply only to the main test.
     if outcome.is_main_test() {
         context.allowed_change = options.baseline_fail;

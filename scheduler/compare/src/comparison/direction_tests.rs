@@ -29,17 +29,13 @@ fn regressions(metric: &str, before: Value, now: Value) -> Vec<String> {
     let script = json!({"script": "pay", "metrics": {metric: before}});
     let earlier = json!({"metrics": {metric: before}, "tminus": {"scripts": [script]}});
     let baselines = vec![Baseline::from_history(fixtures::file(earlier)); ENOUGH_RUNS].into();
-    let compare = Box::new(|now: &_, gate| compare(now, &baselines, gate));
-    let context = Context {
-        compare: Some(compare),
-        allowed_change: Some(0.1),
-        ..Context::default()
-    };
+    let compare = |now: &_, gate| compare(now, &baselines, gate);
+    let context = Context { allowed_change: Some(0.1), ..Context::default() };
     let outcome = fixtures::outcome_of_scripts(vec![
         fixtures::finished("browse", 0, json!({})),
         fixtures::finished("pay", 0, json!({metric: now})),
     ]);
-    let summary = fixtures::summary_in(&context, &outcome);
+    let summary = fixtures::compared_summary(&context, &outcome, compare);
     let failed = summary.differences.iter().filter(|it| it.fails);
     let mut names: Vec<_> = failed.map(|it| it.metric.clone()).collect();
     names.sort();

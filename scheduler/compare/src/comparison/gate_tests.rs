@@ -130,18 +130,14 @@ fn a_small_script_does_not_hide_in_the_sum() {
     let pay = json!({"script": "pay", "metrics": checks(3, 0)});
     let before = json!({"metrics": checks(1003, 0), "tminus": {"scripts": [pay]}});
     let baselines = vec![stored(before); 3].into();
-    let compare = Box::new(|now: &_, gate| compare(now, &baselines, gate));
-    let context = Context {
-        compare: Some(compare),
-        allowed_change: Some(0.1),
-        ..Context::default()
-    };
+    let compare = |now: &_, gate| compare(now, &baselines, gate);
+    let context = Context { allowed_change: Some(0.1), ..Context::default() };
     for (pay, has_passed) in [(checks(3, 0), true), (checks(0, 3), false), (json!({}), false)] {
         let outcome = fixtures::outcome_of_scripts(vec![
             fixtures::finished("browse", 0, checks(1000, 0)),
             fixtures::finished("pay", 0, pay.clone()),
         ]);
-        let summary = fixtures::summary_in(&context, &outcome);
+        let summary = fixtures::compared_summary(&context, &outcome, compare);
         assert_eq!(summary.has_passed_gates(), has_passed, "{pay}");
     }
 }
@@ -288,16 +284,12 @@ fn a_runner_that_never_appeared_is_missing_and_makes_no_target_slower() {
     let requests = |count: u64| json!({"iterations": {"count": count, "rate": count}});
     let earlier = json!({"metrics": requests(200), "tminus": {"stage": "main"}});
     let baselines = vec![stored(earlier); 3].into();
-    let compare = Box::new(|now: &_, gate| compare(now, &baselines, gate));
-    let context = Context {
-        compare: Some(compare),
-        allowed_change: Some(0.1),
-        ..Context::default()
-    };
+    let compare = |now: &_, gate| compare(now, &baselines, gate);
+    let context = Context { allowed_change: Some(0.1), ..Context::default() };
     for (wanted, reason) in [(1, ExitReason::ThresholdFailed), (2, ExitReason::Incomplete)] {
         let mut outcome = fixtures::outcome(vec![fixtures::finished("a", 0, requests(10))]);
         outcome.wanted = wanted;
-        let summary = fixtures::summary_in(&context, &outcome);
+        let summary = fixtures::compared_summary(&context, &outcome, compare);
         let failures = summary.findings.iter().filter(|it| it.is_failure());
         assert_eq!(failures.count(), 1, "{:?}", summary.findings);
         assert_eq!(summary.verdict().reason(), reason);
@@ -309,19 +301,16 @@ fn a_comparison_that_lacks_a_side_does_not_pass() {
     let trend = |count: u64| json!({"count": count, "avg": 1, "min": 1, "max": 1, "p(95)": 1, "distribution": vec![1; 10]});
     let earlier = json!({"metrics": {"pay": trend(5)}, "tminus": {"stage": "main"}});
     let baselines = vec![stored(earlier); 3].into();
-    let compare = Box::new(|now: &_, gate| compare(now, &baselines, gate));
-    let context = Context {
-        compare: Some(compare),
-        allowed_change: Some(0.1),
-        ..Context::default()
-    };
+    let compare = |now: &_, gate| compare(now, &baselines, gate);
+    let context = Context { allowed_change: Some(0.1), ..Context::default() };
     for (metrics, reason) in [
         (json!({"pay": trend(5)}), ExitReason::Passed),
         (json!({"pay": trend(0)}), ExitReason::ThresholdFailed),
         (json!({}), ExitReason::ThresholdFailed),
     ] {
         let outcome = fixtures::outcome(vec![fixtures::finished("a", 0, metrics)]);
-        assert_eq!(fixtures::summary_in(&context, &outcome).verdict().reason(), reason);
+        let summary = fixtures::compared_summary(&context, &outcome, compare);
+        assert_eq!(summary.verdict().reason(), reason);
     }
 }
 

@@ -100,13 +100,13 @@ impl Team {
         // The runner only gives the stage a result without findings of its own.
         let outcome = fixtures::outcome(vec![fixtures::finished("a", 0, json!({}))]);
         let context = Context {
-            compare: Some(Box::new(|_of_runner, gate| compare(&file, &baselines, gate))),
             allowed_change: GATE,
             accepts_regression: build.accepts,
             ..Context::default()
         };
-        let summary = fixtures::summary_in(&context, &outcome);
-        drop(context);
+        let summary = fixtures::compared_summary(&context, &outcome, |_of_runner, gate| {
+            compare(&file, &baselines, gate)
+        });
         let verdict = summary.verdict();
         file.tminus.exit_code = Some(verdict.exit_code());
         file.tminus.accepted_change = summary.accepted_change();

@@ -69,7 +69,7 @@ pub fn sections(summary: &Summary, target: &TargetParts, width: usize) -> Vec<Se
         Section::new(Part::Lead(steps_sentence(&measured.steps, &measured.thresholds))),
         requests_by_load(measured, width).in_log(Steps, &[BesideK6]),
         Section::new(Part::Charts(charts.below_requests_by_load)),
-        table(compared_steps_table(measured.compared_steps.as_ref()))
+        table(compared_steps_table(summary.compared_steps.as_ref()))
             .in_log(Comparison, &[BesideK6]),
         table(tables::thresholds(summary)).in_log(Thresholds, if_failed),
         Section::new(Part::Metrics(key_metrics(summary))),

@@ -9,8 +9,8 @@ use protocol::{Interval, LiveMetrics, Report, RunnerResult, Stop, exit};
 use record::summary_file::TminusFields;
 use results::command::{CommandEnd, SuiteEnd};
 use results::{
-    ComparisonFinding, Context, Excuses, Finding, Mismatch, Summary, assess_runners, fixtures,
-    judge,
+    Comparison, ComparisonFinding, Context, Excuses, Finding, Mismatch, Summary, assess_runners,
+    decide_stage, fixtures, measure_stage,
 };
 use serde_json::{Value, json};
 
@@ -103,7 +103,9 @@ fn summary(excuse: Excuse, failure: Option<&Failure>) -> Summary {
         .then(failed_warm_up)
         .into_iter()
         .collect();
-    let mut context = Context {
+    let has_gate = excuse == Excuse::GateWithNothingToCompare;
+    let context = Context {
+        allowed_change: has_gate.then_some(0.1),
         passes_at_limit: excuse == Excuse::PassAtLimit,
         earlier_stages: &earlier_stages,
         excuses: Some(Excuses {
@@ -117,14 +119,16 @@ fn summary(excuse: Excuse, failure: Option<&Failure>) -> Summary {
         }),
         ..Context::default()
     };
-    if excuse == Excuse::GateWithNothingToCompare {
-        context.allowed_change = Some(0.1);
-        context.compare = Some(Box::new(|now, gate| {
-            let ruled_out = vec![Mismatch::NoRuns];
-            compare::compare(now, &compare::Baselines { ruled_out, ..Default::default() }, gate)
-        }));
-    }
-    let mut summary = judge(&outcome, assessment, &context);
+    let alone = measure_stage(&outcome, assessment, &context);
+    let comparison = match alone.to_compare() {
+        Some(now) if has_gate => {
+            let baselines =
+                compare::Baselines { ruled_out: vec![Mismatch::NoRuns], ..Default::default() };
+            compare::compare(&now, &baselines, context.gate_for(&alone))
+        }
+        _ => Comparison::default(),
+    };
+    let mut summary = decide_stage(alone, comparison, &outcome, &context);
     let mut after_k6 = Vec::new();
     match excuse {
         Excuse::PodRemovedAfterResult => {

@@ -55,13 +55,14 @@ fn run() -> Value {
     let earlier = fixtures::file(json!({"metrics": {"http_req_duration": {"p(95)": 9}}}));
     let baselines = vec![Baseline::from_history(earlier)].into();
     let context = Context {
-        compare: Some(Box::new(|now, gate| compare::compare(now, &baselines, gate))),
         history_name: Some("a"),
         note: Some("a".to_owned()),
         vain_attempts: Some(record::VainAttempts::default()),
         ..Context::default()
     };
-    let mut summary = fixtures::summary_in(&context, &outcome);
+    let mut summary = fixtures::compared_summary(&context, &outcome, |now, gate| {
+        compare::compare(now, &baselines, gate)
+    });
     let error = json!({"source": "k6", "message": "a", "count": 1, "firstAt": 0});
     let errors = serde_json::from_value(json!({"mostFrequent": [error]}));
     fixtures::measured_mut(&mut summary)

@@ -24,13 +24,9 @@ fn regression() -> Summary {
     let mut healthy = crate::json::render(&fixtures::summary(&Shop::Healthy.finished()));
     healthy["tminus"]["startAt"] = "2020-01-01T00:00:00Z".into();
     let baselines = vec![compare::Baseline::from_history(fixtures::file(healthy)); 3].into();
-    let compare = Box::new(|now: &_, gate| compare::compare(now, &baselines, gate));
-    let context = Context {
-        compare: Some(compare),
-        allowed_change: Some(0.1),
-        ..Context::default()
-    };
-    fixtures::summary_in(&context, &Shop::Troubled.finished())
+    let compare = |now: &_, gate| compare::compare(now, &baselines, gate);
+    let context = Context { allowed_change: Some(0.1), ..Context::default() };
+    fixtures::compared_summary(&context, &Shop::Troubled.finished(), compare)
 }
 
 #[test]

@@ -4,14 +4,9 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use protocol::{AddedThreshold, RunnerName};
-use record::summary_file::SummaryFile;
 use record::{EarlierTest, Pipeline, VainAttempts};
 
-use crate::compared::Comparison;
 use crate::summary::Summary;
-
-/// Compares a result with earlier runs, and applies a gate that allows this change.
-pub type Compare<'a> = Box<dyn Fn(&SummaryFile, Option<f64>) -> Comparison + 'a>;
 
 /// What is needed besides the runners to evaluate a result.
 #[derive(Default)]
@@ -26,8 +21,6 @@ pub struct Context<'a> {
     pub options_not_applied: Vec<&'static str>,
     /// The results of the stages before this one, if it is the run's last.
     pub earlier_stages: &'a [Rc<Summary>],
-    /// None without `--baseline` and `--history`.
-    pub compare: Option<Compare<'a>>,
     /// How much worse a number may be than in earlier runs, as a share of the earlier value (`--baseline-fail`).
     pub allowed_change: Option<f64>,
     /// `--accept`
@@ -50,6 +43,17 @@ pub struct Context<'a> {
     pub command_for_log: Option<String>,
     /// Without these, every failure counts.
     pub excuses: Option<Excuses>,
+}
+
+impl Context<'_> {
+    /// The change that the gate allows in this stage. None if no gate judges it.
+    pub fn gate_for(&self, summary: &Summary) -> Option<f64> {
+        // Fewer runners send fewer requests, however fast the target is. Missing measurements fail the run anyway.
+        let lacks_results = summary
+            .measured()
+            .is_some_and(|measured| measured.complete_results() < summary.wanted);
+        self.allowed_change.filter(|_| !lacks_results)
+    }
 }
 
 /// What can turn a failure of a stage into a warning or a note.

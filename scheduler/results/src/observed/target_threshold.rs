@@ -75,7 +75,6 @@ mod tests {
     use crate::checks::context::Context;
     use crate::checks::runner_checks::assess_runners;
     use crate::fixtures;
-    use crate::judging::judge;
     use crate::observed::target_workload::Workload;
     use crate::result_options::parse_threshold;
 
@@ -103,8 +102,11 @@ mod tests {
                 ..TargetActivity::default()
             });
             let thresholds = &[parse_threshold(text).unwrap()];
-            let summary =
-                judge(&outcome, assessment, &Context { thresholds, ..Context::default() });
+            let summary = fixtures::judge(
+                &outcome,
+                assessment,
+                &Context { thresholds, ..Context::default() },
+            );
             assert_eq!(fixtures::measured(&summary).thresholds[0].verdict, verdict, "{text}");
             assert_eq!(
                 summary.verdict().exit_code(),

@@ -1,6 +1,6 @@
 //! What a result has if the runners' samples were measured.
 
-use record::{ComparedSteps, CompletedIterations, ScenarioRow, Step, Threshold, UnfinishedRunner};
+use record::{CompletedIterations, ScenarioRow, Step, Threshold, UnfinishedRunner};
 
 use crate::merge::group::RunnerGroup;
 use crate::merge::merged_result::MergedResult;
@@ -30,7 +30,6 @@ pub struct Measured {
     pub iterations_that_threw: Option<u64>,
     /// Whether a threshold ended the load early, by `abortOnFail` or `--stop-if-missed`.
     pub was_aborted: bool,
-    pub compared_steps: Option<ComparedSteps>,
 }
 
 impl Measured {

@@ -2,19 +2,18 @@
 
 use std::ops::Range;
 
-use crate::{ObservedPods, PodEvent, PodRecord, Recording, UsageRecord};
 use protocol::{Interval, LatencyHistogram};
+use report::document::{Document, VerdictKind, run_document};
+use report::wording::common::values::MEBIBYTE;
+use report::{html, junit, markdown, target_note_text, text};
 use results::EventKind::{Added, Evicted, Exited, KilledForMemory, NotReady, Removed};
-use results::{Allowance, Context, Reading, assess_runners, fixtures, judge};
+use results::{Allowance, Context, Reading, assess_runners, fixtures};
 use serde_json::json;
 
 use super::*;
 use crate::output::target_parts;
 use crate::output::target_table::target_table;
-use report::document::VerdictKind;
-use report::document::{Document, run_document};
-use report::wording::common::values::MEBIBYTE;
-use report::{html, junit, markdown, target_note_text, text};
+use crate::{ObservedPods, PodEvent, PodRecord, Recording, UsageRecord};
 
 const TEST: Range<i64> = 0..90;
 /// In place of a value: there is no reading.
@@ -77,7 +76,7 @@ fn summary(recording: &Recording, threshold: &str) -> Summary {
     }
     assessment.merged.load_seconds = TEST.end as f64;
     assessment.target = Some(crate::activity(recording, &TEST));
-    judge(&outcome, assessment, &Context::default())
+    fixtures::judge(&outcome, assessment, &Context::default())
 }
 
 fn document(summary: &Summary) -> Document {
