@@ -31,9 +31,8 @@ mod row_order;
 #[cfg(test)]
 mod simulated_gate;
 
-use record::summary_file::{Change, SummaryFile};
-use record::{EarlierRun, Meaning};
-pub(crate) use reservations::may_hide_failures;
+use record::summary_file::Change;
+use record::{EarlierRun, Meaning, RunRecord};
 use results::{
     Comparison, ComparisonFinding, Difference, Excuse, GateObstacle, Quantity, main_latency,
 };
@@ -46,22 +45,19 @@ use crate::same_plan::other_vus;
 use classify::{classify, mark_leading_part};
 use compared_runs::ComparedRuns;
 use gate_rule::Gate;
+pub(crate) use reservations::may_hide_failures;
 
 /// A comparison says little if the latency's noise is more than this share of the earlier runs' median latency.
 const MAX_NOISE: f64 = 0.5;
 
 /// `allowed_change`: how much worse a value may be, as a share of the earlier one. None without a gate.
-pub fn compare(
-    now: &SummaryFile,
-    baselines: &Baselines,
-    allowed_change: Option<f64>,
-) -> Comparison {
+pub fn compare(now: &RunRecord, baselines: &Baselines, allowed_change: Option<f64>) -> Comparison {
     compare_and_list_runs(now, baselines, allowed_change).0
 }
 
 /// Also returns the earlier runs that could be used.
 pub fn compare_and_list_runs(
-    now: &SummaryFile,
+    now: &RunRecord,
     baselines: &Baselines,
     mut allowed_change: Option<f64>,
 ) -> (Comparison, Vec<Baseline>) {
@@ -98,7 +94,6 @@ pub fn compare_and_list_runs(
         row.follows_gain = before
             .iter()
             .any(|run| !baselines.gains.counts(&value.now.name, run));
-        row.is_of_slowest_runner = now.is_start_only() && row.quantity == Quantity::Time;
     }
     row_order::sort(&mut differences);
     let reservations = reservations::reservations(&compared);
@@ -127,8 +122,8 @@ pub fn compare_and_list_runs(
 /// Whether a run is no worse than another by more than the allowed change: it passes the gate, and no row that the gate
 /// watches, or that `matters`, has lost more either.
 pub(crate) fn is_within(
-    now: &SummaryFile,
-    before: &SummaryFile,
+    now: &RunRecord,
+    before: &RunRecord,
     allowed_change: f64,
     matters: impl Fn(&Difference) -> bool,
 ) -> bool {
@@ -178,7 +173,7 @@ fn circumstances(runs: &ComparedRuns) -> Vec<ComparisonFinding> {
     findings
 }
 
-fn has_other_interleaving(before: &SummaryFile, now: &SummaryFile) -> bool {
+fn has_other_interleaving(before: &RunRecord, now: &RunRecord) -> bool {
     // k6's own files had a single runner.
     let are_both_of_tminus = !before.is_of_k6() && !now.is_of_k6();
     are_both_of_tminus && before.is_interleaved() != now.is_interleaved()
@@ -234,7 +229,7 @@ fn doubts(
 fn may_hide_other_limit(runs: &ComparedRuns, rows: &[Difference]) -> bool {
     let is_other_rate =
         |row: &Difference| row.quantity == Quantity::Throughput && row.meaning != Meaning::Usual;
-    runs.all().any(SummaryFile::is_of_k6)
+    runs.all().any(RunRecord::is_of_k6)
         && runs
             .all()
             .all(|run| run.tminus.exit_code == Some(protocol::exit::THRESHOLDS))

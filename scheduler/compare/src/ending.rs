@@ -1,8 +1,7 @@
 //! Whether the target was still serving when a run's steps ended. A target's capacity cannot show that the target fell
 //! over afterwards.
 
-use record::MIN_MISSES;
-use record::summary_file::SummaryFile;
+use record::{MIN_MISSES, RunRecord};
 
 /// A target is down if its rate of successful requests is at most this share of the rate in its best step.
 const DOWN_SHARE: f64 = 0.1;
@@ -24,7 +23,7 @@ pub enum RunEnding {
 }
 
 impl RunEnding {
-    pub fn from_run(run: &SummaryFile) -> Self {
+    pub fn from_run(run: &RunRecord) -> Self {
         let fields = &run.tminus.run;
         let Some(end) = fields.steps.last().map(|step| step.to) else {
             return Self::Unclear;

@@ -23,6 +23,7 @@ use std::{io, ptr};
 use program::warn_once;
 use protocol::WARM_UP;
 use protocol::clean::clean_text;
+use record::RunRecord;
 use record::summary_file::{SummaryFile, to_json};
 use results::{ENOUGH_RUNS, Mismatch, OtherNames, OutputDirectory, ResultOptions};
 use tracing::{debug, warn};
@@ -130,7 +131,7 @@ impl History {
     }
 
     /// The runs to compare a new run with: those from `--baseline`, or else the latest suitable ones in the history.
-    pub fn baselines(&self, options: &ResultOptions, now: &SummaryFile) -> Baselines {
+    pub fn baselines(&self, options: &ResultOptions, now: &RunRecord) -> Baselines {
         if !options.baselines.is_empty() {
             let new_run = NewRun {
                 test: TestId::from_file(now),
@@ -152,7 +153,7 @@ impl History {
     }
 
     /// The comparable runs, and the files that the result names as skipped.
-    fn earlier_runs(&self, now: &SummaryFile, allowed_change: Option<f64>) -> Baselines {
+    fn earlier_runs(&self, now: &RunRecord, allowed_change: Option<f64>) -> Baselines {
         let mut baselines = self.comparable_runs(now, allowed_change);
         if now.tminus.stage.as_deref() != Some(WARM_UP) {
             baselines.runs.extend_from_slice(&self.skipped);
@@ -162,7 +163,7 @@ impl History {
 
     /// The latest runs of the same test that had a similar load, and passed or failed only at their limit. If there are
     /// none, those that failed. `allowed_change`: that of `--baseline-fail`.
-    fn comparable_runs(&self, now: &SummaryFile, allowed_change: Option<f64>) -> Baselines {
+    fn comparable_runs(&self, now: &RunRecord, allowed_change: Option<f64>) -> Baselines {
         let mut test = TestId::from_file(now);
         test.rename(&self.other_names);
         // Other stages do not count as earlier runs, because this run's own warm-up is one of them.
@@ -220,7 +221,7 @@ impl History {
     /// Saves a `summary.json`, and returns the file's name. None if the test never started, and so measured nothing.
     pub fn save(summary: SummaryFile, directory: &OutputDirectory) -> io::Result<Option<String>> {
         let json = serde_json::to_vec_pretty(&to_json(&summary))?;
-        let Some(run) = PastRun::read(summary.for_comparison()) else {
+        let Some(run) = PastRun::read(summary.into()) else {
             return Ok(None);
         };
         // The file name, such as `2026-12-21T06-53-27.189Z-4f2a-main.json`, contains a random number, because tests
@@ -247,7 +248,7 @@ impl History {
 
 /// Removes the runs before the last one that `--accept` has let pass. Returns those of them that show the same target: the
 /// failed runs directly before it that failed only the gate, and are within its percentage. `runs`: newest first.
-fn cut_at_accepted<'a>(runs: &mut Vec<&'a PastRun>, now: &SummaryFile) -> Vec<&'a PastRun> {
+fn cut_at_accepted<'a>(runs: &mut Vec<&'a PastRun>, now: &RunRecord) -> Vec<&'a PastRun> {
     // Quick failures cannot take the place of the runs before them, or a repaired target would have no gate.
     let newest_sound = runs
         .iter()
@@ -273,7 +274,7 @@ fn cut_at_accepted<'a>(runs: &mut Vec<&'a PastRun>, now: &SummaryFile) -> Vec<&'
 fn latest_runs(
     mut runs: Vec<&PastRun>,
     test: &TestId,
-    now: &SummaryFile,
+    now: &RunRecord,
     allowed_change: Option<f64>,
 ) -> Baselines {
     let of_k6: Vec<_> = runs.extract_if(.., |run| run.file.is_of_k6()).collect();
@@ -307,7 +308,7 @@ fn latest_runs(
 }
 
 /// Names a test that the history has instead of this one. `of_other_tests`: newest first.
-fn why_test_has_no_runs(test: &TestId, now: &SummaryFile, of_other_tests: &[&PastRun]) -> Mismatch {
+fn why_test_has_no_runs(test: &TestId, now: &RunRecord, of_other_tests: &[&PastRun]) -> Mismatch {
     let renamed = of_other_tests
         .iter()
         .find(|run| would_history_name_help(test, now, run));
@@ -326,7 +327,7 @@ fn why_test_has_no_runs(test: &TestId, now: &SummaryFile, of_other_tests: &[&Pas
 }
 
 /// The advice does not help a user who has added the option since the earlier run.
-fn would_history_name_help(test: &TestId, now: &SummaryFile, earlier: &PastRun) -> bool {
+fn would_history_name_help(test: &TestId, now: &RunRecord, earlier: &PastRun) -> bool {
     let has_added_option = now.history_name().is_some() && earlier.file.history_name().is_none();
     earlier.test.is_same_but_for_name(test) && !has_added_option
 }
@@ -361,17 +362,17 @@ mod tests {
         for (name, value) in changes.as_object().unwrap() {
             fields[name] = value.clone();
         }
-        PastRun::read(fixtures::file(json!({"tminus": fields})).for_comparison()).unwrap()
+        PastRun::read(fixtures::run(json!({"tminus": fields}))).unwrap()
     }
 
     /// A later run of `Job shop`, which knows nothing about itself but these `fields`.
-    fn new_run(fields: Value) -> SummaryFile {
+    fn new_run(fields: Value) -> RunRecord {
         let mut all =
             json!({"subject": "Job shop in new", "stage": "main", "tested": {"order": {}}});
         for (name, value) in fields.as_object().unwrap() {
             all[name] = value.clone();
         }
-        fixtures::file(json!({"tminus": all})).for_comparison()
+        fixtures::run(json!({"tminus": all}))
     }
 
     #[test]
@@ -382,7 +383,8 @@ mod tests {
                 json!({"startAt": format!("2026-12-{day}T19:00:00Z"), "started": day, "wanted": day}),
             );
             let path = folder.path().join(format!("{}.json", 99 - day));
-            fs::write(path, to_json(&*run.file).to_string()).unwrap();
+            let file = json!({"metrics": {}, "tminus": run.file.tminus});
+            fs::write(path, file.to_string()).unwrap();
         }
         let directory = OutputDirectory::named_by_user(folder.path().to_owned());
         let history = History::read(&directory, None).unwrap();
@@ -510,8 +512,7 @@ mod tests {
                     "http_req_duration": {"p(95)": p95.parse::<u64>().unwrap()},
                     "http_req_failed": {"passes": 1, "value": if mark == "f" { 0.6 } else { 0.0 }},
                 });
-                PastRun::read(fixtures::file(json!({"metrics": metrics, "tminus": tminus})))
-                    .unwrap()
+                PastRun::read(fixtures::run(json!({"metrics": metrics, "tminus": tminus}))).unwrap()
             };
             let history = History {
                 runs: nights.split(' ').enumerate().map(night).collect(),

@@ -1,6 +1,6 @@
 //! Compares a result with earlier ones: `--baseline`, `--baseline-fail`, `--history` and `tminus compare`.
 //!
-//! It reads only `summary.json`, whatever the mode, and even for the run that has just ended. Its answer is a
+//! It reads each run as a [`record::RunRecord`], whatever the mode, and even the run that has just ended. Its answer is a
 //! [`results::Comparison`], which is plain data.
 //!
 //! The modules are layers. Each builds on those before it:

@@ -1,13 +1,13 @@
 //! Where the target of a stress test gave way. The totals of such a run measure mostly the overshoot.
 
-use record::summary_file::SummaryFile;
+use record::RunRecord;
 use results::{LimitRange, LoadLimit};
 
 use crate::margin::MIN_FACTOR;
 use crate::same_plan::may_have_same_load;
 
 pub struct StressTest<'a> {
-    pub run: &'a SummaryFile,
+    pub run: &'a RunRecord,
     pub limit: LoadLimit<'a>,
     /// The target's limit lies between these loads. `low` is 0 if no load held, and `high` is infinite if the target
     /// never gave way.
@@ -16,10 +16,7 @@ pub struct StressTest<'a> {
 }
 
 /// The earlier runs that have the new run's plan, and whose limits can be held against its limit.
-pub fn comparable_by_limit<'a>(
-    now: &SummaryFile,
-    before: &[&'a SummaryFile],
-) -> Vec<&'a SummaryFile> {
+pub fn comparable_by_limit<'a>(now: &RunRecord, before: &[&'a RunRecord]) -> Vec<&'a RunRecord> {
     let Some(new) = StressTest::from_run(now) else {
         return Vec::new();
     };
@@ -33,11 +30,11 @@ pub fn comparable_by_limit<'a>(
 
 impl<'a> StressTest<'a> {
     /// An outage in which no load held shows no limit, and is compared by its failures.
-    fn from_run(run: &'a SummaryFile) -> Option<Self> {
+    fn from_run(run: &'a RunRecord) -> Option<Self> {
         Self::even_of_outage(run).filter(|test| test.limit.held().is_some() || !run.is_outage())
     }
 
-    pub fn even_of_outage(run: &'a SummaryFile) -> Option<Self> {
+    pub fn even_of_outage(run: &'a RunRecord) -> Option<Self> {
         let limit = load_limit(run)?;
         let load = |step| limit.measure.top(step);
         let (low, high) = match limit.range {
@@ -66,19 +63,19 @@ impl<'a> StressTest<'a> {
 }
 
 /// Whether one of its loads held, and the target gave way at a higher one.
-pub fn has_limit(run: &SummaryFile) -> bool {
+pub fn has_limit(run: &RunRecord) -> bool {
     load_limit(run).is_some_and(|limit| matches!(limit.range, LimitRange::Between { .. }))
 }
 
 /// Whether it failed as a stress test is meant to: it has a limit, and only its thresholds failed.
-pub fn has_failed_at_limit(run: &SummaryFile) -> bool {
+pub fn has_failed_at_limit(run: &RunRecord) -> bool {
     run.tminus.exit_code == Some(protocol::exit::THRESHOLDS)
         && run.tminus.failed_at_limit == Some(true)
         && has_limit(run)
         && !run.lacks_runners()
 }
 
-pub fn load_limit(run: &SummaryFile) -> Option<LoadLimit<'_>> {
+pub fn load_limit(run: &RunRecord) -> Option<LoadLimit<'_>> {
     let steps = &run.tminus.run.steps;
     if is_judged(run) {
         LoadLimit::from_steps(steps)
@@ -88,6 +85,6 @@ pub fn load_limit(run: &SummaryFile) -> Option<LoadLimit<'_>> {
 }
 
 /// Whether thresholds have marked any of its steps.
-pub fn is_judged(run: &SummaryFile) -> bool {
+pub fn is_judged(run: &RunRecord) -> bool {
     run.tminus.run.steps.iter().any(|step| step.holds.is_some())
 }

@@ -3,25 +3,24 @@
 use std::time::Duration;
 
 use protocol::measurements::Scenario;
-use record::ScenarioRow;
-use record::summary_file::SummaryFile;
+use record::{RunRecord, ScenarioRow};
 
 /// Two runs are comparable if their loads differ by at most this share.
 const MAX_LOAD_DIFFERENCE: f64 = 0.05;
 /// A scenario's times include how late its runners were, which is not part of the plan.
 const LATENESS_SECONDS: f64 = 0.5;
 
-pub fn may_have_same_load(before: &SummaryFile, now: &SummaryFile) -> bool {
+pub fn may_have_same_load(before: &RunRecord, now: &RunRecord) -> bool {
     let by_plan = is_same_plan(&before.scenarios(), &now.scenarios(), now.skipped());
     by_plan.unwrap_or_else(|| other_vus(before, now).is_none())
 }
 
 /// The VUs of both runs, if the VUs differ and one file is k6's own. Such a file says no more about its plan.
-pub fn other_vus(before: &SummaryFile, now: &SummaryFile) -> Option<[f64; 2]> {
+pub fn other_vus(before: &RunRecord, now: &RunRecord) -> Option<[f64; 2]> {
     if !before.is_of_k6() && !now.is_of_k6() {
         return None;
     }
-    let vus = |run: &SummaryFile, statistic| run.metrics.value("vus_max", statistic);
+    let vus = |run: &RunRecord, statistic| run.metrics.value("vus_max", statistic);
     // k6 adds VUs to an arrival rate if the target is slow. Two runs with the same plan then still begin with the same
     // number of VUs.
     let has_same_vus = is_similar_or_unknown(vus(before, "max"), vus(now, "max"))
@@ -35,7 +34,7 @@ pub fn other_vus(before: &SummaryFile, now: &SummaryFile) -> Option<[f64; 2]> {
 }
 
 /// Whether a run with `--start-only` lacks its plan, and nothing else shows that both runs had the same.
-pub fn is_plan_in_doubt(before: &SummaryFile, now: &SummaryFile) -> bool {
+pub fn is_plan_in_doubt(before: &RunRecord, now: &RunRecord) -> bool {
     let have_same_work = before.script_content() == now.script_content()
         && is_similar(due_iterations(before), due_iterations(now));
     (before.lacks_plan() || now.lacks_plan()) && !have_same_work
@@ -43,8 +42,8 @@ pub fn is_plan_in_doubt(before: &SummaryFile, now: &SummaryFile) -> bool {
 
 /// The VUs of both runs, if they had other `preAllocatedVUs` for the same arrival rate. Fewer VUs drop iterations, where
 /// more would queue.
-pub fn other_preallocated_vus(before: &SummaryFile, now: &SummaryFile) -> Option<[f64; 2]> {
-    let vus = |run: &SummaryFile, statistic| {
+pub fn other_preallocated_vus(before: &RunRecord, now: &RunRecord) -> Option<[f64; 2]> {
+    let vus = |run: &RunRecord, statistic| {
         Some(run.metrics.value("vus_max", statistic)? * run.unmerged_runners() as f64)
     };
     // A slow start lowers the minimum, and a slow target raises the maximum.
@@ -58,7 +57,7 @@ pub fn other_preallocated_vus(before: &SummaryFile, now: &SummaryFile) -> Option
 }
 
 /// Whether a run planned fewer VUs or a lower rate than the `other`, at its peak or on average.
-pub fn is_lighter(run: &SummaryFile, other: &SummaryFile) -> bool {
+pub fn is_lighter(run: &RunRecord, other: &RunRecord) -> bool {
     if let Some([vus, others]) = other_vus(run, other) {
         return vus < others;
     }
@@ -67,7 +66,7 @@ pub fn is_lighter(run: &SummaryFile, other: &SummaryFile) -> bool {
         && loads.any(|(own, others)| own < (1.0 - MAX_LOAD_DIFFERENCE) * others)
 }
 
-fn planned_loads(run: &SummaryFile) -> [f64; 4] {
+fn planned_loads(run: &RunRecord) -> [f64; 4] {
     let sum = |of: fn(&Scenario) -> Option<f64>| {
         run.scenarios().iter().filter_map(|row| of(&row.load)).sum()
     };
@@ -81,13 +80,13 @@ fn planned_loads(run: &SummaryFile) -> [f64; 4] {
     ]
 }
 
-fn has_only_rates(run: &SummaryFile) -> bool {
+fn has_only_rates(run: &RunRecord) -> bool {
     let rows = run.scenarios();
     let is_rate = |row: &ScenarioRow| row.load.planned.is_some() && row.load.looping_vus.is_none();
     !rows.is_empty() && rows.iter().all(is_rate)
 }
 
-fn due_iterations(run: &SummaryFile) -> Option<f64> {
+fn due_iterations(run: &RunRecord) -> Option<f64> {
     let dropped = run.metrics.value("dropped_iterations", "count");
     Some(run.metrics.value("iterations", "count")? + dropped.unwrap_or(0.0))
 }
@@ -194,7 +193,7 @@ mod tests {
             (of_rate(100), None),
             (of_rate(200), Some([10.0, 20.0])),
         ] {
-            let [before, now] = [export(10, 10), now].map(results::fixtures::file);
+            let [before, now] = [export(10, 10), now].map(results::fixtures::run);
             assert_eq!(other_vus(&before, &now), expected, "{now:?}");
         }
     }

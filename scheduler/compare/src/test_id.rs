@@ -11,8 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use chrono::{DateTime, Utc};
 use protocol::{ScriptPlan, exit};
-use record::summary_file::SummaryFile;
-use record::{Order, RunMetadata, VainAttempts};
+use record::{Order, RunMetadata, RunRecord, VainAttempts};
 
 use variants::Variant;
 
@@ -90,7 +89,7 @@ impl TestId {
         }
     }
 
-    pub fn from_file(file: &SummaryFile) -> Self {
+    pub fn from_file(file: &RunRecord) -> Self {
         let subject = file.tminus.subject.as_deref().unwrap_or_default();
         let test = Self::new(subject, &file.tminus.tested.clone().unwrap_or_default());
         Self {

@@ -15,7 +15,7 @@ pub(crate) mod work_values;
 use std::collections::BTreeMap;
 
 use protocol::clean::clean_text;
-use record::summary_file::SummaryFile;
+use record::{Origin, RunRecord};
 use results::{Quantity, Topic};
 use serde::{Deserialize, Serialize};
 
@@ -30,6 +30,7 @@ pub struct Value {
     pub quantity: Quantity,
     pub role: Role,
     pub number: f64,
+    pub origin: Origin,
     /// The load at which the target gave way, if `number` is one that held.
     pub up_to: Option<f64>,
     /// Infinite if the file does not count them.
@@ -92,7 +93,7 @@ pub enum Role {
     Shown,
 }
 
-pub fn values(run: &SummaryFile, basis: &Basis) -> Vec<Value> {
+pub fn values(run: &RunRecord, basis: &Basis) -> Vec<Value> {
     if let Some(search) = &run.tminus.limit {
         // A search's metrics come from its best trial, whose load differs between searches.
         let limit = run.load_to_compare().map(|load| Value {
@@ -106,6 +107,9 @@ pub fn values(run: &SummaryFile, basis: &Basis) -> Vec<Value> {
     values.extend(time_values::time_values(run, basis));
     values.extend(work_values::work_values(run, basis));
     threshold_values::add_thresholds(&mut values, run, basis);
+    for value in &mut values {
+        value.origin = run.origin(&value.name.metric);
+    }
     values
 }
 
@@ -122,6 +126,7 @@ impl Value {
             quantity,
             role: Role::Shown,
             number,
+            origin: Origin::Merged,
             up_to: None,
             samples: f64::INFINITY,
             margin: Some(Margin::new(MIN_FACTOR)),

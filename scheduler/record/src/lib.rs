@@ -8,6 +8,7 @@
 //! - `rows`: a runner, a scenario, a step, a threshold, and the other parts of a result
 //! - `differences`: what a file keeps of a comparison
 //! - `summary_file`: the content of `summary.json`
+//! - `run_record`: a run as a comparison reads it, in one form for both modes
 
 mod allowances;
 mod differences;
@@ -15,6 +16,7 @@ mod differences;
 pub mod file_fixtures;
 mod json_numbers;
 mod rows;
+mod run_record;
 pub mod summary_file;
 
 pub use allowances::allowed_failures::{
@@ -43,3 +45,5 @@ pub use rows::threshold::{Threshold, ThresholdVerdict};
 pub use rows::threshold_course::ThresholdCourse;
 pub use rows::unfinished_runner::UnfinishedRunner;
 pub use rows::unit::{Unit, built_in_unit};
+pub use run_record::read_file::FoundRun;
+pub use run_record::{Origin, RunRecord, outage, own_failures};

@@ -564,9 +564,7 @@ fn a_comparison_reads_the_sums_and_the_slowest_runner() {
     let written = json::render(&with_details([export(1.0), export(2.0)]));
     assert_eq!(written["metrics"], json!({}));
     assert_eq!(written["root_group"]["checks"]["::pay::order is paid"]["fails"], 2);
-    let file = serde_json::from_value::<record::summary_file::SummaryFile>(written)
-        .unwrap()
-        .for_comparison();
+    let file = fixtures::run(written);
     for (metric, statistic, expected) in [
         ("orders", "count", Some(20.0)),
         ("orders", "rate", Some(2.0)),

@@ -10,7 +10,7 @@ pub use step_fixtures::{steps, steps_with_requests};
 
 use model::{Outcome, RunnerState, ScriptRunners};
 use protocol::{Condition, Report, RunnerResult, TallyRule};
-use record::summary_file::SummaryFile;
+use record::RunRecord;
 
 use crate::checks::context::Context;
 use crate::checks::runner_checks::{Assessment, assess_runners};
@@ -38,11 +38,11 @@ pub fn judge(outcome: &Outcome, assessment: Assessment, context: &Context) -> Su
 pub fn compared_summary(
     context: &Context,
     outcome: &Outcome,
-    compare: impl FnOnce(&SummaryFile, Option<f64>) -> Comparison,
+    compare: impl FnOnce(&RunRecord, Option<f64>) -> Comparison,
 ) -> Summary {
     let alone = measure_stage(outcome, assessment(outcome), context);
     let comparison = alone
-        .to_compare()
+        .to_record()
         .map_or_default(|now| compare(&now, context.gate_for(&alone)));
     decide_stage(alone, comparison, outcome, context)
 }

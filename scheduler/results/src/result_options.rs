@@ -13,8 +13,7 @@ use clap::{ArgGroup, Args};
 use model::{Error, check};
 use program::{Output, warn_once};
 use protocol::{AddedThreshold, Condition, built_in_kind};
-use record::summary_file::FoundRun;
-use record::{EarlierTest, VainAttempts};
+use record::{EarlierTest, FoundRun, VainAttempts};
 
 use crate::circumstances::note::clean_note;
 use crate::observed::target_threshold::{check_target_threshold, is_about_target};

@@ -8,7 +8,7 @@ use record::summary_file::{
     NamedRequests, PlanFields, RequestCounts, RequestFields, RunFields, RunnersFields,
     ScenarioFields, ScriptFields, SeriesFields, SummaryFile, TminusFields,
 };
-use record::{DifferenceFields, Differences, RunnerRow, ScenarioRow, Threshold, Unit};
+use record::{DifferenceFields, Differences, RunRecord, RunnerRow, ScenarioRow, Threshold, Unit};
 
 use crate::findings::finding::Finding;
 use crate::findings::runner_finding::RunnerFinding;
@@ -23,10 +23,10 @@ use crate::verdict::Verdict;
 
 impl Summary {
     /// The stage as a comparison reads it, like any stored run. None if no runner has finished or counted anything.
-    pub fn to_compare(&self) -> Option<SummaryFile> {
+    pub fn to_record(&self) -> Option<RunRecord> {
         let has_anything =
             self.finished_runners() > 0 || self.counted().is_some_and(Counted::has_numbers);
-        has_anything.then(|| self.file_without_words().for_comparison())
+        has_anything.then(|| self.file_without_words().into())
     }
 
     pub fn file_without_words(&self) -> SummaryFile {

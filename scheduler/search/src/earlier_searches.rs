@@ -2,7 +2,7 @@
 
 use compare::history::History;
 use compare::{Baselines, compare_searches};
-use record::summary_file::SummaryFile;
+use record::RunRecord;
 use results::{ComparisonFinding, Mismatch, ResultOptions};
 
 use crate::Search;
@@ -13,7 +13,7 @@ impl Search {
     /// returns why the history has none.
     pub fn compare(&mut self, history: &History, options: &ResultOptions) -> Option<Vec<Mismatch>> {
         let max_load = self.limit()?;
-        let now = SummaryFile { tminus: identity(self), ..SummaryFile::default() };
+        let now = RunRecord { tminus: identity(self), ..RunRecord::default() };
         let Baselines { mut runs, ruled_out, gains, .. } = history.baselines(options, &now);
         runs.retain(|run| {
             let why = run.why_unusable(Some(STAGE), Some(self.skipped), Some(false));

@@ -69,7 +69,7 @@ fn compare_stage(
     history: &History,
 ) -> Comparison {
     let is_wanted = options.history.is_some() || !options.baselines.is_empty();
-    if is_wanted && let Some(now) = summary.to_compare() {
+    if is_wanted && let Some(now) = summary.to_record() {
         compare::compare(&now, &history.baselines(options, &now), allowed_change)
     } else {
         Comparison::default()

@@ -4,8 +4,7 @@ use std::f64::consts::TAU;
 
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
-use record::Meaning;
-use record::summary_file::SummaryFile;
+use record::{Meaning, RunRecord};
 use results::{Comparison, fixtures};
 use serde_json::{Map, Value, json};
 
@@ -45,7 +44,7 @@ fn trend(mut times: Vec<f64>) -> Value {
 }
 
 /// The parts are unequally popular and spread, and vary by 5% between builds. The second is slower by `factor`.
-fn build(random: &mut StdRng, kind: Kind, day: usize, factor: f64) -> SummaryFile {
+fn build(random: &mut StdRng, kind: Kind, day: usize, factor: f64) -> RunRecord {
     let mut metrics = Map::new();
     let mut units = Map::new();
     for rank in 1..=PARTS {
@@ -75,7 +74,7 @@ fn build(random: &mut StdRng, kind: Kind, day: usize, factor: f64) -> SummaryFil
         metrics.insert(name, fields);
     }
     let start = chrono::DateTime::from_timestamp(86_400 * day as i64, 0);
-    fixtures::file(json!({"metrics": metrics, "tminus": {"units": units, "startAt": start}}))
+    fixtures::run(json!({"metrics": metrics, "tminus": {"units": units, "startAt": start}}))
 }
 
 /// In how many builds the comparison with `earlier` builds and a gate of 10% meets the condition.

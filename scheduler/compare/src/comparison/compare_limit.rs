@@ -78,7 +78,7 @@ mod tests {
     use results::fixtures;
 
     fn stored(json: serde_json::Value) -> Baseline {
-        Baseline::from_history(fixtures::file(json))
+        Baseline::from_history(fixtures::run(json))
     }
 
     fn search(unit: &str, holds: u64) -> Baseline {

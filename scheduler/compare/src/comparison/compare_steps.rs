@@ -1,13 +1,12 @@
 //! Compares runs with the same plan load by load. Totals hide a gain at one load behind the overload at the next.
 
-use record::summary_file::SummaryFile;
-use record::{ComparedSteps, Step, StepPair};
+use record::{ComparedSteps, RunRecord, Step, StepPair};
 use results::{LoadMeasure, median};
 
 use crate::limits::{is_judged, load_limit};
 
 /// Pairs the new run's steps with the earlier runs' steps. None unless both sides have steps.
-pub fn compare_steps(now: &SummaryFile, before: &[&SummaryFile]) -> Option<ComparedSteps> {
+pub fn compare_steps(now: &RunRecord, before: &[&RunRecord]) -> Option<ComparedSteps> {
     let steps_now = steps_of(now);
     let mut runs = before.to_vec();
     runs.retain(|run| !steps_of(run).is_empty());
@@ -45,13 +44,13 @@ pub fn compare_steps(now: &SummaryFile, before: &[&SummaryFile]) -> Option<Compa
     })
 }
 
-fn steps_of(run: &SummaryFile) -> &[Step] {
+fn steps_of(run: &RunRecord) -> &[Step] {
     &run.tminus.run.steps
 }
 
 /// A run's steps. Where the `other` run got further on a ramp and has longer steps, equally long steps replace this
 /// run's finer ones.
-fn on_shared_grid<'a>(run: &'a SummaryFile, other: &SummaryFile) -> Vec<&'a Step> {
+fn on_shared_grid<'a>(run: &'a RunRecord, other: &RunRecord) -> Vec<&'a Step> {
     let mut steps: Vec<_> = steps_of(run).iter().collect();
     for coarse in &run.tminus.run.coarser_steps {
         let is_step_of_other = steps_of(other)
@@ -71,11 +70,11 @@ fn has_same_time(one: &Step, other: &Step) -> bool {
     (one.from, one.to) == (other.from, other.to)
 }
 
-fn last_held(run: &SummaryFile) -> Option<&Step> {
+fn last_held(run: &RunRecord) -> Option<&Step> {
     load_limit(run)?.held()
 }
 
-fn held_load(run: &SummaryFile) -> f64 {
+fn held_load(run: &RunRecord) -> f64 {
     last_held(run).map_or_default(|step| LoadMeasure::for_steps(steps_of(run)).top(step))
 }
 
@@ -92,7 +91,7 @@ fn is_same_step(one: &Step, other: &Step) -> bool {
 }
 
 /// This step, with the median of each number over the runs that have the step.
-fn with_medians(step: &Step, runs: &[&SummaryFile]) -> Step {
+fn with_medians(step: &Step, runs: &[&RunRecord]) -> Step {
     let same: Vec<_> = runs
         .iter()
         .filter_map(|run| {
@@ -121,8 +120,8 @@ mod tests {
     use super::*;
 
     /// Each step has its end, its rate and its p(95), which holds below 500.
-    fn run(steps: &[(i64, u32, u32)]) -> SummaryFile {
-        let mut file = SummaryFile::default();
+    fn run(steps: &[(i64, u32, u32)]) -> RunRecord {
+        let mut file = RunRecord::default();
         let mut from = 0;
         for &(to, rate, p95) in steps {
             let rate = Some([rate.into(); 2]);

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::iter;
 
-use record::summary_file::SummaryFile;
-use record::summary_file::outage::are_far_more;
+use record::RunRecord;
+use record::outage::are_far_more;
 use results::{Quantity, Topic};
 
 use super::chance::{AllParts, PartNoise};
@@ -17,11 +17,11 @@ use crate::same_plan::{is_lighter, is_plan_in_doubt, may_have_same_load};
 use crate::values::{Basis, Role, Value, ValueName, values};
 
 pub struct ComparedRuns<'a> {
-    pub now: &'a SummaryFile,
+    pub now: &'a RunRecord,
     /// At least one.
-    pub before: Vec<&'a SummaryFile>,
+    pub before: Vec<&'a RunRecord>,
     /// The earlier runs, newest first, with those that were short of CPU. Empty if their order is unknown.
-    pub recent: Vec<&'a SummaryFile>,
+    pub recent: Vec<&'a RunRecord>,
     gains: &'a LastingGains,
     pub basis: Basis<'a>,
     pub allowed_change: Option<f64>,
@@ -31,9 +31,9 @@ pub struct ComparedRuns<'a> {
 
 impl<'a> ComparedRuns<'a> {
     pub fn new(
-        now: &'a SummaryFile,
-        before: &[&'a SummaryFile],
-        recent: &[&'a SummaryFile],
+        now: &'a RunRecord,
+        before: &[&'a RunRecord],
+        recent: &[&'a RunRecord],
         gains: &'a LastingGains,
         allowed_change: Option<f64>,
     ) -> Self {
@@ -84,11 +84,11 @@ impl<'a> ComparedRuns<'a> {
     }
 
     /// All runs, the new run first.
-    pub fn all(&self) -> impl Iterator<Item = &'a SummaryFile> {
+    pub fn all(&self) -> impl Iterator<Item = &'a RunRecord> {
         iter::once(self.now).chain(self.before.iter().copied())
     }
 
-    pub fn latest(&self) -> &'a SummaryFile {
+    pub fn latest(&self) -> &'a RunRecord {
         let last_named = self.before[self.before.len() - 1];
         self.recent.first().copied().unwrap_or(last_named)
     }
@@ -115,7 +115,7 @@ impl<'a> ComparedRuns<'a> {
         values
     }
 
-    pub fn values_against(&self, before: &[&SummaryFile]) -> Vec<ComparedValue> {
+    pub fn values_against(&self, before: &[&RunRecord]) -> Vec<ComparedValue> {
         let earlier: Vec<_> = before.iter().map(|run| self.values_by_name(run)).collect();
         let mut compared = Vec::new();
         for now in values(self.now, &self.basis) {
@@ -138,7 +138,7 @@ impl<'a> ComparedRuns<'a> {
     }
 
     /// The values of an earlier run, as far as they still count.
-    pub fn values_by_name(&self, run: &SummaryFile) -> BTreeMap<ValueName, Value> {
+    pub fn values_by_name(&self, run: &RunRecord) -> BTreeMap<ValueName, Value> {
         let all = values(run, &self.basis).into_iter();
         all.filter(|value| self.gains.counts(&value.name, run))
             .map(|value| (value.name.clone(), value))
@@ -159,9 +159,9 @@ fn is_worth_a_row(value: &ComparedValue) -> bool {
 }
 
 /// Whether the runs have sent different loads, or may have. A lighter load makes any target look fast.
-pub fn are_unlike(now: &SummaryFile, before: &[&SummaryFile]) -> bool {
+pub fn are_unlike(now: &RunRecord, before: &[&RunRecord]) -> bool {
     let has_other_plan =
-        |run: &&SummaryFile| !may_have_same_load(run, now) || is_plan_in_doubt(run, now);
+        |run: &&RunRecord| !may_have_same_load(run, now) || is_plan_in_doubt(run, now);
     before.iter().any(has_other_plan)
         || now.lacks_runners()
         || before.iter().all(|run| run.lacks_runners())
@@ -170,11 +170,11 @@ pub fn are_unlike(now: &SummaryFile, before: &[&SummaryFile]) -> bool {
 /// Neither a broken target nor another load makes a gain, and neither sets the bar for a later run.
 fn weigh_totals(
     values: &mut [ComparedValue],
-    now: &SummaryFile,
-    before: &[&SummaryFile],
+    now: &RunRecord,
+    before: &[&RunRecord],
     has_gate: bool,
 ) {
-    let is_broken = |run: &SummaryFile, other| run.is_outage() || run.is_outage_beside(other);
+    let is_broken = |run: &RunRecord, other| run.is_outage() || run.is_outage_beside(other);
     let is_broken_now = before.iter().all(|old| is_broken(now, old));
     let was_broken = before.iter().all(|old| is_broken(old, now));
     let follow_outage = before.iter().all(|old| old.is_outage_beside(now));

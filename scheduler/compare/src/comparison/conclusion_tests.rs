@@ -2,15 +2,16 @@
 
 use std::path::Path;
 
+use record::RunRecord;
+use record::summary_file::Change;
 use record::summary_file::Change::{Better, Mixed, Same, Worse};
-use record::summary_file::{Change, SummaryFile};
 use results::Comparison;
 use serde_json::{Value, json};
 
 use crate::{Baseline, compare};
 
 fn compared(before: &Value, now: &Value, limit: Option<f64>) -> Comparison {
-    let read = |json: &Value| SummaryFile::parse(json.to_string().into(), Path::new("a")).unwrap();
+    let read = |json: &Value| RunRecord::parse(json.to_string().into(), Path::new("a")).unwrap();
     compare(&read(now), &vec![Baseline::chosen("old", read(before))].into(), limit)
 }
 
@@ -526,7 +527,7 @@ fn fewer_vus_for_an_arrival_rate_make_no_better_target() {
 fn the_median_of_iterations_may_jump_between_two_pauses() {
     let run = |median: u64, average: u64| {
         let iterations = json!({"count": 80, "med": median, "avg": average, "p(95)": 2100});
-        results::fixtures::file(with(totals(100, 110, 0), "iteration_duration", iterations))
+        results::fixtures::run(with(totals(100, 110, 0), "iteration_duration", iterations))
     };
     for (median, average, change) in [(2100, 1650, Same), (2100, 2100, Worse)] {
         let before = vec![Baseline::from_history(run(1100, 1550))];
@@ -556,7 +557,7 @@ fn a_value_is_held_against_the_latest_run_too() {
             run["tminus"]["startAt"] = format!("2026-12-1{day}T19:00:00Z").into();
             run["tminus"]["subject"] = "a.js".into();
             run["tminus"]["shortOfCpu"] = (median < 0).into();
-            results::fixtures::file(run)
+            results::fixtures::run(run)
         };
         let nights = earlier.iter().enumerate();
         let runs: Vec<_> = nights

@@ -28,7 +28,7 @@ fn trend(time: f64) -> Value {
 fn regressions(metric: &str, before: Value, now: Value) -> Vec<String> {
     let script = json!({"script": "pay", "metrics": {metric: before}});
     let earlier = json!({"metrics": {metric: before}, "tminus": {"scripts": [script]}});
-    let baselines = vec![Baseline::from_history(fixtures::file(earlier)); ENOUGH_RUNS].into();
+    let baselines = vec![Baseline::from_history(fixtures::run(earlier)); ENOUGH_RUNS].into();
     let compare = |now: &_, gate| compare(now, &baselines, gate);
     let context = Context { allowed_change: Some(0.1), ..Context::default() };
     let outcome = fixtures::outcome_of_scripts(vec![

@@ -2,7 +2,7 @@
 //! tests.
 
 use protocol::tags_of_metric;
-use record::summary_file::SummaryFile;
+use record::RunRecord;
 use results::{Excuse, Quantity, RunnerResource};
 
 use super::compared_value::ComparedValue;
@@ -12,8 +12,8 @@ use crate::values::{Role, TimeKind, Value};
 
 pub fn excuse_losses(
     values: &mut [ComparedValue],
-    now: &SummaryFile,
-    before: &[&SummaryFile],
+    now: &RunRecord,
+    before: &[&RunRecord],
     allowed_change: f64,
 ) {
     let have_failures_fallen = values
@@ -44,9 +44,9 @@ pub fn excuse_losses(
 }
 
 /// Whether the runners explain why iterations found no free VU.
-fn may_runners_have_dropped(now: &SummaryFile, before: &[&SummaryFile]) -> bool {
+fn may_runners_have_dropped(now: &RunRecord, before: &[&RunRecord]) -> bool {
     let mut resources = RunnerResource::ALL.into_iter();
-    let has_other_vus = |old: &&SummaryFile| other_preallocated_vus(old, now).is_some();
+    let has_other_vus = |old: &&RunRecord| other_preallocated_vus(old, now).is_some();
     resources.any(|resource| resource.was_lacked_in(now)) || before.iter().any(has_other_vus)
 }
 

@@ -11,11 +11,11 @@ const AMBER: Verdict = Verdict::Doubtful;
 const GREEN: Verdict = Verdict::Passed;
 
 fn chosen(file: Value) -> Baseline {
-    Baseline::chosen("old.json", fixtures::file(file))
+    Baseline::chosen("old.json", fixtures::run(file))
 }
 
 fn stored(file: Value) -> Baseline {
-    Baseline::from_history(fixtures::file(file))
+    Baseline::from_history(fixtures::run(file))
 }
 
 fn latency(p95: u64) -> Value {
@@ -25,7 +25,7 @@ fn latency(p95: u64) -> Value {
 /// `finding`: the beginning of the first finding. Empty if there must be no findings.
 #[track_caller]
 fn check(now: Value, baselines: Baselines, limit: Option<f64>, verdict: Verdict, finding: &str) {
-    let findings = compare(&fixtures::file(now.clone()), &baselines, limit).findings;
+    let findings = compare(&fixtures::run(now.clone()), &baselines, limit).findings;
     let found = Verdict::from_severities(findings.iter().map(|finding| finding.severity()));
     let text = format!("{findings:?}");
     assert_eq!((found, findings.is_empty()), (verdict, finding.is_empty()), "{now}: {text}");

@@ -4,8 +4,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use record::Meaning;
-use record::summary_file::SummaryFile;
+use record::{Meaning, RunRecord};
 use results::{Difference, median};
 
 use super::compared_runs::ComparedRuns;
@@ -18,7 +17,7 @@ const RUNS_FOR_STEP: usize = 4;
 const USUAL_STEPS: f64 = 4.0;
 
 /// Without the runs that do not say when they started, such as k6's own files.
-pub fn newest_first(runs: &[Baseline]) -> Vec<&SummaryFile> {
+pub fn newest_first(runs: &[Baseline]) -> Vec<&RunRecord> {
     let mut files: Vec<_> = runs.iter().map(|run| &*run.file).collect();
     files.retain(|file| file.tminus.start_at.is_some());
     files.sort_by_key(|file| Reverse(file.tminus.start_at));
@@ -27,7 +26,7 @@ pub fn newest_first(runs: &[Baseline]) -> Vec<&SummaryFile> {
 
 /// The less favourable meaning stands. `rows`: one for each of the `values`.
 pub fn hold_against_latest(rows: &mut [Difference], values: &[ComparedValue], runs: &ComparedRuns) {
-    let compared_with = |run: &&SummaryFile| -> BTreeMap<_, _> {
+    let compared_with = |run: &&RunRecord| -> BTreeMap<_, _> {
         let compared = runs.values_against(&[run]).into_iter();
         compared.map(|it| (it.now.name.clone(), it)).collect()
     };

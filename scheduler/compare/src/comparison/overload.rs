@@ -1,9 +1,8 @@
 //! Which values count between stress tests, whose totals measure mostly the overshoot, and which the gate excuses.
 
 use protocol::{Protocol, without_tags};
-use record::summary_file::SummaryFile;
-use record::summary_file::outage::FAR_MORE_FAILURES;
-use record::{MANY_FAILED_REQUESTS, Meaning};
+use record::outage::FAR_MORE_FAILURES;
+use record::{MANY_FAILED_REQUESTS, Meaning, RunRecord};
 use results::{Excuse, Topic};
 
 use super::compared_value::{ComparedValue, deny_gains_beside_failures};
@@ -15,8 +14,8 @@ use crate::values::failure_values::failed_requests;
 
 pub fn weigh_overload(
     values: &mut Vec<ComparedValue>,
-    now: &SummaryFile,
-    before: &[&SummaryFile],
+    now: &RunRecord,
+    before: &[&RunRecord],
     lasting_gains: &LastingGains,
 ) {
     let is_request_at_peak = |value: &mut ComparedValue| {
@@ -73,18 +72,14 @@ fn comes_with(loss: &ComparedValue, gain: &ComparedValue) -> bool {
     }
 }
 
-fn has_one_side_stayed_down(now: &SummaryFile, before: &[&SummaryFile]) -> bool {
+fn has_one_side_stayed_down(now: &RunRecord, before: &[&RunRecord]) -> bool {
     let ending = RunEnding::from_run(now);
     let mut earlier = before.iter().map(|run| RunEnding::from_run(run));
     earlier.all(|old| old.has_outlived(ending) || ending.has_outlived(old))
 }
 
 /// The load has changed only if the limits lie apart. None if other thresholds make "held" mean something else.
-fn weigh_held_load(
-    load: &mut ComparedValue,
-    now: &SummaryFile,
-    before: &[&SummaryFile],
-) -> Option<()> {
+fn weigh_held_load(load: &mut ComparedValue, now: &RunRecord, before: &[&RunRecord]) -> Option<()> {
     let new = StressTest::even_of_outage(now)?;
     let runs = before.iter().copied();
     let mut earlier: Vec<_> = runs.filter_map(StressTest::even_of_outage).collect();

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
-use record::summary_file::{SummaryFile, to_json};
+use record::RunRecord;
+use record::summary_file::to_json;
 use serde_json::{Value, json};
 
 use crate::{Baseline, FinishedRuns};
@@ -22,7 +23,7 @@ fn is_right(said: &Value, truth: &str) -> bool {
 fn score(set: &str) -> String {
     let runs: Value = serde_json::from_str(&read(&format!("{set}.json"))).unwrap();
     let run = |name: &str| {
-        let file = SummaryFile::parse(runs[name].to_string().into(), Path::new(name));
+        let file = RunRecord::parse(runs[name].to_string().into(), Path::new(name));
         Baseline::chosen(name, file.unwrap())
     };
     let mut mistakes = String::new();
@@ -60,7 +61,7 @@ fn real_runs() {
 
 /// What `--start-only` would know of a measured run: k6's export. The run's times are used as the slowest runner's.
 fn as_start_only(name: &str, measured: &Value) -> Baseline {
-    let mut file = SummaryFile::parse(measured.to_string().into(), Path::new(name)).unwrap();
+    let mut file = RunRecord::parse(measured.to_string().into(), Path::new(name)).unwrap();
     let run = file.tminus.run;
     let fields =
         json!({"startOnly": true, "started": 1, "totals": {}, "plan": [], "units": run.units});

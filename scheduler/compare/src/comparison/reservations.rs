@@ -1,6 +1,6 @@
 //! What a conclusion must admit: why its values may not be the target's.
 
-use record::summary_file::SummaryFile;
+use record::RunRecord;
 use results::{Reservation, RunnerResource, Side};
 
 use super::compared_runs::{ComparedRuns, are_unlike};
@@ -9,7 +9,7 @@ use crate::same_plan::other_preallocated_vus;
 pub fn reservations(runs: &ComparedRuns) -> Vec<Reservation> {
     let now = runs.now;
     let latest = runs.latest();
-    let side = |is_so: &dyn Fn(&SummaryFile) -> bool| Side::new(is_so(latest), is_so(now));
+    let side = |is_so: &dyn Fn(&RunRecord) -> bool| Side::new(is_so(latest), is_so(now));
     let mut all = Vec::new();
     let incomplete = side(&|run| !run.has_finished());
     if let Some(side) = incomplete {
@@ -17,7 +17,7 @@ pub fn reservations(runs: &ComparedRuns) -> Vec<Reservation> {
     } else if are_unlike(now, &runs.before) {
         all.push(Reservation::OtherLoad);
     }
-    if runs.all().all(SummaryFile::is_outage) {
+    if runs.all().all(RunRecord::is_outage) {
         all.push(Reservation::Outages { before: latest.failed_share(), now: now.failed_share() });
     }
     if let Some(side) = side(&|run| run.cut_short_at().is_some()) {
@@ -47,11 +47,11 @@ pub fn reservations(runs: &ComparedRuns) -> Vec<Reservation> {
 }
 
 /// k6's export counts no failed gRPC calls or WebSockets.
-pub fn may_hide_failures(run: &SummaryFile) -> bool {
+pub fn may_hide_failures(run: &RunRecord) -> bool {
     let has = |metric| run.metrics.has_samples(metric);
     let count = |metric| run.metrics.samples(metric).unwrap_or(0.0);
     // A file without the iterations' times has only the totals of HTTP, and does not say what else the test used.
     let may_use_others = !has("iteration_duration") && count("iterations") > count("http_reqs");
     let uses_others = has("ws_sessions") || has("grpc_req_duration") || has("grpc_streams");
-    run.has_counts_of_k6() && (uses_others || may_use_others)
+    run.tminus.run.has_counts_of_k6() && (uses_others || may_use_others)
 }

@@ -48,7 +48,7 @@ fn weight(row: &Difference, requests: &[Difference]) -> f64 {
 
 #[cfg(test)]
 mod tests {
-    use record::summary_file::SummaryFile;
+    use record::RunRecord;
     use report::wording::comparing::{conclusion_text, failed_gate_text};
     use results::fixtures;
     use serde_json::{Value, json};
@@ -62,17 +62,17 @@ mod tests {
     }
 
     /// The scenario `pay` is too small to move the totals. It has a threshold, and its iterations take this long.
-    fn pack(scenario: Value, request: Value, iterations: f64) -> SummaryFile {
+    fn pack(scenario: Value, request: Value, iterations: f64) -> RunRecord {
         let mut metrics = json!({
             "http_reqs": {"count": 2000, "rate": 20}, "http_req_duration": times(2000, 900.0), PAY: scenario,
             "iteration_duration": times(2000, iterations),
         });
         metrics[PAY]["thresholds"] = json!({"med<5000": false});
         let by_request = json!({"GET pay": request, "GET report": times(1940, 900.0)});
-        fixtures::file(json!({"metrics": metrics, "tminus": {"byRequest": by_request}}))
+        fixtures::run(json!({"metrics": metrics, "tminus": {"byRequest": by_request}}))
     }
 
-    fn last_line(now: &SummaryFile, gate: Option<f64>) -> String {
+    fn last_line(now: &RunRecord, gate: Option<f64>) -> String {
         let before = pack(times(60, 100.0), times(60, 100.0), 1000.0);
         let comparison = compare(now, &vec![Baseline::chosen("old", before)].into(), gate);
         failed_gate_text(&comparison.differences)

@@ -1,6 +1,6 @@
 //! Compares a run that is over with earlier ones.
 
-use record::summary_file::SummaryFile;
+use record::RunRecord;
 use results::{Comparison, ComparisonFinding, Verdict};
 
 use crate::comparison::compare_and_list_runs;
@@ -71,7 +71,7 @@ impl FinishedRuns {
 
 /// Also returns the earlier searches that could be used.
 fn compare_with_searches(
-    now: &SummaryFile,
+    now: &RunRecord,
     unit: &str,
     baselines: &Baselines,
     allowed_change: Option<f64>,

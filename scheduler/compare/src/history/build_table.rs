@@ -162,7 +162,7 @@ mod tests {
         steps[2].good_per_second = capacity;
         steps[2].requests = 900;
         let threshold = if word.ends_with('t') { "med<9" } else { "med<50" };
-        let file = fixtures::file(json!({
+        let file = fixtures::run(json!({
             "metrics": {"http_req_duration": {"med": 99, "thresholds": {threshold: true}}},
             "tminus": {
                 "subject": "a.js", "stage": "main", "startAt": format!("2026-12-{}T19:00:00Z", 10 + day), "steps": steps,

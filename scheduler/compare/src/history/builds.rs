@@ -276,7 +276,7 @@ mod tests {
         let fields = json!({
             "subject": format!("Job {job} in shop"), "stage": "main", "startAt": format!("2026-12-22T19:{minute:02}:00Z"), "exitCode": 0,
         });
-        PastRun::read(fixtures::file(json!({"tminus": fields}))).unwrap()
+        PastRun::read(fixtures::run(json!({"tminus": fields}))).unwrap()
     }
 
     /// Of the Job `a`, whose runs began in these minutes.

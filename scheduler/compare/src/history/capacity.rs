@@ -1,8 +1,7 @@
 //! How much load a run planned and sent, and what that cost its runners. A history shows these, and judges none of them.
 
 use protocol::measurements::Scenario;
-use record::ValueUnit;
-use record::summary_file::SummaryFile;
+use record::{RunRecord, ValueUnit};
 
 /// A scenario's start includes how late its runners were.
 const LATENESS_SECONDS: f64 = 0.5;
@@ -33,7 +32,7 @@ pub struct PlannedLoad {
 }
 
 impl Capacity {
-    pub fn new(file: &SummaryFile) -> Self {
+    pub fn new(file: &RunRecord) -> Self {
         let runners = &file.tminus.run.runners;
         let cpu_shares = runners.iter().filter_map(|runner| Some(runner.cpu?.share));
         let bytes = runners
@@ -47,7 +46,7 @@ impl Capacity {
     }
 
     /// The name, the unit and the number of each figure, in the order of their columns.
-    pub fn figures(self, file: &SummaryFile) -> [(&'static str, ValueUnit, Option<f64>); 7] {
+    pub fn figures(self, file: &RunRecord) -> [(&'static str, ValueUnit, Option<f64>); 7] {
         let plan = PlannedLoad::new(file);
         let if_any = |amount: f64| (amount > 0.0).then_some(amount);
         let load = file.tminus.run.load.filter(|load| load.planned > 0.0);
@@ -65,7 +64,7 @@ impl Capacity {
 }
 
 impl PlannedLoad {
-    pub fn new(file: &SummaryFile) -> Self {
+    pub fn new(file: &RunRecord) -> Self {
         let loads: Vec<_> = file
             .tminus
             .run
@@ -125,7 +124,7 @@ mod tests {
             {"name": "after a", "start": 10, "planned": 200, "plannedSeconds": 10},
             {"name": "smoke", "start": 0, "planned": 6, "loopingVus": 2},
         ]);
-        let plan = PlannedLoad::new(&fixtures::file(json!({"tminus": {"scenarios": scenarios}})));
+        let plan = PlannedLoad::new(&fixtures::run(json!({"tminus": {"scenarios": scenarios}})));
         assert_eq!(plan, PlannedLoad { rate: 38.0, vus: 2.0, iterations: 6.0, may_be_less: true });
     }
 
@@ -133,7 +132,7 @@ mod tests {
     fn the_peaks_of_crossing_ramps_do_not_add_up() {
         let ramp = |name: &str, share: f64| json!({"name": name, "planned": 250, "plannedSeconds": 10, "averageOfPeak": 0.5, "shareAtTop": share});
         let scenarios = [ramp("up", 0.0), ramp("down", 1.0)];
-        let plan = PlannedLoad::new(&fixtures::file(json!({"tminus": {"scenarios": scenarios}})));
+        let plan = PlannedLoad::new(&fixtures::run(json!({"tminus": {"scenarios": scenarios}})));
         assert_eq!((plan.rate, plan.may_be_less), (50.0, false));
     }
 }

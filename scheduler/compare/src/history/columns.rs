@@ -6,8 +6,7 @@ use std::mem;
 
 use protocol::clean::clean_text;
 use protocol::{Condition, Protocol, without_tags};
-use record::summary_file::SummaryFile;
-use record::{DifferenceFields, Meaning, Unit, ValueUnit};
+use record::{DifferenceFields, Meaning, RunRecord, Unit, ValueUnit};
 use results::{Quantity, Topic};
 
 use super::PastRun;
@@ -345,7 +344,7 @@ impl<'a> MainValues<'a> {
     }
 }
 
-fn unit(value: &Value, run: &SummaryFile) -> ValueUnit {
+fn unit(value: &Value, run: &RunRecord) -> ValueUnit {
     let ValueName { metric, statistic, .. } = &value.name;
     let is_share = run
         .metrics

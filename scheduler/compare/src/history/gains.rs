@@ -1,6 +1,6 @@
 //! Finds the gains that raise the bar. The median of ten runs would otherwise let a tuned target fall back to where it was.
 
-use record::summary_file::SummaryFile;
+use record::RunRecord;
 
 use super::PastRun;
 use super::changes::shifts_of_plan;
@@ -15,7 +15,7 @@ const LARGE_GAIN: f64 = 0.3;
 /// - `allowed_change`: that of `--baseline-fail`.
 pub fn lasting_gains(
     runs: &[&PastRun],
-    now: &SummaryFile,
+    now: &RunRecord,
     allowed_change: Option<f64>,
 ) -> LastingGains {
     let mut passed: Vec<_> = runs.iter().copied().rev().collect();
@@ -65,7 +65,7 @@ mod tests {
     fn night((day, word): (usize, &str)) -> PastRun {
         let median: f64 = word.trim_end_matches(['c', 'f', '!']).parse().unwrap();
         let failed = if word.ends_with('f') { 40 } else { 0 };
-        let file = fixtures::file(json!({
+        let file = fixtures::run(json!({
             "metrics": {
                 "http_req_duration": {"count": 1000, "med": median, "p(95)": median},
                 "grpc_req_duration": {"count": 1000, "med": 50, "p(95)": 50},
@@ -139,7 +139,7 @@ mod tests {
                 "steps": fixtures::steps(marks),
             });
             let metrics = json!({"http_req_duration": {"med": 99, "thresholds": {"med<50": true}}});
-            PastRun::read(fixtures::file(json!({"metrics": metrics, "tminus": tminus}))).unwrap()
+            PastRun::read(fixtures::run(json!({"metrics": metrics, "tminus": tminus}))).unwrap()
         };
         let [weak, strong] = ["✓10 ✗20 ✗40 ✗80", "✓10 ✓20 ✓40 ✗80"];
         let runs = [weak, weak, weak, weak, strong, strong, strong]

@@ -5,8 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use protocol::Condition;
-use record::RunnerValues;
-use record::summary_file::SummaryFile;
+use record::{RunRecord, RunnerValues};
 
 use crate::values::basis::limited_statistic;
 
@@ -15,7 +14,7 @@ use crate::values::basis::limited_statistic;
 pub struct JudgedNumbers(Arc<BTreeMap<(String, String), f64>>);
 
 impl JudgedNumbers {
-    pub fn new(file: &SummaryFile) -> Self {
+    pub fn new(file: &RunRecord) -> Self {
         let mut seen = Vec::new();
         for row in file.tminus.runner_thresholds.iter().flatten() {
             if let Some(RunnerValues { range, .. }) = row.values {
@@ -49,7 +48,7 @@ impl JudgedNumbers {
     }
 
     /// None if the run has no number for this statistic.
-    pub fn get(&self, file: &SummaryFile, metric: &str, statistic: &str) -> Option<f64> {
+    pub fn get(&self, file: &RunRecord, metric: &str, statistic: &str) -> Option<f64> {
         let own = self
             .0
             .get(&(metric.to_owned(), statistic.to_owned()))

@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ptr;
 
 use program::units::rounded;
-use record::summary_file::{Shortfall, SummaryFile};
+use record::RunRecord;
+use record::summary_file::Shortfall;
 
 use super::build_table::runs_by_test;
 use super::columns::{columns, limit};
@@ -195,7 +196,7 @@ impl Peak {
 }
 
 impl LoadOutcome {
-    fn new(run: &SummaryFile) -> Self {
+    fn new(run: &RunRecord) -> Self {
         match run.shortfalls().first() {
             _ if !run.has_run_to_end() => Self::Unfinished,
             Some(shortfall) => Self::Missed(*shortfall),
@@ -211,7 +212,7 @@ impl LoadOutcome {
 }
 
 /// Whether the run could have missed one of its thresholds. A Counter needs no samples for that.
-fn has_any_limit(run: &SummaryFile) -> bool {
+fn has_any_limit(run: &RunRecord) -> bool {
     let mut thresholds = run.metrics.thresholds().into_iter();
     thresholds.any(|(metric, expression)| {
         limit(expression).is_some()
@@ -245,7 +246,7 @@ pub(crate) mod tests {
             let shortfalls = [('m', "threshold"), ('h', "hang")].into_iter();
             let shortfalls = shortfalls.filter_map(|(letter, name)| has(letter).then_some(name));
             let steps = fixtures::steps(if has('s') { "✓10 ✗30" } else { "✓10 ✓30" });
-            let file = fixtures::file(json!({
+            let file = fixtures::run(json!({
                 "metrics": {"http_req_duration{scenario:pay}": {"count": 900, "p(95)": pay, "thresholds": thresholds}},
                 "tminus": {
                     "subject": "shop.js", "stage": if has('w') { "warm-up" } else { "main" }, "wanted": 2, "started": 2,

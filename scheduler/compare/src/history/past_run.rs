@@ -5,11 +5,11 @@ use std::sync::Arc;
 use chrono::{DateTime, Utc};
 use model::is_named_as_warm_up;
 use protocol::{ExitMeaning, exit};
-use record::summary_file::outage::are_far_more;
-use record::summary_file::{RunFields, SummaryFile};
+use record::outage::are_far_more;
+use record::summary_file::RunFields;
 use record::{
     COMPLETE_SHARE, CompletedIterations, DifferenceFields, EarlierRun, Meaning, Pipeline,
-    RunMetadata, RunnerRow,
+    RunMetadata, RunRecord, RunnerRow,
 };
 use results::{Difference, Mismatch, RunnerResource};
 
@@ -42,7 +42,7 @@ pub struct PastRun {
     /// The runs that it was compared with, oldest first.
     pub compared_with: Arc<[EarlierRun]>,
     /// Only what its values and its plan come from, because there may be thousands of runs.
-    pub file: Arc<SummaryFile>,
+    pub file: Arc<RunRecord>,
 }
 
 /// How a run ended, as its build showed it.
@@ -86,7 +86,7 @@ fn was_lost(row: &RunnerRow) -> bool {
             .is_none_or(|code| ExitMeaning::from_code(code).was_stopped())
 }
 
-fn changed_rows(file: &SummaryFile) -> Arc<[DifferenceFields]> {
+fn changed_rows(file: &RunRecord) -> Arc<[DifferenceFields]> {
     let rows = file.tminus.differences().iter();
     let changed = rows.filter(|row| row.fails || row.meaning.is_gain_or_loss());
     changed.cloned().collect()
@@ -94,7 +94,7 @@ fn changed_rows(file: &SummaryFile) -> Arc<[DifferenceFields]> {
 
 impl PastRun {
     /// `None` if this is not the `summary.json` of a test that started.
-    pub fn read(file: SummaryFile) -> Option<Self> {
+    pub fn read(file: RunRecord) -> Option<Self> {
         let subject = file.tminus.subject.as_deref()?;
         let test_name = match file.history_name() {
             Some(name) => subject_with_name(subject, name),
@@ -110,7 +110,7 @@ impl PastRun {
     }
 
     /// One of k6's own summaries, which counts as an old run of the main stage.
-    pub(super) fn from_k6_file(file: SummaryFile) -> Self {
+    pub(super) fn from_k6_file(file: RunRecord) -> Self {
         Self {
             start_at: DateTime::UNIX_EPOCH,
             test_name: String::new(),
@@ -173,7 +173,7 @@ impl PastRun {
     }
 
     /// How a later run of the same test differs from this one, so that they cannot be compared. None if they can.
-    pub(super) fn mismatch(&self, now: &SummaryFile) -> Option<Mismatch> {
+    pub(super) fn mismatch(&self, now: &RunRecord) -> Option<Mismatch> {
         if self.file.is_start_only() != now.is_start_only() {
             Some(Mismatch::OtherMode)
         } else if self.file.skipped() != now.skipped() {
@@ -200,12 +200,12 @@ impl PastRun {
     }
 
     /// Whether it has passed, without far more failures than the new run.
-    pub(super) fn is_sound_beside(&self, now: &SummaryFile) -> bool {
+    pub(super) fn is_sound_beside(&self, now: &RunRecord) -> bool {
         !self.has_failed() && !self.fails_far_more_than(now)
     }
 
     /// Whether its failures keep its times from being held against those of a later run.
-    pub(super) fn fails_far_more_than(&self, now: &SummaryFile) -> bool {
+    pub(super) fn fails_far_more_than(&self, now: &RunRecord) -> bool {
         let is_outage = self.file.is_outage_beside(now) && !has_limit(&self.file);
         is_outage
             || matches!(
@@ -229,7 +229,7 @@ impl PastRun {
     }
 
     /// Why this run would set the bar too low for a later one, even if it has passed. None if a gate can rely on it.
-    pub(super) fn weakness(&self, now: &SummaryFile) -> Option<Mismatch> {
+    pub(super) fn weakness(&self, now: &RunRecord) -> Option<Mismatch> {
         if has_limit(&self.file) && !self.file.threw_throughout() {
             // Its failures and its missing iterations are what it has measured.
             None
@@ -248,13 +248,13 @@ impl PastRun {
         }
     }
 
-    fn has_too_many_exceptions(&self, now: &SummaryFile) -> bool {
-        let share = |run: &SummaryFile| run.exception_share().unwrap_or(0.0);
+    fn has_too_many_exceptions(&self, now: &RunRecord) -> bool {
+        let share = |run: &RunRecord| run.exception_share().unwrap_or(0.0);
         self.file.threw_throughout() || are_far_more(share(&self.file), share(now))
     }
 
     /// Whether both runs had about the same load. True if one of the loads is unknown.
-    fn has_same_load(&self, now: &SummaryFile) -> bool {
+    fn has_same_load(&self, now: &RunRecord) -> bool {
         let scenarios = now.scenarios();
         if let Some(is_same) = is_same_plan(&self.file.scenarios(), &scenarios, now.skipped()) {
             return is_same;
@@ -265,7 +265,7 @@ impl PastRun {
         let planned_before = self.file.tminus.run.load.map(|load| load.planned);
         let has_looping_vus = scenarios.iter().any(|row| row.load.looping_vus.is_some());
         let has_no_plan = planned.is_none() && planned_before.is_none();
-        let vus = |run: &SummaryFile| run.metrics.value("vus_max", "max");
+        let vus = |run: &RunRecord| run.metrics.value("vus_max", "max");
         let vus_now = vus(now).filter(|_| has_looping_vus || has_no_plan);
         is_similar_or_unknown(planned_before, planned)
             && is_similar_or_unknown(vus(&self.file), vus_now)
@@ -325,14 +325,14 @@ mod tests {
             (json!(30), 0.28, true),
             (json!(100), 1.0, false),
         ] {
-            let before = PastRun::read(fixtures::file(json!({
+            let before = PastRun::read(fixtures::run(json!({
                 "metrics": {"iterations": {"count": 100}},
                 "tminus": {
                     "subject": "shop", "stage": "main", "startAt": "2026-12-22T19:00:00Z", "exitCode": 0,
                     "iterationsThatThrew": exceptions_before,
                 },
             })));
-            let now = fixtures::file(json!({
+            let now = fixtures::run(json!({
                 "metrics": {"iterations": {"count": 100}}, "tminus": {"iterationsThatThrew": (100.0 * share_now) as u64},
             }));
             let mismatch = before.unwrap().weakness(&now);
@@ -353,7 +353,7 @@ mod tests {
                     "load": planned.map(|planned| json!({"planned": planned, "made": planned})),
                 },
             });
-            PastRun::read(fixtures::file(summary)).unwrap()
+            PastRun::read(fixtures::run(summary)).unwrap()
         };
         for (planned_before, planned_iterations, vus, failed_share, is_same) in [
             (Some(100), Some(101.0), Some(4.0), None, true),
@@ -367,7 +367,7 @@ mod tests {
             // In the earlier run, half of the requests failed.
             (None, None, None, Some(0.0), false),
         ] {
-            let now = fixtures::file(json!({
+            let now = fixtures::run(json!({
                 "metrics": {"vus_max": {"value": vus, "max": vus}, "http_req_failed": {"passes": 1, "value": failed_share}},
                 "tminus": {"scenarios": [{"name": "", "planned": planned_iterations}]},
             }));
@@ -375,7 +375,7 @@ mod tests {
             let is_comparable = before.mismatch(&now).or(before.weakness(&now)).is_none();
             assert_eq!(is_comparable, is_same, "{planned_before:?} {now:?}");
         }
-        let interleaved = fixtures::file(json!({"tminus": {"interleaved": true}}));
+        let interleaved = fixtures::run(json!({"tminus": {"interleaved": true}}));
         assert_eq!(run(None).mismatch(&interleaved), Some(Mismatch::OtherInterleaving));
     }
 }

@@ -1,6 +1,7 @@
 //! Which runs of a test can be held against each other, and their values.
 
-use record::summary_file::{LimitFields, SummaryFile};
+use record::RunRecord;
+use record::summary_file::LimitFields;
 
 use super::PastRun;
 use crate::limits::{StressTest, has_limit};
@@ -46,7 +47,7 @@ impl<'a> Plan<'a> {
 }
 
 /// A run that does not tell its plan fits any, so one run is not enough to ask.
-fn fits(plan: &[(usize, &PastRun)], run: &SummaryFile) -> bool {
+fn fits(plan: &[(usize, &PastRun)], run: &RunRecord) -> bool {
     let latest = plan.iter().rev().take(MAX_LOOK_BACK);
     latest
         .chain(plan.first())
@@ -54,7 +55,7 @@ fn fits(plan: &[(usize, &PastRun)], run: &SummaryFile) -> bool {
 }
 
 /// The highest load that held in each run. None unless they are stress tests, and a bad night does not make them so.
-fn lowest_limit(runs: &[&SummaryFile]) -> Option<f64> {
+fn lowest_limit(runs: &[&RunRecord]) -> Option<f64> {
     let with_limit: Vec<_> = runs.iter().filter(|run| has_limit(run)).collect();
     let limits = with_limit
         .iter()
@@ -64,14 +65,14 @@ fn lowest_limit(runs: &[&SummaryFile]) -> Option<f64> {
         .filter(|_| 3 * with_limit.len() >= runs.len())
 }
 
-fn have_same_plan(before: &SummaryFile, now: &SummaryFile) -> bool {
+fn have_same_plan(before: &RunRecord, now: &RunRecord) -> bool {
     // Each of these changes the latencies.
-    let setting = |run: &SummaryFile| (run.is_start_only(), run.is_interleaved(), run.skipped());
+    let setting = |run: &RunRecord| (run.is_start_only(), run.is_interleaved(), run.skipped());
     if setting(before) != setting(now) {
         return false;
     }
     // Thresholds decide where a limit lies.
-    let has_any_limit = |run: &SummaryFile| has_limit(run) || run.highest_load().is_some();
+    let has_any_limit = |run: &RunRecord| has_limit(run) || run.highest_load().is_some();
     if has_any_limit(before)
         && has_any_limit(now)
         && before.metrics.thresholds() != now.metrics.thresholds()

@@ -2,8 +2,7 @@
 
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
-use record::summary_file::SummaryFile;
-use record::{DifferenceFields, Differences};
+use record::{DifferenceFields, Differences, RunRecord};
 use results::{Context, ExitReason, Verdict, fixtures};
 use serde_json::{Map, Value, json};
 
@@ -64,7 +63,7 @@ impl Team {
         self.random.random_range(0..self.times.len())
     }
 
-    fn measure(&mut self, build: Build) -> SummaryFile {
+    fn measure(&mut self, build: Build) -> RunRecord {
         let mut medians = self.times.clone();
         if let Some((endpoint, factor)) = build.slower {
             medians[endpoint] *= factor;
@@ -80,7 +79,7 @@ impl Team {
         let requests = self.load * medians.len() as u64;
         let failed = failed_share * requests;
         let start = chrono::DateTime::from_timestamp(86_400 * self.history.runs.len() as i64, 0);
-        fixtures::file(json!({
+        fixtures::run(json!({
             "metrics": {
                 "http_reqs": {"count": requests, "rate": requests as f64 / 60.0},
                 "http_req_failed": {"passes": failed, "fails": requests - failed, "value": failed_share},

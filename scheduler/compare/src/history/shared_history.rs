@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
-use record::summary_file::SummaryFile;
+use record::RunRecord;
 use results::{Mismatch, ResultOptions};
 use serde::{Deserialize, Serialize};
 
@@ -29,7 +29,7 @@ struct Question {
     history: Option<OsString>,
     allowed_change: Option<f64>,
     #[serde(with = "sent_file")]
-    now: Arc<SummaryFile>,
+    now: Arc<RunRecord>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -40,7 +40,7 @@ struct Answer {
 }
 
 /// The earlier runs of `now`, from the process that listens on this socket.
-pub fn ask(socket: &Path, options: &ResultOptions, now: &SummaryFile) -> io::Result<Baselines> {
+pub fn ask(socket: &Path, options: &ResultOptions, now: &RunRecord) -> io::Result<Baselines> {
     let question = Question {
         history: options.history.clone().map(OsString::from),
         allowed_change: options.baseline_fail,
@@ -89,9 +89,9 @@ mod tests {
     #[test]
     fn the_runs_of_each_release_and_of_k6_arrive_unchanged() {
         let with_unit = json!({"metrics": {"wait": {"type": "trend", "contains": "time", "values": {"med": 9}}}});
-        let of_k6 = SummaryFile::parse(with_unit.to_string().into(), Path::new("k6")).unwrap();
+        let of_k6 = RunRecord::parse(with_unit.to_string().into(), Path::new("k6")).unwrap();
         assert!(!of_k6.tminus.run.units.is_empty());
-        let mut files = vec![Arc::new(of_k6), Arc::new(fixtures::file(json!({})))];
+        let mut files = vec![Arc::new(of_k6), Arc::new(fixtures::run(json!({})))];
         let released = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/released");
         for release in fs::read_dir(released).unwrap() {
             let path = release.unwrap().path().join("history");

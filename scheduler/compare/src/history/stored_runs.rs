@@ -10,7 +10,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::SystemTime;
 
-use record::summary_file::{FoundRun, SharedNames};
+use record::FoundRun;
+use record::summary_file::SharedNames;
 
 use super::PastRun;
 use crate::runs::run_files::{read_collection, read_entry};

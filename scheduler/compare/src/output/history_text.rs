@@ -4,8 +4,8 @@ use chrono::{DateTime, Utc};
 use program::units::{self, counted, duration_text};
 use protocol::clean::clean_text;
 use protocol::{MAIN, exit};
-use record::summary_file::{Change, SummaryFile};
-use record::{EarlierRun, Meaning, Pipeline, ValueUnit};
+use record::summary_file::Change;
+use record::{EarlierRun, Meaning, Pipeline, RunRecord, ValueUnit};
 use report::wording::common::request_names::{public_metric, public_name};
 use report::wording::common::values::rounded_text;
 use report::wording::load::totals_text::value_text;
@@ -196,7 +196,7 @@ pub fn change_text(change: &crate::history::Change, test: &TestHistory) -> Strin
 pub fn other_plan_text(before: &PastRun, after: &PastRun) -> String {
     let files = [&*before.file, &*after.file];
     let mut changes = Vec::new();
-    let mut add = |unit: &str, text: fn(&SummaryFile) -> String| {
+    let mut add = |unit: &str, text: fn(&RunRecord) -> String| {
         let [old, new] = files.map(text);
         if old != new {
             changes.push(format!("{old} → {new}{unit}"));

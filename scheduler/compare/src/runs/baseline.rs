@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use protocol::clean::clean_text;
-use record::EarlierRun;
-use record::summary_file::{FoundRun, SharedNames, SummaryFile};
+use record::summary_file::SharedNames;
+use record::{EarlierRun, FoundRun, RunRecord};
 use results::{GateObstacle, LeftOut, Mismatch};
 use serde::{Deserialize, Serialize};
 
@@ -21,7 +21,7 @@ use crate::test_id::{TestId, identify};
 pub struct Baseline {
     /// The run's result. Empty if the file could not be read as a result.
     #[serde(with = "sent_file")]
-    pub file: Arc<SummaryFile>,
+    pub file: Arc<RunRecord>,
     /// How the user named this run. None if `--history` chose the run.
     pub path: Option<String>,
     /// Why no run at all can be compared with this run.
@@ -163,7 +163,7 @@ pub fn with_identities(runs: &[Baseline]) -> Vec<(&Baseline, TestId)> {
 }
 
 impl Baseline {
-    pub fn from_history(file: impl Into<Arc<SummaryFile>>) -> Self {
+    pub fn from_history(file: impl Into<Arc<RunRecord>>) -> Self {
         Self {
             file: file.into(),
             is_only_recent: false,
@@ -174,7 +174,7 @@ impl Baseline {
         }
     }
 
-    pub fn chosen(path: &str, file: impl Into<Arc<SummaryFile>>) -> Self {
+    pub fn chosen(path: &str, file: impl Into<Arc<RunRecord>>) -> Self {
         let file = file.into();
         let flaw = flaw_of(&file).map(str::to_owned);
         Self { path: Some(clean_text(path)), flaw, ..Self::from_history(file) }
@@ -195,7 +195,7 @@ impl Baseline {
         let path = path.to_string_lossy();
         match file {
             Ok(file) => Self { has_suite_passed, ..Self::chosen(&path, file) },
-            Err(flaw) => Self { flaw: Some(flaw), ..Self::chosen(&path, SummaryFile::default()) },
+            Err(flaw) => Self { flaw: Some(flaw), ..Self::chosen(&path, RunRecord::default()) },
         }
     }
 
@@ -255,15 +255,15 @@ impl Baseline {
 }
 
 /// Why the new run could not take the place of these earlier ones. None if it could.
-pub fn why_no_baseline(now: &SummaryFile, earlier: &[Baseline]) -> Option<&'static str> {
+pub fn why_no_baseline(now: &RunRecord, earlier: &[Baseline]) -> Option<&'static str> {
     // Above its limit, most requests of a stress test may fail.
-    let is_down = |run: &SummaryFile| run.is_outage() && !has_limit(run);
+    let is_down = |run: &RunRecord| run.is_outage() && !has_limit(run);
     let was_up = |run: &Baseline| !is_down(&run.file) && now.is_outage_beside(&run.file);
     let has_gone_down = is_down(now) && earlier.iter().any(was_up);
     flaw_of(now).or(has_gone_down.then_some("most of its requests or checks failed"))
 }
 
-fn flaw_of(file: &SummaryFile) -> Option<&'static str> {
+fn flaw_of(file: &RunRecord) -> Option<&'static str> {
     if file.has_held_no_load() {
         Some("no load held in its search")
     } else if !file.has_numbers() {
@@ -302,7 +302,7 @@ mod tests {
             let summary = json!({"metrics": {}, "tminus": tminus});
             Baseline::chosen(
                 name,
-                SummaryFile::parse(summary.to_string().into(), Path::new(name)).unwrap(),
+                RunRecord::parse(summary.to_string().into(), Path::new(name)).unwrap(),
             )
         };
         let night = |day: &str, code: u8| {
@@ -331,7 +331,7 @@ mod tests {
                 }});
                 Baseline::chosen(
                     &api.to_string(),
-                    results::fixtures::file(json!({"tminus": fields})),
+                    results::fixtures::run(json!({"tminus": fields})),
                 )
             };
             apis.chars().enumerate().map(test).collect()
@@ -352,7 +352,7 @@ mod tests {
         let rate = |passes: u32| json!({"passes": passes, "fails": 100 - passes, "value": f64::from(passes) / 100.0});
         let run = |failed: u32, passed_checks: u32, tminus| {
             let metrics = json!({"iterations": {"count": 100}, "http_req_failed": rate(failed), "checks": rate(passed_checks)});
-            results::fixtures::file(json!({"metrics": metrics, "tminus": tminus}))
+            results::fixtures::run(json!({"metrics": metrics, "tminus": tminus}))
         };
         let failing = |failed| run(failed, 100, json!({}));
         let stress_test =
@@ -381,7 +381,7 @@ mod tests {
             });
             let summary =
                 json!({"metrics": {"iterations": {"count": 9, "rate": 1}}, "tminus": fields});
-            Baseline::chosen(subject, results::fixtures::file(summary))
+            Baseline::chosen(subject, results::fixtures::run(summary))
         };
         for is_start_only in [false, true] {
             for (subject, script, is_in_suite) in [("b.js", "b.js", false), ("other", "a.js", true)]
@@ -424,7 +424,7 @@ mod tests {
             (json!([1]), "not the result"),
         ] {
             let path = Path::new("old/summary.json");
-            let file = SummaryFile::parse(summary.to_string().into(), path);
+            let file = RunRecord::parse(summary.to_string().into(), path);
             let baseline = Baseline::found(FoundRun::new(path.to_owned(), file));
             let why = baseline.why_unusable(Some("main"), Some(Duration::ZERO), Some(false));
             assert_eq!(why.is_none(), expected.is_empty(), "{summary}");

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use chrono::{DateTime, Utc};
-use record::summary_file::SummaryFile;
+use record::RunRecord;
 
 use crate::values::ValueName;
 use crate::values::limit_values::limit_of_search;
@@ -15,21 +15,21 @@ pub struct LastingGains(pub(crate) BTreeMap<ValueName, Option<DateTime<Utc>>>);
 
 impl LastingGains {
     /// Whether this run's number of the value still counts.
-    pub(crate) fn counts(&self, value: &ValueName, run: &SummaryFile) -> bool {
+    pub(crate) fn counts(&self, value: &ValueName, run: &RunRecord) -> bool {
         let since = self.0.get(value);
         since.is_none_or(|since| run.tminus.start_at >= *since)
     }
 
     /// The same for the only value of a search. `unit`: that of its load.
-    pub fn counts_limit(&self, unit: &str, search: &SummaryFile) -> bool {
+    pub fn counts_limit(&self, unit: &str, search: &RunRecord) -> bool {
         self.counts(&limit_of_search(0.0, unit).name, search)
     }
 
     pub(crate) fn runs_that_count<'a>(
         &self,
         value: &ValueName,
-        runs: &[&'a SummaryFile],
-    ) -> Vec<&'a SummaryFile> {
+        runs: &[&'a RunRecord],
+    ) -> Vec<&'a RunRecord> {
         let mut runs = runs.to_vec();
         runs.retain(|run| self.counts(value, run));
         runs

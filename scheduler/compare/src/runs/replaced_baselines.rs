@@ -4,7 +4,7 @@
 use std::ffi::OsString;
 use std::sync::Arc;
 
-use record::summary_file::{FoundRun, SummaryFile};
+use record::{FoundRun, RunRecord};
 use results::ResultOptions;
 use serde::{Deserialize, Serialize};
 
@@ -26,7 +26,7 @@ struct SentRun {
 }
 
 #[derive(Serialize, Deserialize)]
-struct SentFile(#[serde(with = "sent_file")] Arc<SummaryFile>);
+struct SentFile(#[serde(with = "sent_file")] Arc<RunRecord>);
 
 impl ReplacedBaselines {
     /// None unless a run of `--baseline` is in `--results`.

@@ -7,7 +7,8 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use protocol::MAIN;
-use record::summary_file::{FoundRun, SharedNames, SummaryFile};
+use record::summary_file::{SharedNames, SummaryFile};
+use record::{FoundRun, RunRecord};
 
 use super::small_files::small_run;
 use crate::test_id::TestId;
@@ -96,7 +97,7 @@ pub fn is_failed_run(path: &Path) -> bool {
         return false;
     };
     let is_first_test = summary.ends_with(Path::new("test-1").join(SUMMARY));
-    let file = SummaryFile::read_any(&summary);
+    let file = RunRecord::from(SummaryFile::read_any(&summary));
     !is_first_test
         && TestId::from_file(&file).number == 1
         && file.tminus.exit_code.is_some_and(|code| code > 0)
@@ -160,7 +161,7 @@ pub fn read_entry(path: PathBuf) -> Vec<FoundRun> {
 
 fn read_run(path: PathBuf) -> FoundRun {
     let file = match summary_of(&path) {
-        Some(summary) => SummaryFile::read(&summary),
+        Some(summary) => RunRecord::read(&summary),
         None => Err(NO_SUMMARY.to_owned()),
     };
     FoundRun::new(path, file)

@@ -2,11 +2,8 @@
 
 use std::sync::Arc;
 
-use record::StageTotals;
-use record::summary_file::{
-    FoundRun, RunFields, SeriesFields, SharedNames, SummaryFile, TminusFields,
-};
-use serde_json::Value;
+use record::summary_file::{RunFields, SeriesFields, SharedNames, TminusFields};
+use record::{FoundRun, RunRecord, StageTotals};
 
 /// For a run that the user has named. It keeps its intervals, because `tminus compare` draws them.
 pub fn small_run(found: FoundRun, names: &mut SharedNames) -> FoundRun {
@@ -21,7 +18,7 @@ pub fn small_run(found: FoundRun, names: &mut SharedNames) -> FoundRun {
 }
 
 /// Removes the large parts that no comparison reads.
-pub fn without_details(file: SummaryFile) -> SummaryFile {
+pub fn without_details(file: RunRecord) -> RunRecord {
     let mut run = RunFields {
         runners: Vec::new(),
         thresholds: Vec::new(),
@@ -55,5 +52,5 @@ pub fn without_details(file: SummaryFile) -> SummaryFile {
         run,
         ..file.tminus
     };
-    SummaryFile { root_group: Value::Null, metrics: file.metrics, tminus }
+    RunRecord { metrics: file.metrics, tminus }
 }

@@ -1,6 +1,6 @@
 //! Which of the earlier runs a result is compared with.
 
-use record::summary_file::SummaryFile;
+use record::RunRecord;
 use results::{ComparisonFinding, GateObstacle};
 
 use super::baseline::{Baseline, Baselines, left_out};
@@ -9,7 +9,7 @@ use crate::same_plan::may_have_same_load;
 /// The runs that can be used, and why each other run is left out. If no run can be used, the findings also say what
 /// that means for the comparison.
 pub fn usable_runs(
-    now: &SummaryFile,
+    now: &RunRecord,
     baselines: &Baselines,
     has_gate: bool,
 ) -> (Vec<Baseline>, Vec<ComparisonFinding>) {

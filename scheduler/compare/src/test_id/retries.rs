@@ -70,7 +70,7 @@ mod tests {
             });
             let subject = model::name_in_suite("load", position + 1, "a.js");
             let fields = json!({"subject": subject, "exitCode": 0, "tested": tested});
-            tests.push(TestId::from_file(&fixtures::file(json!({"tminus": fields}))));
+            tests.push(TestId::from_file(&fixtures::run(json!({"tminus": fields}))));
         }
         tests
     }

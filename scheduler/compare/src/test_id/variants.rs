@@ -128,7 +128,7 @@ mod tests {
             let (api, other) = word.split_at(1);
             let digests = (word != "?").then(|| json!({"-e API": api, "-e OTHER": other}));
             let subject = model::name_in_suite("load", position + 1, "api.js");
-            TestId::from_file(&fixtures::file(json!({"tminus": {"subject": subject, "tested": {
+            TestId::from_file(&fixtures::run(json!({"tminus": {"subject": subject, "tested": {
                 "scripts": ["api.js"], "content": "a", "order": {"byName": position, "byContent": position},
                 "digests": digests, "suiteStartAt": start,
             }}})))
@@ -183,7 +183,7 @@ mod tests {
                 digests["--scenario"] = scenario.into();
             }
             let subject = model::name_in_suite("load", position + 1, "api.js");
-            TestId::from_file(&fixtures::file(json!({"tminus": {"subject": subject, "tested": {
+            TestId::from_file(&fixtures::run(json!({"tminus": {"subject": subject, "tested": {
                 "scripts": ["api.js"], "order": {"byName": position}, "digests": digests, "suiteStartAt": start,
             }}})))
         };

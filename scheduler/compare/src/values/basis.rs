@@ -3,9 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use protocol::{Condition, without_tags};
-use record::Unit;
-use record::summary_file::SummaryFile;
-use record::summary_file::own_failures::{FailureMetric, failure_metrics};
+use record::own_failures::{FailureMetric, failure_metrics};
+use record::{RunRecord, Unit};
 
 use super::throughput::{has_sent_planned_rate, sending_seconds};
 use crate::limits::StressTest;
@@ -34,7 +33,7 @@ pub struct Basis<'a> {
 impl<'a> Basis<'a> {
     /// - `runs`: the newest first.
     /// - `lowest_limit`: the highest load that held in each of them, if they count as stress tests.
-    pub fn new(runs: &[&'a SummaryFile], lowest_limit: Option<f64>) -> Self {
+    pub fn new(runs: &[&'a RunRecord], lowest_limit: Option<f64>) -> Self {
         let mut stress_tests = runs.iter().copied().filter_map(StressTest::even_of_outage);
         // No late response can undo that the newest run has sent all that it planned.
         let uses_sending_time = runs.iter().all(|run| sending_seconds(run).is_some())
@@ -59,7 +58,7 @@ impl<'a> Basis<'a> {
         basis
     }
 
-    fn add_metrics(&mut self, run: &'a SummaryFile, older: &[&SummaryFile]) {
+    fn add_metrics(&mut self, run: &'a RunRecord, older: &[&RunRecord]) {
         for trend in run.metrics.trends() {
             if !self.main_statistics.contains_key(trend) {
                 let is_common = |statistic: &&str| is_common(statistic, trend, run, older);
@@ -113,8 +112,8 @@ pub(crate) fn limited_statistic(expression: &str) -> Option<&str> {
 }
 
 /// Whether the run has it, and so does an older run, if any of those has the Trend.
-fn is_common(statistic: &str, trend: &str, run: &SummaryFile, older: &[&SummaryFile]) -> bool {
+fn is_common(statistic: &str, trend: &str, run: &RunRecord, older: &[&RunRecord]) -> bool {
     let is_new = !older.iter().any(|run| run.metrics.has_samples(trend));
-    let has_it = |run: &&SummaryFile| run.metrics.value(trend, statistic).is_some();
+    let has_it = |run: &&RunRecord| run.metrics.value(trend, statistic).is_some();
     has_it(&run) && (is_new || older.iter().any(has_it))
 }

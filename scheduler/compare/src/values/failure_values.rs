@@ -1,9 +1,9 @@
 //! What failed or hung in the whole run.
 
 use protocol::{Attempts, Protocol, SCRIPT_EXCEPTIONS, without_tags};
-use record::CHECKS;
-use record::summary_file::own_failures::{FailureMetric, exceptions};
-use record::summary_file::{Metrics, SummaryFile};
+use record::own_failures::{FailureMetric, exceptions};
+use record::summary_file::Metrics;
+use record::{CHECKS, RunRecord};
 use results::{Quantity, Topic};
 
 use super::{Basis, Role, Value};
@@ -11,7 +11,7 @@ use super::{Basis, Role, Value};
 /// k6's own Rates.
 pub const SHARES: [&str; 3] = ["http_req_failed", CHECKS, "browser_http_req_failed"];
 
-pub fn failure_values(run: &SummaryFile, basis: &Basis) -> Vec<Value> {
+pub fn failure_values(run: &RunRecord, basis: &Basis) -> Vec<Value> {
     let mut values = failed_requests(run);
     values.extend(shares_of_parts(run, basis));
     let mut checks = share(&run.metrics, CHECKS).map(watched);
@@ -40,7 +40,7 @@ pub fn failure_values(run: &SummaryFile, basis: &Basis) -> Vec<Value> {
 }
 
 /// The failed share of each protocol.
-pub fn failed_requests(run: &SummaryFile) -> Vec<Value> {
+pub fn failed_requests(run: &RunRecord) -> Vec<Value> {
     let mut shares = Vec::new();
     for protocol in Protocol::ALL {
         if let Some(rate) = protocol.failure_metric() {
@@ -55,7 +55,7 @@ pub fn failed_requests(run: &SummaryFile) -> Vec<Value> {
 }
 
 /// A small script's or a rare request's failures hide in the totals.
-fn shares_of_parts(run: &SummaryFile, basis: &Basis) -> Vec<Value> {
+fn shares_of_parts(run: &RunRecord, basis: &Basis) -> Vec<Value> {
     let mut shares = Vec::new();
     for script in &run.tminus.run.scripts {
         for metric in ["http_req_failed", CHECKS] {
@@ -71,7 +71,7 @@ fn shares_of_parts(run: &SummaryFile, basis: &Basis) -> Vec<Value> {
     shares
 }
 
-fn own_failures(run: &SummaryFile, metric: &FailureMetric, is_by_iteration: bool) -> Option<Value> {
+fn own_failures(run: &RunRecord, metric: &FailureMetric, is_by_iteration: bool) -> Option<Value> {
     let fields = run.metrics.0.get(metric.name)?;
     let attempts = metric.attempts(run, is_by_iteration);
     let share = failed_share(&metric.row_name(is_by_iteration), attempts)?;
@@ -80,7 +80,7 @@ fn own_failures(run: &SummaryFile, metric: &FailureMetric, is_by_iteration: bool
 }
 
 /// How many requests finished. One that is never answered has no time, and is no failure.
-fn answers(run: &SummaryFile) -> Option<Value> {
+fn answers(run: &RunRecord) -> Option<Value> {
     // A file may have been cut down to its times.
     let if_missing = (!run.metrics.has_samples("http_req_duration")).then_some(0.0);
     let count = run.metrics.samples("http_reqs").or(if_missing)?;
@@ -89,13 +89,13 @@ fn answers(run: &SummaryFile) -> Option<Value> {
 }
 
 /// A few hung iterations hardly move a rate, and their requests are in no metric.
-fn hangs(run: &SummaryFile) -> Option<Value> {
+fn hangs(run: &RunRecord) -> Option<Value> {
     let value = Value::new("hung iterations", "count", Quantity::Faults, hung_iterations(run)?);
     Some(Value { role: Role::Failures, ..value }.about(Topic::Hangs))
 }
 
 /// None if the run does not know.
-pub fn hung_iterations(run: &SummaryFile) -> Option<f64> {
+pub fn hung_iterations(run: &RunRecord) -> Option<f64> {
     let scenarios = run.tminus.run.scenarios.iter();
     let counts = scenarios.map(|scenario| scenario.row.load.stuck_iterations() as f64);
     let sum = counts.reduce(|sum, count| sum + count);
@@ -103,7 +103,7 @@ pub fn hung_iterations(run: &SummaryFile) -> Option<f64> {
 }
 
 /// Two outages differ only in how much failed, and not in how it failed.
-fn outage(run: &SummaryFile) -> Option<Value> {
+fn outage(run: &RunRecord) -> Option<Value> {
     let requests = run.metrics.samples("http_req_failed");
     let attempts = requests.or(run.metrics.samples("iterations"));
     let samples = attempts.unwrap_or(f64::INFINITY);

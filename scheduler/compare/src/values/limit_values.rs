@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::iter;
 
 use protocol::Attempts;
-use record::summary_file::{RequestFields, SummaryFile};
-use record::{MIN_SAMPLES_OF_STEP, Step, StepRequests};
+use record::summary_file::RequestFields;
+use record::{MIN_SAMPLES_OF_STEP, RunRecord, Step, StepRequests};
 use results::{LoadMeasure, Quantity, Topic};
 
 use super::failure_values::failed_share;
@@ -19,7 +19,7 @@ const TIME_AT_LIGHT_LOAD: &str = "duration at light load";
 const TIME_AT_HIGHEST_LOAD: &str = "duration at the highest load";
 
 /// Empty unless the runs count as stress tests, and this one has steps.
-pub fn limit_values(run: &SummaryFile, basis: &Basis) -> Vec<Value> {
+pub fn limit_values(run: &RunRecord, basis: &Basis) -> Vec<Value> {
     let (Some(lowest_limit), Some(test)) = (basis.lowest_limit, StressTest::even_of_outage(run))
     else {
         return Vec::new();
@@ -116,7 +116,7 @@ fn sum(steps: impl Iterator<Item = StepRequests>) -> RequestFields {
 }
 
 /// How long the target was down at the end.
-fn downtime(run: &SummaryFile) -> Value {
+fn downtime(run: &RunRecord) -> Value {
     let time = 1e3 * RunEnding::from_run(run).seconds_down() as f64;
     let value = Value::new("downtime", "at the end", Quantity::Time, time);
     Value { role: Role::Failures, ..value }.about(Topic::Downtime)

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use protocol::{built_in_kind, without_tags};
-use record::summary_file::SummaryFile;
+use record::RunRecord;
 use results::{Quantity, Topic};
 
 use super::basis::limited_statistic;
@@ -13,7 +13,7 @@ use super::{Basis, Role, Value};
 const COUNTING_STATISTICS: [&str; 3] = ["count", "rate", "value"];
 
 /// Gives each value its thresholds, and adds the values that only a threshold is about.
-pub fn add_thresholds(values: &mut Vec<Value>, run: &SummaryFile, basis: &Basis) {
+pub fn add_thresholds(values: &mut Vec<Value>, run: &RunRecord, basis: &Basis) {
     let name = |value: &Value| (value.name.metric.clone(), value.name.statistic.clone());
     let limitable = values
         .iter()
@@ -49,7 +49,7 @@ pub fn add_thresholds(values: &mut Vec<Value>, run: &SummaryFile, basis: &Basis)
 }
 
 /// Nothing tells which direction is worse, so it is only shown.
-fn plain_value(run: &SummaryFile, metric: &str, statistic: &str) -> Option<Value> {
+fn plain_value(run: &RunRecord, metric: &str, statistic: &str) -> Option<Value> {
     let fields = run.metrics.0.get(metric)?;
     let is_counter = !fields.is_trend() && !fields.is_rate() && statistic != "value";
     let number = run.metrics.value(metric, statistic);

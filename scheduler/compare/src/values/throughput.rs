@@ -5,19 +5,18 @@
 //! looping VUs finish their last iterations after that time, so the work that they did then is left out too.
 
 use protocol::measurements::Scenario;
-use record::summary_file::SummaryFile;
-use record::{CompletedIterations, ScenarioRow};
+use record::{CompletedIterations, RunRecord, ScenarioRow};
 
 use super::Basis;
 
 /// None if the Counter has counted nothing.
-pub fn rate_of(metric: &str, run: &SummaryFile, basis: &Basis) -> Option<f64> {
+pub fn rate_of(metric: &str, run: &RunRecord, basis: &Basis) -> Option<f64> {
     let while_sending = rate_while_sending(metric, run).filter(|_| basis.uses_sending_time);
     while_sending.or(run.metrics.value(metric, "rate"))
 }
 
 /// Each scenario, with what it has done. The totals of `--start-only` know that only for all of them together.
-fn loads(run: &SummaryFile) -> Vec<Scenario> {
+fn loads(run: &RunRecord) -> Vec<Scenario> {
     let scenarios = run.tminus.run.scenarios.iter();
     let loads = scenarios.map(|scenario| scenario.row.load);
     if !run.has_only_planned_scenarios() {
@@ -41,13 +40,13 @@ fn loads(run: &SummaryFile) -> Vec<Scenario> {
     }]
 }
 
-fn rate_while_sending(metric: &str, run: &SummaryFile) -> Option<f64> {
+fn rate_while_sending(metric: &str, run: &RunRecord) -> Option<f64> {
     let count = run.metrics.value(metric, "count")?;
     Some(count * share_in_time(metric, run) / sending_seconds(run)?)
 }
 
 /// How long any scenario started iterations after the cut of `--skip-first`. None if that time is unknown.
-pub fn sending_seconds(run: &SummaryFile) -> Option<f64> {
+pub fn sending_seconds(run: &RunRecord) -> Option<f64> {
     let loads = loads(run);
     let starts = loads.iter().map(|load| load.start);
     let first_start = starts.reduce(f64::min)?.max(run.skipped().as_secs_f64());
@@ -57,7 +56,7 @@ pub fn sending_seconds(run: &SummaryFile) -> Option<f64> {
 }
 
 /// How much of a count belongs to the time of sending. Each scenario weighs as much as it has counted.
-fn share_in_time(metric: &str, run: &SummaryFile) -> f64 {
+fn share_in_time(metric: &str, run: &RunRecord) -> f64 {
     let mut all = 0.0;
     let mut in_time = 0.0;
     for load in loads(run) {
@@ -69,7 +68,7 @@ fn share_in_time(metric: &str, run: &SummaryFile) -> f64 {
 }
 
 /// The planned time, as a share of the time that a VU worked. None unless VUs loop until their time is over.
-fn share_of_looping_vus(load: &Scenario, run: &SummaryFile) -> Option<f64> {
+fn share_of_looping_vus(load: &Scenario, run: &RunRecord) -> Option<f64> {
     let vus = load.looping_vus.filter(|vus| *vus > 0.0)?;
     let planned = load.planned_end()? - load.start.max(run.skipped().as_secs_f64());
     if planned <= 0.0 || load.overrun() == 0.0 {
@@ -99,7 +98,7 @@ fn share_of_looping_vus(load: &Scenario, run: &SummaryFile) -> Option<f64> {
     Some(planned / worked)
 }
 
-pub fn has_sent_planned_rate(run: &SummaryFile) -> bool {
+pub fn has_sent_planned_rate(run: &RunRecord) -> bool {
     let rows = run.scenarios();
     let has_rate =
         |row: &ScenarioRow| row.load.planned.is_some() && row.load.planned_seconds.is_some();
@@ -115,7 +114,7 @@ mod tests {
     use results::fixtures;
 
     /// `seconds`: how long an iteration takes on average. k6's own rate is always 19.
-    fn run(scenarios: &[Value], seconds: f64) -> SummaryFile {
+    fn run(scenarios: &[Value], seconds: f64) -> RunRecord {
         let count: f64 = scenarios
             .iter()
             .filter_map(|row| row["completed"].as_f64())
@@ -123,7 +122,7 @@ mod tests {
         let iterations = json!({"count": count.max(1.0), "rate": 19});
         let metrics =
             json!({"iterations": iterations, "iteration_duration": {"avg": 1e3 * seconds}});
-        fixtures::file(json!({"metrics": metrics, "tminus": {"scenarios": scenarios}}))
+        fixtures::run(json!({"metrics": metrics, "tminus": {"scenarios": scenarios}}))
     }
 
     #[test]

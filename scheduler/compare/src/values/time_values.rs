@@ -6,8 +6,8 @@ use protocol::clean::clean_text;
 use protocol::{
     Protocol, built_in_kind, duration_metric, percent_of, tags_of_metric, without_tags,
 };
-use record::summary_file::{Metrics, RequestFields, SummaryFile};
-use record::{Unit, are_most};
+use record::summary_file::{Metrics, RequestFields};
+use record::{RunRecord, Unit, are_most};
 use results::{Quantity, Topic};
 
 use super::{Basis, Role, TimeKind, Value};
@@ -58,7 +58,7 @@ struct Trend<'a> {
     percentiles: Percentiles,
 }
 
-pub fn time_values(run: &SummaryFile, basis: &Basis) -> Vec<Value> {
+pub fn time_values(run: &RunRecord, basis: &Basis) -> Vec<Value> {
     let mut values = named_requests(run, basis);
     for script in &run.tminus.run.scripts {
         let trend = Trend::new(HTTP_TIME, run, &script.metrics, basis);
@@ -85,7 +85,7 @@ pub fn is_whole_trend(name: &str) -> bool {
 }
 
 impl<'a> Trend<'a> {
-    fn new(name: &'a str, run: &SummaryFile, metrics: &'a Metrics, basis: &Basis) -> Self {
+    fn new(name: &'a str, run: &RunRecord, metrics: &'a Metrics, basis: &Basis) -> Self {
         // The slowest runner's times rest on only its own samples.
         let runners = run.unmerged_runners();
         let in_one_runner = |count: f64| (count / runners as f64).floor();
@@ -257,7 +257,7 @@ impl<'a> Trend<'a> {
     }
 }
 
-fn scope(trend: &str, run: &SummaryFile, basis: &Basis) -> Scope {
+fn scope(trend: &str, run: &RunRecord, basis: &Basis) -> Scope {
     let is_time = |trend: &str| basis.unit(trend) == Some(Unit::Time);
     if !is_time(trend) {
         return Scope::NoTime;
@@ -282,14 +282,14 @@ fn scope(trend: &str, run: &SummaryFile, basis: &Basis) -> Scope {
     }
 }
 
-fn has_few_own_times(run: &SummaryFile, basis: &Basis) -> bool {
+fn has_few_own_times(run: &RunRecord, basis: &Basis) -> bool {
     let is_own_time = |trend: &&str| is_own(trend) && basis.unit(trend) == Some(Unit::Time);
     let mut own_times = run.metrics.trends().filter(is_own_time);
     own_times.nth(MAX_MAIN_TRENDS).is_none()
 }
 
 /// WebSockets do not count, because k6 times only their handshakes.
-fn has_many_requests(run: &SummaryFile) -> bool {
+fn has_many_requests(run: &RunRecord) -> bool {
     let http_requests = run.metrics.samples("http_reqs").unwrap_or(0.0);
     http_requests >= SAMPLES_FOR_MEDIAN || run.metrics.has_samples("grpc_req_duration")
 }
@@ -304,7 +304,7 @@ fn has_pauses(trend: &str) -> bool {
 }
 
 /// The samples of a Trend whose count k6 has not exported: those of its Counter, or its scenario's iterations.
-fn counted_elsewhere(trend: &str, run: &SummaryFile) -> Option<f64> {
+fn counted_elsewhere(trend: &str, run: &RunRecord) -> Option<f64> {
     let base_name = without_tags(trend);
     let mut counters = COUNTERS_OF_TRENDS.iter();
     if let Some((_trend, counter)) = counters.find(|(name, _counter)| *name == base_name)
@@ -335,7 +335,7 @@ fn as_part(time: Value) -> Value {
 }
 
 /// A quick or rare request hides in the totals.
-fn named_requests(run: &SummaryFile, basis: &Basis) -> Vec<Value> {
+fn named_requests(run: &RunRecord, basis: &Basis) -> Vec<Value> {
     if !basis.has_several_requests {
         return Vec::new();
     }

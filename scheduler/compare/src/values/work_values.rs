@@ -1,6 +1,6 @@
 //! How much a run got done. Work is a rate, so that runs of different lengths can be compared.
 
-use record::summary_file::SummaryFile;
+use record::RunRecord;
 use results::Quantity;
 
 use super::failure_values::hung_iterations;
@@ -28,7 +28,7 @@ pub const DROPPED_ITERATIONS: &str = "dropped_iterations";
 /// k6 drops an iteration for each VU that it adds, so a few say nothing.
 const MARGIN_OF_DROPS: Margin = Margin { factor: 1.5, distance: 0.05, can_shrink: false };
 
-pub fn work_values(run: &SummaryFile, basis: &Basis) -> Vec<Value> {
+pub fn work_values(run: &RunRecord, basis: &Basis) -> Vec<Value> {
     let rates = THROUGHPUTS.into_iter();
     let mut values: Vec<_> = rates
         .filter_map(|metric| rate(metric, run, basis))
@@ -43,20 +43,20 @@ pub fn work_values(run: &SummaryFile, basis: &Basis) -> Vec<Value> {
         let quantity = Quantity::PassedShare { attempts: load.planned };
         values.push(Value::new("planned iterations run", "share", quantity, load.made_share()));
     }
-    if run.has_counts_of_k6() {
+    if run.tminus.run.has_counts_of_k6() {
         values.extend(counted_rates(run));
     }
     values
 }
 
-fn rate(metric: &str, run: &SummaryFile, basis: &Basis) -> Option<Value> {
+fn rate(metric: &str, run: &RunRecord, basis: &Basis) -> Option<Value> {
     let Some(number) = rate_of(metric, run, basis) else {
         let none = Value::new(metric, "rate", Quantity::Throughput, 0.0);
         return is_unanswered(metric, run).then_some(Value { role: Role::Work, ..none });
     };
     let samples = run.metrics.samples(metric).unwrap_or(f64::INFINITY);
     let has_hung = hung_iterations(run).is_some_and(|hung| hung > 0.0);
-    let factor = if run.has_counts_of_k6() && metric == "iterations" {
+    let factor = if run.tminus.run.has_counts_of_k6() && metric == "iterations" {
         // In such a run, nothing else shows a hang, or the capacity of an overloaded target.
         Some(CAPACITY_FACTOR)
     } else {
@@ -77,7 +77,7 @@ fn rate(metric: &str, run: &SummaryFile, basis: &Basis) -> Option<Value> {
 }
 
 /// Whether a Counter is missing because it has counted nothing, although the test has asked for it.
-fn is_unanswered(metric: &str, run: &SummaryFile) -> bool {
+fn is_unanswered(metric: &str, run: &RunRecord) -> bool {
     match metric {
         "iterations" => run.has_only_hung(),
         "ws_msgs_received" => run.metrics.has_samples("ws_sessions"),
@@ -87,7 +87,7 @@ fn is_unanswered(metric: &str, run: &SummaryFile) -> bool {
 }
 
 /// None unless the run plans a number of iterations.
-fn dropped_iterations(run: &SummaryFile) -> Option<Value> {
+fn dropped_iterations(run: &RunRecord) -> Option<Value> {
     let if_missing = run.tminus.run.load.map(|_plan| 0.0);
     let dropped = run.metrics.samples(DROPPED_ITERATIONS).or(if_missing)?;
     let samples = dropped + run.metrics.samples("iterations")?;
@@ -97,7 +97,7 @@ fn dropped_iterations(run: &SummaryFile) -> Option<Value> {
 }
 
 /// What a result with `--start-only` shows in place of steps.
-fn counted_rates(run: &SummaryFile) -> Vec<Value> {
+fn counted_rates(run: &RunRecord) -> Vec<Value> {
     let failed_share = run.metrics.value("http_req_failed", "rate").unwrap_or(0.0);
     let requests = run.metrics.value("http_reqs", "rate");
     let successful = requests.map(|rate| rate * (1.0 - failed_share));

@@ -122,7 +122,7 @@ mod tests {
         }});
         let [exported, handled] = [exported, handled].map(|mut summary| {
             convert(&mut summary);
-            file_fixtures::file(summary)
+            file_fixtures::run(summary)
         });
         assert_eq!(to_json(&exported.metrics), to_json(&handled.metrics));
         assert_eq!([exported.tminus.exit_code, handled.tminus.exit_code], [Some(99); 2]);

@@ -96,7 +96,7 @@ impl Metrics {
         self.value(metric, "count").or_else(of_rate)
     }
 
-    pub(super) fn set(&mut self, metric: &str, statistic: &str, value: f64) {
+    pub(crate) fn set(&mut self, metric: &str, statistic: &str, value: f64) {
         self.0
             .entry(metric.to_owned())
             .or_default()
@@ -177,6 +177,10 @@ impl MetricFields {
 
     pub fn is_rate(&self) -> bool {
         self.position("passes").is_ok()
+    }
+
+    pub(crate) fn is_counter_or_rate(&self) -> bool {
+        self.position("rate").is_ok() || self.is_rate()
     }
 
     /// The script chooses a Trend's statistics, but a Counter always has `rate`, and a Gauge or a Rate has `value`.

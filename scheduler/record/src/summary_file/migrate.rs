@@ -1,22 +1,17 @@
-//! Gives the result of any release today's form. No other code knows an old form.
+//! Gives the result of any release today's form. Beside this, only the `old_` files of `run_record` know an old form.
 //!
 //! A file has had its `version` only since 0.15, so each step goes by a key that the file lacks. What a release never
 //! stored stays unknown.
 
-mod old_shortfalls;
-
 use program::url_text::file_name_of_segment;
-use protocol::{Attempts, Condition, built_in_kind, exit};
+use protocol::{Attempts, exit};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::{SummaryFile, TminusFields};
 use crate::allowances::allowed_failures::FailureAllowance;
-use crate::rows::runner_threshold::RunnerThreshold;
-use crate::rows::runner_values::ValueUnit;
 use crate::rows::scenario_row::CompletedIterations;
 use crate::rows::step::{MAX_DROPPED_SHARE, Step, StepDoubt, are_too_many_failed};
-use crate::rows::unit::Unit;
 
 /// Without one of these, a run that has failed or is incomplete would count as a good one.
 const INDISPENSABLE_KEYS: [&str; 4] = ["exitCode", "wanted", "started", "startOnly"];
@@ -36,9 +31,10 @@ impl SummaryFile {
 
     /// Reads the usual result several times faster than `migrate`, because it builds no `Value`. None for any other
     /// text, such as one from before 0.15, or with a key of an unknown form.
-    pub(super) fn migrate_usual(text: &str) -> Option<Self> {
+    pub(crate) fn migrate_usual(text: &str) -> Option<Self> {
         let file: Self = serde_json::from_str(text).ok()?;
-        (file.tminus.version.is_some() && file.has_numbers()).then(|| file.with_missing_keys())
+        let has_numbers = file.metrics.has_any_samples() || file.tminus.run.has_counts_of_k6();
+        (file.tminus.version.is_some() && has_numbers).then(|| file.with_missing_keys())
     }
 
     fn with_missing_keys(mut self) -> Self {
@@ -48,7 +44,7 @@ impl SummaryFile {
         if self.tminus.failed_at_limit.is_none() {
             add_failed_at_limit(&mut self);
         }
-        let is_measured = !self.is_start_only();
+        let is_measured = !self.tminus.run.start_only;
         if is_measured && self.tminus.run.short_of_cpu.is_none() {
             add_doubts_to_steps(&mut self);
             add_cut_off_iterations(&mut self);
@@ -141,7 +137,13 @@ fn add_doubts_to_steps(file: &mut SummaryFile) {
 
 /// Up to 0.10, the sum of the iterations lacks those that the planned end cut off.
 fn add_cut_off_iterations(file: &mut SummaryFile) {
-    let of_scenarios = CompletedIterations::from_scenarios(&file.scenarios(), None);
+    let rows = file
+        .tminus
+        .run
+        .scenarios
+        .iter()
+        .map(|scenario| &scenario.row);
+    let of_scenarios = CompletedIterations::from_scenarios(rows, None);
     if let (Some(load), Some(of_scenarios)) = (&mut file.tminus.run.load, of_scenarios)
         && of_scenarios.made_share() > load.made_share()
     {
@@ -172,30 +174,6 @@ fn add_shortages(file: &mut SummaryFile) {
         let names_shortage = |note: &String| words.iter().any(|words| note.contains(words));
         if shortage.is_none() && notes.iter().any(names_shortage) {
             *shortage = Some(true);
-        }
-    }
-}
-
-/// Up to 0.21, a file of `--start-only` has the statistics of other Trends than `http_req_duration` only in its
-/// thresholds. This is a step of [`SummaryFile::for_comparison`], because such a file has no metrics before that.
-pub(super) fn add_times_from_thresholds(file: &mut SummaryFile) {
-    if file.tminus.run.totals.is_none() {
-        return;
-    }
-    let thresholds = file.tminus.runner_thresholds.iter().flatten();
-    for RunnerThreshold { metric, expression, values, .. } in thresholds {
-        if let Some(values) = values
-            && values.unit == ValueUnit::Milliseconds
-            && values.range.highest > 0.0
-            && let Some(Condition { statistic, .. }) = Condition::parse(expression)
-        {
-            // Several scripts may have the same threshold.
-            let so_far = file.metrics.value(metric, statistic).unwrap_or(0.0);
-            file.metrics
-                .set(metric, statistic, so_far.max(values.range.highest));
-            if built_in_kind(metric).is_none() {
-                file.tminus.run.units.insert(metric.clone(), Unit::Time);
-            }
         }
     }
 }

@@ -108,6 +108,11 @@ impl RunFields {
             .map_or_default(|requests| requests.step)
     }
 
+    /// Whether its numbers come from what each k6 has counted, and not from single samples.
+    pub fn has_counts_of_k6(&self) -> bool {
+        self.totals.is_some() || self.series.is_some()
+    }
+
     pub fn protocols(&self) -> ProtocolCounts {
         self.protocols.unwrap_or_default()
     }
@@ -152,7 +157,7 @@ impl EventFields {
     /// The `kind` of both kinds of stalls.
     pub const STALL: &str = "stall";
 
-    pub(super) fn is_stall(&self) -> bool {
+    pub(crate) fn is_stall(&self) -> bool {
         self.kind == Self::STALL
     }
 

@@ -120,7 +120,7 @@ fn summary(excuse: Excuse, failure: Option<&Failure>) -> Summary {
         ..Context::default()
     };
     let alone = measure_stage(&outcome, assessment, &context);
-    let comparison = match alone.to_compare() {
+    let comparison = match alone.to_record() {
         Some(now) if has_gate => {
             let baselines =
                 compare::Baselines { ruled_out: vec![Mismatch::NoRuns], ..Default::default() };

@@ -52,7 +52,7 @@ fn run() -> Value {
     lost.name = "runner-4".into();
     lost.status = Status::Lost(fixtures::start_at());
     outcome.runners.push(lost);
-    let earlier = fixtures::file(json!({"metrics": {"http_req_duration": {"p(95)": 9}}}));
+    let earlier = fixtures::run(json!({"metrics": {"http_req_duration": {"p(95)": 9}}}));
     let baselines = vec![Baseline::from_history(earlier)].into();
     let context = Context {
         history_name: Some("a"),
@@ -121,7 +121,7 @@ fn comparison_of_steps() -> Value {
         let steps = json!([{"to": 9, "rate": [1, 1], "holds": true}]);
         Baseline::chosen(
             "a",
-            fixtures::file(json!({"metrics": metrics, "tminus": {"steps": steps}})),
+            fixtures::run(json!({"metrics": metrics, "tminus": {"steps": steps}})),
         )
     };
     to_json(&FinishedRuns::compare(vec![run(1)], run(2), None).summary_file())

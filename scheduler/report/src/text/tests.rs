@@ -23,7 +23,7 @@ fn last_lines(summary: &Summary) -> Vec<String> {
 fn regression() -> Summary {
     let mut healthy = crate::json::render(&fixtures::summary(&Shop::Healthy.finished()));
     healthy["tminus"]["startAt"] = "2020-01-01T00:00:00Z".into();
-    let baselines = vec![compare::Baseline::from_history(fixtures::file(healthy)); 3].into();
+    let baselines = vec![compare::Baseline::from_history(fixtures::run(healthy)); 3].into();
     let compare = |now: &_, gate| compare::compare(now, &baselines, gate);
     let context = Context { allowed_change: Some(0.1), ..Context::default() };
     fixtures::compared_summary(&context, &Shop::Troubled.finished(), compare)

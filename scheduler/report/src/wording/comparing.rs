@@ -275,7 +275,7 @@ fn value_name(difference: &Difference) -> String {
             Topic::Total | Topic::OwnFailures | Topic::Answers | Topic::Judged | Topic::Capacity,
             request,
         ) => {
-            let whose = if difference.is_of_slowest_runner {
+            let whose = if difference.is_time_of_slowest_runner() {
                 "the slowest runner's "
             } else {
                 ""

@@ -1,6 +1,7 @@
 //! The answer to "did my change help?".
 
-use record::summary_file::{Change, SummaryFile};
+use record::RunRecord;
+use record::summary_file::Change;
 
 use super::difference::Difference;
 
@@ -108,7 +109,7 @@ impl RunnerResource {
     pub const ALL: [Self; 3] = [Self::Cpu, Self::Ports, Self::OpenFiles];
 
     /// Whether any runner of this run was short of the resource.
-    pub fn was_lacked_in(self, run: &SummaryFile) -> bool {
+    pub fn was_lacked_in(self, run: &RunRecord) -> bool {
         match self {
             Self::Cpu => run.was_short_of_cpu(),
             Self::Ports => run.was_out_of_ports(),

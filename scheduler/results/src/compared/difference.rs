@@ -2,7 +2,7 @@
 
 use protocol::Protocol;
 use record::summary_file::Change;
-use record::{DifferenceFields, EarlierRange, Meaning};
+use record::{DifferenceFields, EarlierRange, Meaning, Origin};
 
 use super::earlier_values::EarlierValues;
 use super::value_kinds::{Excuse, MIN_DIVISOR, Quantity, Topic};
@@ -32,7 +32,7 @@ pub struct Difference {
     /// Whether `--baseline-fail` warns of its loss even if it is not worse.
     pub is_watched: bool,
     pub is_about_failures: bool,
-    pub is_of_slowest_runner: bool,
+    pub origin: Origin,
     /// Whether it is the time of a tag, a request or a group, or a script's own.
     pub is_part: bool,
     /// Whether it is the part that moved most, in a run that fails the gate.
@@ -86,6 +86,10 @@ impl Difference {
         } else {
             1.0 + distance / before.abs().min(now.abs()).max(MIN_DIVISOR)
         }
+    }
+
+    pub fn is_time_of_slowest_runner(&self) -> bool {
+        self.quantity == Quantity::Time && self.origin == Origin::SlowestRunner
     }
 
     /// The conclusion of a search, which compares only this value.

@@ -26,7 +26,7 @@ fn night(number: u32, pay: u32, more: &Value) -> PastRun {
         "http_req_duration": {"count": 9000, "med": 40, "p(95)": 80},
         PAY: {"count": 300, "med": pay, "p(95)": pay + 10, "thresholds": {"p(95)<900": pay >= 890}},
     });
-    PastRun::read(fixtures::file(json!({"metrics": metrics, "tminus": fields}))).unwrap()
+    PastRun::read(fixtures::run(json!({"metrics": metrics, "tminus": fields}))).unwrap()
 }
 
 fn nights(times: &[u32]) -> Vec<PastRun> {
@@ -341,7 +341,7 @@ fn pack(number: u32, script: &str, scenarios: &[(&str, u32, u32)]) -> PastRun {
         "subject": subject, "stage": "main", "startAt": format!("2026-12-{number:02}T02:00:00Z"), "exitCode": 0,
         "tested": {"scripts": [script]},
     });
-    PastRun::read(fixtures::file(json!({"metrics": metrics, "tminus": fields}))).unwrap()
+    PastRun::read(fixtures::run(json!({"metrics": metrics, "tminus": fields}))).unwrap()
 }
 
 #[test]
@@ -480,13 +480,13 @@ fn the_csv_keeps_its_columns_and_ends_with_capacity_and_with_what_thresholds_saw
         "metric": "http_reqs", "expression": "rate>5", "missedIn": 0, "judgedIn": 2, "runners": 2,
         "values": {"lowest": 10.45, "highest": 10.55, "unit": "perSecond"},
     });
-    let file = fixtures::file(json!({"tminus": {
+    let file = fixtures::run(json!({"tminus": {
         "subject": "a.js", "stage": "main", "startAt": "2026-12-01T02:00:00Z", "exitCode": 0, "startOnly": true,
         "totals": {"requests": 210, "requestsPerSecond": 21, "requestDuration": {}}, "runnerThresholds": [threshold],
         "peak": {"requestsPerSecond": 50, "failedShare": 0, "from": 0, "to": 10}, "load": {"planned": 200, "made": 190},
         "plan": [{"name": "a", "planned": 200, "plannedSeconds": 10}], "runners": [runner(0.2, 900), runner(0.4, 700)],
     }}));
-    let stored = stored(vec![PastRun::read(file.for_comparison()).unwrap()]);
+    let stored = stored(vec![PastRun::read(file).unwrap()]);
     let csv = csv_of(&stored);
     let expected = [
         "runners,requests (per second),peak requests (per second),planned rate (per second),plan completed (%),\

@@ -89,7 +89,7 @@ impl Target {
             "checks": share(all - sum("failedChecks")),
         });
         let fields = json!({"stage": "main", "steps": steps, "byRequest": middle["byRequest"]});
-        Baseline::chosen("run", fixtures::file(json!({"metrics": metrics, "tminus": fields})))
+        Baseline::chosen("run", fixtures::run(json!({"metrics": metrics, "tminus": fields})))
     }
 }
 

@@ -3,7 +3,8 @@
 use std::assert_matches;
 use std::path::Path;
 
-use record::summary_file::{Change, Metrics, SummaryFile, TminusFields};
+use record::RunRecord;
+use record::summary_file::{Change, Metrics, TminusFields};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -34,7 +35,7 @@ fn run(name: &str, changes: &Value) -> Baseline {
         json!({"http_req_duration": {"med": 100}})
     };
     let json = json!({"metrics": metrics, "tminus": fields}).to_string();
-    let mut file = SummaryFile::parse(json.into(), Path::new(name)).unwrap();
+    let mut file = RunRecord::parse(json.into(), Path::new(name)).unwrap();
     if let Ok(Metrics(exported)) = Metrics::deserialize(&changes["export"]) {
         file.metrics.0.extend(exported);
     }

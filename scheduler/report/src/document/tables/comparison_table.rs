@@ -82,7 +82,7 @@ pub fn differences_table(
     table.column("now", Essential, |row| text(row, row.now));
     table.column("change", Essential, |row| comparison_text(row));
     let mut caption = earlier_runs_text(earlier_runs).map(|runs| format!("before: {runs}"));
-    if all.iter().any(|row| row.is_of_slowest_runner) {
+    if all.iter().any(Difference::is_time_of_slowest_runner) {
         caption = caption.map(|runs| format!("{runs}. Each time is the slowest runner's"));
     }
     if all.iter().any(|row| row.follows_gain) {

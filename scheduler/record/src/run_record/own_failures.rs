@@ -6,8 +6,8 @@
 use protocol::clean::clean_text;
 use protocol::{Attempts, Condition, SCRIPT_EXCEPTIONS, built_in_kind};
 
+use super::RunRecord;
 use crate::allowances::failure_statistic::{FailureStatistic, failures_among};
-use crate::summary_file::SummaryFile;
 
 /// A script's own Rate or Counter that has a limit.
 pub struct FailureMetric<'a> {
@@ -17,7 +17,7 @@ pub struct FailureMetric<'a> {
 }
 
 /// The highest share of exceptions, or of own failures that have failed their threshold.
-pub fn own_failed_share(run: &SummaryFile) -> f64 {
+pub fn own_failed_share(run: &RunRecord) -> f64 {
     let mut highest = run.exception_share().unwrap_or(0.0).min(1.0);
     for metric in failure_metrics(run) {
         if metric.has_failed {
@@ -29,12 +29,12 @@ pub fn own_failed_share(run: &SummaryFile) -> f64 {
 }
 
 /// The iterations, and those that threw. Empty if these were not counted.
-pub fn exceptions(run: &SummaryFile) -> Attempts {
+pub fn exceptions(run: &RunRecord) -> Attempts {
     let threw = run.tminus.run.iterations_that_threw;
     threw.map_or_else(Attempts::default, |failed| failures_among(failed as f64, iterations(run)))
 }
 
-pub fn failure_metrics(run: &SummaryFile) -> Vec<FailureMetric<'_>> {
+pub fn failure_metrics(run: &RunRecord) -> Vec<FailureMetric<'_>> {
     let is_own = |name: &str| {
         built_in_kind(name).is_none() && !name.contains('{') && name != SCRIPT_EXCEPTIONS
     };
@@ -72,14 +72,14 @@ impl FailureMetric<'_> {
     }
 
     /// True for a Counter, and for a Rate to which the script adds nothing but its errors.
-    pub fn counts_only_failures(&self, run: &SummaryFile) -> bool {
+    pub fn counts_only_failures(&self, run: &RunRecord) -> bool {
         self.failures != FailureStatistic::FalseSamples
             && self.field(run, "fails") == 0.0
             && self.field(run, "passes") < iterations(run)
     }
 
     /// Empty if the run's script lacks the metric.
-    pub fn attempts(&self, run: &SummaryFile, is_by_iteration: bool) -> Attempts {
+    pub fn attempts(&self, run: &RunRecord, is_by_iteration: bool) -> Attempts {
         if !run.metrics.0.contains_key(self.name) {
             return Attempts::default();
         }
@@ -95,11 +95,11 @@ impl FailureMetric<'_> {
         )
     }
 
-    fn field(&self, run: &SummaryFile, field: &str) -> f64 {
+    fn field(&self, run: &RunRecord, field: &str) -> f64 {
         run.metrics.value(self.name, field).unwrap_or(0.0)
     }
 }
 
-fn iterations(run: &SummaryFile) -> f64 {
+fn iterations(run: &RunRecord) -> f64 {
     run.metrics.value("iterations", "count").unwrap_or(0.0)
 }

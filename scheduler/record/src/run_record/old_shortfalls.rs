@@ -4,19 +4,20 @@ use std::collections::BTreeSet;
 
 use protocol::exit;
 
+use super::RunRecord;
 use crate::allowances::allowed_failures::{CHECKS, MANY_FAILED_REQUESTS, allows_failures};
 use crate::rows::scenario_row::CompletedIterations;
-use crate::summary_file::{Shortfall, SummaryFile};
+use crate::summary_file::Shortfall;
 
-impl SummaryFile {
-    /// What keeps its load from counting as held. Call this after [`for_comparison`](Self::for_comparison).
+impl RunRecord {
+    /// What keeps its load from counting as held.
     pub fn shortfalls(&self) -> BTreeSet<Shortfall> {
         let stored = self.tminus.run.shortfalls.clone();
         stored.unwrap_or_else(|| shortfalls_by_numbers(self))
     }
 }
 
-fn shortfalls_by_numbers(file: &SummaryFile) -> BTreeSet<Shortfall> {
+fn shortfalls_by_numbers(file: &RunRecord) -> BTreeSet<Shortfall> {
     let has_findings = file.tminus.amber || file.tminus.exit_code != Some(0);
     let is_many = |share: Option<f64>| share.is_some_and(|share| share >= MANY_FAILED_REQUESTS);
     let all = [
@@ -31,14 +32,14 @@ fn shortfalls_by_numbers(file: &SummaryFile) -> BTreeSet<Shortfall> {
         .collect()
 }
 
-fn has_missed_threshold(file: &SummaryFile) -> bool {
+fn has_missed_threshold(file: &RunRecord) -> bool {
     // Then only the exit code tells.
     let has_failed_without_totals =
         file.lacks_totals() && file.tminus.exit_code == Some(exit::THRESHOLDS);
     file.metrics.has_missed_threshold() || file.tminus.stop.is_some() || has_failed_without_totals
 }
 
-fn lacks_load(file: &SummaryFile) -> bool {
+fn lacks_load(file: &RunRecord) -> bool {
     let mut loads = Vec::from_iter(file.tminus.run.load);
     if !file.has_only_planned_scenarios() {
         let scenarios = file.tminus.run.scenarios.iter();
@@ -52,7 +53,7 @@ fn lacks_load(file: &SummaryFile) -> bool {
         .any(|load| !load.is_complete() && load.planned - load.made > 1.0)
 }
 
-fn has_hung(file: &SummaryFile) -> bool {
+fn has_hung(file: &RunRecord) -> bool {
     let run = &file.tminus.run;
     let mut scenarios = run.scenarios.iter();
     scenarios.any(|scenario| scenario.row.load.stuck_iterations() > 0)
@@ -61,7 +62,7 @@ fn has_hung(file: &SummaryFile) -> bool {
         || file.has_only_hung()
 }
 
-fn has_many_failures(file: &SummaryFile) -> bool {
+fn has_many_failures(file: &RunRecord) -> bool {
     let thresholds = file.metrics.thresholds();
     let failed_checks = file.metrics.value(CHECKS, "rate").map(|rate| 1.0 - rate);
     let shares = [("http_req_failed", file.failed_request_share()), (CHECKS, failed_checks)];
@@ -116,7 +117,7 @@ mod tests {
                 None,
             ),
         ] {
-            let file = file_fixtures::file(json!({"metrics": metrics, "tminus": tminus}));
+            let file = file_fixtures::run(json!({"metrics": metrics, "tminus": tminus}));
             assert_eq!(file.shortfalls(), BTreeSet::from_iter(expected), "{metrics} {tminus}");
         }
     }

@@ -1,15 +1,15 @@
 //! Whether a run was an outage. Failures are often quick, so they flatter its times and rates.
 
+use super::RunRecord;
+use super::own_failures::own_failed_share;
 use crate::allowances::allowed_failures::are_most;
-use crate::summary_file::SummaryFile;
-use crate::summary_file::own_failures::own_failed_share;
 
 /// Many scripts check a response's time besides its status, so half of the checks fail on a target that is only slow.
 const NEARLY_ALL: f64 = 0.9;
 /// A share of failures that exceeds another by more than this distorts the other numbers.
 pub const FAR_MORE_FAILURES: f64 = 0.05;
 
-impl SummaryFile {
+impl RunRecord {
     /// Whether its times say only how quickly the target fails.
     pub fn is_outage(&self) -> bool {
         are_most(self.unserved_share()) || self.wrong_share() >= NEARLY_ALL

@@ -5,8 +5,9 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 
-use super::{SummaryFile, to_json};
+use super::{Origin, RunRecord};
 use crate::file_fixtures;
+use crate::summary_file::{SummaryFile, to_json};
 
 /// Those with a result of each kind. The others have one measured run.
 const RELEASES: [&str; 6] = ["0.13.0", "0.18.0", "0.21.0", "0.22.0", "0.23.0", "0.24.0"];
@@ -69,7 +70,7 @@ fn a_number_that_was_not_finite_costs_no_row() {
 #[test]
 fn the_peak_of_0_17_is_read() {
     let peak = json!({"requestsPerSecond": 50, "from": 0, "to": 10});
-    let file = file_fixtures::file(json!({"tminus": {"startOnly": true, "peak": peak}}));
+    let file = file_fixtures::run(json!({"tminus": {"startOnly": true, "peak": peak}}));
     assert_eq!(file.peak_rate(), Some(50.0));
 }
 
@@ -107,6 +108,33 @@ fn each_kind_of_result_keeps_its_meaning() {
     }
 }
 
+#[test]
+fn a_value_says_where_it_comes_from() {
+    let range = json!({"lowest": 1, "highest": 2});
+    let exported = json!({
+        "orders": {"type": "counter", "unit": "plain", "sums": {"count": 4, "rate": 2}},
+        "wait": {"type": "trend", "unit": "time", "ranges": {"p(95)": range}},
+        "queue": {"type": "gauge", "unit": "plain", "ranges": {"value": range}},
+    });
+    let totals =
+        json!({"requests": 4, "droppedIterations": 1, "requestDuration": {"p(95)": range}});
+    let counted = file_fixtures::run(
+        json!({"tminus": {"startOnly": true, "totals": totals, "runnerMetrics": exported}}),
+    );
+    for (metric, origin) in [
+        ("http_reqs", Origin::Summed),
+        ("dropped_iterations", Origin::Summed),
+        ("orders", Origin::Summed),
+        ("http_req_duration", Origin::SlowestRunner),
+        ("wait", Origin::SlowestRunner),
+        ("queue", Origin::SlowestRunner),
+    ] {
+        assert!(counted.metrics.has_samples(metric), "{metric}");
+        assert_eq!(counted.origin(metric), origin, "{metric}");
+    }
+    assert_eq!(read("0.23.0", "steps").origin("http_req_duration"), Origin::Merged);
+}
+
 fn recordings() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/released")
 }
@@ -115,8 +143,8 @@ fn path(release: &str, kind: &str) -> PathBuf {
     recordings().join(format!("{release}/results/{kind}/summary.json"))
 }
 
-fn read(release: &str, kind: &str) -> SummaryFile {
-    SummaryFile::read(&path(release, kind)).unwrap()
+fn read(release: &str, kind: &str) -> RunRecord {
+    RunRecord::read(&path(release, kind)).unwrap()
 }
 
 fn json_files(directory: &Path) -> Vec<PathBuf> {

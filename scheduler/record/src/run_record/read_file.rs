@@ -11,7 +11,8 @@ use protocol::clean::clean_text;
 use serde_json::Value;
 use tracing::warn;
 
-use super::{SummaryFile, k6_files};
+use super::RunRecord;
+use crate::summary_file::{SummaryFile, k6_files};
 
 const FILE_THAT_IS_MEANT: &str =
     "use the summary.json in the --results of an earlier run, or k6's --summary-export";
@@ -28,23 +29,55 @@ pub struct FoundRun {
     /// The run's file or directory.
     pub path: PathBuf,
     /// The run's result, or why the path has none.
-    pub file: Result<Arc<SummaryFile>, String>,
+    pub file: Result<Arc<RunRecord>, String>,
     /// Whether the run's suite passed. None unless the run was found as a test of a suite.
     pub has_suite_passed: Option<bool>,
 }
 
 impl FoundRun {
-    pub fn new(path: PathBuf, file: Result<SummaryFile, String>) -> Self {
+    pub fn new(path: PathBuf, file: Result<RunRecord, String>) -> Self {
         Self { path, file: file.map(Arc::new), has_suite_passed: None }
     }
 }
 
-impl SummaryFile {
+impl RunRecord {
     /// Fails unless the file is the result of one run or search.
     pub fn read(path: &Path) -> Result<Self, String> {
         Self::parse(read_if_small(path)?, path)
     }
 
+    /// `path`: where it was read.
+    pub fn parse(content: Vec<u8>, path: &Path) -> Result<Self, String> {
+        let Decoded { text, has_errors } = decode(&content);
+        if has_errors {
+            return Err("it is no text in UTF-8 or UTF-16".to_owned());
+        }
+        let file = match SummaryFile::migrate_usual(&text) {
+            Some(file) => file,
+            None => parse_unusual(&text, path)?,
+        };
+        if file
+            .tminus
+            .tests
+            .as_ref()
+            .is_some_and(|tests| tests.len() > 1)
+        {
+            let files = path.with_file_name("test-*/summary.json");
+            return Err(format!("it only lists the tests of a command: use {}", files.display()));
+        }
+        if file.tminus.compared.is_some() {
+            return Err(format!("it comes from tminus compare: {FILE_THAT_IS_MEANT}"));
+        }
+        let mut record = Self::from(file);
+        for scenario in &mut record.tminus.run.scenarios {
+            // It is the upper end of a range that begins at 0.
+            scenario.row.load.due_at_end = scenario.row.load.due_at_end.max(0.0);
+        }
+        Ok(record)
+    }
+}
+
+impl SummaryFile {
     /// Also reads a list of tests, or a comparison. Empty if the file cannot be read.
     pub fn read_any(path: &Path) -> Self {
         let text = decode(&read_if_small(path).unwrap_or_default()).text;
@@ -66,53 +99,23 @@ impl SummaryFile {
             .filter(|tests| tests.len() > 1 && tminus.compared.is_none());
         listed.map_or_default(|tests| tests.len())
     }
+}
 
-    /// `path`: where it was read.
-    pub fn parse(content: Vec<u8>, path: &Path) -> Result<Self, String> {
-        let Decoded { text, has_errors } = decode(&content);
-        if has_errors {
-            return Err("it is no text in UTF-8 or UTF-16".to_owned());
-        }
-        let mut file = match Self::migrate_usual(&text) {
-            Some(file) => file,
-            None => Self::parse_unusual(&text, path)?,
-        };
-        if file
-            .tminus
-            .tests
-            .as_ref()
-            .is_some_and(|tests| tests.len() > 1)
-        {
-            let files = path.with_file_name("test-*/summary.json");
-            return Err(format!("it only lists the tests of a command: use {}", files.display()));
-        }
-        if file.tminus.compared.is_some() {
-            return Err(format!("it comes from tminus compare: {FILE_THAT_IS_MEANT}"));
-        }
-        file = file.for_comparison();
-        for scenario in &mut file.tminus.run.scenarios {
-            // It is the upper end of a range that begins at 0.
-            scenario.row.load.due_at_end = scenario.row.load.due_at_end.max(0.0);
-        }
-        Ok(file)
+fn parse_unusual(text: &str, path: &Path) -> Result<SummaryFile, String> {
+    let mut json: Value = serde_json::from_str(text)
+        .map_err(|error| format!("it is not JSON ({error}): {FILE_THAT_IS_MEANT}"))?;
+    check_format(&json)?;
+    if json.get("tminus").is_none() {
+        k6_files::convert(&mut json);
     }
-
-    fn parse_unusual(text: &str, path: &Path) -> Result<Self, String> {
-        let mut json: Value = serde_json::from_str(text)
-            .map_err(|error| format!("it is not JSON ({error}): {FILE_THAT_IS_MEANT}"))?;
-        check_format(&json)?;
-        if json.get("tminus").is_none() {
-            k6_files::convert(&mut json);
-        }
-        let (file, unknown) = Self::migrate(json).map_err(|error| {
-            let error = clean_text(&error.to_string());
-            format!("it is not the result of a run ({error}): {FILE_THAT_IS_MEANT}")
-        })?;
-        for key in unknown {
-            warn_of_unknown_form(&key, path);
-        }
-        Ok(file)
+    let (file, unknown) = SummaryFile::migrate(json).map_err(|error| {
+        let error = clean_text(&error.to_string());
+        format!("it is not the result of a run ({error}): {FILE_THAT_IS_MEANT}")
+    })?;
+    for key in unknown {
+        warn_of_unknown_form(&key, path);
     }
+    Ok(file)
 }
 
 /// Names only the first file for each key, because a newer release may have stored thousands.
@@ -204,7 +207,7 @@ mod tests {
                 let file = File::options().write(true).open(&path).unwrap();
                 file.set_len(MAX_BYTES + 1).unwrap();
             }
-            let why = SummaryFile::read(&path).unwrap_err();
+            let why = RunRecord::read(&path).unwrap_err();
             assert!(why.contains(expected), "{why}");
         }
     }
