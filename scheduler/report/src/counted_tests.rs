@@ -8,7 +8,7 @@ use screen::{Window, plain_text};
 use serde_json::{Value, json};
 
 use crate::document::shown_metrics::ShownMetrics;
-use crate::document::start_only::thresholds_table;
+use crate::document::tables;
 use crate::junit::junit_file::CaseStatus;
 use crate::text::{self, MetricForm};
 use crate::wording::judging::finding_lists::notes;
@@ -484,7 +484,7 @@ fn a_threshold_shows_the_range_of_the_runners_and_their_sum() {
         ("wait", "p(99)<500", [time(40.0), time(40.0)], &[]),
     ] {
         let summary = with_threshold(metric, expression, of_runners);
-        let table = thresholds_table(summary.counted().unwrap());
+        let table = tables::thresholds(&summary);
         assert_eq!(table.rows[0].cells[1..], *expected, "{metric} {expression}");
         let advice = "To see the missing values, add p(99) to the script's summaryTrendStats.";
         assert_eq!(table.conclusion.as_deref(), expected.is_empty().then_some(advice));

@@ -10,10 +10,11 @@ pub mod requests_by_load;
 pub mod run_document;
 pub mod sections;
 pub mod shown_metrics;
-pub mod start_only;
 pub mod steps_table;
 pub mod table_builder;
 pub mod tables;
+#[cfg(test)]
+mod totals_tests;
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;

@@ -15,7 +15,7 @@ use results::{Counted, Difference, Finding, Measured, Numbers, RunnerFinding, Su
 use crate::document::errors;
 use crate::document::facts::{Fact, facts};
 use crate::document::key_metrics::{KeyMetric, key_metrics};
-use crate::document::start_only::threshold_text;
+use crate::document::tables::threshold_text;
 use crate::junit::junit_file::CaseStatus::{Failed, Passed, Warning};
 use crate::junit::junit_file::{Case, Suite};
 use crate::wording::common::values::{

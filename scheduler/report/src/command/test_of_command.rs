@@ -10,13 +10,12 @@ use results::command::JudgedTest;
 use results::{ExitReason, Finding, Measured, Numbers, Summary, Verdict};
 use serde::{Deserialize, Serialize};
 
-use crate::document::start_only::p95_range_text;
 use crate::document::{Document, VerdictKind};
 use crate::junit::junit_file::Suite;
 use crate::wording::judging::verdict::explanation;
 use crate::wording::judging::warnings::warnings_text;
 use crate::wording::load::step_text::held_load_text;
-use crate::wording::load::totals_text::count_text;
+use crate::wording::load::totals_text::{count_text, p95_range_text};
 use crate::{Deliverable, StageResult, markdown};
 
 /// What the list of a command's tests shows of one.

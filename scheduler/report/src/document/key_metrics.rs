@@ -2,10 +2,12 @@
 
 use program::units::{number_text, percent_text};
 use protocol::Protocol;
-use record::{MANY_FAILED_REQUESTS, ScenarioRow};
-use results::{Finding, Measured, State, Summary};
+use record::{MANY_FAILED_REQUESTS, Peak, ScenarioRow};
+use results::{Counted, Finding, LoadOverTime, Measured, State, Summary};
 
 use crate::wording::common::values::{GOOD_REQUESTS, failed_share};
+use crate::wording::load::counted_text::{failed_share_text, rough_rate_text};
+use crate::wording::load::totals_text::{count_text, p95_range_text, share_of_total_text};
 
 pub struct KeyMetric {
     pub name: &'static str,
@@ -115,4 +117,34 @@ fn has_failed_threshold(measured: &Measured, metric: &str, statistic: &str) -> b
         }
     }
     false
+}
+
+/// The key numbers of `--start-only` that are known of all runners.
+pub fn counted_metrics(counted: &Counted) -> Vec<KeyMetric> {
+    let peak = counted.whole_load().and_then(LoadOverTime::peak);
+    let sum = counted.whole_totals();
+    let counts = sum.map_or_default(|sum| sum.counts);
+    let numbers = [
+        ("Peak requests/s", peak.map(peak_text)),
+        ("Requests", counts.requests.map(count_text)),
+        ("Failed requests", share_of_total_text(counts.failed_requests, counts.requests)),
+        ("Failed checks", share_of_total_text(counts.failed_checks, counts.checks)),
+        ("Iterations", counts.iterations.map(count_text)),
+        ("p(95) of the runners", sum.map(p95_range_text).filter(|text| !text.is_empty())),
+    ];
+    numbers
+        .into_iter()
+        .filter_map(|(name, text)| {
+            Some(KeyMetric { name, text: text?, has_failed: false, is_in_k6: false })
+        })
+        .collect()
+}
+
+/// `72,000`, or `180 (97.20% failed)`
+fn peak_text(peak: Peak) -> String {
+    let rate = rough_rate_text(peak.requests_per_second);
+    match failed_share_text(peak) {
+        Some(share) => format!("{rate} ({share} failed)"),
+        None => rate,
+    }
 }

@@ -4,10 +4,9 @@ use protocol::LoggedErrors;
 use results::{Measured, Summary};
 
 use crate::document::compared_steps_table::compared_steps_table;
-use crate::document::key_metrics::key_metrics;
+use crate::document::key_metrics::{counted_metrics, key_metrics};
 use crate::document::requests_by_load::RequestsByLoad;
 use crate::document::shown_metrics::ShownMetrics;
-use crate::document::start_only::counted_metrics;
 use crate::document::steps_table::steps_table;
 use crate::document::tables::{self, load_parts};
 use crate::document::{Part, Table, TargetParts, errors};

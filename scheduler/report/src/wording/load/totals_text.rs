@@ -1,8 +1,8 @@
 //! The words and numbers for the totals of `--start-only`.
 
 use program::units::{bytes_text, counted, number_text, percent_text, short_duration_text};
-use protocol::{MissingTotals, RunnerName, Work};
-use record::{RangeOfRunners, RunnerValues, ValueUnit};
+use protocol::{Attempts, MissingTotals, RunnerName, Work};
+use record::{RangeOfRunners, RunnerValues, StageTotals, ValueUnit};
 
 use crate::wording::common::phrases::shown_count;
 
@@ -106,4 +106,18 @@ fn range_text(range: &RangeOfRunners, with_unit: impl Fn(f64) -> String) -> Stri
         .filter(|unit| highest.ends_with(unit))
         .find_map(|unit| lowest.strip_suffix(unit));
     format!("{}–{highest}", without_shared_unit.unwrap_or(&lowest))
+}
+
+/// Empty if k6's summary lacks that percentile.
+pub fn p95_range_text(sum: &StageTotals) -> String {
+    sum.request_duration
+        .get("p(95)")
+        .map_or_default(duration_range_text)
+}
+
+/// None unless both counts are known, and there was an attempt.
+pub fn share_of_total_text(failed: Option<u64>, all: Option<u64>) -> Option<String> {
+    Attempts { requests: all?, failed: failed? }
+        .failed_share()
+        .map(percent_text)
 }
