@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use model::{Outcome, seconds_reported_by_all};
+use model::{StageOutcome, seconds_reported_by_all};
 use observe::Observation;
 use observe::output::target_parts;
 use protocol::{LiveMetrics, RunnerResult};
@@ -36,7 +36,7 @@ impl LivePage {
         self.news.drain(..self.news.len().saturating_sub(MAX_NEWS));
     }
 
-    pub fn is_outdated(&self, outcome: &Outcome) -> bool {
+    pub fn is_outdated(&self, outcome: &StageOutcome) -> bool {
         let has_each_second = outcome
             .plan
             .as_ref()
@@ -47,7 +47,7 @@ impl LivePage {
     }
 
     /// `progress`: sentences about how the stage is going.
-    pub fn write(&mut self, outcome: &Outcome, progress: Vec<String>) {
+    pub fn write(&mut self, outcome: &StageOutcome, progress: Vec<String>) {
         let mut summary = summarize_so_far(outcome, &results_so_far(outcome));
         let lines = progress.into_iter().chain(self.news.iter().cloned());
         summary.findings.extend(lines.map(Finding::Progress));
@@ -62,7 +62,7 @@ impl LivePage {
 }
 
 /// Each runner's metrics over time, up to the last second that all have reported, and the requests that all list.
-fn results_so_far(outcome: &Outcome) -> Vec<RunnerResult> {
+fn results_so_far(outcome: &StageOutcome) -> Vec<RunnerResult> {
     let complete_seconds =
         seconds_reported_by_all(&outcome.runners, &outcome.reported).unwrap_or(u32::MAX);
     let mut listed_by_all = RequestTotals::for_all_runners(outcome);
@@ -123,7 +123,8 @@ mod tests {
         fixtures::measured_in(&mut report).result = Some(result.pack().unwrap());
         let runners = [fixtures::from_report(report)];
         reported.collect(&runners);
-        let results = results_so_far(&Outcome { reported, ..fixtures::outcome(runners.into()) });
+        let results =
+            results_so_far(&StageOutcome { reported, ..fixtures::outcome(runners.into()) });
         let live = results[0].live.as_ref().unwrap();
         assert_eq!(live.timeline.intervals.len(), 8);
     }
@@ -141,7 +142,9 @@ mod tests {
         reported.collect(&runners);
 
         let mut requests = Vec::new();
-        for result in results_so_far(&Outcome { reported, ..fixtures::outcome(runners.into()) }) {
+        for result in
+            results_so_far(&StageOutcome { reported, ..fixtures::outcome(runners.into()) })
+        {
             let timeline = result.live.unwrap().timeline;
             let mut counts = Vec::new();
             for interval in &timeline.intervals {

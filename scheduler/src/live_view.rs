@@ -6,7 +6,7 @@ use std::sync::{LazyLock, Mutex};
 use std::time::Duration;
 
 use coordinator::{Backend, Event, ProgressHook, Run};
-use model::Outcome;
+use model::StageOutcome;
 use observe::Observation;
 use program::lock;
 use program::terminal::print_error_line;
@@ -114,7 +114,7 @@ impl Screens {
         self.show_progress(view, &alerts);
     }
 
-    fn new_problems(&mut self, outcome: &Outcome) -> Vec<News> {
+    fn new_problems(&mut self, outcome: &StageOutcome) -> Vec<News> {
         if self.title.is_none() {
             return self.told_news.new_problems(outcome);
         }
@@ -145,7 +145,7 @@ impl Screens {
         self.progress.show_block(layout, &line, log_every);
     }
 
-    fn update_page(&mut self, outcome: &Outcome, progress: impl FnOnce() -> Vec<String>) {
+    fn update_page(&mut self, outcome: &StageOutcome, progress: impl FnOnce() -> Vec<String>) {
         if let Some(page) = &mut self.page
             && page.is_outdated(outcome)
         {

@@ -20,8 +20,8 @@ use chrono::Utc;
 use coordinator::{Backend, Messages, Publishing, STOP_TIMEOUT, Snapshot};
 use futures_util::future::join_all;
 use model::{
-    AfterK6, Error, NextK6, Outcome, RunnerEnd, RunnerState, ScriptRunners, Stage, Status, Waiting,
-    check,
+    AfterK6, Error, NextK6, RunnerEnd, RunnerState, ScriptRunners, Stage, StageOutcome, Status,
+    Waiting, check,
 };
 use nix::unistd::Pid;
 use program::k6_log::{is_from_console, without_errors_of_k6};
@@ -110,7 +110,7 @@ impl Machine {
     }
 
     /// Waits for the agents to exit, and kills those that do not.
-    async fn wait_for_agents(&mut self, outcome: &Outcome, is_cancelled: bool) {
+    async fn wait_for_agents(&mut self, outcome: &StageOutcome, is_cancelled: bool) {
         for agent in &mut self.agents {
             // Do not wait for a lost runner, because its agent may hang or be suspended.
             let is_lost = |runner: &RunnerState| matches!(runner.status, Status::Lost(_));
@@ -185,7 +185,7 @@ impl Machine {
     }
 
     /// With `--store`: the runners of the main test whose commands had not ended as their k6 did at the last poll.
-    fn reported_ends_of_commands(&self, outcome: &Outcome) -> Vec<(RunnerName, AfterK6)> {
+    fn reported_ends_of_commands(&self, outcome: &StageOutcome) -> Vec<(RunnerName, AfterK6)> {
         let after_k6 = |runner: &RunnerState| {
             runner
                 .code_after_test()
@@ -340,7 +340,7 @@ impl Backend for Machine {
 
     fn awaited_containers(
         &self,
-        outcome: &Outcome,
+        outcome: &StageOutcome,
         _waited: Duration,
     ) -> Vec<(RunnerName, String)> {
         let ends = self.reported_ends_of_commands(outcome);
@@ -349,7 +349,7 @@ impl Backend for Machine {
 
     async fn ends_of_commands(
         &mut self,
-        outcome: &Outcome,
+        outcome: &StageOutcome,
         is_cancelled: bool,
     ) -> Vec<(RunnerName, AfterK6)> {
         if !self.starts_agents() {

@@ -13,7 +13,7 @@ use std::rc::Rc;
 use compare::history::History;
 use coordinator::{Backend, EndedStage, Run, StageRun, StageStart, WaitFor};
 use delivery::results_directory;
-use model::{Error, Outcome, Stage, StageKind};
+use model::{Error, Stage, StageKind, StageOutcome};
 use observe::Observation;
 use observe::output::target_parts;
 use protocol::ScriptSummary;
@@ -222,7 +222,7 @@ async fn run_stage(
 }
 
 /// Forgets this stage among the earlier runs, and returns whether it was one of them. Its file stays.
-fn remove_from_history(history: &mut History, outcome: &Outcome) -> bool {
+fn remove_from_history(history: &mut History, outcome: &StageOutcome) -> bool {
     // A stage that has begun under this command is new, even if `--at` gave another run the same start time.
     let Some(plan) = outcome.plan.as_ref().filter(|_| outcome.was_under_way) else {
         return false;

@@ -31,10 +31,10 @@ mod row_order;
 #[cfg(test)]
 mod simulated_gate;
 
-use record::summary_file::Change;
+use record::summary_file::OverallChange;
 use record::{EarlierRun, Meaning, RunRecord};
 use results::{
-    Comparison, ComparisonFinding, Difference, Excuse, GateObstacle, Quantity, main_latency,
+    Comparison, ComparisonFinding, Difference, GateExcuse, GateObstacle, Quantity, main_latency,
 };
 
 use crate::ending::RunEnding;
@@ -131,7 +131,7 @@ pub(crate) fn is_within(
     let values = ComparedRuns::new(now, &[before], &[], &no_gains, Some(allowed_change)).values();
     !values.iter().any(|value| {
         let row = classify(value, Some(Gate::exactly(allowed_change)));
-        let has_unclear_loss = row.excuse == Some(Excuse::Chance);
+        let has_unclear_loss = row.excuse == Some(GateExcuse::Chance);
         row.fails || has_unclear_loss || (matters(&row) && value.has_lost_more_than(allowed_change))
     })
 }
@@ -206,16 +206,16 @@ pub fn losses(rows: &[Difference]) -> Vec<ComparisonFinding> {
 fn doubts(
     runs: &ComparedRuns,
     rows: &[Difference],
-    change: Option<Change>,
+    change: Option<OverallChange>,
 ) -> Vec<ComparisonFinding> {
     let has_gate = runs.allowed_change.is_some();
     let mut findings = Vec::new();
-    if change != Some(Change::Worse)
+    if change != Some(OverallChange::Worse)
         && let RunEnding::Down { from, .. } = RunEnding::from_run(runs.now)
     {
         findings.push(ComparisonFinding::EndedDown { second: from, has_gate });
     }
-    if change == Some(Change::Same) && may_hide_other_limit(runs, rows) {
+    if change == Some(OverallChange::Same) && may_hide_other_limit(runs, rows) {
         findings.push(ComparisonFinding::NoSteps { has_gate });
     }
     if !rows.iter().any(|row| row.fails) {

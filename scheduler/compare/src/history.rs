@@ -38,7 +38,7 @@ pub use build_record::{BUILD_EXTENSION, BuildRecord};
 pub use build_table::{BuildTable, TestHistory};
 pub use builds::{Build, StoredBuilds};
 pub use capacity::PlannedLoad;
-pub use changes::Change;
+pub use changes::BuildChange;
 pub use columns::{Cell, Column};
 #[cfg(test)]
 pub(crate) use loads::tests as load_tests;

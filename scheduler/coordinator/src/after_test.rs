@@ -4,7 +4,7 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
-use model::{AfterK6, Error, GroupedRunners, NextK6, Outcome, RunnerState, Status};
+use model::{AfterK6, Error, GroupedRunners, NextK6, RunnerState, StageOutcome, Status};
 use program::warn_once;
 use protocol::{FurtherTests, MAX_TESTS, Message, Phase, Refusal, RunnerName};
 use tokio::time::{Instant, sleep};
@@ -274,7 +274,11 @@ impl<P: Backend> StageRun<'_, P> {
     }
 }
 
-fn line_of_wait(awaited: &[(RunnerName, String)], limit: Duration, outcome: &Outcome) -> String {
+fn line_of_wait(
+    awaited: &[(RunnerName, String)],
+    limit: Duration,
+    outcome: &StageOutcome,
+) -> String {
     let next_test = if outcome.expects_further_test {
         format!("{} in ", outcome.stage.for_next_test().label())
     } else {

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use model::{AfterK6, Error, Outcome, RunnerState, ScriptRunners, Stage, StageKind};
+use model::{AfterK6, Error, RunnerState, ScriptRunners, Stage, StageKind, StageOutcome};
 use protocol::{
     Message, Published, RunMessage, RunnerName, StageName, StartPlan, Store, Uncompared,
 };
@@ -74,7 +74,7 @@ pub trait Backend {
     /// [`AfterK6::StillRunning`].
     fn awaited_containers(
         &self,
-        _outcome: &Outcome,
+        _outcome: &StageOutcome,
         _waited: Duration,
     ) -> Vec<(RunnerName, String)> {
         Vec::new()
@@ -95,7 +95,7 @@ pub trait Backend {
     /// `is_cancelled`: whether a signal has already ended the waiting.
     async fn ends_of_commands(
         &mut self,
-        _outcome: &Outcome,
+        _outcome: &StageOutcome,
         _is_cancelled: bool,
     ) -> Vec<(RunnerName, AfterK6)> {
         Vec::new()

@@ -34,7 +34,7 @@ use std::mem;
 use std::time::Duration;
 
 use chrono::TimeDelta;
-use model::{AfterK6, Error, Outcome, Results};
+use model::{AfterK6, Error, Results, StageOutcome};
 use program::warn_once;
 use protocol::{Message, Published, RunnerName};
 use tokio::time::{Instant, timeout};
@@ -65,7 +65,7 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 pub const STOP_TIMEOUT: Duration = Duration::from_secs(26);
 
 /// Learns what happens in a stage, in order to show it.
-pub type ProgressHook = Box<dyn FnMut(&Outcome, Event)>;
+pub type ProgressHook = Box<dyn FnMut(&StageOutcome, Event)>;
 
 #[derive(Debug, Clone, Copy)]
 pub enum Event<'a> {
@@ -104,7 +104,7 @@ pub enum Event<'a> {
 pub struct StageRun<'a, P> {
     run: &'a mut Run<P>,
     start: StageStart,
-    outcome: Outcome,
+    outcome: StageOutcome,
     after_k6: Vec<(RunnerName, AfterK6)>,
     progress_hook: ProgressHook,
     /// The messages for this stage's runners. Some may come from `tminus abort`, or from an earlier scheduler of the
@@ -149,7 +149,7 @@ impl<'a, P: Backend> StageRun<'a, P> {
         self.run
     }
 
-    pub fn outcome(&self) -> &Outcome {
+    pub fn outcome(&self) -> &StageOutcome {
         &self.outcome
     }
 

@@ -6,7 +6,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
-use model::{Error, Outcome, RunnerState, Stage};
+use model::{Error, RunnerState, Stage, StageOutcome};
 use protocol::{Refusal, StageSettings};
 
 use crate::{CONTAINER_EXIT_TIMEOUT, Quorum, STOPPED_BY_SIGNAL, StageOptions};
@@ -60,7 +60,7 @@ pub struct CallerSettings {
 /// Can refuse the start of a stage, and end it early.
 pub trait Supervisor: Debug {
     /// Called when the runners are ready. An error prevents the start.
-    fn check_runners(&self, outcome: &Outcome) -> Result<(), Error>;
+    fn check_runners(&self, outcome: &StageOutcome) -> Result<(), Error>;
 
     /// Why the runners should stop early. `None` if they should go on. Call this after each poll of them.
     fn reason_to_stop(&self, runners: &[RunnerState]) -> Option<String>;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use model::{AfterK6, Outcome, ReportedMetrics, RunnerState, Stage, Status};
+use model::{AfterK6, ReportedMetrics, RunnerState, Stage, StageOutcome, Status};
 use program::{Signals, warn_once};
 use protocol::{Message, RunMessage, RunnerName, StageName};
 use tokio::time::{Instant, timeout};
@@ -31,7 +31,7 @@ pub struct Run<P> {
 
 /// What is left of a stage that is no longer followed.
 pub struct EndedStage {
-    pub outcome: Outcome,
+    pub outcome: StageOutcome,
     /// The runners whose commands did not end as their k6 did.
     pub after_k6: Vec<(RunnerName, AfterK6)>,
     /// What the runners' `k6` was told to return. None if it has returned a code of its own.
@@ -73,9 +73,9 @@ impl<P: Backend> Run<P> {
     }
 
     /// What is known about a stage before it begins.
-    pub fn outcome_before_start(&self, stage: &Stage) -> Outcome {
+    pub fn outcome_before_start(&self, stage: &Stage) -> StageOutcome {
         let Self { backend, settings, .. } = self;
-        Outcome {
+        StageOutcome {
             test_name: backend.test_name(),
             stage: stage.name.clone(),
             kind: stage.kind,
@@ -126,7 +126,7 @@ impl<P: Backend> Run<P> {
     /// Awaits what follows a stage's load. Returns None after a signal, which ends all later waits too.
     pub async fn unless_cancelled<T>(
         &mut self,
-        outcome: &Outcome,
+        outcome: &StageOutcome,
         waiting: impl AsyncFnOnce(&mut P) -> T,
     ) -> Option<T> {
         if self.is_cancelled {
@@ -151,7 +151,7 @@ impl<P: Backend> Run<P> {
     }
 
     /// Keeps a later command from passing with the same result. Call this last, when the result's files are written.
-    pub async fn mark_as_delivered(&self, outcome: &Outcome) {
+    pub async fn mark_as_delivered(&self, outcome: &StageOutcome) {
         // After an error, a later command either fails as well, or gets a result that this one has not had.
         if outcome.is_main_test()
             && outcome.error.is_none()

@@ -17,7 +17,7 @@ use std::time::Duration;
 use coordinator::{Backend, Messages, Publishing, Snapshot};
 use futures_util::future::{BoxFuture, join_all};
 use kube::ResourceExt;
-use model::{AfterK6, Error, Outcome, RunnerState, ScriptRunners, Stage, StageKind, check};
+use model::{AfterK6, Error, RunnerState, ScriptRunners, Stage, StageKind, StageOutcome, check};
 use program::guessed_k6::{ignores_failure_of_k6, starts_k6_in_shell};
 use protocol::{Message, Published, RunMessage, RunnerName, StageName, StartPlan, Uncompared};
 use tokio::time::timeout;
@@ -364,7 +364,11 @@ impl Backend for Jobs {
             .collect()
     }
 
-    fn awaited_containers(&self, outcome: &Outcome, waited: Duration) -> Vec<(RunnerName, String)> {
+    fn awaited_containers(
+        &self,
+        outcome: &StageOutcome,
+        waited: Duration,
+    ) -> Vec<(RunnerName, String)> {
         self.members
             .iter()
             .flat_map(|member| member.awaited_containers(outcome, waited))
@@ -398,7 +402,7 @@ impl Backend for Jobs {
 
     async fn ends_of_commands(
         &mut self,
-        outcome: &Outcome,
+        outcome: &StageOutcome,
         _is_cancelled: bool,
     ) -> Vec<(RunnerName, AfterK6)> {
         self.members

@@ -1,4 +1,4 @@
-//! The types that all crates of the scheduler share: a [`RunnerState`] and its [`Status`], the [`Outcome`] of a test stage,
+//! The types that all crates of the scheduler share: a [`RunnerState`] and its [`Status`], the [`StageOutcome`] of a test stage,
 //! and [`Error`].
 
 mod counted_runners;
@@ -20,7 +20,7 @@ pub use counted_runners::{CountedRunners, Coverage, SMOOTHED_SECONDS};
 pub use error::{Error, check, on_file};
 pub use grouped_runners::{GroupedRunners, name_with_node};
 pub use lost_files::LostFiles;
-pub use outcome::{ClocksApart, Outcome, ScriptRunners};
+pub use outcome::{ClocksApart, ScriptRunners, StageOutcome};
 pub use reported_metrics::{MetricsOfRunner, ReportedMetrics, Results};
 pub use runner_state::{
     AfterK6, AgentSource, LOST_AFTER, NextK6, RENEWALS_UNTIL_LOST, RunnerEnd, RunnerState, Status,

@@ -8,7 +8,7 @@ use protocol::{Refusal, RunnerName, StageName, StartPlan, Stop};
 
 use crate::{Error, ReportedMetrics, RunnerState, StageKind};
 
-pub struct Outcome {
+pub struct StageOutcome {
     /// The display name of the load test: `Job checkout in load-test`, or a script's name.
     pub test_name: String,
     pub stage: StageName,
@@ -25,7 +25,7 @@ pub struct Outcome {
     pub wanted: usize,
     /// The scripts of the load test. Empty if all runners have the same one.
     pub scripts: Vec<ScriptRunners>,
-    /// Whether this command has `--start-only`. See [`Outcome::is_start_only`].
+    /// Whether this command has `--start-only`. See [`StageOutcome::is_start_only`].
     pub start_only: bool,
     /// The start plan, which tells the runners when to start. `None` until tminus has published it.
     pub plan: Option<StartPlan>,
@@ -66,7 +66,7 @@ pub struct ScriptRunners {
     pub wanted: usize,
 }
 
-impl Outcome {
+impl StageOutcome {
     pub fn is_main_test(&self) -> bool {
         self.kind == StageKind::Main
     }

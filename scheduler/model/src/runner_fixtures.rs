@@ -11,7 +11,7 @@ use protocol::{
 };
 use serde_json::Value;
 
-use crate::{Outcome, ReportedMetrics, RunnerState, StageKind, Status, Waiting};
+use crate::{ReportedMetrics, RunnerState, StageKind, StageOutcome, Status, Waiting};
 
 pub fn start_at() -> DateTime<Utc> {
     DateTime::from_timestamp_secs(1_800_000_000).expect("it is a time")
@@ -74,10 +74,10 @@ pub fn plan() -> StartPlan {
 }
 
 /// A stage that started with all of these runners, and was followed to its end.
-pub fn outcome(runners: Vec<RunnerState>) -> Outcome {
+pub fn outcome(runners: Vec<RunnerState>) -> StageOutcome {
     let mut reported = ReportedMetrics::default();
     reported.collect(&runners);
-    Outcome {
+    StageOutcome {
         test_name: "a test".to_owned(),
         stage: StageName::main(),
         kind: StageKind::Main,

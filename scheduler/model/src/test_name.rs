@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::{Outcome, RunnerState};
+use crate::{RunnerState, StageOutcome};
 
 /// If the pods run different scripts as one test, its name lists this many.
 const MAX_SCRIPTS_IN_NAME: usize = 3;
@@ -30,7 +30,7 @@ pub fn name_in_suite(suite: &str, number: usize, script: &str) -> String {
     }
 }
 
-impl Outcome {
+impl StageOutcome {
     /// Whether its container is known to have several tests.
     pub fn is_in_suite(&self) -> bool {
         self.stage.is_further_test() || self.expects_further_test

@@ -90,7 +90,7 @@ pub struct TminusFields {
     /// The warnings and remarks of the log.
     pub notes: Vec<String>,
     /// The conclusion of the comparison with earlier runs. None if nothing was compared.
-    pub change: Option<Change>,
+    pub change: Option<OverallChange>,
     /// The compared values, with the largest change first. A search has a single one, or null.
     #[schemars(schema_with = "one_or_many::<DifferenceFields>")]
     pub baseline: Option<Differences>,
@@ -162,7 +162,8 @@ pub enum FileKind {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
-pub enum Change {
+#[schemars(rename = "Change")]
+pub enum OverallChange {
     Better,
     Worse,
     /// There are both losses and gains.

@@ -62,7 +62,7 @@ pub struct Target {
 #[derive(Default)]
 pub struct TargetParts {
     /// Those that have a time within the test.
-    pub changes: Vec<Change>,
+    pub changes: Vec<TimedChange>,
     /// With the lines of all changes.
     pub section: Option<Target>,
     pub charts: Vec<Chart>,
@@ -73,7 +73,7 @@ pub struct TargetParts {
 
 /// Something that happened during a test.
 #[derive(Clone)]
-pub struct Change {
+pub struct TimedChange {
     pub second: i64,
     pub text: String,
     /// Whether the verdict mentions it.

@@ -10,7 +10,7 @@ use excused_run::Shown;
 
 /// The ways in which a run passes although something went wrong. Each comes with the trouble that it is meant for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Excuse {
+enum RunExcuse {
     PassAtLimit,
     WarmUpMayMissThresholds,
     MinRunnersInWarmUp,
@@ -29,19 +29,19 @@ enum Excuse {
     ThresholdWithoutSamples,
 }
 
-const EXCUSES: [Excuse; 12] = [
-    Excuse::PassAtLimit,
-    Excuse::WarmUpMayMissThresholds,
-    Excuse::MinRunnersInWarmUp,
-    Excuse::PodReplacedInWarmUp,
-    Excuse::PodReplacedBeforeStart,
-    Excuse::PodRemovedAfterResult,
-    Excuse::ContainerStillRunning,
-    Excuse::LateSkip,
-    Excuse::CommandDropsCode,
-    Excuse::SuiteDropsCode,
-    Excuse::GateWithNothingToCompare,
-    Excuse::ThresholdWithoutSamples,
+const EXCUSES: [RunExcuse; 12] = [
+    RunExcuse::PassAtLimit,
+    RunExcuse::WarmUpMayMissThresholds,
+    RunExcuse::MinRunnersInWarmUp,
+    RunExcuse::PodReplacedInWarmUp,
+    RunExcuse::PodReplacedBeforeStart,
+    RunExcuse::PodRemovedAfterResult,
+    RunExcuse::ContainerStillRunning,
+    RunExcuse::LateSkip,
+    RunExcuse::CommandDropsCode,
+    RunExcuse::SuiteDropsCode,
+    RunExcuse::GateWithNothingToCompare,
+    RunExcuse::ThresholdWithoutSamples,
 ];
 
 #[derive(Debug, Clone)]
@@ -101,8 +101,8 @@ fn failures() -> Vec<Failure> {
 }
 
 /// The table: which excuses cover a failure.
-fn covers(failure: &Failure) -> Vec<Excuse> {
-    use Excuse::{CommandDropsCode, PassAtLimit, WarmUpMayMissThresholds};
+fn covers(failure: &Failure) -> Vec<RunExcuse> {
+    use RunExcuse::{CommandDropsCode, PassAtLimit, WarmUpMayMissThresholds};
     match failure {
         Failure::Threshold(Missed::AtHighestLoad | Missed::AfterPeak)
         | Failure::AbortOnFail(Missed::AtHighestLoad | Missed::AfterPeak) => {
@@ -119,16 +119,16 @@ fn covers(failure: &Failure) -> Vec<Excuse> {
 }
 
 #[deny(clippy::wildcard_enum_match_arm)]
-fn covers_finding(finding: &Finding) -> Vec<Excuse> {
+fn covers_finding(finding: &Finding) -> Vec<RunExcuse> {
     match finding {
         Finding::Runner(_, of_runner) => covers_runner_finding(of_runner),
         Finding::NotStarted { .. }
         | Finding::StageFailed(_)
         | Finding::NeverAppeared { .. }
         | Finding::AlreadyDelivered
-        | Finding::AbortedFor(_) => vec![Excuse::CommandDropsCode],
+        | Finding::AbortedFor(_) => vec![RunExcuse::CommandDropsCode],
         // No k6 has returned this to its command.
-        Finding::MissedBySum { .. } => vec![Excuse::WarmUpMayMissThresholds],
+        Finding::MissedBySum { .. } => vec![RunExcuse::WarmUpMayMissThresholds],
         // The user has asked tminus for these, and not k6.
         Finding::LoadTooSmall(_)
         | Finding::NotEvaluated(..)
@@ -180,8 +180,8 @@ fn covers_finding(finding: &Finding) -> Vec<Excuse> {
 }
 
 #[deny(clippy::wildcard_enum_match_arm)]
-fn covers_runner_finding(finding: &RunnerFinding) -> Vec<Excuse> {
-    use Excuse::{
+fn covers_runner_finding(finding: &RunnerFinding) -> Vec<RunExcuse> {
+    use RunExcuse::{
         CommandDropsCode, MinRunnersInWarmUp, PassAtLimit, PodReplacedInWarmUp,
         WarmUpMayMissThresholds,
     };
@@ -271,7 +271,7 @@ fn an_excuse_covers_only_the_failures_that_it_names() {
             if let Some(mistake) = mistake(&shown, is_covered) {
                 wrong_cells
                     .push(format!("{mistake} | {excuse:?} | {failure:?} | {}", shown.json.verdict));
-            } else if excuse == Excuse::PassAtLimit {
+            } else if excuse == RunExcuse::PassAtLimit {
                 assert_eq!(shown.json.failed_at_limit, Some(is_covered), "{failure:?}");
             }
         }
@@ -287,7 +287,9 @@ fn pass_at_limit_says_why_it_does_not_apply() {
         (Failure::Threshold(Missed::ByCounter), "use a Rate"),
         (Failure::Stop(Missed::InRecovery), "no step missed it above"),
     ] {
-        let notes = Shown::new(Excuse::PassAtLimit, Some(&failure)).json.notes;
+        let notes = Shown::new(RunExcuse::PassAtLimit, Some(&failure))
+            .json
+            .notes;
         assert!(
             notes
                 .iter()

@@ -186,7 +186,7 @@ fn draw_row(row: &Row) -> Html {
 
 #[cfg(test)]
 mod tests {
-    use model::{Outcome, Status};
+    use model::{StageOutcome, Status};
     use protocol::exit;
     use results::{fixtures, summarize_so_far};
     use serde_json::json;
@@ -210,7 +210,7 @@ mod tests {
             (waiting.clone(), Some(fixtures::plan()), "about_to_start"),
             (waiting, None, "waiting"),
         ] {
-            let outcome = Outcome { plan, ..fixtures::outcome(vec![runner]) };
+            let outcome = StageOutcome { plan, ..fixtures::outcome(vec![runner]) };
             let mut summary = summarize_so_far(&outcome, &[]);
             summary
                 .findings

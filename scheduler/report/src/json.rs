@@ -5,7 +5,7 @@
 mod key_tests;
 
 use record::summary_file::{EventFields, SummaryFile, to_json};
-use results::{Measured, Summary};
+use results::{MeasuredStage, Summary};
 use serde_json::Value;
 
 use crate::TargetParts;
@@ -36,7 +36,7 @@ pub fn summary_file(summary: &Summary, target: &TargetParts) -> SummaryFile {
 }
 
 /// What happened during the test, in the order of time.
-fn events(summary: &Summary, measured: &Measured) -> Vec<EventFields> {
+fn events(summary: &Summary, measured: &MeasuredStage) -> Vec<EventFields> {
     summary
         .events()
         .map(|event| EventFields {

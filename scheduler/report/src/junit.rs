@@ -10,7 +10,9 @@ use std::time::Duration;
 use protocol::checks;
 use quick_junit::SerializeError;
 use record::{EarlierRun, RunnerThreshold, Threshold, ThresholdVerdict};
-use results::{Counted, Difference, Finding, Measured, Numbers, RunnerFinding, Summary};
+use results::{
+    CountedStage, Difference, Finding, MeasuredStage, RunnerFinding, StageNumbers, Summary,
+};
 
 use crate::document::errors;
 use crate::document::facts::{Fact, facts};
@@ -68,8 +70,8 @@ fn suites_without_shortages(summary: &Summary) -> Vec<Suite> {
         }
     }
     let measured = match &summary.numbers {
-        Numbers::Measured(measured) => measured,
-        Numbers::Counted(counted) => {
+        StageNumbers::Measured(measured) => measured,
+        StageNumbers::Counted(counted) => {
             let thresholds =
                 build_suite(summary, "thresholds", counted_threshold_cases(summary, counted));
             let mut suites = vec![Suite { time: None, ..runners }];
@@ -116,8 +118,8 @@ fn build_suite(summary: &Summary, name: &str, cases: Vec<Case>) -> Suite {
 fn runners_cases(summary: &Summary) -> Vec<Case> {
     let mut cases = vec![problems_case(summary)];
     cases.extend(match &summary.numbers {
-        Numbers::Measured(measured) => measured_load_case(summary, measured),
-        Numbers::Counted(counted) => counted_load_case(summary, counted),
+        StageNumbers::Measured(measured) => measured_load_case(summary, measured),
+        StageNumbers::Counted(counted) => counted_load_case(summary, counted),
     });
     cases.extend(exceptions_case(summary));
     if let Some(target) = &summary.target
@@ -142,7 +144,7 @@ fn runners_cases(summary: &Summary) -> Vec<Case> {
 }
 
 /// None if the scripts plan no number of iterations.
-fn measured_load_case(summary: &Summary, measured: &Measured) -> Option<Case> {
+fn measured_load_case(summary: &Summary, measured: &MeasuredStage) -> Option<Case> {
     let load = measured.completed_iterations?;
     let mut status = Passed;
     let mut text = format!("{} of {} planned iterations", load.made, load.planned);
@@ -163,7 +165,7 @@ fn measured_load_case(summary: &Summary, measured: &Measured) -> Option<Case> {
 }
 
 /// None if it is unknown how much of the plan ran, and the verdict names no dropped iterations.
-fn counted_load_case(summary: &Summary, counted: &Counted) -> Option<Case> {
+fn counted_load_case(summary: &Summary, counted: &CountedStage) -> Option<Case> {
     let mut findings = summary.findings.iter();
     let many_dropped = findings.find(|finding| matches!(finding, Finding::ManyDropped { .. }));
     let warning = many_dropped.and_then(|finding| warning_text(summary, finding));
@@ -228,7 +230,7 @@ fn is_only_missed_threshold(summary: &Summary, finding: &Finding) -> bool {
 }
 
 /// Tests keep their order from run to run.
-fn counted_threshold_cases(summary: &Summary, counted: &Counted) -> Vec<Case> {
+fn counted_threshold_cases(summary: &Summary, counted: &CountedStage) -> Vec<Case> {
     let is_ignored = |finding: &Finding| {
         matches!(
             finding,
@@ -264,7 +266,7 @@ fn counted_threshold_cases(summary: &Summary, counted: &Counted) -> Vec<Case> {
     cases
 }
 
-fn threshold_cases(summary: &Summary, measured: &Measured) -> Vec<Case> {
+fn threshold_cases(summary: &Summary, measured: &MeasuredStage) -> Vec<Case> {
     measured
         .thresholds
         .iter()
@@ -272,7 +274,7 @@ fn threshold_cases(summary: &Summary, measured: &Measured) -> Vec<Case> {
         .collect()
 }
 
-fn threshold_case(summary: &Summary, measured: &Measured, threshold: &Threshold) -> Case {
+fn threshold_case(summary: &Summary, measured: &MeasuredStage, threshold: &Threshold) -> Case {
     let MeasuredText { value, bounds } = measured_text(measured, threshold);
     // If the merged value is not exact, `bounds` is the range that contains the exact one.
     let text = match bounds {
@@ -303,7 +305,7 @@ impl Case {
     fn note_missing_runners(
         mut self,
         summary: &Summary,
-        measured: &Measured,
+        measured: &MeasuredStage,
         metric: &str,
     ) -> Self {
         if let Some(missing) = missing_runners_text(summary, measured, metric) {
@@ -316,7 +318,7 @@ impl Case {
     }
 }
 
-fn check_cases(summary: &Summary, measured: &Measured) -> Vec<Case> {
+fn check_cases(summary: &Summary, measured: &MeasuredStage) -> Vec<Case> {
     checks(&measured.merged.root_group)
         .into_iter()
         .map(|check| Case {
@@ -328,7 +330,7 @@ fn check_cases(summary: &Summary, measured: &Measured) -> Vec<Case> {
         .collect()
 }
 
-fn comparison_cases(summary: &Summary, measured: &Measured) -> Vec<Case> {
+fn comparison_cases(summary: &Summary, measured: &MeasuredStage) -> Vec<Case> {
     by_name(&summary.differences)
         .into_iter()
         .map(|difference| {

@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use chrono::TimeDelta;
-use model::{Outcome, Status};
+use model::{StageOutcome, Status};
 use protocol::{Interval, Report};
 
 pub use block::{block_lines, has_room_for_path};
@@ -34,7 +34,7 @@ pub struct LiveTest {
 
 /// A running test at one moment.
 pub struct LiveView<'a> {
-    pub outcome: &'a Outcome,
+    pub outcome: &'a StageOutcome,
     /// Such as `trial 3`. None outside a search.
     pub trial: Option<&'a str>,
     pub elapsed: Duration,
@@ -52,7 +52,7 @@ impl LiveTest {
 
     pub fn update<'a>(
         &'a mut self,
-        outcome: &'a Outcome,
+        outcome: &'a StageOutcome,
         trial: Option<&'a str>,
         since_start: TimeDelta,
         are_reports_current: bool,

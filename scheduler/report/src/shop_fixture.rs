@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use chrono::TimeDelta;
-use model::{Outcome, RunnerState};
+use model::{RunnerState, StageOutcome};
 use protocol::measurements::Metric;
 use protocol::{
     Attempts, Highlights, Interval, LatencyHistogram, LiveMetrics, Phase, Problem, ProblemSource,
@@ -37,7 +37,7 @@ struct Request {
 
 impl Shop {
     /// The test after its end.
-    pub fn finished(self) -> Outcome {
+    pub fn finished(self) -> StageOutcome {
         outcome(RUNNERS.map(|name| {
             let mut report = running_report(name);
             report.phase = Phase::Finished;
@@ -50,7 +50,7 @@ impl Shop {
     }
 
     /// The test when the runners have reported this many seconds.
-    pub fn after(self, seconds: u32) -> Outcome {
+    pub fn after(self, seconds: u32) -> StageOutcome {
         outcome(RUNNERS.map(|name| {
             let mut report = running_report(name);
             report.clock.written_at =
@@ -201,8 +201,8 @@ fn running_report(runner: &str) -> Report {
     report
 }
 
-fn outcome(runners: [RunnerState; 3]) -> Outcome {
-    Outcome {
+fn outcome(runners: [RunnerState; 3]) -> StageOutcome {
+    StageOutcome {
         test_name: "shop.js".to_owned(),
         shows_stage: false,
         ..fixtures::outcome(runners.into())

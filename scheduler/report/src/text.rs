@@ -10,7 +10,7 @@ mod totals;
 mod trends;
 
 use program::units::{counted, duration_text, short_duration_text};
-use results::{Counted, Numbers, Summary};
+use results::{CountedStage, StageNumbers, Summary};
 use screen::{Line, Tone, Window, sentence};
 
 use crate::document::run_document::without_sections;
@@ -114,16 +114,16 @@ fn table_sections(summary: &Summary, log: LogForm, window: Window) -> Vec<Vec<Li
 
 fn load_and_health(summary: &Summary, window: Window) -> Vec<Line> {
     let load = match &summary.numbers {
-        Numbers::Measured(_) if summary.shows_k6 => Vec::new(),
-        Numbers::Measured(measured) => {
+        StageNumbers::Measured(_) if summary.shows_k6 => Vec::new(),
+        StageNumbers::Measured(measured) => {
             over_time::measured_lines(&measured.merged, summary.state, window.columns)
         }
-        Numbers::Counted(counted) => load_section(summary, counted, window),
+        StageNumbers::Counted(counted) => load_section(summary, counted, window),
     };
     [load, health_section(summary, window)].concat()
 }
 
-fn load_section(summary: &Summary, counted: &Counted, window: Window) -> Vec<Line> {
+fn load_section(summary: &Summary, counted: &CountedStage, window: Window) -> Vec<Line> {
     let chart = counted
         .load
         .as_ref()

@@ -5,7 +5,7 @@ pub mod note;
 
 use std::collections::BTreeSet;
 
-use model::Outcome;
+use model::StageOutcome;
 use protocol::measurements::MadeWith;
 use protocol::{LiveMetrics, RunnerResult};
 use record::{Order, RunMetadata};
@@ -17,7 +17,7 @@ const MAX_HOSTS: usize = 5;
 
 /// `live_metrics`: the merged metrics of all runners, which list the requests by name.
 pub fn run_metadata(
-    outcome: &Outcome,
+    outcome: &StageOutcome,
     runners: &[RunnerResult],
     live_metrics: &LiveMetrics,
     context: &Context,
@@ -54,7 +54,7 @@ pub fn run_metadata(
 }
 
 /// The names of the scripts' files. Empty if a runner does not know its own.
-fn script_files(outcome: &Outcome, environments: &[&MadeWith]) -> BTreeSet<String> {
+fn script_files(outcome: &StageOutcome, environments: &[&MadeWith]) -> BTreeSet<String> {
     if outcome.is_start_only() {
         // There are no results that could name them.
         return outcome

@@ -58,7 +58,7 @@ pub enum Trouble {
         has_successes: bool,
         /// Whether requests failed meanwhile, for instance by a timeout.
         has_failures: bool,
-        /// If only one script stalled, its position in [`Measured::scripts`](crate::Measured::scripts).
+        /// If only one script stalled, its position in [`MeasuredStage::scripts`](crate::MeasuredStage::scripts).
         script: Option<usize>,
     },
     /// The stall of WebSockets or gRPC streams: messages stopped arriving while the script went on sending.

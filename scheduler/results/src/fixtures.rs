@@ -8,7 +8,7 @@ pub use model::fixtures::*;
 pub use record::file_fixtures::*;
 pub use step_fixtures::{steps, steps_with_requests};
 
-use model::{Outcome, RunnerState, ScriptRunners};
+use model::{RunnerState, ScriptRunners, StageOutcome};
 use protocol::{Condition, Report, RunnerResult, TallyRule};
 use record::RunRecord;
 
@@ -16,20 +16,20 @@ use crate::checks::context::Context;
 use crate::checks::runner_checks::{Assessment, assess_runners};
 use crate::compared::Comparison;
 use crate::judging::{decide_stage, measure_stage};
-use crate::summary::measured::Measured;
-use crate::summary::{Numbers, Summary};
+use crate::summary::measured::MeasuredStage;
+use crate::summary::{StageNumbers, Summary};
 
 /// The result of a stage whose runners were followed to their ends.
-pub fn summary(outcome: &Outcome) -> Summary {
+pub fn summary(outcome: &StageOutcome) -> Summary {
     summary_in(&Context::default(), outcome)
 }
 
-pub fn summary_in(context: &Context, outcome: &Outcome) -> Summary {
+pub fn summary_in(context: &Context, outcome: &StageOutcome) -> Summary {
     judge(outcome, assessment(outcome), context)
 }
 
 /// The result of a stage that has no earlier runs.
-pub fn judge(outcome: &Outcome, assessment: Assessment, context: &Context) -> Summary {
+pub fn judge(outcome: &StageOutcome, assessment: Assessment, context: &Context) -> Summary {
     let alone = measure_stage(outcome, assessment, context);
     decide_stage(alone, Comparison::default(), outcome, context)
 }
@@ -37,7 +37,7 @@ pub fn judge(outcome: &Outcome, assessment: Assessment, context: &Context) -> Su
 /// `compare`: gets the stage, and the change that its gate allows.
 pub fn compared_summary(
     context: &Context,
-    outcome: &Outcome,
+    outcome: &StageOutcome,
     compare: impl FnOnce(&RunRecord, Option<f64>) -> Comparison,
 ) -> Summary {
     let alone = measure_stage(outcome, assessment(outcome), context);
@@ -47,31 +47,31 @@ pub fn compared_summary(
     decide_stage(alone, comparison, outcome, context)
 }
 
-fn assessment(outcome: &Outcome) -> Assessment {
+fn assessment(outcome: &StageOutcome) -> Assessment {
     let results = outcome.reported.results.clone();
     let waited = true;
     assess_runners(outcome, results, waited)
 }
 
-pub fn measured(summary: &Summary) -> &Measured {
+pub fn measured(summary: &Summary) -> &MeasuredStage {
     summary.measured().expect("it was measured")
 }
 
-pub fn measured_mut(summary: &mut Summary) -> &mut Measured {
+pub fn measured_mut(summary: &mut Summary) -> &mut MeasuredStage {
     match &mut summary.numbers {
-        Numbers::Measured(measured) => measured,
-        Numbers::Counted(_) => panic!("it was not measured"),
+        StageNumbers::Measured(measured) => measured,
+        StageNumbers::Counted(_) => panic!("it was not measured"),
     }
 }
 
 /// A stage in which each runner has a script of its own, with the runner's name.
-pub fn outcome_of_scripts(mut runners: Vec<RunnerState>) -> Outcome {
+pub fn outcome_of_scripts(mut runners: Vec<RunnerState>) -> StageOutcome {
     let mut scripts = Vec::new();
     for runner in &mut runners {
         runner.script = Some(runner.name.to_string());
         scripts.push(ScriptRunners { name: runner.name.to_string(), wanted: 1 });
     }
-    Outcome { scripts, ..outcome(runners) }
+    StageOutcome { scripts, ..outcome(runners) }
 }
 
 /// Gives a finished runner the tallies of its thresholds. `values`: a metric's samples in one of the `seconds`.

@@ -3,7 +3,7 @@
 use std::rc::Rc;
 
 use chrono::Utc;
-use model::{AfterK6, Error, Outcome, RunnerState, StageKind};
+use model::{AfterK6, Error, RunnerState, StageKind, StageOutcome};
 use protocol::{RunnerName, RunnerResult};
 use record::{CompletedIterations, RunMetadata, RunnerRow, ScenarioRow};
 
@@ -26,8 +26,8 @@ use crate::merge::group::{groups_by_cluster, groups_by_script};
 use crate::merge::merged_result::MergedResult;
 use crate::merge::start_spread::{ClockAgreement, spread};
 use crate::merge::test_load::TestLoad;
-use crate::summary::measured::Measured;
-use crate::summary::{Numbers, State, Summary};
+use crate::summary::measured::MeasuredStage;
+use crate::summary::{StageNumbers, State, Summary};
 use crate::thresholds::judge_own_thresholds;
 use crate::verdict::Verdict;
 use crate::verdict::exit_reason::ExitReason;
@@ -36,7 +36,7 @@ use crate::verdict::exit_reason::ExitReason;
 /// rule that needs no earlier run. Each rule returns its findings, and may read those before it. Nothing is excused yet.
 ///
 /// `outcome` is how the stage and its runners ended, and `assessment` is what the runners measured and reported.
-pub fn measure_stage(outcome: &Outcome, assessment: Assessment, context: &Context) -> Summary {
+pub fn measure_stage(outcome: &StageOutcome, assessment: Assessment, context: &Context) -> Summary {
     let mut thresholds = Vec::new();
     for script in outcome.script_names() {
         let results = assessment.results_of_script(script);
@@ -55,7 +55,7 @@ pub fn measure_stage(outcome: &Outcome, assessment: Assessment, context: &Contex
     let run_metadata = run_metadata(outcome, &results, &merged.live_metrics, context);
     // In a cluster, failed requests to localhost suggest a wrong address. With `tminus local`, it is a valid target.
     let unreachable = unreachable_localhost(&merged.live_metrics).filter(|_| outcome.is_in_cluster);
-    let mut numbers = Numbers::new(outcome, followed_to_end, || Measured {
+    let mut numbers = StageNumbers::new(outcome, followed_to_end, || MeasuredStage {
         merged,
         clusters: groups_by_cluster(&runners, &results),
         scripts: groups_by_script(&runners, &results),
@@ -67,9 +67,9 @@ pub fn measure_stage(outcome: &Outcome, assessment: Assessment, context: &Contex
         iterations_that_threw: add_up_exceptions(&results),
         was_aborted: outcome.stop.is_some()
             || outcome.runners.iter().any(RunnerState::ended_by_threshold),
-        ..Measured::default()
+        ..MeasuredStage::default()
     });
-    if let Numbers::Counted(counted) = &mut numbers {
+    if let StageNumbers::Counted(counted) = &mut numbers {
         counted.command_for_log.clone_from(&context.command_for_log);
     }
     for runner in &mut runners {
@@ -92,7 +92,7 @@ pub fn measure_stage(outcome: &Outcome, assessment: Assessment, context: &Contex
     findings.extend(old_result(outcome));
     findings.extend(target.iter().flat_map(target_doubts));
     findings.extend(doubts(&numbers, &runners, &findings, outcome.kind));
-    if let Numbers::Measured(measured) = &mut numbers {
+    if let StageNumbers::Measured(measured) = &mut numbers {
         add_courses(measured, &runners, &results);
         (measured.steps, measured.coarser_steps) = find_steps(measured, &findings, outcome.kind);
     }
@@ -110,7 +110,7 @@ pub fn measure_stage(outcome: &Outcome, assessment: Assessment, context: &Contex
 pub fn decide_stage(
     alone: Summary,
     mut comparison: Comparison,
-    outcome: &Outcome,
+    outcome: &StageOutcome,
     context: &Context,
 ) -> Summary {
     if alone.kind.is_warm_up() {
@@ -188,7 +188,7 @@ fn findings_after_k6(ends: &[(RunnerName, AfterK6)], known: &[Finding]) -> Vec<F
 }
 
 /// The scripts must not be told that a run with a refused test has passed.
-fn refused_tests(outcome: &Outcome, known: &[Finding]) -> Vec<Finding> {
+fn refused_tests(outcome: &StageOutcome, known: &[Finding]) -> Vec<Finding> {
     if outcome.plan.is_none() {
         return Vec::new();
     }
@@ -199,21 +199,21 @@ fn refused_tests(outcome: &Outcome, known: &[Finding]) -> Vec<Finding> {
     findings_after_k6(&refused, known)
 }
 
-fn add_numbers_of_runner(row: &mut RunnerRow, numbers: &Numbers, results: &[RunnerResult]) {
+fn add_numbers_of_runner(row: &mut RunnerRow, numbers: &StageNumbers, results: &[RunnerResult]) {
     match numbers {
-        Numbers::Measured(measured) => {
+        StageNumbers::Measured(measured) => {
             let seconds_per_interval = measured.merged.live_metrics.timeline.step;
             let result = results.iter().find(|result| result.runner == row.runner);
             row.measured = result
                 .map(|result| measured_by_runner(result, &row.shortages, seconds_per_interval));
         }
-        Numbers::Counted(counted) => row.totals = counted.totals_of(&row.runner),
+        StageNumbers::Counted(counted) => row.totals = counted.totals_of(&row.runner),
     }
 }
 
 /// None if no scenario plans a number of iterations, or if a script's plan is unknown because it has no result.
 fn completed_iterations(
-    outcome: &Outcome,
+    outcome: &StageOutcome,
     scenarios: &[ScenarioRow],
     min_load: Option<f64>,
 ) -> Option<CompletedIterations> {
@@ -227,7 +227,7 @@ fn completed_iterations(
 
 /// Puts the findings about the runners between those about earlier stages and about this stage as a whole.
 fn findings_of_run(
-    outcome: &Outcome,
+    outcome: &StageOutcome,
     of_runners: Vec<Finding>,
     earlier_stages: &[Rc<Summary>],
 ) -> Vec<Finding> {
@@ -264,7 +264,7 @@ fn findings_of_run(
 /// The result of a stage that never started, so that a pipeline which shows its files finds them.
 ///
 /// `outcome` has an error if that is the reason. Otherwise, the last of the `earlier_stages` has failed.
-pub fn summarize_not_started(outcome: &Outcome, earlier_stages: &[Rc<Summary>]) -> Summary {
+pub fn summarize_not_started(outcome: &StageOutcome, earlier_stages: &[Rc<Summary>]) -> Summary {
     let mut findings = findings_of_run(outcome, Vec::new(), earlier_stages);
     if outcome.error.is_none()
         && let Some(failed) = earlier_stages.last()
@@ -272,7 +272,7 @@ pub fn summarize_not_started(outcome: &Outcome, earlier_stages: &[Rc<Summary>]) 
         findings.push(Finding::NotStarted { failed_stage: failed.stage.clone() });
     }
     let followed_to_end = false;
-    let numbers = Numbers::new(outcome, followed_to_end, Measured::default);
+    let numbers = StageNumbers::new(outcome, followed_to_end, MeasuredStage::default);
     Summary {
         findings,
         earlier_stages: earlier_stages.to_vec(),
@@ -283,7 +283,7 @@ pub fn summarize_not_started(outcome: &Outcome, earlier_stages: &[Rc<Summary>]) 
 /// Summarizes an unfinished stage. It has no thresholds and checks yet, because runners report them at the end.
 ///
 /// `results`: the metrics that the runners reported so far.
-pub fn summarize_so_far(outcome: &Outcome, results: &[RunnerResult]) -> Summary {
+pub fn summarize_so_far(outcome: &StageOutcome, results: &[RunnerResult]) -> Summary {
     let state = if outcome.plan.is_some() { State::Running } else { State::Gathering };
     let runners: Vec<_> = outcome
         .runners
@@ -292,20 +292,20 @@ pub fn summarize_so_far(outcome: &Outcome, results: &[RunnerResult]) -> Summary 
         .collect();
     let all_results: Vec<_> = results.iter().collect();
     let followed_to_end = false;
-    let numbers = Numbers::new(outcome, followed_to_end, || Measured {
+    let numbers = StageNumbers::new(outcome, followed_to_end, || MeasuredStage {
         merged: MergedResult::new(&all_results),
         scripts: groups_by_script(&runners, results),
-        ..Measured::default()
+        ..MeasuredStage::default()
     });
     summary_without_findings(outcome, state, runners, numbers)
 }
 
 /// A summary with only the fields that are known at any time.
 fn summary_without_findings(
-    outcome: &Outcome,
+    outcome: &StageOutcome,
     state: State,
     runners: Vec<RunnerRow>,
-    numbers: Numbers,
+    numbers: StageNumbers,
 ) -> Summary {
     Summary {
         test_name: outcome.name_of_test(),

@@ -51,7 +51,7 @@ pub use compared::comparison_finding::{
 pub use compared::conclusion::{Conclusion, Reservation, RunnerResource, Side};
 pub use compared::difference::{Difference, main_latency};
 pub use compared::earlier_values::{ENOUGH_RUNS, EarlierValues};
-pub use compared::value_kinds::{Excuse, MIN_DIVISOR, Quantity, Topic};
+pub use compared::value_kinds::{GateExcuse, MIN_DIVISOR, Quantity, Topic};
 pub use events::{Medians, TestEvent, Trouble, Unanswered, unanswered_times};
 pub use findings::failure_counts::{Attempted, Failures};
 pub use findings::finding::{
@@ -83,10 +83,10 @@ pub use steps::load_measure::LoadMeasure;
 pub use steps::request_courses::{CoursePoint, RequestCourse, request_courses};
 pub use steps::turning_points::TurningPoints;
 pub use summary::by_script::ScenarioWithRequests;
-pub use summary::counted::Counted;
-pub use summary::measured::Measured;
+pub use summary::counted::CountedStage;
+pub use summary::measured::MeasuredStage;
 pub use summary::script_data::metrics_for_script;
-pub use summary::{Numbers, State, Summary};
+pub use summary::{StageNumbers, State, Summary};
 pub use thresholds::obstacle::Obstacle;
 pub use thresholds::request_limits::{Limit, LimitedMetric, is_named, limit};
 pub use verdict::exit_reason::ExitReason;

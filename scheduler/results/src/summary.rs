@@ -9,7 +9,7 @@ use std::ops::Range;
 use std::rc::Rc;
 
 use chrono::{DateTime, SubsecRound, Utc};
-use model::{Outcome, StageKind};
+use model::{StageKind, StageOutcome};
 use protocol::{StageName, Stop};
 use record::{ComparedSteps, EarlierRun, RunId, RunMetadata, RunnerRow, Spread, Step};
 
@@ -19,8 +19,8 @@ use crate::events::TestEvent;
 use crate::findings::deciding::deciding_finding;
 use crate::findings::finding::{EarlierStage, Finding};
 use crate::observed::target_activity::TargetActivity;
-use crate::summary::counted::Counted;
-use crate::summary::measured::Measured;
+use crate::summary::counted::CountedStage;
+use crate::summary::measured::MeasuredStage;
 use crate::verdict::Verdict;
 
 #[derive(Debug)]
@@ -36,7 +36,7 @@ pub struct Summary {
     /// Whether to show the stage's name. `local` has only one stage, and the user did not name it.
     pub shows_stage: bool,
     pub state: State,
-    pub numbers: Numbers,
+    pub numbers: StageNumbers,
     /// Whether the stage had ended before this command.
     pub is_old: bool,
     /// When this summary was made.
@@ -72,22 +72,22 @@ pub struct Summary {
 
 /// Where a result's numbers come from.
 #[derive(Debug)]
-pub enum Numbers {
+pub enum StageNumbers {
     /// From each of k6's samples.
-    Measured(Box<Measured>),
+    Measured(Box<MeasuredStage>),
     /// From k6's own counters and summary, with `--start-only`.
-    Counted(Box<Counted>),
+    Counted(Box<CountedStage>),
 }
 
-impl Numbers {
+impl StageNumbers {
     /// `measured` is called only if the stage is measured.
     pub(crate) fn new(
-        outcome: &Outcome,
+        outcome: &StageOutcome,
         followed_to_end: bool,
-        measured: impl FnOnce() -> Measured,
+        measured: impl FnOnce() -> MeasuredStage,
     ) -> Self {
         if outcome.is_start_only() {
-            Self::Counted(Box::new(Counted::new(outcome, followed_to_end)))
+            Self::Counted(Box::new(CountedStage::new(outcome, followed_to_end)))
         } else {
             Self::Measured(Box::new(measured()))
         }
@@ -112,17 +112,17 @@ pub enum State {
 }
 
 impl Summary {
-    pub fn measured(&self) -> Option<&Measured> {
+    pub fn measured(&self) -> Option<&MeasuredStage> {
         match &self.numbers {
-            Numbers::Measured(measured) => Some(measured),
-            Numbers::Counted(_) => None,
+            StageNumbers::Measured(measured) => Some(measured),
+            StageNumbers::Counted(_) => None,
         }
     }
 
-    pub fn counted(&self) -> Option<&Counted> {
+    pub fn counted(&self) -> Option<&CountedStage> {
         match &self.numbers {
-            Numbers::Measured(_) => None,
-            Numbers::Counted(counted) => Some(counted),
+            StageNumbers::Measured(_) => None,
+            StageNumbers::Counted(counted) => Some(counted),
         }
     }
 
@@ -180,20 +180,21 @@ impl Summary {
 
     /// Whether any runner has measurements, which may be partial.
     pub fn has_results(&self) -> bool {
-        self.measured().is_some_and(Measured::has_results)
+        self.measured().is_some_and(MeasuredStage::has_results)
     }
 
     /// Whether a history can keep it.
     pub fn has_numbers(&self) -> bool {
         match &self.numbers {
-            Numbers::Measured(measured) => measured.has_results(),
-            Numbers::Counted(counted) => counted.has_numbers(),
+            StageNumbers::Measured(measured) => measured.has_results(),
+            StageNumbers::Counted(counted) => counted.has_numbers(),
         }
     }
 
     /// How many runners reported all that they measured.
     pub fn complete_results(&self) -> usize {
-        self.measured().map_or_default(Measured::complete_results)
+        self.measured()
+            .map_or_default(MeasuredStage::complete_results)
     }
 
     /// How many runners have reported their end, with a result unless nothing was measured.
@@ -204,8 +205,8 @@ impl Summary {
     /// How many iterations ended with an exception. None if no runner counted them.
     pub fn iterations_that_threw(&self) -> Option<u64> {
         match &self.numbers {
-            Numbers::Measured(measured) => measured.iterations_that_threw,
-            Numbers::Counted(counted) => counted.iterations_that_threw(),
+            StageNumbers::Measured(measured) => measured.iterations_that_threw,
+            StageNumbers::Counted(counted) => counted.iterations_that_threw(),
         }
     }
 

@@ -16,23 +16,23 @@ use crate::merge::group::{RunnerGroup, groups_by_cluster, groups_by_script};
 use crate::merge::load_over_time::LoadOverTime;
 use crate::merge::merged_result::{Latency, MergedResult, RequestRow, TREND_STATISTICS};
 use crate::summary::by_script::ScenarioWithRequests;
-use crate::summary::counted::Counted;
-use crate::summary::measured::Measured;
-use crate::summary::{Numbers, Summary};
+use crate::summary::counted::CountedStage;
+use crate::summary::measured::MeasuredStage;
+use crate::summary::{StageNumbers, Summary};
 use crate::verdict::Verdict;
 
 impl Summary {
     /// The stage as a comparison reads it, like any stored run. None if no runner has finished or counted anything.
     pub fn to_record(&self) -> Option<RunRecord> {
         let has_anything =
-            self.finished_runners() > 0 || self.counted().is_some_and(Counted::has_numbers);
+            self.finished_runners() > 0 || self.counted().is_some_and(CountedStage::has_numbers);
         has_anything.then(|| self.file_without_words().into())
     }
 
     pub fn file_without_words(&self) -> SummaryFile {
         let mut file = match &self.numbers {
-            Numbers::Measured(measured) => measured_file(measured),
-            Numbers::Counted(counted) => counted_file(counted, &self.runners),
+            StageNumbers::Measured(measured) => measured_file(measured),
+            StageNumbers::Counted(counted) => counted_file(counted, &self.runners),
         };
         file.tminus.run = RunFields {
             wanted: Some(self.wanted),
@@ -97,7 +97,7 @@ impl Summary {
     }
 }
 
-fn measured_file(measured: &Measured) -> SummaryFile {
+fn measured_file(measured: &MeasuredStage) -> SummaryFile {
     let thresholds: Vec<_> = measured.thresholds.iter().collect();
     SummaryFile {
         root_group: measured.merged.root_group.clone(),
@@ -111,13 +111,13 @@ fn measured_file(measured: &Measured) -> SummaryFile {
 }
 
 /// Has the keys of a measured file too, because programs may expect them.
-fn counted_file(counted: &Counted, runners: &[RunnerRow]) -> SummaryFile {
+fn counted_file(counted: &CountedStage, runners: &[RunnerRow]) -> SummaryFile {
     let load = counted.whole_load();
     let plan: Vec<_> = counted.plan.iter().map(plan_fields).collect();
-    let mut file = measured_file(&Measured {
+    let mut file = measured_file(&MeasuredStage {
         clusters: groups_by_cluster(runners, &[]),
         scripts: groups_by_script(runners, &[]),
-        ..Measured::default()
+        ..MeasuredStage::default()
     });
     if counted.whole_totals().is_some() {
         file.root_group = counted.root_group.clone();
@@ -200,7 +200,7 @@ fn metric_fields(merged: &MergedResult, name: &str, kind: Kind) -> MetricFields 
     fields
 }
 
-fn measured_fields(measured: &Measured) -> RunFields {
+fn measured_fields(measured: &MeasuredStage) -> RunFields {
     let live = &measured.merged.live_metrics;
     let counts = live
         .timeline
@@ -253,7 +253,7 @@ fn cluster_fields(cluster: &RunnerGroup) -> ClusterFields {
     ClusterFields { cluster: cluster.name.clone(), runners: runners_fields(cluster) }
 }
 
-fn scripts(measured: &Measured) -> Vec<ScriptFields> {
+fn scripts(measured: &MeasuredStage) -> Vec<ScriptFields> {
     measured
         .scripts
         .iter()
@@ -279,7 +279,7 @@ fn runners_fields(group: &RunnerGroup) -> RunnersFields {
     }
 }
 
-fn scenarios(measured: &Measured) -> Vec<ScenarioFields> {
+fn scenarios(measured: &MeasuredStage) -> Vec<ScenarioFields> {
     measured
         .scenarios_with_requests()
         .iter()
@@ -288,7 +288,7 @@ fn scenarios(measured: &Measured) -> Vec<ScenarioFields> {
 }
 
 fn planned_scenario(
-    measured: &Measured,
+    measured: &MeasuredStage,
     scenario: &ScenarioWithRequests,
 ) -> Option<ScenarioFields> {
     let is_own =
@@ -304,7 +304,7 @@ fn planned_scenario(
     })
 }
 
-fn scenario_tags(measured: &Measured) -> Vec<NamedRequests> {
+fn scenario_tags(measured: &MeasuredStage) -> Vec<NamedRequests> {
     measured
         .scenarios_with_requests()
         .into_iter()
@@ -316,7 +316,7 @@ fn scenario_tags(measured: &Measured) -> Vec<NamedRequests> {
 }
 
 /// The script's groups, in its order.
-fn groups(measured: &Measured) -> Vec<GroupFields> {
+fn groups(measured: &MeasuredStage) -> Vec<GroupFields> {
     let mut all = Vec::new();
     for (script, merged) in measured.merged_by_script() {
         for group in &merged.groups {

@@ -4,7 +4,7 @@ use protocol::measurements::{Scenario, peak_rate};
 use protocol::{Attempts, ExitMeaning, Kind, Protocol, RunnerName, Shortage, exit};
 use record::{FailureAllowance, MeasuredByRunner, RunnerRow, Threshold, ThresholdVerdict};
 use results::{
-    EventKind, Finding, Measured, RunnerFinding, Summary, TargetActivity, idle_scenarios,
+    EventKind, Finding, MeasuredStage, RunnerFinding, Summary, TargetActivity, idle_scenarios,
     is_about_target,
 };
 
@@ -241,7 +241,7 @@ fn shortages(summary: &Summary) -> (Vec<Shortage>, Vec<Shortage>) {
 }
 
 /// The requests of all protocols, without those of setup().
-fn requests_of_load(measured: &Measured) -> Attempts {
+fn requests_of_load(measured: &MeasuredStage) -> Attempts {
     let merged = &measured.merged;
     if merged.runners_with_breakdown == merged.runners {
         let mut sum = Attempts::default();
@@ -261,7 +261,7 @@ fn requests_of_load(measured: &Measured) -> Attempts {
 }
 
 /// Adds a scenario for the requests whose own tag `scenario` hides which one sent them. It lasts as long as all.
-fn with_tagged_requests(scenarios: &[Scenario], measured: &Measured) -> Vec<Scenario> {
+fn with_tagged_requests(scenarios: &[Scenario], measured: &MeasuredStage) -> Vec<Scenario> {
     let mut senders = scenarios.to_vec();
     let Some((first, others)) = scenarios.split_first() else {
         return senders;
@@ -298,7 +298,7 @@ fn served(scenario: &Scenario, has_requests: bool) -> f64 {
 
 /// Why the test failed: the thresholds that failed because of the target, or else runners that were stopped by a
 /// threshold or whose script marked the test as failed. `None` if there are neither.
-fn failed_test(measured: &Measured, findings: &[Finding]) -> Option<TrialFailure> {
+fn failed_test(measured: &MeasuredStage, findings: &[Finding]) -> Option<TrialFailure> {
     let failed: Vec<_> = measured
         .thresholds
         .iter()
@@ -322,7 +322,7 @@ fn failed_test(measured: &Measured, findings: &[Finding]) -> Option<TrialFailure
     (!failed_runners.is_empty()).then_some(TrialFailure::Runners(failed_runners))
 }
 
-fn missed_minimums(measured: &Measured) -> Vec<Minimum> {
+fn missed_minimums(measured: &MeasuredStage) -> Vec<Minimum> {
     measured
         .thresholds
         .iter()
@@ -338,7 +338,7 @@ fn missed_minimums(measured: &Measured) -> Vec<Minimum> {
 
 /// Whether a threshold requires a high load, such as `http_reqs: count>5000`. With a part of the load, it fails however
 /// fast the target is.
-fn needs_full_load(measured: &Measured, threshold: &Threshold) -> bool {
+fn needs_full_load(measured: &MeasuredStage, threshold: &Threshold) -> bool {
     let is_counter = measured.merged_for(threshold).kind(&threshold.metric) == Some(Kind::Counter);
     is_counter && threshold.condition.starts_with('>')
 }

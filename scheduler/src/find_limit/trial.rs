@@ -5,7 +5,7 @@ use std::cell::Cell;
 use std::rc::Rc;
 
 use coordinator::{CallerSettings, Supervisor};
-use model::{Error, Outcome, RunnerState, Status, check};
+use model::{Error, RunnerState, StageOutcome, Status, check};
 use protocol::{ExitMeaning, LoadPart, Refusal};
 use report::finding_lists::{listed_line, problems};
 use results::{ExitReason, Finding, Obstacle, RunnerFinding, Summary};
@@ -72,7 +72,7 @@ impl TrialRun {
 impl Supervisor for TrialRun {
     /// Rejects runners that would generate a different part of the load than `part`, and a test without thresholds,
     /// which would not show when a load is too high. Also records `has_arrival_rate` and `most_vus`.
-    fn check_runners(&self, outcome: &Outcome) -> Result<(), Error> {
+    fn check_runners(&self, outcome: &StageOutcome) -> Result<(), Error> {
         let mut loads = Vec::new();
         for runner in &outcome.runners {
             let Some(report) = &runner.report else {

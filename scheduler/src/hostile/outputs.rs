@@ -2,7 +2,7 @@
 
 use chrono::TimeDelta;
 use coordinator::progress;
-use model::{Outcome, RunnerState};
+use model::{RunnerState, StageOutcome};
 use program::terminal::harmless;
 use report::live::{self, LiveTest, ToldNews};
 use report::run_document;
@@ -18,7 +18,7 @@ pub fn show(runners: Vec<RunnerState>, plan: protocol::StartPlan) {
     let wanted = 3;
     check_lines(&progress::line_before_plan(&runners, wanted, &Default::default()), 1);
     check_lines(&progress::status_of_all(&runners), 1);
-    let outcome = Outcome { plan: Some(plan), wanted, ..fixtures::outcome(runners) };
+    let outcome = StageOutcome { plan: Some(plan), wanted, ..fixtures::outcome(runners) };
     let since_start = TimeDelta::seconds(9);
     show_live(&outcome, since_start);
     let summary = fixtures::summary(&outcome);
@@ -73,7 +73,7 @@ pub fn show(runners: Vec<RunnerState>, plan: protocol::StartPlan) {
     )));
 }
 
-fn show_live(outcome: &Outcome, since_start: TimeDelta) {
+fn show_live(outcome: &StageOutcome, since_start: TimeDelta) {
     let mut test = LiveTest::default();
     let view = test.update(outcome, None, since_start, true);
     check_lines(&live::log_line(&view), 1);

@@ -14,7 +14,7 @@ use kubernetes::job_objects::{
 };
 use kubernetes::jobs::{Jobs, Member};
 use kubernetes::{WatchedJob, ends_of_logs};
-use model::{AfterK6, Error, GroupedRunners, Outcome, Status};
+use model::{AfterK6, Error, GroupedRunners, StageOutcome, Status};
 use program::terminal::print_error_line;
 use protocol::{ExitMeaning, RunnerName, exit};
 use tokio::time::{Instant, sleep, timeout};
@@ -175,7 +175,7 @@ pub fn ends_shown_by_pods(jobs: &Jobs, stage: &EndedStage) -> Vec<(RunnerName, A
 }
 
 /// The names of the pods in this Job's cluster whose agent has reported.
-fn reporting_pods(outcome: &Outcome, member: &Member) -> BTreeSet<String> {
+fn reporting_pods(outcome: &StageOutcome, member: &Member) -> BTreeSet<String> {
     outcome
         .runners
         .iter()
@@ -186,7 +186,7 @@ fn reporting_pods(outcome: &Outcome, member: &Member) -> BTreeSet<String> {
 }
 
 /// Whether the test took longer than the `activeDeadlineSeconds` of the Job or its pods allow.
-fn was_ended_by_deadline(outcome: &Outcome, watched: &WatchedJob) -> bool {
+fn was_ended_by_deadline(outcome: &StageOutcome, watched: &WatchedJob) -> bool {
     if watched.is_past_deadline() {
         // Kubernetes ended the pods.
         return true;

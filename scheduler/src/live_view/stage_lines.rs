@@ -4,7 +4,7 @@ use std::sync::{LazyLock, Mutex};
 use std::time::Duration;
 
 use coordinator::Event;
-use model::{GroupedRunners, Outcome};
+use model::{GroupedRunners, StageOutcome};
 use program::terminal::{erase_block, print_error_line};
 use program::units::counted;
 use program::{lock, warn_once};
@@ -18,7 +18,7 @@ const OVERLOAD_WARNING: &str = "a runner is overloaded: k6 cannot write its samp
 static PROGRESS: LazyLock<Mutex<Progress>> = LazyLock::new(Mutex::default);
 
 /// `is_one_of_many`: whether the command repeats the test, so that its routine would fill the screen.
-pub fn print_event(outcome: &Outcome, event: Event, is_one_of_many: bool) {
+pub fn print_event(outcome: &StageOutcome, event: Event, is_one_of_many: bool) {
     let mut progress = lock(&PROGRESS);
     let shows_progress = !hides_progress(outcome, is_one_of_many);
     match event {
@@ -59,12 +59,12 @@ pub fn fitting_line<'a>(for_terminal: &'a str, for_log: &'a str) -> &'a str {
 }
 
 /// With a single local runner, the terminal shows k6's own progress.
-pub fn hides_progress(outcome: &Outcome, is_one_of_many: bool) -> bool {
+pub fn hides_progress(outcome: &StageOutcome, is_one_of_many: bool) -> bool {
     outcome.shows_k6 || (is_one_of_many && !screen::can_draw_block())
 }
 
 /// Prints the errors that have ended runners, in the script's own words. They may be secret, so no result has them.
-fn print_errors_of_script(outcome: &Outcome) {
+fn print_errors_of_script(outcome: &StageOutcome) {
     if outcome.shows_k6 {
         return;
     }

@@ -4,7 +4,7 @@ use std::rc::Rc;
 
 use compare::history::History;
 use coordinator::{Backend, EndedStage, Run, StageRun, StageStart, WaitFor};
-use model::{Outcome, StageKind, Status};
+use model::{StageKind, StageOutcome, Status};
 use observe::Observation;
 use program::warn_once;
 use protocol::exit;
@@ -126,7 +126,7 @@ async fn target_activity(
 
 /// What the options demand of a stage.
 fn context<'a>(
-    outcome: &Outcome,
+    outcome: &StageOutcome,
     options: &'a ResultOptions,
     earlier_stages: &'a [Rc<Summary>],
 ) -> Context<'a> {

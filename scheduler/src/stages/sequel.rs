@@ -1,7 +1,7 @@
 //! Whether a run goes on after a stage that precedes the main test.
 
 use coordinator::{Backend, EndedStage, Others, Run};
-use model::{AfterK6, Outcome, StageKind};
+use model::{AfterK6, StageKind, StageOutcome};
 use program::terminal::print_error_line;
 use results::{ExitReason, Summary, Verdict};
 
@@ -62,7 +62,7 @@ pub fn accepts_failure(run: &Run<impl Backend>) -> bool {
     run.settings().options.on_failure == Some(Others::Continue)
 }
 
-pub fn were_runners_stopped(outcome: &Outcome) -> bool {
+pub fn were_runners_stopped(outcome: &StageOutcome) -> bool {
     outcome.error.is_some() || outcome.aborted_for.is_some()
 }
 

@@ -1,7 +1,7 @@
 //! Makes a row of a compared value.
 
 use protocol::clean::clean_text;
-use results::{Difference, Excuse, MIN_DIVISOR, Quantity};
+use results::{Difference, GateExcuse, MIN_DIVISOR, Quantity};
 
 use super::compared_value::ComparedValue;
 use super::gate_rule::Gate;
@@ -22,7 +22,7 @@ pub fn classify(value: &ComparedValue, gate: Option<Gate>) -> Difference {
         points: quantity.attempts().map(|_| 100.0 * (now - before.median)),
         is_outside: before.all.len() > 1 && now != before.nearest(now),
         fails: gate.is_some_and(|gate| gate.fails(value)),
-        is_within_noise: matches!(excuse, Some(Excuse::Chance | Excuse::OneSample)),
+        is_within_noise: matches!(excuse, Some(GateExcuse::Chance | GateExcuse::OneSample)),
         excuse,
         meaning: value.meaning(),
         request: name.request.clone(),

@@ -1,6 +1,6 @@
 //! Compares the highest load that the target sustains (`--find-limit`) with earlier searches.
 
-use results::{Comparison, ComparisonFinding, Difference, Excuse};
+use results::{Comparison, ComparisonFinding, Difference, GateExcuse};
 
 use super::classify::classify;
 use super::compared_value::ComparedValue;
@@ -64,7 +64,7 @@ fn compare_limit(
             // The search has made sure of its limit, so the percentage is the only margin.
             limit.now.margin = Some(Margin::new(1.0));
         } else {
-            limit.excuse = Some(Excuse::Chance);
+            limit.excuse = Some(GateExcuse::Chance);
         }
     }
     Some(classify(&limit, gate))
@@ -96,7 +96,7 @@ mod tests {
         let of_another_run = stored(json!({"metrics": {}, "tminus": {"stage": "main"}}));
         let mut baselines = vec![search("requests/s", 200), search("users", 10), of_another_run];
         let against_one = compared(170.0, "requests/s", &baselines, 0.1).unwrap();
-        assert_eq!(against_one.excuse, Some(Excuse::ShortHistory));
+        assert_eq!(against_one.excuse, Some(GateExcuse::ShortHistory));
         baselines.extend([search("requests/s", 200), search("requests/s", 200)]);
         let difference = compared(170.0, "requests/s", &baselines, 0.1).unwrap();
         assert!(difference.fails && (difference.change + 0.15).abs() < 1e-9, "{difference:?}");
@@ -109,7 +109,7 @@ mod tests {
             (130.0, &[200][..], 0.1, true, None),
             (186.0, &[200, 200, 200], 0.05, true, None),
             (192.0, &[200, 200, 200], 0.05, false, None),
-            (85.0, &[100, 150, 200], 0.25, false, Some(Excuse::Chance)),
+            (85.0, &[100, 150, 200], 0.25, false, Some(GateExcuse::Chance)),
             (70.0, &[100, 150, 200], 0.25, true, None),
         ] {
             let searches: Vec<_> = before.iter().map(|holds| search("users", *holds)).collect();

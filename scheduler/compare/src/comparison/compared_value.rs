@@ -1,7 +1,7 @@
 //! One value of the new run, beside its numbers in the earlier runs.
 
 use record::Meaning;
-use results::{ENOUGH_RUNS, EarlierValues, Excuse, Quantity, Topic, median};
+use results::{ENOUGH_RUNS, EarlierValues, GateExcuse, Quantity, Topic, median};
 
 use super::chance::{has_jumped, have_others_followed, is_beyond_sampling, times_chance};
 use crate::margin::{
@@ -24,7 +24,7 @@ pub struct ComparedValue {
     pub can_gain: bool,
     pub can_lose: bool,
     /// Why no loss of it fails `--baseline-fail`.
-    pub excuse: Option<Excuse>,
+    pub excuse: Option<GateExcuse>,
     /// The factor that is enough if several earlier runs show the noise.
     min_factor: f64,
     /// Whether its margin is that of a small test, which must hold against each earlier run.

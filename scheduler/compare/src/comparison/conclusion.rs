@@ -1,7 +1,7 @@
 //! Answers "did my change help?".
 
 use record::Meaning;
-use record::summary_file::Change;
+use record::summary_file::OverallChange;
 use results::{Conclusion, Difference, Reservation};
 
 /// None without rows. `rows`: the largest change first.
@@ -31,10 +31,10 @@ pub fn conclude(
             _ => false,
         });
     let change = match (&loss, &gain) {
-        (Some(_), Some(_)) => Change::Mixed,
-        (Some(_), None) => Change::Worse,
-        (None, Some(_)) if !is_withheld => Change::Better,
-        (None, _) => Change::Same,
+        (Some(_), Some(_)) => OverallChange::Mixed,
+        (Some(_), None) => OverallChange::Worse,
+        (None, Some(_)) if !is_withheld => OverallChange::Better,
+        (None, _) => OverallChange::Same,
     };
     let earlier_runs = first.before.all.len();
     Some(Conclusion {

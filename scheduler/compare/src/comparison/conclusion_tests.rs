@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use record::RunRecord;
-use record::summary_file::Change;
-use record::summary_file::Change::{Better, Mixed, Same, Worse};
+use record::summary_file::OverallChange;
+use record::summary_file::OverallChange::{Better, Mixed, Same, Worse};
 use results::Comparison;
 use serde_json::{Value, json};
 
@@ -17,7 +17,7 @@ fn compared(before: &Value, now: &Value, limit: Option<f64>) -> Comparison {
 
 /// Checks the comparison in both directions. `fact`: the beginning of the largest loss, or else of the largest gain.
 #[track_caller]
-fn check(before: &Value, now: &Value, change: Change, fact: &str) {
+fn check(before: &Value, now: &Value, change: OverallChange, fact: &str) {
     let conclusion = compared(before, now, None).conclusion.unwrap();
     let largest = conclusion.loss.as_ref().or(conclusion.gain.as_ref());
     let found = largest.map(|row| format!("{} {}", row.metric, row.statistic));

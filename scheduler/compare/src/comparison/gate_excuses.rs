@@ -3,7 +3,7 @@
 
 use protocol::tags_of_metric;
 use record::RunRecord;
-use results::{Excuse, Quantity, RunnerResource};
+use results::{GateExcuse, Quantity, RunnerResource};
 
 use super::compared_value::ComparedValue;
 use crate::same_plan::other_preallocated_vus;
@@ -36,9 +36,9 @@ pub fn excuse_losses(
             || value.has_moved_alone
             || value.now.is_tolerated
         {
-            value.excuse = Some(Excuse::NotJudged);
+            value.excuse = Some(GateExcuse::NotJudged);
         } else if value.now.is_watched && with_one_slow_sample.contains(&name.metric) {
-            value.excuse = Some(Excuse::OneSample);
+            value.excuse = Some(GateExcuse::OneSample);
         }
     }
 }

@@ -1,7 +1,7 @@
 //! `--baseline-fail` fails a value that the comparison calls worse, if it lost more than the percentage.
 
 use record::Meaning;
-use results::{ENOUGH_RUNS, Excuse, ShortHistory};
+use results::{ENOUGH_RUNS, GateExcuse, ShortHistory};
 
 use super::compared_value::ComparedValue;
 use crate::runs::baseline::Baseline;
@@ -53,7 +53,7 @@ impl Gate {
     }
 
     /// Why a value passes, although it lost more than the user asked for. None if that is not worth a warning.
-    pub fn excuse(self, value: &ComparedValue) -> Option<Excuse> {
+    pub fn excuse(self, value: &ComparedValue) -> Option<GateExcuse> {
         let is_worse = value.meaning() == Meaning::Worse;
         let matters = is_worse || (value.now.is_watched && !value.is_negligible());
         if !matters || !value.has_lost_more_than(self.asked_change) || self.fails(value) {
@@ -61,11 +61,11 @@ impl Gate {
         } else if value.excuse.is_some() {
             value.excuse
         } else if is_worse {
-            Some(Excuse::ShortHistory)
+            Some(GateExcuse::ShortHistory)
         } else if value.can_lose {
-            Some(Excuse::Chance)
+            Some(GateExcuse::Chance)
         } else {
-            Some(Excuse::NotJudged)
+            Some(GateExcuse::NotJudged)
         }
     }
 }

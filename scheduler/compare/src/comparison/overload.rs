@@ -3,7 +3,7 @@
 use protocol::{Protocol, without_tags};
 use record::outage::FAR_MORE_FAILURES;
 use record::{MANY_FAILED_REQUESTS, Meaning, RunRecord};
-use results::{Excuse, Topic};
+use results::{GateExcuse, Topic};
 
 use super::compared_value::{ComparedValue, deny_gains_beside_failures};
 use crate::ending::RunEnding;
@@ -54,9 +54,9 @@ pub fn excuse_overload(values: &mut [ComparedValue], allowed_change: f64) {
         .collect();
     for value in values {
         if gains.iter().any(|gain| comes_with(value, gain)) {
-            value.excuse = Some(Excuse::NotJudged);
+            value.excuse = Some(GateExcuse::NotJudged);
         } else if value.now.name.topic == Topic::HighestLoad && !value.stands_out(allowed_change) {
-            value.excuse = Some(Excuse::Chance);
+            value.excuse = Some(GateExcuse::Chance);
         }
     }
 }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::PastRun;
 use super::builds::Build;
-use super::changes::{Change, changes};
+use super::changes::{BuildChange, changes};
 use super::columns::{Column, columns};
 use super::plans::Plan;
 use super::shifts::SHORTEST_LASTING_HISTORY;
@@ -25,7 +25,7 @@ pub struct TestHistory<'a> {
     pub runs: BTreeMap<usize, &'a PastRun>,
     pub columns: Vec<Column>,
     /// Newest first. Empty for a warm-up, and unless the table is for the page.
-    pub changes: Vec<Change>,
+    pub changes: Vec<BuildChange>,
     plans: Vec<Plan<'a>>,
 }
 
@@ -201,7 +201,7 @@ mod tests {
             let builds = &stored.by_owner()[0];
             let test = &BuildTable::for_page(builds).tests[0];
             let mut texts = Vec::new();
-            for Change { build, previous_build, has_lasted, .. } in &test.changes {
+            for BuildChange { build, previous_build, has_lasted, .. } in &test.changes {
                 let kind = if *has_lasted { "lasting" } else { "recent" };
                 texts.push(format!("{kind} {previous_build}-{build}"));
             }

@@ -19,7 +19,7 @@ const WEIGHT_OF_COLUMN: f64 = 1.5;
 
 /// The shifts that began in one build.
 #[derive(Debug)]
-pub struct Change {
+pub struct BuildChange {
     /// The position of that build.
     pub build: usize,
     /// That of the last build before it that had the first of these values.
@@ -33,7 +33,7 @@ pub struct Change {
     pub shifts: Vec<Shift>,
 }
 
-impl Change {
+impl BuildChange {
     /// Whether it has lasted, or the user has said that it will.
     pub fn is_for_good(&self) -> bool {
         self.has_lasted || self.accepted_in.is_some()
@@ -54,7 +54,7 @@ impl Change {
 }
 
 /// Newest first. `columns`: those that the test has anyway.
-pub fn changes(plans: &[Plan], columns: &[Column]) -> Vec<Change> {
+pub fn changes(plans: &[Plan], columns: &[Column]) -> Vec<BuildChange> {
     let mut changes: Vec<_> = plans
         .iter()
         .flat_map(|plan| changes_of_plan(plan, columns))
@@ -63,7 +63,7 @@ pub fn changes(plans: &[Plan], columns: &[Column]) -> Vec<Change> {
     changes
 }
 
-fn changes_of_plan(plan: &Plan, columns: &[Column]) -> Vec<Change> {
+fn changes_of_plan(plan: &Plan, columns: &[Column]) -> Vec<BuildChange> {
     let all = shifts_of_plan(plan);
     let mut by_build: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for shift in &all {
@@ -78,7 +78,7 @@ fn changes_of_plan(plan: &Plan, columns: &[Column]) -> Vec<Change> {
         let losses = || shifts.iter().filter(|shift| shift.is_loss);
         let is_undone =
             losses().all(|loss| later_shifts(loss, &all).any(|later| loss.is_undone_by(later)));
-        changes.push(Change {
+        changes.push(BuildChange {
             build,
             previous_build: shifts[0].previous_build,
             has_lasted,

@@ -4,7 +4,7 @@ use chrono::{DateTime, Utc};
 use program::units::{self, counted, duration_text};
 use protocol::clean::clean_text;
 use protocol::{MAIN, exit};
-use record::summary_file::Change;
+use record::summary_file::OverallChange;
 use record::{EarlierRun, Meaning, Pipeline, RunRecord, ValueUnit};
 use report::wording::common::request_names::{public_metric, public_name};
 use report::wording::common::values::rounded_text;
@@ -12,8 +12,8 @@ use report::wording::load::totals_text::value_text;
 use results::{RunnerResource, Topic};
 
 use crate::history::{
-    Build, BuildTable, Cell, Column, PastRun, PlannedLoad, RunStatus, RunnerCount, Shift,
-    TestHistory,
+    Build, BuildChange, BuildTable, Cell, Column, PastRun, PlannedLoad, RunStatus, RunnerCount,
+    Shift, TestHistory,
 };
 use crate::values::ValueName;
 
@@ -176,7 +176,7 @@ pub fn unchanged_text(column: &Column) -> String {
 }
 
 /// `throughput at the highest load fell from 40/s to 32/s (-20%)`
-pub fn change_text(change: &crate::history::Change, test: &TestHistory) -> String {
+pub fn change_text(change: &BuildChange, test: &TestHistory) -> String {
     let named = change.shifts.iter().take(SHIFTS_IN_SENTENCE);
     let mut clauses: Vec<_> = named
         .filter_map(|shift| shift_text(shift, &test.columns))
@@ -226,7 +226,7 @@ pub fn other_plan_text(before: &PastRun, after: &PastRun) -> String {
 /// None if a value has changed for good.
 pub fn no_change_sentence(tests: &[&TestHistory]) -> Option<String> {
     let mut changes = tests.iter().flat_map(|test| &test.changes);
-    if changes.any(crate::history::Change::is_for_good) {
+    if changes.any(BuildChange::is_for_good) {
         return None;
     }
     let start = if tests.iter().any(|test| test.has_several_plans()) {
@@ -366,11 +366,13 @@ pub fn comparison_text(test: &TestHistory, build: usize) -> Option<String> {
     };
     let latest = only_run_that_beat(run, earlier()).map(|latest| name(&latest));
     Some(match (run.file.tminus.change?, latest) {
-        (Change::Same, _) => return None,
-        (Change::Better, _) => format!("better than {usual}"),
-        (Change::Worse, latest) => format!("worse than {}", latest.unwrap_or(usual)),
-        (Change::Mixed, None) => format!("better and worse than {usual}"),
-        (Change::Mixed, Some(latest)) => format!("better than {usual}, and worse than {latest}"),
+        (OverallChange::Same, _) => return None,
+        (OverallChange::Better, _) => format!("better than {usual}"),
+        (OverallChange::Worse, latest) => format!("worse than {}", latest.unwrap_or(usual)),
+        (OverallChange::Mixed, None) => format!("better and worse than {usual}"),
+        (OverallChange::Mixed, Some(latest)) => {
+            format!("better than {usual}, and worse than {latest}")
+        }
     })
 }
 

@@ -9,7 +9,7 @@ use model::Error;
 use program::Output;
 use program::units::number_text;
 use protocol::clean::clean_text;
-use record::summary_file::{Change, ComparedPaths, FileKind, SummaryFile, TminusFields};
+use record::summary_file::{ComparedPaths, FileKind, OverallChange, SummaryFile, TminusFields};
 use record::{DifferenceFields, Differences};
 use report::document::compared_steps_table::compared_steps_table;
 use report::document::table_builder::TableBuilder;
@@ -24,7 +24,7 @@ use report::wording::comparing::{
     comparison_line, comparison_warning, conclusion_text, failed_gate_text, reservations_text,
 };
 use report::{Deliverable, Pages, Printed};
-use results::{Comparison, ComparisonFinding, Conclusion, Excuse, Severity, Topic, Verdict};
+use results::{Comparison, ComparisonFinding, Conclusion, GateExcuse, Severity, Topic, Verdict};
 use screen::Need::{Spare, Usual};
 use screen::{LongNames, Stream, Window};
 
@@ -231,7 +231,7 @@ pub(super) fn verdict_kind(runs: &FinishedRuns) -> VerdictKind {
     }
 }
 
-pub(super) fn change(runs: &FinishedRuns) -> Option<Change> {
+pub(super) fn change(runs: &FinishedRuns) -> Option<OverallChange> {
     Some(runs.comparison.conclusion.as_ref()?.change)
 }
 
@@ -269,7 +269,7 @@ fn gate_text(runs: &FinishedRuns, allowed_change: f64) -> String {
 /// The conclusion names a loss anyway, so this says only why it passes.
 fn warning_text(finding: &ComparisonFinding) -> Option<String> {
     match finding {
-        ComparisonFinding::Loss(loss) => (loss.excuse == Some(Excuse::NotJudged))
+        ComparisonFinding::Loss(loss) => (loss.excuse == Some(GateExcuse::NotJudged))
             .then(|| "with a loss that --baseline-fail does not judge".to_owned()),
         _ => comparison_warning(finding),
     }

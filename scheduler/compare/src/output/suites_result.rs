@@ -4,7 +4,7 @@ use model::{Error, test_label};
 use program::Output;
 use program::units::counted;
 use protocol::clean::clean_text;
-use record::summary_file::{Change, ComparedPaths, FileKind, SummaryFile, TminusFields};
+use record::summary_file::{ComparedPaths, FileKind, OverallChange, SummaryFile, TminusFields};
 use report::document::{Document, MarkedLine, Part, Table, VerdictKind};
 use report::junit::junit_file::{Case, CaseStatus, Suite};
 use report::marks::NOTE;
@@ -130,7 +130,7 @@ fn lines(suites: &FinishedSuites) -> Vec<MarkedLine> {
     lines
 }
 
-fn count(suites: &FinishedSuites, change: Option<Change>) -> usize {
+fn count(suites: &FinishedSuites, change: Option<OverallChange>) -> usize {
     suites
         .tests
         .iter()
@@ -141,10 +141,10 @@ fn count(suites: &FinishedSuites, change: Option<Change>) -> usize {
 /// `3 tests: 1 worse, 2 without a clear change`
 fn verdict(suites: &FinishedSuites) -> String {
     let kinds = [
-        (Some(Change::Worse), "worse"),
-        (Some(Change::Mixed), "mixed"),
-        (Some(Change::Better), "better"),
-        (Some(Change::Same), "without a clear change"),
+        (Some(OverallChange::Worse), "worse"),
+        (Some(OverallChange::Mixed), "mixed"),
+        (Some(OverallChange::Better), "better"),
+        (Some(OverallChange::Same), "without a clear change"),
         (None, "not compared"),
     ];
     let parts: Vec<_> = kinds
@@ -181,7 +181,12 @@ fn verdict_kind(suites: &FinishedSuites) -> VerdictKind {
 
 fn summary_file(suites: &FinishedSuites) -> SummaryFile {
     let before = suites.tests.iter().flat_map(|test| &test.before);
-    let worst_first = [Change::Worse, Change::Mixed, Change::Better, Change::Same];
+    let worst_first = [
+        OverallChange::Worse,
+        OverallChange::Mixed,
+        OverallChange::Better,
+        OverallChange::Same,
+    ];
     let tminus = TminusFields {
         subject: Some(suites.name.clone()),
         exit_code: Some(suites.verdict().exit_code()),

@@ -1,10 +1,10 @@
 //! Warns before the start if all runners would pick the same accounts or rows, where one k6 would pick each once.
 
-use model::Outcome;
+use model::StageOutcome;
 use protocol::RepeatedNumber;
 
 /// One line for each script that has several runners, and picks data by a number such as `__VU`.
-pub fn warnings(outcome: &Outcome) -> Vec<String> {
+pub fn warnings(outcome: &StageOutcome) -> Vec<String> {
     outcome
         .script_names()
         .into_iter()
@@ -16,7 +16,7 @@ pub fn warnings(outcome: &Outcome) -> Vec<String> {
         .collect()
 }
 
-fn repeated_number(outcome: &Outcome, script: Option<&str>) -> Option<RepeatedNumber> {
+fn repeated_number(outcome: &StageOutcome, script: Option<&str>) -> Option<RepeatedNumber> {
     outcome
         .runners
         .iter()

@@ -1,9 +1,9 @@
 //! Makes sure that all containers are about to start the same test.
 
-use model::{Error, GroupedRunners, Outcome};
+use model::{Error, GroupedRunners, StageOutcome};
 use protocol::Refusal;
 
-pub fn check(outcome: &Outcome) -> Result<(), Error> {
+pub fn check(outcome: &StageOutcome) -> Result<(), Error> {
     let runners = &outcome.runners;
     // Chance has decided in each pod which of the two is this test.
     if runners
@@ -19,7 +19,7 @@ pub fn check(outcome: &Outcome) -> Result<(), Error> {
 }
 
 /// The first test only gets a warning, because a Job with a single test may give each pod its own script.
-pub fn warning(outcome: &Outcome) -> Option<String> {
+pub fn warning(outcome: &StageOutcome) -> Option<String> {
     let list = different_scripts(outcome)?;
     Some(format!(
         "the pods run different scripts, which get one result together ({list})"
@@ -27,7 +27,7 @@ pub fn warning(outcome: &Outcome) -> Option<String> {
 }
 
 /// Each script with its runners, if those of one Job have several.
-fn different_scripts(outcome: &Outcome) -> Option<String> {
+fn different_scripts(outcome: &StageOutcome) -> Option<String> {
     let runners = &outcome.runners;
     if !outcome.has_different_scripts() || !outcome.is_in_cluster || !outcome.scripts.is_empty() {
         return None;

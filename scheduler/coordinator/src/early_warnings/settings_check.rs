@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use model::{Error, GroupedRunners, Outcome, RunnerState, StageKind, Status, Waiting, check};
+use model::{Error, GroupedRunners, RunnerState, StageKind, StageOutcome, Status, Waiting, check};
 use protocol::RampFoot;
 use protocol::clean::clean_text;
 use protocol::{MAX_THRESHOLDS, Report, SKIP_VARIABLE};
@@ -65,7 +65,10 @@ pub fn check_thresholds(runners: &[RunnerState]) -> Result<(), Error> {
 }
 
 /// Fails if `--min-load` or `--baseline-fail` could not judge the script of this stage's runners.
-pub fn check_requirements(outcome: &Outcome, requirements: &Requirements) -> Result<(), Error> {
+pub fn check_requirements(
+    outcome: &StageOutcome,
+    requirements: &Requirements,
+) -> Result<(), Error> {
     if requirements.needs_planned_iterations {
         check_planned_iterations(&outcome.runners, outcome.kind)?;
     }
@@ -92,7 +95,7 @@ fn check_planned_iterations(runners: &[RunnerState], kind: StageKind) -> Result<
 }
 
 /// Fails if no baseline ran the same scripts as this stage's runners.
-fn check_scripts(outcome: &Outcome, of_baselines: &[BTreeSet<String>]) -> Result<(), Error> {
+fn check_scripts(outcome: &StageOutcome, of_baselines: &[BTreeSet<String>]) -> Result<(), Error> {
     let Some(of_first_baseline) = of_baselines.first() else {
         return Ok(());
     };

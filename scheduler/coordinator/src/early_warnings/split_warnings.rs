@@ -1,12 +1,12 @@
 //! Warns before the start if `--split` gives the runners unequal parts, and that does harm.
 
-use model::Outcome;
+use model::StageOutcome;
 use program::units::counted;
 use protocol::RepeatedNumber;
 use protocol::measurements::{ScenarioVus, UnevenSplit, VuShare};
 
 /// The lines for all scripts.
-pub fn warnings(outcome: &Outcome) -> Vec<String> {
+pub fn warnings(outcome: &StageOutcome) -> Vec<String> {
     let mut warnings = Vec::new();
     for script in outcome.script_names() {
         let mut of_script = outcome

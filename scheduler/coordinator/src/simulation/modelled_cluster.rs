@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use model::{AfterK6, Error, Outcome, RunnerState};
+use model::{AfterK6, Error, RunnerState, StageOutcome};
 use protocol::store::Entries;
 use protocol::{Message, Published, RunMessage, RunnerName, StageName};
 use tokio::time::{Instant, sleep};
@@ -152,7 +152,7 @@ impl Connection {
         self.wait_for_store().await;
     }
 
-    fn after_k6(&self, outcome: &Outcome) -> Vec<(RunnerName, AfterK6)> {
+    fn after_k6(&self, outcome: &StageOutcome) -> Vec<(RunnerName, AfterK6)> {
         let mut all = Vec::new();
         for (runner, pod) in outcome.runners.iter().zip(&self.pods) {
             let after = pod
@@ -187,7 +187,7 @@ impl Backend for Connection {
 
     fn awaited_containers(
         &self,
-        outcome: &Outcome,
+        outcome: &StageOutcome,
         _waited: Duration,
     ) -> Vec<(RunnerName, String)> {
         self.after_k6(outcome)
@@ -198,7 +198,7 @@ impl Backend for Connection {
 
     async fn ends_of_commands(
         &mut self,
-        outcome: &Outcome,
+        outcome: &StageOutcome,
         _is_cancelled: bool,
     ) -> Vec<(RunnerName, AfterK6)> {
         self.after_k6(outcome)

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use model::{AfterK6, Outcome, RunnerState};
+use model::{AfterK6, RunnerState, StageOutcome};
 use program::guessed_k6::{FinalSleep, shows_more_tests_than};
 use protocol::RunnerName;
 
@@ -13,7 +13,7 @@ impl Member {
     /// See [`coordinator::Backend::awaited_containers`].
     pub(super) fn awaited_containers(
         &self,
-        outcome: &Outcome,
+        outcome: &StageOutcome,
         waited: Duration,
     ) -> Vec<(RunnerName, String)> {
         if let Some(FinalSleep::AfterSteps(limit)) = self.sleep_after(outcome)
@@ -27,12 +27,12 @@ impl Member {
             .collect()
     }
 
-    pub fn has_running_steps(&self, outcome: &Outcome) -> bool {
+    pub fn has_running_steps(&self, outcome: &StageOutcome) -> bool {
         !self.awaited_containers(outcome, Duration::ZERO).is_empty()
     }
 
     /// The sleep with which this Job's shell line keeps its pods alive after this test.
-    pub fn sleep_after(&self, outcome: &Outcome) -> Option<FinalSleep> {
+    pub fn sleep_after(&self, outcome: &StageOutcome) -> Option<FinalSleep> {
         let container = self.stage_containers().pop()?;
         let is_last_test = outcome.is_main_test()
             && !outcome.expects_further_test
@@ -41,7 +41,7 @@ impl Member {
     }
 
     /// This Job's runners whose containers had not ended as their k6 did at the last poll.
-    pub fn after_k6(&self, outcome: &Outcome) -> Vec<(RunnerName, AfterK6)> {
+    pub fn after_k6(&self, outcome: &StageOutcome) -> Vec<(RunnerName, AfterK6)> {
         let own_script = self.script();
         outcome
             .runners
@@ -57,7 +57,7 @@ impl Member {
             .collect()
     }
 
-    fn after_k6_of(&self, runner: &RunnerState, outcome: &Outcome) -> Option<AfterK6> {
+    fn after_k6_of(&self, runner: &RunnerState, outcome: &StageOutcome) -> Option<AfterK6> {
         let name = self.pod_of(&runner.name)?;
         let known_pods = &self.watched.known_pods;
         let job = self.watched.current_job();

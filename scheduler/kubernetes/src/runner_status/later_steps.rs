@@ -2,7 +2,7 @@
 
 use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::{ContainerStateTerminated, Pod};
-use model::{AfterK6, Outcome, RunnerEnd, RunnerState, Status};
+use model::{AfterK6, RunnerEnd, RunnerState, StageOutcome, Status};
 use program::guessed_k6::FinalSleep;
 use protocol::clean::first_clean_line;
 use protocol::{Phase, Report, StageName, exit};
@@ -80,7 +80,7 @@ pub fn after_k6_without_pod(
     runner: &RunnerState,
     pod_name: &str,
     job: &Job,
-    outcome: &Outcome,
+    outcome: &StageOutcome,
 ) -> Option<AfterK6> {
     let is_judged_over_all = outcome.plan.as_ref()?.scheduler_judges_thresholds;
     let has_k6_returned_error = runner.code_after_test()? != 0 && !is_judged_over_all;

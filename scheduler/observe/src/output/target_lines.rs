@@ -7,7 +7,7 @@ use results::{
     WorkloadEvent,
 };
 
-use report::document::Change;
+use report::document::TimedChange;
 use report::wording::common::phrases::shown_count;
 use report::wording::common::values::{cpu_text, memory_text, short_number_text};
 use report::wording::load::threshold_limits::{self, exceeded_text};
@@ -19,14 +19,14 @@ const THROUGHOUT: i64 = i64::MAX - 1;
 const BEFORE_TEST: i64 = i64::MAX;
 
 /// The changes that have a time within the test. Empty without `--observe`.
-pub fn timed_changes(summary: &Summary) -> Vec<Change> {
+pub fn timed_changes(summary: &Summary) -> Vec<TimedChange> {
     let mut changes = changes_and_miss(summary);
     changes.retain(|change| change.second < THROUGHOUT);
     changes
 }
 
 /// The target's changes, and when a threshold was first missed, to compare their times with.
-fn changes_and_miss(summary: &Summary) -> Vec<Change> {
+fn changes_and_miss(summary: &Summary) -> Vec<TimedChange> {
     let mut changes = summary
         .target
         .as_ref()
@@ -75,7 +75,7 @@ pub fn has_changed(workload: &Workload) -> bool {
     changes.any(|change| change.second != BEFORE_TEST)
 }
 
-fn changes(workloads: &[Workload]) -> Vec<Change> {
+fn changes(workloads: &[Workload]) -> Vec<TimedChange> {
     workloads
         .iter()
         .flat_map(Workload::with_containers)
@@ -83,7 +83,7 @@ fn changes(workloads: &[Workload]) -> Vec<Change> {
         .collect()
 }
 
-fn changes_of(workload: &Workload) -> Vec<Change> {
+fn changes_of(workload: &Workload) -> Vec<TimedChange> {
     let mut changes = event_changes(workload);
     changes.extend(pods_change(workload));
     changes.extend(limit_change(&workload.cpu, "CPU", cpu_text));
@@ -104,12 +104,12 @@ fn changes_of(workload: &Workload) -> Vec<Change> {
 }
 
 /// One that the verdict does not mention.
-fn plain_change(second: i64, text: String) -> Change {
-    Change { second, text, is_warning: false }
+fn plain_change(second: i64, text: String) -> TimedChange {
+    TimedChange { second, text, is_warning: false }
 }
 
 /// One change for each kind of event.
-fn event_changes(workload: &Workload) -> Vec<Change> {
+fn event_changes(workload: &Workload) -> Vec<TimedChange> {
     let mut changes = Vec::new();
     let unready_before = workload
         .events
@@ -134,7 +134,7 @@ fn event_changes(workload: &Workload) -> Vec<Change> {
             format!("{} ({count} times) {period}", kind_text(first.kind))
         };
         let is_warning = first.kind.is_disruption();
-        changes.push(Change { second: first.second, text, is_warning });
+        changes.push(TimedChange { second: first.second, text, is_warning });
     }
     changes
 }
@@ -166,17 +166,17 @@ fn kind_text(kind: EventKind) -> String {
 }
 
 /// `was redeployed between 0:26 and 0:36`, or `scaled from 1 to 3 pods at 0:40`
-fn pods_change(workload: &Workload) -> Option<Change> {
+fn pods_change(workload: &Workload) -> Option<TimedChange> {
     let is_warning = workload.pods.was_disrupted();
     if let Some(time) = &workload.pods.redeployed {
         let text = format!("was redeployed {}", period_text(time.start, time.end));
-        return Some(Change { second: time.start, text, is_warning });
+        return Some(TimedChange { second: time.start, text, is_warning });
     }
     let counts = &workload.pods.counts;
     let first_change = counts.get(1)?.second;
     let period = period_text(first_change, counts.last()?.second);
     let numbers = pod_numbers(workload).join(" to ");
-    Some(Change {
+    Some(TimedChange {
         second: first_change,
         text: format!("scaled from {numbers} pods {period}"),
         is_warning,
@@ -217,7 +217,7 @@ fn limit_change(
     series: &UsageSeries,
     resource: &str,
     amount_text: fn(f64) -> String,
-) -> Option<Change> {
+) -> Option<TimedChange> {
     Some(match series.at_limit()? {
         AtLimit::Reached(reading) => {
             let limit = amount_text(reading.allowance.limit?);
@@ -235,7 +235,7 @@ fn limit_change(
 }
 
 /// `p(95) exceeded 200ms at 0:25`
-fn first_missed_threshold(summary: &Summary) -> Option<Change> {
+fn first_missed_threshold(summary: &Summary) -> Option<TimedChange> {
     let measured = summary.measured()?;
     let misses = measured.thresholds.iter().filter_map(|threshold| {
         let start = threshold_limits::misses(threshold, summary, measured)

@@ -7,7 +7,7 @@ use protocol::{Stop, exit};
 use record::summary_file::SummaryFile;
 use record::{EarlierTest, RunId, RunMetadata, ScenarioRow};
 use results::command::JudgedTest;
-use results::{ExitReason, Finding, Measured, Numbers, Summary, Verdict};
+use results::{ExitReason, Finding, MeasuredStage, StageNumbers, Summary, Verdict};
 use serde::{Deserialize, Serialize};
 
 use crate::document::{Document, VerdictKind};
@@ -180,12 +180,14 @@ impl TestOfCommand {
 
 fn numbers(summary: &Summary) -> ListedNumbers {
     match &summary.numbers {
-        Numbers::Counted(counted) if let Some(totals) = counted.whole_totals() => ListedNumbers {
-            load: None,
-            requests: totals.counts.requests.map(count_text),
-            p95: Some(p95_range_text(totals)),
-        },
-        Numbers::Measured(measured) if measured.has_results() => {
+        StageNumbers::Counted(counted) if let Some(totals) = counted.whole_totals() => {
+            ListedNumbers {
+                load: None,
+                requests: totals.counts.requests.map(count_text),
+                p95: Some(p95_range_text(totals)),
+            }
+        }
+        StageNumbers::Measured(measured) if measured.has_results() => {
             let all = &measured.merged.all_requests;
             ListedNumbers {
                 load: Some(highest_load_text(measured)),
@@ -198,7 +200,7 @@ fn numbers(summary: &Summary) -> ListedNumbers {
 }
 
 /// `40 VUs`, or `10 VUs + 50 iter./s`
-fn highest_load_text(measured: &Measured) -> String {
+fn highest_load_text(measured: &MeasuredStage) -> String {
     let shape = measured.load.as_ref().map(|load| &load.shape);
     let rate = shape.map_or_default(|shape| shape.rate.highest());
     let vus = most_vus(shape, &measured.scenarios);

@@ -2,7 +2,7 @@
 
 use program::units::{clock_text, counted};
 use protocol::{ErrorSource, LoggedError, LoggedErrors, OTHERS};
-use results::{Numbers, Summary};
+use results::{StageNumbers, Summary};
 use screen::LongNames;
 
 use crate::document::{Row, Table};
@@ -13,8 +13,8 @@ const ERRORS_IN_LOG: usize = 5;
 
 pub fn logged(summary: &Summary) -> &LoggedErrors {
     match &summary.numbers {
-        Numbers::Measured(measured) => &measured.merged.live_metrics.errors,
-        Numbers::Counted(counted) => &counted.errors,
+        StageNumbers::Measured(measured) => &measured.merged.live_metrics.errors,
+        StageNumbers::Counted(counted) => &counted.errors,
     }
 }
 

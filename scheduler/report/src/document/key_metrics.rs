@@ -3,7 +3,7 @@
 use program::units::{number_text, percent_text};
 use protocol::Protocol;
 use record::{MANY_FAILED_REQUESTS, Peak, ScenarioRow};
-use results::{Counted, Finding, LoadOverTime, Measured, State, Summary};
+use results::{CountedStage, Finding, LoadOverTime, MeasuredStage, State, Summary};
 
 use crate::wording::common::values::{GOOD_REQUESTS, failed_share};
 use crate::wording::load::counted_text::{failed_share_text, rough_rate_text};
@@ -107,7 +107,7 @@ pub fn key_metrics(summary: &Summary) -> Vec<KeyMetric> {
 }
 
 /// Whether a threshold on this statistic failed for all runners together.
-fn has_failed_threshold(measured: &Measured, metric: &str, statistic: &str) -> bool {
+fn has_failed_threshold(measured: &MeasuredStage, metric: &str, statistic: &str) -> bool {
     for threshold in &measured.thresholds {
         // With several scripts, a threshold that names one of them covers only the runners of that script.
         let covers_all_runners = threshold.script.is_none();
@@ -120,7 +120,7 @@ fn has_failed_threshold(measured: &Measured, metric: &str, statistic: &str) -> b
 }
 
 /// The key numbers of `--start-only` that are known of all runners.
-pub fn counted_metrics(counted: &Counted) -> Vec<KeyMetric> {
+pub fn counted_metrics(counted: &CountedStage) -> Vec<KeyMetric> {
     let peak = counted.whole_load().and_then(LoadOverTime::peak);
     let sum = counted.whole_totals();
     let counts = sum.map_or_default(|sum| sum.counts);

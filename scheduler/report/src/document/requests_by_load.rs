@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use program::units::{counted, percent_text, short_duration_text};
 use protocol::FEW_NAMES;
-use results::{LoadLimit, LoadMeasure, Measured, RequestCourse, request_courses};
+use results::{LoadLimit, LoadMeasure, MeasuredStage, RequestCourse, request_courses};
 
 use crate::document::tables::origin_of_requests;
 use crate::document::{Row, Table};
@@ -19,7 +19,7 @@ const MAX_CELL_WIDTH: usize = "100.00%".len();
 const GAP: usize = 2;
 
 pub struct RequestsByLoad<'a> {
-    measured: &'a Measured,
+    measured: &'a MeasuredStage,
     /// Those that changed come first.
     courses: Vec<RequestCourse<'a>>,
     /// For each of those, the position of the step in which it did. Not empty.
@@ -30,7 +30,7 @@ pub struct RequestsByLoad<'a> {
 
 impl<'a> RequestsByLoad<'a> {
     /// None if no request changed, or if there is only one, whose numbers the steps already have.
-    pub fn new(measured: &'a Measured) -> Option<Self> {
+    pub fn new(measured: &'a MeasuredStage) -> Option<Self> {
         let steps = &measured.steps;
         let courses = request_courses(steps);
         let first_changes: Vec<_> = courses
@@ -178,7 +178,7 @@ fn failed_row(course: &RequestCourse, positions: &BTreeSet<usize>) -> Option<Row
 }
 
 /// None if the steps know the name of each request and each failure.
-pub fn missing_names_text(measured: &Measured) -> Option<String> {
+pub fn missing_names_text(measured: &MeasuredStage) -> Option<String> {
     let mut unnamed_requests = 0_u64;
     let mut unnamed_failures = 0_u64;
     for step in &measured.steps {

@@ -1,7 +1,7 @@
 //! The one list of a run's sections, for both modes and all formats. A section is empty if its numbers are missing.
 
 use protocol::LoggedErrors;
-use results::{Measured, Summary};
+use results::{MeasuredStage, Summary};
 
 use crate::document::compared_steps_table::compared_steps_table;
 use crate::document::key_metrics::{counted_metrics, key_metrics};
@@ -51,7 +51,7 @@ pub fn sections(summary: &Summary, target: &TargetParts, width: usize) -> Vec<Se
     use LogForm::{BesideK6, WarmUp};
     use LogPlace::{Comparison, Failures, Requests, RunnerGroups, Runners, Steps, Thresholds};
 
-    let nothing_measured = Measured::default();
+    let nothing_measured = MeasuredStage::default();
     let measured = summary.measured().unwrap_or(&nothing_measured);
     let metrics = ShownMetrics::new(summary);
     let charts = page_charts(summary, target);
@@ -101,7 +101,7 @@ fn logged_errors(logged: &LoggedErrors) -> Section {
     }
 }
 
-fn requests_by_load(measured: &Measured, width: usize) -> Section {
+fn requests_by_load(measured: &MeasuredStage, width: usize) -> Section {
     let Some(requests) = RequestsByLoad::new(measured) else {
         return table(Table::new("", &[], Vec::new()));
     };

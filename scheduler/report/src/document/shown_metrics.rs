@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use program::units::number_text;
 use protocol::{Check, Kind, checks, percent_of};
 use record::{RunnerMetric, RunnerValues};
-use results::{Counted, Measured, Numbers, Summary};
+use results::{CountedStage, MeasuredStage, StageNumbers, Summary};
 
 use crate::wording::common::values::failed_share;
 use crate::wording::load::totals_text::{runner_values_text, value_text};
@@ -15,16 +15,16 @@ const FIRST_STATISTICS: [&str; 4] = ["avg", "min", "med", "max"];
 
 #[derive(Clone, Copy)]
 pub enum ShownMetrics<'a> {
-    Measured(&'a Measured),
+    Measured(&'a MeasuredStage),
     /// A Trend or a Gauge shows the lowest and the highest value of the runners, except for a count.
-    Counted(&'a Counted),
+    Counted(&'a CountedStage),
 }
 
 impl<'a> ShownMetrics<'a> {
     pub fn new(summary: &'a Summary) -> Self {
         match &summary.numbers {
-            Numbers::Measured(measured) => Self::Measured(measured),
-            Numbers::Counted(counted) => Self::Counted(counted),
+            StageNumbers::Measured(measured) => Self::Measured(measured),
+            StageNumbers::Counted(counted) => Self::Counted(counted),
         }
     }
 
@@ -169,7 +169,7 @@ fn counted_text(metric: &RunnerMetric, statistic: &str) -> Option<String> {
 }
 
 /// The export does not keep the order of `summaryTrendStats`.
-fn exported_statistics(counted: &Counted) -> Vec<&str> {
+fn exported_statistics(counted: &CountedStage) -> Vec<&str> {
     let trends = counted
         .metrics
         .0

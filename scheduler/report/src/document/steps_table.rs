@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use program::units::{percent_text, short_duration_text};
 use record::Step;
-use results::{Measured, TurningPoints};
+use results::{MeasuredStage, TurningPoints};
 use screen::LongNames;
 use screen::Need::{Essential, Spare, Usual};
 
@@ -16,7 +16,7 @@ use crate::wording::load::step_text::{step_load_text, step_time_text, steps_sent
 
 const STEPS_IN_LOG: usize = 12;
 
-pub fn steps_table(measured: &Measured) -> Table {
+pub fn steps_table(measured: &MeasuredStage) -> Table {
     let steps = &measured.steps;
     let mut columns = TableBuilder::new("Steps", steps, step_row);
     columns.column("time", Usual, step_time_text);
@@ -42,7 +42,7 @@ pub fn steps_table(measured: &Measured) -> Table {
     }
 }
 
-fn conclusion(measured: &Measured) -> Option<String> {
+fn conclusion(measured: &MeasuredStage) -> Option<String> {
     let mut sentences: Vec<_> = steps_sentence(&measured.steps, &measured.thresholds)
         .into_iter()
         .collect();
@@ -100,9 +100,9 @@ mod tests {
 
     #[test]
     fn the_log_marks_where_it_leaves_steps_out() {
-        let measured = Measured {
+        let measured = MeasuredStage {
             steps: steps("✓1 ✓2 ✓3 ✓4 ✗5 ✗6 ✗7 ✗6 ✗5 ✗4 ✓3 ✓2 ✓1"),
-            ..Measured::default()
+            ..MeasuredStage::default()
         };
         let (rows, rest) = steps_table(&measured).shortened(STEPS_IN_LOG);
         let names: Vec<_> = rows

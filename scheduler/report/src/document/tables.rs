@@ -13,7 +13,7 @@ use std::cmp::Reverse;
 use program::units::{percent_text, short_duration_text};
 use protocol::Kind;
 use protocol::measurements::Check;
-use results::{Measured, RequestRow, RunnerGroup};
+use results::{MeasuredStage, RequestRow, RunnerGroup};
 use screen::LongNames;
 use screen::Need::{Essential, Spare, Usual};
 
@@ -63,12 +63,12 @@ pub fn runner_groups(title: &str, groups: &[RunnerGroup]) -> Table {
 }
 
 /// The host that all requests have in common, which their names can do without.
-pub(crate) fn origin_of_requests(measured: &Measured) -> Option<String> {
+pub(crate) fn origin_of_requests(measured: &MeasuredStage) -> Option<String> {
     shared_origin(measured.merged.requests.iter().map(|row| row.name.as_str()))
 }
 
 /// The requests by name, such as `GET /orders`. Failing ones come first, and then those that are usually slowest.
-pub fn requests(measured: &Measured) -> Table {
+pub fn requests(measured: &MeasuredStage) -> Table {
     let origin = origin_of_requests(measured);
     let mut requests: Vec<_> = measured.merged.requests.iter().collect();
     // Unlike the p(95), the median does not depend on which request happened to meet a short stall.

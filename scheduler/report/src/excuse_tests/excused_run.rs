@@ -3,7 +3,7 @@
 use std::ops::Range;
 use std::rc::Rc;
 
-use model::{AfterK6, Outcome, RunnerState, Stage};
+use model::{AfterK6, RunnerState, Stage, StageOutcome};
 use protocol::measurements::{Corners, LoadShape, Scenario};
 use protocol::{Interval, LiveMetrics, Report, RunnerResult, Stop, exit};
 use record::summary_file::TminusFields;
@@ -14,7 +14,7 @@ use results::{
 };
 use serde_json::{Value, json};
 
-use super::{Excuse, Failure, Missed};
+use super::{Failure, Missed, RunExcuse};
 use crate::junit::junit_file::CaseStatus;
 use crate::wording::judging::findings::line_of;
 use crate::{CommandResult, Deliverable, StageResult, TestOfCommand};
@@ -46,7 +46,7 @@ pub struct Shown {
 }
 
 impl Shown {
-    pub fn new(excuse: Excuse, failure: Option<&Failure>) -> Self {
+    pub fn new(excuse: RunExcuse, failure: Option<&Failure>) -> Self {
         let stage = StageResult::from(summary(excuse, failure));
         let (verdict, file, suites) = match command(excuse, &stage) {
             Some(command) => (command.verdict(), command.json(), command.junit()),
@@ -76,14 +76,14 @@ fn cause(failure: &Failure, summary: &Summary) -> String {
     }
 }
 
-fn command(excuse: Excuse, stage: &StageResult) -> Option<CommandResult> {
+fn command(excuse: RunExcuse, stage: &StageResult) -> Option<CommandResult> {
     let has_gates = true;
     let tests = vec![TestOfCommand::from_stage(1, "stress.js".to_owned(), has_gates, stage)];
     match excuse {
-        Excuse::CommandDropsCode => {
+        RunExcuse::CommandDropsCode => {
             Some(CommandResult::new(String::new(), CommandEnd::Exited(0), None, tests, None))
         }
-        Excuse::SuiteDropsCode => Some(CommandResult::for_suite(
+        RunExcuse::SuiteDropsCode => Some(CommandResult::for_suite(
             String::new(),
             &SuiteEnd { started: 1, ..SuiteEnd::default() },
             tests,
@@ -92,9 +92,9 @@ fn command(excuse: Excuse, stage: &StageResult) -> Option<CommandResult> {
     }
 }
 
-fn summary(excuse: Excuse, failure: Option<&Failure>) -> Summary {
+fn summary(excuse: RunExcuse, failure: Option<&Failure>) -> Summary {
     let stage = stage(excuse);
-    let outcome = Outcome { kind: stage.kind, ..outcome(excuse, failure) };
+    let outcome = StageOutcome { kind: stage.kind, ..outcome(excuse, failure) };
     let mut assessment = assess_runners(&outcome, outcome.reported.results.clone(), true);
     if let Some(Failure::Other(finding)) = failure {
         assessment.findings.push(finding.clone());
@@ -103,15 +103,15 @@ fn summary(excuse: Excuse, failure: Option<&Failure>) -> Summary {
         .then(failed_warm_up)
         .into_iter()
         .collect();
-    let has_gate = excuse == Excuse::GateWithNothingToCompare;
+    let has_gate = excuse == RunExcuse::GateWithNothingToCompare;
     let context = Context {
         allowed_change: has_gate.then_some(0.1),
-        passes_at_limit: excuse == Excuse::PassAtLimit,
+        passes_at_limit: excuse == RunExcuse::PassAtLimit,
         earlier_stages: &earlier_stages,
         excuses: Some(Excuses {
             may_miss_thresholds: stage.may_miss_thresholds,
-            min_runners: (excuse == Excuse::MinRunnersInWarmUp).then_some(1),
-            replaced_runners: if excuse == Excuse::PodReplacedInWarmUp {
+            min_runners: (excuse == RunExcuse::MinRunnersInWarmUp).then_some(1),
+            replaced_runners: if excuse == RunExcuse::PodReplacedInWarmUp {
                 vec![EXCUSED_RUNNER.into()]
             } else {
                 Vec::new()
@@ -131,10 +131,10 @@ fn summary(excuse: Excuse, failure: Option<&Failure>) -> Summary {
     let mut summary = decide_stage(alone, comparison, &outcome, &context);
     let mut after_k6 = Vec::new();
     match excuse {
-        Excuse::PodRemovedAfterResult => {
+        RunExcuse::PodRemovedAfterResult => {
             after_k6.push((EXCUSED_RUNNER.into(), AfterK6::Removed("evicted".to_owned())))
         }
-        Excuse::ContainerStillRunning => {
+        RunExcuse::ContainerStillRunning => {
             after_k6.push((EXCUSED_RUNNER.into(), AfterK6::StillRunning("k6".to_owned())))
         }
         _ => {}
@@ -156,27 +156,27 @@ fn summary(excuse: Excuse, failure: Option<&Failure>) -> Summary {
 
 fn failed_warm_up() -> Rc<Summary> {
     let outcome = fixtures::outcome(vec![fixtures::finished("b", 0, json!({}))]);
-    Rc::new(fixtures::summary(&Outcome { wanted: 2, ..outcome }))
+    Rc::new(fixtures::summary(&StageOutcome { wanted: 2, ..outcome }))
 }
 
-fn stage(excuse: Excuse) -> Stage {
+fn stage(excuse: RunExcuse) -> Stage {
     let warm_up = Stage::named(&["warmup".into(), "main".into()]).remove(0);
     match excuse {
-        Excuse::WarmUpMayMissThresholds => Stage { may_miss_thresholds: true, ..warm_up },
-        Excuse::MinRunnersInWarmUp | Excuse::PodReplacedInWarmUp => warm_up,
+        RunExcuse::WarmUpMayMissThresholds => Stage { may_miss_thresholds: true, ..warm_up },
+        RunExcuse::MinRunnersInWarmUp | RunExcuse::PodReplacedInWarmUp => warm_up,
         _ => Stage::main(),
     }
 }
 
-fn outcome(excuse: Excuse, failure: Option<&Failure>) -> Outcome {
+fn outcome(excuse: RunExcuse, failure: Option<&Failure>) -> StageOutcome {
     let (excused_runner, wanted) = match excuse {
-        Excuse::MinRunnersInWarmUp | Excuse::PodReplacedInWarmUp => {
+        RunExcuse::MinRunnersInWarmUp | RunExcuse::PodReplacedInWarmUp => {
             (Some(fixtures::finished(EXCUSED_RUNNER, exit::INTERRUPTED, json!({}))), 2)
         }
-        Excuse::PodReplacedBeforeStart => {
+        RunExcuse::PodReplacedBeforeStart => {
             (Some(fixtures::not_started(EXCUSED_RUNNER, exit::SIGKILLED, "evicted")), 1)
         }
-        Excuse::LateSkip => (Some(fixtures::not_started(EXCUSED_RUNNER, 0, "too late")), 1),
+        RunExcuse::LateSkip => (Some(fixtures::not_started(EXCUSED_RUNNER, 0, "too late")), 1),
         _ => (None, 1),
     };
     let mut outcome = fixtures::outcome(
@@ -199,13 +199,13 @@ fn outcome(excuse: Excuse, failure: Option<&Failure>) -> Outcome {
 }
 
 /// The threshold on `found` is the one that an excuse is for, and that on `paid` is the failure beside it.
-fn measured_runner(excuse: Excuse, failure: Option<&Failure>) -> RunnerState {
+fn measured_runner(excuse: RunExcuse, failure: Option<&Failure>) -> RunnerState {
     let gives_way = matches!(
         excuse,
-        Excuse::PassAtLimit | Excuse::WarmUpMayMissThresholds | Excuse::CommandDropsCode
+        RunExcuse::PassAtLimit | RunExcuse::WarmUpMayMissThresholds | RunExcuse::CommandDropsCode
     );
     let mut metrics = json!({"found": rate(200, if gives_way { 100 } else { 0 })});
-    if excuse == Excuse::ThresholdWithoutSamples {
+    if excuse == RunExcuse::ThresholdWithoutSamples {
         metrics["unused"] = rate(0, 0);
     }
     let mut paid = 0..0;

@@ -8,8 +8,8 @@ use program::units::{duration_text, number_text};
 use protocol::measurements::Corners;
 use protocol::{Interval, Timeline};
 use results::{
-    Counted, LimitedMetric, Measured, Numbers, RequestCourse, State, Summary, TestEvent, is_named,
-    limit,
+    CountedStage, LimitedMetric, MeasuredStage, RequestCourse, StageNumbers, State, Summary,
+    TestEvent, is_named, limit,
 };
 
 use super::line_chart::{
@@ -46,14 +46,18 @@ pub struct PageCharts {
 
 pub fn page_charts(summary: &Summary, target: &TargetParts) -> PageCharts {
     match &summary.numbers {
-        Numbers::Measured(measured) => measured_charts(summary, measured, target),
-        Numbers::Counted(counted) => {
+        StageNumbers::Measured(measured) => measured_charts(summary, measured, target),
+        StageNumbers::Counted(counted) => {
             PageCharts { first: counted_charts(summary, counted), ..PageCharts::default() }
         }
     }
 }
 
-fn measured_charts(summary: &Summary, measured: &Measured, target: &TargetParts) -> PageCharts {
+fn measured_charts(
+    summary: &Summary,
+    measured: &MeasuredStage,
+    target: &TargetParts,
+) -> PageCharts {
     let series = DrawnSeries::from_samples(&measured.merged, summary.state);
     let timeline = &series.timeline;
     let has_results = summary.state == State::Ended && summary.has_results();
@@ -97,7 +101,7 @@ fn measured_charts(summary: &Summary, measured: &Measured, target: &TargetParts)
 }
 
 /// The rates from k6's own counters, with `--start-only`.
-fn counted_charts(summary: &Summary, counted: &Counted) -> Html {
+fn counted_charts(summary: &Summary, counted: &CountedStage) -> Html {
     let Some(load) = &counted.load else {
         return Html::default();
     };
@@ -156,7 +160,7 @@ fn rate_line(
 
 fn latency_chart(
     summary: &Summary,
-    measured: &Measured,
+    measured: &MeasuredStage,
     timeline: &Timeline,
     marks: Vec<Mark>,
 ) -> Chart {
@@ -195,7 +199,11 @@ fn latency_chart(
 ///
 /// All scripts' timelines are converted to the interval length of `whole_test`, because a script that ran for less time
 /// can have shorter intervals.
-fn charts_by_script(summary: &Summary, measured: &Measured, whole_test: &Timeline) -> [Chart; 2] {
+fn charts_by_script(
+    summary: &Summary,
+    measured: &MeasuredStage,
+    whole_test: &Timeline,
+) -> [Chart; 2] {
     let seconds_per_value = whole_test.step;
     let mut latency_lines = Vec::new();
     let mut request_lines = Vec::new();
@@ -230,7 +238,7 @@ fn charts_by_script(summary: &Summary, measured: &Measured, whole_test: &Timelin
 /// Draws the requests that `changed` with the load, and then the slowest.
 fn latency_by_request(
     summary: &Summary,
-    measured: &Measured,
+    measured: &MeasuredStage,
     timeline: &Timeline,
     changed: &[RequestCourse],
 ) -> Option<Chart> {
@@ -281,7 +289,7 @@ fn latency_by_request(
 /// - `placement`: gets what a threshold measures, and returns whether and how this chart draws that threshold.
 fn limit_lines(
     summary: &Summary,
-    measured: &Measured,
+    measured: &MeasuredStage,
     script: Option<&str>,
     timeline: &Timeline,
     placement: impl Fn(LimitedMetric) -> Placement,

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use model::{
-    CountedRunners, Coverage, Outcome, ReportedMetrics, RunnerState, SMOOTHED_SECONDS,
+    CountedRunners, Coverage, ReportedMetrics, RunnerState, SMOOTHED_SECONDS, StageOutcome,
     SummedSeconds,
 };
 use protocol::{Interval, Work};
@@ -25,7 +25,7 @@ pub enum Source {
 
 impl LiveNumbers {
     /// `elapsed`: since the start time.
-    pub fn update(&mut self, outcome: &Outcome, elapsed: Duration) {
+    pub fn update(&mut self, outcome: &StageOutcome, elapsed: Duration) {
         if outcome.is_start_only() {
             let counted = CountedRunners::new(&outcome.runners, outcome.plan.as_ref());
             self.add_counters(&outcome.runners, &counted, elapsed);

@@ -3,7 +3,7 @@
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
-use model::{GroupedRunners, Outcome, Status};
+use model::{GroupedRunners, StageOutcome, Status};
 use program::units::clock_text;
 use protocol::error_message::{exception_name, pattern};
 use protocol::{ExitMeaning, Problem, ProblemSource, RunnerName};
@@ -71,7 +71,7 @@ pub struct ToldNews {
 
 impl ToldNews {
     /// The kinds of failures and errors that are new since the last call, in the order of time.
-    pub fn new_problems(&mut self, outcome: &Outcome) -> Vec<News> {
+    pub fn new_problems(&mut self, outcome: &StageOutcome) -> Vec<News> {
         let highlights = || {
             outcome
                 .reported
@@ -246,7 +246,7 @@ mod tests {
             ("started before an outage", &killed, 2, false, 1),
         ] {
             let runners = vec![gone.clone(), fixtures::with_status("b", Status::Running)];
-            let outcome = Outcome { wanted, ..fixtures::outcome(runners) };
+            let outcome = StageOutcome { wanted, ..fixtures::outcome(runners) };
             let mut test = LiveTest::default();
             let view = test.update(&outcome, None, TimeDelta::zero(), are_reports_current);
             assert_eq!(ToldNews::default().new_losses(&view).len(), losses, "{case}");

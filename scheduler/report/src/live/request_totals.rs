@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use model::Outcome;
+use model::StageOutcome;
 use protocol::Interval;
 
 pub struct RequestTotals {
@@ -15,7 +15,7 @@ pub struct RequestTotals {
 
 impl RequestTotals {
     /// Failing requests come first, and then the busiest.
-    pub fn for_all_runners(outcome: &Outcome) -> Vec<Self> {
+    pub fn for_all_runners(outcome: &StageOutcome) -> Vec<Self> {
         let mut sums: BTreeMap<&String, Interval> = BTreeMap::new();
         let mut shortened_lists = Vec::new();
         for (_runner, metrics) in outcome.reported.all_runners() {

@@ -8,7 +8,7 @@ use protocol::measurements::Scenario;
 use protocol::{Protocol, without_tags};
 use record::{EarlierRun, ScenarioRow};
 use results::{
-    ComparisonFinding, Difference, Excuse, Finding, GateObstacle, LeftOut, Quantity, Severity,
+    ComparisonFinding, Difference, Finding, GateExcuse, GateObstacle, LeftOut, Quantity, Severity,
     ShortHistory, Topic,
 };
 
@@ -129,9 +129,9 @@ fn unclear_loss_text(loss: &Difference) -> String {
         None => format!("{verb} {change}"),
     };
     let why = match loss.excuse {
-        Some(Excuse::OneSample) => "because of one slow sample".to_owned(),
-        Some(Excuse::NotJudged) => "which --baseline-fail does not judge".to_owned(),
-        Some(Excuse::Chance | Excuse::ShortHistory) | None => {
+        Some(GateExcuse::OneSample) => "because of one slow sample".to_owned(),
+        Some(GateExcuse::NotJudged) => "which --baseline-fail does not judge".to_owned(),
+        Some(GateExcuse::Chance | GateExcuse::ShortHistory) | None => {
             let runs = counted(loss.before.all.len(), "earlier run");
             format!("which {runs} cannot tell from chance")
         }

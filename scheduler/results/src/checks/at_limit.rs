@@ -11,10 +11,10 @@ use crate::findings::finding::{Finding, Unexcused};
 use crate::findings::runner_finding::RunnerFinding;
 use crate::steps::load_limit::{LimitRange, LoadLimit};
 use crate::summary::Summary;
-use crate::summary::measured::Measured;
+use crate::summary::measured::MeasuredStage;
 
 /// Applies `--pass-at-limit`. Call this when all else is judged.
-pub(crate) fn excuse_limit(mut findings: Vec<Finding>, measured: &Measured) -> Vec<Finding> {
+pub(crate) fn excuse_limit(mut findings: Vec<Finding>, measured: &MeasuredStage) -> Vec<Finding> {
     for finding in &mut findings {
         if measured.is_due_to_overload(finding) {
             *finding = Finding::AtLimit(Box::new(finding.clone()));
@@ -58,7 +58,7 @@ impl Summary {
     }
 }
 
-impl Measured {
+impl MeasuredStage {
     /// What misses such a threshold may be the peak's timeouts, but also a failed recovery or final check.
     fn has_held_through_peak(&self, threshold: &Threshold) -> bool {
         let overload = overload(&self.steps).unwrap_or_default();

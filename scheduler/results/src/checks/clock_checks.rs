@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use model::Outcome;
+use model::StageOutcome;
 use record::RunnerRow;
 
 use crate::findings::finding::{CorrectedClock, Finding};
@@ -11,7 +11,7 @@ use crate::merge::start_spread::have_one_reference;
 /// Smaller corrections are everyday ones, which no administrator needs to hear about.
 const MIN_NAMED_MILLISECONDS: f64 = 100.0;
 
-pub fn findings_about_clocks(outcome: &Outcome, runners: &[RunnerRow]) -> Vec<Finding> {
+pub fn findings_about_clocks(outcome: &StageOutcome, runners: &[RunnerRow]) -> Vec<Finding> {
     let mut findings = Vec::new();
     let corrected = corrected_clocks(runners);
     if !corrected.is_empty() {
@@ -25,7 +25,7 @@ pub fn findings_about_clocks(outcome: &Outcome, runners: &[RunnerRow]) -> Vec<Fi
     findings
 }
 
-fn uncompared_clocks(outcome: &Outcome) -> Option<Finding> {
+fn uncompared_clocks(outcome: &StageOutcome) -> Option<Finding> {
     let reports = outcome.runners.iter().flat_map(|runner| &runner.report);
     let reasons: Vec<_> = reports
         .filter(|report| report.start.is_some())

@@ -8,12 +8,12 @@ use record::{RunnerRow, Threshold, ThresholdCourse};
 
 use crate::merge::group::results_of;
 use crate::merge::merged_result::MergedResult;
-use crate::summary::measured::Measured;
+use crate::summary::measured::MeasuredStage;
 use crate::thresholds::request_limits::limit;
 
 /// Gives each threshold its course, if it can be judged for a part of the test.
 pub(crate) fn add_courses(
-    measured: &mut Measured,
+    measured: &mut MeasuredStage,
     runners: &[RunnerRow],
     results: &[RunnerResult],
 ) {

@@ -1,6 +1,6 @@
 //! Finds what k6 lets pass, but what can make a result worthless. None of it fails a run.
 
-use model::{Outcome, StageKind};
+use model::{StageKind, StageOutcome};
 use record::RunnerRow;
 
 use super::quality_checks::measured_doubts;
@@ -8,9 +8,9 @@ use super::totals_checks::counted_doubts;
 use crate::findings::finding::Finding;
 use crate::observed::target_activity::TargetActivity;
 use crate::observed::target_workload::Workload;
-use crate::summary::Numbers;
+use crate::summary::StageNumbers;
 
-pub(crate) fn old_result(outcome: &Outcome) -> Option<Finding> {
+pub(crate) fn old_result(outcome: &StageOutcome) -> Option<Finding> {
     let plan = outcome.plan.as_ref().filter(|_| outcome.is_old)?;
     Some(Finding::OldResult(plan.start_at))
 }
@@ -27,13 +27,13 @@ pub(crate) fn target_doubts(target: &TargetActivity) -> Vec<Finding> {
 
 /// The doubts about the load, in the order in which a verdict names them. `known`: the findings so far.
 pub(crate) fn doubts(
-    numbers: &Numbers,
+    numbers: &StageNumbers,
     runners: &[RunnerRow],
     known: &[Finding],
     kind: StageKind,
 ) -> Vec<Finding> {
     match numbers {
-        Numbers::Measured(measured) => measured_doubts(measured, runners, known, kind),
-        Numbers::Counted(counted) => counted_doubts(counted, kind),
+        StageNumbers::Measured(measured) => measured_doubts(measured, runners, known, kind),
+        StageNumbers::Counted(counted) => counted_doubts(counted, kind),
     }
 }

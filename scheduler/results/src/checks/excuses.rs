@@ -1,25 +1,25 @@
 //! Failures that the user has allowed, or that Kubernetes mends. They become warnings or notes.
 
-use model::Outcome;
+use model::StageOutcome;
 use protocol::{RunnerName, exit};
 
 use crate::checks::at_limit::excuse_limit;
 use crate::checks::context::{Context, Excuses};
 use crate::findings::finding::Finding;
 use crate::findings::runner_finding::RunnerFinding;
-use crate::summary::Numbers;
+use crate::summary::StageNumbers;
 use crate::verdict::Severity;
 use crate::verdict::exit_reason::ExitReason;
 
 /// Returns the findings that count. Call this when all else is judged.
 pub(crate) fn apply_excuses(
     mut findings: Vec<Finding>,
-    outcome: &Outcome,
-    numbers: &Numbers,
+    outcome: &StageOutcome,
+    numbers: &StageNumbers,
     context: &Context,
 ) -> Vec<Finding> {
     if context.passes_at_limit
-        && let Numbers::Measured(measured) = numbers
+        && let StageNumbers::Measured(measured) = numbers
     {
         findings = excuse_limit(findings, measured);
     }
@@ -71,7 +71,7 @@ fn excuse_allowed_failures(
 /// misses the main test too, the main test fails.
 fn excuse_replaced_runners(
     mut findings: Vec<Finding>,
-    outcome: &Outcome,
+    outcome: &StageOutcome,
     replaced: &[RunnerName],
 ) -> Vec<Finding> {
     if !outcome.kind.is_warm_up() || outcome.plan.is_none() || replaced.is_empty() {
@@ -93,7 +93,11 @@ fn excuse_replaced_runners(
 }
 
 /// Whether this is a warm-up that `--min-runners` lets do without some runners, and that had enough.
-fn can_spare_runners(outcome: &Outcome, numbers: &Numbers, min_runners: Option<usize>) -> bool {
+fn can_spare_runners(
+    outcome: &StageOutcome,
+    numbers: &StageNumbers,
+    min_runners: Option<usize>,
+) -> bool {
     let Some(plan) = &outcome.plan else {
         return false;
     };

@@ -19,7 +19,7 @@ use record::{MIN_SAMPLES_OF_STEP, Step};
 use crate::findings::finding::Finding;
 use crate::merge::load_phase::{LoadPhase, load_phases};
 use crate::steps::load_limit::LoadLimit;
-use crate::summary::measured::Measured;
+use crate::summary::measured::MeasuredStage;
 use step_functions::{functions_in, functions_of_steps};
 use step_marks::StepJudge;
 use step_times::StepTimes;
@@ -27,10 +27,10 @@ use step_times::StepTimes;
 /// A little more than a mark needs, because the target may give way below the average pace.
 const SAMPLES_OF_SHORTEST_STEP: f64 = 30.0;
 
-/// Returns the steps, and the [coarser steps](Measured::coarser_steps). Both are empty for a warm-up, for a pack of tests,
+/// Returns the steps, and the [coarser steps](MeasuredStage::coarser_steps). Both are empty for a warm-up, for a pack of tests,
 /// and if the load is constant or unknown.
 pub(crate) fn find_steps(
-    measured: &Measured,
+    measured: &MeasuredStage,
     findings: &[Finding],
     kind: StageKind,
 ) -> (Vec<Step>, Vec<Step>) {
@@ -75,13 +75,13 @@ pub(crate) fn find_steps(
 }
 
 /// How long a step must be to have enough samples for a mark, at the test's average pace.
-fn shortest_seconds(measured: &Measured, end_of_load: f64) -> f64 {
+fn shortest_seconds(measured: &MeasuredStage, end_of_load: f64) -> f64 {
     let total = measured.merged.live_metrics.timeline.total();
     let samples = total.requests.max(total.iterations).max(1);
     SAMPLES_OF_SHORTEST_STEP * end_of_load / samples as f64
 }
 
-fn has_anything_over_time(measured: &Measured) -> bool {
+fn has_anything_over_time(measured: &MeasuredStage) -> bool {
     let intervals = &measured.merged.live_metrics.timeline.intervals;
     let has_requests = intervals.iter().any(|interval| interval.requests > 0);
     let mut thresholds = measured.thresholds.iter();

@@ -4,7 +4,7 @@
 mod cut_checks;
 mod exceptions_threshold;
 
-use model::Outcome;
+use model::StageOutcome;
 use protocol::measurements::ALL_SCENARIOS;
 use protocol::{AddedThreshold, Kind, RunnerResult, tags_of_metric};
 use record::{CompletedIterations, RunnerRow, Threshold, ThresholdVerdict};
@@ -15,8 +15,8 @@ use crate::findings::runner_finding::RunnerFinding;
 use crate::merge::scenario_rows::too_small_parts;
 use crate::observed::target_activity::TargetActivity;
 use crate::observed::target_threshold::{is_about_target, judge_target_threshold};
-use crate::summary::Numbers;
-use crate::summary::measured::Measured;
+use crate::summary::StageNumbers;
+use crate::summary::measured::MeasuredStage;
 use crate::thresholds::judge_added_threshold;
 use crate::thresholds::obstacle::Obstacle;
 use crate::verdict::Verdict;
@@ -25,8 +25,8 @@ use exceptions_threshold::judge_exceptions_threshold;
 /// Evaluates `--threshold`, `--min-load` and `--skip-first`. The added thresholds go into `numbers`, and each threshold
 /// that has failed gets a finding. `known`: the findings so far.
 pub(crate) fn check_demands(
-    outcome: &Outcome,
-    numbers: &mut Numbers,
+    outcome: &StageOutcome,
+    numbers: &mut StageNumbers,
     runners: &[RunnerRow],
     results: &[RunnerResult],
     target: Option<&TargetActivity>,
@@ -47,8 +47,8 @@ pub(crate) fn check_demands(
         }
     }
     let measured = match numbers {
-        Numbers::Measured(measured) => measured,
-        Numbers::Counted(counted) => {
+        StageNumbers::Measured(measured) => measured,
+        StageNumbers::Counted(counted) => {
             let missed = counted
                 .thresholds
                 .iter()
@@ -96,7 +96,7 @@ pub(crate) fn check_demands(
 
 /// What the checks read, and what they have found.
 struct DemandCheck<'a> {
-    measured: &'a mut Measured,
+    measured: &'a mut MeasuredStage,
     runners: &'a [RunnerRow],
     known: &'a [Finding],
     findings: Vec<Finding>,
@@ -105,7 +105,7 @@ struct DemandCheck<'a> {
 }
 
 /// Whether a script's threshold on a Counter has the opposite verdict in each single runner.
-fn is_decided_by_sum(threshold: &Threshold, measured: &Measured) -> bool {
+fn is_decided_by_sum(threshold: &Threshold, measured: &MeasuredStage) -> bool {
     let merged = measured.merged_for(threshold);
     let is_sum = merged.runners > 1 && merged.kind(&threshold.metric) == Some(Kind::Counter);
     let is_opposite = match threshold.verdict {

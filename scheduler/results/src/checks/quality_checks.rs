@@ -15,14 +15,14 @@ use crate::events::find_events;
 use crate::findings::finding::{EmptyThreshold, Finding};
 use crate::findings::runner_finding::RunnerFinding;
 use crate::merge::scenario_rows::{PartOfLoad, parts_of_load};
-use crate::summary::measured::Measured;
+use crate::summary::measured::MeasuredStage;
 use expected_statuses::{advice_on_statuses, mark_expected_bursts};
 use failing_runners::failing_runners;
 use many_failures::{failed_checks, failed_requests};
 use stalls_of_parts::add_stalls_of_parts;
 
 pub(super) fn measured_doubts(
-    measured: &Measured,
+    measured: &MeasuredStage,
     runners: &[RunnerRow],
     known: &[Finding],
     kind: StageKind,
@@ -44,7 +44,7 @@ pub(super) fn measured_doubts(
     findings
 }
 
-fn empty_thresholds(measured: &Measured) -> Vec<EmptyThreshold> {
+fn empty_thresholds(measured: &MeasuredStage) -> Vec<EmptyThreshold> {
     let all = measured.thresholds.iter();
     all.filter(|threshold| threshold.verdict == ThresholdVerdict::NoSamples)
         .map(|threshold| EmptyThreshold {
@@ -55,7 +55,7 @@ fn empty_thresholds(measured: &Measured) -> Vec<EmptyThreshold> {
 }
 
 fn load_facts(
-    measured: &Measured,
+    measured: &MeasuredStage,
     runners: &[RunnerRow],
     known: &[Finding],
     kind: StageKind,
@@ -98,7 +98,7 @@ pub(crate) fn missing_iterations(
         .collect()
 }
 
-fn stuck_iterations(measured: &Measured, kind: StageKind) -> Option<u64> {
+fn stuck_iterations(measured: &MeasuredStage, kind: StageKind) -> Option<u64> {
     // tminus itself ends a warm-up, often in the middle of the first iteration.
     let can_tell = |row: &&ScenarioRow| kind != StageKind::AddedWarmUp || row.load.completed > 0;
     let rows = measured.scenarios.iter().filter(can_tell);
@@ -120,7 +120,7 @@ fn was_aborted(findings: &[Finding]) -> bool {
     findings.iter().any(is_abort)
 }
 
-fn unreadable_logs(runners: &[RunnerRow], measured: &Measured) -> usize {
+fn unreadable_logs(runners: &[RunnerRow], measured: &MeasuredStage) -> usize {
     let is_unreadable = |row: &&RunnerRow| {
         // The result says anyway what a runner without a complete result lacks.
         let is_unfinished = measured
@@ -136,7 +136,7 @@ fn unreadable_logs(runners: &[RunnerRow], measured: &Measured) -> usize {
     runners.iter().filter(is_unreadable).count()
 }
 
-fn partial_rows(measured: &Measured) -> Option<Finding> {
+fn partial_rows(measured: &MeasuredStage) -> Option<Finding> {
     let mut count = measured
         .merged
         .requests

@@ -1,6 +1,6 @@
 //! Evaluates each runner of a test stage: did it start, how did it end, and what does that mean for the exit code?
 //!
-//! The input is an [`Outcome`], which contains the last known status of each runner. Each problem or note becomes a
+//! The input is a [`StageOutcome`], which contains the last known status of each runner. Each problem or note becomes a
 //! [`Finding`].
 
 mod runner_end;
@@ -8,7 +8,7 @@ mod runner_end;
 use std::collections::HashMap;
 use std::ops::Range;
 
-use model::{Outcome, Results, RunnerState, Status};
+use model::{Results, RunnerState, StageOutcome, Status};
 use protocol::{ExitMeaning, Health, RunnerName, RunnerResult};
 use record::{RunnerRow, ScenarioRow, UnfinishedRunner};
 
@@ -49,7 +49,11 @@ pub struct Assessment {
 /// - `results`: what the runners reported.
 /// - `followed_to_end`: whether `tminus` waited until the runners ended. If not, they are still running, so a missing
 ///   result is not a problem.
-pub fn assess_runners(outcome: &Outcome, results: Results, followed_to_end: bool) -> Assessment {
+pub fn assess_runners(
+    outcome: &StageOutcome,
+    results: Results,
+    followed_to_end: bool,
+) -> Assessment {
     let mut assessment = Assessment { followed_to_end, ..Assessment::default() };
     let runners_without_result = assessment.add_runners(outcome, results);
     assessment.check_stage(outcome);
@@ -64,7 +68,7 @@ pub fn assess_runners(outcome: &Outcome, results: Results, followed_to_end: bool
 /// What is wrong with a runner's start or end. The first case that applies decides.
 fn assess_runner(
     runner: &RunnerState,
-    outcome: &Outcome,
+    outcome: &StageOutcome,
     result: &Result<RunnerResult, String>,
     followed_to_end: bool,
 ) -> Option<RunnerFinding> {
@@ -100,13 +104,13 @@ fn assess_runner(
 
 impl Assessment {
     /// The time of the test, in Unix seconds. None if no runner started.
-    pub fn time_of_test(&self, outcome: &Outcome) -> Option<Range<i64>> {
+    pub fn time_of_test(&self, outcome: &StageOutcome) -> Option<Range<i64>> {
         let plan = outcome.plan.as_ref()?;
         (outcome.count_started() > 0).then(|| unix_seconds(plan.start_at, self.merged.load_seconds))
     }
 
     /// Adds each runner with its findings and its result. Returns those that should have a result, but have none.
-    fn add_runners(&mut self, outcome: &Outcome, mut results: Results) -> Vec<RunnerName> {
+    fn add_runners(&mut self, outcome: &StageOutcome, mut results: Results) -> Vec<RunnerName> {
         // Without a start plan, a runner has started only if the plan was deleted during the test. The whole stage has
         // then failed, and its results do not count.
         let has_results = outcome.plan.is_some() && !outcome.is_start_only();
@@ -130,7 +134,7 @@ impl Assessment {
     }
 
     /// Adds the findings about all runners together.
-    fn check_stage(&mut self, outcome: &Outcome) {
+    fn check_stage(&mut self, outcome: &StageOutcome) {
         // The stage's own failure explains more than the number of its runners.
         if !has_stage_failed(outcome) {
             self.check_missing_runners(outcome);
@@ -141,7 +145,7 @@ impl Assessment {
         self.findings.extend(aborted_before_load(outcome));
     }
 
-    fn add_scenarios(&mut self, outcome: &Outcome) {
+    fn add_scenarios(&mut self, outcome: &StageOutcome) {
         for script in outcome.script_names() {
             let results = self.results_of_script(script);
             let rows = scenario_rows(script, &results, outcome.wanted_for(script));
@@ -168,7 +172,7 @@ impl Assessment {
     fn add_runner(
         &mut self,
         runner: &RunnerState,
-        outcome: &Outcome,
+        outcome: &StageOutcome,
         finding: Option<RunnerFinding>,
     ) {
         let mut row = runner_row(runner, outcome);
@@ -212,7 +216,7 @@ impl Assessment {
     }
 
     /// Adds a finding if some of the wanted runners never appeared at all.
-    fn check_missing_runners(&mut self, outcome: &Outcome) {
+    fn check_missing_runners(&mut self, outcome: &StageOutcome) {
         let mut appeared = 0;
         for runner in &outcome.runners {
             // `Unexpected` means a report that does not come from any of the test's runners.
@@ -227,7 +231,7 @@ impl Assessment {
     }
 
     /// Adds a finding if more runners sent load than were wanted.
-    fn check_extra_load(&mut self, outcome: &Outcome) {
+    fn check_extra_load(&mut self, outcome: &StageOutcome) {
         let is_healthy = |row: &&RunnerRow| row.has_started && !row.has_problem;
         let healthy = self.runners.iter().filter(is_healthy).count();
         let armed = outcome.runners.iter().filter(|runner| runner.is_armed());
@@ -239,7 +243,12 @@ impl Assessment {
     }
 
     /// Adds a runner's result, and the findings about it.
-    fn add_result(&mut self, runner: &RunnerState, mut result: RunnerResult, outcome: &Outcome) {
+    fn add_result(
+        &mut self,
+        runner: &RunnerState,
+        mut result: RunnerResult,
+        outcome: &StageOutcome,
+    ) {
         if let Some(ahead) = runner.clock_ahead {
             correct_times(&mut result, ahead);
         }
@@ -264,7 +273,7 @@ impl Assessment {
     }
 
     /// Adds the runners that ended without a result, and what they had reported before.
-    fn add_unfinished(&mut self, runners: &[RunnerName], outcome: &Outcome) {
+    fn add_unfinished(&mut self, runners: &[RunnerName], outcome: &StageOutcome) {
         // This adds their partial results to `results`, and returns a description of each of these runners.
         self.unfinished = add_partial_results(&mut self.results, runners, &outcome.reported);
         for runner in &self.unfinished {
@@ -277,7 +286,7 @@ impl Assessment {
 
     /// Makes the times of all runners count from the start of the first one, so that rates cover the whole test.
     /// Offsets do not count, because they only fill the gaps between the others' arrivals.
-    fn align_times(&mut self, outcome: &Outcome) {
+    fn align_times(&mut self, outcome: &StageOutcome) {
         let lateness_by_runner: HashMap<_, _> = outcome
             .runners
             .iter()
@@ -311,7 +320,7 @@ fn health_of(runner: &RunnerState) -> Option<&Health> {
     runner.report.as_ref()?.process.health.as_ref()
 }
 
-fn aborted_before_load(outcome: &Outcome) -> Option<Finding> {
+fn aborted_before_load(outcome: &StageOutcome) -> Option<Finding> {
     let mut aborted = outcome
         .runners
         .iter()
@@ -322,7 +331,7 @@ fn aborted_before_load(outcome: &Outcome) -> Option<Finding> {
 }
 
 /// Runners that resume together do not begin their load together if each k6 first runs setup().
-fn setup_after_start(outcome: &Outcome) -> Option<Finding> {
+fn setup_after_start(outcome: &StageOutcome) -> Option<Finding> {
     let mut reports = outcome
         .runners
         .iter()
@@ -332,7 +341,7 @@ fn setup_after_start(outcome: &Outcome) -> Option<Finding> {
 }
 
 /// If each runner ran setup(), and only some failed, they may have collided, as when each creates the same account.
-fn setup_failed_in_some(outcome: &Outcome) -> Option<Finding> {
+fn setup_failed_in_some(outcome: &StageOutcome) -> Option<Finding> {
     let mut failed = 0;
     let mut others = 0;
     for report in outcome
@@ -356,7 +365,7 @@ fn setup_failed_in_some(outcome: &Outcome) -> Option<Finding> {
 }
 
 /// Whether the stage as a whole failed: it has no start plan, or an error ended it.
-fn has_stage_failed(outcome: &Outcome) -> bool {
+fn has_stage_failed(outcome: &StageOutcome) -> bool {
     outcome.plan.is_none() || outcome.error.is_some()
 }
 
@@ -376,7 +385,7 @@ fn why_thresholds_cannot_be_merged(result: &RunnerResult) -> Vec<RunnerFinding> 
 }
 
 /// Evaluates a runner that was needed but did not start.
-fn assess_missing_start(runner: &RunnerState, outcome: &Outcome) -> Option<RunnerFinding> {
+fn assess_missing_start(runner: &RunnerState, outcome: &StageOutcome) -> Option<RunnerFinding> {
     // An `Armed` runner is ready, and also knows the start time.
     let was_ready = matches!(runner.status, Status::Ready | Status::Armed);
     if has_stage_failed(outcome) && was_ready {
@@ -431,7 +440,7 @@ mod tests {
         first
     }
 
-    fn findings_about_runners(outcome: &Outcome) -> Vec<RunnerFinding> {
+    fn findings_about_runners(outcome: &StageOutcome) -> Vec<RunnerFinding> {
         let mut findings = Vec::new();
         for finding in fixtures::summary(outcome).findings {
             if let Finding::Runner(_, finding) = finding {
@@ -471,7 +480,7 @@ mod tests {
             let runner = |(name, code)| fixtures::finished(name, code, json!({}));
             let runners = [("a", 0), ("b", 0), ("c", third_code)].map(runner);
             let summary =
-                fixtures::summary(&Outcome { wanted, ..fixtures::outcome(runners.into()) });
+                fixtures::summary(&StageOutcome { wanted, ..fixtures::outcome(runners.into()) });
             let too_many = summary.findings.iter().find_map(|finding| match finding {
                 Finding::TooManyRunners(count) => Some(*count),
                 _ => None,

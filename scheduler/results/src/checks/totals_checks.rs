@@ -11,13 +11,13 @@ use crate::findings::failure_counts::{Attempted, Failures};
 use crate::findings::finding::{EmptyThreshold, Finding};
 use crate::merge::sender::Sender;
 use crate::merge::silence::Silence;
-use crate::summary::counted::Counted;
+use crate::summary::counted::CountedStage;
 use crate::thresholds::covered_attempts::covered_attempts;
 
 /// A runner is weaker if it has dropped this many times the share that the strongest has.
 const WEAKER_FACTOR: f64 = 1.25;
 
-pub(super) fn counted_doubts(counted: &Counted, kind: StageKind) -> Vec<Finding> {
+pub(super) fn counted_doubts(counted: &CountedStage, kind: StageKind) -> Vec<Finding> {
     let senders = &counted.senders;
     // In its own warm-up, tminus may turn the summary off, or end the load early, which drops iterations.
     if kind == StageKind::AddedWarmUp || senders.is_empty() {
@@ -34,7 +34,7 @@ pub(super) fn counted_doubts(counted: &Counted, kind: StageKind) -> Vec<Finding>
     findings
 }
 
-fn load_facts(counted: &Counted) -> LoadFacts {
+fn load_facts(counted: &CountedStage) -> LoadFacts {
     let senders = &counted.senders;
     let scripts: BTreeSet<_> = senders
         .iter()
@@ -58,7 +58,7 @@ fn load_facts(counted: &Counted) -> LoadFacts {
     facts
 }
 
-fn empty_thresholds(counted: &Counted) -> Vec<EmptyThreshold> {
+fn empty_thresholds(counted: &CountedStage) -> Vec<EmptyThreshold> {
     let all = counted.thresholds.iter();
     all.filter(|threshold| threshold.doubt == Some(ThresholdDoubt::NoSamples))
         .map(|threshold| EmptyThreshold {
@@ -151,7 +151,7 @@ fn judged_failures(sender: &Sender, metric: &str, attempts: Attempts) -> Option<
     Some(covered_attempts(&tagged).failed)
 }
 
-fn dropped_iterations(counted: &Counted) -> MissingIterations {
+fn dropped_iterations(counted: &CountedStage) -> MissingIterations {
     let senders = &counted.senders;
     let work: Work = senders.iter().map(Sender::at_least).sum();
     let is_exact = senders.iter().all(Sender::has_exact_counts);

@@ -1,14 +1,14 @@
 //! The answer to "did my change help?".
 
 use record::RunRecord;
-use record::summary_file::Change;
+use record::summary_file::OverallChange;
 
 use super::difference::Difference;
 
 #[derive(Debug, Clone)]
 pub struct Conclusion {
-    pub change: Change,
-    /// Whether one of the `reservations` rules out a conclusion. `change` is then [`Change::Same`].
+    pub change: OverallChange,
+    /// Whether one of the `reservations` rules out a conclusion. `change` is then [`OverallChange::Same`].
     pub is_withheld: bool,
     /// The largest one.
     pub loss: Option<Difference>,
@@ -75,9 +75,9 @@ impl Conclusion {
     /// Whether it gets a ✓.
     pub fn is_reassuring(&self) -> bool {
         match self.change {
-            Change::Worse | Change::Mixed => false,
-            Change::Better => self.reservations.is_empty(),
-            Change::Same => {
+            OverallChange::Worse | OverallChange::Mixed => false,
+            OverallChange::Better => self.reservations.is_empty(),
+            OverallChange::Same => {
                 !self.is_withheld && !self.reservations.iter().any(Reservation::may_hide_loss)
             }
         }

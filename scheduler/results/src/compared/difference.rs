@@ -1,11 +1,11 @@
 //! A row of a comparison. The table, the conclusion, the gate, JSON and JUnit all read the same rows.
 
 use protocol::Protocol;
-use record::summary_file::Change;
+use record::summary_file::OverallChange;
 use record::{DifferenceFields, EarlierRange, Meaning, Origin};
 
 use super::earlier_values::EarlierValues;
-use super::value_kinds::{Excuse, MIN_DIVISOR, Quantity, Topic};
+use super::value_kinds::{GateExcuse, MIN_DIVISOR, Quantity, Topic};
 
 /// A row of a comparison that has just been made. Its first fields are those of [`DifferenceFields`], which is all
 /// that a file keeps of it.
@@ -24,7 +24,7 @@ pub struct Difference {
     pub meaning: Meaning,
 
     /// Why it passes `--baseline-fail` only in amber, after it lost more than the percentage.
-    pub excuse: Option<Excuse>,
+    pub excuse: Option<GateExcuse>,
     /// The name of the request, if the number is about only one.
     pub request: Option<String>,
     pub topic: Topic,
@@ -93,11 +93,11 @@ impl Difference {
     }
 
     /// The conclusion of a search, which compares only this value.
-    pub fn as_conclusion(&self) -> Change {
+    pub fn as_conclusion(&self) -> OverallChange {
         match self.meaning {
-            Meaning::Worse => Change::Worse,
-            Meaning::Better => Change::Better,
-            Meaning::Usual | Meaning::Different => Change::Same,
+            Meaning::Worse => OverallChange::Worse,
+            Meaning::Better => OverallChange::Better,
+            Meaning::Usual | Meaning::Different => OverallChange::Same,
         }
     }
 

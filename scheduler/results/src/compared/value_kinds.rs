@@ -56,7 +56,7 @@ pub enum Quantity {
 
 /// Why a value passes `--baseline-fail`, although it lost more than the percentage.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Excuse {
+pub enum GateExcuse {
     /// The earlier runs cannot tell the loss from chance.
     Chance,
     /// Without its slowest sample, the loss is within the percentage.

@@ -115,7 +115,7 @@ mod tests {
         let stop = protocol::Stop { threshold: "a".to_owned(), missed_from: 1, at: 31 };
         for (stop, of_run, for_scripts) in [(Some(stop), 99, 99), (None, 137, 78)] {
             let killed = crate::fixtures::finished("a", 137, serde_json::json!({}));
-            let outcome = model::Outcome { stop, ..crate::fixtures::outcome(vec![killed]) };
+            let outcome = model::StageOutcome { stop, ..crate::fixtures::outcome(vec![killed]) };
             let findings = crate::fixtures::summary(&outcome).findings;
             assert_eq!(Verdict::from_findings(&findings).exit_code(), of_run);
             assert_eq!(Verdict::for_scripts(&findings).exit_code(), for_scripts);

@@ -1,6 +1,6 @@
 //! The planned load with `--start-only`, and how much of it the runners ran.
 
-use model::{Outcome, RunnerState};
+use model::{RunnerState, StageOutcome};
 use protocol::{RunnerResult, Work};
 use record::ScenarioRow;
 
@@ -8,7 +8,7 @@ use super::scenario_rows::scenario_rows;
 use crate::merge::sender::Sender;
 
 /// The scenarios of all runners together, script by script. Empty unless each script's plan is known.
-pub(crate) fn counted_plan(outcome: &Outcome) -> Vec<ScenarioRow> {
+pub(crate) fn counted_plan(outcome: &StageOutcome) -> Vec<ScenarioRow> {
     let mut plan = Vec::new();
     for script in outcome.script_names() {
         let runners = outcome.runners.iter().filter(|runner| runs(runner, script));

@@ -1,7 +1,7 @@
 //! Fills in a runner's row from its state and its result.
 
 use chrono::{DateTime, TimeDelta, Utc};
-use model::{Outcome, RunnerState, Status};
+use model::{RunnerState, StageOutcome, Status};
 use protocol::{
     ClockReference, ExitMeaning, FailureCause, RunnerResult, Shortage, Start, StartPlan,
 };
@@ -10,7 +10,7 @@ use record::{MeasuredByRunner, RunnerRow};
 use crate::merge::merged_result::all_requests;
 
 /// `outcome`: what is known about the runner's stage.
-pub fn runner_row(runner: &RunnerState, outcome: &Outcome) -> RunnerRow {
+pub fn runner_row(runner: &RunnerState, outcome: &StageOutcome) -> RunnerRow {
     let has_started = runner.has_started(outcome.plan.as_ref());
     let status = if has_started {
         runner.status.to_string()
@@ -116,7 +116,7 @@ fn milliseconds_after_start(time: DateTime<Utc>, plan: &StartPlan) -> f64 {
 }
 
 /// Whether the status of a runner shows a problem.
-fn has_problem(runner: &RunnerState, outcome: &Outcome) -> bool {
+fn has_problem(runner: &RunnerState, outcome: &StageOutcome) -> bool {
     if was_aborted_because_of_another(runner, outcome) {
         return false;
     }
@@ -134,7 +134,7 @@ fn has_problem(runner: &RunnerState, outcome: &Outcome) -> bool {
 }
 
 /// Whether a runner was aborted because another one was lost or failed.
-pub fn was_aborted_because_of_another(runner: &RunnerState, outcome: &Outcome) -> bool {
+pub fn was_aborted_because_of_another(runner: &RunnerState, outcome: &StageOutcome) -> bool {
     let Status::Ended(end) = &runner.status else {
         return false;
     };
@@ -150,7 +150,11 @@ pub fn lateness(runner: &RunnerState, plan: &StartPlan) -> Option<TimeDelta> {
 }
 
 /// How much later than it was due a runner started. None unless the runner started too late.
-pub fn too_late_by(runner: &RunnerState, plan: &StartPlan, outcome: &Outcome) -> Option<TimeDelta> {
+pub fn too_late_by(
+    runner: &RunnerState,
+    plan: &StartPlan,
+    outcome: &StageOutcome,
+) -> Option<TimeDelta> {
     let lateness = lateness(runner, plan)?;
     // A runner that is alone cannot fall behind any others.
     let has_other_runners = outcome.count_started() > 1;

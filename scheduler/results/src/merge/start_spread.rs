@@ -1,6 +1,6 @@
 //! How far from their start times the runners of a test stage started.
 
-use model::Outcome;
+use model::StageOutcome;
 use record::{RunnerRow, Spread};
 
 /// What is known about the runners' clocks, apart from the errors that they report.
@@ -14,7 +14,7 @@ pub enum ClockAgreement {
 }
 
 impl ClockAgreement {
-    pub fn new(outcome: &Outcome) -> Self {
+    pub fn new(outcome: &StageOutcome) -> Self {
         if outcome.clocks_apart.is_some() {
             Self::Disproved
         } else if outcome.share_a_clock {

@@ -1,7 +1,7 @@
 //! The load that all runners planned together, and for how long they kept to it.
 
 use chrono::TimeDelta;
-use model::{Outcome, RunnerState, Status};
+use model::{RunnerState, StageOutcome, Status};
 use protocol::measurements::LoadShape;
 use protocol::{ExitMeaning, RunnerResult};
 
@@ -32,7 +32,7 @@ struct Participant<'a> {
 
 impl TestLoad {
     /// Adds up the plans of all scripts. None if any script's plan is unknown.
-    pub(crate) fn new(outcome: &Outcome, results: &[RunnerResult]) -> Option<Self> {
+    pub(crate) fn new(outcome: &StageOutcome, results: &[RunnerResult]) -> Option<Self> {
         let plan = outcome.plan.as_ref()?;
         let mut shapes = Vec::new();
         let mut early_ends = Vec::new();
@@ -73,7 +73,7 @@ impl TestLoad {
 }
 
 fn participants<'a>(
-    outcome: &'a Outcome,
+    outcome: &'a StageOutcome,
     script: Option<&str>,
     results: &'a [RunnerResult],
 ) -> Vec<Participant<'a>> {

@@ -3,7 +3,7 @@
 use protocol::measurements::Scenario;
 
 use crate::merge::merged_result::{MergedResult, RequestRow};
-use crate::summary::measured::Measured;
+use crate::summary::measured::MeasuredStage;
 
 pub struct ScenarioWithRequests<'a> {
     /// None if all runners have the same script.
@@ -15,7 +15,7 @@ pub struct ScenarioWithRequests<'a> {
     pub requests: Option<&'a RequestRow>,
 }
 
-impl Measured {
+impl MeasuredStage {
     /// What the runners of each script measured. The only script of a test has no name.
     pub fn merged_by_script(&self) -> Vec<(Option<&str>, &MergedResult)> {
         if self.scripts.is_empty() {

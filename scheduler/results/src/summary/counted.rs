@@ -1,6 +1,6 @@
 //! What a result has with `--start-only`: what each k6 has counted by itself.
 
-use model::{Outcome, RunnerState, StageKind, Status};
+use model::{RunnerState, StageKind, StageOutcome, Status};
 use protocol::measurements::in_one_group;
 use protocol::{
     ExitMeaning, LoggedErrors, MissingTotals, Phase, RunnerName, RunnerTotals, TotalCounts, Work,
@@ -19,7 +19,7 @@ use crate::merge::sender::{Sender, counted};
 use crate::thresholds::runner_thresholds::runner_thresholds;
 
 #[derive(Debug)]
-pub struct Counted {
+pub struct CountedStage {
     /// How many runners were followed to the end of their k6.
     pub finished: usize,
     /// Shows a runner's own summary.
@@ -52,9 +52,9 @@ pub struct Counted {
     pub with_only_missed_thresholds: Vec<RunnerName>,
 }
 
-impl Counted {
+impl CountedStage {
     /// `followed_to_end`: whether `tminus` waited until the runners ended.
-    pub(crate) fn new(outcome: &Outcome, followed_to_end: bool) -> Self {
+    pub(crate) fn new(outcome: &StageOutcome, followed_to_end: bool) -> Self {
         let plan = outcome.plan.as_ref();
         let followed = if followed_to_end { &outcome.runners[..] } else { &[] };
         let senders: Vec<_> = followed
@@ -167,7 +167,7 @@ impl Counted {
     }
 }
 
-fn has_run_to_end(runner: &RunnerState, outcome: &Outcome) -> bool {
+fn has_run_to_end(runner: &RunnerState, outcome: &StageOutcome) -> bool {
     let has_usual_code =
         matches!(meaning_of_end(runner), Some(ExitMeaning::Passed | ExitMeaning::ThresholdFailed));
     let is_late = outcome
@@ -184,7 +184,7 @@ fn meaning_of_end(runner: &RunnerState) -> Option<ExitMeaning> {
     }
 }
 
-fn has_only_missed_thresholds(sender: &Sender, outcome: &Outcome) -> bool {
+fn has_only_missed_thresholds(sender: &Sender, outcome: &StageOutcome) -> bool {
     let has_their_code = meaning_of_end(&sender.runner) == Some(ExitMeaning::ThresholdFailed);
     let has_missed_any = sender
         .thresholds()

@@ -7,7 +7,7 @@ use crate::merge::merged_result::MergedResult;
 use crate::merge::test_load::TestLoad;
 
 #[derive(Debug, Default)]
-pub struct Measured {
+pub struct MeasuredStage {
     /// What all runners measured together.
     pub merged: MergedResult,
     /// What the runners of each cluster measured. Empty if there is only one cluster, or the stage is still running.
@@ -32,7 +32,7 @@ pub struct Measured {
     pub was_aborted: bool,
 }
 
-impl Measured {
+impl MeasuredStage {
     /// Whether any runner has a result, which may be partial.
     pub fn has_results(&self) -> bool {
         self.merged.runners > 0

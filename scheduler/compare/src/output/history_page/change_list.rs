@@ -7,7 +7,7 @@ use program::units::counted;
 
 use super::build_rows::draw_note;
 use super::{LabelledTest, draw_build, draw_commit};
-use crate::history::{Build, BuildTable, Change};
+use crate::history::{Build, BuildChange, BuildTable};
 use crate::output::history_text::{
     change_text, cpu_sentence, no_change_sentence, shortage_sentence, time_text,
 };
@@ -15,7 +15,7 @@ use crate::output::history_text::{
 /// Older ones are folded, so that the table stays on the first screen. A loss that still lasts is never folded.
 const OPEN_CHANGES: usize = 3;
 
-type Entry<'a> = (LabelledTest<'a>, &'a Change);
+type Entry<'a> = (LabelledTest<'a>, &'a BuildChange);
 
 pub fn draw(table: &BuildTable, tests: &[LabelledTest]) -> Html {
     let mut open = Vec::new();
@@ -53,7 +53,7 @@ fn draw_list(table: &BuildTable, entries: &[Entry]) -> Html {
     html! { ul { @for (test, change) in entries { (draw_change(table, *test, change)) } } }
 }
 
-fn draw_change(table: &BuildTable, (test, label): LabelledTest, change: &Change) -> Html {
+fn draw_change(table: &BuildTable, (test, label): LabelledTest, change: &BuildChange) -> Html {
     let build = &table.builds[change.build];
     let run = test.runs[&change.build];
     html! {

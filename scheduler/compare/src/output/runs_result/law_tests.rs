@@ -107,13 +107,19 @@ fn swapping_the_runs_swaps_the_conclusion() {
             .map(|(before, now)| change(&compared(before, now, plan, None)).unwrap());
         // Beside more failures, a time is no gain. Beside fewer, it is still a loss.
         let expected: &[_] = match forwards {
-            Change::Better => &[Change::Worse],
-            Change::Worse => &[Change::Better, Change::Mixed, Change::Worse],
-            Change::Mixed => &[Change::Mixed, Change::Worse],
-            Change::Same => &[Change::Same],
+            OverallChange::Better => &[OverallChange::Worse],
+            OverallChange::Worse => {
+                &[OverallChange::Better, OverallChange::Mixed, OverallChange::Worse]
+            }
+            OverallChange::Mixed => &[OverallChange::Mixed, OverallChange::Worse],
+            OverallChange::Same => &[OverallChange::Same],
         };
         assert!(expected.contains(&backwards), "seed {seed}: {forwards:?}, {backwards:?}");
-        assert_eq!(change(&compared(one, one, plan, Some(0.1))), Some(Change::Same), "seed {seed}");
+        assert_eq!(
+            change(&compared(one, one, plan, Some(0.1))),
+            Some(OverallChange::Same),
+            "seed {seed}"
+        );
     }
 }
 
@@ -146,7 +152,7 @@ fn a_run_with_a_worse_value_is_never_better_and_gets_no_tick() {
         {
             let line = verdict(runs);
             assert!(
-                matches!(change(runs), Some(Change::Worse | Change::Mixed)),
+                matches!(change(runs), Some(OverallChange::Worse | OverallChange::Mixed)),
                 "seed {seed}: {line}"
             );
             assert!(verdict_kind(runs) != VerdictKind::Passed, "seed {seed}: {line}");
@@ -169,7 +175,11 @@ fn large_damage_at_every_load_is_worse_and_fails_the_gate() {
             Target { wrong: share, page: 2.0, order: 2.0, ..before },
             Target { order: factor * before.order, ..before },
         ] {
-            assert_eq!(change(&compared(before, now, plan, None)), Some(Change::Worse), "{now:?}");
+            assert_eq!(
+                change(&compared(before, now, plan, None)),
+                Some(OverallChange::Worse),
+                "{now:?}"
+            );
             let gate = compared(before, now, plan, Some(0.25)).verdict();
             assert!(gate.has_failed(), "{plan:?} {now:?}");
         }

@@ -4,7 +4,7 @@ use std::assert_matches;
 use std::path::Path;
 
 use record::RunRecord;
-use record::summary_file::{Change, Metrics, TminusFields};
+use record::summary_file::{Metrics, OverallChange, TminusFields};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -145,9 +145,9 @@ fn a_threshold_on_a_count_is_a_loss_if_it_is_missed_and_no_gain_after_a_stray_fa
 #[test]
 fn an_edited_script_is_named_and_takes_the_tick_from_a_gain() {
     for (median, change, is_amber) in [
-        (100, Change::Same, false),
-        (50, Change::Better, true),
-        (200, Change::Worse, true),
+        (100, OverallChange::Same, false),
+        (50, OverallChange::Better, true),
+        (200, OverallChange::Worse, true),
     ] {
         let now = json!({"tested": {"content": "new"}, "requestDuration": times(median, 200)});
         let said = compare(&json!({"tested": {"content": "old"}}), &now);
@@ -188,12 +188,12 @@ fn the_gate_judges_the_totals_and_fails_without_them() {
 #[test]
 fn times_need_enough_requests_in_each_runner() {
     for (fewest_requests, median, p95, change) in [
-        (200, 100, 300, Change::Worse),
-        (199, 100, 390, Change::Same),
-        (199, 100, 400, Change::Worse),
-        (50, 120, 200, Change::Worse),
-        (49, 140, 200, Change::Same),
-        (49, 160, 200, Change::Worse),
+        (200, 100, 300, OverallChange::Worse),
+        (199, 100, 390, OverallChange::Same),
+        (199, 100, 400, OverallChange::Worse),
+        (50, 120, 200, OverallChange::Worse),
+        (49, 140, 200, OverallChange::Same),
+        (49, 160, 200, OverallChange::Worse),
     ] {
         let runners =
             [fewest_requests, 800].map(|requests| json!({"totals": {"requests": requests}}));
@@ -253,7 +253,7 @@ fn only_whole_runs_with_one_plan_get_a_gain() {
     ] {
         other["requestDuration"] = slow.clone();
         let said = compare(&other, &json!({}));
-        assert_eq!((said.change, said.amber), (Some(Change::Same), true), "{other}");
+        assert_eq!((said.change, said.amber), (Some(OverallChange::Same), true), "{other}");
         let beginning = format!("no conclusion about the target: {why}");
         assert!(said.verdict.starts_with(&beginning), "{other}: {}", said.verdict);
     }
@@ -262,7 +262,7 @@ fn only_whole_runs_with_one_plan_get_a_gain() {
 #[test]
 fn a_result_without_a_plan_gets_a_conclusion_if_as_many_iterations_were_due() {
     let old = json!({"plan": null, "iterations": 801, "droppedIterations": 200, "iterationsPerSecond": 80});
-    assert_eq!(compare(&old, &json!({})).change, Some(Change::Better));
+    assert_eq!(compare(&old, &json!({})).change, Some(OverallChange::Better));
 }
 
 #[test]
@@ -300,9 +300,9 @@ fn a_starved_runner_is_named_in_both_modes() {
 #[test]
 fn a_run_that_hung_or_was_aborted_is_neither_better_nor_green() {
     for (mut now, change) in [
-        (json!({}), Change::Same),
-        (json!({"requestDuration": times(50, 100)}), Change::Same),
-        (json!({"iterations": 500, "iterationsPerSecond": 50}), Change::Worse),
+        (json!({}), OverallChange::Same),
+        (json!({"requestDuration": times(50, 100)}), OverallChange::Same),
+        (json!({"iterations": 500, "iterationsPerSecond": 50}), OverallChange::Worse),
     ] {
         now["cutShortAt"] = json!(9);
         let said = compare(&json!({}), &now);
@@ -319,7 +319,7 @@ fn a_run_that_hung_or_was_aborted_is_neither_better_nor_green() {
 #[test]
 fn a_baseline_that_was_aborted_is_named_and_excuses_nothing() {
     let said = compare(&json!({"cutShortAt": 4}), &json!({"failedRequests": 150}));
-    assert_eq!(said.change, Some(Change::Worse));
+    assert_eq!(said.change, Some(OverallChange::Worse));
     assert!(
         said.verdict
             .ends_with("but the earlier run hung or was aborted at 0:04"),

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use protocol::LiveMetrics;
-use results::Measured;
+use results::MeasuredStage;
 use screen::LongNames;
 
 use crate::document::{Row, Table, errors};
@@ -23,7 +23,7 @@ struct FailedRequests {
     first_at: Option<f64>,
 }
 
-pub fn failures(measured: &Measured) -> Table {
+pub fn failures(measured: &MeasuredStage) -> Table {
     let rows = rows(&measured.merged.live_metrics);
     let table = Table::new("Why requests failed", &["times", "first at"], rows);
     Table { long_names: LongNames::Wrap, ..table }.with_rows_in_log(FAILURES_IN_LOG)

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use program::units::{clock_text, counted, number_text, percent_text, short_duration_text};
 use protocol::measurements::{ALL_SCENARIOS, Scenario};
-use results::{Measured, RequestRow, ScenarioWithRequests};
+use results::{MeasuredStage, RequestRow, ScenarioWithRequests};
 use screen::Need::{self, Essential, Spare, Usual};
 
 use crate::document::table_builder::TableBuilder;
@@ -31,7 +31,7 @@ pub fn add_request_columns<Item>(
 
 /// What became of each scenario's iterations and requests. They are in the order of time. Empty if the
 /// test has only one.
-pub fn scenarios(measured: &Measured) -> Table {
+pub fn scenarios(measured: &MeasuredStage) -> Table {
     let mut scenarios = measured.scenarios_with_requests();
     // Names that are only tags have no time, and come last. A scenario that was skipped ends where the others begin.
     scenarios.sort_by_key(|scenario| {
@@ -85,7 +85,7 @@ fn time_text(load: &Scenario) -> String {
 }
 
 /// The script's groups, in its order: how often each ran, how long it took, and its own requests.
-pub fn groups(measured: &Measured) -> Table {
+pub fn groups(measured: &MeasuredStage) -> Table {
     let mut groups = Vec::new();
     for (script, merged) in measured.merged_by_script() {
         let mut scenarios: BTreeSet<_> = merged
@@ -122,7 +122,7 @@ fn with_prefix(prefix: Option<&str>, name: &str) -> String {
 }
 
 /// Killed runners do not report their requests by scenario and group.
-fn title(measured: &Measured, name: &str) -> String {
+fn title(measured: &MeasuredStage, name: &str) -> String {
     let known = measured.merged.runners_with_breakdown;
     let all = measured.merged.runners;
     if known == all {

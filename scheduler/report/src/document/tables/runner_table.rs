@@ -3,7 +3,7 @@
 use program::units::{duration_text, number_text, short_duration_text};
 use protocol::TotalCounts;
 use record::{RunnerRow, StageTotals};
-use results::{Counted, Numbers, Summary};
+use results::{CountedStage, StageNumbers, Summary};
 use screen::Need::{Essential, Spare, Usual};
 
 use crate::document::table_builder::TableBuilder;
@@ -21,8 +21,8 @@ const RUNNERS_IN_LOG: usize = 10;
 
 pub fn runners(summary: &Summary) -> Table {
     match &summary.numbers {
-        Numbers::Measured(_) => measured_runners(summary),
-        Numbers::Counted(counted) => counted_runners(summary, counted),
+        StageNumbers::Measured(_) => measured_runners(summary),
+        StageNumbers::Counted(counted) => counted_runners(summary, counted),
     }
 }
 
@@ -72,7 +72,7 @@ fn p95_latency(runner: &RunnerRow) -> f64 {
 }
 
 /// With `--start-only`: how each runner started and ended, and what its k6 has counted.
-fn counted_runners(summary: &Summary, counted: &Counted) -> Table {
+fn counted_runners(summary: &Summary, counted: &CountedStage) -> Table {
     let mut runners: Vec<_> = summary.runners.iter().collect();
     if runners.len() > RUNNERS_IN_LOG {
         runners.sort_by(|a, b| a.compare_load(b));
@@ -146,7 +146,7 @@ fn exit_text(runner: &RunnerRow) -> String {
     }
 }
 
-fn conclusion(counted: &Counted) -> String {
+fn conclusion(counted: &CountedStage) -> String {
     let source = match &counted.totals {
         None if counted.load.is_some() => "Counted by each k6 (--start-only).",
         None => "Nothing is measured (--start-only).",

@@ -6,7 +6,7 @@ use std::ops::Range;
 use program::units;
 use protocol::{Condition, Emptiness};
 use record::{RunnerThreshold, Threshold, ThresholdVerdict};
-use results::{Counted, Measured, Numbers, Summary};
+use results::{CountedStage, MeasuredStage, StageNumbers, Summary};
 use screen::LongNames;
 
 use crate::document::{REMARK_COLUMN, Row, Table};
@@ -21,8 +21,8 @@ const TITLE: &str = "Thresholds";
 
 pub fn thresholds(summary: &Summary) -> Table {
     let mut table = match &summary.numbers {
-        Numbers::Measured(measured) => measured_thresholds(summary, measured),
-        Numbers::Counted(counted) => counted_thresholds(counted),
+        StageNumbers::Measured(measured) => measured_thresholds(summary, measured),
+        StageNumbers::Counted(counted) => counted_thresholds(counted),
     };
     for row in &mut table.rows {
         row.public_name = Some(public_metric(&row.cells[0]));
@@ -31,7 +31,7 @@ pub fn thresholds(summary: &Summary) -> Table {
 }
 
 /// Failed ones come first, in the order in which they were missed.
-fn measured_thresholds(summary: &Summary, measured: &Measured) -> Table {
+fn measured_thresholds(summary: &Summary, measured: &MeasuredStage) -> Table {
     let mut thresholds: Vec<_> = measured
         .thresholds
         .iter()
@@ -54,7 +54,7 @@ fn measured_thresholds(summary: &Summary, measured: &Measured) -> Table {
 
 fn measured_row(
     summary: &Summary,
-    measured: &Measured,
+    measured: &MeasuredStage,
     threshold: &Threshold,
     missed: &[Range<i64>],
 ) -> Row {
@@ -74,7 +74,7 @@ fn measured_row(
 
 /// When or where a threshold was missed, such as `missed from 0:20 to 0:34`. None if there is nothing to add.
 fn missed_text(
-    measured: &Measured,
+    measured: &MeasuredStage,
     threshold: &Threshold,
     missed: &[Range<i64>],
 ) -> Option<String> {
@@ -96,7 +96,7 @@ fn missed_text(
 }
 
 /// With `--start-only`, each k6 has judged them alone.
-fn counted_thresholds(counted: &Counted) -> Table {
+fn counted_thresholds(counted: &CountedStage) -> Table {
     let rows = counted.thresholds.iter().map(counted_row).collect();
     let table = Table::new(TITLE, &["each runner", "all runners", REMARK_COLUMN], rows);
     Table {

@@ -4,13 +4,15 @@ use chrono::{DateTime, Utc};
 use program::units::{counted, duration_text, number_text, percent_text};
 use protocol::RunnerName;
 use record::{Meaning, Threshold, ThresholdVerdict};
-use results::{Difference, Excuse, MIN_DIVISOR, Measured, Quantity, Summary, is_about_target};
+use results::{
+    Difference, GateExcuse, MIN_DIVISOR, MeasuredStage, Quantity, Summary, is_about_target,
+};
 
 /// k6's metric with the durations of the requests that did not fail.
 pub const GOOD_REQUESTS: &str = "http_req_duration{expected_response:true}";
 
 /// The share of requests that failed, from 0 to 1.
-pub fn failed_share(measured: &Measured) -> f64 {
+pub fn failed_share(measured: &MeasuredStage) -> f64 {
     let share = measured.merged.value("http_req_failed", "rate");
     share.unwrap_or_default()
 }
@@ -18,7 +20,7 @@ pub fn failed_share(measured: &Measured) -> f64 {
 /// Names the runners whose samples a metric lacks, as in `without runner-2`. None if the metric is complete.
 pub fn missing_runners_text(
     summary: &Summary,
-    measured: &Measured,
+    measured: &MeasuredStage,
     metric: &str,
 ) -> Option<String> {
     if is_about_target(metric) {
@@ -70,7 +72,7 @@ pub struct MeasuredText {
     pub bounds: Option<String>,
 }
 
-pub fn measured_text(measured: &Measured, threshold: &Threshold) -> MeasuredText {
+pub fn measured_text(measured: &MeasuredStage, threshold: &Threshold) -> MeasuredText {
     let has_no_value = match threshold.verdict {
         ThresholdVerdict::NoSamples | ThresholdVerdict::NotEvaluated => true,
         ThresholdVerdict::Passed => threshold.lacks_samples,
@@ -101,7 +103,11 @@ pub fn quantity_text(difference: &Difference, value: f64) -> String {
 }
 
 /// The same in a run's own result, whose script may set the unit of times.
-pub fn compared_value_text(measured: &Measured, difference: &Difference, value: f64) -> String {
+pub fn compared_value_text(
+    measured: &MeasuredStage,
+    difference: &Difference,
+    value: f64,
+) -> String {
     if difference.quantity == Quantity::Time {
         measured.merged.time_text(value)
     } else {
@@ -142,7 +148,7 @@ pub fn comparison_text(difference: &Difference) -> String {
         Meaning::Better => format!("{change}, better"),
         Meaning::Worse => format!("{change}, worse"),
         _ if !difference.is_within_noise => change,
-        _ if difference.excuse == Some(Excuse::OneSample) => format!("{change}, one sample"),
+        _ if difference.excuse == Some(GateExcuse::OneSample) => format!("{change}, one sample"),
         _ => format!("{change}, may be chance"),
     }
 }

@@ -1,7 +1,7 @@
 //! Says whether a run is better or worse than earlier ones, in one sentence.
 
 use program::units::{clock_text, number_text, percent_text, short_duration_text};
-use record::summary_file::Change;
+use record::summary_file::OverallChange;
 use results::{
     Conclusion, Difference, ENOUGH_RUNS, Quantity, Reservation, RunnerResource, Side, Topic,
 };
@@ -20,23 +20,23 @@ pub fn conclusion_text(conclusion: &Conclusion) -> String {
     let facts = facts.join(", while ");
     let reservations = reservations_text(conclusion);
     let mut text = match conclusion.change {
-        Change::Same if conclusion.is_withheld && facts.is_empty() => {
+        OverallChange::Same if conclusion.is_withheld && facts.is_empty() => {
             return format!("no conclusion about the target: {}", reservations.unwrap_or_default());
         }
-        Change::Same if conclusion.is_withheld => {
+        OverallChange::Same if conclusion.is_withheld => {
             format!("no conclusion about the target: {facts}")
         }
-        Change::Same => "no clear change: no loss and no gain".to_owned(),
-        Change::Better => format!("better: {facts}"),
-        Change::Worse => format!("worse: {facts}"),
-        Change::Mixed => format!("mixed: {facts}"),
+        OverallChange::Same => "no clear change: no loss and no gain".to_owned(),
+        OverallChange::Better => format!("better: {facts}"),
+        OverallChange::Worse => format!("worse: {facts}"),
+        OverallChange::Mixed => format!("mixed: {facts}"),
     };
     if conclusion.is_of_totals && conclusion.loss.is_none() && !conclusion.is_withheld {
         text += " in the totals, which can hide one endpoint";
     }
     if let Some(reservations) = reservations {
         text += &format!(", but {reservations}");
-    } else if conclusion.change == Change::Same && conclusion.earlier_runs < ENOUGH_RUNS {
+    } else if conclusion.change == OverallChange::Same && conclusion.earlier_runs < ENOUGH_RUNS {
         text += &format!(
             ". With {ENOUGH_RUNS} earlier runs, tminus can tell a smaller change from noise"
         );

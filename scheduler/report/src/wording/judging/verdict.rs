@@ -7,7 +7,7 @@ use model::Status;
 use program::units::{counted, number_text};
 use protocol::exit;
 use record::{Threshold, ThresholdVerdict};
-use results::{ExitReason, Finding, Measured, RunnerFinding, State, Summary};
+use results::{ExitReason, Finding, MeasuredStage, RunnerFinding, State, Summary};
 
 use crate::wording::common::phrases::{first_and_count, load_text};
 use crate::wording::common::request_names::public_metric;
@@ -297,7 +297,7 @@ fn held_by_sum_text(summary: &Summary) -> Option<String> {
 ///
 /// If the test has several scripts and only one of them failed, the text names that script and counts only its
 /// thresholds: `checkout: 2 of 3 thresholds failed`.
-fn failed_thresholds_text(measured: &Measured, failed: &[&Threshold]) -> String {
+fn failed_thresholds_text(measured: &MeasuredStage, failed: &[&Threshold]) -> String {
     let first = failed[0];
     let are_of_same_script = failed.iter().all(|other| other.script == first.script);
     let total = if are_of_same_script {
@@ -325,7 +325,7 @@ fn shortened(problem: String) -> String {
 
 /// Returns a text such as `p(95) of http_req_duration is 612ms, not <500ms`. With several scripts, it starts with the
 /// script's name.
-fn failed_threshold_text(measured: &Measured, threshold: &Threshold) -> String {
+fn failed_threshold_text(measured: &MeasuredStage, threshold: &Threshold) -> String {
     let Threshold { metric, statistic, condition, limit, .. } = threshold;
     // With several scripts, these are the metrics of the threshold's own script.
     let merged = measured.merged_for(threshold);

@@ -5,8 +5,8 @@ use model::LostFiles;
 use program::units::counted;
 use protocol::checks;
 use results::{
-    Attempted, ExitReason, Failures, Finding, Numbers, RunnerFinding, Severity, Summary, Trouble,
-    Verdict,
+    Attempted, ExitReason, Failures, Finding, RunnerFinding, Severity, StageNumbers, Summary,
+    Trouble, Verdict,
 };
 
 use crate::wording::common::phrases::{
@@ -299,8 +299,8 @@ fn late_resume_text(summary: &Summary) -> Option<String> {
 pub fn exceptions_text(summary: &Summary, count: u64, are_all_counted: bool) -> String {
     let at_least = if are_all_counted { "" } else { "at least " };
     let all = match &summary.numbers {
-        Numbers::Measured(measured) => Some(measured.merged.text("iterations", "count")),
-        Numbers::Counted(counted) => counted
+        StageNumbers::Measured(measured) => Some(measured.merged.text("iterations", "count")),
+        StageNumbers::Counted(counted) => counted
             .whole_totals()
             .and_then(|sum| sum.counts.iterations)
             .map(count_text),
@@ -333,8 +333,8 @@ fn many_failed_text(summary: &Summary, failures: &Failures) -> Option<String> {
 
 fn count_as_in_tables(summary: &Summary, count: u64) -> String {
     match summary.numbers {
-        Numbers::Measured(_) => count.to_string(),
-        Numbers::Counted(_) => count_text(count),
+        StageNumbers::Measured(_) => count.to_string(),
+        StageNumbers::Counted(_) => count_text(count),
     }
 }
 

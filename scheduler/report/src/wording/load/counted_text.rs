@@ -4,7 +4,7 @@ use model::Coverage;
 use program::units::{clock_text, number_text, percent_text};
 use protocol::RunnerName;
 use record::{MANY_FAILED_REQUESTS, Peak};
-use results::{Afterwards, Counted, CountedRunner, LoadOverTime, Silence, Summary};
+use results::{Afterwards, CountedRunner, CountedStage, LoadOverTime, Silence, Summary};
 
 use crate::wording::load::totals_text::{count_text, names_text};
 
@@ -25,7 +25,7 @@ pub fn counted_sentences(summary: &Summary) -> Vec<String> {
 }
 
 /// `ran 360 of 360 planned iterations`, or `ran 290 of 360 planned iterations (80%): k6 dropped 60, and 10 did not finish`
-pub fn plan_sentence(counted: &Counted) -> Option<String> {
+pub fn plan_sentence(counted: &CountedStage) -> Option<String> {
     let iterations = counted.completed_iterations?;
     let made = count_text(iterations.made as u64);
     let planned = count_text(iterations.planned as u64);
@@ -43,7 +43,7 @@ pub fn plan_sentence(counted: &Counted) -> Option<String> {
 }
 
 /// k6's totals do not count the iterations that it cut off, so those are whatever remains.
-fn missing_text(missing: u64, counted: &Counted) -> String {
+fn missing_text(missing: u64, counted: &CountedStage) -> String {
     let dropped = counted.dropped_of_plan;
     let unfinished = missing.saturating_sub(dropped);
     let mut parts = Vec::new();

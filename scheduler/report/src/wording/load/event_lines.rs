@@ -5,14 +5,14 @@ use std::slice;
 
 use program::units::{clock_text, counted, short_duration_text};
 use protocol::{Attempts, Timeline};
-use results::{Measured, Medians, Summary, TestEvent, Trouble};
+use results::{MeasuredStage, Medians, Summary, TestEvent, Trouble};
 
 use crate::wording::common::phrases::first_and_count;
 use crate::wording::common::request_names::{shared_origin, without_origin};
 use crate::wording::common::stretches::stretches_text;
 
 /// `No response from 0:20 to 0:25.`
-pub fn event_sentence(measured: &Measured, event: &TestEvent) -> String {
+pub fn event_sentence(measured: &MeasuredStage, event: &TestEvent) -> String {
     let mut text = event_text(measured, event);
     // A request's name keeps its spelling.
     if event.request.is_none() || event.is_stall() {
@@ -35,7 +35,7 @@ pub fn event_warning(summary: &Summary) -> Option<String> {
     first_and_count(&texts, "more event")
 }
 
-fn event_text(measured: &Measured, event: &TestEvent) -> String {
+fn event_text(measured: &MeasuredStage, event: &TestEvent) -> String {
     let live = &measured.merged.live_metrics;
     let origin = shared_origin(live.requests.keys().map(String::as_str));
     let name = event

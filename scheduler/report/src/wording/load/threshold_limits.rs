@@ -4,12 +4,16 @@ use std::ops::Range;
 
 use program::units::{duration_text, number_text};
 use record::{Threshold, ThresholdCourse};
-use results::{LimitedMetric, Measured, Summary, limit};
+use results::{LimitedMetric, MeasuredStage, Summary, limit};
 
 use crate::wording::common::request_names::public_metric;
 
 /// The times at which the threshold was missed, in seconds after the start.
-pub fn misses(threshold: &Threshold, summary: &Summary, measured: &Measured) -> Vec<Range<i64>> {
+pub fn misses(
+    threshold: &Threshold,
+    summary: &Summary,
+    measured: &MeasuredStage,
+) -> Vec<Range<i64>> {
     // If a threshold passes for the whole test, an occasional slow second does not count.
     let Some(course) = threshold.course.as_ref().filter(|_| threshold.has_failed()) else {
         return Vec::new();

@@ -85,7 +85,7 @@ mod tests {
     use std::time::Duration;
 
     use chrono::TimeDelta;
-    use model::{Outcome, RunnerState};
+    use model::{RunnerState, StageOutcome};
     use protocol::Phase;
     use results::{Verdict, fixtures};
     use serde_json::json;
@@ -97,7 +97,7 @@ mod tests {
     use crate::wording::runners::runners_line::runners_line;
 
     /// A runner on each node, with the API server's time. `corrections` are in milliseconds.
-    fn outcome(start_only: bool, corrections: &[i64]) -> Outcome {
+    fn outcome(start_only: bool, corrections: &[i64]) -> StageOutcome {
         let mut runners = Vec::new();
         for (index, correction) in corrections.iter().enumerate() {
             let name = format!("load-{index}");
@@ -186,7 +186,7 @@ mod tests {
     #[test]
     fn the_bound_includes_the_distance_between_servers_of_one_name() {
         let mut outcome = outcome(false, &[0, 0]);
-        let error = |outcome: &Outcome| {
+        let error = |outcome: &StageOutcome| {
             fixtures::summary(outcome).runners[0]
                 .clock_error
                 .map(f64::round)

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::findings::finding::Finding;
-use crate::summary::measured::Measured;
+use crate::summary::measured::MeasuredStage;
 
 /// One or two iterations can hang on a healthy target.
 const MIN_HUNG: u64 = 3;
@@ -12,7 +12,7 @@ const SILENT_SECONDS: usize = 5;
 
 /// The first second at which a request name or a threshold that had regular samples has plainly lost them for good.
 /// None unless iterations hung, and no stall explains that.
-pub fn hung_from(measured: &Measured, findings: &[Finding]) -> Option<usize> {
+pub fn hung_from(measured: &MeasuredStage, findings: &[Finding]) -> Option<usize> {
     let has_hung =
         |finding: &Finding| matches!(finding, Finding::Stuck(count) if *count >= MIN_HUNG);
     let mut events = findings.iter().filter_map(Finding::event);

@@ -14,7 +14,7 @@ use crate::findings::finding::Finding;
 use crate::merge::load_phase::LoadPhase;
 use crate::merge::test_load::TestLoad;
 use crate::steps::unjudged_step::unjudged_step;
-use crate::summary::measured::Measured;
+use crate::summary::measured::MeasuredStage;
 use crate::thresholds::covered_attempts::covered_attempts;
 
 pub struct StepJudge<'a> {
@@ -38,7 +38,7 @@ struct WatchedThreshold<'a> {
 }
 
 impl<'a> StepJudge<'a> {
-    pub fn new(measured: &'a Measured, findings: &[Finding], load: &'a TestLoad) -> Self {
+    pub fn new(measured: &'a MeasuredStage, findings: &[Finding], load: &'a TestLoad) -> Self {
         let thresholds: Vec<_> = measured
             .thresholds
             .iter()
@@ -264,7 +264,7 @@ impl WatchedThreshold<'_> {
 }
 
 /// A killed runner's result does not have them over time.
-fn are_checks_known(measured: &Measured) -> bool {
+fn are_checks_known(measured: &MeasuredStage) -> bool {
     let has_checks = measured.merged.value("checks", "passes").is_some();
     let intervals = &measured.merged.live_metrics.timeline.intervals;
     !has_checks || intervals.iter().any(|interval| interval.checks > 0)

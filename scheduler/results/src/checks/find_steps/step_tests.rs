@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use chrono::TimeDelta;
-use model::{Outcome, RunnerState, StageKind};
+use model::{RunnerState, StageKind, StageOutcome};
 use protocol::measurements::{Corners, LoadShape, Scenario};
 use protocol::{Interval, LatencyHistogram, LiveMetrics, Report, RunnerResult, Timeline, exit};
 use record::StepDoubt;
@@ -123,7 +123,7 @@ fn text(steps: &[Step]) -> String {
     texts.join(", ")
 }
 
-fn steps_of(outcome: &Outcome) -> String {
+fn steps_of(outcome: &StageOutcome) -> String {
     text(fixtures::summary(outcome).steps())
 }
 

@@ -3,10 +3,10 @@
 use protocol::{AddedThreshold, Condition, SCRIPT_EXCEPTIONS};
 use record::{Estimate, Threshold, ThresholdVerdict};
 
-use crate::summary::measured::Measured;
+use crate::summary::measured::MeasuredStage;
 use crate::thresholds::obstacle::Obstacle;
 
-impl Measured {
+impl MeasuredStage {
     /// Whether a threshold's metric stands for the exceptions that the runners count. A script's own metric wins.
     pub fn means_exceptions(&self, metric: &str) -> bool {
         metric == SCRIPT_EXCEPTIONS && self.merged.kind(metric).is_none()

@@ -8,14 +8,14 @@ use record::{CHECKS, are_many_failed};
 
 use super::failure_limits::is_limited;
 use crate::merge::merged_result::MergedResult;
-use crate::summary::measured::Measured;
+use crate::summary::measured::MeasuredStage;
 
 const GRPC_NOT_FOUND: u16 = 5;
 const GRPC_ALREADY_EXISTS: u16 = 6;
 
 /// Whether a script's gRPC calls fail rarely, apart from the statuses that it expects. No threshold can allow these.
 pub fn are_grpc_failures_expected(
-    measured: &Measured,
+    measured: &MeasuredStage,
     script: Option<&str>,
     merged: &MergedResult,
 ) -> bool {
@@ -28,7 +28,7 @@ pub fn are_grpc_failures_expected(
 }
 
 pub fn have_all_checks_passed(
-    measured: &Measured,
+    measured: &MeasuredStage,
     script: Option<&str>,
     merged: &MergedResult,
 ) -> bool {

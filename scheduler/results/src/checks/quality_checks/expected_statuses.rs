@@ -9,10 +9,10 @@ use crate::events::{FEWEST_FAILURES_OF_BURST, TestEvent, Trouble};
 use crate::findings::failure_counts::Attempted;
 use crate::findings::finding::Finding;
 use crate::merge::merged_result::MergedResult;
-use crate::summary::measured::Measured;
+use crate::summary::measured::MeasuredStage;
 
 /// Marks the bursts as expected if the unexpected failures of the whole test are too few for one.
-pub fn mark_expected_bursts(measured: &Measured, events: &mut [TestEvent]) {
+pub fn mark_expected_bursts(measured: &MeasuredStage, events: &mut [TestEvent]) {
     let mut expected: u64 = 0;
     for (script, merged) in measured.merged_by_script() {
         expected = expected.saturating_add(expected_failures(measured, script, merged));
@@ -27,7 +27,7 @@ pub fn mark_expected_bursts(measured: &Measured, events: &mut [TestEvent]) {
 }
 
 /// Advice for the `findings` that warn of failed HTTP requests, if most of these have a status of 4xx.
-pub fn advice_on_statuses(measured: &Measured, findings: &[Finding]) -> Option<Finding> {
+pub fn advice_on_statuses(measured: &MeasuredStage, findings: &[Finding]) -> Option<Finding> {
     let live = &measured.merged.live_metrics;
     let client_errors = client_errors_of_http(&measured.merged);
     let are_most = client_errors > live.count_failures(|_| true) / 2;
@@ -57,7 +57,7 @@ fn warns_of_failed_requests(finding: &Finding) -> bool {
     }
 }
 
-fn expected_failures(measured: &Measured, script: Option<&str>, merged: &MergedResult) -> u64 {
+fn expected_failures(measured: &MeasuredStage, script: Option<&str>, merged: &MergedResult) -> u64 {
     if !have_all_checks_passed(measured, script, merged) {
         return 0;
     }
@@ -70,7 +70,7 @@ fn expected_failures(measured: &Measured, script: Option<&str>, merged: &MergedR
 }
 
 fn are_http_failures_allowed(
-    measured: &Measured,
+    measured: &MeasuredStage,
     script: Option<&str>,
     merged: &MergedResult,
 ) -> bool {

@@ -8,7 +8,7 @@ use record::{MeasuredByRunner, RunnerRow};
 
 use crate::findings::finding::Finding;
 use crate::findings::runner_finding::RunnerFinding;
-use crate::summary::measured::Measured;
+use crate::summary::measured::MeasuredStage;
 
 /// Fewer failures can be in one runner by chance.
 const MIN_FAILURES: u64 = 10;
@@ -16,7 +16,7 @@ const MIN_FAILURES: u64 = 10;
 const MARGIN: f64 = 10.0;
 
 /// Only runners of the same script are compared.
-pub fn failing_runners(measured: &Measured, rows: &[RunnerRow]) -> Vec<Finding> {
+pub fn failing_runners(measured: &MeasuredStage, rows: &[RunnerRow]) -> Vec<Finding> {
     let mut findings = Vec::new();
     for (script, _merged) in measured.merged_by_script() {
         let (names, runners): (Vec<_>, Vec<_>) = rows

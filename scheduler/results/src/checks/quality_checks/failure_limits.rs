@@ -3,11 +3,11 @@
 use protocol::tags_of_metric;
 use record::{Threshold, allows_failures};
 
-use crate::summary::measured::Measured;
+use crate::summary::measured::MeasuredStage;
 
 /// The thresholds that allow any of a script's failures in this metric, whatever their tags.
 pub fn allowing_thresholds<'a>(
-    measured: &'a Measured,
+    measured: &'a MeasuredStage,
     script: Option<&str>,
     metric: &str,
 ) -> Vec<&'a Threshold> {
@@ -20,7 +20,7 @@ pub fn allowing_thresholds<'a>(
 
 /// Whether a script has such a threshold on the whole metric, or on all its samples from this scenario.
 pub fn is_limited(
-    measured: &Measured,
+    measured: &MeasuredStage,
     script: Option<&str>,
     metric: &str,
     scenario: Option<&str>,

@@ -9,11 +9,11 @@ use super::failure_limits::{allowing_thresholds, is_limited};
 use crate::checks::load_checks::Levels;
 use crate::findings::failure_counts::{Attempted, Failures};
 use crate::merge::merged_result::MergedResult;
-use crate::summary::measured::Measured;
+use crate::summary::measured::MeasuredStage;
 use crate::thresholds::covered_attempts::covered_attempts;
 
 /// All checks together, and each single one.
-pub fn failed_checks(measured: &Measured) -> Levels<Failures> {
+pub fn failed_checks(measured: &MeasuredStage) -> Levels<Failures> {
     let mut of_all = Attempts::default();
     let mut of_each = Vec::new();
     for (script, merged) in measured.merged_by_script() {
@@ -30,7 +30,7 @@ pub fn failed_checks(measured: &Measured) -> Levels<Failures> {
 }
 
 /// For each protocol, all runners together and each script. Then the scenarios, which mix the protocols.
-pub fn failed_requests(measured: &Measured) -> Vec<Levels<Failures>> {
+pub fn failed_requests(measured: &MeasuredStage) -> Vec<Levels<Failures>> {
     let mut all = Vec::new();
     for protocol in Protocol::ALL {
         let scripts = measured.merged_by_script().into_iter();
@@ -50,7 +50,7 @@ pub fn failed_requests(measured: &Measured) -> Vec<Levels<Failures>> {
     all
 }
 
-fn sum_of_all(measured: &Measured, protocol: Protocol) -> Failures {
+fn sum_of_all(measured: &MeasuredStage, protocol: Protocol) -> Failures {
     let scripts = measured.merged_by_script().into_iter();
     let unlimited = scripts
         .map(|(script, merged)| unlimited_failures(measured, script, merged, protocol))
@@ -59,7 +59,7 @@ fn sum_of_all(measured: &Measured, protocol: Protocol) -> Failures {
 }
 
 fn sum_of_script(
-    measured: &Measured,
+    measured: &MeasuredStage,
     script: Option<&str>,
     merged: &MergedResult,
     protocol: Protocol,
@@ -84,7 +84,7 @@ fn sum(
 
 /// How many of a script's requests failed without a threshold that sets how many may, and without being expected.
 pub(super) fn unlimited_failures(
-    measured: &Measured,
+    measured: &MeasuredStage,
     script: Option<&str>,
     merged: &MergedResult,
     protocol: Protocol,
@@ -108,7 +108,7 @@ pub(super) fn unlimited_failures(
 
 /// At least this many failures are under a threshold such as `http_req_failed{name:login}: rate<0.3`.
 fn failures_limited_by_tags(
-    measured: &Measured,
+    measured: &MeasuredStage,
     script: Option<&str>,
     merged: &MergedResult,
     protocol: Protocol,
@@ -129,7 +129,7 @@ fn failures_limited_by_tags(
 
 /// `protocols`: those whose failures no sum shows, and no threshold covers.
 fn failures_of_scenarios(
-    measured: &Measured,
+    measured: &MeasuredStage,
     script: Option<&str>,
     merged: &MergedResult,
     protocols: &[Protocol],
@@ -157,7 +157,7 @@ fn failures_of_scenarios(
 }
 
 fn are_requests_limited(
-    measured: &Measured,
+    measured: &MeasuredStage,
     script: Option<&str>,
     protocol: Protocol,
     scenario: Option<&str>,

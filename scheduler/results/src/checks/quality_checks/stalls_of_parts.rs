@@ -4,10 +4,10 @@ use protocol::measurements::Scenario;
 use protocol::{Interval, LiveMetrics, OTHERS, Timeline};
 
 use crate::events::{TestEvent, Trouble, find_events};
-use crate::summary::measured::Measured;
+use crate::summary::measured::MeasuredStage;
 
 /// Adds them to the events of the whole test, and keeps these in the order of time.
-pub fn add_stalls_of_parts(measured: &Measured, events: &mut Vec<TestEvent>) {
+pub fn add_stalls_of_parts(measured: &MeasuredStage, events: &mut Vec<TestEvent>) {
     for (position, (script, merged)) in measured.merged_by_script().into_iter().enumerate() {
         let rows = measured
             .scenarios

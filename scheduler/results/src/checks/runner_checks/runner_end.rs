@@ -1,7 +1,7 @@
 //! Evaluates how a runner that generated load has ended.
 
 use chrono::{DateTime, Utc};
-use model::{Outcome, RunnerEnd, RunnerState, Status};
+use model::{RunnerEnd, RunnerState, StageOutcome, Status};
 use protocol::{ExitMeaning, RunnerResult, StartPlan};
 use record::Threshold;
 
@@ -23,7 +23,7 @@ const MAX_RUNNERS_WITH_DETAILS: usize = 2;
 pub fn assess_end(
     runner: &RunnerState,
     plan: &StartPlan,
-    outcome: &Outcome,
+    outcome: &StageOutcome,
     result: &Result<RunnerResult, String>,
 ) -> Option<RunnerFinding> {
     if runner.status.is_lost() {
@@ -68,7 +68,7 @@ fn failed_only_by_thresholds(end: &RunnerEnd, result: &Result<RunnerResult, Stri
 
 /// Counts the runners that get the finding of [`early_end`]: a threshold with abortOnFail stopped them, and they
 /// were neither lost nor aborted because of another runner.
-fn count_ended_by_threshold(outcome: &Outcome) -> usize {
+fn count_ended_by_threshold(outcome: &StageOutcome) -> usize {
     let mut count = 0;
     for runner in &outcome.runners {
         if runner.ended_by_threshold()
@@ -103,7 +103,7 @@ fn early_end(result: &Result<RunnerResult, String>, shows_details: bool) -> Runn
 }
 
 /// None unless the runner asked its k6 to resume in time, and k6 answered too late.
-pub fn late_resume(runner: &RunnerState, outcome: &Outcome) -> Option<RunnerFinding> {
+pub fn late_resume(runner: &RunnerState, outcome: &StageOutcome) -> Option<RunnerFinding> {
     let plan = outcome.plan.as_ref()?;
     let start = runner.reported_start()?;
     // A runner that is alone may ask at any time.
@@ -137,7 +137,7 @@ fn time_of_loss(runner: &RunnerState) -> Option<DateTime<Utc>> {
 fn assess_loss(
     runner: &RunnerState,
     plan: &StartPlan,
-    outcome: &Outcome,
+    outcome: &StageOutcome,
     has_result: bool,
 ) -> Loss {
     let mut seconds = 0;
