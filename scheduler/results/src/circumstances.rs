@@ -34,15 +34,11 @@ pub fn run_metadata(
         scripts: script_files(outcome, &environments),
         content: content.map(str::to_owned),
         order: Some(Order::after(earlier_tests, &outcome.name_of_script(), content)),
-        vain_attempts: context.vain_attempts,
         digests: Some(outcome.script_digests()),
         suite_start_at: earlier_tests.iter().find_map(|test| test.start_at),
-        history_name: context.history_name.map(str::to_owned),
-        note: context.note.clone(),
         cpu_limit: common_limit(&environments, |environment| environment.cpu_limit),
         memory_limit: common_limit(&environments, |environment| environment.memory_limit),
-        pipeline: context.pipeline.clone(),
-        ..RunMetadata::default()
+        ..context.metadata.clone()
     };
     for environment in environments {
         if !environment.k6_version.is_empty() {

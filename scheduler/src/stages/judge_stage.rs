@@ -8,6 +8,7 @@ use model::{StageKind, StageOutcome, Status};
 use observe::Observation;
 use program::warn_once;
 use protocol::exit;
+use record::RunMetadata;
 use results::{
     Aftermath, Assessment, Comparison, Context, Excuses, ResultOptions, Summary, TargetActivity,
     assess_runners, decide_stage, judge_aftermath, measure_stage, pipeline_from_environment,
@@ -130,18 +131,15 @@ fn context<'a>(
     options: &'a ResultOptions,
     earlier_stages: &'a [Rc<Summary>],
 ) -> Context<'a> {
-    let earlier_tests = &options.earlier_tests;
-    let history_name = options.history_name.as_deref();
-    let pipeline = pipeline_from_environment();
-    let mut context = Context {
-        earlier_stages,
-        earlier_tests,
-        vain_attempts: options.vain_attempts,
-        history_name,
-        pipeline,
+    let metadata = RunMetadata {
         note: options.note(),
-        ..Context::default()
+        history_name: options.history_name.clone(),
+        vain_attempts: options.vain_attempts,
+        pipeline: pipeline_from_environment(),
+        ..RunMetadata::default()
     };
+    let earlier_tests = &options.earlier_tests;
+    let mut context = Context { earlier_stages, earlier_tests, metadata, ..Context::default() };
     // The user's requirements apply only to the main test.
     if outcome.is_main_test() {
         context.allowed_change = options.baseline_fail;

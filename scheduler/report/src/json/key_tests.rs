@@ -8,6 +8,7 @@ use std::sync::Arc;
 use compare::{Baseline, FinishedRuns};
 use model::Status;
 use protocol::{CpuUse, MemoryUse};
+use record::RunMetadata;
 use record::summary_file::to_json;
 use results::{Context, fixtures};
 use serde_json::{Value, json};
@@ -54,12 +55,13 @@ fn run() -> Value {
     outcome.runners.push(lost);
     let earlier = fixtures::run(json!({"metrics": {"http_req_duration": {"p(95)": 9}}}));
     let baselines = vec![Baseline::from_history(earlier)].into();
-    let context = Context {
-        history_name: Some("a"),
+    let metadata = RunMetadata {
+        history_name: Some("a".to_owned()),
         note: Some("a".to_owned()),
         vain_attempts: Some(record::VainAttempts::default()),
-        ..Context::default()
+        ..RunMetadata::default()
     };
+    let context = Context { metadata, ..Context::default() };
     let mut summary = fixtures::compared_summary(&context, &outcome, |now, gate| {
         compare::compare(now, &baselines, gate)
     });

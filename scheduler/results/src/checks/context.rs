@@ -4,7 +4,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use protocol::{AddedThreshold, RunnerName};
-use record::{EarlierTest, Pipeline, VainAttempts};
+use record::{EarlierTest, RunMetadata};
 
 use crate::summary::Summary;
 
@@ -25,20 +25,14 @@ pub struct Context<'a> {
     pub allowed_change: Option<f64>,
     /// `--accept`
     pub accepts_regression: bool,
-    /// The pipeline that started tminus. The result names its commit and its address.
-    pub pipeline: Pipeline,
-    /// `--note`
-    pub note: Option<String>,
+    /// What is known of the test without its runners, such as `--note` and the pipeline. The result adds what they report.
+    pub metadata: RunMetadata,
     /// Whether the runners share the script's load (`--split`).
     pub is_split: bool,
     /// `--pass-at-limit`
     pub passes_at_limit: bool,
     /// The tests that the same container or command has run before this one.
     pub earlier_tests: &'a [EarlierTest],
-    /// Those that never started this test's script. They are not among `earlier_tests`.
-    pub vain_attempts: Option<VainAttempts>,
-    /// `--history-name`
-    pub history_name: Option<&'a str>,
     /// Shows the log of one runner.
     pub command_for_log: Option<String>,
     /// Without these, every failure counts.
