@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use model::fixtures::counting;
 use model::{RunnerEnd, RunnerState, Status};
-use protocol::Phase;
+use protocol::{Phase, ReportedNumbers};
 use results::{Summary, Verdict, fixtures};
 use screen::{Window, plain_text};
 use serde_json::{Value, json};
@@ -17,6 +17,7 @@ use crate::{json, junit};
 fn runner(index: usize, totals: Value) -> RunnerState {
     let mut runner = fixtures::finished(&format!("load-{index}"), 0, json!({}));
     let report = Arc::make_mut(runner.report.as_mut().unwrap());
+    report.numbers = ReportedNumbers::NoneYet;
     // Runners with equal counts have read the same export.
     let counted = fixtures::counted_in(report);
     counted.load_details =

@@ -123,6 +123,13 @@ mod tests {
         report.start.as_mut().unwrap()
     }
 
+    /// The runners that count have only their counters, and a note says so.
+    fn notes_beside_totals(summary: &Summary) -> Vec<String> {
+        let mut all = notes(summary);
+        all.retain(|note| !note.starts_with("no totals from"));
+        all
+    }
+
     fn responses_sentence(summary: &Summary) -> String {
         counted_sentences(summary).pop().unwrap()
     }
@@ -160,7 +167,7 @@ mod tests {
             assert!(verdict(&summary).ends_with(warning), "{}", verdict(&summary));
             // The user has left TMINUS_NTP unset already.
             let advice = "the runners did not start together: give all of them the same NTP servers in TMINUS_NTP";
-            assert_eq!(notes(&summary), [advice]);
+            assert_eq!(notes_beside_totals(&summary), [advice]);
             assert!(runners_line(&summary).ends_with("of its start time by its own clock"));
         }
     }
@@ -178,7 +185,7 @@ mod tests {
             }
             let summary = fixtures::summary(&outcome);
             let note = "the clocks of 2 runners were not compared, because GET /api got the status 403 from the API server";
-            assert_eq!(notes(&summary), [note]);
+            assert_eq!(notes_beside_totals(&summary), [note]);
             assert_eq!(summary.verdict(), Verdict::Passed);
         }
     }
