@@ -73,6 +73,18 @@ pub struct SentReport {
     logged_errors: LoggedErrors,
 }
 
+impl SentReport {
+    /// A report does not name its mode, but only a runner that counts sends any of these keys.
+    fn is_counted(&self) -> bool {
+        self.counters.is_some()
+            || self.totals.is_some()
+            || self.missing_totals.is_some()
+            || !self.failure_thresholds.is_empty()
+            || self.load_details.is_some()
+            || !self.logged_errors.is_empty()
+    }
+}
+
 impl From<Report> for SentReport {
     fn from(report: Report) -> Self {
         let (mut measured, counted) = match report.numbers {
@@ -116,12 +128,10 @@ impl From<Report> for SentReport {
 
 impl From<SentReport> for Report {
     fn from(sent: SentReport) -> Self {
-        let totals = sent.totals.map(Ok).or(sent.missing_totals.map(Err));
-        // A runner that counts sends its counters, and in its last report its totals or why it has none.
-        let numbers = if sent.counters.is_some() || totals.is_some() {
+        let numbers = if sent.is_counted() {
             ReportedNumbers::Counted(Box::new(CountedNumbers {
                 counters: sent.counters,
-                totals,
+                totals: sent.totals.map(Ok).or(sent.missing_totals.map(Err)),
                 failure_thresholds: sent.failure_thresholds,
                 load_details: sent.load_details,
                 logged_errors: sent.logged_errors,
