@@ -158,6 +158,7 @@ impl Clock {
     pub fn read_for_report(&self, phase: Phase) -> ReportedClock {
         let waits_for_start_time = phase <= Phase::Ready;
         if waits_for_start_time {
+            self.choose_source();
             self.utc.follow_steps();
         }
         let mut reported = self.api_server.findings();

@@ -27,6 +27,10 @@ pub struct ApiServerClock {
     /// How many runners compare their clocks: those of all Jobs of the run, or none after a `failure`. A single one has
     /// nobody to agree with.
     pub runners: usize,
+    /// Whether the scheduler widens the common offset for servers that differ slightly. Otherwise a runner must report
+    /// any difference as a contradiction.
+    #[serde(default)]
+    pub allows_distance: bool,
     /// Why the scheduler could not find out a server's name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failure: Option<Uncompared>,
@@ -35,8 +39,8 @@ pub struct ApiServerClock {
 impl ApiServerClock {
     pub fn new(server_name: Result<String, Uncompared>, runners: usize) -> Self {
         match server_name {
-            Ok(server_name) => Self { server_name, runners, failure: None },
-            Err(why) => Self { server_name: String::new(), runners: 0, failure: Some(why) },
+            Ok(server_name) => Self { server_name, runners, allows_distance: true, failure: None },
+            Err(why) => Self { failure: Some(why), ..Self::default() },
         }
     }
 }

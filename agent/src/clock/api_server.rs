@@ -13,7 +13,7 @@ use chrono::TimeDelta;
 use futures_util::future::{join, join_all};
 use program::warn_once;
 use protocol::store::jitter::with_jitter_from;
-use protocol::{ApiServerClock, NodeOffset, ReportedClock, Uncompared};
+use protocol::{ApiServerClock, NodeClock, NodeOffset, ReportedClock, Uncompared};
 use rand::RngExt;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
@@ -32,7 +32,7 @@ const FIRST_SAMPLES: usize = 100;
 const SAMPLES_OF_RENEWAL: usize = 12;
 const MAX_RECONNECTS: usize = 20;
 /// A server that refuses the request will most likely go on doing so.
-const RECONNECTS_AFTER_REFUSAL: usize = 2;
+const MAX_REFUSALS_IN_ROW: usize = 3;
 /// The second one is for a request that had to wait for the CPU.
 const TICKS_TO_CONFIRM: usize = 2;
 /// These narrow a second to 2 ms.
@@ -62,6 +62,7 @@ const TIME_FOR_FURTHER_RUNNER: Duration = Duration::from_millis(100);
 const SHORTER_TURNS_TO_CONFIRM: u32 = 6;
 /// How long a runner that is otherwise ready waits for this measurement. A clock in doubt usually takes 5 s.
 const MAX_DELAY: Duration = Duration::from_secs(15);
+const MAX_DELAY_WITHOUT_SAMPLE: Duration = Duration::from_millis(3700);
 
 /// How hard to try for a narrow range.
 #[derive(Debug, Clone, Copy)]
@@ -83,6 +84,7 @@ struct State {
     progress: Progress,
     samples_left: usize,
     reconnects_left: usize,
+    refusals_in_row: usize,
     last_failure: Option<NoSample>,
     /// When this runner may next ask: for its turn, or after the server was away.
     turn: Option<Instant>,
@@ -342,7 +344,11 @@ impl<H: Host> Client<H> {
     async fn wait_out_delay(&self) {
         let mut since = Instant::now();
         loop {
-            sleep_until(since + MAX_DELAY).await;
+            sleep_until(since + MAX_DELAY_WITHOUT_SAMPLE).await;
+            let has_sample = self.state.borrow().time.server_time().is_some();
+            if has_sample {
+                sleep_until(since + MAX_DELAY).await;
+            }
             match self.state.borrow().turn {
                 Some(turn) if turn > since => since = turn,
                 _ => return,
@@ -421,14 +427,15 @@ impl<H: Host> Client<H> {
                 with_jitter_from(RETRY_DELAY, &mut self.host.random()) + self.random_wait_for_turn()
             }
         };
-        let is_allowed = self.state.borrow().reconnects_left > 0;
+        let refusals_in_row = self.state.borrow().refusals_in_row
+            + usize::from(matches!(failure, NoSample::Refused(_)));
+        let is_allowed =
+            self.state.borrow().reconnects_left > 0 && refusals_in_row < MAX_REFUSALS_IN_ROW;
         self.state.send_modify(|state| {
             if matches!(failure, NoSample::Away(_)) {
                 state.turn = Some(Instant::now() + pause);
             }
-            if matches!(failure, NoSample::Refused(_)) {
-                state.reconnects_left = state.reconnects_left.min(RECONNECTS_AFTER_REFUSAL);
-            }
+            state.refusals_in_row = refusals_in_row;
             state.reconnects_left = state.reconnects_left.saturating_sub(1);
             state.last_failure = Some(failure);
         });
@@ -521,6 +528,7 @@ impl<H: Host> Client<H> {
             .await
             .map_err(|_elapsed| NoSample::Other("the API server is too slow".to_owned()))??;
         let received_at = self.raw_now();
+        self.state.send_modify(|state| state.refusals_in_row = 0);
         if answer.name != self.server.server_name {
             return Err(NoSample::OtherServer);
         }
@@ -551,8 +559,9 @@ impl<H: Host> Client<H> {
         self.state.send_modify(|state| match common_offset {
             Some(offset) => state.time.adopt(offset, now),
             None => {
-                // The scheduler drops the runners' offsets only if they are not from one clock.
-                let of_others = state.time.server_time().map(|_| Uncompared::Contradictory);
+                // The scheduler drops the offsets that it has got only if they are not from one clock.
+                let has_voted = state.time.server_time().is_some() && !state.is_latecomer;
+                let of_others = has_voted.then_some(Uncompared::Contradictory);
                 *state = State::stopped(state.why_uncompared().or(of_others));
             }
         });
@@ -577,8 +586,12 @@ impl<H: Host> Client<H> {
     pub fn findings(&self) -> ReportedClock {
         let now = self.host.read_both_clocks();
         let state = self.state.borrow();
+        let mut node_clock = state.time.node_clock(now);
+        if state.time.are_servers_apart() && !self.server.allows_distance {
+            node_clock = node_clock.and(Some(NodeClock::Contradictory));
+        }
         ReportedClock {
-            node_clock: state.time.node_clock(now),
+            node_clock,
             are_servers_apart: state.time.are_servers_apart(),
             corrected_offset: state
                 .offset_at_start

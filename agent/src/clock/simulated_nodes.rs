@@ -52,6 +52,8 @@ struct Cluster {
     delay_before_plan: f64,
     /// The HTTP status that each request gets, while all other paths work.
     refusal: Option<u16>,
+    /// Whether that happens only to a runner's first request.
+    refuses_once: bool,
     /// When the servers' clocks are set, and by how much.
     step: (f64, f64),
     /// How long the ready runners wait for others.
@@ -69,6 +71,7 @@ const NEAR: Cluster = Cluster {
     outage: 0.0..0.0,
     delay_before_plan: 0.0,
     refusal: None,
+    refuses_once: false,
     step: (0.0, 0.0),
     wait: 0.0,
 };
@@ -163,7 +166,9 @@ impl Host for &Node<'_> {
         if cluster.outage.contains(&sent_at) || self.world.pick(0.0..1.0) < cluster.breaks {
             return Err(NoSample::Away("connection refused".to_owned()));
         }
-        if let Some(status) = cluster.refusal {
+        if let Some(status) = cluster.refusal
+            && (!cluster.refuses_once || self.connections.get() == 1)
+        {
             return Err(NoSample::Refused(status));
         }
         let (name, ahead) = cluster.servers[*server];
@@ -369,6 +374,12 @@ async fn wrong_nodes_start_together_soon_and_with_few_requests() {
         Cluster { nodes: [0.0, 7.0, -11.0], ..NEAR },
         Cluster { servers: &[(NAME, 2.0)], ..NEAR },
         Cluster { servers: &[(NAME, 0.0), ("b", 0.3)], ..NEAR },
+        Cluster {
+            servers: &[(NAME, 0.0), ("b", 0.3)],
+            refusal: Some(502),
+            refuses_once: true,
+            ..NEAR
+        },
     ] {
         for seed in 0..SEEDS {
             let start = start(cluster.clone(), seed).await;
@@ -533,6 +544,29 @@ async fn the_last_measurements_show_how_far_apart_a_slow_server_has_left_the_clo
             "{}: {proven} ms",
             start.case
         );
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn right_clocks_do_not_wait_long_for_a_server_that_gives_no_sample() {
+    let start = start(Cluster { nodes: RIGHT_NODES, way_back: 3.0..4.0, ..NEAR }, 0).await;
+    assert!(start.ready_after < 4.0, "{} s", start.ready_after);
+    assert_eq!(start.uncompared, [Uncompared::NoAnswer; 6]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_narrow_miss_is_a_contradiction_for_a_scheduler_that_would_not_allow_for_it() {
+    for allows_distance in [false, true] {
+        let world = World::new(Cluster { servers: &[(NAME, 0.0), (NAME, 0.03)], ..NEAR }, 0);
+        let node = Node::new(&world, 0.35);
+        let server = named_server(2).map(|server| ApiServerClock { allows_distance, ..server });
+        let client = Client::new(&node, server);
+        tokio::select! {
+            ready = client.wait_until_ready(|_reason| {}) => ready.unwrap(),
+            never = client.keep_measuring() => match never {},
+        }
+        let node_clock = client.findings().node_clock.unwrap();
+        assert_eq!(node_clock != NodeClock::Contradictory, allows_distance);
     }
 }
 

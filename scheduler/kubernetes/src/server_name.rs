@@ -9,9 +9,11 @@ use protocol::store::retry::retry_while_away;
 use tokio::time::{sleep, timeout};
 
 const MAX_ATTEMPTS: usize = 3;
-/// The runners would not wait longer for an answer either.
-const TIMEOUT: Duration = Duration::from_secs(2);
+const TIMEOUT: Duration = Duration::from_secs(5);
 const RETRY_DELAY: Duration = Duration::from_millis(250);
+const TOO_MANY_REQUESTS: Uncompared = Uncompared::Status(429);
+/// A busy moment must not cost the whole stage its common clock.
+const RETRY_DELAY_IF_BUSY: Duration = Duration::from_secs(5);
 
 /// The name of the server that answers. This waits out an outage, because no test could start meanwhile. It soon gives
 /// up if only this request fails, as it can behind a gateway.
@@ -21,7 +23,8 @@ pub async fn ask_for_name(client: Client) -> Result<String, Uncompared> {
         if name.is_ok() || retry_while_away(|| check_store(&client)).await.is_err() {
             break;
         }
-        sleep(RETRY_DELAY).await;
+        let is_busy = name == Err(TOO_MANY_REQUESTS);
+        sleep(if is_busy { RETRY_DELAY_IF_BUSY } else { RETRY_DELAY }).await;
         name = ask_once(&client).await;
     }
     name

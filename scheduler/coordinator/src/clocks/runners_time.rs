@@ -31,6 +31,8 @@ pub const MAX_WRITE_TIME: TimeDelta = TimeDelta::milliseconds(10);
 /// If two polls are further apart than this, this process was suspended. Normally they are a fifth of a second apart,
 /// or a few seconds if the API server is slow.
 const SUSPENDED_AFTER: TimeDelta = TimeDelta::seconds(5);
+/// If most reports seem later than this beside one runner's, that one's clock is wrong, whatever it has measured.
+const MAX_LATENESS: TimeDelta = TimeDelta::seconds(30);
 /// If a runner moves its clock by more than this, its earlier reports no longer show its time.
 pub const MAX_CORRECTION_MILLISECONDS: u64 = 100;
 
@@ -202,7 +204,12 @@ impl RunnersTime {
     /// The runner's clock as it will be at the start.
     fn corrected_clock(&self, runner: &RunnerName) -> Option<RunnerClock> {
         let by_own_reports = self.clock_by_own_reports(runner)?;
-        let common_clock = self.common_clock.filter(|_| self.has_measured(runner));
+        // A late report explains only a clock that seems behind.
+        let is_ahead =
+            |common: &RunnerClock| common.offset().at_least > by_own_reports.offset().at_least;
+        let common_clock = self
+            .common_clock
+            .filter(|common| self.has_measured(runner) && is_ahead(common));
         Some(common_clock.unwrap_or(by_own_reports))
     }
 
@@ -294,10 +301,16 @@ impl RunnersTime {
     }
 
     fn compare_clocks(&mut self) {
+        self.common_clock = None;
+        self.find_median();
+        let Some(median) = self.median.filter(|_| self.common_offset.is_some()) else {
+            return;
+        };
         self.common_clock = self
             .counting_runners()
-            .filter(|runner| self.common_offset.is_some() && self.has_measured(runner))
+            .filter(|runner| self.has_measured(runner))
             .filter_map(|runner| self.clock_by_own_reports(runner))
+            .filter(|clock| clock.offset().at_least - median.at_most < MAX_LATENESS)
             .max_by_key(|clock| clock.offset().at_least);
         self.find_median();
     }
@@ -458,13 +471,15 @@ impl RunnersTime {
 }
 
 fn is_measured(report: &Report, before: Option<&LastReport>) -> bool {
+    // With a wider range, a clock may stay wrong by more than the tolerance.
+    let is_narrow = |offset: NodeOffset| offset.width() < BASE_TOLERANCE;
     match report.clock.node_clock {
-        // Before that, a range may still be a second wide.
-        Some(NodeClock::Offset(_)) => report.phase >= Phase::Ready,
+        Some(NodeClock::Offset(offset)) => is_narrow(offset),
         Some(NodeClock::Contradictory) => false,
         // The runner has taken the start plan's offset into account, or does not measure at all.
         None => {
-            report.clock.corrected_offset.is_some() || before.is_some_and(|last| last.is_measured)
+            report.clock.corrected_offset.is_some_and(is_narrow)
+                || before.is_some_and(|last| last.is_measured)
         }
     }
 }
@@ -602,6 +617,27 @@ mod tests {
         let expected = [None, None, None, None, Some(TimeDelta::seconds(-9))];
         assert_eq!(contradictions.collect::<Vec<_>>(), expected);
         assert_eq!(time.runners_now(at(100_000)), Some(at(100_200)), "the lead is not shortened");
+    }
+
+    #[test]
+    fn neither_a_wide_range_nor_a_lead_of_an_hour_is_excused() {
+        // In milliseconds: how far the third runner's clock is ahead, and the range that it reports.
+        for (ahead, range) in [(2_000, (-500, 2_500)), (3_600_000, (-2, 2))] {
+            let mut runners =
+                [runner("a", 100_000), runner("b", 100_000), runner("c", 100_000 + ahead)];
+            for (runner, (at_least, at_most)) in runners.iter_mut().zip([(-2, 2), (-2, 2), range]) {
+                let offset = NodeOffset::from((1000 * at_least, 1000 * at_most));
+                Arc::make_mut(runner.report.as_mut().unwrap())
+                    .clock
+                    .node_clock = Some(NodeClock::Offset(offset));
+            }
+            let mut time = RunnersTime::default();
+            time.observe(&[], at(99_800));
+            time.observe(&runners, at(100_000));
+            time.propose_common_offset(Some(NodeOffset::from((-2_000, 2_000))));
+            assert_eq!(time.contradiction(&"c".into()), Some(TimeDelta::milliseconds(ahead)));
+            assert_eq!(time.runners_now(at(100_000)), Some(at(100_200)));
+        }
     }
 
     #[test]
