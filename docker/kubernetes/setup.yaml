@@ -65,7 +65,7 @@ metadata: {name: tminus-scheduler-run, namespace: load-test}
 rules:
   - {apiGroups: [batch], resources: [jobs], verbs: [create, patch, delete]}
   - {apiGroups: [""], resources: [configmaps], verbs: [patch, delete]}
-  # For the values of -e and the files of --secret-source. Add no `patch`, which returns a Secret's content.
+  # For a script's files, and the values of -e. Add no `patch`, which returns a Secret's content.
   - {apiGroups: [""], resources: [secrets], verbs: [create]}
   # The pods get the pull secrets of these accounts.
   - {apiGroups: [""], resources: [serviceaccounts], resourceNames: [default, tminus-agent], verbs: [get]}

@@ -3,6 +3,7 @@
 mod advised_command;
 mod archived_code;
 mod bindings;
+mod carrier;
 mod code;
 mod code_path;
 mod env_helpers;
@@ -21,6 +22,7 @@ mod syntax;
 mod value;
 
 pub use advised_command::may_be_secret;
+pub use carrier::Carrier;
 pub use code_path::{absolute_without_dots, directory_of};
 pub use flag_files::{rewrite_paths, secret_source_files, with_file_of_variable};
 pub use needed_files::{Bundle, BundleOptions, find_files};

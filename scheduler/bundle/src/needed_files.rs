@@ -13,6 +13,7 @@ use tracing::info;
 
 use crate::advised_command::{archive_command, inspect_command};
 use crate::archived_code::variables_of_archive;
+use crate::carrier::Carrier;
 use crate::code::ScriptCode;
 use crate::flag_files::{paths_of_flags, secret_source_files};
 use crate::packed_by_k6::{NotListed, variables_of_first_runner};
@@ -48,6 +49,8 @@ pub struct Bundle {
     pub variables: BTreeMap<String, Effect>,
     /// Why the runners will probably not be able to load the script, and the command that shows more.
     pub load_problem: Option<String>,
+    /// The error if the files go into ConfigMaps. `None` if they may.
+    pub refusal_in_config_maps: Option<String>,
 }
 
 /// Finds what a script needs. Fails if one of its files must not be copied to the cluster.
@@ -55,12 +58,14 @@ pub struct Bundle {
 /// - `k6`: the command that runs the script.
 /// - `runners`: the number of runners. The script can read it, and may choose its files by it.
 /// - `kubeconfig_files`: the files that give this machine access to a cluster.
+/// - `carrier`: what the files are meant to travel in. An error says who could read a file there.
 pub async fn find_files(
     script: &Path,
     k6: &K6Command,
     runners: usize,
     options: &BundleOptions,
     kubeconfig_files: &[PathBuf],
+    carrier: Carrier,
 ) -> Result<Bundle, Error> {
     let script = absolute_without_dots(script)?;
     let mut files_named_by_user: BTreeSet<_> = paths_of_flags(k6)
@@ -80,7 +85,7 @@ pub async fn find_files(
     project.named_by_user = files_named_by_user.clone();
     let secret_files = secret_source_files(k6)?;
     for file in &secret_files {
-        check_file(file, &project)?;
+        check_file(file, &project, carrier)?;
         files_named_by_user.remove(file);
     }
 
@@ -90,8 +95,15 @@ pub async fn find_files(
         // It contains all that its script needs.
         let mut files = files_named_by_user;
         files.insert(script);
-        check_files(&files, &project, &allowed_files)?;
-        return Ok(Bundle { files, secret_files, variables, load_problem: None });
+        check_files(&files, &project, &allowed_files, carrier)?;
+        let refusal_in_config_maps = refusal_of_ignored_file(&files, &project);
+        return Ok(Bundle {
+            files,
+            secret_files,
+            variables,
+            load_problem: None,
+            refusal_in_config_maps,
+        });
     }
 
     let code = ScriptCode::new(&script, &project, k6);
@@ -99,12 +111,13 @@ pub async fn find_files(
     let listed_by_k6 = packed_by_k6::read_files(k6, &script, runners).await;
     let is_accepted_by_k6 = listed_by_k6.is_ok();
     let is_rejected_by_k6 = matches!(listed_by_k6, Err(NotListed::Rejected(_)));
+    let mut unsent_files = BTreeSet::new();
     let mut files = match listed_by_k6 {
         Ok(read_by_k6) => {
             for file in &read_by_k6.absolute {
                 // This file is not sent, but check it anyway. A malicious script could read a secret from it, and leak
                 // the secret through its choice of which other files to open.
-                check_file(file, &project)?;
+                check_file(file, &project, carrier)?;
                 warn_once(format!(
                     "the script opens {} by an absolute path, so it was not sent: use a relative path, unless the \
                      image contains this file",
@@ -113,6 +126,7 @@ pub async fn find_files(
                 // Even with `--allow-file`, sending it is useless, because it would get another path in the pods.
                 files_named_by_user.remove(file);
             }
+            unsent_files = read_by_k6.absolute;
             let mut files = read_by_k6.relative;
             // k6 ran the script as the first runner does. In the other runners, the script may open other files.
             files.extend(with_large_stack(|| code.files_of_other_runners(&files))?);
@@ -144,19 +158,22 @@ pub async fn find_files(
     set_by_runner.retain(|(name, _value)| facts.variables.contains_key(*name));
     let load_problem = load_problem
         .map(|problem| format!("{problem}: try `{}`", inspect_command(k6, &set_by_runner)));
-    for file in &secret_files {
-        let path = file.display();
-        check(
-            !files.contains(file) || allowed_files.contains(file),
-            format!(
-                "the script opens {path}, so that file of --secret-source would also be in a ConfigMap: read it only \
-                 with k6/secrets, or add --allow-file {path}"
-            ),
-        )?;
-    }
+    let opened_source = secret_files
+        .iter()
+        .find(|file| files.contains(*file) && !allowed_files.contains(*file));
     files.extend(files_named_by_user);
-    check_files(&files, &project, &allowed_files)?;
-    Ok(Bundle { files, secret_files, variables: facts.variables, load_problem })
+    check_files(&files, &project, &allowed_files, carrier)?;
+    let refusal_in_config_maps = match opened_source {
+        Some(file) => Some(refusal_of_secret_source(file)),
+        None => refusal_of_ignored_file(files.union(&unsent_files), &project),
+    };
+    Ok(Bundle {
+        files,
+        secret_files,
+        variables: facts.variables,
+        load_problem,
+        refusal_in_config_maps,
+    })
 }
 
 /// Whether a file is from `k6 archive`. Like k6, this goes by its content.
@@ -190,10 +207,11 @@ fn check_files(
     files: &BTreeSet<PathBuf>,
     project: &Project,
     allowed_files: &BTreeSet<PathBuf>,
+    carrier: Carrier,
 ) -> Result<(), Error> {
     let mut outside_project = Vec::new();
     for file in files {
-        check_file(file, project)?;
+        check_file(file, project, carrier)?;
         let has_key = if is_archive(file) {
             // k6 says what is wrong with a damaged archive.
             has_private_key_in_archive(file).unwrap_or(false)
@@ -201,7 +219,12 @@ fn check_files(
             has_private_key(file)
         };
         if has_key && !allowed_files.contains(&real_path(file)) {
-            return Err(refusal_error(file, &Refusal::HasPrivateKey, project));
+            return Err(Error::Usage(refusal_text(
+                file,
+                &Refusal::HasPrivateKey,
+                project,
+                carrier,
+            )));
         }
         if !project.contains(file) {
             outside_project.push(file.display().to_string());
@@ -209,7 +232,7 @@ fn check_files(
     }
     if !outside_project.is_empty() {
         warn_once(format!(
-            "the script uses files from outside {}, and all runners can read them: {}",
+            "the script uses files from outside {}, and its runners can read them: {}",
             project.directory.display(),
             outside_project.join(", ")
         ));
@@ -240,33 +263,62 @@ fn with_large_stack<T: Send>(work: impl FnOnce() -> Result<T, Error> + Send) -> 
     })
 }
 
-/// Fails if a file must not be copied to the cluster, where all runners could read it.
-fn check_file(file: &Path, project: &Project) -> Result<(), Error> {
+/// Fails if a file must not be copied to the cluster.
+fn check_file(file: &Path, project: &Project, carrier: Carrier) -> Result<(), Error> {
     match project.refusal(file) {
-        Some(why) => Err(refusal_error(file, &why, project)),
+        Some(why) => Err(Error::Usage(refusal_text(file, &why, project, carrier))),
         None => Ok(()),
     }
 }
 
-fn refusal_error(file: &Path, why: &Refusal, project: &Project) -> Error {
-    let further_advice = if is_archive(file) {
+/// The error for the first file that git ignores, and that must not be in a ConfigMap.
+fn refusal_of_ignored_file<'a>(
+    files: impl IntoIterator<Item = &'a PathBuf>,
+    project: &Project,
+) -> Option<String> {
+    files.into_iter().find_map(|file| {
+        let why = project.refusal_in_config_map(file)?;
+        Some(refusal_text(file, &why, project, Carrier::ConfigMaps))
+    })
+}
+
+fn refusal_of_secret_source(file: &Path) -> String {
+    let path = file.display();
+    format!(
+        "the script opens {path}, so that file of --secret-source would also be in a ConfigMap: read it only with \
+         k6/secrets, or add --allow-file {path}"
+    )
+}
+
+fn refusal_text(file: &Path, why: &Refusal, project: &Project, carrier: Carrier) -> String {
+    let further_advice = if is_archive(file) && carrier == Carrier::ConfigMaps {
         " Then run the script itself, because k6 opens no file outside an archive."
     } else if project.contains(file) {
         ""
     } else {
         " Copy test data next to the script."
     };
+    let (advice, readers) = match carrier {
+        Carrier::Secrets => (
+            "",
+            "it then goes into a Secret. The script can read it, and so can anyone who may read Secrets or create pods \
+             in the namespace. If the cluster refuses that Secret, `run` warns, and uses a ConfigMap, which all runners \
+             and the role `view` can read",
+        ),
+        Carrier::ConfigMaps => (
+            ": put a secret into a Secret that --pod mounts, and open it by a path that only the pods have, as with \
+             open(__ENV.KEY || './client.key') and -e KEY=/keys/client.key",
+            "all runners in the namespace can then read it, and so can anyone who may read ConfigMaps there",
+        ),
+    };
     // Suggest the path without links, because `--allow-file` does not cover a link's target.
     let real_file = real_path(file);
     let working_directory = env::current_dir().unwrap_or_default();
     let short_path = real_file.strip_prefix(working_directory);
-    Error::Usage(format!(
-        "the script reads {}, {why}. It was not sent: put a secret into a Secret that --pod mounts, and open it by a \
-         path that only the pods have, as with open(__ENV.KEY || './client.key') and -e KEY=/keys/client.key.\
-         {further_advice}\n\
-         To send it anyway: --allow-file {} (all runners in the namespace can then read it, and so can anyone who may \
-         read ConfigMaps there)",
+    format!(
+        "the script reads {}, {why}. It was not sent{advice}.{further_advice}\n\
+         To send it anyway: --allow-file {} ({readers})",
         file.display(),
         short_path.unwrap_or(&real_file).display()
-    ))
+    )
 }

@@ -1,8 +1,8 @@
-//! Decides which files `run` may copy from this machine to the cluster, where all runners can read them.
+//! Decides which files `run` may copy from this machine to the cluster.
 //!
 //! A script may come from a stranger, for example in a pull request, and could name any file on this machine. Files in
-//! the script's own repository are mostly trusted: only those that are hidden, end in `.env`, or that git ignores
-//! are searched for secrets. Files from elsewhere are checked more strictly.
+//! the script's own repository are mostly trusted: only those that are hidden or end in `.env` are searched for
+//! secrets. Files from elsewhere are checked more strictly.
 
 use std::collections::BTreeSet;
 use std::env;
@@ -109,6 +109,23 @@ impl Project {
         }
     }
 
+    /// Why a file without a [`refusal`](Self::refusal) must still not be in a ConfigMap, which many can read.
+    pub fn refusal_in_config_map(&self, file: &Path) -> Option<Refusal> {
+        let real_file = real_path(file);
+        let extension = real_file.extension().unwrap_or_default();
+        let is_test_data = EXTENSIONS_OF_TEST_DATA
+            .iter()
+            .any(|known| extension == *known);
+        if is_test_data || self.named_by_user.contains(&real_file) {
+            return None;
+        }
+        // People keep their own passwords out of git.
+        if is_ignored(&real_file, &self.real_directory, &self.script) {
+            return secret_in_file(&real_file).map(Refusal::IgnoredSecret);
+        }
+        None
+    }
+
     /// Why a file in the project must not be copied to the cluster. `None` if it is allowed.
     fn refusal_inside(&self, real_file: &Path) -> Option<Refusal> {
         // A pipeline may have put a secret file into the repository, and its path into a variable such as `KEY_FILE`.
@@ -122,14 +139,6 @@ impl Project {
         if extension == "env" || self.is_hidden(real_file) {
             return secret_in_file(real_file).map(Refusal::HasSecret);
         }
-        // People keep their own passwords out of git.
-        let is_test_data = EXTENSIONS_OF_TEST_DATA
-            .iter()
-            .any(|known| extension == *known);
-        if !is_test_data && is_ignored(real_file, &self.real_directory, &self.script) {
-            return secret_in_file(real_file).map(Refusal::IgnoredSecret);
-        }
-        // All other files are test data. Any passwords in them belong to virtual users.
         None
     }
 
@@ -300,7 +309,6 @@ mod tests {
             .map(|name| path("shop/load").join(name))
             .into();
         let has_secret = |name: &str| Some(Refusal::HasSecret(name.to_owned()));
-        let ignored_secret = || Some(Refusal::IgnoredSecret("password".to_owned()));
         let link_to_outside = Refusal::LinkToOutside {
             target: real_path(&path("shared/users.csv")),
             project: path("shop"),
@@ -311,10 +319,7 @@ mod tests {
             ("shop/load/.env.test", None),
             ("shop/load/build.env", has_secret("TOKEN")),
             ("shop/load/login.json", None),
-            ("shop/load/ignored-login.json", ignored_secret()),
-            ("shop/load/link-to-ignored", ignored_secret()),
-            ("shop/load/ignored-users.csv", None),
-            ("shop/load/ignored-events.ndjson", None),
+            ("shop/load/ignored-login.json", None),
             ("shop/load/named.env", None),
             ("shop/load/named-link", Some(Refusal::Kubeconfig)),
             ("shop/load/link-inside", None),
@@ -331,6 +336,17 @@ mod tests {
             (".ssh/known_hosts", Some(Refusal::Hidden(path("shop")))),
         ] {
             assert_eq!(project.refusal(&path(file)), refusal, "{file}");
+        }
+
+        let ignored_secret = || Some(Refusal::IgnoredSecret("password".to_owned()));
+        for (file, refusal) in [
+            ("shop/load/login.json", None),
+            ("shop/load/ignored-login.json", ignored_secret()),
+            ("shop/load/link-to-ignored", ignored_secret()),
+            ("shop/load/ignored-users.csv", None),
+            ("shop/load/ignored-events.ndjson", None),
+        ] {
+            assert_eq!(project.refusal_in_config_map(&path(file)), refusal, "{file}");
         }
     }
 

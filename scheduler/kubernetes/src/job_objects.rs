@@ -20,8 +20,8 @@ use tracing::warn;
 
 use crate::ClusterOptions;
 pub use containers::{
-    AGENT_MOUNT, AGENT_PROGRAM, BEFORE_SHELL_SCRIPT, Bypass, PodContainer, TOKEN_VOLUME,
-    containers, containers_of_job, is_from_run, pod_spec,
+    AGENT_MOUNT, AGENT_PROGRAM, BEFORE_SHELL_SCRIPT, Bypass, FILE_PARTS_VOLUME, PodContainer,
+    TOKEN_VOLUME, containers, containers_of_job, is_from_run, pod_spec,
 };
 pub use job_names::{name_of_run, parse_job_name, possible_names};
 pub use late_failures::{containers_with_second_load, failure_after_stages, has_index_failed};

@@ -22,6 +22,7 @@ use rand::distr::{Alphanumeric, SampleString};
 use serde_json::{Value, json};
 
 pub use apply::rbac::{AGENT_ACCOUNT, is_rbac, namespace_with_rbac};
+pub use bundle::Carrier;
 pub use changes::pod_changes::PodChanges;
 pub use input::script;
 pub use k6_outputs::written_files::Summaries;
@@ -47,6 +48,8 @@ pub struct Manifest {
     /// The files that the pods get from this machine: the user's script, then the files that it needs. Empty if the
     /// user provides a manifest.
     script_files: Vec<ScriptFile>,
+    /// The error if these files go into ConfigMaps. `None` if they may.
+    refusal_in_config_maps: Option<String>,
     /// The environment variables of this process that the script or k6 would read, and that `-e` does not set.
     variables_set_here: BTreeMap<String, Effect>,
     /// For the Job's Secret: the values of `-e NAME`, and the files of `--secret-source`.

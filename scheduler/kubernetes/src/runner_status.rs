@@ -22,7 +22,9 @@ use kube::{Resource, ResourceExt};
 use model::{NextK6, RunnerEnd, RunnerState, Status, Stuck, Waiting};
 use protocol::{Phase, Refusal, Report, RunnerName, StageName};
 
-use crate::job_objects::{failure_reason, has_index_failed, is_suspended, pods_at_once, queue};
+use crate::job_objects::{
+    FILE_PARTS_VOLUME, failure_reason, has_index_failed, is_suspended, pods_at_once, queue,
+};
 use container::{
     NodeTime, can_bypass_agent, container_status, failed_probe, has_ended_like_k6,
     slow_init_container,
@@ -199,7 +201,9 @@ fn waiting_or_stuck(why: String) -> Status {
     let is_object_missing = why.ends_with("not found");
     // Kubernetes itself puts this into each new namespace, which can take a while.
     let is_about_to_exist = why.contains(r#"configmap "kube-root-ca.crt""#);
-    if is_object_missing && !is_about_to_exist {
+    // A queue can start a pod before `run` has created these Secrets. The kubelet then retries after growing pauses.
+    let is_sent_by_run = why.contains(FILE_PARTS_VOLUME);
+    if is_object_missing && !is_about_to_exist && !is_sent_by_run {
         Status::Stuck(Stuck::NeedsChange(why))
     } else {
         waiting_because(why)
@@ -317,6 +321,12 @@ mod tests {
                 json!({}),
                 json!("configmap \"kube-root-ca.crt\" not found"),
                 "configmap \"kube-root-ca.crt\" not found",
+                false,
+            ),
+            (
+                json!({}),
+                json!("volume \"tminus-file-parts\" : secret \"a\" not found"),
+                "volume \"tminus-file-parts\" : secret \"a\" not found",
                 false,
             ),
             (unscheduled, json!(null), "0/3 nodes are available", false),

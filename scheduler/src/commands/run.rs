@@ -1,14 +1,13 @@
 //! `run`: creates a Job from a manifest or a script, and starts its runners.
 
 use std::cell::Cell;
-use std::rc::Rc;
 use std::{env, fs};
 
 use chrono::Utc;
 use coordinator::{Quorum, STOPPED_BY_SIGNAL, StageOptions};
 use delivery::end_with_error;
 use kube::Client;
-use kubernetes::manifest::{Manifest, Package, ScriptFile, Summaries};
+use kubernetes::manifest::{Carrier, Manifest, Package, ScriptFile, Summaries};
 use kubernetes::{ClusterOptions, JobAddress};
 use model::{Error, check};
 use program::Signals;
@@ -163,6 +162,7 @@ async fn search(
         test: options.test.clone(),
     };
     let is_first_run = Cell::new(true);
+    let carrier = Cell::new(None);
 
     // `find_limit` calls this for each run of the test, and changes some of the user's `TestOptions` for it.
     let run_test = async |test: TestOptions, _name_of_run: &str| {
@@ -175,9 +175,12 @@ async fn search(
         }
         let scripts = scripts.iter().map(ScriptToRun::for_next_run).collect();
         let mut test = LoadTest::prepare(options_of_run, scripts).await?;
+        // Only the first run asks the clusters.
+        test.carrier = carrier.get();
         if test.create_jobs(&mut signals).await? == Creation::Interrupted {
             return Err(Error::Aborted(STOPPED_BY_SIGNAL.to_owned()));
         }
+        carrier.set(test.carrier);
         // Announce only the first run's Jobs, because the lines for later runs would be nearly the same.
         if is_first_run.get() {
             test.print_created()?;
@@ -193,12 +196,12 @@ async fn search(
 struct ScriptToRun {
     /// The manifest for all of the script's runners. It is later split into one manifest per cluster.
     manifest: Manifest,
-    /// The agent and the script's files, which reach the pods in ConfigMaps. `None` if the images contain the agent.
+    /// The agent and the script's files. `None` if the images contain the agent.
     package: Option<Package>,
 }
 
 impl ScriptToRun {
-    /// A copy whose ConfigMaps have new names, because Kubernetes may still be deleting those of the previous run.
+    /// A copy whose objects have new names, because Kubernetes may still be deleting those of the previous run.
     fn for_next_run(&self) -> Self {
         let job_name = self.manifest.name();
         let old_package = self.package.as_ref();
@@ -214,6 +217,8 @@ struct LoadTest {
     runners: usize,
     has_several_clusters: bool,
     jobs: Vec<JobInCluster>,
+    /// What the files of all scripts travel in. `None` until the clusters have been asked.
+    carrier: Option<Carrier>,
 }
 
 /// A script's Job in one cluster, which may not have been created yet.
@@ -223,7 +228,7 @@ struct JobInCluster {
     client: Client,
     /// The manifest with only this cluster's runners.
     manifest: Manifest,
-    package: Option<Rc<Package>>,
+    package: Option<Package>,
 }
 
 /// The outcome of creating the Jobs, unless that failed.
@@ -262,7 +267,6 @@ impl LoadTest {
             check_directories_of_stages(&options.test.result, &manifest.stages()?)?;
             runners += manifest.runners()?;
             let ships_agent = package.is_some();
-            let shared_package = package.map(Rc::new);
             let namespace = manifest.namespace(namespace_option.as_deref())?;
             // `for_clusters` returns one manifest per cluster, in the same order as `clusters`.
             let manifests_of_clusters = manifest.for_clusters(ships_agent)?;
@@ -280,19 +284,23 @@ impl LoadTest {
                     cluster_options,
                     client,
                     manifest: cluster_manifest,
-                    package: shared_package.clone(),
+                    package: package.clone(),
                 });
             }
         }
         check_start(&options.test.stage, runners)?;
         let has_several_clusters = clusters.len() > 1;
-        Ok(Self { options, runners, has_several_clusters, jobs })
+        Ok(Self { options, runners, has_several_clusters, jobs, carrier: None })
     }
 
     /// Creates all Jobs, or none if one fails. With `--min-runners`, a failed one is skipped if enough runners remain.
     async fn create_jobs(&mut self, signals: &mut Signals) -> Result<Creation, Error> {
         tokio::select! {
             deleted = self.delete_old_jobs() => deleted?,
+            _signal = signals.next() => return Ok(Creation::Interrupted),
+        }
+        tokio::select! {
+            chosen = self.choose_carrier() => chosen?,
             _signal = signals.next() => return Ok(Creation::Interrupted),
         }
         let creation = tokio::select! {
@@ -331,13 +339,48 @@ impl LoadTest {
         Ok(())
     }
 
+    /// Decides what the scripts' files travel in.
+    async fn choose_carrier(&mut self) -> Result<(), Error> {
+        let carrier = match self.carrier {
+            Some(carrier) => carrier,
+            None => self.ask_clusters_for_carrier().await?,
+        };
+        self.carrier = Some(carrier);
+        for job in &mut self.jobs {
+            if let Some(package) = &mut job.package {
+                package.carrier = carrier;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns Secrets, unless a cluster refuses them. Fails if a file must not be in a ConfigMap then.
+    async fn ask_clusters_for_carrier(&mut self) -> Result<Carrier, Error> {
+        let mut position = 0;
+        while position < self.jobs.len() {
+            let answer = self.jobs[position].refusal_of_secrets().await;
+            match answer {
+                Ok(None) => position += 1,
+                Ok(Some(why)) => {
+                    for job in &self.jobs {
+                        job.manifest.check_files_for_config_maps(&why)?;
+                    }
+                    return Ok(Carrier::ConfigMaps);
+                }
+                // This removes the Job from the list, so `position` then points to the next one.
+                Err(error) => self.leave_out_cluster(position, error)?,
+            }
+        }
+        Ok(Carrier::Secrets)
+    }
+
     /// Creates the Job in each cluster. If this fails, `jobs` contains only those that were created.
     async fn create_new_jobs(&mut self) -> Result<(), Error> {
         let mut position = 0;
         while position < self.jobs.len() {
             let JobInCluster { cluster_options, client, manifest, package } = &self.jobs[position];
             let created = manifest
-                .create(client, cluster_options, package.as_deref())
+                .create(client, cluster_options, package.as_ref())
                 .await;
             let Err(error) = created else {
                 position += 1;
@@ -432,6 +475,16 @@ impl LoadTest {
 }
 
 impl JobInCluster {
+    /// Why the script's files cannot be in Secrets in this cluster. `None` if they can.
+    async fn refusal_of_secrets(&self) -> Result<Option<String>, Error> {
+        let Some(package) = &self.package else {
+            return Ok(None);
+        };
+        self.manifest
+            .refusal_of_secrets(&self.client, &self.cluster_options, package)
+            .await
+    }
+
     /// Prints that the Job was created. `verbose`: also lists the files that were sent with a script.
     fn print_created(&self, verbose: bool) -> Result<(), Error> {
         // With several clusters, the line starts with this cluster's name.

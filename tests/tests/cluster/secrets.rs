@@ -1,4 +1,6 @@
-//! `tminus run` leaves secrets only in the Job's Secret, and other people's Jobs alone.
+//! `tminus run` leaves secrets only in the Job's Secrets, and other people's Jobs alone.
+
+mod script_files;
 
 use std::fs;
 use std::process::Command;
@@ -37,6 +39,15 @@ fn shell(line: &str, job: &Job) -> String {
     Process::start(bash.args(["-o", "pipefail", "-c", line, "bash", &job.name])).ends_with(0)
 }
 
+fn limit_secrets(job: &Job, max_secrets: usize) {
+    let limit = format!("count/secrets={max_secrets}");
+    kubectl(&["-n", &job.name, "create", "quota", "few", "--hard", &limit]);
+    until("the quota's status", || {
+        let used = job.get(&["quota", "few", "-o", "jsonpath={.status.used}"]);
+        used.contains("secrets").then_some(())
+    });
+}
+
 fn assert_no_object_is_marked(job: &Job) {
     let objects = job.get(&["jobs,pods,configmaps,events", "-o", "json"]);
     let marked: Vec<_> = objects.lines().filter(|line| line.contains(MARK)).collect();
@@ -61,12 +72,12 @@ fn a_password_and_a_token_are_only_in_the_secret(mode: Mode) {
     });
     assert_eq!(logins, [format!("{MARK}-$(password) {MARK}-token")].into());
 
-    // The ConfigMaps with the script's files exist only during the run.
+    // The ConfigMaps with the agent exist only during the run.
     assert_no_object_is_marked(&job);
     let unpack = "kubectl -n $1 get configmaps -o jsonpath='{.items[*].binaryData.*}' | tr -d ' ' | base64 -d \
-        | tar -xzO --wildcards 'files/*'";
+        | tar -tz";
     let files = shell(unpack, &job);
-    assert!(files.contains("the shop has rejected") && !files.contains(MARK), "{files}");
+    assert!(files.lines().all(|file| file.starts_with("agents/")), "{files}");
 
     job.target.end_load();
     scheduler.ends_with(0);
@@ -86,9 +97,9 @@ fn a_password_and_a_token_are_only_in_the_secret(mode: Mode) {
         let question = [&pipeline, "-n", &job.name, "auth", "can-i", verb, "secrets"];
         assert!(try_kubectl(&question).is_err(), "{verb}");
     }
-    assert_eq!(job.get(&["secrets", "-o", "name"]).lines().count(), 1);
+    assert_eq!(job.get(&["secrets", "-o", "name"]).lines().count(), 2);
     kubectl(&["-n", &job.name, "delete", "job", "logs-its-login"]);
-    until("the Secret's end", || {
+    until("the Secrets' end", || {
         job.get(&["secrets", "-o", "name"]).is_empty().then_some(())
     });
 }
@@ -134,11 +145,7 @@ fn typed_values_reach_the_script_unchanged_through_the_secret(mode: Mode) {
 #[test]
 fn the_cure_for_a_quota_without_secrets_works() {
     let job = Job::new("no-secrets", 1);
-    kubectl(&["-n", &job.name, "create", "quota", "none", "--hard", "count/secrets=0"]);
-    until("the quota's status", || {
-        let used = job.get(&["quota", "none", "-o", "jsonpath={.status.used}"]);
-        used.contains("secrets").then_some(())
-    });
+    limit_secrets(&job, 0);
     let output = Process::start(&mut run(&job, "load.js")).ends_with(69);
     assert!(
         output.contains("kubectl edit quota") && output.contains("--dry-run"),

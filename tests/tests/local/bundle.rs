@@ -2,6 +2,7 @@
 //! There is no cluster, only a small API server on loopback, which keeps what would be created.
 
 mod api_server;
+mod carriers;
 mod created_job;
 mod passed_values;
 mod secret_files;
@@ -17,6 +18,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use api_server::{ApiServer, Trouble};
+use serde_json::Value;
 use tempfile::TempDir;
 use tminus_tests::{Process, k6, program, project};
 
@@ -239,12 +241,9 @@ fn a_private_key_is_sent_only_if_the_user_allows_its_file() {
         let mut options = Vec::new();
         if let Some(file) = refused_file {
             let output = run(&[]).ends_with(64);
-            let (_, after_secret) = output.split_once("a Secret that --pod mounts").unwrap();
-            assert!(
-                after_secret.contains(&format!("--allow-file {file} (all runners")),
-                "{output}"
-            );
-            assert!(server.job().is_none() && server.config_maps().is_empty());
+            let advice = format!("--allow-file {file} (it then goes into a Secret");
+            assert!(output.contains(&advice) && !output.contains("--pod"), "{output}");
+            assert!(server.job().is_none() && server.secrets().is_empty());
             options = vec!["--allow-file", file];
         }
         let output = run(&options).ends_with(69);
@@ -383,24 +382,59 @@ fn scheduler(
         .args(["--agent", "main.js"])
         .current_dir(directory)
         .env("KUBECONFIG", server.kubeconfig.path())
+        .env("TMINUS_NTP", "none")
         .env("PATH", path);
     command
 }
 
-/// The files of the script that the ConfigMaps bring.
+/// The files of the script that the Secrets bring.
 fn packed_files(server: &ApiServer) -> Vec<String> {
-    let mut files = Vec::new();
-    for name in names_in_package(server) {
-        // The agent is in the archive, too, but not in this directory.
-        if let Some(file) = name.strip_prefix("files/") {
-            files.push(file.to_owned());
-        }
-    }
-    files
+    files_in(&server.secrets())
 }
 
-/// Unpacks the ConfigMaps as a pod does, and lists all files that they bring.
-fn names_in_package(server: &ApiServer) -> Vec<String> {
+/// The files of the script that these ConfigMaps or Secrets bring.
+fn files_in(objects: &[Value]) -> Vec<String> {
+    let mut parts = parts_in(objects);
+    parts.retain(Part::has_files);
+    let names = names_in_archive(&parts);
+    names
+        .iter()
+        .map(|name| name.strip_prefix("files/").unwrap().to_owned())
+        .collect()
+}
+
+/// The agents that the ConfigMaps bring.
+fn packed_agents(server: &ApiServer) -> Vec<String> {
+    names_in_archive(&parts_in(&server.config_maps()))
+}
+
+/// A part of the archive with the agents, or of that with the script's files.
+struct Part {
+    name: String,
+    base64: String,
+}
+
+impl Part {
+    fn has_files(&self) -> bool {
+        self.name.contains("-files-")
+    }
+}
+
+/// An object has a part under its own name.
+fn parts_in(objects: &[Value]) -> Vec<Part> {
+    let mut parts = Vec::new();
+    for object in objects {
+        let name = object["metadata"]["name"].as_str().unwrap();
+        let field = if object["kind"] == "Secret" { "data" } else { "binaryData" };
+        if let Some(base64) = object[field][name].as_str() {
+            parts.push(Part { name: name.to_owned(), base64: base64.to_owned() });
+        }
+    }
+    parts
+}
+
+/// Joins the parts as a pod does, and lists all files that they bring.
+fn names_in_archive(parts: &[Part]) -> Vec<String> {
     let mut list = Command::new("sh")
         .args(["-c", "base64 --decode | tar --list --gzip"])
         .stdin(Stdio::piped())
@@ -408,10 +442,8 @@ fn names_in_package(server: &ApiServer) -> Vec<String> {
         .spawn()
         .unwrap();
     let mut archive = list.stdin.take().unwrap();
-    for map in server.config_maps() {
-        let name = map["metadata"]["name"].as_str().unwrap();
-        let part = map["binaryData"][name].as_str().unwrap();
-        archive.write_all(part.as_bytes()).unwrap();
+    for part in parts {
+        archive.write_all(part.base64.as_bytes()).unwrap();
     }
     // Only then, `base64` sees the end of its input.
     drop(archive);

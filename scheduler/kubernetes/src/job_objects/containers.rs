@@ -18,6 +18,9 @@ pub const AGENT_MOUNT: &str = "/usr/local/sbin/k6";
 /// The volume with the agent's token, which `tminus run` adds to each pod.
 pub const TOKEN_VOLUME: &str = "tminus-token";
 
+/// The volume in which `tminus run` brings the packed files of a script.
+pub const FILE_PARTS_VOLUME: &str = "tminus-file-parts";
+
 /// The agent's name on the PATH of an image that contains it.
 pub const AGENT_PROGRAM: &str = "tminus-agent";
 

@@ -6,6 +6,8 @@ pub mod apply_rbac;
 pub mod create_objects;
 pub mod field_owners;
 pub mod old_job;
+pub mod owned_secret;
 mod passed_secret;
 pub mod printed;
 pub mod rbac;
+mod try_secrets;

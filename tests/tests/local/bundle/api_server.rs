@@ -39,9 +39,11 @@ struct Objects {
     config_maps: Vec<Value>,
     secrets: Vec<Value>,
     forbids_secrets: bool,
-    has_quota_without_secrets: bool,
-    /// The methods and paths of all requests so far.
-    requests: HashSet<(String, String)>,
+    /// The limit of a quota.
+    max_secrets: Option<usize>,
+    forbids_secret_volumes: bool,
+    /// The methods and paths of all requests so far, and whether they were dry runs.
+    requests: HashSet<(String, String, bool)>,
 }
 
 struct Request {
@@ -50,6 +52,12 @@ struct Request {
     /// What stands behind the `?`.
     query: String,
     body: Value,
+}
+
+impl Request {
+    fn is_dry_run(&self) -> bool {
+        self.query.contains("dryRun=All")
+    }
 }
 
 struct Answer {
@@ -88,6 +96,7 @@ impl ApiServer {
         lock(&self.objects).config_maps.clone()
     }
 
+    /// The Secrets in the order in which they were created.
     pub fn secrets(&self) -> Vec<Value> {
         lock(&self.objects).secrets.clone()
     }
@@ -96,8 +105,13 @@ impl ApiServer {
         lock(&self.objects).forbids_secrets = true;
     }
 
-    pub fn add_quota_without_secrets(&self) {
-        lock(&self.objects).has_quota_without_secrets = true;
+    pub fn add_quota(&self, max_secrets: usize) {
+        lock(&self.objects).max_secrets = Some(max_secrets);
+    }
+
+    /// Adds a policy against Jobs whose pods mount a Secret.
+    pub fn forbid_secret_volumes(&self) {
+        lock(&self.objects).forbids_secret_volumes = true;
     }
 
     /// The Job, if one was created.
@@ -117,9 +131,11 @@ fn serve(client: TcpStream, trouble: Trouble, objects: &Mutex<Objects>) -> io::R
     let mut writer = client;
     while let Some(request) = read_request(&mut reader)? {
         let mut objects = lock(objects);
-        let is_new = objects
-            .requests
-            .insert((request.method.clone(), request.path.clone()));
+        let is_new = objects.requests.insert((
+            request.method.clone(),
+            request.path.clone(),
+            request.is_dry_run(),
+        ));
         let trouble = if is_new { trouble } else { Trouble::None };
         let Answer { code, body } = match trouble {
             Trouble::None | Trouble::SlowUplink => answer(&request, &mut objects),
@@ -252,18 +268,14 @@ fn answer(request: &Request, objects: &mut Objects) -> Answer {
             review["status"] = json!({"allowed": !objects.forbids_secrets});
             Answer { code: 201, body: review }
         }
-        "POST" if request.path.ends_with("/secrets") && !objects.forbids_secrets => {
-            if objects.has_quota_without_secrets {
-                let mut answer = refusal(403);
-                answer.body["message"] = json!(
-                    "secrets \"a\" is forbidden: exceeded quota: none, requested: secrets=1, used: secrets=0, \
-                     limited: secrets=0"
-                );
-                return answer;
+        "POST" if request.path.ends_with("/jobs") && request.is_dry_run() => {
+            let volumes = &request.body["spec"]["template"]["spec"]["volumes"];
+            if objects.forbids_secret_volumes && volumes.to_string().contains(r#""secret":"#) {
+                return refusal_because(422, "the policy denied the request");
             }
-            objects.secrets.push(request.body.clone());
             Answer { code: 201, body: request.body.clone() }
         }
+        "POST" if request.path.ends_with("/secrets") => create_secret(request, objects),
         "POST" if request.path.ends_with("/configmaps") => {
             let name = &request.body["metadata"]["name"];
             let mut maps = objects.config_maps.iter();
@@ -277,15 +289,41 @@ fn answer(request: &Request, objects: &mut Objects) -> Answer {
     }
 }
 
+fn create_secret(request: &Request, objects: &mut Objects) -> Answer {
+    if objects.forbids_secrets {
+        return refusal_because(403, r#"User "test" cannot create resource "secrets""#);
+    }
+    let used = objects.secrets.len();
+    if objects.max_secrets == Some(used) {
+        let message = format!(
+            "exceeded quota: few, requested: secrets=1, used: secrets={used}, limited: secrets={used}"
+        );
+        return refusal_because(403, &message);
+    }
+    let name = &request.body["metadata"]["name"];
+    let mut secrets = objects.secrets.iter();
+    if secrets.any(|secret| secret["metadata"]["name"] == *name) {
+        return refusal(409);
+    }
+    if !request.is_dry_run() {
+        objects.secrets.push(request.body.clone());
+    }
+    Answer { code: 201, body: request.body.clone() }
+}
+
 fn refusal(code: u16) -> Answer {
+    refusal_because(code, &format!("the API server of this test answers {code}"))
+}
+
+fn refusal_because(code: u16, message: &str) -> Answer {
     let reason = match code {
         403 => "Forbidden",
         404 => "NotFound",
         409 => "AlreadyExists",
+        422 => "Invalid",
         429 => "TooManyRequests",
         _ => "ServiceUnavailable",
     };
-    let message = format!("the API server of this test answers {code}");
     let body = json!({"kind": "Status", "status": "Failure", "message": message, "reason": reason, "code": code});
     Answer { code, body }
 }

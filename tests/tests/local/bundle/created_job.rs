@@ -65,8 +65,8 @@ fn the_user_names_the_job_and_changes_its_pods() {
     assert_eq!(template["metadata"]["labels"], pod_labels);
     let nodes = json!({"kubernetes.io/os": "linux", "pool": "load"});
     assert_eq!(template["spec"]["nodeSelector"], nodes);
-    for map in server.config_maps() {
-        assert_eq!(map["metadata"]["labels"], labels);
+    for object in [server.config_maps(), server.secrets()].concat() {
+        assert_eq!(object["metadata"]["labels"], labels);
     }
 }
 

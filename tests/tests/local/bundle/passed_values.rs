@@ -44,11 +44,24 @@ impl Shop {
         Process::start(&mut command)
     }
 
+    fn secrets_with_values(&self) -> Vec<Value> {
+        let mut secrets = self.server.secrets();
+        secrets.retain(|secret| {
+            secret["metadata"]["name"]
+                .as_str()
+                .unwrap()
+                .starts_with("tminus-passed-")
+        });
+        secrets
+    }
+
     /// Checks that each container with k6 finds all values in the Secret that the Job owns.
     fn assert_all_is_passed(&self, output: &str) {
         let job = self.server.job().unwrap_or_else(|| panic!("{output}"));
         assert!(!job.to_string().contains("marked") && !output.contains("marked"), "{job}");
-        let [secret] = &self.server.secrets()[..] else { panic!("{output}") };
+        let [secret] = &self.secrets_with_values()[..] else {
+            panic!("{output}")
+        };
         let name = &secret["metadata"]["name"];
         assert_eq!(secret["metadata"]["ownerReferences"][0]["uid"], job["metadata"]["uid"]);
         let in_base64 = json!({
@@ -159,9 +172,9 @@ fn the_cure_for_a_quota_without_secrets_needs_none() {
     let typed = "main.js -e A=marked -- --secret-source mock=a=marked";
     for (options, must_type) in [(typed, false), ("main.js -e PASSWORD", true)] {
         let shop = Shop::new();
-        shop.server.add_quota_without_secrets();
+        shop.server.add_quota(0);
         let output = shop.run(options).ends_with(69);
-        for text in ["exceeded quota: none", "kubectl edit quota -n test", "--dry-run"] {
+        for text in ["exceeded quota: few", "kubectl edit quota -n test", "--dry-run"] {
             assert!(output.contains(text), "{output}");
         }
         assert_eq!(output.contains("-e NAME=VALUE"), must_type, "{output}");
@@ -169,7 +182,7 @@ fn the_cure_for_a_quota_without_secrets_needs_none() {
     }
 
     let shop = Shop::new();
-    shop.server.add_quota_without_secrets();
+    shop.server.add_quota(0);
     let manifest = shop.run(&format!("--dry-run {typed}")).ends_with(0);
     // This API server takes no ConfigMaps of a manifest.
     let (_config_map, job) = manifest.split_once("\n---\n").unwrap();
@@ -207,7 +220,7 @@ fn typed_values_are_only_in_the_secret_however_k6_is_started() {
         let output = shop.run(&format!("{start} {typed}")).ends_with(69);
         let job = shop.server.job().expect(&output).to_string();
         assert!(!job.contains("marked"), "{job}");
-        assert_eq!(shop.server.secrets().len(), 1, "{output}");
+        assert_eq!(shop.secrets_with_values().len(), 1, "{output}");
 
         if start.starts_with("-f") {
             shop.write("exported.json", &job);
@@ -223,13 +236,17 @@ fn job_with_command(command: &[&str]) -> String {
 }
 
 #[test]
-fn a_secret_source_that_the_script_opens_too_must_be_allowed() {
+fn a_secret_source_that_the_script_opens_too_must_be_allowed_in_a_config_map() {
     let shop = Shop::new();
     shop.write("main.js", "open('keys.txt'); export default () => {}");
-    let output = shop.run(&format!("main.js {PASSING}")).ends_with(64);
+    let output = shop
+        .run(&format!("main.js --dry-run {PASSING}"))
+        .ends_with(64);
     assert!(output.contains("--allow-file"), "{output}");
-    shop.run(&format!("main.js --allow-file keys.txt {PASSING}"))
-        .ends_with(69);
+    shop.run(&format!("main.js --dry-run --allow-file keys.txt {PASSING}"))
+        .ends_with(0);
+
+    shop.run(&format!("main.js {PASSING}")).ends_with(69);
     assert_eq!(packed_files(&shop.server), ["keys.txt", "main.js"]);
 }
 

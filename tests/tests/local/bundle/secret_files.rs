@@ -7,13 +7,13 @@ use tempfile::TempDir;
 use tminus_tests::{Process, k6};
 
 use super::api_server::{ApiServer, Trouble};
-use super::{directory_with_k6, packed_files, scheduler};
+use super::{directory_with_k6, files_in, packed_files, scheduler};
 
 const LOGIN: &str = r#"{"user": "admin", "password": "marked"}"#;
 const MOUNT: &str = "--pod={spec: {volumes: [{name: keys, secret: {secretName: keys}}], \
                      containers: [{name: k6, volumeMounts: [{name: keys, mountPath: /keys}]}]}}";
 
-fn directory_with(files: &[(&str, &str)]) -> TempDir {
+pub fn directory_with(files: &[(&str, &str)]) -> TempDir {
     let directory = tempfile::tempdir().unwrap();
     for (name, content) in files {
         let path = directory.path().join(name);
@@ -24,7 +24,7 @@ fn directory_with(files: &[(&str, &str)]) -> TempDir {
 }
 
 #[test]
-fn a_file_that_git_ignores_is_searched_for_passwords() {
+fn a_file_that_git_ignores_is_searched_before_it_goes_into_a_config_map() {
     let with_k6 = directory_with_k6();
     let home = directory_with(&[
         (".gitconfig", "[core]\n\texcludesfile = ~/ignored\n"),
@@ -50,6 +50,7 @@ fn a_file_that_git_ignores_is_searched_for_passwords() {
         fs::write(repository.path().join("main.js"), code).unwrap();
         for directory_on_path in [Some(&with_k6), None] {
             let server = ApiServer::start(Trouble::None, None);
+            server.forbid_secrets();
             let mut command = scheduler("main.js", repository.path(), directory_on_path, &server);
             command
                 .env("HOME", home.path())
@@ -58,11 +59,12 @@ fn a_file_that_git_ignores_is_searched_for_passwords() {
                 let output = Process::start(&mut command).ends_with(64);
                 assert!(output.contains(&format!("{file}, which git ignores")), "{output}");
                 assert!(!output.contains("marked") && !output.contains("Copy"), "{output}");
+                assert!(output.contains("would be sent in a Secret, but"), "{output}");
                 assert!(server.job().is_none() && server.config_maps().is_empty());
                 command.args(["--allow-file", file]);
             }
             let output = Process::start(&mut command).ends_with(69);
-            assert!(packed_files(&server).contains(&file.to_owned()), "{output}");
+            assert!(files_in(&server.config_maps()).contains(&file.to_owned()), "{output}");
         }
     }
 }
@@ -85,9 +87,10 @@ fn a_script_or_an_archive_that_git_ignores_is_still_code() {
     .ends_with(0);
     for script in ["main.js", "test", "archive.tar"] {
         let server = ApiServer::start(Trouble::None, None);
+        server.forbid_secrets();
         let mut command = scheduler(script, repository.path(), None, &server);
         let output = Process::start(&mut command).ends_with(69);
-        assert_eq!(packed_files(&server), [script], "{output}");
+        assert_eq!(files_in(&server.config_maps()), [script], "{output}");
     }
 }
 
@@ -118,10 +121,11 @@ fn a_key_stays_here_once_the_user_follows_the_advice() {
         ]);
         for directory_on_path in [Some(&with_k6), None] {
             let server = ApiServer::start(Trouble::None, None);
-            let mut command = scheduler("main.js", directory.path(), directory_on_path, &server);
-            let refusal = Process::start(&mut command).ends_with(64);
+            let run = || scheduler("main.js", directory.path(), directory_on_path, &server);
+            let refusal = Process::start(run().arg("--dry-run")).ends_with(64);
             assert!(refusal.contains("-e KEY=/keys/client.key"), "{refusal}");
 
+            let mut command = run();
             command.args([MOUNT, "-e", "KEY=/keys/client.key"]);
             let output = Process::start(&mut command).ends_with(69);
             let mut files = packed_files(&server);

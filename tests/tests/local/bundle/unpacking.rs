@@ -10,7 +10,7 @@ use tempfile::TempDir;
 use tminus_tests::{Process, program, project, write_program};
 
 use super::api_server::{ApiServer, Nodes, Trouble};
-use super::names_in_package;
+use super::{packed_agents, parts_in};
 
 /// A directory with the scheduler, and with an agent for this machine and one for the other architecture.
 struct Release {
@@ -92,9 +92,7 @@ fn the_agent_comes_for_each_architecture_that_the_nodes_have() {
             .map(|machine| format!("agents/{machine}"))
             .collect();
         expected.sort();
-        let mut agents = names_in_package(&server);
-        agents.retain(|name| name.starts_with("agents/"));
-        assert_eq!(agents, expected, "{nodes:?}");
+        assert_eq!(packed_agents(&server), expected, "{nodes:?}");
     }
 }
 
@@ -109,21 +107,22 @@ fn config_maps_arrive_through_a_slow_uplink() {
     fs::write(&agent, random).unwrap();
     let options = ["--agent", &agent.to_string_lossy()];
     let server = Release::new().run(Trouble::SlowUplink, None, &options);
-    assert!(names_in_package(&server).contains(&"agents/any".to_owned()));
+    assert_eq!(packed_agents(&server), ["agents/any"]);
 }
 
 #[test]
 fn a_pod_takes_the_agent_for_its_node_if_nobody_has_changed_it() {
     let server = Release::new().run(Trouble::None, None, &[]);
     let [this, other] = own_and_other_architecture();
-    for (machine, changes_a_part, code, says) in [
-        (this.machine, false, 0, ""),
-        (other.machine, false, 126, "cannot be unpacked or run here"),
-        ("riscv64", false, 126, "no tminus-agent for riscv64 was sent"),
-        (this.machine, true, 126, "do not match their SHA-256"),
+    for (machine, changed_volume, code, says) in [
+        (this.machine, None, 0, ""),
+        (other.machine, None, 126, "cannot be unpacked or run here"),
+        ("riscv64", None, 126, "no tminus-agent for riscv64 was sent"),
+        (this.machine, Some("tminus-parts"), 126, "do not match their SHA-256"),
+        (this.machine, Some("tminus-file-parts"), 126, "do not match their SHA-256"),
     ] {
         let pod = tempfile::tempdir().unwrap();
-        let output = unpack(&server, pod.path(), machine, changes_a_part);
+        let output = unpack(&server, pod.path(), machine, changed_volume);
         let text = String::from_utf8_lossy(&output.stdout);
         assert_eq!(output.status.code(), Some(code), "{machine}: {output:?}");
         assert!(text.contains(says), "{machine}: {output:?}");
@@ -137,26 +136,25 @@ fn a_pod_takes_the_agent_for_its_node_if_nobody_has_changed_it() {
 
 /// Runs the command of the init container, as on a node whose `uname -m` prints `machine`. `pod`: a directory in place of the
 /// root of the pod's file system.
-fn unpack(server: &ApiServer, pod: &Path, machine: &str, changes_a_part: bool) -> Output {
+fn unpack(server: &ApiServer, pod: &Path, machine: &str, changed_volume: Option<&str>) -> Output {
     let directory = |name: &str| -> PathBuf {
         let path = pod.join(name);
-        fs::create_dir(&path).unwrap();
+        fs::create_dir_all(&path).unwrap();
         path
     };
-    let (parts, programs) = (directory("tminus-parts"), directory("programs"));
+    let programs = directory("programs");
     directory("tminus");
-    for map in server.config_maps() {
-        let name = map["metadata"]["name"].as_str().unwrap();
-        let encoded = map["binaryData"][name].as_str().unwrap();
-        let file = parts.join(name);
-        fs::write(&file, encoded).unwrap();
+    for part in parts_in(&[server.config_maps(), server.secrets()].concat()) {
+        let volume = if part.has_files() { "tminus-file-parts" } else { "tminus-parts" };
+        let file = directory(volume).join(part.name);
+        fs::write(&file, part.base64).unwrap();
         let script = r#"base64 --decode "$1" >"$1.new" && mv "$1.new" "$1""#;
         let decoded = Command::new("sh")
             .args(["-c", script, "sh"])
             .arg(&file)
             .status();
         assert!(decoded.unwrap().success());
-        if changes_a_part {
+        if changed_volume == Some(volume) {
             let mut content = fs::read(&file).unwrap();
             content.push(0);
             fs::write(&file, content).unwrap();

@@ -1,5 +1,5 @@
 //! Creates the objects of a load test in a cluster: the Job, the user's other objects, and the [`Package`], a set of
-//! ConfigMaps that brings tminus-agent and the script's files into the pods.
+//! ConfigMaps and Secrets that brings tminus-agent and the script's files into the pods.
 
 use std::time::Duration;
 
@@ -21,9 +21,10 @@ use tokio::time::timeout;
 
 use super::field_owners::{OWNER, take_over_fields};
 use super::old_job::still_runs;
+use crate::manifest::changes::agent_in_pods::mount_files;
 use crate::manifest::changes::pull_secrets::add_pull_secrets;
 use crate::manifest::changes::typed_values::SecretData;
-use crate::manifest::{Manifest, Package, check_namespace};
+use crate::manifest::{Manifest, Package, check_namespace, pod_spec_mut};
 use crate::parse_errors::describe_type_error;
 use crate::{ClusterOptions, job_objects};
 
@@ -76,6 +77,9 @@ impl Manifest {
         self.apply_rbac(client).await?;
         let secret = self.new_secret_name();
         let (mut job, data) = self.job_with_secret(&secret);
+        if let Some(package) = package {
+            mount_files(pod_spec_mut(&mut job), package, package.carrier);
+        }
         // The runners use their own service account, so they would lack the pull secrets of the account `default`.
         add_pull_secrets(client, &mut job).await;
         if package.is_none() && data.is_empty() {
@@ -90,10 +94,11 @@ impl Manifest {
                 }
                 None => self.create_job(client, cluster, &job).await?,
             }
-            // If a queue starts the Job at once, its pods wait for the Secret.
-            self.complete_suspended_job(client, &secret, data).await
+            // If a queue starts the Job at once, its pods wait for the Secrets.
+            let secrets = self.create_secrets(client, &secret, data, package);
+            secrets.await.map(|_job| ())
         } else {
-            // Create the Job first, because the Secret and the package's ConfigMaps need its UID to name it as their
+            // Create the Job first, because its Secrets and ConfigMaps need its UID to name it as their
             // owner. Keep it suspended until they exist, so that no pod starts without them.
             job["spec"]["suspend"] = json!(true);
             self.create_job(client, cluster, &job).await?;
@@ -127,8 +132,8 @@ impl Manifest {
         Err(error)
     }
 
-    /// Creates a Job that stays suspended until a queue such as Kueue starts it. The package has to exist first,
-    /// because the queue may start the Job at once.
+    /// Creates a Job that stays suspended until a queue such as Kueue starts it. The package's ConfigMaps have to
+    /// exist first, because the queue may start the Job at once.
     async fn create_after_package(
         &self,
         client: &Client,
@@ -137,17 +142,19 @@ impl Manifest {
         package: &Package,
     ) -> Result<(), Error> {
         let creation = async {
-            package.store(client, &self.typed_job()?).await?;
+            package
+                .create_config_maps(client, &self.typed_job()?)
+                .await?;
             self.create_job(client, cluster, job).await
         };
         if let Err(error) = creation.await {
-            // No Job owns the package, so Kubernetes would never delete it.
+            // No Job owns the ConfigMaps, so Kubernetes would never delete them.
             package.delete(client).await;
             return Err(error);
         }
 
-        // Make the Job the owner of the package, so that Kubernetes cleans up if this program is killed. Errors are
-        // ignored, because this program normally deletes the package itself at the end of the run.
+        // Make the Job their owner, so that Kubernetes cleans up if this program is killed. Errors are ignored,
+        // because this program normally deletes them itself at the end of the run.
         let jobs = Api::<Job>::default_namespaced(client.clone());
         let Ok(created_job) = retry_while_busy(|| jobs.get(self.name())).await else {
             return Ok(());
@@ -156,25 +163,33 @@ impl Manifest {
         let change = Patch::Merge(json!({"metadata": {"ownerReferences": [owner]}}));
         let config_maps = Api::<ConfigMap>::default_namespaced(client.clone());
         let options = PatchParams::default();
-        for (name, _content) in package.parts() {
-            let _ = retry_while_busy(|| config_maps.patch(&name, &options, &change)).await;
+        for part in package.parts_in_config_maps() {
+            let _ = retry_while_busy(|| config_maps.patch(&part.name, &options, &change)).await;
         }
         Ok(())
     }
 
-    /// Creates the Secret for a Job that this program does not resume.
-    async fn complete_suspended_job(
+    /// Creates the Job's Secrets, and returns the Job as the API server has it. They must come after the Job, because
+    /// a pipeline could neither give them their owner later, nor delete them.
+    async fn create_secrets(
         &self,
         client: &Client,
         secret: &str,
         data: SecretData,
-    ) -> Result<(), Error> {
+        package: Option<&Package>,
+    ) -> Result<Job, Error> {
         let jobs = Api::<Job>::default_namespaced(client.clone());
         let job = retry_while_busy(|| jobs.get(self.name())).await?;
-        self.create_secret(client, secret, data, &job).await
+        // The values come first, so that a pod that has its files never waits for them.
+        self.create_passed_secret(client, secret, data, &job)
+            .await?;
+        if let Some(package) = package {
+            package.create_secrets(client, &job).await?;
+        }
+        Ok(job)
     }
 
-    /// Creates the Secret and stores the package for the suspended Job, and then lets the Job create its pods.
+    /// Creates the Secrets and ConfigMaps for the suspended Job, and then lets the Job create its pods.
     async fn complete_and_resume(
         &self,
         client: &Client,
@@ -182,16 +197,15 @@ impl Manifest {
         data: SecretData,
         package: Option<&Package>,
     ) -> Result<(), Error> {
-        let jobs = Api::<Job>::default_namespaced(client.clone());
-        let job = retry_while_busy(|| jobs.get(self.name())).await?;
-        self.create_secret(client, secret, data, &job).await?;
+        let job = self.create_secrets(client, secret, data, package).await?;
         if let Some(package) = package {
-            package.store(client, &job).await?;
+            package.create_config_maps(client, &job).await?;
         }
         if job_objects::queue(&job).is_some() {
             // The manifest named no queue, but Kueue put the Job into a default one. Only Kueue may resume it now.
             return Ok(());
         }
+        let jobs = Api::<Job>::default_namespaced(client.clone());
         let change = Patch::Merge(json!({"spec": {"suspend": false}}));
         let options = PatchParams::default();
         retry_while_busy(|| jobs.patch(self.name(), &options, &change)).await?;

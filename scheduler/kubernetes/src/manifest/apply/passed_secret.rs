@@ -1,23 +1,18 @@
 //! Creates the Secret with the values that the user passes on from this machine.
-//!
-//! It is never read or patched, because the right to patch a Secret returns its content.
 
 use std::collections::BTreeSet;
 
-use k8s_openapi::ByteString;
 use k8s_openapi::api::authorization::v1::{
     ResourceAttributes, SelfSubjectAccessReview, SelfSubjectAccessReviewSpec,
 };
 use k8s_openapi::api::batch::v1::Job;
-use k8s_openapi::api::core::v1::Secret;
-use kube::api::{ObjectMeta, PostParams};
-use kube::core::response::reason;
+use kube::api::PostParams;
 use kube::{Api, Client};
 use model::Error;
 use program::warn_once;
-use protocol::store::kubernetes::metadata_from_job;
 use protocol::store::retry::retry_while_busy;
 
+use super::owned_secret::{create_secret, cure, owned_secret, refusal_in};
 use crate::manifest::Manifest;
 use crate::manifest::changes::typed_values::{SecretData, TypedValue};
 
@@ -63,8 +58,8 @@ impl Manifest {
         options.join(" and ")
     }
 
-    /// `job`: the Job as the API server has it. It owns the Secret, so Kubernetes deletes both together.
-    pub(super) async fn create_secret(
+    /// `job`: the Job as the API server has it.
+    pub(super) async fn create_passed_secret(
         &self,
         client: &Client,
         name: &str,
@@ -74,47 +69,25 @@ impl Manifest {
         if data.is_empty() {
             return Ok(());
         }
-        let entries = data
-            .into_iter()
-            .map(|(key, value)| (key, ByteString(value)));
-        let secret = Secret {
-            metadata: ObjectMeta { name: Some(name.to_owned()), ..metadata_from_job(job) },
-            data: Some(entries.collect()),
-            immutable: Some(true),
-            ..Secret::default()
+        let secret = owned_secret(name, data, job);
+        let Err(error) = create_secret(client, &secret, &PostParams::default()).await else {
+            return Ok(());
         };
-        let secrets = Api::<Secret>::default_namespaced(client.clone());
-        let options = PostParams::default();
-        match retry_while_busy(|| secrets.create(&options, &secret)).await {
-            Ok(_) => Ok(()),
-            // An earlier attempt succeeded, but its response was lost. No one else uses this partly random name.
-            Err(kube::Error::Api(status)) if status.reason == reason::ALREADY_EXISTS => Ok(()),
-            // A quota refuses with 403, and an admission policy with any code.
-            Err(kube::Error::Api(status))
-                if status.code == 403 || status.message.contains("denied") =>
-            {
-                let has_passed_values = !self.passed_values.is_empty();
-                let namespace = client.default_namespace();
-                Err(Error::Refused(explain_refusal(&status.message, namespace, has_passed_values)))
-            }
-            Err(error) => Err(error.into()),
-        }
+        let Some(refusal) = refusal_in(&error) else {
+            return Err(error.into());
+        };
+        let has_passed_values = !self.passed_values.is_empty();
+        Err(Error::Refused(explain_refusal(
+            refusal,
+            client.default_namespace(),
+            has_passed_values,
+        )))
     }
 }
 
 /// `message`: why the API server has refused the Secret of a user who has the right to create one.
 fn explain_refusal(message: &str, namespace: &str, has_passed_values: bool) -> String {
-    // Such as `exceeded quota: few, requested: secrets=1, used: secrets=5, limited: secrets=5`.
-    let cure = if !message.contains("exceeded quota") {
-        "Ask an administrator to allow it".to_owned()
-    } else if message.contains("secrets=0") {
-        format!("Ask an administrator to raise that quota: `kubectl edit quota -n {namespace}`")
-    } else {
-        format!(
-            "Finished Jobs keep their Secrets: list them with `kubectl get jobs -n {namespace}`, and delete old ones, \
-             or raise that quota"
-        )
-    };
+    let cure = cure(message, namespace);
     let typing = if has_passed_values {
         "write the values out as `-e NAME=VALUE` or `--secret-source mock=KEY=VALUE`, "
     } else {
@@ -146,24 +119,4 @@ async fn may_create_secret(client: &Client) -> kube::Result<bool> {
     let options = PostParams::default();
     let answer = retry_while_busy(|| reviews.create(&options, &question)).await?;
     Ok(answer.status.is_some_and(|status| status.allowed))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn deleting_jobs_is_advised_only_if_it_can_make_room() {
-        for (message, cure) in [
-            (
-                "exceeded quota: a, used: count/secrets=0, limited: count/secrets=0",
-                "kubectl edit",
-            ),
-            ("exceeded quota: a, used: secrets=10, limited: secrets=10", "delete old ones"),
-            ("admission webhook \"a\" denied the request", "to allow it"),
-        ] {
-            let text = explain_refusal(message, "shop", false);
-            assert!(text.contains(cure) && text.contains("--dry-run"), "{text}");
-        }
-    }
 }

@@ -1,48 +1,56 @@
 //! Puts tminus-agent into the pods of a Job whose images do not contain it.
 //!
-//! The agent and the script's files arrive as a compressed archive, the [`Package`], which is split into parts that
-//! fit into ConfigMaps. An init container joins and unpacks them.
+//! The agent and the script's files arrive as two compressed archives, the [`Package`], which are split into parts
+//! that fit into ConfigMaps and Secrets. An init container joins and unpacks them.
 //!
 //! Each container that runs k6 mounts the agent as `/usr/local/sbin/k6` ([`AGENT_MOUNT`]), which comes first on the
 //! PATH. So the command `k6` starts the agent, which then starts the real k6.
 
+use bundle::Carrier;
 use model::Error;
 use program::guessed_k6::{k6_in_shell, needs_shell, runs_k6_itself};
 use serde_json::{Value, json};
 
 use crate::job_objects::{
-    AGENT_MOUNT, AGENT_PROGRAM, BEFORE_SHELL_SCRIPT, PodContainer, UNPACKING,
+    AGENT_MOUNT, AGENT_PROGRAM, BEFORE_SHELL_SCRIPT, FILE_PARTS_VOLUME, PodContainer, UNPACKING,
 };
 use crate::manifest::Package;
 use crate::manifest::lists::{append, insert};
+use crate::manifest::shipping::package::Part;
 
 /// The pod's directory for the unpacked agent and the script's files.
 const POD_DIRECTORY: &str = "/tminus";
 /// The pod's directory for the script's files.
 pub const FILES_DIRECTORY: &str = "/tminus/files";
-/// The init container's directory for the parts of the packed archive.
+/// The init container's directory for the parts of the agent's archive.
 const PARTS_DIRECTORY: &str = "/tminus-parts";
+/// The same for the script's files.
+const FILE_PARTS_DIRECTORY: &str = "/tminus-file-parts";
 /// The init container's shell script:
 ///
-/// 1. It waits up to two minutes for all `$PARTS` parts, because a busy cluster may deliver them late. `set --` makes
-///    the files its arguments, so `$#` is their number. `-e "$1"` is false if the `*` matches no file yet.
-/// 2. It joins the parts, verifies the checksum, and unpacks the archive.
+/// 1. It waits up to two minutes for all parts of an archive, because a busy cluster may deliver them late. `set --`
+///    makes the files its arguments, so `$#` is their number. `-e "$1"` is false if the `*` matches no file yet.
+/// 2. It joins the parts, verifies the checksum, and unpacks the archive. It does both for the agent, and for any files.
 /// 3. It picks the agent for this node's architecture, or else `any`, an agent whose architecture is unknown.
 /// 4. It checks that this agent works on the node, by having it start `true` instead of k6.
 ///
 /// It exits with 126 if a step fails, as a shell does for a command that it cannot execute.
 const UNPACK: &str = r#"
-tries=0
-until set -- /tminus-parts/*; { [ -e "$1" ] && [ $# = "$PARTS" ]; } || [ $tries = 40 ]; do
-    tries=$((tries+1))
-    sleep 3
-done
-cat "$@" >/tminus/package
-if [ "$(sha256sum </tminus/package)" != "$SHA256  -" ]; then
-    echo 'the files that tminus sent do not match their SHA-256: start the run again'
-    exit 126
-fi
-gunzip </tminus/package | tar -x -f - -C /tminus
+unpack() {
+    directory=$1 count=$2 sha256=$3 tries=0
+    until set -- "$directory"/*; { [ -e "$1" ] && [ $# = "$count" ]; } || [ $tries = 40 ]; do
+        tries=$((tries+1))
+        sleep 3
+    done
+    cat "$@" >/tminus/package
+    if [ "$(sha256sum </tminus/package)" != "$sha256  -" ]; then
+        echo 'the files that tminus sent do not match their SHA-256: start the run again'
+        exit 126
+    fi
+    gunzip </tminus/package | tar -x -f - -C /tminus
+}
+unpack /tminus-parts "$PARTS" "$SHA256"
+[ -z "$FILE_PARTS" ] || unpack /tminus-file-parts "$FILE_PARTS" "$FILES_SHA256"
 agent=/tminus/agents/$(uname -m)
 [ -e "$agent" ] || agent=/tminus/agents/any
 if ! [ -e "$agent" ]; then
@@ -124,11 +132,11 @@ fn check_shell(container: &PodContainer) -> Result<(), Error> {
 ///
 /// `first_container`: the first one that needs the agent. The init container uses the same image and limits.
 pub fn add_unpacking(pod: &mut Value, first_container: &PodContainer, package: &Package) {
-    let parts = package.parts();
+    let parts = package.agent_parts();
     let mut unpacking = json!({
         "name": UNPACKING,
         "command": ["/bin/sh", "-c", UNPACK],
-        "env": [{"name": "PARTS", "value": parts.len().to_string()}, {"name": "SHA256", "value": package.sha256}],
+        "env": [{"name": "PARTS", "value": parts.len().to_string()}, {"name": "SHA256", "value": package.agent.sha256}],
         // If this container fails, the pod's status contains its last output.
         "terminationMessagePolicy": "FallbackToLogsOnError",
         "volumeMounts": [{"name": "tminus-parts", "mountPath": PARTS_DIRECTORY}, {"name": "tminus", "mountPath": POD_DIRECTORY}],
@@ -145,13 +153,42 @@ pub fn add_unpacking(pod: &mut Value, first_container: &PodContainer, package: &
     }
     insert(&mut pod["initContainers"], 0, [unpacking]);
 
-    // A projected volume shows the files of all the parts' ConfigMaps in one directory.
-    // The parts are deleted after the run. With `optional`, a pod that starts later does not wait for them forever.
+    append(
+        &mut pod["volumes"],
+        volume_of_parts("tminus-parts", &parts, Carrier::ConfigMaps),
+    );
+    append(&mut pod["volumes"], json!({"name": "tminus", "emptyDir": {}}));
+}
+
+/// Gives the init container of [`add_unpacking`] the script's files too, if there are any.
+pub fn mount_files(pod: &mut Value, package: &Package, carrier: Carrier) {
+    let Some(files) = &package.files else {
+        return;
+    };
+    let parts = package.file_parts();
+    append(&mut pod["volumes"], volume_of_parts(FILE_PARTS_VOLUME, &parts, carrier));
+
+    let unpacking = &mut pod["initContainers"][0];
+    let mount = json!({"name": FILE_PARTS_VOLUME, "mountPath": FILE_PARTS_DIRECTORY});
+    append(&mut unpacking["volumeMounts"], mount);
+    append(
+        &mut unpacking["env"],
+        json!({"name": "FILE_PARTS", "value": parts.len().to_string()}),
+    );
+    append(&mut unpacking["env"], json!({"name": "FILES_SHA256", "value": files.sha256}));
+}
+
+/// A volume that shows all parts in one directory.
+fn volume_of_parts(name: &str, parts: &[Part], carrier: Carrier) -> Value {
     let sources: Vec<_> = parts
         .iter()
-        .map(|(name, _content)| json!({"configMap": {"name": name, "optional": true}}))
+        .map(|part| match carrier {
+            // These are deleted after the run. With `optional`, a pod that starts later does not wait for them forever.
+            Carrier::ConfigMaps => json!({"configMap": {"name": part.name, "optional": true}}),
+            // A queue can start a pod before these exist. The kubelet waits for them, whereas it would add optional
+            // ones only a minute later.
+            Carrier::Secrets => json!({"secret": {"name": part.name}}),
+        })
         .collect();
-    let volume = json!({"name": "tminus-parts", "projected": {"sources": sources}});
-    append(&mut pod["volumes"], volume);
-    append(&mut pod["volumes"], json!({"name": "tminus", "emptyDir": {}}));
+    json!({"name": name, "projected": {"sources": sources}})
 }

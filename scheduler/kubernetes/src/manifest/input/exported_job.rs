@@ -5,12 +5,12 @@ use model::{Error, check};
 use protocol::{LOAD_VARIABLE, WARM_UP_VARIABLE};
 use serde_json::Value;
 
-use crate::job_objects::{AGENT_MOUNT, TOKEN_VOLUME, UNPACKING};
+use crate::job_objects::{AGENT_MOUNT, FILE_PARTS_VOLUME, TOKEN_VOLUME, UNPACKING};
 use crate::manifest::changes::agent_in_pods::FILES_DIRECTORY;
 use crate::manifest::lists::{items, items_mut, remove_items};
 
 /// The volumes that `tminus run` adds to bring tminus-agent into pods whose image does not contain it.
-const AGENT_VOLUMES: [&str; 2] = ["tminus", "tminus-parts"];
+const AGENT_VOLUMES: [&str; 3] = ["tminus", "tminus-parts", FILE_PARTS_VOLUME];
 /// Environment variables that must not carry over to the next run:
 /// - `TMINUS_RUN` marks a container that already starts the agent, so the next run would not add one.
 /// - `TMINUS_LOAD`, from a `--find-limit` trial, would make the runners generate only part of the load.

@@ -65,6 +65,7 @@ pub fn read_manifests(options: &JobOptions) -> Result<Vec<Manifest>, Error> {
             // `set_runners` fills this in later.
             runners_in_clusters: Vec::new(),
             script_files: Vec::new(),
+            refusal_in_config_maps: None,
             variables_set_here: BTreeMap::new(),
             passed_values: BTreeMap::new(),
             typed_values: TypedValue::all_in_options(options),

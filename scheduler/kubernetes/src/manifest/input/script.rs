@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use bundle::{Bundle, absolute_without_dots, directory_of, find_files, rewrite_paths};
+use bundle::{Bundle, Carrier, absolute_without_dots, directory_of, find_files, rewrite_paths};
 use model::{Error, script_names};
 use program::warn_once;
 use serde_json::{Value, json};
@@ -63,8 +63,20 @@ async fn make_manifest(
     let k6 = with_users_flags(vec!["k6".into(), "run".into(), script.into()], options);
     let k6_here = k6.clone().with_env_flags(&passed_variables(options));
 
-    let Bundle { files, secret_files, variables, load_problem } =
-        find_files(script, &k6_here, runners, &options.bundle, &files_with_access()).await?;
+    // `--dry-run` prints a manifest with the files in a ConfigMap. A real run unpacks them together with the agent.
+    let (carrier, directory_in_pod) = if options.dry_run {
+        (Carrier::ConfigMaps, DIRECTORY_OF_CONFIG_MAP)
+    } else {
+        (Carrier::Secrets, FILES_DIRECTORY)
+    };
+    let Bundle { files, secret_files, variables, load_problem, refusal_in_config_maps } =
+        find_files(script, &k6_here, runners, &options.bundle, &files_with_access(), carrier)
+            .await?;
+    if carrier == Carrier::ConfigMaps
+        && let Some(refusal) = refusal_in_config_maps
+    {
+        return Err(Error::Usage(refusal));
+    }
     // In a real run, the runners soon report k6's own error.
     if options.dry_run
         && let Some(problem) = load_problem
@@ -75,12 +87,6 @@ async fn make_manifest(
         ));
     }
     let script_files = place_in_one_directory(&absolute_without_dots(script)?, files);
-    // `--dry-run` prints a manifest with the files in a ConfigMap. A real run unpacks them together with the agent.
-    let directory_in_pod = if options.dry_run {
-        DIRECTORY_OF_CONFIG_MAP
-    } else {
-        FILES_DIRECTORY
-    };
     let k6_in_pod = rewrite_paths(&k6, |path| {
         path_in_pod(path, &secret_files, &script_files, directory_in_pod)
     });
@@ -97,6 +103,7 @@ async fn make_manifest(
         // `set_runners` fills this in later.
         runners_in_clusters: Vec::new(),
         script_files,
+        refusal_in_config_maps,
         variables_set_here: variables_set_here(&variables, &k6_here),
         passed_values: BTreeMap::new(),
         typed_values: TypedValue::all_in(&k6_in_pod),

@@ -1,22 +1,22 @@
-//! Packs tminus-agent and a script's files, so that ConfigMaps can bring them into pods.
+//! Packs tminus-agent and a script's files, so that ConfigMaps and Secrets can bring them into pods.
 
 use std::fs;
 use std::io::{self, Write};
 
+use bundle::Carrier;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use model::{Error, on_file};
 use ring::digest::{SHA256, digest};
 
 use super::agents::{AgentBinary, Architecture};
-use crate::manifest::{Manifest, random_suffix};
+use crate::manifest::{Manifest, ScriptFile, random_suffix};
 
-/// How many bytes of the archive go into one ConfigMap. It could hold 1 MiB, but each upload must finish before this
+/// How many bytes of an archive go into one object. It could hold 1 MiB, but each upload must finish before this
 /// program's 12 s timeout. On a slow uplink of 700 kbit/s, a part of this size takes 7 s.
 const PART_SIZE: usize = 450_000;
-/// The maximum number of parts. Kubernetes stores them in etcd, which is small.
-const MAX_PARTS: usize = 40;
-pub const MAX_MEGABYTES: usize = MAX_PARTS * PART_SIZE / 1_000_000;
+/// The maximum size of both archives together. Kubernetes stores them in etcd, which is small.
+pub const MAX_MEGABYTES: usize = 18;
 
 /// An agent binary that is larger than this must be a debug build, because a release build is much smaller.
 const MAX_RELEASE_AGENT_BYTES: usize = 20_000_000;
@@ -26,65 +26,137 @@ pub const AGENTS: &str = "agents";
 /// The name of an agent whose architecture is unknown.
 pub const ANY_MACHINE: &str = "any";
 
-/// A compressed tar archive with the agent and a script's files. Several ConfigMaps bring it into the pods.
+/// What `run` sends to the pods of a Job.
 #[derive(Clone)]
 pub struct Package {
-    /// The prefix of the ConfigMaps' names.
+    /// The prefix of the parts' names.
     name: String,
-    archive: Vec<u8>,
-    /// The archive's checksum, as `sha256sum` prints it. The pods verify it, so that someone who can change ConfigMaps
-    /// cannot swap the archive for their own.
+    /// It always travels in ConfigMaps.
+    pub(crate) agent: Archive,
+    /// The script's files. `None` if the user provides a manifest.
+    pub(crate) files: Option<Archive>,
+    /// What the script's files travel in.
+    pub carrier: Carrier,
+}
+
+/// A compressed tar archive.
+#[derive(Clone)]
+pub struct Archive {
+    content: Vec<u8>,
+    /// Its checksum, as `sha256sum` prints it. The pods verify it, so that someone who can replace a part cannot swap
+    /// the archive for their own.
     pub sha256: String,
+}
+
+/// As much of an archive as goes into one object.
+pub struct Part<'a> {
+    /// The object's name. It is also the key in that object, and so the name of a file in the pod, which joins the
+    /// parts in the order of these names.
+    pub name: String,
+    pub content: &'a [u8],
 }
 
 impl Package {
     /// Packs the agent's binaries and the files of the manifest's script.
     pub fn new(agents: &[AgentBinary], manifest: &Manifest) -> Result<Self, Error> {
-        let gzip = GzEncoder::new(Vec::new(), Compression::default());
-        let mut builder = tar::Builder::new(gzip);
-        for agent in agents {
-            // The pod uses the agent that is named after its node's architecture.
-            let machine = agent
-                .architecture
-                .map_or(ANY_MACHINE, Architecture::machine);
-            let name = format!("{AGENTS}/{machine}");
-            append_file(&mut builder, &name, &agent.content).map_err(on_file(&agent.path))?;
+        let agent = pack_agents(agents)?;
+        let files = if manifest.script_files.is_empty() {
+            None
+        } else {
+            Some(pack_files(&manifest.script_files)?)
+        };
+        let size = agent.content.len() + files.as_ref().map_or(0, |files| files.content.len());
+        if size > MAX_MEGABYTES * 1_000_000 {
+            return Err(too_large_error(agents, manifest, size));
         }
-        for file in &manifest.script_files {
-            let content = fs::read(&file.path).map_err(on_file(&file.path))?;
-            // A pod unpacks the archive into `/tminus`, so these files end up in `/tminus/files`.
-            let name = format!("files/{}", file.relative_path);
-            append_file(&mut builder, &name, &content).map_err(on_file(&file.path))?;
-        }
-        // Finish the tar stream, and then the gzip stream around it.
-        let compressed = builder.into_inner().and_then(GzEncoder::finish);
-        let archive = compressed.map_err(on_file("the package"))?;
-
-        if archive.len() > MAX_PARTS * PART_SIZE {
-            return Err(too_large_error(agents, manifest, archive.len()));
-        }
-        let sha256 = sha256_in_hex(&archive);
-        Ok(Self { name: new_name(manifest.name()), archive, sha256 })
+        Ok(Self {
+            name: new_name(manifest.name()),
+            agent,
+            files,
+            carrier: Carrier::Secrets,
+        })
     }
 
-    /// The same package for the Job's next run. Its ConfigMaps get new names, because Kubernetes may still be deleting
-    /// the old ones.
+    /// The same package for the Job's next run. Its parts get new names, because Kubernetes may still be deleting the
+    /// old ones.
     pub fn for_next_run(&self, job: &str) -> Self {
         Self { name: new_name(job), ..self.clone() }
     }
 
-    /// Each ConfigMap's name, and its part of the archive. A pod joins the parts in the order of these names.
-    pub fn parts(&self) -> Vec<(String, &[u8])> {
-        self.archive
+    pub(crate) fn agent_parts(&self) -> Vec<Part<'_>> {
+        self.agent.parts(&self.name)
+    }
+
+    pub(crate) fn file_parts(&self) -> Vec<Part<'_>> {
+        match &self.files {
+            Some(files) => files.parts(&format!("{}-files", self.name)),
+            None => Vec::new(),
+        }
+    }
+
+    pub(crate) fn parts_in_config_maps(&self) -> Vec<Part<'_>> {
+        let mut parts = self.agent_parts();
+        if self.carrier == Carrier::ConfigMaps {
+            parts.extend(self.file_parts());
+        }
+        parts
+    }
+
+    pub(crate) fn parts_in_secrets(&self) -> Vec<Part<'_>> {
+        match self.carrier {
+            Carrier::Secrets => self.file_parts(),
+            Carrier::ConfigMaps => Vec::new(),
+        }
+    }
+}
+
+impl Archive {
+    fn builder() -> tar::Builder<GzEncoder<Vec<u8>>> {
+        tar::Builder::new(GzEncoder::new(Vec::new(), Compression::default()))
+    }
+
+    fn from_builder(builder: tar::Builder<GzEncoder<Vec<u8>>>) -> Result<Self, Error> {
+        // Finish the tar stream, and then the gzip stream around it.
+        let compressed = builder.into_inner().and_then(GzEncoder::finish);
+        let content = compressed.map_err(on_file("the package"))?;
+        Ok(Self { sha256: sha256_in_hex(&content), content })
+    }
+
+    fn parts(&self, prefix: &str) -> Vec<Part<'_>> {
+        self.content
             .chunks(PART_SIZE)
             .enumerate()
-            .map(|(number, content)| (format!("{}-{number:02}", self.name), content))
+            .map(|(number, content)| Part { name: format!("{prefix}-{number:02}"), content })
             .collect()
     }
 }
 
-/// The error for an archive that is too large. It blames an agent if one is a debug build, and otherwise the script.
-fn too_large_error(agents: &[AgentBinary], manifest: &Manifest, archive_size: usize) -> Error {
+fn pack_agents(agents: &[AgentBinary]) -> Result<Archive, Error> {
+    let mut builder = Archive::builder();
+    for agent in agents {
+        // The pod uses the agent that is named after its node's architecture.
+        let machine = agent
+            .architecture
+            .map_or(ANY_MACHINE, Architecture::machine);
+        let name = format!("{AGENTS}/{machine}");
+        append_file(&mut builder, &name, &agent.content).map_err(on_file(&agent.path))?;
+    }
+    Archive::from_builder(builder)
+}
+
+fn pack_files(files: &[ScriptFile]) -> Result<Archive, Error> {
+    let mut builder = Archive::builder();
+    for file in files {
+        let content = fs::read(&file.path).map_err(on_file(&file.path))?;
+        // A pod unpacks the archive into `/tminus`, so these files end up in `/tminus/files`.
+        let name = format!("files/{}", file.relative_path);
+        append_file(&mut builder, &name, &content).map_err(on_file(&file.path))?;
+    }
+    Archive::from_builder(builder)
+}
+
+/// The error for a package that is too large. It blames an agent if one is a debug build, and otherwise the script.
+fn too_large_error(agents: &[AgentBinary], manifest: &Manifest, size: usize) -> Error {
     for agent in agents {
         if agent.content.len() > MAX_RELEASE_AGENT_BYTES {
             return Error::Usage(format!(
@@ -98,7 +170,7 @@ fn too_large_error(agents: &[AgentBinary], manifest: &Manifest, archive_size: us
     Error::Usage(format!(
         "the script's files and tminus-agent take up {:.1} MB when compressed, but only {MAX_MEGABYTES} MB are allowed: put \
         large files into an image (--image) or a volume. The largest: {}",
-        archive_size as f64 / 1e6,
+        size as f64 / 1e6,
         manifest.largest_files()
     ))
 }

@@ -1,31 +1,34 @@
-//! Uploads the [`Package`], the archive with tminus-agent and the script's files, in ConfigMaps. It is split into
-//! parts, because a ConfigMap holds at most 1 MiB. These ConfigMaps are deleted at the end of the run.
+//! Uploads the [`Package`] in parts, because an object holds at most 1 MiB. Its ConfigMaps are deleted at the end of the
+//! run. Its Secrets last as long as the Job, because a pipeline may not delete Secrets.
 
 use std::collections::BTreeMap;
 
 use k8s_openapi::ByteString;
 use k8s_openapi::api::batch::v1::Job;
-use k8s_openapi::api::core::v1::ConfigMap;
+use k8s_openapi::api::core::v1::{ConfigMap, Secret};
 use kube::api::{DeleteParams, ObjectMeta, PostParams};
 use kube::core::response::reason;
 use kube::{Api, Client};
+use model::Error;
+use program::units::counted;
 use protocol::store::kubernetes::metadata_from_job;
 use protocol::store::retry::retry_while_busy;
 use tokio::time::timeout;
 
+use super::package::Part;
 use crate::manifest::Package;
 use crate::manifest::apply::create_objects::DELETE_TIMEOUT;
+use crate::manifest::apply::owned_secret::{create_secret, cure, owned_secret, refusal_in};
 
 impl Package {
     /// Creates the ConfigMaps.
     ///
     /// `job`: the Job that needs them. If it already exists in the cluster, it becomes their owner, so that Kubernetes
     /// deletes them with the Job at the latest.
-    pub async fn store(&self, client: &Client, job: &Job) -> kube::Result<()> {
+    pub async fn create_config_maps(&self, client: &Client, job: &Job) -> kube::Result<()> {
         let maps = Api::<ConfigMap>::default_namespaced(client.clone());
         let options = PostParams::default();
-        for (name, content) in self.parts() {
-            // The key becomes a file name in the pod. It must be unique, because all parts share one directory.
+        for Part { name, content } in self.parts_in_config_maps() {
             let data = BTreeMap::from([(name.clone(), ByteString(content.to_owned()))]);
             let map = ConfigMap {
                 metadata: ObjectMeta { name: Some(name), ..metadata_from_job(job) },
@@ -43,11 +46,38 @@ impl Package {
         Ok(())
     }
 
+    /// Creates the Secrets. `job`: their owner, as the API server has it.
+    pub async fn create_secrets(&self, client: &Client, job: &Job) -> Result<(), Error> {
+        let parts = self.parts_in_secrets();
+        for part in &parts {
+            let secret = part.to_secret(job);
+            let Err(error) = create_secret(client, &secret, &PostParams::default()).await else {
+                continue;
+            };
+            let Some(refusal) = refusal_in(&error) else {
+                return Err(error.into());
+            };
+            return Err(Error::Refused(format!(
+                "the script's files need {}, beside any for the values of -e, but the cluster refuses: {refusal}. {}",
+                counted(parts.len(), "Secret"),
+                cure(refusal, client.default_namespace())
+            )));
+        }
+        Ok(())
+    }
+
     /// Deletes the ConfigMaps. Otherwise they would stay as long as the Job, which the user may keep for its logs.
     pub async fn delete(&self, client: &Client) {
-        let parts = self.parts();
-        let names: Vec<_> = parts.into_iter().map(|(name, _content)| name).collect();
+        let parts = self.parts_in_config_maps();
+        let names: Vec<_> = parts.into_iter().map(|part| part.name).collect();
         delete_config_maps(client, &names).await;
+    }
+}
+
+impl Part<'_> {
+    pub fn to_secret(&self, job: &Job) -> Secret {
+        let data = BTreeMap::from([(self.name.clone(), self.content.to_owned())]);
+        owned_secret(&self.name, data, job)
     }
 }
 
